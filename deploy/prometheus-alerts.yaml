@@ -201,6 +201,10 @@ groups:
         expr: azimuth_dnssec_expiry_timestamp_seconds < time()
         labels: { severity: critical }
         annotations: { summary: "{{ $labels.instance }} serves expired signatures: check its clock, and run azimuth dnssec status" }
+      - alert: AzimuthDsMismatch
+        expr: azimuth_dnssec_zones{condition="bogus"} > 0
+        labels: { severity: critical }
+        annotations: { summary: "The DS of {{ $value }} zones on {{ $labels.instance }} fits none of their keys: run azimuth dnssec status" }
       - alert: AzimuthSigningClock
         expr: azimuth_dnssec_clock_offset_seconds != 0
         labels: { severity: warning }

@@ -86,6 +86,13 @@ const critical = {
     effect: "Validating resolvers reject the answers.",
     advice: SIGN_AGAIN,
   },
+  "ds-mismatch": {
+    of: "zone",
+    title: "The DS of {id} fits none of its keys",
+    many: "The DS of {n} zones fits none of their keys",
+    effect: "Validating resolvers reject the answers.",
+    advice: "Have the parent correct the DS, or import its key; see `azimuth dnssec status`.",
+  },
   "signatures-expiring": {
     of: "zone",
     title: "The signatures of {id} expire soon",

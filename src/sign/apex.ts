@@ -18,7 +18,7 @@ import type { ShardNode } from "../table/shard-nodes.ts";
 import type { RRset } from "../zone/records.ts";
 import { serialAdd, soaSerial, soaWithSerial } from "../zone/serial.ts";
 import { canonicalSet } from "./batch.ts";
-import { dnskeyOf, dsRdata, keyTag } from "./key-records.ts";
+import { DS_SHA256, dnskeyOf, dsRdata, keyTag } from "./key-records.ts";
 import { finding, refuse } from "./refusal.ts";
 import type { KeyUse, SigningSpec } from "./types.ts";
 
@@ -30,7 +30,6 @@ export const NSEC3_PARAMETERS = Uint8Array.of(1, 0, 0, 0, 0);
 
 const DELETE_CDS = Uint8Array.of(0, 0, 0, 0, 0);
 const DELETE_CDNSKEY = Uint8Array.of(0, 0, 3, 0, 0);
-const DS_SHA256 = 2;
 
 /** In the order of their RRSIGs. */
 export function keysThat({ keys }: SigningSpec, use: "signsKeys" | "signsZone"): KeyUse[] {

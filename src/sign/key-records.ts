@@ -17,6 +17,8 @@ export const DNSKEY_HEAD_SIZE = 4;
 
 /** The hash functions of DS records, by digest type. SHA-1 is only for comparing with a parent's DS. */
 export const DS_HASHES = { 1: "sha1", 2: "sha256", 4: "sha384" } as const;
+/** That of the DS records which Azimuth makes (RFC 8624 §3.3). */
+export const DS_SHA256 = 2;
 export type DigestType = keyof typeof DS_HASHES;
 export type Digest = (name: (typeof DS_HASHES)[DigestType], octets: Uint8Array) => Uint8Array;
 

@@ -5,7 +5,6 @@ import {
   activeKey,
   DEFAULT_ALGORITHM,
   type KeyState,
-  type Phase,
   type Role,
   signs,
   type ZoneKey,
@@ -17,6 +16,8 @@ import type { PublicKey } from "./types.ts";
  * over the zone. So neither needs the parent.
  */
 export type Rollover = "zsk" | "ksk" | "algorithm" | "single";
+
+export type Position = Pick<KeyState, "phase" | "keys">;
 
 export interface KeyNeed {
   readonly algorithm: number;
@@ -69,13 +70,35 @@ export function plannedRollover(state: KeyState): { kind: Rollover; at: number }
   return Number.isFinite(at) ? { kind: at === kskAt ? "ksk" : "zsk", at } : null;
 }
 
+/** A parent may take weeks, and a leaked ZSK cannot wait for that. */
+function canRest({ phase, keys }: KeyState): boolean {
+  return phase === "ksk-ds" && keys.every(({ side, role }) => side === undefined || role === "ksk");
+}
+
+/** After the rollover of the ZSK, that of the KSK goes on. */
+export function resumed(position: Position): Position {
+  const resting = position.keys.filter(({ restingSide }) => restingSide !== undefined);
+  if (position.phase !== "steady" || resting.length === 0) return position;
+  // Version 0.3.0 does not resume it, and may have given these keys other jobs since.
+  const isIntact =
+    resting.every(({ role }) => role === "ksk") &&
+    resting.some(({ restingSide }) => restingSide === "new");
+  const keys = position.keys.map(({ restingSide: side, ...key }) =>
+    isIntact && side ? { ...key, side, isForParent: side === "new" } : key,
+  );
+  return { phase: isIntact ? "ksk-ds" : "steady", keys };
+}
+
 /** Why an operator cannot begin this rollover; "" if they can. */
 export function rolloverRefusal(state: KeyState, kind: Rollover): string {
   const { phase, policy } = state;
   if (phase === "off") return "the zone is not signed";
   if (state.isLeaving) return "signing is being turned off";
   if (phase === "signing") return "the first keys have not reached all caches yet";
-  if (phase !== "steady") return `another rollover is under way (${phase})`;
+  if (kind === "zsk" && canRest(state)) return "";
+  if (phase !== "steady") {
+    return `another rollover is under way (${phase}): wait for its end, or run \`azimuth dnssec abort\``;
+  }
   if (kind === "zsk" && !hasZsk(state) && policy.zskSecs === undefined) {
     return "the zone has a single key: roll `ksk`, or set `zskDays` to get a ZSK";
   }
@@ -106,7 +129,7 @@ export function rolloverStart(
   kind: Rollover,
   made: readonly PublicKey[],
   now: number,
-): { readonly phase: Phase; readonly keys: readonly ZoneKey[] } {
+): Position {
   const jobs =
     kind === "algorithm" ? { isPublished: false, signsKeys: false } : { signsZone: false };
   const added = rolloverNeeds(state, kind).map(({ role }, i): ZoneKey => {
@@ -123,6 +146,8 @@ export function rolloverStart(
       (one) => one.algorithm === key.algorithm && one.role !== "zsk" && one.signsKeys,
     );
   const kept = state.keys.map((key): ZoneKey => {
+    const { side, ...rest } = key;
+    if (side !== undefined) return { ...rest, restingSide: side };
     if (isOld(key)) return { ...key, side: "old" };
     return kind === "single" && isHeir(key) ? { ...key, role: "csk", side: "new" } : key;
   });

@@ -39,6 +39,8 @@ export interface ZoneKey extends KeyUse {
   readonly since: number;
   /** Its side in the running rollover. */
   readonly side?: "new" | "old" | undefined;
+  /** Its side in a rollover of the KSK that rests while the ZSK is replaced. */
+  readonly restingSide?: "new" | "old" | undefined;
   /** It was imported without its private half, and has no file. */
   readonly isPublicOnly?: true | undefined;
 }
@@ -84,6 +86,8 @@ export interface KeyState {
   readonly since: number;
   /** `dnssec: off` is under way. A rollover rests meanwhile. */
   readonly isLeaving: boolean;
+  /** In phase `off`: another signer has taken over, so the parent may still have a DS. */
+  readonly isHandedOver?: true | undefined;
   /** What a change of the policy has asked for, until it is reached. */
   readonly shape: "single" | "pair" | null;
   /** When all servers were seen to serve this phase. Its waits begin then. */
@@ -97,6 +101,13 @@ export interface KeyState {
 }
 
 export const NO_OBSTACLES: Obstacles = { servers: [], parent: "", keys: "" };
+
+/** Begins the obstacle of DS records that fit no key. Version 0.3.0 writes it too, and would not clear a flag. */
+export const DS_MISMATCH = "the parent of";
+/** The obstacle if it is of that kind, else "". */
+export const mismatchIn = (obstacle: string): string =>
+  obstacle.startsWith(DS_MISMATCH) ? obstacle : "";
+
 export const NO_DS: ParentDs = {
   standing: "early",
   ttlSecs: null,
@@ -116,10 +127,11 @@ export function specOf(state: KeyState): SigningSpec {
   const hasCds = !isLeaving && state.ds.standing !== "early";
   const spec: SigningSpec = {
     step,
-    keys: keys.map(({ role, since, side, isPublicOnly, ...use }) => {
+    keys: keys.map(({ role, since, side, restingSide, isPublicOnly, ...use }) => {
       return { ...use, isForParent: hasCds && use.isForParent };
     }),
     deletesDs: isLeaving,
+    ...(state.isHandedOver && { isHandedOver: true }),
     dnskeyTtlSecs: policy.dnskeyTtlSecs,
     denial: keys.some(({ algorithm }) => algorithm === WITHOUT_NSEC3) ? "nsec" : state.denial,
     schedule,

@@ -12,10 +12,12 @@ import { sameValue } from "../base/same-value.ts";
 import { nameFromText } from "../dns/names.ts";
 import type { SigningPolicy, Zone } from "../resource/types.ts";
 import { awaitsParent, DS_TTL_UNKNOWN_SECS, phaseEnd, phaseRow } from "./key-phases.ts";
-import { type Rollover, rolloverStart } from "./key-rollovers.ts";
+import { rolloverReversal } from "./key-reversal.ts";
+import { type Position, type Rollover, resumed, rolloverStart } from "./key-rollovers.ts";
 import {
   type Cached,
   type KeyState,
+  mismatchIn,
   NO_DS,
   NO_OBSTACLES,
   type ParentDs,
@@ -64,10 +66,11 @@ function stepped(before: KeyState, after: KeyState, at: Moment): KeyState {
   return sameValue(specOf(before), wanted) ? after : withNextStep(before, after, at);
 }
 
-/** Nothing that was observed before counts for the present wait. */
+/** Nothing that was observed before counts for the present wait. A wrong DS stays wrong. */
 export function unobserved(state: KeyState): KeyState {
   const ds = { ...state.ds, changedAt: null, isConfirmed: false };
-  return { ...state, servedAt: null, ds, obstacles: NO_OBSTACLES };
+  const parent = state.phase === "off" ? "" : mismatchIn(state.obstacles.parent);
+  return { ...state, servedAt: null, ds, obstacles: { ...NO_OBSTACLES, parent } };
 }
 
 function entered(state: KeyState, change: Partial<KeyState>, at: Moment): KeyState {
@@ -209,11 +212,16 @@ export function advanced(state: KeyState, at: Moment, isParentSeen: boolean): Ke
   if (row === null || end === null || at.now < end) return state;
   if (awaitsParent(state) && !isParentSeen && !state.ds.isConfirmed) return state;
   const keys = state.keys.flatMap((key) => row.change(key, state.keys) ?? []);
+  return movedTo(state, { phase: row.next, keys }, at);
+}
+
+function movedTo(state: KeyState, position: Position, at: Moment): KeyState {
+  const { phase, keys } = resumed(position);
   const left = state.keys.filter(({ id }) => keys.every((key) => key.id !== id));
   const removed = [...state.removed, ...left.map(({ id, tag }) => ({ id, tag }))];
   const standing = state.ds.standing === "early" ? "wanted" : state.ds.standing;
-  const ds = row.next === "off" ? NO_DS : { ...state.ds, standing };
-  const change = { phase: row.next, keys, removed: removed.slice(-REMOVED_MAX), ds };
+  const ds = phase === "off" ? NO_DS : { ...state.ds, standing };
+  const change = { phase, keys, removed: removed.slice(-REMOVED_MAX), ds };
   return entered(state, { ...change, isLeaving: false }, at);
 }
 
@@ -225,6 +233,18 @@ export function withRollover(
   at: Moment,
 ): KeyState {
   return entered(state, rolloverStart(state, kind, made, at.now), at);
+}
+
+/** On the way back to the keys from before the rollover. A text says why there is none. */
+export function withAbort(state: KeyState, at: Moment): KeyState | string {
+  const position = rolloverReversal(state);
+  return typeof position === "string" ? position : movedTo(state, position, at);
+}
+
+/** Without keys at once, and without a request to the parent. */
+export function withoutKeys(state: KeyState, isHandedOver: boolean, at: Moment): KeyState {
+  const { isHandedOver: _, ...off } = movedTo(state, { phase: "off", keys: [] }, at);
+  return withNextStep(state, { ...off, ...(isHandedOver && { isHandedOver }) }, at);
 }
 
 /** A first or imported state in the place of `before`, whose records may still be cached. */

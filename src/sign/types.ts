@@ -43,6 +43,8 @@ export interface SigningSpec {
   readonly keys: readonly KeyUse[];
   /** CDS and CDNSKEY ask the parent to remove the DS (RFC 8078 §4). */
   readonly deletesDs: boolean;
+  /** It has no keys, and only a source that is signed elsewhere may replace our signatures. */
+  readonly isHandedOver?: boolean;
   readonly dnskeyTtlSecs: number;
   readonly denial: "nsec" | "nsec3";
   readonly schedule: Schedule;

@@ -16,6 +16,7 @@ import type { Fault } from "../base/faults.ts";
 import { sameOctets } from "../base/octets.ts";
 import { bad, good, type Result } from "../base/result.ts";
 import { Type } from "../dns/iana.ts";
+import { nameToText } from "../dns/names.ts";
 import { beginsSegment, cutKeys, NO_DENIAL } from "../table/build-denial.ts";
 import {
   type BuiltShards,
@@ -42,7 +43,7 @@ import { refuseSignedSource, signedRecords } from "./node.ts";
 import type { PoolsAndPolicies } from "./offers.ts";
 import type { Part, SignedPart, SignWork } from "./parts.ts";
 import { denialFlag, type EditPlan, planSigning, type WholePlan } from "./plan.ts";
-import { orFault, Refusal } from "./refusal.ts";
+import { orFault, Refusal, refuse } from "./refusal.ts";
 import {
   openSource,
   type Source,
@@ -126,6 +127,7 @@ function prepare(input: SignInput, tools: Tools, spend: Spend): Finish {
     warnings,
   };
   if (spec.keys.length === 0) {
+    if (spec.isHandedOver && known?.windows.length && !source.built.signed) refuseUnsigned(apex);
     const result = withoutKeys(start, tools, spend);
     return () => result;
   }
@@ -139,6 +141,13 @@ function prepare(input: SignInput, tools: Tools, spend: Spend): Finish {
   const facts = { ...start.facts, versions, largestTtl: largestTtlOf(basis, versions, spend) };
   const draft = { ...basis, chain: plan.chain };
   return (doParts) => finish({ ...start, facts }, draft, plan, tools, doParts);
+}
+
+/** The DS is still at the parent, so validators would reject the zone. */
+function refuseUnsigned(apex: Uint8Array): never {
+  const zone = nameToText(apex);
+  const advice = `give it the version of the other signer, or have the DS removed and run \`azimuth dnssec confirm no-ds ${zone}\``;
+  refuse("DNSSEC_KEYS_UNUSABLE", `the keys of ${zone} are handed over: ${advice}`);
 }
 
 /** Steering changes what secondaries get without an edit of the SOA: by its policies, or by its names. */

@@ -26,6 +26,7 @@ export function createTransitionLog(log: Log): (transition: Transition) => void 
       if (loaded === 1) setTimeout(endGroup, GROUP_MS).unref();
       if (loaded > LINES_MAX) return;
     }
-    log[kind === "probe" ? "warn" : "info"]({ kind, subject, from, to, reason }, "transition");
+    const isGrave = kind === "probe" || (kind === "dnssec" && to === "bogus");
+    log[isGrave ? "warn" : "info"]({ kind, subject, from, to, reason }, "transition");
   };
 }

@@ -229,7 +229,7 @@ test("the commands lead from the first key to the DS, and to a rollover", { skip
   });
 
   await t.test("a zone whose parent has a foreign DS gets no key, and says so", async () => {
-    await warns(site, /lack their first keys: 1, such as taken.test. .*DS/);
+    await warns(site, /fits none of their keys: 1, such as taken.test. .*DS/);
     await until("it is served", async () => (await ask(server.v4, "ns1.taken.test")).length === 1);
     assert.equal((await dnssec("status")).code, 1);
   });

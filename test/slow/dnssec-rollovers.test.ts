@@ -66,7 +66,7 @@ test("validators stay secure through each kind of rollover, and to off", options
   }
   const zone = keysApi(api, APEX);
   const clients = keepValidating(site, validators, APEX);
-  followCds(site, api, APEX, port);
+  // The parent is on the same server, so the DS follows by itself.
   await zone.reach("secure");
   await clients.untilAll("secure");
   clients.expect("on", "secure", "insecure");

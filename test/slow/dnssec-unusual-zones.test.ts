@@ -53,8 +53,6 @@ for (const dnssec of ["own", "hashed"]) {
       await run("nsupdate", ["-y", `hmac-sha256:editor:${secret}`, own.site.path("update/text")]);
       return own.verified("a.test");
     };
-    await own.reaches("child.a.test", "awaiting-ds");
-    await update(`add ${(await own.run("dnssec ds child.a.test")).trim().replace(" IN", " 1")}`);
     await own.reaches("child.a.test", "secure");
     const anchor = { zone: "a.test", ds: dsOf("a.test", (await own.keys("a.test"))[0]) };
     const ports = [own.server.v4.port];

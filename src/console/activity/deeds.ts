@@ -45,6 +45,8 @@ const DEEDS: Readonly<Record<string, string>> = {
   putZoneSettings: "Set the settings of {zone}",
   editZoneSettings: "Change the settings of {zone}",
   rollKey: "Roll a key of {zone}",
+  abortRollover: "Abort the key rollover of {zone}",
+  forgetKeys: "Forget the keys of {zone}",
   confirmDs: "Confirm the DS record of {zone}",
   importKeys: "Import keys for {zone}",
   confirmClock: "Confirm the clock",

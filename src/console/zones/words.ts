@@ -83,6 +83,7 @@ const CONDITIONS: Readonly<Record<string, readonly [string, Tone]>> = {
   failing: ["signing fails", "warn"],
   expiring: ["signatures run out", "warn"],
   critical: ["signatures run out", "bad"],
+  bogus: ["wrong DS", "bad"],
   expired: ["signatures expired", "bad"],
 };
 

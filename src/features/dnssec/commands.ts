@@ -56,6 +56,32 @@ const verbs: readonly Verb[] = [
     run: lazy(async () => (await handlers()).runRoll),
   },
   {
+    name: "dnssec abort",
+    summary: "return to the keys from before a rollover",
+    doc: "New keys leave at once if no resolver can need them yet. Otherwise the rollover runs backwards, and `azimuth dnssec status` says whether the parent needs the former DS again.",
+    arguments: [zone],
+    options: ofServer,
+    negative: "no rollover is under way, or it is in its last phase",
+    examples: [{ line: "azimuth dnssec abort example.org", doc: "keep the former key" }],
+    run: lazy(async () => (await handlers()).runAbort),
+  },
+  {
+    name: "dnssec forget",
+    summary: "give up the keys of a zone, and leave its DS alone",
+    doc: "For a zone that another signer takes over, or that was removed. The key files move to the folder `retired`. To make a zone unsigned, use `dnssec: off` instead.",
+    arguments: [zone],
+    options: [
+      {
+        flags: "--force",
+        doc: "Also before the zone has the version of the other signer. Until then its last signed version is served, and is neither changed nor renewed.",
+      },
+      ...ofServer,
+    ],
+    negative: "the zone never had keys, or still needs them",
+    examples: [{ line: "azimuth dnssec forget example.org", doc: "serve it for another signer" }],
+    run: lazy(async () => (await handlers()).runForget),
+  },
+  {
     name: "dnssec confirm",
     summary: "state what the server cannot find out",
     doc: "The server believes it without a check, and a wrong statement can make validators reject a zone.",

@@ -99,7 +99,8 @@ export function createOrders(sources: OrderSources): Orders {
       const isOurs = state !== null || isSigned(apex);
       if (!isOurs && !wantsSigning(zone)) return PLAIN;
       // O5
-      const isOff = isKeyState(state) && state.phase === "off" && !wantsSigning(zone);
+      const isOff =
+        isKeyState(state) && state.phase === "off" && (state.isHandedOver || !wantsSigning(zone));
       const isMoving = typeof zone.dnssec === "object" && zone.dnssec.awaitsImport;
       if (!isOff && !keyring.isSigner()) {
         if (isOurs || isMoving || !sources.isUnsignedThere(apex)) return RECEIVE;

@@ -10,6 +10,7 @@ import type { Watch } from "./watch.ts";
 
 const HEADINGS = {
   expired: "zones whose signatures have expired",
+  bogus: "zones whose DS fits none of their keys",
   critical: "zones whose signatures expire soon",
   expiring: "zones whose signatures are overdue for renewal",
   failing: "zones that cannot be signed",
@@ -35,6 +36,7 @@ export function zoneWarnings(troubled: Watch["troubled"]): string[] {
 
 const KINDS = {
   expired: "signatures-expired",
+  bogus: "ds-mismatch",
   critical: "signatures-expiring",
   expiring: "signatures-overdue",
   failing: "signing-fails",
@@ -48,7 +50,7 @@ export function* zoneSymptoms(zones: Watch["zones"]): Generator<Symptom> {
       yield { kind: KINDS[condition], subject, details: [problem], sinceMs };
     }
     if (lacksOption) yield { kind: "signing-unconfigured", subject, details: [] };
-    if (hasAction) yield { kind: "ds-awaited", subject, details: [] };
+    if (hasAction && condition !== "bogus") yield { kind: "ds-awaited", subject, details: [] };
   }
 }
 

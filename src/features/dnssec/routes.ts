@@ -73,6 +73,50 @@ export const routes: readonly RouteRow[] = [
       zoneReply(dnssec, request, ({ stepper }, apex) => stepper.roll(apex, key)),
   }),
   route({
+    id: "abortRollover",
+    needsMember: true,
+    method: "POST",
+    role: "operate",
+    rights: "manage",
+    path: "/api/v1/zones/:zone/dnssec/abort",
+    doc: "Returns to the keys from before the running rollover, with the waits that resolvers need.",
+    params,
+    query: noQuery,
+    replies: [
+      one(dnssecDocument, "The rollover has ended, or is on its way back."),
+      NOT_SIGNED,
+      ...refusals,
+    ],
+    handle: (dnssec, _, request) =>
+      zoneReply(dnssec, request, ({ stepper }, apex) => stepper.abort(apex)),
+  }),
+  route({
+    id: "forgetKeys",
+    needsMember: true,
+    method: "POST",
+    role: "operate",
+    rights: "manage",
+    path: "/api/v1/zones/:zone/dnssec/forget",
+    doc: "Retires the keys of a zone that another signer takes over, or that was removed. The parent is not asked to remove the DS.",
+    params,
+    query: z.strictObject({
+      force: z
+        .enum(["true", "false"])
+        .optional()
+        .describe("With `true`, also before the zone has the version of the other signer."),
+    }),
+    replies: [one("Condition", "The zone has no keys."), ...refusals],
+    async handle(dnssec, { force }, request) {
+      const apex = apexOf(request);
+      if (typeof apex !== "string") return apex;
+      const used = await dnssec.ifUsed();
+      if (used === null) return problemReply(422, "No zone is signed.");
+      const refusal = refusalOf(await used.stepper.forget(apex, force === "true"));
+      if (refusal === null) await awaitStep(used, apex);
+      return refusal ?? jsonReply(DONE);
+    },
+  }),
+  route({
     id: "confirmDs",
     needsMember: true,
     method: "POST",

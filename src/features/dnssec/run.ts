@@ -42,6 +42,22 @@ export function runRoll(call: Call): Promise<Outcome> {
   return change(call, { path: `${zonePath(zone!)}/roll`, body: { key } });
 }
 
+export function runAbort(call: Call): Promise<Outcome> {
+  return change(call, { path: `${zonePath(call.args[0]!)}/abort` });
+}
+
+export function runForget(call: Call<{ readonly force?: boolean }>): Promise<Outcome> {
+  const zone = call.args[0]!;
+  return withServer(call, (server) =>
+    ask(server, {
+      method: "POST",
+      path: `${zonePath(zone)}/forget${call.options.force ? "?force=true" : ""}`,
+      read: (readers) => readers.condition,
+      print: () => linesOf([`The keys of ${zone} are retired. Its DS is left as it is.`]),
+    }),
+  );
+}
+
 export function runConfirm(call: Call<{ readonly ttl?: string }>): Outcome | Promise<Outcome> {
   const [what, name] = call.args;
   const { ttl } = call.options;

@@ -99,6 +99,7 @@ export const service = defineService("dnssec", (host): DnssecService => {
       return { overridden: [], broken: excess === null ? [] : [excess] };
     },
     storeLags: () => dnssec?.storeLags() ?? (loading === null ? [] : [{ scope: NAME, since: 1 }]),
+    onTransition: (transition) => dnssec?.onTransition(transition),
     tick: () => dnssec?.tick(),
     metrics: () => dnssec?.metrics() ?? [],
     warnings: () => dnssec?.warnings() ?? [],

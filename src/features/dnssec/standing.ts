@@ -4,14 +4,22 @@ import type { Fault } from "../../base/faults.ts";
 import type { ZoneTrouble } from "../../host/service.ts";
 import { DEFAULT_SIGNING } from "../../resource/signing.ts";
 import type { Zone } from "../../resource/types.ts";
-import { isKeyState, type KeyState } from "../../sign/key-state.ts";
+import { isKeyState, type KeyState, mismatchIn } from "../../sign/key-state.ts";
 import { dateText, describe, KEY_PHASES } from "../../sign/key-status.ts";
 import type { SignedFacts } from "../../table/signed-facts.ts";
 
 export const ZONE_PHASES = ["pending", ...KEY_PHASES] as const;
 
 /** From good to bad. */
-export const CONDITIONS = ["ok", "unsigned", "failing", "expiring", "critical", "expired"] as const;
+export const CONDITIONS = [
+  "ok",
+  "unsigned",
+  "failing",
+  "expiring",
+  "critical",
+  "bogus",
+  "expired",
+] as const;
 export type ZoneCondition = (typeof CONDITIONS)[number];
 
 /** Parts of the time that signatures have left at their renewal: nine and five days of ten. */
@@ -31,6 +39,8 @@ export interface ZoneFacts {
   readonly fault: Fault | null;
   /** Why it has no first keys; null while they are on their way. */
   readonly obstacle: string | null;
+  /** It is served with the signatures of another signer, which the DS may fit. */
+  readonly isSignedElsewhere?: boolean;
 }
 
 export interface Standing {
@@ -63,11 +73,16 @@ export function standingOf(known: ZoneFacts, nowSecs: number): Standing {
   const passed = limits.filter((limit) => nowSecs > limit).length;
   const cause = fault?.detail ?? obstacle ?? "";
   const lesser = fault !== null ? "failing" : obstacle !== null ? "unsigned" : "ok";
-  const condition = ([lesser, "expiring", "critical", "expired"] as const)[passed]!;
+  const own = ([lesser, "expiring", "critical", "expired"] as const)[passed]!;
+  const mismatch = own === "expired" ? "" : mismatchOf(known);
+  const problems = [
+    mismatch && `validators reject the zone: ${mismatch}`,
+    own === "ok" || (own === "unsigned" && mismatch) ? "" : problemOf(own, cause, expiresAt),
+  ];
   return {
     phase: status?.phase ?? "pending",
-    condition,
-    problem: condition === "ok" ? "" : problemOf(condition, cause, expiresAt),
+    condition: mismatch === "" ? own : "bogus",
+    problem: problems.filter((text) => text !== "").join(". Also, "),
     cause,
     lacksOption:
       zone.dnssec === undefined && keys !== null && keys.phase !== "off" && !keys.isLeaving,
@@ -78,10 +93,17 @@ export function standingOf(known: ZoneFacts, nowSecs: number): Standing {
   };
 }
 
+/** Why no DS at the parent fits the zone as it is served; "" if that is not known. */
+function mismatchOf({ state, obstacle, isSignedElsewhere }: ZoneFacts): string {
+  if (isSignedElsewhere) return "";
+  if (!isKeyState(state)) return mismatchIn(obstacle ?? "");
+  return mismatchIn(state.phase === "off" ? state.obstacles.keys : state.obstacles.parent);
+}
+
 /** Of a zone that the watch lists as troubled. */
 export function troubleOf(standing: Standing | undefined): ZoneTrouble | null {
   if (standing === undefined) return null;
-  const isGrave = standing.condition === "critical" || standing.condition === "expired";
+  const isGrave = CONDITIONS.indexOf(standing.condition) >= CONDITIONS.indexOf("critical");
   return { severity: isGrave ? "error" : "warning", text: standing.problem || NO_OPTION };
 }
 

@@ -2,9 +2,10 @@
 /** All that `azimuth dnssec status` shows of a zone. */
 import { nameFromText } from "../../dns/names.ts";
 import { ALGORITHMS } from "../../keys/algorithms.ts";
+import { lastBackupAt } from "../../keys/backup-mark.ts";
 import { whyNotDeterministic } from "../../keys/ecdsa.ts";
 import { digest } from "../../keys/key-pair.ts";
-import { dnskeyOf, dnskeyText, dsRdata, dsText } from "../../sign/key-records.ts";
+import { DS_SHA256, dnskeyOf, dnskeyText, dsRdata, dsText } from "../../sign/key-records.ts";
 import { isKeyState, type KeyState, specOf } from "../../sign/key-state.ts";
 import { dateText, describe, type KeyStatus } from "../../sign/key-status.ts";
 import { nextRenewal } from "../../sign/windows.ts";
@@ -12,9 +13,6 @@ import { doubtText } from "./reports.ts";
 import type { DnssecDocument } from "./schemas.ts";
 import { NO_OPTION, standingOf } from "./standing.ts";
 import type { Parts } from "./wiring.ts";
-
-/** SHA-256 (RFC 8624 §3.3). */
-const DIGEST_TYPE = 2;
 
 const timeOf = (secs: number | null | undefined): string | null =>
   Number.isFinite(secs) ? dateText(secs!) : null;
@@ -49,7 +47,7 @@ export function statusOf(parts: Parts, apex: string): DnssecDocument | null {
       ...(facts === null && !keyring.isSigner() ? keyring.warnings() : []),
       ...(doubt === null ? [] : [doubtText(doubt)]),
     ],
-    notes: isRenewed ? notesOf(parts, state) : [],
+    notes: isRenewed ? [...backupNotes(parts, state), ...signatureNotes(parts, state)] : [],
     keys: state === null ? [] : keysOf(apex, state, status!),
     dnskeyTtlSecs: state?.policy.dnskeyTtlSecs ?? 0,
     denial: state && specOf(state).denial,
@@ -79,12 +77,24 @@ function keysOf(apex: string, { keys }: KeyState, { dsKeys }: KeyStatus): Dnssec
       signsKeys,
       signsZone,
       dnskey: dnskeyText(dnskey),
-      ds: hasDs ? dsText(dsRdata(nameFromText(apex)!, dnskey, DIGEST_TYPE, digest)) : null,
+      ds: hasDs ? dsText(dsRdata(nameFromText(apex)!, dnskey, DS_SHA256, digest)) : null,
     };
   });
 }
 
-function notesOf({ host, keyring }: Parts, { keys }: KeyState): string[] {
+/** Without any backup by Azimuth, the operator may have another way. */
+function backupNotes({ host, keyring }: Parts, { keys }: KeyState): string[] {
+  const savedAt = keyring.isSigner() ? lastBackupAt(host.stateFolder) : null;
+  if (savedAt === null) return [];
+  return keys
+    .filter(({ since }) => since > savedAt)
+    .map(
+      ({ tag }) =>
+        `key ${tag} is newer than the backup of ${dateText(savedAt)}: run \`azimuth backup\``,
+    );
+}
+
+function signatureNotes({ host, keyring }: Parts, { keys }: KeyState): string[] {
   const hasEcdsa = keys.some(({ algorithm }) => ALGORITHMS.get(algorithm)?.kind === "ec");
   const why = hasEcdsa && host.data.node.cluster && keyring.isSigner() ? whyNotDeterministic() : "";
   return why === ""

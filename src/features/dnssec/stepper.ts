@@ -45,6 +45,8 @@ export interface Stepper extends Required<Pick<Service, Hooks | "close">> {
   /** State or obstacle of these zones has changed. */
   onChange(listener: (apexes: readonly string[]) => void): void;
   roll(apex: string, kind: "zsk" | "ksk" | "algorithm"): Promise<Outcome>;
+  abort(apex: string): Promise<Outcome>;
+  forget(apex: string, isForced: boolean): Promise<Outcome>;
   confirm(apex: string, confirmation: Confirmation): Promise<Outcome>;
   /** Gives a zone the state of `importedState`, and the private keys that it names. */
   adopt(apex: string, state: KeyState, keys: readonly KeyPair[]): Promise<Outcome>;
@@ -94,6 +96,8 @@ export function createStepper(host: Host, keyring: Keyring, clock: Clock): Stepp
     },
     onChange: (listener) => void s.listeners.push(listener),
     roll: async (apex, kind) => (await load()).roll(apex, kind),
+    abort: async (apex) => (await load()).abort(apex),
+    forget: async (apex, isForced) => (await load()).forget(apex, isForced),
     confirm: async (apex, confirmation) => (await load()).confirm(apex, confirmation),
     adopt: async (apex, state, keys) => (await load()).adopt(apex, state, keys),
     importKeys: async (apex, request) => (await load()).importKeys(apex, request),

@@ -23,7 +23,8 @@ export function publicRecords({ zone, keys, dnskeyTtlSecs }: DnssecDocument): st
 }
 
 export function whyNoDs({ zone, phase, next }: DnssecDocument): string {
-  if (phase === "off" || phase === "unsigning") return `${zone} must not have a DS: dnssec is off`;
+  if (phase === "off") return `${zone} has no keys here: dnssec is off`;
+  if (phase === "unsigning") return `${zone} must not have a DS: dnssec is off`;
   return `it is too early for a DS of ${zone}: ${next}`;
 }
 

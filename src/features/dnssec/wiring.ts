@@ -5,7 +5,7 @@ import type { Fault } from "../../base/faults.ts";
 import type { SortedList } from "../../base/sorted-list.ts";
 import { signingOf } from "../../config/node/section.ts";
 import { warned } from "../../control/symptom.ts";
-import { nameToText } from "../../dns/names.ts";
+import { nameFromText, nameToText } from "../../dns/names.ts";
 import type { Host, Service } from "../../host/service.ts";
 import type { SigningOrder } from "../../reconcile/next-signing.ts";
 import type { ServingView } from "../../reconcile/serving.ts";
@@ -13,6 +13,8 @@ import { apexOf, zoneAt, zoneChanges } from "../../resource/changes.ts";
 import type { Zone } from "../../resource/types.ts";
 import { isKeyState, signingKeyIds } from "../../sign/key-state.ts";
 import { dateText } from "../../sign/key-status.ts";
+import { currentRoot } from "../../table/publish.ts";
+import { servedZone } from "../../table/zone-records.ts";
 import { type KeptClock, openClock } from "./clock-file.ts";
 import { type Keyring, openKeyring } from "./keyring.ts";
 import { createOrders, type Orders, wantsSigning } from "./orders.ts";
@@ -29,7 +31,7 @@ import { createWatch, type Watch } from "./watch.ts";
 
 type Hooks = Pick<
   Required<Service>,
-  | ("configured" | "tick" | "onCommand" | "onStore" | "storeLags" | "close")
+  | ("configured" | "tick" | "onCommand" | "onTransition" | "onStore" | "storeLags" | "close")
   | (
       | "metrics"
       | "warnings"
@@ -83,6 +85,10 @@ export function openDnssec(host: Host, wanted: Wanted): Dnssec {
       changed(orders.overdue());
       checkKeys();
       watch.update();
+    },
+    onTransition({ kind, subject }) {
+      // The signing stage does not report the versions of a zone without keys.
+      if (kind === "zone" && watch.troubled.has(subject)) watch.changed([subject]);
     },
     onCommand(command) {
       if (command.kind === "cluster-clock") clock.setCluster(command.offsetMs / 1000);
@@ -169,7 +175,9 @@ function openParts(host: Host): Parts {
     const ofSigner = isNew && isUnsignedThere(apex) ? NO_KEYS_THERE : null;
     const obstacle = (isNew ? stepper.obstacleOf(apex)?.detail : null) ?? ofSigner ?? late;
     const fault = signing.faultOf(apex) ?? lackOfRoom(loop.serving, apex);
-    return { zone, state, facts: signing.factsOf(apex), fault, obstacle };
+    const facts = signing.factsOf(apex);
+    const isSignedElsewhere = !facts?.windows.length && hasSignatures(host, apex);
+    return { zone, state, facts, fault, obstacle, isSignedElsewhere };
   };
   const watch = createWatch({ factsOf, nowSecs: clock.nowSecs, transitions });
   const changed = (apexes: readonly string[]): void => {
@@ -190,6 +198,10 @@ function openParts(host: Host): Parts {
   });
   signing.onFault((apex) => watch.changed([apex]));
   return { host, clock, keyring, stepper, orders, watch, factsOf, changed };
+}
+
+function hasSignatures({ memory: { table, control } }: Host, apex: string): boolean {
+  return servedZone(table, currentRoot(control), nameFromText(apex)!)?.signed === true;
 }
 
 const NO_KEYS_THERE = "its signer has made no keys for it: see `azimuth fleet`";

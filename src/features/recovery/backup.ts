@@ -18,6 +18,7 @@ import {
 import { dirname, join, relative, resolve } from "node:path";
 import { reasonOf } from "../../base/reason.ts";
 import { type Loaded, loadConfig } from "../../config/load.ts";
+import { markBackup } from "../../keys/backup-mark.ts";
 import { KEYS_FOLDER } from "../../keys/key-folder.ts";
 import { findLastGood } from "../../reload/find-last-good.ts";
 import { hasOwnFile } from "../../resource/roles.ts";
@@ -91,6 +92,7 @@ async function writeBackup(
     if (lacksKeys(stateFolder, scratch)) warnings.push(NO_KEYS);
     renameSync(archive, file);
     syncFolder(dirname(file));
+    markBackup(stateFolder, new Date(about.madeAt));
     return { file, files: taken.size, octets: statSync(file).size, warnings };
   } finally {
     rmSync(scratch, { recursive: true, force: true });

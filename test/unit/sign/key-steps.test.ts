@@ -13,6 +13,7 @@ import {
   keysForProviders,
   type ParentView,
   succeeding,
+  withAbort,
   withConfirmation,
   withParent,
   withSetting,
@@ -217,6 +218,58 @@ test("signing can be turned off, and on again, in any phase of a rollover", () =
       world.run(30);
       assert.equal(keysOf(world), "ksk 15,zsk 15");
     }
+  }
+});
+
+function abort(world: KeyWorld): void {
+  const next = withAbort(world.state, { apex: APEX, now: world.now });
+  if (typeof next === "string") throw new Error(next);
+  world.state = next;
+}
+
+test("a rollover that is aborted at any moment returns to the same keys, and stays valid", () => {
+  for (const scene of Object.values(scenes)) {
+    const phases = scene.phases
+      .split(" ")
+      .filter((one) => /^(.sk|algorithm)-(pub|ds|sig)/.test(one));
+    for (const phase of phases) {
+      for (const [i, seed] of SEEDS.entries()) {
+        const world = scene.start(seed, {});
+        const { keys, policy } = world.state;
+        scene.begin(world);
+        world.runUntil(phase);
+        const isLast = () => world.now + 1 >= (phaseEnd(world.state) ?? Infinity);
+        for (let secs = 0; secs < i * i && !isLast(); secs += 1) world.run(1);
+        abort(world);
+        world.setting = policy;
+        world.runUntil("secure");
+        world.run(30);
+        assert.deepEqual(world.state.keys, keys, phase);
+        assert.throws(() => abort(world), /no rollover/);
+      }
+    }
+  }
+});
+
+test("a ZSK is replaced while the KSK waits for the parent, whose rollover then goes on", () => {
+  for (const [i, seed] of SEEDS.entries()) {
+    const world = secure(PAIR, seed);
+    const [ksk, zsk] = world.state.keys.map(({ id }) => id);
+    world.roll("ksk");
+    world.runUntil("ksk-ds");
+    world.run(2 * i);
+    assert.equal(rolloverRefusal(world.state, "zsk"), "");
+    world.roll("zsk");
+    world.runUntil("zsk-active");
+    assert.throws(() => abort(world), /last phase/);
+    world.runUntil("ksk-ds");
+    world.runUntil("secure");
+    world.run(30);
+    assert.equal(keysOf(world), "ksk 13,zsk 13");
+    assert.deepEqual(
+      world.state.removed.map(({ id }) => id),
+      [zsk, ksk],
+    );
   }
 });
 

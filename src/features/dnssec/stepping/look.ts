@@ -5,7 +5,7 @@ import { sameValue } from "../../../base/same-value.ts";
 import type { Zone } from "../../../resource/types.ts";
 import { awaitsParent, phaseEnd, phaseRow } from "../../../sign/key-phases.ts";
 import { plannedRollover } from "../../../sign/key-rollovers.ts";
-import { isKeyState, type KeyState, type Obstacles } from "../../../sign/key-state.ts";
+import { isKeyState, type KeyState, mismatchIn, type Obstacles } from "../../../sign/key-state.ts";
 import {
   advanced,
   awaitsServers,
@@ -25,17 +25,22 @@ import { findHolders } from "./holders.ts";
 import {
   beginRollover,
   dropSpare,
-  foreignDs,
   momentOf,
   recoveredState,
   startingState,
+  unusableDs,
 } from "./new-keys.ts";
+import { keepOwnDs } from "./own-ds.ts";
 import { viewOf } from "./parent.ts";
 import type { Tools } from "./tools.ts";
 
 const NEVER = Number.POSITIVE_INFINITY;
 /** A parent that has the DS is asked so many times more rarely. */
 const SECURE_FACTOR = 24;
+/** A parent with a wrong DS is asked at least so often, so that the alarm ends soon after the repair. */
+const MISMATCH_SECS = 300;
+/** After a restore, the parents of so many zones are asked in a second. */
+const RESTORED_PER_SEC = 20;
 /** Most servers take a step within this time, so they are not named before. */
 const QUIET_SECS = 3;
 const RETRY_SECS_MAX = 600;
@@ -47,7 +52,7 @@ export async function advanceKeyState(t: Tools, apex: string): Promise<number> {
   const { host, book, clock } = t.s;
   const [base, zone, state] = [baseOf(host), t.s.zoneOf(apex), book.states.get(apex) ?? null];
   if (zone === undefined || (state !== null && !isKeyState(state))) {
-    for (const memory of [t.askedAt, t.awaited]) memory.delete(apex);
+    for (const memory of [t.askedAt, t.unanswered, t.awaited]) memory.delete(apex);
     setObstacle(t, apex, null);
     return NEVER;
   }
@@ -58,7 +63,11 @@ export async function advanceKeyState(t: Tools, apex: string): Promise<number> {
     const secs = typeof zone.dnssec === "object" ? zone.dnssec.parentCheckSecs : NEVER;
     return next.key === "DNSSEC_FOREIGN_DS" ? secs : Math.min(secs, REPAIR_SECS);
   }
-  if (sameValue(next, state)) return nextLookAt(t, zone, next) - clock.nowSecs();
+  if (sameValue(next, state)) {
+    // Only now the row has the TTL of the DS that is replaced.
+    const secs = await keepOwnDs(t, apex, next, base);
+    return Math.min(secs, nextLookAt(t, zone, next) - clock.nowSecs());
+  }
   if (!clock.isTrusted() || t.s.isClosed) return 1;
   const askedAt = t.askedAt.get(apex);
   // If the transaction fails, what the parent has answered is lost with it.
@@ -90,6 +99,9 @@ async function firstOf(t: Tools, { apex, dnssec }: Zone): Promise<KeyState | Fau
   return null;
 }
 
+const HANDED_OVER =
+  "its keys were handed over, so no new ones are made: set `dnssec: off`, import keys, or have the DS removed and run `azimuth dnssec confirm no-ds`";
+
 const withObstacle = (state: KeyState, change: Partial<Obstacles>): KeyState => {
   return { ...state, obstacles: { ...state.obstacles, ...change } };
 };
@@ -104,6 +116,7 @@ async function nextOf(t: Tools, { apex, dnssec }: Zone, stored: KeyState): Promi
   if (writtenAt(stored) > at().now + JUMP_SECS) return rewound(stored, at().now);
   if (stored.phase === "off") {
     if (typeof dnssec !== "object") return withObstacle(stored, { keys: "" });
+    if (stored.isHandedOver) return withObstacle(stored, { keys: HANDED_OVER });
     const next = await startingState(t, apex, dnssec, stored);
     return isKeyState(next) ? next : withObstacle(stored, { keys: next.detail });
   }
@@ -111,13 +124,8 @@ async function nextOf(t: Tools, { apex, dnssec }: Zone, stored: KeyState): Promi
   const highest = Math.max(facts?.largestTtl ?? 0, largestTtls.get(apex) ?? 0);
   let state = withZoneTtl(withSetting(stored, dnssec, at()), highest);
   if (state.step !== stored.step) return state;
-  if (awaitsServers(state, facts?.largestTtl ?? NEVER)) {
-    const { texts, providerTtl } = await findHolders(t, apex, state);
-    const isShown = phaseRow(state) !== null && at().now - state.since >= QUIET_SECS;
-    if (texts.length === 0 && facts !== null) {
-      state = whenServed(state, facts.largestTtl, at().now, providerTtl);
-    } else if (isShown) state = withObstacle(state, { servers: texts });
-  }
+  if (awaitsServers(state, facts?.largestTtl ?? NEVER))
+    state = await observeServers(t, apex, state);
   let isParentSeen = false;
   if (parentDueAt(t, apex, state) <= at().now)
     [state, isParentSeen] = await observe(t, apex, state);
@@ -131,27 +139,64 @@ async function nextOf(t: Tools, { apex, dnssec }: Zone, stored: KeyState): Promi
   return isKeyState(begun) ? begun : withObstacle(state, { keys: begun.detail });
 }
 
+async function observeServers(t: Tools, apex: string, state: KeyState): Promise<KeyState> {
+  const { host, clock } = t.s;
+  const phase = host.loop.core.zones.get(apex)?.phase;
+  // A zone without data can never serve the CDS that asks for the removal. The parent is still awaited.
+  if (state.isLeaving && (phase === "failed" || phase === "expired")) {
+    return whenServed(state, state.zoneTtl.ttlSecs, clock.nowSecs());
+  }
+  const facts = host.loop.signing.factsOf(apex);
+  const { texts, providerTtl } = await findHolders(t, apex, state);
+  const now = clock.nowSecs();
+  if (texts.length === 0 && facts !== null)
+    return whenServed(state, facts.largestTtl, now, providerTtl);
+  const isShown = phaseRow(state) !== null && now - state.since >= QUIET_SECS;
+  return isShown ? withObstacle(state, { servers: texts }) : state;
+}
+
 async function observe(t: Tools, apex: string, before: KeyState): Promise<[KeyState, boolean]> {
   const { now } = momentOf(t, apex);
   const answers = await t.parents.ask(apex, before.policy);
   t.askedAt.set(apex, now);
   const view = viewOf(answers, apex, before.keys);
   const state = withParent(before, view, momentOf(t, apex).now);
-  const foreign = state.isLeaving ? null : await foreignDs(t, apex, state, answers);
+  if (view.isComplete) t.unanswered.delete(apex);
+  else t.unanswered.add(apex);
+  // A silent parent has repaired nothing.
+  const mismatch =
+    answers.sets.length === 0
+      ? mismatchIn(state.obstacles.parent)
+      : (await unusableDs(t, apex, state, answers))?.detail;
   const isAwaited = awaitsParent(state) ? !state.ds.isConfirmed : state.ds.standing === "wanted";
   const command = `azimuth dnssec confirm ${state.isLeaving ? "no-ds" : "ds"} ${apex}`;
   const unseen = `the parent cannot be observed (${answers.trouble}). Set \`parents\`, or run \`${command}\` when it has made the change`;
-  const parent = foreign?.detail ?? (isAwaited && !view.isComplete ? unseen : "");
+  const parent = mismatch || (isAwaited && !view.isComplete ? unseen : "");
   return [withObstacle(state, { parent }), view.isComplete];
 }
 
-function parentDueAt({ askedAt, s }: Tools, apex: string, state: KeyState): number {
-  const isAwaited = awaitsParent(state);
-  const isSecure = state.ds.standing === "seen" && !isAwaited && state.obstacles.parent === "";
-  const interval = state.policy.parentCheckSecs * (isSecure ? SECURE_FACTOR : 1);
-  // After a start, zones that wait for nothing are spread over the interval.
-  const ageSecs = isAwaited ? interval : Math.floor(Math.random() * interval);
-  const last = askedAt.get(apex) ?? s.clock.nowSecs() - ageSecs;
+function parentInterval(t: Tools, apex: string, state: KeyState): number {
+  const { policy, ds, obstacles } = state;
+  if (mismatchIn(obstacles.parent) !== "") return Math.min(policy.parentCheckSecs, MISMATCH_SECS);
+  const isSecure = ds.standing === "seen" && !awaitsParent(state) && obstacles.parent === "";
+  const isRare = isSecure && !t.unanswered.has(apex) && t.parents.ownOf(apex, policy) === null;
+  return policy.parentCheckSecs * (isRare ? SECURE_FACTOR : 1);
+}
+
+/** After a start, zones that wait for nothing are spread over the interval. Seconds. */
+function firstDelay({ s, startedAt }: Tools, apex: string, state: KeyState, interval: number) {
+  if (awaitsParent(state)) return 0;
+  // Earlier keys that the saved table lacks are from a backup, and the DS may have changed since.
+  const isRestored = state.since < startedAt && !s.host.loop.signing.signedAtStart.has(apex);
+  const span = isRestored ? Math.floor(s.book.states.size / RESTORED_PER_SEC) : interval;
+  return Math.ceil(Math.random() * Math.min(span, interval));
+}
+
+function parentDueAt(t: Tools, apex: string, state: KeyState): number {
+  const { askedAt, s } = t;
+  const [isAwaited, interval] = [awaitsParent(state), parentInterval(t, apex, state)];
+  const last =
+    askedAt.get(apex) ?? s.clock.nowSecs() - interval + firstDelay(t, apex, state, interval);
   askedAt.set(apex, last);
   const ends = isAwaited ? [state.since, state.dnskeyTtl.until, phaseEnd(state) ?? 0] : [];
   return Math.min(last + interval, ...ends.filter((end) => end > last));

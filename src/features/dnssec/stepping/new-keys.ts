@@ -56,7 +56,16 @@ export async function foreignDs(
   const theirs = providers.flatMap((one) => (typeof one === "string" ? [] : one.keys));
   const text = foreignDsText(answers, apex, [...keys, ...theirs]);
   const place = { file: t.s.host.data.configFile, line: 0, column: 0 };
-  return text === "" ? null : fault("DNSSEC_FOREIGN_DS", place, text);
+  // The DS may be theirs, so this is no certain mismatch.
+  const isUnsure = providers.some((one) => typeof one === "string");
+  const detail = isUnsure ? `a provider does not answer, and ${text}` : text;
+  return text === "" ? null : fault("DNSSEC_FOREIGN_DS", place, detail);
+}
+
+/** The same for validators, which accept only the DS of a key that signs the DNSKEY set. */
+export function unusableDs(t: Tools, apex: string, state: KeyState, answers: ParentAnswers) {
+  const keys = state.keys.filter(({ signsKeys }) => signsKeys);
+  return foreignDs(t, apex, { policy: state.policy, keys }, answers);
 }
 
 export async function addKeys(t: Tools, apex: string, pairs: readonly KeyPair[]) {

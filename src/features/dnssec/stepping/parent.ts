@@ -13,6 +13,7 @@ import {
   dsRdata,
   keyOfDnskey,
 } from "../../../sign/key-records.ts";
+import { DS_MISMATCH } from "../../../sign/key-state.ts";
 import type { ParentView } from "../../../sign/key-steps.ts";
 import type { PublicKey } from "../../../sign/types.ts";
 import type { Asker, Found } from "./ask.ts";
@@ -28,6 +29,8 @@ export interface ParentAnswers {
 export interface Parents {
   /** `serversMax`: of those that are looked up. */
   ask(apex: string, policy: SigningPolicy, serversMax?: number): Promise<ParentAnswers>;
+  /** The zone of this server that is observed as the parent; null if there is none. */
+  ownOf(apex: string, policy: SigningPolicy): string | null;
   /** What each of the other providers publishes, or why that is not known. */
   askProviders(apex: string, policy: SigningPolicy): Promise<Map<string, ProviderKeys | string>>;
 }
@@ -55,12 +58,15 @@ export function createParents(asker: Asker, servers: ParentServers, own: OwnZone
     }
     return `${name}: ${found}`;
   };
+  const ownOf: Parents["ownOf"] = (apex, { parents }) =>
+    parents.length > 0 ? null : ownParent(own, nameFromText(apex)!);
   return {
-    async ask(apex, { parents }, serversMax) {
+    ownOf,
+    async ask(apex, policy, serversMax) {
       const name = nameFromText(apex)!;
-      const here = parents.length > 0 ? null : await ownParent(own, name);
-      if (here !== null) return here;
-      const given = parents.map((text) => ({ name: text, addresses: [addressOf(text)] }));
+      const here = ownOf(apex, policy);
+      if (here !== null) return askOwn(own, here, name);
+      const given = policy.parents.map((text) => ({ name: text, addresses: [addressOf(text)] }));
       const list = given.length > 0 ? given : await servers.find(apex);
       if (typeof list === "string") return { sets: [], trouble: list };
       const asked = given.length > 0 ? list : list.slice(0, serversMax);
@@ -86,7 +92,7 @@ export function createParents(asker: Asker, servers: ParentServers, own: OwnZone
 const addressOf = (text: string): ServerAddress => parseServer(text, 53) as ServerAddress;
 
 /** Null if the parent is no zone of this server. */
-async function ownParent(own: OwnZones, name: Uint8Array): Promise<ParentAnswers | null> {
+function ownParent(own: OwnZones, name: Uint8Array): string | null {
   const between: Uint8Array[] = [];
   for (let at = parentName(name); at !== null; at = parentName(at)) {
     const parent = nameToText(at);
@@ -94,16 +100,19 @@ async function ownParent(own: OwnZones, name: Uint8Array): Promise<ParentAnswers
       between.push(at);
       continue;
     }
-    const found = own.rrset(parent, name, Type.DS);
-    if (found === null) return { sets: [], trouble: `${parent} is not served yet` };
-    if (between.some((one) => own.rrset(parent, one, Type.NS)?.rdatas.length)) return null;
-    const [trouble = ""] = await own.behind(parent);
-    return { sets: [found], trouble };
+    return between.some((one) => own.rrset(parent, one, Type.NS)?.rdatas.length) ? null : parent;
   }
   return null;
 }
 
-function isDsOf(ds: Uint8Array, apex: Uint8Array, key: PublicKey): boolean {
+async function askOwn(own: OwnZones, parent: string, name: Uint8Array): Promise<ParentAnswers> {
+  const found = own.rrset(parent, name, Type.DS);
+  if (found === null) return { sets: [], trouble: `${parent} is not served yet` };
+  const [trouble = ""] = await own.behind(parent);
+  return { sets: [found], trouble };
+}
+
+export function isDsOf(ds: Uint8Array, apex: Uint8Array, key: PublicKey): boolean {
   if (ds.length < 4 || ds[2] !== key.algorithm || !(ds[3]! in DS_HASHES)) return false;
   return Buffer.compare(ds, dsRdata(apex, dnskeyOf(key), ds[3] as DigestType, digest)) === 0;
 }
@@ -138,5 +147,10 @@ export function foreignDsText(
   if (atAny.length > 0 || algorithms.length === 0) return "";
   const all = answers.sets.flatMap(({ rdatas }) => rdatas);
   const tags = [...new Set(all.map((ds) => (ds[0]! << 8) | ds[1]!))].sort((a, b) => a - b);
-  return `the parent of ${apex} has a DS for key ${tags.join(" and ")}, which is none of the zone's keys. Import that key with \`azimuth dnssec import\`, or have the DS removed`;
+  const found = `${DS_MISMATCH} ${apex} has a DS for key ${tags.join(" and ")}`;
+  const replace = "the DS replaced by that of `azimuth dnssec ds`";
+  if (keys.some(({ tag }) => tags.includes(tag))) {
+    return `${found} with a wrong digest or algorithm. Have ${replace}`;
+  }
+  return `${found}, which does not sign the zone's keys. Import that key with \`azimuth dnssec import\`, or have ${keys.length > 0 ? replace : "the DS removed"}`;
 }

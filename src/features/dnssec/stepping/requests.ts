@@ -9,7 +9,10 @@ import {
   type DsConfirmation,
   succeeding,
   whenServed,
+  withAbort,
   withConfirmation,
+  withoutKeys,
+  withParent,
 } from "../../../sign/key-steps.ts";
 import { decodeKeyState, keyRowWrite } from "../../../store/key-rows.ts";
 import { attempts } from "../../../system/attempts.ts";
@@ -23,6 +26,7 @@ import {
   recoveredState,
   startingState,
 } from "./new-keys.ts";
+import { viewOf } from "./parent.ts";
 import { askFleet, presentIn, readRoster, rosterWrite } from "./roster.ts";
 import type { Tools } from "./tools.ts";
 
@@ -61,6 +65,36 @@ export function rolling(t: Tools, apex: string, kind: Rollover): Change {
   };
 }
 
+export function aborting(t: Tools, apex: string): Change {
+  return async (state) => {
+    if (state === null) return unsigned(apex);
+    const answers = await t.parents.ask(apex, state.policy);
+    const at = momentOf(t, apex);
+    // This may be the last chance to see the TTL of the new DS.
+    const view = { ...viewOf(answers, apex, state.keys), isComplete: false };
+    const next = withAbort(withParent(state, view, at.now), at);
+    if (typeof next === "string") return next;
+    const signsOn = (id: string) => next.keys.some((key) => key.id === id && key.signsKeys);
+    const needed = state.keys.find(
+      ({ id, side }) => side === "new" && view.atAny.includes(id) && !signsOn(id),
+    );
+    return needed ? `the parent has the DS of the new key ${needed.tag} already` : next;
+  };
+}
+
+export function forgetting(t: Tools, apex: string, isForced: boolean): Change {
+  return async (state) => {
+    if (state === null) return unsigned(apex);
+    if (state.phase === "off") return state;
+    const exists = t.s.zoneOf(apex) !== undefined;
+    const isReplaced = t.s.host.loop.signing.faultOf(apex)?.key === "DNSSEC_SOURCE_SIGNED";
+    if (exists && !isReplaced && !isForced) {
+      return `${apex} needs its keys: give it the version of the other signer first. With \`force\`, it is neither changed nor renewed until it has that`;
+    }
+    return withoutKeys(state, exists, momentOf(t, apex));
+  };
+}
+
 export function confirming(t: Tools, apex: string, confirmation: DsConfirmation): Change {
   return async (state) => {
     const policy = t.s.zoneOf(apex)?.dnssec;
@@ -70,6 +104,7 @@ export function confirming(t: Tools, apex: string, confirmation: DsConfirmation)
       return found ?? startingState(t, apex, policy, state, true);
     }
     if (state === null) return unsigned(apex);
+    if (isGone && state.isHandedOver) return withoutKeys(state, false, momentOf(t, apex));
     const { now } = momentOf(t, apex);
     // Without its keys the zone can never serve the CDS that asks for the removal.
     const isStuck = "place" in t.s.keyring.privateKeysOf(apex, signingKeyIds(state));

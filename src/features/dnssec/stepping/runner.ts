@@ -9,7 +9,16 @@ import type { KeyImport } from "../import/adopt.ts";
 import { baseOf, type Confirmation, type Outcome, type Shared, submit } from "./context.ts";
 import { advanceKeyState } from "./look.ts";
 import { beyondServed } from "./new-keys.ts";
-import { adopting, type Change, changeState, confirming, dismiss, rolling } from "./requests.ts";
+import {
+  aborting,
+  adopting,
+  type Change,
+  changeState,
+  confirming,
+  dismiss,
+  forgetting,
+  rolling,
+} from "./requests.ts";
 import { askFleet, type RosterEntry, readRoster, rosterChanges, stepperOf } from "./roster.ts";
 import { createTools, type Tools } from "./tools.ts";
 
@@ -19,6 +28,8 @@ export interface Runner {
   /** The rows of absent servers may have changed. */
   onRoster(): void;
   roll(apex: string, kind: Rollover): Promise<Outcome>;
+  abort(apex: string): Promise<Outcome>;
+  forget(apex: string, isForced: boolean): Promise<Outcome>;
   confirm(apex: string, confirmation: Confirmation): Promise<Outcome>;
   adopt(apex: string, state: KeyState, keys: readonly KeyPair[]): Promise<Outcome>;
   importKeys(apex: string, request: KeyImport): Promise<Outcome>;
@@ -61,6 +72,8 @@ export function createRunner(s: Shared): Runner {
       r.isRosterDue = true;
     },
     roll: (apex, kind) => request(apex, rolling(t, apex, kind)),
+    abort: (apex) => request(apex, aborting(t, apex)),
+    forget: (apex, isForced) => request(apex, forgetting(t, apex, isForced)),
     confirm: (apex, said) =>
       said.kind === "dismiss"
         ? guarded(s, () => dismiss(t, said.server))

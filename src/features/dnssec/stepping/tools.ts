@@ -29,6 +29,10 @@ export interface Tools {
   roster: Roster;
   /** When the parent of each zone was asked last. */
   readonly askedAt: Map<string, number>;
+  /** Zones whose parent has not answered completely then. */
+  readonly unanswered: Set<string>;
+  /** When this signer began. */
+  readonly startedAt: number;
   readonly awaited: Map<string, Awaited>;
   /** Keys that no row names yet. They are used at the next attempt, so that files do not pile up. */
   readonly spare: Map<string, readonly KeyPair[]>;
@@ -47,7 +51,13 @@ export function createTools(s: Shared): Tools {
       return behind.map(({ name }) => `${name}: it lacks the latest version of ${apex}`);
     },
   });
-  const memories = { askedAt: new Map(), awaited: new Map(), spare: new Map() };
+  const memories = {
+    askedAt: new Map(),
+    unanswered: new Set<string>(),
+    startedAt: s.clock.nowSecs(),
+    awaited: new Map(),
+    spare: new Map(),
+  };
   const close = (): void => {
     servers.close();
     secondaries.close();
