@@ -47,6 +47,7 @@ test("each state of keys has a way out", { skip: noSigner, concurrency: true }, 
       await own.reaches("typo.test", "secure");
       const right = await dsOf("typo.test");
       await setDs("typo.test", [right[0]!.replace(/\w+$/, WRONG_DIGEST)]);
+      await becomes(own, "typo.test", "bogus");
       await until(
         "it is counted",
         async () => (await server.metrics()).get('azimuth_dnssec_zones{condition="bogus"}') === 1,
@@ -99,12 +100,16 @@ test("each state of keys has a way out", { skip: noSigner, concurrency: true }, 
       await own.serves("early.test", "www.early.test", "192.0.2.9");
     }),
 
-    t.test("without its DS such a zone begins again", async () => {
+    t.test("without its DS such a zone begins again, and a former DS is replaced", async () => {
       await own.reaches("undone.test", "secure");
+      const former = await dsOf("undone.test");
       await own.run("dnssec forget undone.test --force");
       await server.api("/api/v1/zones/test/records/undone.test/DS", "DELETE");
       await own.run("dnssec confirm no-ds undone.test");
       await own.reaches("undone.test", "secure");
+      const right = await dsOf("undone.test");
+      await setDs("undone.test", former, 5);
+      await until("it is repaired", async () => `${await dsOf("undone.test")}` === `${right}`);
     }),
 
     t.test("a removed zone whose keys are forgotten comes back without them", async () => {

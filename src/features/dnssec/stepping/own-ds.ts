@@ -9,6 +9,7 @@
  */
 import { Type } from "../../../dns/iana.ts";
 import { equalName, lowerName, nameFromText } from "../../../dns/names.ts";
+import { get16 } from "../../../dns/sink.ts";
 import { digest } from "../../../keys/key-pair.ts";
 import { isPrimary } from "../../../resource/roles.ts";
 import { awaitsParent } from "../../../sign/key-phases.ts";
@@ -60,13 +61,20 @@ function findChange(t: Tools, apex: string, state: KeyState) {
   const owner = nameFromText(apex)!;
   const present = t.secondaries.rrset(parent, owner, Type.DS);
   if (present === null) return null;
-  const isFirst = present.rdatas.length === 0;
+  // A restore of the parent may bring back the DS of a key that has left since. Only its tag is known.
+  const isFirst = present.rdatas.every((ds) => isOfRemovedKey(ds, state));
   if (isFirst && !isDelegatedHere(t, parent, owner)) return null;
-  const rdatas = changedDs(owner, state, present.rdatas);
+  const rdatas = changedDs(owner, state, isFirst ? [] : present.rdatas);
   if (rdatas === null) return null;
   const ttl = isFirst ? policy.dnskeyTtlSecs : present.ttlSecs;
   const set: RRset = { owner, type: Type.DS, ttl, rdatas };
-  return { parent, set, tag: tagOf(isFirst ? null : { ...set, rdatas: present.rdatas }) };
+  const before = { ...set, ttl: present.ttlSecs, rdatas: present.rdatas };
+  return { parent, set, tag: tagOf(before.rdatas.length === 0 ? null : before) };
+}
+
+function isOfRemovedKey(ds: Uint8Array, { keys, removed }: KeyState): boolean {
+  const hasTag = ({ tag }: Pick<PublicKey, "tag">): boolean => tag === get16(ds, 0);
+  return removed.some(hasTag) && !keys.some(hasTag);
 }
 
 function isSigned({ s }: Tools, apex: string): boolean {
@@ -83,7 +91,7 @@ function isDelegatedHere({ secondaries }: Tools, parent: string, child: Uint8Arr
 }
 
 /** own-keys-only. The DS records that the state asks for; null if the present ones stay. */
-export function changedDs(
+function changedDs(
   apex: Uint8Array,
   state: KeyState,
   present: readonly Uint8Array[],

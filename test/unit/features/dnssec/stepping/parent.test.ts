@@ -99,7 +99,10 @@ test("a DS counts if each server has it, by its digest, with the largest TTL", a
   });
   assert.equal(foreignDsText(await ask(APEX, has, sameTag), APEX, [key]), "");
   assert.equal(foreignDsText(await ask(APEX, lacks), APEX, [key]), "");
-  assert.match(foreignDsText(await ask(APEX, sameTag), APEX, [key]), RegExp(`key ${key.tag},`));
+  assert.match(
+    foreignDsText(await ask(APEX, sameTag), APEX, [key]),
+    RegExp(`key ${key.tag} with a wrong digest`),
+  );
 });
 
 test("only the parent's own denial means that the DS is gone", async (t) => {
