@@ -46,6 +46,8 @@ const DEEDS: Readonly<Record<string, string>> = {
   editZoneSettings: "Change the settings of {zone}",
   undoChange: "Undo change {change}",
   rollKey: "Roll a key of {zone}",
+  abortRollover: "Abort the key rollover of {zone}",
+  forgetKeys: "Forget the keys of {zone}",
   confirmDs: "Confirm the DS record of {zone}",
   importKeys: "Import keys for {zone}",
   confirmClock: "Confirm the clock",
