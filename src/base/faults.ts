@@ -47,7 +47,7 @@ export const faults = {
   },
   CONFIG_OVERRIDE: {
     severity: "warning",
-    text: "the files should fit the steering resources that were changed by API; for each resource, the later change wins",
+    text: "the files should fit the steering resources that were changed by API; where both have changed the same field, the files win",
     see: "docs/resources.md",
   },
   CONFIG_NOT_LOOKED_UP: {

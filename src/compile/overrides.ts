@@ -3,8 +3,9 @@
 import { rdataToText } from "../dns/rdata.ts";
 import type { FileDigest, TreeChanges } from "../revision/revision.ts";
 import { openStoreReader } from "../store/reader.ts";
+import { readZonePast } from "../store/zone-past.ts";
 import { type RRsetRow, readRRsetRows, zoneScope } from "../store/zone-rows.ts";
-import { isOverride, judgeRows, rrsetText } from "../store/zone-rule.ts";
+import { isOverride, judgeRows, overrideText, rrsetText } from "../store/zone-rule.ts";
 import { fetchZone, nextRevision } from "./revision-files.ts";
 import { readZone } from "./zone.ts";
 
@@ -36,11 +37,18 @@ export async function findOverrides({
   try {
     for (const { apex, path } of zones) {
       const file = await fetchZone(source, path);
+      if (missing.size > 0) continue;
+      const { zone, digest } = readZone({ apex, file, steered: [] });
       // A file with errors is not loaded, and so overrides nothing.
-      const zone = missing.size > 0 ? null : readZone({ apex, file, steered: [] }).zone;
       if (zone === null) continue;
-      for (const verdict of judgeRows(zone, readRRsetRows(reader, zoneScope(apex)))) {
-        if (isOverride(verdict)) lines.push(lineOf(verdict.row));
+      const scope = zoneScope(apex);
+      for (const verdict of judgeRows(
+        zone,
+        readRRsetRows(reader, scope),
+        readZonePast(reader, scope, digest),
+      )) {
+        if (verdict.fate === "overridden") lines.push(lineOf(verdict.row));
+        else if (isOverride(verdict)) lines.push(overrideText(verdict));
       }
     }
     return { lines, missing: [...missing] };

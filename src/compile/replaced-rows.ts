@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The job "replacedRows": which RRsets of a replaced store fit a zone as the cluster has it. An RRset is taken
- * if the cluster has what it was changed from. Records that both have added are joined. Otherwise the cluster
- * keeps its own.
+ * if it merges with that of the cluster without a conflict. Otherwise the cluster keeps its own.
  */
 
 import { hasError, mainFault } from "../base/faults.ts";
 import { mapValues } from "../base/packed-map.ts";
+import { Type } from "../dns/iana.ts";
+import { nameToText } from "../dns/names.ts";
 import { equalRdata } from "../dns/rdata.ts";
 import { packedNames } from "../resource/steered-names.ts";
 import type { Steering, Zone } from "../resource/types.ts";
-import { isSingleType } from "../store/journal-merge.ts";
 import { openStoreReader, type StoreReader } from "../store/reader.ts";
+import { mergeRRset } from "../store/zone-merge.ts";
+import { readZonePast } from "../store/zone-past.ts";
 import {
   baseOf,
   decodeRRset,
@@ -23,6 +25,7 @@ import {
 } from "../store/zone-rows.ts";
 import { isSignedFile, rrsetsAt, type ScannedFile } from "../store/zone-rule.ts";
 import { checkFittedZone } from "../zone/check.ts";
+import { type RRset } from "../zone/records.ts";
 import { refusesStrict } from "../zone/strict.ts";
 import { steeredIndex } from "./steered-owners.ts";
 import { readerOf, withRows } from "./stored-rows.ts";
@@ -68,6 +71,7 @@ function compare(job: ReplacedRowsJob, old: StoreReader, reader: StoreReader): R
   }
   const scope = zoneScope(zone.apex);
   const hasCommonPast = old.head().position > 0;
+  const { ttls } = readZonePast(old, scope);
   const lost: RRsetRow[] = [];
   const wishes: Wish[] = [];
   for (const own of readRRsetRows(old, scope)) {
@@ -76,9 +80,9 @@ function compare(job: ReplacedRowsJob, old: StoreReader, reader: StoreReader): R
     if (baseOf(served) === baseOf(own) || baseOf(own) === own.base) continue;
     // With a common past, a row of the cluster may be a later state of this one.
     const isClosed = isSigned || (hasCommonPast && stored !== null);
-    const rdatas = isClosed ? null : recordsFor(own, served);
+    const merged = isClosed ? null : mergedWith(own, served ?? { ...own, rdatas: [] }, ttls);
     const base = stored?.value ? decodeRRset({ ...stored, value: stored.value }).base : null;
-    const row = rdatas && { ...own, rdatas, base: base ?? baseOf(served) };
+    const row = merged && { ...merged, base: base ?? baseOf(served) };
     if (row === null) lost.push(own);
     else if (baseOf(row) !== baseOf(served)) wishes.push({ own, row });
   }
@@ -102,12 +106,18 @@ interface Wish {
 type Owners = readonly (readonly Wish[])[];
 
 /** Null if the two contradict each other. */
-function recordsFor(own: RRsetRow, served: Omit<RRsetRow, "base"> | null): Uint8Array[] | null {
-  const { type, ttl, rdatas, base } = own;
-  if (baseOf(served) === base) return [...rdatas];
-  if (served === null || base !== "" || isSingleType(type) || served.ttl !== ttl) return null;
-  const more = rdatas.filter((one) => !served.rdatas.some((other) => equalRdata(type, one, other)));
-  return [...served.rdatas.map((one) => one.slice()), ...more];
+function mergedWith(own: RRsetRow, served: RRset, ttls: readonly number[]): RRset | null {
+  const { owner, type } = own;
+  const { rrset, conflict } = mergeRRset(own, served, ttls, "other");
+  const copy = { owner, type, ttl: rrset.ttl, rdatas: rrset.rdatas.map((one) => one.slice()) };
+  if (conflict === null) return copy;
+  // Each challenge stands for itself, and its order still waits for it.
+  const isChallenge = type === Type.TXT && nameToText(owner).startsWith("_acme-challenge.");
+  if (!isChallenge || own.base !== "") return null;
+  const more = own.rdatas.filter(
+    (one) => !copy.rdatas.some((other) => equalRdata(type, one, other)),
+  );
+  return { ...copy, rdatas: [...copy.rdatas, ...more] };
 }
 
 /** Those of `owners` that are valid beside `taken`. A list that is not is halved. */

@@ -7,6 +7,7 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { hasError } from "../base/faults.ts";
+import { exportMarkOf } from "../config/export-mark.ts";
 import { expandFolders } from "../config/folders.ts";
 import { parseConfig, withCutNames } from "../config/steer-cut.ts";
 import { checkState } from "../resource/check.ts";
@@ -87,7 +88,8 @@ export async function readRevisionConfig(source: RevisionSource): Promise<Revisi
   const { tree, read, scratch, name } = source;
   const digest = tree.get(SHARED_CONFIG_NAME);
   if (digest === undefined) return null;
-  const { value, placeOf, faults, blocks } = parseConfig(SHARED_CONFIG_NAME, await read(digest));
+  const octets = await read(digest);
+  const { value, placeOf, faults, blocks } = parseConfig(SHARED_CONFIG_NAME, octets);
   if (hasError(faults) || typeof value !== "object") return null;
   const raw = (value ?? {}) as Readonly<Record<string, unknown>>;
   const hasFolders = raw["zoneFolders"] !== undefined;
@@ -107,7 +109,7 @@ export async function readRevisionConfig(source: RevisionSource): Promise<Revisi
   });
   if (hasError(found) || hasError(checkState(decoded, raw, placeOf))) return null;
   return {
-    state: withCutNames(decoded.state, blocks),
+    state: { ...withCutNames(decoded.state, blocks), ...exportMarkOf(octets) },
     raw,
     pathOf: ({ file }) => relative(root, file),
   };

@@ -110,6 +110,8 @@ function changedSets({ file, rebase }: ZoneBasis, rows: ReadonlyMap<string, Row>
   const fileRow = rows.get(FILE_KEY);
   if (fileRow === undefined && (rebase !== undefined || !rows.has(SERIAL_KEY))) return null;
   if (fileRow && (fileRow.value === null || decodeFile(fileRow.value).digest !== file)) return null;
+  // The rebase may be that of version 0.3.0, which does not merge.
+  if (rebase?.isMerged) return null;
   const dropped = rebase?.dropped === "all" ? null : new Set(rebase?.dropped);
   const sets: RRset[] = [];
   for (const { key, value, version } of rows.values()) {

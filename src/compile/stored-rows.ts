@@ -9,6 +9,8 @@
  *       decides, and the result says what is to be written to the store (the rebase).
  *   O3  A file of an earlier revision than theirs is no later change, and gives no result. It would take
  *       the next serial, which the cluster uses for other records.
+ *   merged-serial  In a cluster a merge that rewrites rows skips one serial. Servers of version 0.3.0 drop those
+ *       rows, and use that serial for their result until the rebase reaches them.
  */
 
 import { type Fault, fault } from "../base/faults.ts";
@@ -17,28 +19,19 @@ import { Type } from "../dns/iana.ts";
 import { STORE_FILE } from "../store/database.ts";
 import { openServedStore, type StoreReader } from "../store/reader.ts";
 import { nextCount } from "../store/transaction.ts";
+import { readRRsetRows, readZoneHead, type ZoneHead, zoneScope } from "../store/zone-rows.ts";
 import {
-  type RRsetRow,
-  readRRsetRows,
-  readZoneHead,
-  rowKey,
-  type ZoneHead,
-  zoneScope,
-} from "../store/zone-rows.ts";
-import {
-  isOverride,
   isSignedFile,
   isSteeredAway,
-  judgeRows,
   laterSerial,
   rrsetsAt,
-  rrsetText,
   type ScannedFile,
+  serialIn,
   serialOf,
 } from "../store/zone-rule.ts";
 import { findRRset, indexZone, rrsetEnd } from "../zone/owner-index.ts";
 import { type RRset, recordOwner, recordType, zoneOfRRsets } from "../zone/records.ts";
-import { soaSerial, soaWithSerial } from "../zone/serial.ts";
+import { soaWithSerial } from "../zone/serial.ts";
 import { createSteeredTypes, type Steered } from "../zone/steered.ts";
 import {
   RECORD_FILE_RDATA_SIZE,
@@ -47,6 +40,7 @@ import {
   RECORD_WORDS,
   type ZoneValue,
 } from "../zone/value.ts";
+import { type Rebased, rebaseRows } from "./stored-rebase.ts";
 
 /** Where the rows of a zone are. */
 export interface StoreJob {
@@ -105,24 +99,27 @@ export function overlayRows(
   const reader = readerOf(job.stateFolder);
   return reader.consistently(() => {
     const head = peekRows(job, file.apex);
-    const rows = readRRsetRows(reader, zoneScope(file.apex), onMany);
-    const soa = rrsetsAt(file, file.value.apex).find(({ type }) => type === Type.SOA);
-    const fileSerial = soa === undefined ? 0 : soaSerial(soa.rdatas[0]!);
-    const serial = isSignedFile(file) ? fileSerial : serialFor(head, file.digest, fileSerial, job);
+    const scope = zoneScope(file.apex);
+    const rows = () => readRRsetRows(reader, scope, onMany);
+    const fileSerial = serialIn(file) ?? head.serial;
     const isChanged = head.file !== null && head.file.digest !== file.digest;
     const revision = head.file?.revision ?? 0;
     if (isChanged && revision > (job.revision ?? revision)) {
       const detail = `the records of ${file.apex} belong to the file of revision ${revision}, which is not loaded here yet`;
       return fault("ZONE_AWAITS_REVISION", { file: STORE_FILE, line: 0, column: 0 }, detail);
     }
-    const judged = { dropped: [] as string[], overridden: [] as string[], kept: 0 };
-    const counted = isChanged ? counting(file, rows, judged) : rows;
+    const isFlushed = head.file?.flushed === file.digest;
+    const { counted, overridden, ...writes }: Rebased = isChanged
+      ? rebaseRows({ reader, scope, file, isFlushed }, rows)
+      : { counted: rows(), overridden: [], dropped: [] };
+    const next = isSignedFile(file) ? fileSerial : serialFor(head, file.digest, fileSerial, job);
+    // merged-serial
+    const serial = writes.isMerged && job.revision !== undefined ? nextCount(next) : next;
     const { value, index } = withRows(file, counted, serial);
     const { version, resets } = head;
     const counter = head.file === null ? null : head.serial;
     const basis = { file: file.digest, version, resets, counter, serial };
-    const { dropped, overridden, kept } = judged;
-    const rebase: Rebase = { fileSerial, dropped: isChanged && kept === 0 ? "all" : dropped };
+    const rebase: Rebase = { fileSerial, ...writes };
     const isSettled = !isChanged && (counter ?? serial) === serial;
     return { value, index, overridden, basis: isSettled ? basis : { ...basis, rebase } };
   });
@@ -141,22 +138,6 @@ function serialFor(head: ZoneHead, digest: string, inFile: number, { floor }: St
   const hasSameRows = head.file.digest === digest || floor.counter === head.serial;
   const isSame = floor.file === digest && hasSameRows;
   return laterSerial(serial, isSame ? floor.serial : nextCount(floor.serial));
-}
-
-/** The rows that count beside a changed file; `judged` gets the others. */
-function* counting(
-  file: ScannedFile,
-  rows: Iterable<RRsetRow>,
-  judged: { dropped: string[]; overridden: string[]; kept: number },
-): Generator<RRsetRow> {
-  for (const verdict of judgeRows(file, rows)) {
-    if (isOverride(verdict)) judged.overridden.push(rrsetText(verdict.row));
-    if (verdict.fate !== "counts") judged.dropped.push(rowKey(verdict.row));
-    else {
-      judged.kept += 1;
-      yield verdict.row;
-    }
-  }
 }
 
 /** The records of the file keep their lines, so that findings still point to them. */

@@ -54,8 +54,8 @@ export function readStoredTexts(
   });
 }
 
-/** The rows of src/store/zone-rows.ts in the order of their keys: the file, the RRsets, the serial. */
-const ROWS = /^file (\d+) (\w+)\n(.*)serial (\d+) (\w{8})\n$/s;
+/** The rows of src/store/zone-rows.ts in the order of their keys: the file, the RRsets, the serial, its past. */
+const ROWS = /^file (\d+) (\w+)\n(.*)serial (\d+) (\w{8})\n(?:(?:staged|ttl) .*)?$/s;
 /** With a name that needs no escape, and without a base. */
 const RRSET = /r ([\w*./-]*\.) (\d+) \d+ 00(\w{8})(\w*)\n/y;
 /** Digits from the serial of a SOA to its end. */

@@ -308,6 +308,19 @@ export function digestOfFiles(digests: readonly Uint8Array[]): string {
   return Buffer.from(sha256(Buffer.concat(digests))).toString("hex");
 }
 
+/** The same without reading its records. */
+export function digestOfZoneFile(first: string): string {
+  const digests: Uint8Array[] = [];
+  const add = (file: string, outer: readonly string[]): number => {
+    const octets = digests.length > FILES_MAX || outer.includes(file) ? "" : readRegular(file);
+    if (typeof octets === "string") return 0;
+    digests.push(sha256(octets));
+    return lookAhead(octets, (path) => add(resolve(dirname(file), path), [...outer, file])).octets;
+  };
+  add(first, []);
+  return digestOfFiles(digests);
+}
+
 /** The zone of a file as it stands there, checked; nothing is built of it. Null: not to be used. */
 export function readZone(job: Omit<ZoneJob, "known" | "strict">): {
   readonly zone: { readonly value: ZoneValue; readonly index: ZoneIndex } | null;

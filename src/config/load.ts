@@ -33,6 +33,7 @@ import { suggestionText } from "../resource/suggest.ts";
 import type { PlainState } from "../resource/types.ts";
 import { writtenRows } from "../resource/written.ts";
 import { budgetFaults } from "../sign/budget.ts";
+import { exportMarkOf } from "./export-mark.ts";
 import { expandFolders } from "./folders.ts";
 import { NO_ACCESS } from "./node/api.ts";
 import { signingOf } from "./node/section.ts";
@@ -124,13 +125,14 @@ export function loadConfigText(
 
   const machine = options.machine ?? { hostName: hostname(), cpuCount: availableParallelism() };
   const node = decodeNode(ownRaw["node"], machine, resolvePath, ownPlaceOf);
-  const own = { raw: ownRaw, placeOf: ownPlaceOf, blocks, resolvePath, resolveZones: resolvePath };
+  const paths = { resolvePath, resolveZones: resolvePath };
+  const own = { raw: ownRaw, placeOf: ownPlaceOf, blocks, mark: exportMarkOf(octets), ...paths };
   const isShared = options.served === true && (node.node?.cluster ?? null) !== null;
   const stateFolder = node.node?.stateFolder ?? folder;
   const sections: Sections = isShared
     ? sharedSections(stateFolder, { ...own, file, octets }, faults, options.stagedFolder)
     : own;
-  const { raw, placeOf } = sections;
+  const { raw, placeOf, mark } = sections;
   if ((raw["zones"] ?? raw["zoneFolders"] ?? null) === null && !isOnlyNode(ownRaw)) {
     const detail = `the file ${value === null ? "is empty" : "has neither zones nor zoneFolders"}`;
     faults.push(fault("CONFIG_EMPTY", { file, line: 0, column: 0 }, detail));
@@ -160,7 +162,7 @@ export function loadConfigText(
   faults.sort(byPlace);
   if (node.node === null || hasError(faults)) return bad(firstOf(faults));
 
-  const state = { ...withCutNames(placed, sections.blocks), written: writtenRows(raw) };
+  const state = { ...withCutNames(placed, sections.blocks), written: writtenRows(raw), ...mark };
   const excess = budgetFaults(state, signingOf(node.node).variantsMax, placeOf);
   if (excess.length > 0) return bad(firstOf([...faults, ...excess]));
   const files = filesOf(resolve(file), node.node, state, folders.folders);

@@ -30,6 +30,7 @@ import {
   SHARED_LOADED,
   type Tree,
 } from "../revision/revision.ts";
+import { type ExportMark, exportMarkOf, withExportMark } from "./export-mark.ts";
 import { type CutBlock, parseConfig } from "./steer-cut.ts";
 import { octetsDigest } from "./text-digest.ts";
 import { parseYaml } from "./yaml.ts";
@@ -41,6 +42,7 @@ export interface Sections {
   readonly placeOf: PlaceOf;
   /** What was cut out of `raw`. */
   readonly blocks: readonly CutBlock[];
+  readonly mark: ExportMark;
   readonly resolvePath: (path: string) => string;
   /** For folders and patterns of zone files. */
   readonly resolveZones: (path: string) => string;
@@ -109,6 +111,7 @@ export function sharedSections(
     raw: (value ?? {}) as Sections["raw"],
     placeOf: placesOf(own.placeOf, placeOf),
     blocks,
+    mark: exportMarkOf(octets),
     resolvePath(path) {
       const shared = join(folder, path);
       return !isAbsolute(path) && existsSync(shared) ? shared : own.resolvePath(path);
@@ -150,7 +153,8 @@ function sharedFile(stateFolder: string): string {
  * Otherwise, as in JSON, the other sections are written anew.
  */
 export function withoutNode(text: string): string {
-  return partOf(text, text.replace(NODE_BLOCK, ""), (key) => key !== "node");
+  const shared = partOf(text, text.replace(NODE_BLOCK, ""), (key) => key !== "node");
+  return withExportMark(shared, exportMarkOf(Buffer.from(text)));
 }
 
 /** What `withoutNode` removes, as whole lines. */

@@ -238,6 +238,8 @@ export interface ZoneBasis {
   readonly rebase?: Rebase;
   /** The following are given only to the transfer thread. In a cluster: the revision in force. */
   readonly revision?: number | undefined;
+  /** Digest of another file of the zone that is being rolled out. */
+  readonly staged?: string | undefined;
   /** The file has changed since, and was refused. */
   readonly isStale?: boolean;
   /** Why later rows are not served. */
@@ -250,6 +252,10 @@ export interface Rebase {
   readonly fileSerial: number;
   /** Keys of the RRsets that give way to the file. */
   readonly dropped: readonly string[] | "all";
+  /** Other rows of the zone to write, with values in Base64. Not given by version 0.3.0. */
+  readonly puts?: readonly (readonly [key: string, value: string | null])[];
+  /** RRsets are among them. */
+  readonly isMerged?: boolean;
 }
 
 /** How one secondary fares. Times are milliseconds of UNIX time. */

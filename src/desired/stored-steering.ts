@@ -6,7 +6,7 @@ import { type Fault, fault } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import type { NodeConfig } from "../config/node.ts";
 import { placeSite } from "../config/site.ts";
-import { plainState } from "../resource/changes.ts";
+import { apexOf, plainState } from "../resource/changes.ts";
 import { type CombineContext, withCombined } from "../resource/overlay/combine.ts";
 import { conflictLines, type Merged, merge } from "../resource/overlay/merge.ts";
 import { viewOfFiles } from "../resource/overlay/view.ts";
@@ -16,6 +16,7 @@ import { openStoreReader, type StoreReader } from "../store/reader.ts";
 import { readOverrides } from "../store/steering-rows.ts";
 import { defaultCountryFile } from "../system/default-country.ts";
 import type { LastGood } from "../threads/messages.ts";
+import { type Exported, isDeleted } from "./exported-zones.ts";
 import { createStoredZones } from "./stored-zones.ts";
 
 /** `node` is asked each time, since a reload may change the location of the server. */
@@ -41,6 +42,11 @@ export interface Stored {
   readonly merged: Merged | null;
   /** Of a zone of the API. */
   settingsOf(apex: string): ZoneSettings | null;
+  exportedOf(apex: string): Exported | undefined;
+  /** Zones of the files that the API has deleted. It may have made them again. */
+  readonly deleted: readonly string[];
+  /** Settings of zones that give way to these files. */
+  readonly overridden: readonly string[];
 }
 
 /** Throws if the store cannot be read. */
@@ -58,11 +64,19 @@ export function readStored(configFile: string, loaded: LastGood, reader: StoreRe
   });
   const state = plainState(zones.extend(loaded.state));
   const settingsOf = (apex: string) => zones.rowOf(apex)?.settings ?? null;
+  const ofZones = {
+    settingsOf,
+    exportedOf: (apex: string) => zones.rowOf(apex)?.exported,
+    deleted: loaded.state.zones
+      .map(apexOf)
+      .filter((apex) => isDeleted(loaded.state, zones.rowOf(apex))),
+    overridden: [...zones.unsettled.keys()].flatMap(zones.overriddenOf),
+  };
   const overrides = readOverrides(reader);
-  if (overrides.rows.size === 0) return { state, merged: null, settingsOf };
+  if (overrides.rows.size === 0) return { state, merged: null, ...ofZones };
   const context = combineContext(configFile, () => node);
   const merged = merge(viewOfFiles(state), overrides, revision, context);
-  return { state: plainState(withCombined(state, merged)), merged, settingsOf };
+  return { state: plainState(withCombined(state, merged)), merged, ...ofZones };
 }
 
 /** The same from a state folder, with a warning for each change by API that these files override. */
@@ -75,9 +89,12 @@ export function withStored(
     fault("CONFIG_OVERRIDE", { file: resolve(configFile), line: 0, column: 0 }, detail);
   const reader = openStoreReader(stateFolder);
   try {
-    const { state, merged } = reader.consistently(() => readStored(configFile, loaded, reader));
+    const { state, merged, deleted, overridden } = reader.consistently(() =>
+      readStored(configFile, loaded, reader),
+    );
     const lines = merged === null ? [] : [...merged.overridden, ...conflictLines(merged)];
-    return { state, faults: lines.map(warn) };
+    const unserved = deleted.map((apex) => `the zone ${apex} of the files was deleted by API`);
+    return { state, faults: [...unserved, ...overridden, ...lines].map(warn) };
   } catch (error) {
     const detail = `the changes by API in ${stateFolder} cannot be read: ${reasonOf(error)}`;
     return { state: loaded.state, faults: [warn(detail)] };

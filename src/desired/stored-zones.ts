@@ -4,8 +4,8 @@
  * its settings. Its records are other rows (src/store/zone-rows.ts).
  *
  * Invariants
- *   A1  While the files name a zone, its row adds nothing. The API cannot create a zone that they
- *       name, so the files are always the later change.
+ *   A1  While the files name a zone, its settings are theirs. The API cannot create a zone that they
+ *       name. exported-zones.ts has the exceptions.
  *   A2  The work for a changed row does not depend on the number of zones.
  *   A3  A store that cannot be read removes no zone. At a start the zones of the saved table stay,
  *       closed to transfers and updates.
@@ -28,7 +28,16 @@ import {
   type ZoneSettings,
 } from "../resource/zone-settings.ts";
 import type { StoreReader } from "../store/reader.ts";
+import { type Write } from "../store/transaction.ts";
 import type { Log } from "../telemetry/log.ts";
+import {
+  changedFields,
+  overriddenIn,
+  settleHome,
+  withFields,
+  type ZoneHome,
+  zoneOfFiles,
+} from "./exported-zones.ts";
 import type { StoreChanges } from "./store.ts";
 
 /** The key of a row is the apex. */
@@ -40,9 +49,7 @@ const COPIES_FOLDER = "zones/api";
 /** Read at once. The garbage of a page dies young. */
 const PAGE_ROWS = 2000;
 
-export interface StoredZone {
-  /** Null for a zone of the files or of a catalog, which has only attributes here. */
-  readonly settings: ZoneSettings | null;
+export interface StoredZone extends ZoneHome {
   /** Kept for clients; they mean nothing to the server. */
   readonly attributes: Readonly<Record<string, string>>;
   /** A4. Of a secondary: a random part of the name of its file. */
@@ -50,6 +57,19 @@ export interface StoredZone {
 }
 
 export const encodeStoredZone = (row: StoredZone): Uint8Array => Buffer.from(JSON.stringify(row));
+
+/** Deletes a row that says nothing. */
+export function putStoredZone(apex: string, row: StoredZone): Write {
+  const { settings, exported, deletedUntil, attributes } = row;
+  const isEmpty =
+    (settings ?? exported ?? deletedUntil) === undefined && Object.keys(attributes).length === 0;
+  return {
+    kind: "put",
+    scope: ZONES_SCOPE,
+    key: apex,
+    value: isEmpty ? null : encodeStoredZone(row),
+  };
+}
 
 const decoder = new TextDecoder();
 export const decodeStoredZone = (value: Uint8Array): StoredZone =>
@@ -60,9 +80,17 @@ export interface StoredZones {
   extend(state: DesiredState): DesiredState;
   /** Takes changes of the store, or reads it again after a failure. True if a row is another now. */
   take(changes: StoreChanges): boolean;
+  /** As it counts beside the files. */
   rowOf(apex: string): StoredZone | undefined;
-  /** A1: zones with settings here that the files name. */
-  readonly shadowed: ReadonlySet<string>;
+  /** By apex: the rows that the files have changed, as the store is to get them. */
+  readonly unsettled: ReadonlyMap<string, StoredZone>;
+  /** What the files override of a row that is unsettled. */
+  overriddenOf(apex: string): readonly string[];
+  /** Other files with the exported zones as they would be, and what they would override. */
+  preview(next: DesiredState): {
+    readonly state: DesiredState;
+    readonly overridden: readonly string[];
+  };
   /** What extend() gave is in force. Gives the files of secondaries that are gone. */
   handedOn(): readonly string[];
   warnings(): readonly string[];
@@ -87,7 +115,7 @@ interface State extends StoredZonesOptions {
   last: { readonly given: DesiredState; readonly state: DesiredState } | null;
   /** By the text of the settings: zones with equal ones share the result. */
   readonly decoded: Map<string, DecodedSettings>;
-  readonly shadowed: Set<string>;
+  readonly unsettled: Map<string, StoredZone>;
   /** By apex: a reference that the configuration lacks by now. */
   readonly broken: Map<string, string>;
   readonly forgotten: string[];
@@ -106,7 +134,7 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
     fresh: new Set(),
     last: null,
     decoded: new Map(),
-    shadowed: new Set(),
+    unsettled: new Map(),
     broken: new Map(),
     forgotten: [],
   };
@@ -119,8 +147,10 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
         own.filter(({ key, value }) => put(s, key, value && decodeStoredZone(value))).length > 0
       );
     },
-    rowOf: (apex) => s.rows.get(apex),
-    shadowed: s.shadowed,
+    rowOf: (apex) => s.unsettled.get(apex) ?? s.rows.get(apex),
+    unsettled: s.unsettled,
+    overriddenOf: (apex) => overriddenIn(s.last!.given, apex, s.rows.get(apex)!),
+    preview: (next) => preview(s, next),
     handedOn: () => s.forgotten.splice(0),
     brokenBy: (next) => brokenBy(s, next),
     warnings() {
@@ -132,13 +162,37 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
   };
 }
 
+function preview(s: State, next: DesiredState): ReturnType<StoredZones["preview"]> {
+  const trial: State = { ...s, decoded: new Map(), unsettled: new Map(), broken: new Map() };
+  const rows = [...s.rows].filter(
+    ([apex, row]) => row.exported || row.deletedUntil !== undefined || s.unsettled.has(apex),
+  );
+  const overridden = rows.flatMap(([apex, row]) => {
+    const wasDeleted =
+      row.settings === null &&
+      s.last !== null &&
+      zoneAt(s.last.given, apex) &&
+      !zoneAt(s.last.state, apex);
+    if (wasDeleted && zoneOfFiles(next, apex, row))
+      return `the zone ${apex}, deleted by API, returns with the files`;
+    return overriddenIn(next, apex, row);
+  });
+  const changes = changesFor(
+    trial,
+    next,
+    rows.map(([apex]) => apex),
+  );
+  return { state: { ...next, zones: withChanges(next.zones, changes, apexOf) }, overridden };
+}
+
 function brokenBy(s: State, next: DesiredState): readonly string[] {
   const parts = ["keys", "remotes", "signing"] as const;
   const ids = (state?: DesiredState) => parts.map((part) => state?.[part]?.map(({ id }) => id));
   if (sameValue(ids(s.last?.given), ids(next))) return [];
   const errors = new Map<string, string | undefined>();
-  return [...s.rows].flatMap(([apex, { settings }]) => {
-    if (settings === null || s.broken.has(apex) || zoneAt(next, apex)) return [];
+  return [...s.rows].flatMap(([apex, row]) => {
+    const settings = ownSettings(next, apex, settleHome(next, apex, row));
+    if (settings === null || s.broken.has(apex)) return [];
     const text = textOf(settings);
     if (!errors.has(text)) errors.set(text, decodeSettings(settings, next).errors[0]?.detail);
     const error = errors.get(text);
@@ -192,6 +246,7 @@ function put(s: State, apex: string, row: StoredZone | null): boolean {
   }
   if (row === null) s.rows.delete(apex);
   else s.rows.set(apex, row);
+  s.unsettled.delete(apex);
   s.fresh.add(apex);
   return true;
 }
@@ -222,43 +277,54 @@ function extend(s: State, given: DesiredState): DesiredState {
   if (last === null && fresh.size === 0) return given;
   if (last?.given === given && fresh.size === 0) return last.state;
   if (last !== null) noteChanges(s, last.given, given);
+  const zones = withChanges((last?.state ?? given).zones, changesFor(s, given, fresh), apexOf);
+  fresh.clear();
+  s.last = { given, state: { ...given, zones } };
+  return s.last.state;
+}
+
+function changesFor(s: State, given: DesiredState, apexes: Iterable<string>) {
   const removed: string[] = [];
   const put: Zone[] = [];
-  for (const apex of fresh) {
+  for (const apex of apexes) {
     const zone = zoneOf(s, given, apex);
     if (zone === undefined) removed.push(apex);
     else put.push(zone);
   }
-  fresh.clear();
-  const zones = withChanges((last?.state ?? given).zones, { removed, put }, apexOf);
-  s.last = { given, state: { ...given, zones } };
-  return s.last.state;
+  return { removed, put };
 }
 
 /** Notes the zones that another configuration concerns. */
 function noteChanges(s: State, before: DesiredState, given: DesiredState): void {
   const { removed, put } = zoneChanges(before, given);
   for (const apex of [...removed, ...put.map(apexOf)]) s.fresh.add(apex);
-  const parts = ["keys", "remotes", "signing", "zoneDefaults"] as const;
+  const parts = ["keys", "remotes", "signing", "zoneDefaults", "exportNumber"] as const;
   if (parts.every((part) => sameValue(before[part], given[part]))) return;
   s.decoded.clear();
   for (const apex of s.rows.keys()) s.fresh.add(apex);
 }
 
+/** A1. Null if all settings come from the files. */
+function ownSettings(given: DesiredState, apex: string, row: StoredZone): ZoneSettings | null {
+  if (zoneOfFiles(given, apex, row) === undefined) return row.settings;
+  return changedFields(row.exported).length > 0 ? row.exported!.settings : null;
+}
+
 function zoneOf(s: State, given: DesiredState, apex: string): Zone | undefined {
-  const row = s.rows.get(apex);
-  const ofFiles = zoneAt(given, apex);
-  s.shadowed.delete(apex);
+  const stored = s.rows.get(apex);
+  const ofFiles = zoneOfFiles(given, apex, stored);
+  s.unsettled.delete(apex);
   s.broken.delete(apex);
-  if (!row?.settings) return ofFiles;
-  if (ofFiles !== undefined) {
-    // A1
-    if (row !== CLOSED) s.shadowed.add(apex);
-    return ofFiles;
-  }
-  const { transfer, strict, dnssec, errors } = decodeOnce(s, row.settings, given);
+  if (stored === undefined) return ofFiles;
+  const row = stored === CLOSED ? stored : settleHome(given, apex, stored);
+  if (row !== stored) s.unsettled.set(apex, row);
+  const settings = ownSettings(given, apex, row);
+  if (settings === null) return ofFiles;
+  const decoded = decodeOnce(s, settings, given);
+  const { transfer, strict, dnssec, errors } = decoded;
   if (errors.length > 0) s.broken.set(apex, errors[0]!.detail);
-  const zone: Zone = hasPrimaries(row.settings)
+  if (ofFiles !== undefined) return withFields(ofFiles, decoded, changedFields(row.exported));
+  const zone: Zone = hasPrimaries(settings)
     ? { apex, file: fileOf(s, apex, row), steered: NONE, transfer, strict, isFromApi: true }
     : { apex, file: "", steered: NONE, transfer, strict, isFromApi: true, isFromStore: true };
   return dnssec === undefined ? zone : { ...zone, dnssec };

@@ -1,11 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Says how far the rows of each zone are served, and what the next change of a zone can be prepared against. */
+
+import { remembered } from "../base/remembered.ts";
+import { digestOfZoneFile } from "../compile/zone.ts";
 import type { ZoneBasis } from "../dataplane/transfer-link.ts";
 import type { StoreChanges } from "../desired/store.ts";
 import { uncompiledText } from "../desired/unserved-text.ts";
 import { refusalOf } from "../reconcile/serving.ts";
 import { isReplaced } from "../reconcile/zone-work.ts";
-import { isPrimary } from "../resource/roles.ts";
+import { zoneAt } from "../resource/changes.ts";
+import { hasOwnFile, isPrimary } from "../resource/roles.ts";
+import { type DesiredState, type Zone } from "../resource/types.ts";
 import type { Lag } from "../store/progress.ts";
 import { zoneScope } from "../store/zone-rows.ts";
 import { reloadZone } from "./parts.ts";
@@ -25,6 +30,8 @@ export interface ServedRows {
   lags(): readonly Lag[];
   /** What a change of the zone can be prepared against, or why there is nothing, in words. */
   basisOf(apex: string): Promise<ZoneBasis | string>;
+  /** The zones of the revision that is being rolled out; null if there is none. */
+  stage(zones: Pick<DesiredState, "zones"> | null): void;
   /** The basis of the version in force, if it is known. */
   served(apex: string): ZoneBasis | null;
   /** Zones that are served from another file than their rows belong to. */
@@ -44,16 +51,25 @@ const QUICK_OWNERS_MAX = 5000;
 
 export function createServedRows(s: RowParts): ServedRows {
   const behind = () => s.queue.works.values().filter(({ rows }) => rows !== null);
+  let staged: Pick<DesiredState, "zones"> | null = null;
   return {
     changed: (changes) => takeChanges(s, changes),
     lags: () => Array.from(behind(), (work) => lagOf(s, work)),
-    basisOf: (apex) => askBasis(s, apex),
+    async basisOf(apex) {
+      const basis = await askBasis(s, apex);
+      const next = staged && zoneAt(staged, apex);
+      if (typeof basis === "string" || !next || !hasOwnFile(next)) return basis;
+      return digestOf(next) === basis.file ? basis : { ...basis, staged: digestOf(next) };
+    },
+    stage: (zones) => void (staged = zones),
     served: (apex) => s.bases.served.get(apex) ?? null,
     unsettled: s.bases.unsettled,
     early: () => Array.from(s.queue.works.values().filter(isEarly), ({ apex }) => apex),
     onBasis: s.bases.onServed,
   };
 }
+
+const digestOf = remembered(({ file }: Zone) => digestOfZoneFile(file));
 
 const isEarly = (work: Work | undefined): boolean => work?.blocked?.by === "revision";
 

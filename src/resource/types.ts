@@ -540,6 +540,8 @@ export interface DesiredState {
   readonly zones: SortedList<Zone>;
   /** What the files say. Not given: unknown, as in a state that was kept by an older release. */
   readonly written?: readonly WrittenRow[];
+  /** Of the export that the files come from. Not given: of none. */
+  readonly exportNumber?: number;
   /** Not given: none. */
   readonly catalogs?: readonly ProducedCatalog[];
   /** The fields of this section, for zones that are made by API. Not given: none. */

@@ -37,7 +37,7 @@ export interface Merged {
 
 const SINGLE_TYPES: readonly number[] = [Type.SOA, Type.CNAME, Type.DNAME];
 
-export const isSingleType = (type: number): boolean => SINGLE_TYPES.includes(type);
+const isSingleType = (type: number): boolean => SINGLE_TYPES.includes(type);
 
 /** `stored`: the rows of this owner that count. `journalWins`: over them; a file always wins. */
 export function mergeOwner(

@@ -14,7 +14,7 @@ import {
 import { RowMap } from "../resource/overlay/row-map.ts";
 import { canonicalText, isMapping, writtenSections } from "../resource/written.ts";
 import type { StoreReader } from "./reader.ts";
-import type { Row, Write } from "./transaction.ts";
+import type { Put, Row } from "./transaction.ts";
 
 export const STEERING_SCOPE = "steering";
 const COPY = "copy ";
@@ -71,7 +71,7 @@ function createParser(): (value: Uint8Array) => unknown {
   };
 }
 
-export type Put = Extract<Write, { readonly kind: "put" }>;
+export type { Put };
 
 /** Puts `rows`, and makes the copies equal to `copies`. Leaves out what the store has already. */
 export function steeringWrites(

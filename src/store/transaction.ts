@@ -34,6 +34,8 @@ export type Write =
   /** Deletes all rows of a scope, or those whose keys begin with `prefix`, whatever they are by then. */
   | { readonly kind: "clear"; readonly scope: string; readonly prefix?: string };
 
+export type Put = Extract<Write, { readonly kind: "put" }>;
+
 export interface Transaction {
   /** The version of the store that it was prepared against. */
   readonly base: number;

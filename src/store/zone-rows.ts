@@ -6,6 +6,8 @@
  *   serial              a counter: the serial that is served
  *   r <owner> <type>    an RRset, and the digest of what the file said for it (its base)
  *
+ * zone-past.ts has further rows, which matter only when the file changes.
+ *
  * Invariants
  *   R1  A zone has both `file` and `serial`, or no rows at all.
  *   R2  A transaction that writes an RRset writes `serial` too. So reading that row is reading the zone.
@@ -21,7 +23,7 @@ import { get16, get32 } from "../dns/sink.ts";
 import type { RRset } from "../zone/records.ts";
 import { soaSerial, soaWithSerial } from "../zone/serial.ts";
 import type { StoreReader } from "./reader.ts";
-import { decodeCounter, encodeCounter, type Key, type Write } from "./transaction.ts";
+import { decodeCounter, encodeCounter, type Key, type Put, type Write } from "./transaction.ts";
 
 export const ZONE_SCOPES = "zone/";
 export const FILE_KEY = "file";
@@ -77,7 +79,7 @@ function withoutSerial({ type, rdatas }: RRset): readonly Uint8Array[] {
 }
 
 /** size of the base 1 │ base │ TTL 4 │ for each record: size 2, RDATA */
-function encodeRRset(row: RRsetRow): Uint8Array {
+export function encodeRRset(row: RRsetRow): Uint8Array {
   const base = Buffer.from(row.base, "hex");
   const rdatas = withoutSerial(row);
   const value = Buffer.alloc(rdatas.reduce((sum, one) => sum + 2 + one.length, 5 + base.length));
@@ -107,7 +109,7 @@ export function decodeRRset(row: { readonly key: string; readonly value: Uint8Ar
 }
 
 /** R3: an RRset that neither the file nor the row has needs no row. */
-export function putRRset(scope: string, row: RRsetRow): Write {
+export function putRRset(scope: string, row: RRsetRow): Put {
   const isNothing = row.base === "" && row.rdatas.length === 0;
   return { kind: "put", scope, key: rowKey(row), value: isNothing ? null : encodeRRset(row) };
 }

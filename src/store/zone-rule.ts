@@ -1,20 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * How the rows of a zone and its file agree: for each RRset the later change wins.
+ * How the rows of a zone and a changed file agree: each RRset is merged three ways (zone-merge.ts).
  *
- * A row was written after what its base stands for. So if the file says something else now, the file
- * is later. A row was also checked against its neighbours, so if it now stands beside a CNAME of the
- * file, or is a CNAME beside records of the file, the file is later too.
+ * Invariants
+ *   file-wins-conflicts  Also if a row cannot stand beside a CNAME of the file, or is a CNAME beside its
+ *       records. Only a row that was written during the rollout of that file wins its own RRset.
+ *   unseen-stays  A change that a file has taken up, as an export does, returns with a file whose serial is
+ *       lower: the author of that one has not seen it, and so has not removed it.
  */
 import { Type, typeText } from "../dns/iana.ts";
 import { equalName, nameToText } from "../dns/names.ts";
 import { standsBesideCname } from "../zone/findings.ts";
 import { rrsetEnd, rrsetValue, type ZoneIndex } from "../zone/owner-index.ts";
 import type { RRset } from "../zone/records.ts";
-import { serialNewer } from "../zone/serial.ts";
+import { serialNewer, soaSerial } from "../zone/serial.ts";
 import type { ZoneValue } from "../zone/value.ts";
 import { nextCount } from "./transaction.ts";
-import { baseOf, type RRsetRow, type ZoneHead } from "./zone-rows.ts";
+import { mergeRRset, squashRows } from "./zone-merge.ts";
+import { NO_PAST, type Taken, type ZonePast } from "./zone-past.ts";
+import { baseOf, nameOfKey, ownerKeys, type RRsetRow, rowKey, type ZoneHead } from "./zone-rows.ts";
 
 export interface ScannedFile {
   readonly value: ZoneValue;
@@ -22,39 +26,141 @@ export interface ScannedFile {
 }
 
 export interface Verdict {
+  /** The change. If it counts: merged with the file, which is its base now. */
   readonly row: RRsetRow;
-  /** counts: the row is served. absorbed: the file says the same. overridden: the file wins. */
+  /** counts: the row is served. absorbed: the file has the change. overridden: the file wins. */
   readonly fate: "counts" | "absorbed" | "overridden";
+  /** The change has lost its TTL to the file, and nothing else. */
+  readonly lostTtl?: number | undefined;
+  /** The row as the store has it. Not given for a change that a file had taken up. */
+  readonly stored?: RRsetRow | undefined;
+  /** What files have taken up of this RRset. Not given: as before. */
+  readonly taken?: readonly Taken[] | undefined;
 }
 
-/** What becomes of each row beside a changed file. Rows of one owner come next to each other. */
-export function* judgeRows(file: ScannedFile, rows: Iterable<RRsetRow>): Generator<Verdict> {
-  const isSigned = isSignedFile(file);
+interface Judging extends ZonePast {
+  readonly file: ScannedFile;
+  readonly isSigned: boolean;
+  /** As it is written; null for a zone without a file. */
+  readonly serial: number | null;
+}
+
+/** Changes of one RRset that are remembered apart. The oldest ones become one. */
+const TAKEN_MAX = 8;
+
+/** What becomes of each change beside a changed file. Rows of one owner come next to each other. */
+export function* judgeRows(
+  file: ScannedFile,
+  rows: Iterable<RRsetRow>,
+  past = NO_PAST,
+): Generator<Verdict> {
+  const j: Judging = { ...past, file, isSigned: isSignedFile(file), serial: serialIn(file) };
+  const takenAt = Map.groupBy(past.taken.keys(), (key) => key.slice(0, key.lastIndexOf(" ") + 1));
+  for (const group of byOwner(rows)) {
+    const prefix = ownerKeys(group[0]!.owner);
+    yield* judgeOwner(j, group, takenAt.get(prefix) ?? []);
+    takenAt.delete(prefix);
+  }
+  for (const keys of takenAt.values()) yield* judgeOwner(j, [], keys);
+}
+
+function* byOwner(rows: Iterable<RRsetRow>): Generator<RRsetRow[]> {
   let group: RRsetRow[] = [];
   for (const row of rows) {
     if (group.length > 0 && !equalName(group[0]!.owner, row.owner)) {
-      yield* judgeOwner(file, group, isSigned);
+      yield group;
       group = [];
     }
     group.push(row);
   }
-  if (group.length > 0) yield* judgeOwner(file, group, isSigned);
+  if (group.length > 0) yield group;
 }
 
-function judgeOwner(file: ScannedFile, rows: readonly RRsetRow[], isSigned: boolean): Verdict[] {
-  const inFile = rrsetsAt(file, rows[0]!.owner);
-  const verdicts = rows.map((row): Verdict => {
-    const now = baseOf(inFile.find(({ type }) => type === row.type) ?? null);
-    if (now === baseOf(row)) return { row, fate: "absorbed" };
-    return { row, fate: now === row.base && !isSigned ? "counts" : "overridden" };
+function judgeOwner(
+  j: Judging,
+  rows: readonly RRsetRow[],
+  takenKeys: readonly string[],
+): Verdict[] {
+  const { owner } = rows[0] ?? nameOfKey(takenKeys[0]!);
+  const inFile = rrsetsAt(j.file, owner);
+  const stored = new Map(rows.map((row) => [rowKey(row), row]));
+  const verdicts = [...new Set([...stored.keys(), ...takenKeys])].map((key) => {
+    const { type } = stored.get(key) ?? nameOfKey(key);
+    const { ttl = 0, rdatas = [] } = inFile.find((one) => one.type === type) ?? {};
+    return judgeRRset(j, key, stored.get(key), { owner, type, ttl, rdatas });
   });
   const isReplaced = ({ type }: RRset): boolean =>
     verdicts.some(({ row, fate }) => fate === "counts" && row.type === type);
   const served = inFile.filter((one) => !isReplaced(one));
-  return verdicts.map(({ row, fate }) => {
-    const clashes = row.rdatas.length > 0 && served.some(({ type }) => excludes(type, row.type));
-    return { row, fate: fate === "counts" && clashes ? "overridden" : fate };
+  // A change that returns was not checked against the rows that were written since.
+  const newer = verdicts.flatMap(({ row, fate, stored }) =>
+    stored && fate === "counts" ? row : [],
+  );
+  return verdicts.map((verdict): Verdict => {
+    const { row, fate } = verdict;
+    const clashes = (one: RRset): boolean =>
+      row.rdatas.length > 0 && one.rdatas.length > 0 && excludes(one.type, row.type);
+    const isLost = j.isSigned || served.some(clashes) || (!verdict.stored && newer.some(clashes));
+    return fate === "counts" && isLost
+      ? { ...verdict, fate: "overridden", lostTtl: undefined }
+      : verdict;
   });
+}
+
+function judgeRRset(j: Judging, key: string, stored: RRsetRow | undefined, inFile: RRset): Verdict {
+  const { serial, ttls } = j;
+  const before = j.taken.get(key) ?? [];
+  const said = baseOf(inFile);
+  const unseen = before.filter((one) => serial === null || serialNewer(one.serial, serial));
+  const changes = [...unseen.map(({ row }) => row), ...(stored ? [stored] : [])];
+  if (changes.length === 0) {
+    // What a later file has removed on purpose must not return with a serial that falls by accident.
+    const { row } = before.at(-1)!;
+    const isUndone =
+      said !== baseOf(row) && (said === "" || before.some((one) => one.row.base === said));
+    return { row, fate: "absorbed", taken: isUndone ? [] : undefined };
+  }
+  const change = stored?.base === said ? stored : squashRows(changes, ttls);
+  const verdict = judgeChange(
+    change,
+    inFile,
+    ttls,
+    (serial === null && unseen.length > 0) || j.later.has(key),
+  );
+  const taken = before.filter((one) => !unseen.includes(one));
+  // A zone of the API has to return whole, whatever its first file says.
+  const isTaken = verdict.fate === "absorbed" || (j.isOfApi && said !== "");
+  if (isTaken && serial !== null && baseOf(change) !== change.base)
+    taken.push({ serial, row: change });
+  else if (unseen.length === 0) return { ...verdict, stored };
+  if (taken.length > TAKEN_MAX) {
+    taken.splice(0, 2, { ...taken[0]!, row: squashRows([taken[0]!.row, taken[1]!.row], ttls) });
+  }
+  return { ...verdict, stored, taken };
+}
+
+function judgeChange(
+  row: RRsetRow,
+  inFile: RRset,
+  ttls: readonly number[],
+  wins: boolean,
+): Verdict {
+  const { rrset, conflict } = mergeRRset(row, inFile, ttls, wins ? "row" : "other");
+  if (conflict === "data" && !wins) return { row, fate: "overridden" };
+  const lostTtl = conflict === "ttl" && !wins ? row.ttl : undefined;
+  const base = baseOf(inFile);
+  if (baseOf(rrset) === base) return { row, fate: "absorbed", lostTtl };
+  return {
+    row: rrset === row && base === row.base ? row : { ...rrset, base },
+    fate: "counts",
+    lostTtl,
+  };
+}
+
+/** Null without a SOA. */
+export function serialIn(file: ScannedFile): number | null {
+  const soa = rrsetsAt(file, file.value.apex).find(({ type }) => type === Type.SOA);
+  return soa === undefined ? null : soaSerial(soa.rdatas[0]!);
 }
 
 /** Whether one name cannot have both types (RFC 2181 §10.1). */
@@ -85,16 +191,14 @@ export function rrsetsAt({ value, index }: ScannedFile, owner: Uint8Array): RRse
   return found;
 }
 
-/** The RRsets that were changed at run time and that this file overrides, as "name TYPE". */
-export function overriddenBy(file: ScannedFile, rows: Iterable<RRsetRow>): string[] {
-  const names: string[] = [];
-  for (const one of judgeRows(file, rows)) if (isOverride(one)) names.push(rrsetText(one.row));
-  return names;
+/** Whether the file wins a conflict, if only about the TTL. */
+export function isOverride({ fate, lostTtl }: Verdict): boolean {
+  return fate === "overridden" || lostTtl !== undefined;
 }
 
-/** A row that says what the file said before holds no change that could be lost. */
-export function isOverride({ row, fate }: Verdict): boolean {
-  return fate === "overridden" && baseOf(row) !== row.base;
+/** "name TYPE", and the TTL if nothing else is lost. */
+export function overrideText({ row, lostTtl }: Verdict): string {
+  return lostTtl === undefined ? rrsetText(row) : `${rrsetText(row)} (only the TTL ${lostTtl})`;
 }
 
 export const rrsetText = ({ owner, type }: Pick<RRset, "owner" | "type">): string =>

@@ -21,6 +21,8 @@ export const ABILITIES = [
   "health",
   /** Sends the `host` of a probe to a CNAME target. The saved health of such a target is under that host. */
   "target-host",
+  /** Reads what the API has changed of the settings of exported zones, and which ones it has deleted. */
+  "exported-zones",
 ] as const;
 
 export type Ability = (typeof ABILITIES)[number];

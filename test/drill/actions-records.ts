@@ -145,7 +145,7 @@ export const recordActions: readonly Row[] = [
       const served = await askText(server.host.v4, EDITED);
       if (served !== edition && served !== "TIMEOUT") {
         const seen = `${server.name}: ${EDITED} is "${served}", not "${edition}"`;
-        throw new Broken("D2", "the later change of an RRset wins", seen);
+        throw new Broken("D2", "the file wins a conflict about the data of an RRset", seen);
       }
       const last = await put(world, server, EDITED, `w${dice.seed()}`);
       if (last.result === "failed") world.model.doubtful.set(EDITED, []);

@@ -33,7 +33,7 @@ test("export", async (t) => {
   site.write("secret", Buffer.alloc(32, 7).toString("base64"));
   site.write("zones/example.org.zone", zoneText(1, "plain A 192.0.2.7"));
   site.write("zones/example.net.zone", zoneText(1, "* A 192.0.2.8 ; a comment"));
-  const server = await startTestDaemon(site);
+  let server = await startTestDaemon(site);
   const send = async (path: string, method: string, body: object) => {
     const reply = await server.api(`/api/v1/${path}`, method, body);
     assert.ok(reply.status < 300, reply.text);
@@ -68,6 +68,11 @@ test("export", async (t) => {
   const expected = ['"new"', "ns.example.com.", "192.0.2.2", "", "192.0.2.2", "192.0.2.2"];
   assert.deepEqual(await answers(), expected);
 
+  const before = ["zones/example.org.zone", "azimuth.yaml"].map(
+    (name) => [name, read(name)] as const,
+  );
+  const reload = async () => assert.equal((await server.api("/api/v1/reload", "POST")).status, 200);
+
   await t.test("a new folder passes the check, and keeps the comments", async () => {
     for (const args of [
       ["export", "out"],
@@ -94,5 +99,42 @@ test("export", async (t) => {
       return "config" in report && report.resources + report.zones === 0;
     });
     assert.equal(read("again/azimuth.yaml"), read("out/azimuth.yaml"));
+  });
+
+  const SETTINGS = "zones/api.example/settings";
+  const changed = { ...settings, allowTransfer: ["127.0.0.1"] };
+  await t.test("the settings of an exported zone can be changed, and are exported", async () => {
+    await send(SETTINGS, "PUT", { settings: changed });
+    assert.deepEqual((await server.api(`/api/v1/${SETTINGS}`)).body.settings, changed);
+    exportFiles(site.configFile, site.path("again"), true);
+    assert.match(read("again/azimuth.yaml"), /^# azimuth export 2:.*allowTransfer/s);
+  });
+
+  await t.test(
+    "the files from before the export keep all changes, after a restart too",
+    async () => {
+      await server.stop();
+      for (const [name, text] of before) site.write(name, text);
+      server = await startTestDaemon(site);
+      await reload();
+      await send("zones/api.example/records/api.example/TXT", "PUT", { data: ["back"] });
+      assert.deepEqual(await answers(), expected);
+      const { body } = await server.api(`/api/v1/${SETTINGS}`);
+      assert.deepEqual([body.origin, body.settings], ["api", changed]);
+    },
+  );
+
+  await t.test("an exported zone can be deleted, and made again", async () => {
+    exportFiles(site.configFile, site.folder, true);
+    await reload();
+    const deleted = await server.api("/api/v1/zones/api.example", "DELETE");
+    assert.ok(deleted.status < 300, deleted.text);
+    await reload();
+    assert.deepEqual(await ask(server.v4, "api.example", "NS"), []);
+    exportFiles(site.configFile, site.path("again"), true);
+    assert.doesNotMatch(read("again/azimuth.yaml"), /api\.example/);
+    await send("zones", "POST", { zone: "api.example", nameservers: ["new.example.com."] });
+    assert.deepEqual(await ask(server.v4, "api.example", "NS"), ["new.example.com."]);
+    assert.deepEqual(await ask(server.v4, "api.example", "MX"), []);
   });
 });

@@ -68,13 +68,17 @@ async function open(t: TestContext) {
     async runAlone(name: string, serial: number, commands: readonly string[]): Promise<void> {
       const joined = readFileSync(cluster.config(name), "utf8");
       const alone = joined.replace(/ {2}cluster:\n( {4}.*\n)*/, "");
-      writeFileSync(cluster.config(name), alone + stringify(FILES));
+      const own = stringify({
+        ...FILES,
+        zones: { ...FILES.zones, "own.example": { file: "a.zone" } },
+      });
+      writeFileSync(cluster.config(name), alone + own);
       writeFileSync(join(cluster.folder(name), "a.zone"), zoneText(serial, "www A 192.0.2.44"));
       cluster.start(name);
       await until("it is ready", async () => (await api(name, "GET", "/readyz")).status === 200);
       for (const line of commands) await verb(name, line);
       await cluster.end(name, "SIGTERM");
-      writeFileSync(cluster.config(name), joined + stringify(FILES));
+      writeFileSync(cluster.config(name), joined + own);
       cluster.start(name);
       await until("it answers", () => dynamicZone(at(name), "a").serial());
     },
@@ -101,6 +105,7 @@ test("servers join a cluster", { skip: skipTls }, async (t) => {
   await t.test("a follower lists its changes, and keeps its serial", () => follower(world));
   await t.test("dynamic records are steered by all, and go with their zone", () => dynamics(world));
   await t.test("a revision by API that breaks a resource needs force", () => revision(world));
+  await t.test("an export and its rollback take nothing from the API", () => exported(world));
 });
 
 async function member(world: World): Promise<void> {
@@ -131,7 +136,7 @@ async function member(world: World): Promise<void> {
     const lost = await world.hasJoined("ns2");
     assert.match(
       lost,
-      /^www\.a\.example\. \d+ IN A 192\.0\.2\.45\n; steering endpoints spare c: .*9.*\n$/m,
+      /^www\.a\.example\. \d+ IN A 192\.0\.2\.45\n; the zone own\.example\. ends.*\n; steering endpoints spare c: .*9.*\n$/m,
     );
     await until("the cluster has it all", () => check("ns1").then(() => true));
   };
@@ -204,4 +209,33 @@ async function revision({ api, answer }: World): Promise<void> {
   assert.equal((await latest()).number, 1);
   assert.equal((await api("ns2", "POST", "/api/v1/revisions", { files, force: true })).status, 200);
   assert.equal(await answer("ns2", "video.made.example"), "192.0.2.3");
+}
+
+async function exported({ api, answer, verb }: World): Promise<void> {
+  await verb("ns1", "apply azimuth.yaml --yes");
+  const path = `${SERVER}/zones/made.example.`;
+  const content = dynamicContent("A", { rest: poolOf("192.0.2.20") }, [{ pool: "rest" }]);
+  const rrsets = ["x", "y"].map((label) => replace(`${label}.made.example.`, "LUA", content));
+  assert.equal((await api("ns1", "PATCH", path, { rrsets })).status, 204);
+  const dynamicsOf = async (name: string): Promise<number> =>
+    (await api(name, "GET", path)).body.rrsets.filter(
+      ({ type }: { type: string }) => type === "LUA",
+    ).length;
+  const owners = ["own.a", "cdn.a", "www.made", "video.made", "x.made", "y.made"];
+  const answers = (name: string) =>
+    Promise.all(owners.map((one) => answer(name, `${one}.example`)));
+  const before = await answers("ns1");
+  await verb("ns1", "export out");
+  await verb("ns1", "apply out/azimuth.yaml --yes");
+  assert.equal(await dynamicsOf("ns2"), 2);
+  const deletion = { name: "y.made.example.", type: "LUA", changetype: "DELETE" };
+  assert.equal((await api("ns2", "PATCH", path, { rrsets: [deletion] })).status, 204);
+  await verb("ns2", "record set made.example www A 192.0.2.9");
+  assert.doesNotMatch(await verb("ns1", "rollback 1 --yes"), /override/);
+  const after = before.with(2, "192.0.2.9").with(5, "");
+  await verb("ns2", "record set made.example more A 192.0.2.9");
+  for (const name of SERVERS) {
+    await until(`${name} has it`, async () => (await answer(name, "more.made.example")) !== "");
+    assert.deepEqual([await answers(name), await dynamicsOf(name)], [after, 1], name);
+  }
 }

@@ -74,13 +74,17 @@ test("steering by API in a cluster", async (t) => {
   await t.test("a change during a rollout reaches all clients, and outlasts it", async () => {
     await succeed("ns3", "steer add video.example.org policy=video");
     site.configure(files("192.0.2.3"));
+    site.write("zone", zoneText(2, "mail A 192.0.2.25"));
     await succeed("ns1", "apply azimuth.yaml --yes --staged --stages 50");
     await until("both are served", async () => (await answers()) === "192.0.2.2,192.0.2.3");
+    await succeed("ns1", "record set example.org mail A 192.0.2.26");
+    await succeed("ns2", "endpoint set edge/fra1 weight=5");
+    assert.equal(await answers(), "192.0.2.2,192.0.2.3");
     await succeed("ns2", "endpoint set edge/fra1 v4=192.0.2.4");
     assert.equal(await answers(), "192.0.2.4");
     await succeed("ns1", "rollout promote --to 100");
     await until("the rollout is over", async () => (await verb("ns1", "fleet")).code === 0);
-    assert.equal(await answers(), "192.0.2.4");
+    assert.deepEqual([await answers(), await answers("mail")], ["192.0.2.4", "192.0.2.26"]);
   });
 
   await t.test("apply names what it overrides, and a needed pool is held", async () => {

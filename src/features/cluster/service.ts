@@ -44,7 +44,10 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     apply: configuration.apply,
     report: (loaded) => post({ kind: "stage-loaded", ...loaded }),
     expand: host.composer.preview,
-    withOverrides: services.get(resourceService).stage,
+    withOverrides(next) {
+      loop.rows.stage(next?.state ?? null);
+      return services.get(resourceService).stage(next);
+    },
   });
   host.composer.use("rollout", { extend: staged.extend });
   const drains = services.get(drainService);

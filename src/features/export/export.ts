@@ -21,11 +21,13 @@ import {
 } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { textOf } from "../../base/text.ts";
+import { withExportMark } from "../../config/export-mark.ts";
 import { type Loaded, loadConfig } from "../../config/load.ts";
 import { readConfig } from "../../config/read-text.ts";
 import { nodeText } from "../../config/shared.ts";
 import { parseYaml } from "../../config/yaml.ts";
 import { readStored } from "../../desired/stored-steering.ts";
+import { isChange } from "../../resource/overlay/keys.ts";
 import { conflictLines } from "../../resource/overlay/merge.ts";
 import { valueAt } from "../../resource/place.ts";
 import { isPrimary } from "../../resource/roles.ts";
@@ -34,7 +36,7 @@ import { isInside, SHARED_CONFIG_NAME, SHARED_FOLDER } from "../../revision/revi
 import { openStoreReader, type StoreReader } from "../../store/reader.ts";
 import { defaultCountryFile } from "../../system/default-country.ts";
 import type { Refusal } from "../../terminal/actions.ts";
-import { addSteering, addZone, createDraft } from "./sections.ts";
+import { addSteering, addZones, createDraft } from "./sections.ts";
 import { editYaml } from "./yaml-edit.ts";
 import { zoneFiles } from "./zone-files.ts";
 
@@ -96,12 +98,14 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader) {
   if (value === null && faults.length > 0)
     return { error: `${file} is too large to be exported`, faults };
   const raw = value as Written;
-  const { state, merged, settingsOf } = readStored(file, loaded, reader);
+  const stored = readStored(file, loaded, reader);
+  const { state, merged } = stored;
   const draft = createDraft(raw);
-  const hasUpdates = valueAt(raw, ["zoneDefaults", "allowUpdate"]) !== undefined;
-  for (const { apex, isFromApi } of state.zones) {
-    if (isFromApi) addZone(draft, apex, settingsOf(apex)!, hasUpdates);
-  }
+  const hasZones = addZones(
+    draft,
+    stored,
+    valueAt(raw, ["zoneDefaults", "allowUpdate"]) !== undefined,
+  );
   // A produced catalog is made anew from the configuration.
   const primaries = state.zones.filter(
     (zone) => isPrimary(zone) && (zone.isFromApi || !zone.isFromStore),
@@ -109,10 +113,13 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader) {
   const zones = zoneFiles(primaries, { folder, stateFolder, reader, raw }, draft);
   if ("error" in zones) return zones;
   if (merged !== null) addSteering(draft, merged);
+  const resources =
+    merged === null ? 0 : [...merged.rows.values().filter(isChange)].length + merged.held.size;
+  const mark = hasZones || resources > 0 ? { exportNumber: (state.exportNumber ?? 0) + 1 } : state;
   return {
-    text: editYaml(before, raw, draft.result()),
+    text: withExportMark(editYaml(before, raw, draft.result()), mark),
     files: zones.files,
-    resources: merged === null ? 0 : merged.rows.size + merged.held.size,
+    resources,
     zones: zones.changed,
     warnings: [
       ...(merged === null ? [] : conflictLines({ ...merged, held: new Map() })),

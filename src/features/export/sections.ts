@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The sections of azimuth.yaml with the steering resources and the zones of the API. */
+
+import { changedFields } from "../../desired/exported-zones.ts";
+import { type Stored } from "../../desired/stored-steering.ts";
 import { nameFromText } from "../../dns/names.ts";
 import { addressId } from "../../resource/address-remote.ts";
 import { resourceOf } from "../../resource/changes.ts";
@@ -8,6 +11,7 @@ import { steeredOwnerText } from "../../resource/decode-zones.ts";
 import { lacksLoad } from "../../resource/overlay/combine.ts";
 import { keyOf } from "../../resource/overlay/keys.ts";
 import type { Merged } from "../../resource/overlay/merge.ts";
+import { isSame } from "../../resource/overlay/three-way.ts";
 import { valueAt } from "../../resource/place.ts";
 import { isMapping, type Written, writtenSections } from "../../resource/written.ts";
 import { hasPrimaries, type ZoneSettings } from "../../resource/zone-settings.ts";
@@ -17,6 +21,7 @@ export interface Draft {
   /** Sets keys of the row of a zone, which is made if there is none. */
   setZone(apex: string, fields: Written): void;
   zoneRow(apex: string): Written;
+  removeZone(apex: string): void;
   /** The id of a remote with this address and key, which is made if there is none. */
   remoteFor(text: string, key: string | undefined): string;
   set(section: string, value: unknown): void;
@@ -32,6 +37,7 @@ export function createDraft(raw: Written): Draft {
   const zoneRow = (apex: string): Written => (zones.get(keys.get(apex) ?? "") ?? {}) as Written;
   return {
     zoneRow,
+    removeZone: (apex) => void zones.delete(keys.get(apex) ?? ""),
     setZone(apex, fields) {
       const row = { ...zoneRow(apex), ...fields };
       if (!keys.has(apex)) keys.set(apex, apex === "." ? apex : apex.slice(0, -1));
@@ -42,35 +48,49 @@ export function createDraft(raw: Written): Draft {
       const described = remotes.has(text) ? null : addressId(text, key);
       if (described === null || made.has(described)) return made.get(described ?? "") ?? text;
       const stem = `at-${described.replaceAll(/[^\w.]+/g, "-").slice(0, 50)}`;
+      const row = { addresses: [text], ...(key !== undefined && { key }) };
       let id = stem;
-      for (let count = 2; remotes.has(id); count += 1) id = `${stem}-${count}`;
-      remotes.set(id, { addresses: [text], ...(key !== undefined && { key }) });
+      // An earlier export may have made it.
+      for (let count = 2; remotes.has(id) && !isSame(remotes.get(id), row); count += 1)
+        id = `${stem}-${count}`;
+      remotes.set(id, row);
       made.set(described, id);
       return id;
     },
     set: (section, value) =>
       value === undefined ? sections.delete(section) : sections.set(section, value),
     result() {
-      if (zones.size > 0) sections.set("zones", Object.fromEntries(zones));
+      if (keys.size > 0) sections.set("zones", Object.fromEntries(zones));
       if (made.size > 0) sections.set("remotes", Object.fromEntries(remotes));
       return Object.fromEntries(sections);
     },
   };
 }
 
+/** False if the API has made, changed and deleted no zone. */
+export function addZones(draft: Draft, stored: Stored, hasUpdates: boolean): boolean {
+  let hasAny = stored.deleted.length > 0;
+  for (const apex of stored.deleted) draft.removeZone(apex);
+  for (const { apex, isFromApi } of stored.state.zones) {
+    const exported = stored.exportedOf(apex);
+    if (isFromApi) draft.setZone(apex, rowOf(draft, stored.settingsOf(apex)!, hasUpdates));
+    const fields = changedFields(exported);
+    for (const field of fields) {
+      draft.setZone(apex, { [field]: rowOf(draft, exported!.settings, hasUpdates)[field] });
+    }
+    hasAny ||= isFromApi || fields.length > 0;
+  }
+  return hasAny;
+}
+
 /** In a file, other servers are named by the ids of remotes. */
-export function addZone(
-  draft: Draft,
-  apex: string,
-  settings: ZoneSettings,
-  hasUpdates: boolean,
-): void {
+function rowOf(draft: Draft, settings: ZoneSettings, hasUpdates: boolean): Written {
   const { key, primaries, notify, ...rest } = settings;
   const ids = (list?: readonly string[]) => list?.map((text) => draft.remoteFor(text, key));
   // A secondary cannot take the updates that `zoneDefaults` allows.
   const closed = hasPrimaries(settings) && hasUpdates ? { allowUpdate: [] } : {};
   const from = hasPrimaries(settings) ? { primaries: ids(primaries) } : {};
-  draft.setZone(apex, { ...from, ...closed, ...rest, notify: ids(notify) });
+  return { ...from, ...closed, ...rest, notify: ids(notify) };
 }
 
 export function addSteering(draft: Draft, { files, view, parts }: Merged): void {

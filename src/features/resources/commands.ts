@@ -176,7 +176,7 @@ export const commands: Commands = {
   groups: subjects.map(({ name, many }) => ({
     name,
     summary: `show and change ${many}`,
-    doc: `Shows and changes ${many} on a running server or cluster. For each resource, the later change wins: this one or an edit of the files.`,
+    doc: `Shows and changes ${many} on a running server or cluster. A later edit of the files overrides only the fields that it changes.`,
   })),
   verbs: withActions(own, [...subjects.flatMap(verbsOf), ...ofAll]),
 };

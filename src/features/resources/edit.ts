@@ -4,6 +4,7 @@ import { tagsIn } from "../../http/condition.ts";
 import { ID_PATTERN } from "../../resource/decode.ts";
 import { decodeName, lacksLoad } from "../../resource/overlay/combine.ts";
 import {
+  isChange,
   keyOf,
   keyText,
   type Override,
@@ -11,7 +12,9 @@ import {
   type ResourceKey,
   resourceText,
 } from "../../resource/overlay/keys.ts";
-import { wholeOf } from "../../resource/overlay/merge.ts";
+import { type Merged, wholeOf } from "../../resource/overlay/merge.ts";
+import { settleRow } from "../../resource/overlay/settle.ts";
+import { isSame, mergeValues, rowValueIn } from "../../resource/overlay/three-way.ts";
 import {
   baseOf,
   copySections,
@@ -29,7 +32,7 @@ import { canonicalText, isMapping, mergePatch } from "../../resource/written.ts"
 import { keysIn, type Readable, tagOf } from "./read.ts";
 import { type Refused, type ResourceChange, refused } from "./types.ts";
 
-export interface EditInput extends Readable {
+export interface EditInput extends Readable, Pick<Merged, "resting"> {
   /** Of the files, in a cluster. */
   readonly revision: number | undefined;
   /** The revision that is being rolled out. */
@@ -80,7 +83,7 @@ export function editResources(
       const change = asked.get(keyText(one));
       const isReset = (change ?? asked.get(text))?.reset === true;
       const isKept = !isReset && value !== undefined;
-      rows.set(keyText(one), isKept ? overrideOf(input, one, value, change?.note) : null);
+      rows.set(keyText(one), isKept ? overrideOf(input, one, value, change) : null);
     }
     held.delete(text);
   }
@@ -225,22 +228,48 @@ function poolValues(
     .map((row) => [row.key, row.value]);
 }
 
-/** Null if the files say the same. */
+/** Null if the files say the same, and nothing else is to be kept. */
 function overrideOf(
-  { files, rows, revision, staged }: EditInput,
+  input: EditInput,
   key: ResourceKey,
   value: unknown,
-  note: string | undefined,
+  change: ResourceChange | undefined,
 ): Override | null {
-  const base = baseOf(files, key, value);
-  const stagedBase = staged === null ? base : baseOf(staged.files, key, value);
-  const isOfFiles = base === canonicalText(value) && stagedBase === base;
-  if (isOfFiles && (note === undefined || value === null)) return null;
-  const old = rows.get(keyText(key));
-  const isSame = old?.base === base && canonicalText(old.value) === canonicalText(value);
-  if (isSame && old.note === note && stagedBase === base) return old;
-  const row = { value, base, ...(note !== undefined && { note }), ...(revision && { revision }) };
-  if (staged === null || stagedBase === base) return row;
-  // It is later than the revision that is being rolled out.
-  return { ...row, other: { base: stagedBase, from: staged.revision, until: staged.revision + 1 } };
+  const { files, rows, resting, revision } = input;
+  const old = rows.get(keyText(key)) ?? resting.get(keyText(key));
+  const note = change?.note;
+  const other = stagedPart(input, key, { old, value, set: change?.set });
+  const row: Override = {
+    value,
+    base: baseOf(files, key, value),
+    ...(note !== undefined && { note }),
+    ...(revision && { revision }),
+    ...(old?.taken && { taken: old.taken }),
+  };
+  if (other !== undefined) return { ...row, other };
+  if (!isChange(row) && !row.taken && (note === undefined || value === null)) return null;
+  return old?.base === row.base && isSame(old.value, value) && old.note === note ? old : row;
+}
+
+/** The same change on top of the revision that is being rolled out. It is made later, and so wins conflicts. */
+function stagedPart(
+  { files, view, staged }: EditInput,
+  key: ResourceKey,
+  {
+    old,
+    value,
+    set,
+  }: { readonly old: Override | undefined; readonly value: unknown; readonly set: unknown },
+): Override["other"] {
+  if (staged === null) return undefined;
+  const base = baseOf(staged.files, key, value);
+  if (base === baseOf(files, key, value)) return undefined;
+  const row = old && settleRow({ ...staged, key, fits: true }, old).row;
+  const theirs = row === undefined ? rowValueIn(staged.files, key) : row.value;
+  const merged = mergeValues(rowValueIn(view, key), value, theirs).value;
+  // A field that is named counts also if it is set to what the revision in force has.
+  const patch = key.kind === "pools" ? settingsOf(set) : set;
+  const isPatched = set !== undefined && key.kind !== "names" && merged !== null;
+  const next = value === null ? null : isPatched ? mergePatch(merged, patch) : (merged ?? value);
+  return { base, from: staged.revision, until: staged.revision + 1, value: next };
 }

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Which steering rows of a server that joins a cluster are taken over. A row is, if the cluster has what it was
- * changed from. Nothing that the cluster serves may break by it, and no name may lose its addresses.
+ * Which steering rows of a server that joins a cluster are taken over. A row is, if it merges with the files of the
+ * cluster without a conflict.
+ * Nothing that the cluster serves may break by it, and no name may lose its addresses.
  */
 
-import { keyOf, type Override, type Overrides } from "../../resource/overlay/keys.ts";
+import { isChange, keyOf, type Override, type Overrides } from "../../resource/overlay/keys.ts";
 import { type Merged, merge, wantedCopies } from "../../resource/overlay/merge.ts";
 import { RowMap } from "../../resource/overlay/row-map.ts";
 import { valueIn } from "../../resource/overlay/view.ts";
@@ -25,13 +26,18 @@ export function joinRows(
   const { merged, overrides, revision } = cluster;
   const differs = ([text, { value, base }]: Rows[number]): boolean => {
     const served = overrides.rows.get(text)?.value ?? valueIn(merged.view, keyOf(text));
-    return base !== null && canonicalText(served) !== canonicalText(value);
+    return (
+      base !== null && isChange({ value, base }) && canonicalText(served) !== canonicalText(value)
+    );
   };
   const wanted = [...own].filter(differs);
   const candidates = wanted
     .filter(([text]) => !overrides.rows.has(text) && !isClosed(text))
     .filter((row) => refuseFiles([merged.files, merged.view], new Map([row])) === null)
-    .map(([text, { other: _, ...row }]) => [text, { ...row, revision: revision ?? 0 }] as const);
+    .map(
+      ([text, { other: _, taken: _taken, ...row }]) =>
+        [text, { ...row, revision: revision ?? 0 }] as const,
+    );
   const additions = candidates.filter(([, { base }]) => base === "");
   const next = withRows(cluster, candidates) ?? withRows(cluster, additions) ?? merged;
   const taken = new Map(candidates.filter(([text]) => next.rows.has(text)));
@@ -46,7 +52,7 @@ function withRows(cluster: Cluster, rows: Rows): Merged | null {
   const { merged, overrides, revision, context, core } = cluster;
   const all = { ...overrides, rows: RowMap.from(overrides.rows).with(rows) };
   const next = merge(merged.files, all, revision, context);
-  const counting = rows.filter(([text]) => next.rows.has(text));
+  const counting = rows.filter(([text]) => next.rows.has(text) && !next.conflicting.has(text));
   if (counting.length < rows.length) return withRows(cluster, counting);
   const isWhole =
     next.suspended.size <= merged.suspended.size && next.held.size <= merged.held.size;

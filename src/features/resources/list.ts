@@ -47,7 +47,9 @@ export async function listReply(served: Readable, query: ListQuery, path: string
   }
   const keys = kinds.flatMap((one) =>
     one === "names"
-      ? firstNames(served, isStored, page, (key) => isStored || isShown(read(key)))
+      ? firstNames(served, isStored, page, (key) =>
+          isStored ? differsFromFiles(served, key) : isShown(read(key)),
+        )
       : [...ownKeys(one)],
   );
   const reply = pageReply(keys.map(read).filter(isShown), cursorOf, page, path);

@@ -65,6 +65,7 @@ export function createOverlay(context: CombineContext): Overlay {
 function isAlike(before: DesiredState, state: DesiredState, apexes: ReadonlySet<string>): boolean {
   const parts = [
     "written",
+    "exportNumber",
     "pops",
     "probes",
     "loads",

@@ -6,6 +6,7 @@ import { digestTag } from "../../http/condition.ts";
 import { zoneAt } from "../../resource/changes.ts";
 import { byCode } from "../../resource/decode-rows.ts";
 import {
+  isChange,
   keyOf,
   keyText,
   type ResourceKey,
@@ -13,6 +14,7 @@ import {
 } from "../../resource/overlay/keys.ts";
 import { type Merged, wholeOf } from "../../resource/overlay/merge.ts";
 import { RowMap } from "../../resource/overlay/row-map.ts";
+import { isSame } from "../../resource/overlay/three-way.ts";
 import { endpointsOf, valueIn } from "../../resource/overlay/view.ts";
 import { packedNames } from "../../resource/steered-names.ts";
 import { canonicalText } from "../../resource/written.ts";
@@ -38,9 +40,9 @@ export function differsFromFiles(merged: Readable, key: ResourceKey): boolean {
 
 function sourceOf({ files, view, rows, held }: Readable, key: ResourceKey): Resource["source"] {
   if (held.has(keyText(wholeOf(key)))) return "held";
-  // A pool is another object as soon as one of its endpoints was changed.
-  const hasOwnEndpoints = key.kind === "pools" && valueIn(view, key) !== valueIn(files, key);
-  return rows.has(keyText(key)) || hasOwnEndpoints ? "api" : "file";
+  const hasOwnEndpoints = key.kind === "pools" && !isSame(valueIn(view, key), valueIn(files, key));
+  const row = rows.get(keyText(key));
+  return (row !== undefined && isChange(row)) || hasOwnEndpoints ? "api" : "file";
 }
 
 /** Sorted. With those that were deleted by API, and those whose change is not served. */

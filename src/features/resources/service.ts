@@ -70,7 +70,8 @@ export const service = defineService("resources", (host): Resources => {
     previewRevision(next) {
       const present = stored.hasRows() ? stored.present() : null;
       if (present === null) return { overridden: [], broken: [] };
-      return previewRevision(present, configuration.state.loaded.state, next);
+      const state = host.storedZones.preview(next.state).state;
+      return previewRevision(present, configuration.state.loaded.state, { ...next, state });
     },
     stopping: () => stop.abort(),
     close: lastRows.close,

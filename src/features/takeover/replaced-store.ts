@@ -13,6 +13,7 @@ import { loadConfig } from "../../config/load.ts";
 import { combineContext, readStored } from "../../desired/stored-steering.ts";
 import { ZONES_SCOPE } from "../../desired/stored-zones.ts";
 import { AS_SERVED } from "../../reload/config-reader.ts";
+import { zoneAt } from "../../resource/changes.ts";
 import { merge } from "../../resource/overlay/merge.ts";
 import { viewOfFiles } from "../../resource/overlay/view.ts";
 import type { DesiredState } from "../../resource/types.ts";
@@ -71,6 +72,10 @@ async function takeAll(m: Merge): Promise<void> {
   await takeKeys(m);
   await takeZones(m, read().state);
   const { state, merged } = read();
+  for (const { apex } of host.configuration.state.loaded.state.zones) {
+    if (!zoneAt(state, apex))
+      m.lost.push(`; the zone ${apex} ends: the files of the cluster lack it\n`);
+  }
   await takeSteering(m, merged?.files.state ?? state);
   if (!isFollower) await takeCatalogs(m, state);
   // The last serials are of deleted zones: nobody has written them, and nothing is served by them.

@@ -9,11 +9,12 @@ import { aliasOf } from "../../base/alias-id.ts";
 import { listText } from "../../base/list-text.ts";
 import { reasonOf } from "../../base/reason.ts";
 import { served } from "../../control/state.ts";
+import { changedFields, isDeleted } from "../../desired/exported-zones.ts";
 import { readStored } from "../../desired/stored-steering.ts";
 import { nameToText } from "../../dns/names.ts";
 import type { Host } from "../../host/service.ts";
 import { zoneAt } from "../../resource/changes.ts";
-import { keyOf, resourceText } from "../../resource/overlay/keys.ts";
+import { isChange, keyOf, resourceText } from "../../resource/overlay/keys.ts";
 import { hasOwnFile, isSecondary } from "../../resource/roles.ts";
 import { peekSavedZone } from "../../state/saved-zone.ts";
 import { type IndexedEndpoint, shownEndpoints } from "../../steer/endpoints.ts";
@@ -67,6 +68,15 @@ const FINDERS: Readonly<Record<Ability, Finder>> = {
       .filter((zone) => isSecondary(zone) && peekSavedZone(zone.file)?.file?.base)
       .map(({ apex }) => apex);
     return [{ what: "the latest transfers of", names, remedy: "run azimuth zone retransfer" }];
+  },
+  "exported-zones"({ configuration, storedZones }) {
+    const { state } = configuration.state.loaded;
+    const names = state.zones.flatMap(({ apex }) => {
+      const row = storedZones.rowOf(apex);
+      return isDeleted(state, row) || changedFields(row?.exported).length > 0 ? apex : [];
+    });
+    const remedy = "use the files of azimuth export";
+    return [{ what: "the settings or the deletion by API of", names, remedy }];
   },
   health: (host) => [lostVerdicts(host, () => true)],
   "target-host"(host, missing) {
@@ -128,7 +138,9 @@ function storedChanges({ data, configuration, store: { reader } }: Host): readon
     },
     {
       what: "the changes by API of",
-      names: [...(merged?.rows.keys() ?? [])].map((key) => resourceText(keyOf(key))),
+      names: [...(merged?.rows ?? [])].flatMap(([key, row]) =>
+        isChange(row) ? resourceText(keyOf(key)) : [],
+      ),
       remedy: exported,
     },
   ];

@@ -14,6 +14,7 @@ import { Rcode } from "../../dns/iana.ts";
 import { nameFromText } from "../../dns/names.ts";
 import type { StoreReader } from "../../store/reader.ts";
 import { horizonOf, type Range, type Transaction, type Write } from "../../store/transaction.ts";
+import { STAGED_KEYS } from "../../store/zone-past.ts";
 import {
   FILE_KEY,
   putFile,
@@ -134,13 +135,18 @@ function isOutdated(store: StoreReader, also: Transaction, revision: number | un
   return base > version || base < horizonOf(version) || [...reads, ...puts].some(isChanged);
 }
 
-/** P3. The deleted rows cannot come back with the old file. */
+/** P3. Overridden rows cannot come back with the old file. */
 function rebase(scope: string, basis: ZoneBasis): Pick<Transaction, "reads" | "writes"> {
-  const { dropped, fileSerial } = basis.rebase!;
+  const { dropped, fileSerial, puts = [] } = basis.rebase!;
   const deletions: Write[] =
     dropped === "all"
       ? [{ kind: "clear", scope, prefix: RRSET_KEYS }]
       : dropped.map((key) => ({ kind: "put", scope, key, value: null }));
+  const others = puts.map(([key, digits]): Write => {
+    const value = digits === null ? null : new Uint8Array(Buffer.from(digits, "base64"));
+    return { kind: "put", scope, key, value };
+  });
+  const unstaged: Write = { kind: "clear", scope, prefix: STAGED_KEYS };
   const file = putFile(scope, {
     digest: basis.file!,
     serial: fileSerial,
@@ -148,6 +154,6 @@ function rebase(scope: string, basis: ZoneBasis): Pick<Transaction, "reads" | "w
   });
   return {
     reads: [FILE_KEY, SERIAL_KEY].map((key) => ({ scope, key })),
-    writes: [...deletions, file, putSerial(scope, basis.serial)],
+    writes: [...deletions, ...others, unstaged, file, putSerial(scope, basis.serial)],
   };
 }

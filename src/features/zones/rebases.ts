@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Has the store follow zone files that were changed: the serial with which such a file is served is
- * committed, and the rows that it overrides are deleted. Every member of a cluster tries that, and the
+ * committed, and the rows are merged with it. Every member of a cluster tries that, and the
  * first one succeeds. The next change of the zone would do it too (P3 of prepare.ts), but may never come.
  */
 import type { Host } from "../../host/service.ts";
 import { putFile, readZoneHead, zoneScope } from "../../store/zone-rows.ts";
+import { serialNewer } from "../../zone/serial.ts";
 
 /** Zones at a time: a revision may change all files. */
 const RUNNING_MAX = 256;
@@ -18,6 +19,7 @@ export function createRebases(host: Host): () => void {
   const { cluster } = data.node;
   // A follower serves the same, and gets the rows from its cluster.
   if (cluster && "follow" in cluster) return () => {};
+  if (cluster) keepMergedSerials(host);
   /** By apex: when it may be tried again. */
   const notBefore = new Map<string, number>();
   let running = 0;
@@ -52,6 +54,25 @@ export function createRebases(host: Host): () => void {
       if ((notBefore.get(apex) ?? 0) <= now()) void rebase(apex);
     }
   };
+}
+
+/** A voter of version 0.3.0 may be first, with a result and a serial of its own. Secondaries may have ours. */
+export function keepMergedSerials({ loop, transfer }: Pick<Host, "loop" | "transfer">): void {
+  const merged = new Map<string, number>();
+  loop.rows.onBasis((apex) => {
+    const { rebase, serial } = loop.rows.served(apex)!;
+    if (rebase?.isMerged) return void merged.set(apex, serial);
+    const serialAbove = merged.get(apex);
+    merged.delete(apex);
+    if (serialAbove === undefined || !serialNewer(serialAbove, serial)) return;
+    void transfer.change(apex, {
+      serial: null,
+      sets: [],
+      records: [],
+      by: "an edit of the file",
+      serialAbove,
+    });
+  });
 }
 
 /**

@@ -5,15 +5,21 @@
  * Invariants
  *   C1  A new zone has none of the records and steered names of an earlier zone of its name, and a newer serial.
  *   C2  Of a zone of the files or of a catalog only the attributes can be changed. Its other settings
- *       have one home, so nobody has to guess which ones count.
+ *       have one home, so nobody has to guess which ones count. But an export takes no zone away from the API.
  */
 import { randomBytes } from "node:crypto";
 import { resolve } from "node:path";
 import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { signingOf } from "../../config/node/section.ts";
+import { changedFields, hasSameRole, withEdit, withFields } from "../../desired/exported-zones.ts";
 import type { Prepared } from "../../desired/store.ts";
-import { encodeStoredZone, type StoredZone, ZONES_SCOPE } from "../../desired/stored-zones.ts";
+import {
+  decodeStoredZone,
+  putStoredZone,
+  type StoredZone,
+  ZONES_SCOPE,
+} from "../../desired/stored-zones.ts";
 import { nameFromText } from "../../dns/names.ts";
 import type { Host } from "../../host/service.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
@@ -110,8 +116,12 @@ export function changeZone(
     const before = host.storedZones.rowOf(apex);
     // C2
     if (!zone.isFromApi) {
-      if (!isSame) return refuseForeign(host, now, "change its settings");
-      return planRow(host, { zone, row: { settings: null, ...before, attributes } });
+      if (!isSame) return planExported(host, zone, now, checked);
+      // Not `before`, which is handed over to the files even if they have errors.
+      const stored = host.store.reader.get({ scope: ZONES_SCOPE, key: apex })?.value;
+      const row = { settings: null, ...(stored && decodeStoredZone(stored)), attributes };
+      const resource = describeZone(host, zone, { ...row, ...before, attributes });
+      return { resource, writes: [putStoredZone(apex, row)] };
     }
     const excess = signingExcess(host, zone, checked.zone);
     if (excess !== null) return refused(INVALID, [{ field: "settings.dnssec", detail: excess }]);
@@ -135,13 +145,16 @@ export function deleteZone(
     if (zone === undefined) return missing(apex);
     const described = describeZone(host, zone);
     // C2
-    if (!zone.isFromApi) return refuseForeign(host, described, "remove it");
+    const before = host.storedZones.rowOf(apex);
+    if (!zone.isFromApi && !before?.exported) return refuseForeign(host, described, "remove it");
     const head = readZoneHead(host.store.reader, zoneScope(apex));
     const serial = head.file === null ? described.serial : head.serial;
     if ((options.serial ?? serial) !== serial) {
       return { outcome: "conflict", reason: `The serial is ${serial}, not ${options.serial}` };
     }
-    const row: Write = { kind: "put", scope: ZONES_SCOPE, key: apex, value: null };
+    const { exportNumber = 0 } = host.configuration.state.loaded.state;
+    const deletedUntil = zone.isFromApi ? before?.deletedUntil : exportNumber;
+    const row = putStoredZone(apex, { settings: null, attributes: {}, deletedUntil });
     const names = steeredNames(host, apex);
     const writes = [row, ...removeRecords(host, apex), ...names.writes];
     return { resource: { ...described, serial }, writes, reads: [serialRow(apex), names.range] };
@@ -204,12 +217,34 @@ function signingExcess({ configuration }: Host, before: Zone, after: Zone): stri
 }
 
 function planRow(host: Host, { zone, row }: Checked): Plan {
-  const isEmpty = row.settings === null && Object.keys(row.attributes).length === 0;
-  const value = isEmpty ? null : encodeStoredZone(row);
+  const { deletedUntil } = host.storedZones.rowOf(zone.apex) ?? {};
   return {
     resource: describeZone(host, zone, row),
-    writes: [{ kind: "put", scope: ZONES_SCOPE, key: zone.apex, value }],
+    writes: [putStoredZone(zone.apex, { ...row, deletedUntil })],
   };
+}
+
+/** C2. Other settings for a zone that the files have. */
+function planExported(
+  host: Host,
+  zone: Zone,
+  now: ZoneResource,
+  checked: Checked,
+): Plan | ZoneFailure {
+  const { state: files } = host.configuration.state.loaded;
+  const { settings, attributes } = checked.row;
+  const before = host.storedZones.rowOf(zone.apex);
+  if (!before?.exported) return refuseForeign(host, now, "change its settings");
+  if (!hasSameRole(zone, settings!)) return refuseForeign(host, now, "change its role");
+  const exported = withEdit(files, zoneAt(files, zone.apex)!, before.exported, [
+    now.settings,
+    settings!,
+  ]);
+  const next = withFields(zone, checked.zone, changedFields(exported));
+  const excess = signingExcess(host, zone, next);
+  if (excess !== null) return refused(INVALID, [{ field: "settings.dnssec", detail: excess }]);
+  const plan = planRow(host, { zone: next, row: { ...before, attributes, exported } });
+  return next.strict && !zone.strict ? checkStrict(host, next, plan) : plan;
 }
 
 async function planPrimary(

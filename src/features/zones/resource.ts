@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A zone as a resource: where it comes from, its settings, and what a change of it can lead to. */
 import { hash } from "node:crypto";
+import { shownSettings } from "../../desired/exported-zones.ts";
 import type { StoredZone } from "../../desired/stored-zones.ts";
 import type { Host } from "../../host/service.ts";
 import { remoteAt } from "../../resource/address-remote.ts";
@@ -106,8 +107,12 @@ export function describeZone(
   row = host.storedZones.rowOf(zone.apex),
 ): ZoneResource {
   const { apex, transfer, forward } = zone;
-  const { remotes } = host.configuration.state.loaded.state;
-  const settings = (zone.isFromApi && row?.settings) || {};
+  const { state } = host.configuration.state.loaded;
+  const { remotes } = state;
+  const own = row?.exported
+    ? shownSettings(state, zone, row.exported)
+    : zone.isFromApi && row?.settings;
+  const settings = own || {};
   const attributes = row?.attributes ?? {};
   const addressesOf = (id: string) => (resourceOf(remotes, id) ?? remoteAt(id))?.addresses ?? [];
   return {

@@ -125,7 +125,10 @@ export const service = defineService("zones", (host): ZoneService => {
       for (const apex of report.removed) secondaries.delete(apex);
       for (const one of report.list) secondaries.set(one.apex, one);
     },
-    previewRevision: ({ state }) => ({ overridden: [], broken: host.storedZones.brokenBy(state) }),
+    previewRevision: ({ state }) => ({
+      overridden: host.storedZones.preview(state).overridden,
+      broken: host.storedZones.brokenBy(state),
+    }),
     metrics: () => [...catalogFamilies(host), ...zoneFamilies(host, secondaries)],
     warnings: () => [...catalogs.warnings(), ...host.storedZones.warnings()],
     symptoms: () => zoneSymptoms(host, secondaries, foreignSignatures(Date.now())),

@@ -12,7 +12,8 @@ import type { ZoneBasis } from "../../dataplane/transfer-link.ts";
 import { Type } from "../../dns/iana.ts";
 import { isSubdomain } from "../../dns/names.ts";
 import type { StoreReader } from "../../store/reader.ts";
-import type { Range, Write } from "../../store/transaction.ts";
+import type { Put, Range, Write } from "../../store/transaction.ts";
+import { putStaged, putTtls } from "../../store/zone-past.ts";
 import {
   baseOf,
   decodeRRset,
@@ -48,7 +49,7 @@ export interface StoredZone extends UpdateView {
   /** Later reads see this difference. */
   apply(diff: ZoneDiff): void;
   reads(): Range[];
-  /** Of the RRsets. */
+  /** Of the RRsets, and what a later merge has to know of them. */
   writes(): Write[];
 }
 
@@ -59,7 +60,7 @@ export interface StoredZoneInput {
   readonly scope: string;
   readonly head: ZoneHead;
   /** The table has this version of the zone, or a later one. */
-  readonly basis: Pick<ZoneBasis, "version">;
+  readonly basis: Pick<ZoneBasis, "version" | "staged">;
 }
 
 /** The RRsets of one name, by type. */
@@ -131,7 +132,7 @@ export function openStoredZone(input: StoredZoneInput): StoredZone {
       { scope, key: FILE_KEY },
       ...(isSerialRead ? [{ scope, key: SERIAL_KEY }] : readsOf(scope, owners)),
     ],
-    writes: () => [...owners.values()].flatMap((owner) => writesOf(scope, owner)),
+    writes: () => allWrites(input, [...owners.values()]),
   };
 }
 
@@ -168,7 +169,20 @@ function readsOf(scope: string, owners: ReadonlyMap<string, Owner>): Range[] {
   );
 }
 
-function writesOf(scope: string, { name: owner, stored, now, bases, changed }: Owner): Write[] {
+function allWrites(
+  { store, scope, basis: { staged } }: StoredZoneInput,
+  owners: readonly Owner[],
+): Write[] {
+  const puts = owners.flatMap((owner) => writesOf(scope, owner));
+  if (puts.length === 0) return [];
+  const baseTtls = owners.flatMap(({ changed, bases, stored }) =>
+    [...changed].flatMap((type) => (bases.has(type) ? [] : (stored.get(type)?.ttl ?? []))),
+  );
+  const marks = staged === undefined ? [] : puts.map((put) => putStaged(put, staged));
+  return [...puts, ...marks, ...putTtls(store, scope, baseTtls)];
+}
+
+function writesOf(scope: string, { name: owner, stored, now, bases, changed }: Owner): Put[] {
   return [...changed].flatMap((type) => {
     const before = stored.get(type) ?? null;
     const after = now.get(type) ?? null;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The names of steering resources, and what is stored of one that was changed by API. */
 import type { Path } from "../place.ts";
-import { writtenSections } from "../written.ts";
+import { canonicalText, writtenSections } from "../written.ts";
 
 export const resourceKinds = [...writtenSections, "endpoints", "names"] as const;
 export type ResourceKind = (typeof resourceKinds)[number];
@@ -24,12 +24,33 @@ export interface Override {
    * A second base for some revisions of a cluster, `until` excluded: for a revision that was being
    * rolled out, or for servers that do not have the latest one yet.
    */
-  readonly other?: { readonly base: string; readonly from: number; readonly until: number };
+  readonly other?: {
+    readonly base: string;
+    readonly from: number;
+    readonly until: number;
+    /** What is served with it. Not given: the same value. */
+    readonly value?: unknown;
+  };
+  /** Its earlier changes that exported files have taken up, the oldest first. */
+  readonly taken?: readonly TakenChange[];
   /** Of the cluster's configuration, when it was changed. */
   readonly revision?: number;
   /** Kept for the client that has made the change. */
   readonly note?: string;
 }
+
+export interface Change {
+  readonly base: string;
+  readonly value: unknown;
+}
+
+export interface TakenChange extends Change {
+  /** Of the first files that had it. */
+  readonly exportNumber: number;
+}
+
+/** False for a row that says what the files say, and is kept for its note or for a rollback. */
+export const isChange = ({ base, value }: Override): boolean => base !== canonicalText(value);
 
 /** Both by `keyText`. */
 export interface Overrides {

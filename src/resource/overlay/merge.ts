@@ -44,8 +44,9 @@ export function merge(
   { rows: stored, copies }: Overrides,
   revision: number | undefined,
   context: CombineContext,
+  unfit: ReadonlySet<string> = new Set(),
 ): Merged {
-  const settled = settle(files, stored, revision);
+  const settled = settle(files, stored, revision, unfit);
   let { rows } = settled;
   const suspended = new Map<string, { row: Override; reason: string }>();
   const held = new Map<string, unknown>();
@@ -60,6 +61,13 @@ export function merge(
     if (errors.length === 0 || rows.size + held.size === 0) {
       return { ...settled, ...combined, files, rows, suspended, held };
     }
+    const blamed = blame(combined, rows);
+    // Fields that are valid on each side, and not together, are a conflict too.
+    const invalid = [...settled.mixed].filter((text) => blamed.has(text));
+    if (invalid.length > 0) {
+      const all = new Set([...unfit, ...invalid]);
+      return merge(files, { rows: stored, copies }, revision, context, all);
+    }
     const faulty = errors.flatMap(({ path }) => keyAt(path) ?? []);
     const { missing, changed } = copiesFor(faulty, view, rows, held, copies);
     const helps = (text: string): boolean =>
@@ -67,7 +75,6 @@ export function merge(
     const taken = missing.length > 0 ? missing : [changed.find(helps) ?? []].flat();
     for (const text of taken) held.set(text, copies.get(text));
     if (taken.length > 0) continue;
-    const blamed = blame(combined, rows);
     for (const [text, reason] of blamed) suspended.set(text, { row: rows.get(text)!, reason });
     rows = rows.with(blamed.keys().map((text) => [text, undefined]));
     // The rows that are left may need other copies, or none.

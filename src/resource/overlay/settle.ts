@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * For each resource the later change wins: an override counts while the files say what they said
- * when it was made. Then it is removed, so that it does not come back with a rollback.
+ * Brings the overrides up to date with the files. One whose resource the files have changed is merged with
+ * them (three-way.ts) and written again, so what it has lost in a conflict does not come back with a rollback.
  *
- * The servers of a cluster load a revision at different times. So there the row stays until the next
- * revision, and counts for servers that still have an older one.
+ * The servers of a cluster load a revision at different times. So there the row keeps what it was, for
+ * servers that still have an older one.
  */
 
 import { entriesOf, lookUp, overlaps, type Page } from "../../base/packed-map.ts";
@@ -12,13 +12,20 @@ import { zoneAt } from "../changes.ts";
 import { packedNames } from "../steered-names.ts";
 import type { SteeredNames } from "../types.ts";
 import { canonicalText } from "../written.ts";
-import { keyOf, keyText, type Override, type ResourceKey, resourceText } from "./keys.ts";
+import { isChange, keyOf, keyText, type Override, type ResourceKey, resourceText } from "./keys.ts";
 import { RowMap } from "./row-map.ts";
+import { isSame, type Rebased, rebase, rowValueIn } from "./three-way.ts";
 import { baseOf, type View, writtenName } from "./view.ts";
 
 export interface Settled {
   /** The rows that count. */
   readonly rows: RowMap<Override>;
+  /** Rows that change nothing, and are kept for a rollback. Those of existing names stay in `rows`, whose pages are shared. */
+  readonly resting: ReadonlyMap<string, Override>;
+  /** Rows with fields of both sides, which nobody has checked together. */
+  readonly mixed: ReadonlySet<string>;
+  /** Rows that have lost a conflict. */
+  readonly conflicting: ReadonlySet<string>;
   /** What is to be written to the store; null deletes a row. */
   readonly updates: ReadonlyMap<string, Override | null>;
   /** One line for each change by API that the files replace by something else. */
@@ -27,48 +34,110 @@ export interface Settled {
   readonly early: readonly string[];
 }
 
-/** `revision`: that of the files in a cluster, else undefined. */
+/** `revision`: that of the files in a cluster. `unfit`: mixed rows that were found invalid, and give way. */
 export function settle(
   files: View,
   stored: ReadonlyMap<string, Override>,
   revision: number | undefined,
+  unfit: ReadonlySet<string> = new Set(),
 ): Settled {
   const all = RowMap.from(stored);
-  const rows = new Map<string, Override>();
-  const ended = new Map<string, undefined>();
+  const counting = new Map<string, Override | undefined>();
+  const resting = new Map<string, Override>();
   const updates = new Map<string, Override | null>();
-  const overridden: string[] = [];
+  const lines = new Map<string, string>();
+  const mixed = new Set<string>();
   const early: string[] = [];
-  const at = revision ?? Number.POSITIVE_INFINITY;
   const hasPool = ({ kind, parent }: ResourceKey): boolean =>
     kind !== "endpoints" ||
     files.sections.pools.has(parent) ||
-    rows.has(keyText({ kind: "pools", parent: "", id: parent }));
+    counting.get(keyText({ kind: "pools", parent: "", id: parent })) !== undefined;
   const isEndpoint = ([text]: readonly [string, Override]): number =>
     Number(text.startsWith("endpoints "));
-  for (const [text, row] of [...all.others, ...doubtfulNames(files, all)].sort(
+  for (const [text, before] of [...all.others, ...doubtfulNames(files, all)].sort(
     (a, b) => isEndpoint(a) - isEndpoint(b),
   )) {
     const key = keyOf(text);
-    const { base, other, value } = row;
-    const said = baseOf(files, key, value);
-    const isOther = other?.base === said && at >= other.from && at < other.until;
-    const former = base !== null && revision !== undefined && { base, from: 0, until: revision };
-    if (hasPool(key) && (base === said || isOther)) {
-      rows.set(text, row);
-      // The revision that was being rolled out has come into force.
-      const isPromoted = base !== said && other!.from > 0;
-      if (isPromoted && former) updates.set(text, { ...row, base: said, other: former });
-      continue;
-    }
-    ended.set(text, undefined);
-    if ((row.revision ?? 0) > at) early.push(text);
-    else if (base !== null) {
-      updates.set(text, former ? { value, base: null, other: former } : null);
-      if (said !== canonicalText(value)) overridden.push(overriddenLine(key, value, said));
-    } else if (at > (other?.until ?? 0)) updates.set(text, null);
+    const { row, update, line, isEarly, isMixed } = settleRow(
+      { files, key, revision, fits: hasPool(key) && !unfit.has(text) },
+      before,
+    );
+    const rests =
+      row?.taken !== undefined &&
+      !isChange(row) &&
+      !(row.value !== null && (key.kind === "names" || row.note));
+    counting.set(text, rests ? undefined : row);
+    if (rests) resting.set(text, row);
+    if (update !== undefined) updates.set(text, update);
+    if (line !== undefined) lines.set(text, line);
+    if (isEarly) early.push(text);
+    if (isMixed) mixed.add(text);
   }
-  return { rows: all.with(ended), updates, overridden: overridden.sort(), early };
+  const [conflicting, overridden] = [new Set(lines.keys()), [...lines.values()].sort()];
+  return { rows: all.with(counting), resting, mixed, conflicting, updates, overridden, early };
+}
+
+interface Setting {
+  readonly files: View;
+  readonly key: ResourceKey;
+  readonly revision: number | undefined;
+  /** False: the files win, whatever they say. */
+  readonly fits: boolean;
+}
+
+interface Outcome {
+  /** As it counts beside these files. */
+  readonly row?: Override;
+  readonly update?: Override | null;
+  readonly line?: string;
+  readonly isEarly?: boolean;
+  readonly isMixed?: boolean;
+}
+
+export function settleRow(setting: Setting, row: Override): Outcome {
+  const { files, key, revision, fits } = setting;
+  const { base, other } = row;
+  const at = revision ?? Number.POSITIVE_INFINITY;
+  const value = other?.value === undefined ? row.value : other.value;
+  const isOther =
+    fits &&
+    other !== undefined &&
+    at >= other.from &&
+    at < other.until &&
+    other.base === baseOf(files, key, value);
+  if (isOther && other.from === 0) return { row: { ...row, base: other.base, value } };
+  const isLater = (row.revision ?? 0) > at;
+  const isAsBefore = base === baseOf(files, key, row.value) && (isLater || isSeenBy(files, row));
+  if (isAsBefore && (fits || !isChange(row))) return { row };
+  if (isLater) return { isEarly: true };
+  if (base === null) return at > (other?.until ?? 0) ? { update: null } : {};
+  const rebased = rebase(files, key, { ...row, base });
+  // The revision that was being rolled out has come into force.
+  if (isOther) return outcomeOf(setting, row, { ...rebased, value, conflicts: [] });
+  const theirs = rowValueIn(files, key);
+  if (fits || isSame(rebased.value, theirs)) return outcomeOf(setting, row, rebased);
+  return outcomeOf(setting, row, { ...rebased, value: theirs, conflicts: [[]] });
+}
+
+const isSeenBy = ({ state }: View, { taken }: Override): boolean =>
+  (taken?.at(-1)?.exportNumber ?? 0) <= (state.exportNumber ?? 0);
+
+function outcomeOf({ files, key, revision }: Setting, before: Override, rebased: Rebased): Outcome {
+  const { value, wanted, taken, conflicts } = rebased;
+  const former = revision !== undefined && { base: before.base!, from: 0, until: revision };
+  const note = value !== null && isSame(value, before.value) ? before.note : undefined;
+  const row: Override = {
+    value,
+    base: baseOf(files, key, value),
+    ...(taken.length > 0 && { taken }),
+    ...(note !== undefined && { note }),
+    ...(former && { revision, other: { ...former, value: before.value } }),
+  };
+  const named = conflicts.length > 0 && { line: overriddenLine(key, rebased) };
+  if (isChange(row) || taken.length > 0 || note !== undefined) {
+    return { ...named, row, update: row, isMixed: isChange(row) && !isSame(value, wanted) };
+  }
+  return { ...named, update: former ? { value: before.value, base: null, other: former } : null };
 }
 
 /** For a page of names: those of the files that it was compared with, and found to fit. */
@@ -80,12 +149,16 @@ function* doubtfulNames(files: View, { names }: RowMap<Override>): Generator<[st
     const steered = zoneAt(files.state, parent)?.steered ?? [];
     const packed = packedNames(steered);
     for (const page of pages) {
-      const isNew = page.values.every(({ base }) => base === "");
-      if ((isNew && steered.length === 0) || fitting.get(page)?.deref() === steered) continue;
+      const isPlain = (row: Override): boolean =>
+        row.taken === undefined || (row.value !== null && isSeenBy(files, row));
+      const isNew = page.values.every((row) => row.base === "" && isPlain(row));
+      const isKnown = fitting.get(page)?.deref() === steered && page.values.every(isPlain);
+      if ((isNew && steered.length === 0) || isKnown) continue;
       const others = isNew && !overlaps(packed, page) ? [] : entriesOf([page]);
       let fits = true;
       for (const [id, row] of others) {
-        if (row.base === canonicalText(writtenName(lookUp(packed, id) ?? []))) continue;
+        const said = canonicalText(writtenName(lookUp(packed, id) ?? []));
+        if (row.base === said && isPlain(row)) continue;
         fits = false;
         yield [keyText({ kind: "names", parent, id }), row];
       }
@@ -97,9 +170,14 @@ function* doubtfulNames(files: View, { names }: RowMap<Override>): Generator<[st
 /** Characters of a value that a line shows. */
 const SHOWN_MAX = 200;
 
-function overriddenLine(key: ResourceKey, value: unknown, said: string): string {
-  const text = canonicalText(value);
+function overriddenLine(key: ResourceKey, { value, wanted, conflicts }: Rebased): string {
+  const text = canonicalText(wanted);
   const shown = text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}…` : text;
-  const change = value === null ? "deleted by API" : `set by API to ${shown}`;
-  return `${resourceText(key)}, ${change}, is ${said === "" ? "removed" : "replaced"} by the files`;
+  const change = wanted === null ? "deleted by API" : `set by API to ${shown}`;
+  const fields = conflicts
+    .map((path) => path.join("."))
+    .sort()
+    .join(", ");
+  const whole = `is ${value === null ? "removed" : "replaced"} by the files`;
+  return `${resourceText(key)}, ${change}, ${fields === "" ? whole : `gets ${fields} from the files`}`;
 }

@@ -67,9 +67,9 @@ test("A1: the files win while they name a zone", (t) => {
   const { start, put } = createBench(t);
   put("b.", PRIMARY);
   const zones = start();
-  assert.deepEqual([zones.extend(files).zones, [...zones.shadowed]], [[ofFiles], ["b."]]);
+  assert.deepEqual([zones.extend(files).zones, [...zones.unsettled.keys()]], [[ofFiles], ["b."]]);
   assert.deepEqual(
-    [zones.extend(NOTHING_DESIRED).zones[0]!.isFromApi, zones.shadowed.size],
+    [zones.extend(NOTHING_DESIRED).zones[0]!.isFromApi, zones.unsettled.size],
     [true, 0],
   );
   zones.take(put("b.", { settings: null, attributes: { kind: "Native" } }));
@@ -96,7 +96,7 @@ test("A3: while the store cannot be read, the zones of the table stay, closed", 
   const open = { ...files, zoneDefaults: { allowTransfer: ["any"] } };
   assert.equal(apexesOf(zones.extend(open)), "a.b.old.");
   assert.deepEqual(
-    [zones.extend(open).zones[0]!.transfer.allowTransfer, zones.shadowed.size],
+    [zones.extend(open).zones[0]!.transfer.allowTransfer, zones.unsettled.size],
     [[], 0],
   );
   assert.equal(zones.take([]), false);

@@ -18,7 +18,7 @@ import { put } from "../store/support.ts";
 
 const www = (last: number): string => `www 300 A 192.0.2.${last}`;
 
-test("the later change wins, the log names it, and the old file does not bring the row back", async (t) => {
+test("the file wins a conflict, the log names it, and the old file does not bring the row back", async (t) => {
   const shared = createSharedStore(t);
   const server = await startServer(t, shared, { lines: [www(1), www(1)] });
   await server.put(www(2), "app TXT a");
@@ -254,11 +254,11 @@ test("a start with an earlier revision than the store has gives the old file no 
   assert.deepEqual(late.served(), ['app 300 TXT "a"', www(1)]);
 });
 
-test("a changed TTL gives way to the file too, and $TTL reaches the SOA", async (t) => {
+test("a changed TTL stays when the file changes the data, and $TTL reaches the SOA", async (t) => {
   const server = await startServer(t, createSharedStore(t), { lines: [www(1)] });
   await server.update("www 60 A 192.0.2.1");
   assert.deepEqual(server.served(), ["www 60 A 192.0.2.1"]);
   writeFileSync(server.file, `${apexText(2).replace("$TTL 300", "$TTL 77")}${www(3)}\n`);
   await server.commit({ pin: true });
-  assert.deepEqual([server.served(), server.soaTtl()], [[www(3)], 77]);
+  assert.deepEqual([server.served(), server.soaTtl()], [["www 60 A 192.0.2.3"], 77]);
 });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { baseOf, type RRsetRow } from "../../../src/store/zone-rows.ts";
-import { judgeRows, overriddenBy, serialOf } from "../../../src/store/zone-rule.ts";
+import { isOverride, judgeRows, overrideText, serialOf } from "../../../src/store/zone-rule.ts";
 import { indexZone, rrsetsOf } from "../../../src/zone/owner-index.ts";
 import { zoneValue } from "../../support/tables.ts";
 
@@ -31,7 +31,7 @@ const SIGNED = "@ RRSIG SOA 13 2 300 20300101000000 20200101000000 1 example.org
 const CASES: readonly (readonly [what: string, file: string, rows: RRsetRow[], fates: string])[] = [
   ["the file still says the same", `${ONE}\nb A 192.0.2.9`, [row(ONE, TWO)], "counts"],
   ["the file has another address", THREE, [row(ONE, TWO)], "overridden"],
-  ["the file has another TTL", "a 60 A 192.0.2.1", [row(ONE, TWO)], "overridden"],
+  ["the file has another TTL", "a 60 A 192.0.2.1", [row(ONE, TWO)], "counts"],
   ["the file has dropped the set", "", [row(ONE, TWO)], "overridden"],
   ["the file has caught up", TWO, [row(ONE, TWO)], "absorbed"],
   ["the file has dropped it too", "", [row(ONE)], "absorbed"],
@@ -48,6 +48,29 @@ for (const [what, file, rows, fates] of CASES) {
     assert.equal([...judgeRows(fileOf(file), rows)].map(({ fate }) => fate).join(" "), fates);
   });
 }
+
+const overriddenBy = (...given: Parameters<typeof judgeRows>) =>
+  [...judgeRows(...given)].filter(isOverride).map(overrideText);
+
+test("TTL and data are merged apart, also for rows of version 0.3.0", () => {
+  const a = (ttl: number, last: number): string => `a ${ttl} A 192.0.2.${last}`;
+  const cases = [
+    [a(77, 1), a(77, 2), a(60, 1), a(60, 2), ""],
+    [a(77, 1), a(60, 1), a(77, 3), a(60, 3), ""],
+    [a(300, 1), a(60, 2), a(60, 1), a(60, 2), ""],
+    [a(300, 1), a(10, 2), a(60, 1), a(60, 2), "a.example.org. A (only the TTL 10)"],
+    [a(300, 1), "", a(60, 1), "", ""],
+    [a(300, 1), "", a(300, 3), a(300, 3), "a.example.org. A"],
+    [a(300, 1), a(60, 1), "", "", "a.example.org. A"],
+  ] as const;
+  for (const [base, api, file, served, named] of cases) {
+    const rows = [{ ...row(base, api), ...(api === "" && { ttl: 0 }) }];
+    const [verdict] = judgeRows(fileOf(file), rows);
+    const result = verdict!.fate === "counts" ? verdict!.row : setOf(file);
+    assert.equal(baseOf(result), baseOf(setOf(served)), `${base}, ${api}, ${file}`);
+    assert.equal(overriddenBy(fileOf(file), rows).join(), named);
+  }
+});
 
 test("a row that was set back to the file's value is not named as overridden", () => {
   assert.deepEqual(overriddenBy(fileOf(THREE), [row(ONE, TWO)]), ["a.example.org. A"]);

@@ -8,6 +8,7 @@ import { reasonOf } from "../../../base/reason.ts";
 import type { Overrides, OverridesJob } from "../../../compile/overrides.ts";
 import { createPool } from "../../../compile/pool.ts";
 import type { Host } from "../../../host/service.ts";
+import { zoneAt } from "../../../resource/changes.ts";
 import type { ClusterReply, PreviewDocument } from "../../../revision/documents.ts";
 import { SHARED_CONFIG_NAME, type Tree, type TreeChanges } from "../../../revision/revision.ts";
 import { RRSET_KEYS, zoneScope } from "../../../store/zone-rows.ts";
@@ -52,8 +53,9 @@ async function effectsOf(host: Host, changes: TreeChanges): Promise<PreviewDocum
   const zones = changed.flatMap(({ apex, path }) => (path === null ? [] : { apex, path }));
   const records = await inThread(host, { stateFolder, changes, zones });
   if (records.missing.length > 0) return { ...NOTHING, missing: records.missing };
+  const after = next && host.storedZones.preview(next.state).state;
   const removed = changed
-    .filter(({ path }) => path === null)
+    .filter(({ apex, path }) => path === null && !(after && zoneAt(after, apex)?.isFromApi))
     .map(({ apex }) => `all changed records of ${apex}, which has no file any more`);
   const { overridden, broken } = next === null ? NOTHING : await services.previewRevision(next);
   return {

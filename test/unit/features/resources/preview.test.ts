@@ -18,6 +18,6 @@ test("it names overridden and broken changes, and knows the zones of the API", (
   const raw = Object.fromEntries(sections.map(([name, rows]) => [name, Object.fromEntries(rows)]));
   const present = { ...world, merged: world.merged() };
   const { overridden, broken } = previewRevision(present, loadFiles().state, { state, raw });
-  assert.match(overridden.join("\n"), /^POP fra, set by API .* is replaced by the files$/);
+  assert.match(overridden.join("\n"), /^POP fra, set by API .* gets \w+ from the files$/);
   assert.match(broken.join("\n"), /^pool spare stays as it was.*$/);
 });

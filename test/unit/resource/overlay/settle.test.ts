@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** For each resource the later change wins. */
+/** Changes by API are merged with edits of the files, field by field. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -21,7 +21,7 @@ test("an edit overrides only the resource that it changes, and for good", () => 
   const { overridden } = world.edit(weighs("a", 7));
   assert.match(
     overridden.join(),
-    /^endpoint edge\/a, set by API to .*"weight":5}, is replaced by the files$/,
+    /^endpoint edge\/a, set by API to .*"weight":5}, gets weight from the files$/,
   );
   world.edit({});
   assert.deepEqual(
@@ -71,3 +71,75 @@ test("a change during a rollout is later than the staged revision, but not than 
   world.edit({});
   assert.deepEqual(world.value(A), a());
 });
+
+const endpoints = (rows: object) => ({ pools: { edge: { endpoints: rows } } });
+const MOVED = { v4: "192.0.2.9" };
+
+test("a weight is not the address, and a server with the older revision keeps its own", () => {
+  const world = createWorld({}, 1);
+  const old = world.files;
+  world.change(changeOf(A, { set: { weight: 5 } }));
+  assert.deepEqual(world.edit(endpoints({ a: MOVED })).overridden, []);
+  assert.deepEqual(world.value(A), { ...a(5), ...MOVED });
+  assert.deepEqual(settle(old, world.overrides.rows, 1).rows.get(A)!.value, a(5));
+  world.edit({});
+  assert.deepEqual(world.value(A), a(5));
+});
+
+test("changes during a rollout count for both versions", () => {
+  const world = createWorld({}, 1);
+  const next = endpoints({ a: { ...MOVED, weight: 7 } });
+  world.staged = { revision: 2, files: viewOfFiles(loadFiles(next).state) };
+  world.change(changeOf(A, { set: { weight: 5 } }));
+  world.change(changeOf(A, { set: { drain: true } }));
+  const changed = { ...a(5), drain: true };
+  assert.deepEqual(world.value(A), changed);
+  assert.deepEqual([world.edit(next).overridden, world.value(A)], [[], { ...changed, ...MOVED }]);
+});
+
+test("fields that are not valid together are a conflict", () => {
+  const files = (c: object) => ({ pools: { spare: { endpoints: { c } } } });
+  const world = createWorld(files({ v6: "2001:db8::1" }));
+  world.change(changeOf("endpoints spare c", { set: { v4: null } }));
+  const { overridden, suspended } = world.edit(files({}));
+  assert.match(overridden.join(), /^endpoint spare\/c, .* is replaced by the files$/);
+  assert.deepEqual([suspended.size, world.overrides.rows.size], [0, 0]);
+});
+
+for (const revision of [undefined, 1]) {
+  test(`unseen-stays: exports are rolled back ${revision ? "in a cluster" : "on one server"}`, () => {
+    const world = createWorld({}, revision);
+    const [D, E, NAME] = [
+      "endpoints edge d",
+      "endpoints edge e",
+      "names example.org. v.example.org.",
+    ];
+    const [d, e] = [4, 5].map((last) => ({ pop: "fra", v4: `192.0.2.${last}` }));
+    world.change(
+      changeOf(A, { set: { weight: 5 } }),
+      changeOf(D, { value: d }),
+      changeOf(E, { value: e }),
+      changeOf(NAME, { value: "web", note: "kept" }),
+      changeOf("pools  spare", { value: null }),
+    );
+    const exported = (more: object) => ({
+      pools: { edge: { endpoints: { a: { weight: 5 }, d, e, ...more } }, spare: null },
+      zones: { "example.org": { steer: { v: "web" } } },
+    });
+    const edit = (files: object, number: number) => {
+      assert.deepEqual(world.edit(files, number).overridden, []);
+      assert.deepEqual(
+        [world.merged().updates.size, world.merged().rows.get(NAME)?.note],
+        [0, "kept"],
+      );
+      return [A, D, E, "pools  spare"].map(world.value);
+    };
+    edit(exported({}), 1);
+    world.change(changeOf(A, { set: { weight: 6 } }));
+    edit(exported({ a: { weight: 6 } }), 2);
+    assert.deepEqual(edit(exported({}), 1), [a(6), d, e, null]);
+    const moved = { ...d, ...MOVED };
+    assert.deepEqual(edit(exported({ d: moved, e: null }), 1), [a(6), moved, null, null]);
+    assert.deepEqual(edit({}, 0), [a(6), d, null, null]);
+  });
+}

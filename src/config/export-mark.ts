@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The line with which `azimuth export` numbers a configuration. It says which changes by API the author of
+ * a text has seen: an edit keeps it, and a text from before the export has a lower number, or none.
+ *
+ * It is a comment, since earlier versions refuse a key that they do not know.
+ */
+import type { DesiredState } from "../resource/types.ts";
+
+const START = "# azimuth export ";
+const LINE = /^# azimuth export (\d{1,9}):.*\r?\n?/m;
+/** The number and its colon. Octets. */
+const NUMBER_SIZE_MAX = 10;
+
+export type ExportMark = Pick<DesiredState, "exportNumber">;
+
+export function exportMarkOf(octets: Uint8Array): ExportMark {
+  const text = Buffer.from(octets.buffer, octets.byteOffset, octets.length);
+  for (let at = text.indexOf(START); at >= 0; at = text.indexOf(START, at + 1)) {
+    const end = at + START.length + NUMBER_SIZE_MAX;
+    const found = LINE.exec(text.toString("latin1", Math.max(0, at - 1), end));
+    if (found !== null) return { exportNumber: Number(found[1]) };
+  }
+  return {};
+}
+
+export function withExportMark(text: string, { exportNumber }: ExportMark): string {
+  if (exportNumber === undefined) return text;
+  const reason = "keep this line. It says which changes by API these files have.";
+  return `${START}${exportNumber}: ${reason}\n${text.replace(/^\ufeff/, "").replace(LINE, "")}`;
+}

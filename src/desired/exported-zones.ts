@@ -1,0 +1,207 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Zones of the API that an export has put into the files. The API can still change their settings, field by
+ * field, and delete them. With files from before the export they are zones of the API again.
+ */
+
+import { sameValue } from "../base/same-value.ts";
+import { remoteAt } from "../resource/address-remote.ts";
+import { resourceOf, zoneAt } from "../resource/changes.ts";
+import { hasOwnFile, isSecondary } from "../resource/roles.ts";
+import type { DesiredState, Zone } from "../resource/types.ts";
+import { canonicalText } from "../resource/written.ts";
+import { decodeSettings, hasPrimaries, type ZoneSettings } from "../resource/zone-settings.ts";
+
+/** The part of a zone's row that says where its settings are. */
+export interface ZoneHome {
+  /** Null for a zone of the files or of a catalog. */
+  readonly settings: ZoneSettings | null;
+  readonly exported?: Exported | undefined;
+  /** The API has deleted the zone that the files have, up to the export of this number. */
+  readonly deletedUntil?: number | undefined;
+}
+
+export interface Exported {
+  /** Of the first files that had the zone. */
+  readonly exportNumber: number;
+  /** As the API has set them, before the export and since. */
+  readonly settings: ZoneSettings;
+  /** The fields that it has changed since. */
+  readonly changes: readonly FieldChange[];
+}
+
+interface FieldChange {
+  readonly field: Field;
+  /** What the files said (`fieldText`). */
+  readonly base: string;
+  /** The number of the export that has taken it up. */
+  readonly takenBy?: number;
+}
+
+const FIELDS = [
+  "primaries",
+  "notify",
+  "notifyNs",
+  "catalogGroups",
+  "allowTransfer",
+  "allowNotify",
+  "allowUpdate",
+  "transferSteered",
+  "strict",
+  "dnssec",
+] as const;
+type Field = (typeof FIELDS)[number];
+type Decoded = Pick<Zone, "transfer" | "strict" | "dnssec">;
+
+/** Equal for equal effects: an export names a server by an id where the API has its address. */
+function effectOf(
+  files: DesiredState,
+  { transfer, strict = false, dnssec }: Decoded,
+  field: Field,
+): unknown {
+  if (field === "strict") return strict;
+  if (field === "dnssec") return typeof dnssec === "object" ? dnssec.id : dnssec;
+  if (field === "transferSteered") return transfer.steered;
+  if (field !== "primaries" && field !== "notify") return transfer[field];
+  return transfer[field].map((id) => ({
+    ...(resourceOf(files.remotes, id) ?? remoteAt(id)),
+    id: "",
+  }));
+}
+
+function isAlike(files: DesiredState, a: Decoded, b: Decoded, field: Field): boolean {
+  return canonicalText(effectOf(files, a, field)) === canonicalText(effectOf(files, b, field));
+}
+
+/** An edit of `zoneDefaults` is no edit of the zone. */
+function fieldText(files: DesiredState, zone: Zone, field: Field): string {
+  const isDefault = isAlike(files, zone, decodeSettings({}, files), field);
+  return isDefault ? "default" : canonicalText(effectOf(files, zone, field));
+}
+
+export function isDeleted({ exportNumber = 0 }: DesiredState, row: ZoneHome | undefined): boolean {
+  return exportNumber <= (row?.deletedUntil ?? -1);
+}
+
+/** The zone of the files, unless the API has deleted it. */
+export function zoneOfFiles(
+  files: DesiredState,
+  apex: string,
+  row: ZoneHome | undefined,
+): Zone | undefined {
+  return isDeleted(files, row) ? undefined : zoneAt(files, apex);
+}
+
+/** A row as it is to be beside these files; the same object if it is so. */
+export function settleHome<T extends ZoneHome>(files: DesiredState, apex: string, row: T): T {
+  const { exportNumber = 0 } = files;
+  const { settings, exported } = row;
+  if (isDeleted(files, row) && zoneAt(files, apex) === undefined) {
+    return settleHome(files, apex, { ...row, deletedUntil: undefined });
+  }
+  const zone = zoneOfFiles(files, apex, row);
+  if (settings !== null) {
+    // A mistake in the files must not cost a zone its records.
+    if (zone === undefined || !(hasOwnFile(zone) || hasPrimaries(settings))) return row;
+    const taken = exportNumber === 0 ? undefined : { exportNumber, settings, changes: [] };
+    return { ...row, settings: null, exported: taken };
+  }
+  if (exported === undefined) return row;
+  if (zone === undefined) {
+    const isUnseen = exportNumber < exported.exportNumber;
+    return { ...row, settings: isUnseen ? exported.settings : null, exported: undefined };
+  }
+  const next = {
+    ...exported,
+    exportNumber: Math.min(exportNumber, exported.exportNumber),
+    changes: settleChanges(files, zone, exported),
+  };
+  return sameValue(next, exported) ? row : { ...row, exported: next };
+}
+
+/** Without those that lose a conflict. */
+function settleChanges(
+  files: DesiredState,
+  zone: Zone,
+  { settings, changes }: Exported,
+): FieldChange[] {
+  const { exportNumber = 0 } = files;
+  if (!hasSameRole(zone, settings)) return [];
+  return changes.flatMap((change) => {
+    const { field, base, takenBy = Number.POSITIVE_INFINITY } = change;
+    if (takenBy <= exportNumber) return change;
+    if (isAlike(files, zone, decodeSettings(settings, files), field))
+      return { field, base, takenBy: exportNumber };
+    return fieldText(files, zone, field) === base ? { field, base } : [];
+  });
+}
+
+export function hasSameRole(zone: Zone, settings: ZoneSettings): boolean {
+  return hasPrimaries(settings) ? isSecondary(zone) : hasOwnFile(zone);
+}
+
+/** The fields in which the API differs from the files. */
+export function changedFields(exported: Exported | undefined): Field[] {
+  return (
+    exported?.changes.flatMap(({ field, takenBy }) => (takenBy === undefined ? field : [])) ?? []
+  );
+}
+
+/** One line for each change by API that these files override. */
+export function overriddenIn(files: DesiredState, apex: string, row: ZoneHome): string[] {
+  const { settings, exported } = settleHome(files, apex, row);
+  const isLost = (field: Field): boolean =>
+    settings === null && !exported?.changes.some((one) => one.field === field);
+  return changedFields(row.exported)
+    .filter(isLost)
+    .map((field) => `${field} of the zone ${apex}, set by API, is replaced by the files`);
+}
+
+/** The zone of the files with these fields of the API. */
+export function withFields(zone: Zone, ours: Decoded, fields: readonly Field[]): Zone {
+  const take = <T extends object>(to: T, from: Partial<T>, key: keyof T): T => {
+    const { [key]: _, ...rest } = to;
+    return (from[key] === undefined ? rest : { ...to, [key]: from[key] }) as T;
+  };
+  let [own, transfer] = [zone, zone.transfer];
+  for (const field of fields) {
+    if (field === "strict" || field === "dnssec") own = take(own, ours, field);
+    else transfer = take(transfer, ours.transfer, field === "transferSteered" ? "steered" : field);
+  }
+  return { ...own, transfer };
+}
+
+/** The settings of the API that are true of `zone`: the files may have changed others. */
+export function shownSettings(
+  files: DesiredState,
+  zone: Zone,
+  { settings }: Exported,
+): ZoneSettings {
+  const ours = decodeSettings(settings, files);
+  const stale: readonly string[] = FIELDS.filter((field) => !isAlike(files, zone, ours, field));
+  const shown = Object.fromEntries(
+    Object.entries(settings).filter(([field]) => !stale.includes(field)),
+  );
+  return isSecondary(zone) ? { primaries: zone.transfer.primaries, ...shown } : shown;
+}
+
+/** After a request has turned the settings that it was `shown` into `wanted`. `zone`: as the files have it. */
+export function withEdit(
+  files: DesiredState,
+  zone: Zone,
+  exported: Exported,
+  [shown, wanted]: readonly [ZoneSettings, ZoneSettings],
+): Exported {
+  const [before, after] = [decodeSettings(shown, files), decodeSettings(wanted, files)];
+  const edited = FIELDS.filter(
+    (field) => !sameValue(shown[field], wanted[field]) || !isAlike(files, before, after, field),
+  );
+  const changes = [
+    ...exported.changes.filter(({ field }) => !edited.includes(field)),
+    ...edited.map((field) => ({ field, base: fieldText(files, zone, field) })),
+  ];
+  const unshown = Object.entries(exported.settings).filter(
+    ([field]) => !(field in shown) && field !== "primaries",
+  );
+  return { ...exported, settings: { ...Object.fromEntries(unshown), ...wanted }, changes };
+}

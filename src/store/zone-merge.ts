@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Merges two changes of one RRset against what both began with. An RRset has two fields: its TTL and its
+ * data. The records are one field, since a mixture of two sets is a set that nobody wrote.
+ */
+import type { RRset } from "../zone/records.ts";
+import { baseOf, type RRsetRow } from "./zone-rows.ts";
+
+export interface MergedRRset {
+  /** Without records if it is deleted. */
+  readonly rrset: RRset;
+  /** The field that both have changed, to different values. */
+  readonly conflict: "data" | "ttl" | null;
+}
+
+/** `other` has no records if it does not exist. `ttls`: those that the base of the row may have. */
+export function mergeRRset(
+  row: RRsetRow,
+  other: RRset,
+  ttls: readonly number[],
+  winner: "row" | "other",
+): MergedRRset {
+  const [ours, theirs] = [baseOf(row), baseOf(other)];
+  if (ours === theirs || ours === row.base) return { rrset: other, conflict: null };
+  if (theirs === row.base) return { rrset: row, conflict: null };
+  const won = winner === "row" ? row : other;
+  /** The TTL of the base, if this RRset still has its data. */
+  const baseTtlIn = (rrset: RRset): number | undefined =>
+    row.base === ""
+      ? undefined
+      : [row.ttl, other.ttl, ...ttls].find((ttl) => baseOf({ ...rrset, ttl }) === row.base);
+  const inOther = baseTtlIn(other);
+  if (inOther !== undefined && ours === "") return { rrset: row, conflict: null };
+  const baseTtl = inOther ?? baseTtlIn(row);
+  if (baseTtl === undefined || theirs === "") {
+    const hasSameData = baseOf({ ...row, ttl: other.ttl }) === theirs;
+    return { rrset: won, conflict: hasSameData ? "ttl" : "data" };
+  }
+  const changed = new Set([row.ttl, other.ttl].filter((ttl) => ttl !== baseTtl));
+  const [ttl = baseTtl] = changed.size > 1 ? [won.ttl] : changed;
+  const data = inOther === undefined ? other : row;
+  return { rrset: { ...data, ttl }, conflict: changed.size > 1 ? "ttl" : null };
+}
+
+/** Changes that were made one after the other, as one. What files did between them is left out. */
+export function squashRows(rows: readonly RRsetRow[], ttls: readonly number[]): RRsetRow {
+  return rows.reduce((sum, row) => ({
+    ...mergeRRset(row, sum, ttls, "row").rrset,
+    base: sum.base,
+  }));
+}

@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What a merge with a changed file has to know beside the RRset rows (zone-rule.ts). It has rows of its own in
+ * the scope of the zone, which version 0.3.0 ignores.
+ *
+ *   ttl <seconds>              an uncommon TTL of a base. A base is a digest, so its TTL is found by trying
+ *   staged r <owner> <type>    the digest of the file that was being rolled out when this RRset was changed
+ *   taken r <owner> <type>     the changes of this RRset that files have taken up
+ */
+import type { StoreReader } from "./reader.ts";
+import type { Put } from "./transaction.ts";
+import { decodeRRset, encodeRRset, NO_FILE, type RRsetRow, readZoneHead } from "./zone-rows.ts";
+
+const TTL_KEYS = "ttl ";
+export const STAGED_KEYS = "staged ";
+const TAKEN_KEYS = "taken ";
+
+/** These need no row, so none may leave the list. They also serve the bases that version 0.3.0 wrote. */
+const COMMON_TTLS: readonly number[] = [
+  3600, 300, 86_400, 60, 0, 1, 5, 10, 15, 20, 30, 120, 180, 600, 900, 1200, 1800, 7200, 10_800,
+  14_400, 21_600, 28_800, 38_400, 43_200, 172_800, 259_200, 604_800,
+];
+
+export interface Taken {
+  /** As it is written in the first file that had the change. */
+  readonly serial: number;
+  readonly row: RRsetRow;
+}
+
+export interface ZonePast {
+  /** The TTLs that a base may have. */
+  readonly ttls: readonly number[];
+  /** Keys of the RRsets that were changed while the file was being rolled out. */
+  readonly later: ReadonlySet<string>;
+  /** By the key of the RRset, the oldest first. */
+  readonly taken: ReadonlyMap<string, readonly Taken[]>;
+  /** Of the rows of `taken`. Octets. */
+  readonly takenSize: number;
+  /** So far the zone has had no file. */
+  readonly isOfApi: boolean;
+}
+
+export const NO_PAST: ZonePast = {
+  ttls: COMMON_TTLS,
+  later: new Set(),
+  taken: new Map(),
+  takenSize: 0,
+  isOfApi: false,
+};
+
+/** `digest`: that of the changed file. Throws if a row is damaged. */
+export function readZonePast(reader: StoreReader, scope: string, digest?: string): ZonePast {
+  const list = (prefix: string) =>
+    reader.list(scope, prefix).map(({ key, value }) => {
+      return { key: key.slice(prefix.length), text: Buffer.from(value).toString() };
+    });
+  const taken = list(TAKEN_KEYS);
+  return {
+    ttls: [...list(TTL_KEYS).map(({ key }) => Number(key)), ...COMMON_TTLS],
+    later: new Set(list(STAGED_KEYS).flatMap(({ key, text }) => (text === digest ? key : []))),
+    taken: new Map(taken.map(({ key, text }) => [key, decodeTaken(key, text)])),
+    takenSize: taken.reduce((sum, { key, text }) => sum + key.length + text.length, 0),
+    isOfApi: readZoneHead(reader, scope).file?.digest === NO_FILE,
+  };
+}
+
+function decodeTaken(key: string, text: string): Taken[] {
+  return (JSON.parse(text) as [number, string][]).map(([serial, digits]) => {
+    return {
+      serial,
+      row: decodeRRset({ key, value: new Uint8Array(Buffer.from(digits, "base64")) }),
+    };
+  });
+}
+
+export function putTaken(scope: string, key: string, taken: readonly Taken[]): Put {
+  const list = taken.map(({ serial, row }) => [
+    serial,
+    Buffer.from(encodeRRset(row)).toString("base64"),
+  ]);
+  return putText(scope, TAKEN_KEYS + key, taken.length === 0 ? null : JSON.stringify(list));
+}
+
+/** For the TTLs of new bases. Most zones need none. */
+export function putTtls(reader: StoreReader, scope: string, ttls: Iterable<number>): Put[] {
+  return [...new Set(ttls)]
+    .filter(
+      (ttl) => !COMMON_TTLS.includes(ttl) && !reader.get({ scope, key: TTL_KEYS + ttl })?.value,
+    )
+    .map((ttl) => putText(scope, TTL_KEYS + ttl, "1"));
+}
+
+/** Goes with the write of an RRset during the rollout of the file with this digest. */
+export function putStaged({ scope, key, value }: Put, digest: string): Put {
+  return putText(scope, STAGED_KEYS + key, value && digest);
+}
+
+function putText(scope: string, key: string, text: string | null): Put {
+  return { kind: "put", scope, key, value: text === null ? null : new TextEncoder().encode(text) };
+}

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Changes of records through edits, exports, rollouts and rollbacks of their zone file. */
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { keepMergedSerials } from "../../../src/features/zones/rebases.ts";
+import {
+  putFile,
+  putSerial,
+  RRSET_KEYS,
+  writesOfNewZone,
+  zoneScope,
+} from "../../../src/store/zone-rows.ts";
+import { until } from "../../support/daemon.ts";
+import {
+  APEX,
+  apexText,
+  createSharedStore,
+  type RecordServer,
+  setsOf,
+  startServer,
+} from "../../support/record-servers.ts";
+
+const a = (name: string, last: number, ttl = 300): string => `${name} ${ttl} A 192.0.2.${last}`;
+
+/** What is served with this file. The rebase changes neither that nor the serial. */
+async function edit(server: RecordServer, serial: number, ...lines: string[]): Promise<string[]> {
+  await server.edit(serial, ...lines);
+  const before = [server.served(), server.serial()];
+  assert.equal((await server.commit({ pin: true })).outcome, "done");
+  await server.edit(serial, ...lines);
+  assert.deepEqual([server.served(), server.serial()], before);
+  return server.served();
+}
+
+test("a new TTL in the file brings no old data back", async (t) => {
+  const file = (ttl: number) => [a("www", 1, ttl), a("old", 9, ttl), `x ${ttl} TXT one`];
+  const server = await startServer(t, createSharedStore(t), { lines: file(333) });
+  await server.put(a("www", 2, 333));
+  await server.update("old 0 ANY A", "x 333 TXT two");
+  for (const ttl of [77, 60]) {
+    const texts = ["one", "two"].map((text) => `x ${ttl} TXT "${text}"`);
+    assert.deepEqual(await edit(server, 2, ...file(ttl)), [a("www", 2, ttl), ...texts]);
+  }
+  assert.deepEqual(server.logged, []);
+});
+
+test("unseen-stays: a rollback of exports takes back only what the files have changed", async (t) => {
+  const first = [a("old", 9), a("www", 1)];
+  const server = await startServer(t, createSharedStore(t), { lines: first });
+  await server.update("old 0 ANY A", a("app", 1), a("gone", 1), a("new", 1));
+  const second = server.served();
+  await edit(server, 10, ...second);
+  await server.put(a("app", 2));
+  await edit(server, 20, ...server.served());
+  assert.equal((await edit(server, 10, ...second))[0], a("app", 2));
+  const third = [a("app", 2), a("new", 5), a("www", 5)];
+  assert.deepEqual(await edit(server, 30, ...third), third);
+  await server.put(a("app", 3));
+  assert.deepEqual(await edit(server, 1, ...first), [a("app", 3), a("new", 1), a("www", 1)]);
+  assert.deepEqual(server.logged, []);
+});
+
+test("a zone of the API returns whole from a file that has changed it", async (t) => {
+  const shared = createSharedStore(t);
+  const zone = { file: "", isFromStore: true } as const;
+  shared.write(writesOfNewZone(APEX, setsOf(apexText(4e9), a("www", 1))));
+  const server = await startServer(t, shared, { zone });
+  server.writeFile(4e9, a("www", 3), a("own", 3));
+  await server.configure();
+  await server.put(a("app", 2));
+  await server.configure(zone);
+  assert.deepEqual([server.served(), server.serial()], [[a("app", 2), a("www", 1)], 4e9 + 3]);
+});
+
+for (const [end, serial, last] of [
+  ["promoted", 2, 3],
+  ["withdrawn", 3, 2],
+] as const) {
+  test(`a change during a rollout wins only against that file: ${end}`, async (t) => {
+    const shared = createSharedStore(t);
+    const server = await startServer(t, shared, {
+      lines: [a("mail", 1), a("www", 1)],
+      revision: 1,
+    });
+    await server.put(a("www", 3));
+    const [file, part] = ["staged", "part"].map((name) => join(shared.folder, name)) as [
+      string,
+      string,
+    ];
+    writeFileSync(part, `${a("mail", 2)}\n${a("www", 2)}\n`);
+    writeFileSync(file, `${apexText(2)}$INCLUDE ${part}\n`);
+    server.loop.rows.stage({ zones: [{ ...server.loop.core.zones.get(APEX)!.zone, file }] });
+    await server.put(a("mail", 3));
+    // The file may be read before its revision is loaded.
+    assert.deepEqual(await edit(server, serial, `$INCLUDE ${part}`), [
+      a("mail", last),
+      a("www", 2),
+    ]);
+  });
+}
+
+test("merged-serial: the result of version 0.3.0 has another serial, and is raised above ours", async (t) => {
+  const shared = createSharedStore(t);
+  const server = await startServer(t, shared, { lines: [a("www", 1)], revision: 1 });
+  const transfer = { change: (_: string, change: object) => server.commit({ ...change, by: {} }) };
+  keepMergedSerials({ loop: server.loop, transfer: transfer as never });
+  await server.put(a("www", 2));
+  shared.revision = server.state.revision = 2;
+  await server.edit(1, a("www", 1, 60));
+  assert.deepEqual([server.served(), server.serial()], [[a("www", 2, 60)], 4]);
+  const scope = zoneScope(APEX);
+  const file = { digest: server.loop.rows.served(APEX)!.file!, serial: 1, revision: 2 };
+  shared.write([
+    { kind: "clear", scope, prefix: RRSET_KEYS },
+    putFile(scope, file),
+    putSerial(scope, 3),
+  ]);
+  await until("the serial is raised", () => server.serial() === 5);
+  assert.deepEqual(server.served(), [a("www", 1, 60)]);
+});

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  changedFields,
+  overriddenIn,
+  settleHome,
+  shownSettings,
+  withEdit,
+  type ZoneHome,
+  zoneOfFiles,
+} from "../../../src/desired/exported-zones.ts";
+import { loadFiles } from "../resource/overlay/support.ts";
+
+const APEX = "a.example.";
+
+function files(exportNumber: number, fields: object | null) {
+  return {
+    ...loadFiles({ zones: { [APEX]: fields && { file: "a", ...fields } } }).state,
+    exportNumber,
+  };
+}
+
+const first = files(1, { strict: true });
+const taken = settleHome<ZoneHome>(first, APEX, { settings: { strict: true } });
+
+test("an exported zone returns with earlier files, and ends with an edit of the export", () => {
+  assert.deepEqual(settleHome(files(0, null), APEX, taken).settings, { strict: true });
+  assert.deepEqual(settleHome(files(1, null), APEX, taken), {
+    settings: null,
+    exported: undefined,
+  });
+});
+
+test("its settings are merged by field", () => {
+  const ours = { catalogGroups: ["ours"] };
+  const edit = [{ strict: true }, { strict: true, ...ours }] as const;
+  const row = { ...taken, exported: withEdit(first, first.zones[0]!, taken.exported!, edit) };
+  const lenient = files(1, {});
+  assert.equal(settleHome(lenient, APEX, row), row);
+  assert.deepEqual(shownSettings(lenient, lenient.zones[0]!, taken.exported!), {});
+  assert.match(
+    overriddenIn(files(1, { catalogGroups: ["theirs"] }), APEX, row).join(),
+    /^catalogGroups of the zone a/,
+  );
+  const again = settleHome(files(2, ours), APEX, row);
+  assert.deepEqual(changedFields(again.exported), []);
+  assert.deepEqual(changedFields(settleHome(first, APEX, again).exported), ["catalogGroups"]);
+});
+
+test("a deleted zone can be written into the files again once they have dropped it", () => {
+  const row = { settings: null, deletedUntil: 1 };
+  assert.equal(zoneOfFiles(first, APEX, settleHome(files(2, null), APEX, row)), undefined);
+  assert.ok(zoneOfFiles(first, APEX, settleHome(files(1, null), APEX, row)));
+});
