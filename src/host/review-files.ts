@@ -5,6 +5,7 @@ import type { DesiredState } from "../resource/types.ts";
 import { servedNames } from "../review/served-names.ts";
 import { reviewZones } from "../review/zones.ts";
 import type { Host } from "./service.ts";
+import { settleHome, zoneOfFiles } from "../desired/exported-zones.ts";
 
 export function reviewFiles(
   { memory, storedZones }: Pick<Host, "memory" | "storedZones">,
@@ -12,7 +13,10 @@ export function reviewFiles(
   after: DesiredState,
 ): readonly string[] {
   const { removed, put } = zoneChanges(before, after);
-  // The zone of the API takes the place of the file.
-  const ended = removed.filter((apex) => !storedZones.rowOf(apex)?.settings);
+  const ended = removed.filter((apex) => {
+    const row = storedZones.rowOf(apex);
+    // It may be deleted by API already, or return to the API.
+    return !row || (zoneOfFiles(before, apex, row) && settleHome(after, apex, row).settings === null);
+  });
   return reviewZones(before, { removed: ended, put }, servedNames(memory));
 }

@@ -81,8 +81,9 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
   const zones = changed.flatMap(({ apex, path }) => (path === null ? [] : { apex, path }));
   const records = await inThread(host, { stateFolder, changes, zones });
   if (records.missing.length > 0) return { ...NOTHING, missing: records.missing };
+  const after = next && host.storedZones.preview(next.state).state;
   const removed = changed
-    .filter(({ path }) => path === null)
+    .filter(({ apex, path }) => path === null && !(after && zoneAt(after, apex)?.isFromApi))
     .map(({ apex }) => `all changed records of ${apex}, which has no file any more`);
   const { overridden, broken } = next === null ? NOTHING : await services.previewRevision(next);
   const harms = next === null ? [] : await harmsOf(host, next);
