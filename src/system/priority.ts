@@ -86,6 +86,12 @@ export function waitedMsOf(task: number): number {
   }
 }
 
+/** The same with the waiting of V8's threads, for which a thread waits whenever it collects garbage. */
+export function starvedMsOf(task: number): number {
+  const helpers = tasks().filter((one) => nameOf(one).endsWith("V8Worker"));
+  return [task, ...helpers].reduce((sum, one) => sum + waitedMsOf(one), 0);
+}
+
 /** None without /proc, as in some sandboxes. */
 function tasks(): readonly number[] {
   try {

@@ -11,7 +11,7 @@
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import type { NodeConfig } from "../../config/node.ts";
 import { collectIfLarge } from "../../system/garbage.ts";
-import { NICE_CONTROL, startGivingWay, waitedMsOf } from "../../system/priority.ts";
+import { NICE_CONTROL, startGivingWay, starvedMsOf } from "../../system/priority.ts";
 import { currentRoot } from "../../table/publish.ts";
 import type { Log } from "../../telemetry/log.ts";
 import { type Entries, isAlive } from "../../threads/entries.ts";
@@ -34,11 +34,13 @@ import { createFailoverThread } from "./failover.ts";
 /** The control thread speaks every five seconds; after this silence it hangs. Milliseconds. */
 const SILENCE_MS_MAX = 30_000;
 const POLL_MS = 2000;
+/** From then on its waiting is measured, which reads a file for each thread. */
+const LATE_MS = 4 * POLL_MS;
 /**
  * So much of its waiting for a processor is not counted as silence: a restart would only add to the work
  * of a busy machine. The rest counts, because a thread in an endless loop waits too.
  */
-const WAITING_EXCUSED = 3 / 4;
+const WAITING_EXCUSED = 0.95;
 
 export interface ControlThread {
   /** Sends it to the control thread, if there is one at the moment. */
@@ -80,7 +82,7 @@ export function createControlThread(
   supervised: SupervisedThreads,
   log: Log,
   handlers: ControlHandlers,
-  waitedMs = waitedMsOf,
+  waitedMs = starvedMsOf,
 ): ControlThread {
   let control: SupervisedThread | null = null;
   let forControl: MessagePort | null = null;
@@ -88,7 +90,7 @@ export function createControlThread(
   /** Counted by checks, not by the clock: no thread can respond while the machine is paused. */
   let silentMs = 0;
   let task = 0;
-  /** What the thread had waited when its silence began. */
+  /** What the thread had waited at LATE_MS. */
   let waitedBeforeMs = 0;
   let watchdog: NodeJS.Timeout | null = null;
   let closed = false;
@@ -180,9 +182,10 @@ export function createControlThread(
   const checkAlive = (): void => {
     // A thread that is not running sends no sign of life.
     silentMs = supervised.isHolding ? 0 : silentMs + POLL_MS;
-    if (silentMs === POLL_MS) waitedBeforeMs = waitedMs(task);
+    if (silentMs === LATE_MS) waitedBeforeMs = waitedMs(task);
     if (silentMs <= silenceMs) return;
-    if (silentMs - WAITING_EXCUSED * (waitedMs(task) - waitedBeforeMs) <= silenceMs) return;
+    const excusedMs = WAITING_EXCUSED * Math.min(silentMs, waitedMs(task) - waitedBeforeMs);
+    if (silentMs - excusedMs <= silenceMs) return;
     silentMs = 0;
     log.error({ thread: "control", silenceMs }, "thread does not respond and is restarted");
     silenceMs *= 2;

@@ -162,7 +162,7 @@ test("a control thread that waits for a processor is restarted later", async (t)
   await control.start({ ...dataOf(node), configFile: config });
   const afterPause = performance.now() + 60_000;
   t.mock.method(performance, "now", () => afterPause);
-  t.mock.timers.tick(2000);
+  t.mock.timers.tick(8000);
   assert.deepEqual(said, []);
   waitedMs += 30_000;
   t.mock.timers.tick(50_000);
