@@ -2,6 +2,7 @@
 /** Waits until a requested change is compiled and published, and reports the result of a reload. */
 import { setTimeout as pause } from "node:timers/promises";
 import { errorsOf, type Fault } from "../base/faults.ts";
+import { listText } from "../base/list-text.ts";
 import type { ReloadResult } from "../control/documents.ts";
 import {
   faultLine,
@@ -39,7 +40,7 @@ export async function waitUntil(
 interface Reloading {
   readonly configuration: Pick<Configuration, "state" | "reload">;
   readonly files: Pick<ChangedFiles, "check" | "isChecking">;
-  readonly loop: Pick<Loop, "core" | "serving" | "signing">;
+  readonly loop: Pick<Loop, "core" | "serving" | "signing" | "overridden">;
 }
 
 /** Reads all files again. The result is `ok` only if all of them are served. */
@@ -74,9 +75,20 @@ export async function reloadAll({ configuration, files, loop }: Reloading): Prom
   const warnings = [
     ...(unapplied.length === 0 ? [] : [`${unapplied.join(", ")}: ${NEEDS_RESTART}`]),
     ...harms,
+    ...takeOverridden(loop),
     ...revisionNotes(loaded.revision, faults),
   ];
   return { ok: reasons.length === 0, inForce: core.refusal.length === 0, reasons, warnings };
+}
+
+const NAMED_MAX = 20;
+
+function takeOverridden({ overridden }: Reloading["loop"]): string[] {
+  const all = [...overridden.values()].flat();
+  overridden.clear();
+  return all.length === 0
+    ? []
+    : [`The files override changes made at run time: ${listText(all, NAMED_MAX)}`];
 }
 
 const isOfFiles = ({ zone }: ZoneRecord): boolean => !zone.isFromApi;

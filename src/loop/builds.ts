@@ -213,7 +213,11 @@ function noteResult(
     logFaults(log, `zone ${apex}`, faults);
   s.tracer?.()?.compiled(`zone ${apex}`, built === null ? (faults[0]?.detail ?? "refused") : "");
   // The same file is compiled again until the store has followed it.
-  if (basis?.file !== bases.served.get(apex)?.file) logOverridden(log, result);
+  if (basis?.file !== bases.served.get(apex)?.file) {
+    logOverridden(log, result);
+    if (built && result.overridden?.length) s.overridden.set(apex, result.overridden);
+    else s.overridden.delete(apex);
+  }
   if (built === null) adoptSavedBasis(s, apex);
   else bases.expect(apex, basis);
   if (built && basis?.rebase && s.revision?.() === undefined) bases.floors.note(apex, basis);

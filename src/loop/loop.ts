@@ -56,6 +56,7 @@ export interface Loop extends Pick<LoopParts, "publisher" | "feed" | "filesRead"
   readonly core: CoreView;
   /** The rows of the store that zones are served with. */
   readonly rows: ServedRows;
+  readonly overridden: RowParts["overridden"];
   readonly signing: Signing;
   readonly received: ReceivedZones;
   /** What is wrong with a text that is to become the file of a zone; no fault is an error if nothing. */
@@ -137,6 +138,7 @@ export function createLoop(options: LoopOptions): Loop {
     publisher: s.publisher,
     filesRead: s.filesRead,
     last: s.last,
+    overridden: s.overridden,
     feed: s.feed,
     failover: s.failover,
     rows: createServedRows(s),
@@ -185,7 +187,13 @@ function createState(options: LoopOptions): LoopState {
     filesRead: { zones: createFilesRead(), maps: createFilesRead() },
     last: { publications: 0, placedOctets: 0, refused: 0, wordsWritten: 0, compilations: 0 },
   };
-  const withRows = { ...parts, store, received: createReceivedZones(parts), questions: new Map() };
+  const withRows = {
+    ...parts,
+    store,
+    received: createReceivedZones(parts),
+    questions: new Map(),
+    overridden: new Map(),
+  };
   const edits = createEdits(withRows);
   const s: LoopState = {
     ...withRows,

@@ -29,6 +29,8 @@ export interface RowParts extends LoopParts {
   readonly received: Pick<ReceivedZones, "has" | "lagOf" | "obstacleOf">;
   /** By apex: the changes that wait for the basis of their zone. Each tries to find it. */
   readonly questions: Map<string, Set<() => void>>;
+  /** By apex: the changes that its last file has overridden, until a reload reports them. */
+  readonly overridden: Map<string, readonly string[]>;
 }
 
 /** At a start, so many of the latest rows may belong to requests that still wait. */

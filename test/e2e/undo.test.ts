@@ -158,4 +158,9 @@ test("review and undo", async (t) => {
       assert.match(await run(`${words} --force`), /warning/i);
     }
   });
+
+  await t.test("a reload names the changes that a file overrides", async () => {
+    site.write("zone", zoneText(2, "www A 192.0.2.6", "www AAAA 2001:db8::1"));
+    assert.match(await run("reload"), /override .*: www.shops.example. A\n/);
+  });
 });

@@ -19,6 +19,7 @@ test("a reload is no success while zones are unsigned because their keys are lat
     loop: {
       core: createCore(),
       serving: { awaited: () => null },
+      overridden: new Map(),
       signing: { keys: { missed: () => missed } },
     },
   };

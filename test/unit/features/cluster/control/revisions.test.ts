@@ -46,6 +46,7 @@ function openServer(t: TestContext) {
     loop: {
       core,
       last,
+      overridden: new Map(),
       signing: {
         keys: {
           whyUnsaved: () => null,
