@@ -16,6 +16,7 @@ import { openStoreReader, type StoreReader } from "../store/reader.ts";
 import { readOverrides } from "../store/steering-rows.ts";
 import { defaultCountryFile } from "../system/default-country.ts";
 import type { LastGood } from "../threads/messages.ts";
+import { withStoredKeys } from "./stored-keys.ts";
 import { createStoredZones } from "./stored-zones.ts";
 
 /** `node` is asked each time, since a reload may change the location of the server. */
@@ -56,7 +57,7 @@ export function readStored(configFile: string, loaded: LastGood, reader: StoreRe
     log: { error },
     served: () => [],
   });
-  const state = plainState(zones.extend(loaded.state));
+  const state = plainState(withStoredKeys(zones, () => reader).extend(loaded.state));
   const settingsOf = (apex: string) => zones.rowOf(apex)?.settings ?? null;
   const overrides = readOverrides(reader);
   if (overrides.rows.size === 0) return { state, merged: null, settingsOf };

@@ -18,6 +18,7 @@ import { reasonOf } from "../base/reason.ts";
 import { remembered } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
 import { withChanges } from "../base/sorted-list.ts";
+import { packLists, unpackLists } from "../resource/added-lists.ts";
 import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
 import { savedFile } from "../resource/decode-zones.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
@@ -49,11 +50,12 @@ export interface StoredZone {
   readonly copy?: string;
 }
 
-export const encodeStoredZone = (row: StoredZone): Uint8Array => Buffer.from(JSON.stringify(row));
+export const encodeStoredZone = (row: StoredZone): Uint8Array =>
+  Buffer.from(JSON.stringify(packLists(row)));
 
 const decoder = new TextDecoder();
 export const decodeStoredZone = (value: Uint8Array): StoredZone =>
-  JSON.parse(decoder.decode(value));
+  unpackLists(JSON.parse(decoder.decode(value)));
 
 export interface StoredZones {
   /** `state` with these zones. The same object as long as nothing changes. */
@@ -175,7 +177,7 @@ function listRows(reader: StoreReader): { apexes: string[]; rows: StoredZone[] }
   for (;;) {
     const page = reader.texts(ZONES_SCOPE, { after: apexes.at(-1) ?? "", limit: PAGE_ROWS });
     for (const [apex, text] of page) {
-      if (!known.has(text)) known.set(text, JSON.parse(text));
+      if (!known.has(text)) known.set(text, unpackLists(JSON.parse(text)));
       apexes.push(apex);
       rows.push(known.get(text)!);
     }

@@ -41,6 +41,11 @@ export function createKeyring(warn: (text: string) => void): Keyring {
   return {
     read(keys) {
       const read = keys.flatMap((key) => {
+        // Anybody could sign with an empty secret, and a deleted key must not stay in force.
+        if (key.isFromApi && key.secret === "") {
+          warn(`key ${key.id} is not used: the API has no key ${key.name}`);
+          return [];
+        }
         const secret = secretOf(key);
         const rights = key.rights === undefined ? {} : { rights: key.rights };
         if (typeof secret === "string") {

@@ -45,14 +45,16 @@ export function decodeKey(
   fields: KeyFields,
   context: Finding & { readonly resolvePath: (path: string) => string },
 ): TsigKey {
-  const { algorithm, secret, secretFile, rights } = fields;
+  const { algorithm, secret, secretFile, rights, fromApi = false } = fields;
   const path = ["keys", id];
-  if ((secret === "") === (secretFile === undefined)) {
+  if ([secret !== "", secretFile !== undefined, fromApi].filter(Boolean).length !== 1) {
     add(
       context,
       "CONFIG_KEYS_EXCLUSIVE",
       path,
-      `key ${id} needs either secret or secretFile`,
+      fromApi
+        ? `key ${id} has its secret from the API`
+        : `key ${id} needs either secret or secretFile`,
       true,
     );
   }
@@ -73,6 +75,7 @@ export function decodeKey(
     algorithm,
     secret,
     secretFile: secretFile === undefined ? "" : context.resolvePath(secretFile),
+    ...(fromApi && { isFromApi: true }),
     ...(rights === undefined ? {} : { rights }),
   };
 }

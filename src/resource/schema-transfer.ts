@@ -51,6 +51,9 @@ export const keyFields = z
     secretFile: pathField(
       "File with the secret, instead of `secret`: base64, or the output of `tsig-keygen` or `keymgr -t`.",
     ).optional(),
+    fromApi: flag(
+      "Algorithm and secret are those of the key of this name that was made by API.",
+    ).optional(),
     rights: rightsField("Limits what the key may change in zones whose `allowUpdate` admits it."),
   })
   .meta({ description: "A TSIG key, which two servers share." });

@@ -348,6 +348,8 @@ export interface TsigKey {
   readonly secret: string;
   /** Absolute path; "" if it stands in `secret`. */
   readonly secretFile: string;
+  /** Its algorithm and secret are in the store. `secret` is "" while that lacks them. */
+  readonly isFromApi?: true;
   /** What it may change by UPDATE; not given: everything. */
   readonly rights?: Rights;
 }

@@ -159,7 +159,8 @@ function readReply(status: number, text: string, isText: boolean): ServerReply {
     return { kind: "problem", detail: `status ${status}, and the reply is not JSON`, reasons: [] };
   }
   if (status >= 200 && status < 300) return { kind: "document", document };
-  const { detail, reasons } = (document ?? {}) as { detail?: unknown; reasons?: unknown };
+  // The API of PowerDNS has `error`.
+  const { error, detail = error, reasons } = (document ?? {}) as Record<string, unknown>;
   return {
     kind: "problem",
     detail: typeof detail === "string" ? detail : `status ${status}`,

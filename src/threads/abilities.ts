@@ -19,6 +19,10 @@ export const ABILITIES = [
   "differences",
   /** Keeps an endpoint out of the answers from its start until a probe passes. */
   "health",
+  /** Reads the TSIG keys of the store. */
+  "stored-keys",
+  /** Adds the lists of `zoneDefaults` to those of a zone that asks for it. */
+  "added-lists",
   /** Sends the `host` of a probe to a CNAME target. The saved health of such a target is under that host. */
   "target-host",
 ] as const;

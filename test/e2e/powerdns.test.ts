@@ -262,8 +262,8 @@ async function zones(t: TestContext, { server, pdns }: World): Promise<void> {
       [422, "POST /zones", { name: "bad.test.", kind: "Native", zone: "www 60 IN A nonsense\n" }],
     ]);
     const { settings } = (await server.api("/api/v1/zones/own.test/settings")).body;
-    const allowTransfer = [{ key: "xfr", tls: false }, "127.0.0.1"];
-    assert.deepEqual(settings, { allowTransfer, notify: ["127.0.0.1:1"] });
+    const allowTransfer = [{ key: "xfr", tls: false }, "127.0.0.1", "+defaults"];
+    assert.deepEqual(settings, { allowTransfer, notify: ["127.0.0.1:1", "+defaults"] });
     assert.deepEqual((await pdns(`GET ${OWN}`)).body.master_tsig_key_ids, ["xfr.example.net."]);
   });
 

@@ -340,7 +340,7 @@ test("clients of PowerDNS turn signing on and off, and get no DS too early", asy
   const [key] = (await ask("GET /zones/b.test./cryptokeys")).body;
   assert.deepEqual([key.keytype, key.ds], ["csk", []]);
   for (const [line, body] of [
-    [`DELETE /zones/b.test./cryptokeys/${key.id}`, undefined],
+    [`PUT /zones/b.test./cryptokeys/${key.id}`, { active: false }],
     ["PUT /zones/b.test.", { nsec3param: "1 0 0 -" }],
     ["PUT /zones/b.test.", { dnssec: "yes" }],
   ] as const) {

@@ -2,7 +2,7 @@
 /** A real PowerDNS on SQLite: it is the reference for the statuses of the API, and is imported. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
 import { Type } from "../../src/dns/iana.ts";
 import { createSite, runAzimuth, startTestDaemon, until } from "../support/daemon.ts";
@@ -10,6 +10,7 @@ import { ask } from "../support/daemon-client.ts";
 import { sameAnswers } from "../support/imported.ts";
 import { skipPowerDns, startPowerDns } from "../support/powerdns.ts";
 import {
+  type Ask,
   clientOf,
   dynamicContent,
   KEY,
@@ -116,4 +117,55 @@ test("an import serves what PowerDNS serves, and names the rest", { skip }, asyn
   );
   const kindOf = async (name: string) => (await ours(`GET /zones/${name}`)).body.kind;
   assert.deepEqual([await kindOf("out.test."), await kindOf("in.test.")], ["Producer", "Consumer"]);
+  await t.test("an import into a server leaves the clients in control", (t) => copyInto(t, theirs));
 });
+
+async function copyInto(t: TestContext, theirs: Awaited<ReturnType<typeof startPowerDns>>) {
+  const site = createSite(t, { zones: {}, signing: { "from-powerdns": { imported: true } } });
+  const ZONE = "/zones/a.test.";
+  const comments = [{ account: "ops", content: "ours", modified_at: 5 }];
+  await sendAll(theirs.ask, [
+    [204, `PUT ${ZONE}`, { account: "ops" }],
+    [
+      204,
+      `PATCH ${ZONE}`,
+      { rrsets: [{ ...replace("c.a.test.", "A", "192.0.2.9", "192.0.2.10"), comments }] },
+    ],
+  ]);
+  site.write("key", KEY);
+  const server = await startTestDaemon(site);
+  const ours = clientOf(server.daemon.api[0]!);
+  const done = runAzimuth(site, [
+    "import",
+    "powerdns",
+    theirs.url,
+    "--key-file",
+    "key",
+    "--into",
+    site.configFile,
+  ]);
+  assert.deepEqual(
+    [await done.ended, done.stdout()],
+    [1, "Zones copied: 5, not copied: 2\n"],
+    done.stderr(),
+  );
+  assert.match(done.stderr(), /lua\.b.* left out.*runs no Lua/);
+  const read = async (pdns: Ask) => {
+    const rrsets = new Map(await rrsetsOf(pdns, "a.test."));
+    rrsets.delete("lua.b.a.test. LUA");
+    const allowed = (await pdns(`GET ${ZONE}/metadata/ALLOW-AXFR-FROM`)).body;
+    return { ...(await pdns(`GET ${ZONE}`)).body, rrsets, allowed };
+  };
+  assert.deepEqual(await read(ours), await read(theirs.ask));
+  assert.deepEqual(await ask(server.v4, "geo.b.a.test"), ["192.0.2.6"]);
+  await sendAll(ours, [[204, `PATCH ${ZONE}`, { rrsets: [replace("geo.b.a.test.", "LUA")] }]]);
+  assert.deepEqual(await ask(server.v4, "geo.b.a.test"), []);
+  await sendAll(ours, [[204, `DELETE ${ZONE}`]]);
+
+  assert.deepEqual(await ask(server.v4, "signed.test", "SOA"), []);
+  const command = /azimuth (dnssec import .*)/.exec(done.stderr())![1]!.split(" ");
+  const keys = runAzimuth(site, command);
+  assert.equal(await keys.ended, 0, keys.stderr());
+  await until("it is signed", async () => (await ask(server.v4, "signed.test", "SOA")).length > 0);
+  await sameAnswers(server.v4, theirs.port, ["signed.test."], [Type.NS, Type.DNSKEY]);
+}

@@ -15,6 +15,7 @@ import { createComposer } from "../../src/desired/compose.ts";
 import { removeFormerCopies } from "../../src/desired/former-copies.ts";
 import { createJoining } from "../../src/desired/joining.ts";
 import { createControlStore, withoutPassingLags } from "../../src/desired/store.ts";
+import { withStoredKeys } from "../../src/desired/stored-keys.ts";
 import { createStoredZones, type StoredZones } from "../../src/desired/stored-zones.ts";
 import { createControlTransfer, type TransferHandlers } from "../../src/desired/transfer.ts";
 import { createWants } from "../../src/desired/wanted-transfers.ts";
@@ -127,7 +128,10 @@ function openSources(
   const { data, stateFolder, log, memory, services, post } = basics;
   const savedZonesFolder = join(stateFolder, SAVED_ZONES_FOLDER);
   const catalogs = createCatalogs({ state: stateFolder, zones: savedZonesFolder }, log);
-  const storedZones = openStoredZones(host, log, stateFolder);
+  const storedZones = withStoredKeys(
+    openStoredZones(host, log, stateFolder),
+    () => host().store.reader,
+  );
   const composer = createComposer();
   composer.use("zones of the API", { extend: storedZones.extend, read: storedZones.take });
   composer.use("members of catalogs", { extend: catalogs.extend });
@@ -225,7 +229,7 @@ function openTransfer({ state, desired }: Configuration, log: Log, handlers: Tra
   return createControlTransfer(
     () =>
       state.isConfigured
-        ? wants(desired(), keyring.read(state.loaded.state.keys), state.loaded.node.resolvers)
+        ? wants(desired(), keyring.read(desired().keys), state.loaded.node.resolvers)
         : null,
     handlers,
     () => (state.isConfigured ? desired().zones : []),

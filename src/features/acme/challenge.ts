@@ -14,6 +14,11 @@ export const CHALLENGE_SCOPE = "acme";
 /** Seconds. Resolvers that have asked for one challenge must soon see the next at the same name. */
 const TTL_SECS = 5;
 
+/** At a time: far more than are under way when every name of a large server is renewed at once. */
+const CHALLENGES_MAX = 1000;
+/** A zone can always have so many, whatever the others have: the names of a large certificate. */
+const ZONE_RESERVE = 100;
+
 const recordShape = z.object({
   owner: z.string(),
   type: z.int(),
@@ -37,6 +42,15 @@ export const zoneKeys = (zone: string): string => `${zone} `;
 
 export const keyOf = ({ zone, name, value }: Challenge): string =>
   `${zoneKeys(zone)}${name} ${value}`;
+
+/** Why the zone can have no further challenge; null if it can. */
+export function whyFull(all: readonly Pick<Challenge, "zone">[], zone: string): string | null {
+  if (all.length < CHALLENGES_MAX) return null;
+  const own = all.filter((one) => one.zone === zone).length;
+  return own < ZONE_RESERVE
+    ? null
+    : `there are ${all.length} challenges already, ${own} of them in this zone`;
+}
 
 export function putChallenge(challenge: Challenge): Write {
   const value = new TextEncoder().encode(JSON.stringify(challenge));

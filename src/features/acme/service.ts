@@ -37,13 +37,12 @@ import {
   keyOf,
   putChallenge,
   recordsOf,
+  whyFull,
   zoneKeys,
 } from "./challenge.ts";
 import { type OldChallenges, openOldChallenges } from "./file.ts";
 import { type ChallengePlace, type NoPlace, placeChallenge } from "./place.ts";
 
-/** At a time: far more than are under way when every name of a large server is renewed at once. */
-const CHALLENGES_MAX = 1000;
 /** After a failure to end what is over. Milliseconds. */
 const RETRY_MS = 5000;
 /** A change that meets those of other servers is tried again for so long. Milliseconds. */
@@ -134,9 +133,8 @@ async function add(c: Challenges, request: ChallengeRequest): Promise<ChallengeR
     const deniedNow = denialOf(request, made);
     if (deniedNow !== null) return deniedNow;
     const before = c.rows.get(keyOf(made));
-    if (before === undefined && c.rows.size >= CHALLENGES_MAX) {
-      return { refusal: `there are ${CHALLENGES_MAX} challenges already`, outcome: "unavailable" };
-    }
+    const full = before === undefined ? whyFull([...c.rows.values()], made.zone) : null;
+    if (full !== null) return { refusal: full, outcome: "unavailable" };
     const challenge = { ...made, beside: [...(before?.beside ?? []), ...made.beside] };
     const writes = [putChallenge(challenge)];
     return change(c, challenge, { base, by, writes, records: recordsOf(challenge) });

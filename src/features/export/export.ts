@@ -26,6 +26,7 @@ import { readConfig } from "../../config/read-text.ts";
 import { nodeText } from "../../config/shared.ts";
 import { parseYaml } from "../../config/yaml.ts";
 import { readStored } from "../../desired/stored-steering.ts";
+import { withDefaults } from "../../resource/added-lists.ts";
 import { conflictLines } from "../../resource/overlay/merge.ts";
 import { valueAt } from "../../resource/place.ts";
 import { isPrimary } from "../../resource/roles.ts";
@@ -34,7 +35,7 @@ import { isInside, SHARED_CONFIG_NAME, SHARED_FOLDER } from "../../revision/revi
 import { openStoreReader, type StoreReader } from "../../store/reader.ts";
 import { defaultCountryFile } from "../../system/default-country.ts";
 import type { Refusal } from "../../terminal/actions.ts";
-import { addSteering, addZone, createDraft } from "./sections.ts";
+import { addKeys, addSteering, addZone, createDraft } from "./sections.ts";
 import { editYaml } from "./yaml-edit.ts";
 import { zoneFiles } from "./zone-files.ts";
 
@@ -98,9 +99,11 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader) {
   const raw = value as Written;
   const { state, merged, settingsOf } = readStored(file, loaded, reader);
   const draft = createDraft(raw);
+  addKeys(draft, raw, state.keys);
   const hasUpdates = valueAt(raw, ["zoneDefaults", "allowUpdate"]) !== undefined;
   for (const { apex, isFromApi } of state.zones) {
-    if (isFromApi) addZone(draft, apex, settingsOf(apex)!, hasUpdates);
+    if (isFromApi)
+      addZone(draft, apex, withDefaults(settingsOf(apex)!, state.zoneDefaults), hasUpdates);
   }
   // A produced catalog is made anew from the configuration.
   const primaries = state.zones.filter(

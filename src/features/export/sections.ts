@@ -9,6 +9,7 @@ import { lacksLoad } from "../../resource/overlay/combine.ts";
 import { keyOf } from "../../resource/overlay/keys.ts";
 import type { Merged } from "../../resource/overlay/merge.ts";
 import { valueAt } from "../../resource/place.ts";
+import type { TsigKey } from "../../resource/types.ts";
 import { isMapping, type Written, writtenSections } from "../../resource/written.ts";
 import { hasPrimaries, type ZoneSettings } from "../../resource/zone-settings.ts";
 
@@ -102,6 +103,14 @@ export function addSteering(draft: Draft, { files, view, parts }: Merged): void 
     }
     draft.setZone(apex, { steer: steer.size === 0 ? undefined : Object.fromEntries(steer) });
   }
+}
+
+/** The files have to name the keys that their zones use. The secrets stay in the store. */
+export function addKeys(draft: Draft, raw: Written, keys: readonly TsigKey[]): void {
+  const rows = keys.flatMap(({ id, name, isFromApi }) =>
+    isFromApi ? [[id, { name, fromApi: true }]] : [],
+  );
+  if (rows.length > 0) draft.set("keys", { ...Object.fromEntries(rows), ...(raw["keys"] ?? {}) });
 }
 
 /** Relative where that cannot be misread. */

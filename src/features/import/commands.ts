@@ -4,11 +4,15 @@
 import {
   type Call,
   type Commands,
+  lazy,
+  type Outcome,
   pathOf,
   type Verb,
   withActions,
+  withServer,
 } from "../../terminal/command.ts";
 import { printFaults } from "../../terminal/context.ts";
+import { request } from "../../terminal/request.ts";
 import { printable } from "../../terminal/table.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
 import type { ImportReport, ImportSource } from "./offline.ts";
@@ -27,6 +31,7 @@ const own = {
     const { withErrors } = await import("./check.ts");
     return withErrors(withFiles(await importPowerDns(source, zonesFolder)));
   },
+  copyPowerDns: lazy(async () => (await import("./powerdns/copy.ts")).copyPowerDns),
 };
 
 export type ImportActions = typeof own;
@@ -65,6 +70,10 @@ const verbs: readonly Verb<ImportActions>[] = [
         default: "azimuth-zones",
       },
       {
+        flags: "--into <config>",
+        doc: "From PowerDNS: write no files, and copy zones and keys into the running server that has this configuration.",
+      },
+      {
         flags: "--key-file <file>",
         doc: "From PowerDNS: file with its API key. Default: the key in PDNS_API_KEY.",
       },
@@ -74,7 +83,7 @@ const verbs: readonly Verb<ImportActions>[] = [
       },
     ],
     negative:
-      "the file cannot be read, `check` refuses the result, or with --strict something could not be converted",
+      "the file cannot be read, `check` refuses the result, a zone was not copied, or with --strict something could not be converted",
     examples: [
       { line: "azimuth import bind /etc/bind/named.conf", doc: "from BIND" },
       { line: "azimuth import gdnsd /etc/gdnsd/config", doc: "from gdnsd" },
@@ -98,29 +107,53 @@ interface Options {
   readonly zones: string;
   readonly strict?: true;
   readonly keyFile?: string;
+  readonly into?: string;
 }
 
 function convert(call: Call<Options, ImportActions>, zones: string): Promise<ImportReport> {
-  const { actions, terminal, args, options } = call;
+  const { actions, args } = call;
   const [from, where = ""] = args;
   if (from !== "powerdns") {
     return actions.importConfig(from as ImportSource, pathOf(call, where), zones);
   }
-  const path = (file: string | undefined) => (file === undefined ? null : pathOf(call, file));
-  const key = terminal.environment["PDNS_API_KEY"] ?? "";
-  const source = { url: where, key, keyFile: path(options.keyFile), ca: path(options.ca) };
-  return actions.importPowerDns(source, zones);
+  return actions.importPowerDns(sourceOf(call), zones);
 }
 
-async function runImport(call: Call<Options, ImportActions>): Promise<number> {
-  const { terminal, options } = call;
-  const zones = pathOf(call, options.zones);
-  const report = await convert(call, zones);
-  const { yaml, notes, written = [], errors = [] } = report;
+function sourceOf(call: Call<Options, ImportActions>): PowerDnsSource {
+  const { terminal, args, options } = call;
+  const path = (file: string | undefined) => (file === undefined ? null : pathOf(call, file));
+  const key = terminal.environment["PDNS_API_KEY"] ?? "";
+  return { url: args[1] ?? "", key, keyFile: path(options.keyFile), ca: path(options.ca) };
+}
+
+function printNotes({ terminal }: Call, notes: ImportReport["notes"]): void {
   for (const { file, line, text } of notes) {
     const where = line === 0 ? file : `${file}:${line}`;
     terminal.err(`${printable(where)}: ${printable(text)}\n`);
   }
+}
+
+async function runCopy(call: Call<Options, ImportActions>, config: string): Promise<Outcome> {
+  if (call.args[0] !== "powerdns") return { misuse: "--into is only for powerdns" };
+  return withServer({ ...call, options: { config } }, async (server) => {
+    const { copied, failed, isAborted, notes } = await call.actions.copyPowerDns(
+      sourceOf(call),
+      (path, body) => request(server, path, body ? "POST" : "GET", body),
+    );
+    printNotes(call, notes);
+    call.terminal.out(`Zones copied: ${copied}${failed > 0 ? `, not copied: ${failed}` : ""}\n`);
+    const isBad = isAborted || failed > 0 || (call.options.strict && notes.length > 0);
+    return isBad ? exitCodes.NEGATIVE : exitCodes.GOOD;
+  });
+}
+
+async function runImport(call: Call<Options, ImportActions>): Promise<Outcome> {
+  const { terminal, options } = call;
+  if (options.into !== undefined) return runCopy(call, options.into);
+  const zones = pathOf(call, options.zones);
+  const report = await convert(call, zones);
+  const { yaml, notes, written = [], errors = [] } = report;
+  printNotes(call, notes);
   if (yaml === null) return exitCodes.NEGATIVE;
   if (written.length > 0) {
     const count = written.length === 1 ? "1 zone file" : `${written.length} zone files`;

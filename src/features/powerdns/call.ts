@@ -36,6 +36,15 @@ export function zoneOf({ zones, request }: Call, need: "read" | "manage" = "read
   return zone;
 }
 
+/** A body that may have a secret. The parser quotes the text at an error, and the audit log would keep that. */
+export function secretDocument({ document }: Call): Promise<Fields> {
+  return document().catch((error: unknown) => {
+    throw error instanceof Refusal
+      ? new Refusal("The body is not a JSON object.", error.status)
+      : error;
+  });
+}
+
 /** A forwarded zone has no records here. */
 export const isShown = ({ role }: ZoneResource): boolean => role !== "forward";
 

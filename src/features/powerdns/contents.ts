@@ -13,7 +13,7 @@ import { copiedRRsets, sourceZone, zoneNode } from "../../table/zone-records.ts"
 import type { RRset } from "../../zone/records.ts";
 import { service as acmeService } from "../acme/service.ts";
 import { reserveNames } from "./copies.ts";
-import { contentsOf, extraKey, NO_EXTRA, readExtras } from "./extras.ts";
+import { contentsOf, disabledBeside, extraKey, NO_EXTRA, readExtras } from "./extras.ts";
 import { type Comment, LUA, rdataKey } from "./rrsets.ts";
 import { sentDynamics } from "./steering.ts";
 
@@ -21,7 +21,7 @@ import { sentDynamics } from "./steering.ts";
 export interface RRsetDocument {
   readonly comments: readonly Comment[];
   readonly name: string;
-  readonly records: readonly { readonly content: string; readonly disabled: false }[];
+  readonly records: readonly { readonly content: string; readonly disabled: boolean }[];
   readonly ttl: number;
   readonly type: string;
 }
@@ -67,14 +67,18 @@ export async function readContents(
       const rrset = without(whole, hidden.get(key));
       if (rrset.rdatas.length === 0) continue;
       const extra = take(key);
-      yield documentOf(text, rrset.type, rrset.ttl, contentsOf(rrset, extra), extra.comments);
+      const records = recordsOf(contentsOf(rrset, extra), disabledBeside(rrset, extra));
+      yield documentOf(text, rrset.type, rrset.ttl, records, extra.comments);
     }
     for (const { name, ttl, content } of dynamics) {
-      yield documentOf(name, LUA, ttl, [content], take(extraKey(name, LUA)).comments);
+      yield documentOf(name, LUA, ttl, recordsOf([content]), take(extraKey(name, LUA)).comments);
     }
-    for (const [key, { isAlone, comments }] of extras) {
+    for (const [key, { isAlone, comments, disabled }] of extras) {
       const [name = "", type] = key.split(" ");
-      yield isAlone ? documentOf(name, Number(type), 0, [], comments) : null;
+      const records = recordsOf([], disabled?.contents);
+      yield isAlone || disabled
+        ? documentOf(name, Number(type), disabled?.ttl ?? 0, records, comments)
+        : null;
     }
   }
   return { serial: header.serial, rrsets: documents(), release };
@@ -108,13 +112,20 @@ export function without(rrset: RRset, rdatas: readonly Uint8Array[] | undefined)
 
 export const typeWord = (type: number): string => (type === LUA ? "LUA" : typeText(type));
 
+/** Sorted as text, as by PowerDNS: PowerDNS-Admin pairs them with the comments in that order. */
+function recordsOf(served: readonly string[], disabled: readonly string[] = []) {
+  return [
+    ...served.map((content) => ({ content, disabled: false })),
+    ...disabled.map((content) => ({ content, disabled: true })),
+  ].sort((a, b) => (a.content < b.content ? -1 : 1));
+}
+
 function documentOf(
   name: string,
   type: number,
   ttl: number,
-  contents: readonly string[],
+  records: RRsetDocument["records"],
   comments: readonly Comment[],
 ): RRsetDocument {
-  const records = contents.map((content) => ({ content, disabled: false as const }));
   return { comments, name, records, ttl, type: typeWord(type) };
 }

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What PowerDNS keeps of an RRset and DNS does not: its comments, and the text of its records as it
- * was sent. Tools compare that text with their own, and would otherwise find a change in every run.
+ * What PowerDNS keeps of an RRset and DNS does not: its comments, its disabled records, and the text of
+ * its records as it was sent. Tools compare that text with their own, and would otherwise find a change in
+ * every run.
  *
  * Invariant
  *   X1  A text is shown only for a record that it stands for. So a change by other means, which does
  *       not know these rows, makes none of them wrong.
+ *   X2  A record that is served is never shown as disabled, whoever has added it.
  */
 import { nameToText } from "../../dns/names.ts";
 import { rdataToText } from "../../dns/rdata.ts";
@@ -14,7 +16,7 @@ import type { Key, Write } from "../../store/transaction.ts";
 import { notesScope } from "../../store/zone-rows.ts";
 import type { RRset } from "../../zone/records.ts";
 import { readContent } from "./content.ts";
-import { type Comment, type Edit, rdataKey } from "./rrsets.ts";
+import { type Comment, type Edit, type Records, rdataKey } from "./rrsets.ts";
 
 const PAGE_ROWS = 200;
 
@@ -24,6 +26,8 @@ export interface Extra {
   readonly comments: readonly Comment[];
   /** The comments were made for an RRset without records. Others are hidden when the records go. */
   readonly isAlone?: true;
+  /** The TTL is shown while no record is served. */
+  readonly disabled?: { readonly ttl: number; readonly contents: readonly string[] };
 }
 
 export const NO_EXTRA: Extra = { texts: [], comments: [] };
@@ -69,18 +73,33 @@ export function* extraWrites(
       records?.rdatas.flatMap((rdata, i) =>
         rdataToText(type, rdata) === records.contents[i] ? [] : [records.contents[i]!],
       ) ?? before.texts;
-    const areHidden = before.comments.length > 0 && !before.isAlone && !hasRecords(edit);
+    const areHidden =
+      before.comments.length > 0 && !before.isAlone && !before.disabled && !hasRecords(edit);
     const comments = edit.comments ?? (areHidden ? [] : before.comments);
     const isAlone =
       comments.length > 0 && (records === null ? !hasRecords(edit) : records.contents.length === 0);
-    const text = JSON.stringify(isAlone ? { texts, comments, isAlone } : { texts, comments });
+    const disabled = records === null ? before.disabled : disabledOf(records);
+    const text = JSON.stringify({ texts, comments, ...(isAlone && { isAlone }), disabled });
     if (text !== JSON.stringify(before)) {
-      const isEmpty = texts.length + comments.length === 0;
+      const isEmpty = texts.length + comments.length === 0 && disabled === undefined;
       writes.push({ kind: "put", ...key, value: isEmpty ? null : new TextEncoder().encode(text) });
     }
     yield;
   }
   return writes;
+}
+
+const disabledOf = ({ ttl, disabled: contents }: Records): Extra["disabled"] =>
+  contents.length === 0 ? undefined : { ttl, contents };
+
+/** X2 */
+export function disabledBeside({ type, rdatas }: RRset, { disabled }: Extra): readonly string[] {
+  if (disabled === undefined) return [];
+  const served = new Set(rdatas.map((rdata) => rdataKey(type, rdata)));
+  return disabled.contents.filter((text) => {
+    const rdata = readContent(type, text);
+    return typeof rdata === "string" || !served.has(rdataKey(type, rdata));
+  });
 }
 
 /** The text of each record (X1). */

@@ -37,6 +37,14 @@ export function countAt(value: unknown, path: string, max: number): number {
   throw new Refusal(`${path}: ${wanted}`);
 }
 
+/** Null if it is missing. Like numbers, it may be in a string. */
+export function flagAt(value: unknown, path: string): boolean | null {
+  if (isMissing(value)) return null;
+  if (value === true || value === "true") return true;
+  if (value === false || value === "false") return false;
+  throw new Refusal(`${path}: must be true or false`);
+}
+
 /** Null if it is missing. */
 export function listAt(value: unknown, path: string): readonly unknown[] | null {
   if (isMissing(value)) return null;

@@ -1,22 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The operations that create, change and delete a zone. */
-import { nameToText } from "../../dns/names.ts";
+import { nameFromText, nameToText } from "../../dns/names.ts";
 import type { Reply } from "../../http/problem.ts";
 import { refuseManage } from "../../http/rights.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
 import {
   refused,
   type ZoneFailure,
+  type ZoneOptions,
   type ZoneOutcome,
   type ZoneProperties,
   type ZoneResource,
 } from "../zones/resource.ts";
 import { type Call, requireRight, zoneOf } from "./call.ts";
-import { type Fields, isMissing, listAt, nameAt, Refusal, textAt, textsAt } from "./fields.ts";
+import { rrsetsAt } from "./contents.ts";
+import {
+  type Fields,
+  isMissing,
+  listAt,
+  nameAt,
+  objectAt,
+  Refusal,
+  textAt,
+  textsAt,
+} from "./fields.ts";
+import { replaceRecords } from "./patch.ts";
 import { auditedEdits, type OtherRows, planEdits } from "./plan.ts";
 import { NO_CONTENT } from "./protocol.ts";
 import { wantsRRsets, zoneReply } from "./read.ts";
 import { readEdits } from "./rrsets.ts";
+import { firstSerial } from "./serials.ts";
 import { editedBy } from "./settings.ts";
 import { steeredIn } from "./steering.ts";
 
@@ -31,7 +44,8 @@ export async function createZone(call: Call): Promise<Reply> {
   if (zones.resource(apex) !== null) throw new Refusal(`The zone ${apex} exists already`, 409);
   wantsRRsets(call);
   const defaults = { settings: {}, attributes: { soa_edit_api: "DEFAULT" } };
-  const properties = editedBy(host, document, defaults, null);
+  const edited = editedBy(host, document, defaults, null);
+  const properties = withOwn(edited, document["azimuth"]);
   Object.assign(call.audited, properties);
   const rrsets = listAt(document["rrsets"], "rrsets") ?? [];
   const edits = await finishInSlices(readEdits(rrsets, name, true));
@@ -48,6 +62,8 @@ export async function createZone(call: Call): Promise<Reply> {
     text: text === "" ? undefined : text,
     nameservers: isSecondary ? [] : nameserversOf(document),
     mayLackNs: true,
+    serialOf: (own: number | null) =>
+      firstSerial(edited.attributes, own ?? serialIn(document), new Date()),
     steered: first.steered ?? [],
   };
   // The plan is still good unless the store has changed since.
@@ -57,6 +73,18 @@ export async function createZone(call: Call): Promise<Reply> {
   return zoneReply(call, resourceOf(await zones.createZone(apex, zone, { also })), 201);
 }
 
+/** An import needs settings that PowerDNS has no fields for. They are checked with all others. */
+function withOwn(zone: ZoneProperties, own: unknown): ZoneProperties {
+  const { settings = {}, attributes = {} } = objectAt(own ?? {}, "azimuth");
+  return {
+    settings: { ...zone.settings, ...objectAt(settings, "azimuth.settings") },
+    attributes: { ...zone.attributes, ...objectAt(attributes, "azimuth.attributes") },
+  } as ZoneProperties;
+}
+
+/** As in PowerDNS, what is no number counts as 0. */
+const serialIn = ({ serial }: Fields): number => (typeof serial === "number" ? serial >>> 0 : 0);
+
 function nameserversOf(document: Fields): readonly string[] {
   const names = textsAt(document["nameservers"], "nameservers") ?? [];
   return names.map((text, i) => nameToText(nameAt(text, `nameservers.${i}`)));
@@ -65,16 +93,27 @@ function nameserversOf(document: Fields): readonly string[] {
 export async function changeZone(call: Call): Promise<Reply> {
   const zone = zoneOf(call, "manage");
   const document = await call.document();
-  if ((listAt(document["rrsets"], "rrsets") ?? []).length > 0) {
-    throw new Refusal("rrsets: change them with PATCH");
-  }
+  const rrsets = listAt(document["rrsets"], "rrsets") ?? [];
   const edit = (now: ZoneProperties) => editedBy(call.host, document, now, zone);
   const wanted = edit(zone);
   Object.assign(call.audited, wanted);
   if (wanted.settings.primaries !== undefined && steeredIn(call.host, zone.zone).length > 0) {
     throw new Refusal("kind: a zone with steered names cannot become a secondary");
   }
-  await editZone(call, zone.zone, edit);
+  const isPromoted =
+    zone.settings.primaries !== undefined && wanted.settings.primaries === undefined;
+  if (isPromoted && rrsetsAt(call.host, zone.zone, nameFromText(zone.zone)!).length === 0) {
+    throw new Refusal(
+      "kind: the zone has no records from its masters: wait for them, or delete it and create it again",
+    );
+  }
+  const options = { dropSignatures: document["dropSignatures"] === true };
+  if (rrsets.length > 0) {
+    // Settings that are refused must leave the records as they are.
+    await editZone(call, zone.zone, edit, { ...options, dryRun: true });
+    await replaceRecords(call, { ...zone, attributes: wanted.attributes }, rrsets);
+  }
+  await editZone(call, zone.zone, edit, options);
   return NO_CONTENT;
 }
 
@@ -82,17 +121,22 @@ export async function editZone(
   { zones }: Call,
   apex: string,
   edit: (now: ZoneProperties) => ZoneProperties,
+  options: ZoneOptions = {},
 ): Promise<ZoneResource> {
   // The store would take a refusal that is thrown for its own failure.
   let refusal: unknown = null;
-  const outcome = await zones.changeZone(apex, (now) => {
-    try {
-      return edit(now);
-    } catch (error) {
-      refusal = error;
-      return now;
-    }
-  });
+  const outcome = await zones.changeZone(
+    apex,
+    (now) => {
+      try {
+        return edit(now);
+      } catch (error) {
+        refusal = error;
+        return now;
+      }
+    },
+    options,
+  );
   if (refusal !== null) throw refusal;
   return resourceOf(outcome);
 }

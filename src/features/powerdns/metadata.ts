@@ -4,15 +4,25 @@
  * should have an effect and would have none is refused.
  */
 
+import { parsePrefix } from "../../geo/prefix.ts";
 import type { Host } from "../../host/service.ts";
 import type { Reply } from "../../http/problem.ts";
+import { DEFAULTS } from "../../resource/added-lists.ts";
 import type { ZoneSettings } from "../../resource/zone-settings.ts";
 import type { ZoneProperties } from "../zones/resource.ts";
 import { type Call, zoneOf } from "./call.ts";
 import { quoted, Refusal, textAt, textsAt } from "./fields.ts";
 import { editZone } from "./manage.ts";
 import { documentReply, NO_CONTENT } from "./protocol.ts";
-import { keyId, keyName, keysIn, serverText, withKeys, withoutUndefined } from "./settings.ts";
+import {
+  type AccessRow,
+  keyId,
+  keyName,
+  keysIn,
+  serverText,
+  withEntries,
+  withoutUndefined,
+} from "./settings.ts";
 
 interface Kind {
   read(zone: ZoneProperties, host: Host): readonly string[];
@@ -44,32 +54,76 @@ function attribute(name: string, isList: boolean): Required<Kind> {
 
 const namesOf = (host: Host, ids: readonly string[]) => ids.map((id) => keyName(host, id));
 
+const isAddress = (row: AccessRow): row is string => typeof row === "string" && row !== DEFAULTS;
+
+/** They are kept apart from `allowUpdate`, since they may come before the first key. */
+const updateSources = attribute("ALLOW-DNSUPDATE-FROM", true);
+
+const networkOf = (text: string): string =>
+  text.includes("/") ? text : `${text}/${text.includes(":") ? 128 : 32}`;
+
+/** The keys that the metadata has put into `allowUpdate`, and the other rules there. */
+function updateRules(zone: ZoneProperties, host: Host) {
+  const prefixes = updateSources.read(zone, host).map(networkOf);
+  const keyOf = (row: AccessRow): string | undefined => {
+    if (typeof row === "string" || row.tls) return undefined;
+    return row.prefix === undefined || prefixes.includes(row.prefix) ? row.key : undefined;
+  };
+  const rows = zone.settings.allowUpdate ?? [];
+  const keys = [...new Set(rows.flatMap((row) => keyOf(row) ?? []))];
+  return { keys, others: rows.filter((row) => keyOf(row) === undefined) };
+}
+
+/** An update needs one of the keys, and one of the sources if the zone has any. */
+function withUpdates(
+  zone: ZoneProperties,
+  { keys, others }: ReturnType<typeof updateRules>,
+  host: Host,
+): ZoneProperties {
+  const sources = updateSources.read(zone, host).map((text) => ({ prefix: networkOf(text) }));
+  const rows = keys.flatMap((key) =>
+    (orNone(sources) ?? [{}]).map((source) => ({ ...source, key, tls: false })),
+  );
+  return withSettings(zone, { allowUpdate: orNone([...others, ...rows]) });
+}
+
 const KINDS: Readonly<Record<string, Kind>> = {
   "ALLOW-AXFR-FROM": {
-    read: ({ settings }) => settings.allowTransfer?.filter((row) => typeof row === "string") ?? [],
+    read: ({ settings }) => settings.allowTransfer?.filter(isAddress) ?? [],
     write(zone, values) {
-      const others = zone.settings.allowTransfer?.filter((row) => typeof row !== "string") ?? [];
-      return withSettings(zone, { allowTransfer: orNone([...others, ...values]) });
+      const allowTransfer = withEntries<AccessRow>(zone.settings.allowTransfer, isAddress, values);
+      return withSettings(zone, { allowTransfer });
+    },
+  },
+  "ALLOW-DNSUPDATE-FROM": {
+    read: updateSources.read,
+    write(zone, values, host) {
+      const wrong = values.find((text) => typeof parsePrefix(networkOf(text)) === "string");
+      if (wrong !== undefined) throw new Refusal(`metadata: ${quoted(wrong)} is not a network`);
+      const [rules, next] = [updateRules(zone, host), updateSources.write(zone, values, host)];
+      return rules.keys.length === 0 ? next : withUpdates(next, rules, host);
     },
   },
   "ALSO-NOTIFY": {
-    read: ({ settings }) => settings.notify?.map(serverText) ?? [],
-    write: (zone, values) => withSettings(zone, { notify: orNone(values) }),
+    read: ({ settings }) => settings.notify?.filter(isAddress).map(serverText) ?? [],
+    write: (zone, values) =>
+      withSettings(zone, { notify: withEntries<string>(zone.settings.notify, isAddress, values) }),
   },
   "AXFR-MASTER-TSIG": {
     read: ({ settings: { key } }, host) => namesOf(host, key === undefined ? [] : [key]),
   },
   "SOA-EDIT": attribute("soa_edit", false),
   "SOA-EDIT-API": { read: attribute("soa_edit_api", false).read },
+  "SOA-EDIT-DNSUPDATE": attribute("soa_edit_dnsupdate", false),
   "TSIG-ALLOW-AXFR": {
     read: ({ settings }, host) => namesOf(host, keysIn(settings.allowTransfer)),
   },
   "TSIG-ALLOW-DNSUPDATE": {
-    read: ({ settings }, host) => namesOf(host, keysIn(settings.allowUpdate)),
+    read: (zone, host) => namesOf(host, updateRules(zone, host).keys),
     write(zone, values, host) {
       const ids = values.map((name, i) => keyId(host, name, `metadata.${i}`));
       const keys = [...new Set(ids)];
-      return withSettings(zone, { allowUpdate: withKeys(zone.settings.allowUpdate, keys) });
+      return withUpdates(zone, { ...updateRules(zone, host), keys }, host);
     },
   },
 };

@@ -6,7 +6,7 @@ import type { ControlView } from "../../http/view.ts";
 import { service as zoneService } from "../zones/service.ts";
 import { documentOf, withBody } from "./body.ts";
 import { type Call, parameterOf } from "./call.ts";
-import { changeKeys, getKey, listKeys } from "./cryptokeys.ts";
+import * as cryptokeys from "./cryptokeys.ts";
 import { type Fields, Refusal } from "./fields.ts";
 import { changeZone, createZone, deleteZone } from "./manage.ts";
 import { addMetadata, deleteMetadata, getMetadata, listMetadata, putMetadata } from "./metadata.ts";
@@ -14,14 +14,14 @@ import { changeRecords } from "./patch.ts";
 import { exportZone, getZone, listZones, search } from "./read.ts";
 import * as server from "./server.ts";
 import { service } from "./service.ts";
+import { getDocs } from "./swagger.ts";
+import * as tsigkeys from "./tsigkeys.ts";
 
 const operations = {
   ...server,
-  listKeys,
-  getKey,
-  createKey: changeKeys,
-  changeKey: changeKeys,
-  deleteKey: changeKeys,
+  ...cryptokeys,
+  ...tsigkeys,
+  getDocs,
   search,
   listZones,
   getZone,

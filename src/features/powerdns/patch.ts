@@ -1,38 +1,92 @@
 // SPDX-License-Identifier: Apache-2.0
-/** PATCH of a zone: replaces and deletes RRsets, all of them or none. */
+/** The `rrsets` of a PATCH or PUT: replaces and deletes RRsets, all of them or none. */
 
-import { nameFromText } from "../../dns/names.ts";
+import { Type } from "../../dns/iana.ts";
+import { nameFromText, nameToText } from "../../dns/names.ts";
 import type { Reply } from "../../http/problem.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
 import { attempts } from "../../system/attempts.ts";
+import type { ZoneResource } from "../zones/resource.ts";
 import { type Call, zoneOf } from "./call.ts";
+import { readContents } from "./contents.ts";
+import { extraKey } from "./extras.ts";
 import { listAt, Refusal } from "./fields.ts";
 import { auditedEdits, planEdits } from "./plan.ts";
 import { NO_CONTENT } from "./protocol.ts";
-import { readEdits } from "./rrsets.ts";
+import { DELETION, type Edit, readEdits, typeOf } from "./rrsets.ts";
+import { serialToPass } from "./serials.ts";
 
 /** A change whose other rows were changed meanwhile is planned again, so many times. */
 const TRIES_MAX = 40;
 
 export async function changeRecords(call: Call): Promise<Reply> {
-  const { host, zones, request } = call;
-  const { zone, serial } = zoneOf(call);
+  const zone = zoneOf(call);
   const rrsets = listAt((await call.document())["rrsets"], "rrsets");
   if (rrsets === null) throw new Refusal("rrsets: is missing");
-  const edits = await finishInSlices(readEdits(rrsets, nameFromText(zone)!, false));
+  const edits = await finishInSlices(readEdits(rrsets, nameFromText(zone.zone)!, false));
+  return commitEdits(call, zone, edits);
+}
+
+/** These RRsets take the place of all that clients see. */
+export async function replaceRecords(
+  call: Call,
+  zone: ZoneResource,
+  rrsets: readonly unknown[],
+): Promise<void> {
+  const given = await finishInSlices(readEdits(rrsets, nameFromText(zone.zone)!, true));
+  // It shows that the client means the whole zone.
+  if (!given.some(({ type, records }) => type === Type.SOA && records?.contents.length)) {
+    throw new Refusal("rrsets: need a SOA, since they replace all records of the zone");
+  }
+  const present = await readContents(call.host, zone.zone);
+  const edits = new Map<string, Edit>();
+  function* collect(): Generator<void> {
+    for (const rrset of present.rrsets) {
+      yield;
+      if (rrset === null) continue;
+      const [owner, type] = [nameFromText(rrset.name)!, typeOf(rrset.type)];
+      edits.set(extraKey(rrset.name, type), { ...DELETION, owner, type });
+    }
+    for (const { owner, type, records, comments } of given) {
+      const edit = {
+        ...DELETION,
+        owner,
+        type,
+        ...(records && { records }),
+        ...(comments && { comments }),
+      };
+      edits.set(extraKey(nameToText(owner), type), edit);
+      yield;
+    }
+  }
+  await finishInSlices(collect()).finally(present.release);
+  await commitEdits(call, zone, [...edits.values()]);
+}
+
+async function commitEdits(
+  call: Call,
+  { zone, serial, attributes }: ZoneResource,
+  edits: readonly Edit[],
+): Promise<Reply> {
+  const { host, zones, request } = call;
   call.audited["rrsets"] = auditedEdits(edits);
   if (edits.length === 0) return NO_CONTENT;
   for await (const _ of attempts({ count: TRIES_MAX })) {
     host.store.poll();
     const { sets, also, steered } = await planEdits(call, zone, edits, false);
+    // Secondaries that get steered names flattened must see that they have changed.
+    const serialAbove =
+      serialToPass(attributes, serial, new Date()) ?? (steered === null ? null : serial);
     const done = await zones.changeRecords(zone, {
       serial: null,
       sets,
       anySerial: true,
+      // octoDNS and external-dns mark a delegation as theirs with a TXT record below it.
+      allowsHidden: true,
       by: request.caller,
       ...(also.writes.length === 0 ? {} : { also }),
-      // Secondaries that get steered names flattened must see that they have changed.
-      ...(steered === null ? {} : { steered, serialAbove: serial }),
+      ...(steered === null ? {} : { steered }),
+      ...(serialAbove === null ? {} : { serialAbove }),
     });
     if (done === null) throw new Refusal(`There is no zone ${zone}`, 404);
     if (done.outcome === "done") {

@@ -81,7 +81,9 @@ export async function planEdits(
  */
 function removesEssential({ owner, type, records }: Edit, apex: string): boolean {
   const isEssential = (type === Type.SOA || type === Type.NS) && nameToText(owner) === apex;
-  return isEssential && records?.contents.length === 0;
+  if (!isEssential || records?.contents.length !== 0) return false;
+  if (records.disabled.length === 0) return true;
+  throw new Refusal(`${apex} ${typeText(type)} cannot be disabled: the zone needs it`);
 }
 
 export async function prepareSteering(
@@ -159,7 +161,8 @@ export function auditedEdits(edits: readonly Edit[]): string {
     const head = `${nameToText(owner)} ${typeWord(type)}`;
     if (records === null) return `${head} (comments)`;
     if (records.dynamic !== undefined) return `${head} (dynamic ${records.dynamic.type})`;
-    const { ttl, contents } = records;
+    const { ttl, disabled } = records;
+    const contents = [...records.contents, ...disabled.map((one) => `${one} (disabled)`)];
     return contents.length === 0 ? `${head} (deleted)` : `${head} ${ttl} ${contents.join(", ")}`;
   });
   const count = edits.length > 1 ? `${edits.length} RRsets: ` : "";

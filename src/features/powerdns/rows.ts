@@ -6,37 +6,12 @@
 import { PROBLEM_MEDIA, type Problem, type Reply } from "../../http/problem.ts";
 import { noQuery, type RouteRow } from "../../http/route.ts";
 import type { Operation } from "./operations.ts";
-import { DIALECT_MEDIA, SERVER, SERVERS } from "./protocol.ts";
+import { DIALECT_MEDIA, ROUTES, SERVERS } from "./protocol.ts";
 
-const ZONE = `${SERVER}/zones/:id`;
-
-const table: readonly (readonly [RouteRow["method"], string, Operation])[] = [
-  ["GET", SERVERS, "listServers"],
-  ["GET", SERVER, "getServer"],
-  ["GET", `${SERVER}/config`, "getConfig"],
-  ["GET", `${SERVER}/statistics`, "getStatistics"],
-  ["GET", `${SERVER}/search-data`, "search"],
-  ["PUT", `${SERVER}/cache/flush`, "flushCache"],
-  ["GET", `${SERVER}/zones`, "listZones"],
-  ["POST", `${SERVER}/zones`, "createZone"],
-  ["GET", ZONE, "getZone"],
-  ["PATCH", ZONE, "changeRecords"],
-  ["PUT", ZONE, "changeZone"],
-  ["DELETE", ZONE, "deleteZone"],
-  ["GET", `${ZONE}/export`, "exportZone"],
-  ["PUT", `${ZONE}/notify`, "notify"],
-  ["PUT", `${ZONE}/axfr-retrieve`, "retrieve"],
-  ["PUT", `${ZONE}/rectify`, "rectify"],
-  ["GET", `${ZONE}/cryptokeys`, "listKeys"],
-  ["POST", `${ZONE}/cryptokeys`, "createKey"],
-  ["GET", `${ZONE}/cryptokeys/:key`, "getKey"],
-  ["PUT", `${ZONE}/cryptokeys/:key`, "changeKey"],
-  ["DELETE", `${ZONE}/cryptokeys/:key`, "deleteKey"],
-  ["GET", `${ZONE}/metadata`, "listMetadata"],
-  ["POST", `${ZONE}/metadata`, "addMetadata"],
-  ["GET", `${ZONE}/metadata/:kind`, "getMetadata"],
-  ["PUT", `${ZONE}/metadata/:kind`, "putMetadata"],
-  ["DELETE", `${ZONE}/metadata/:kind`, "deleteMetadata"],
+const table: readonly (readonly [RouteRow["method"], string, Operation, ...unknown[]])[] = [
+  ["GET", "/api/v1", "getApi"],
+  ["GET", "/api/docs", "getDocs"],
+  ...ROUTES,
 ];
 
 export const dialectRows: readonly RouteRow[] = table.map(([method, path, operation]) => ({

@@ -9,7 +9,7 @@ import { type DynamicRecord, readDynamic } from "./dynamic.ts";
 import {
   countAt,
   type Fields,
-  isMissing,
+  flagAt,
   listAt,
   nameAt,
   objectAt,
@@ -26,8 +26,8 @@ const RECORD_HEAD_SIZE = 12;
 const MESSAGE_SIZE_MAX = 65_535;
 /** Characters of the comments of one RRset, as JSON. */
 const COMMENTS_SIZE_MAX = 65_535;
-/** Of one request: their policies are checked in one step, on the thread that also does failover. */
-const DYNAMICS_MAX = 100;
+/** Of one request: their policies are checked in one step, during which the API waits. */
+const DYNAMICS_MAX = 2000;
 const SINGLE_TYPES: ReadonlySet<number> = new Set([
   Type.CNAME,
   Type.DNAME,
@@ -44,8 +44,10 @@ export interface Comment {
 
 export interface Records {
   readonly ttl: number;
-  /** As they were sent. Empty if the RRset is deleted. */
+  /** As they were sent. Empty if none is to be served. */
   readonly contents: readonly string[];
+  /** The contents that are only kept. */
+  readonly disabled: readonly string[];
   /** Of each content; empty for LUA. */
   readonly rdatas: readonly Uint8Array[];
   readonly dynamic?: DynamicRecord;
@@ -62,13 +64,13 @@ export interface Edit {
 }
 
 export const DELETION: Omit<Edit, "owner" | "type"> = {
-  records: { ttl: 0, contents: [], rdatas: [] },
+  records: { ttl: 0, contents: [], disabled: [], rdatas: [] },
   comments: [],
   isDeleted: true,
 };
 
 /**
- * One edit for each RRset. `isNew`: they come with a new zone, and need no `changetype`. It yields
+ * One edit for each RRset. `isNew`: they are the whole zone, and need no `changetype`. It yields
  * after each record, so that other work goes on.
  */
 export function* readEdits(
@@ -116,12 +118,15 @@ export function* readEdits(
       type,
       records: records ?? before?.records ?? null,
       // Comments go with the last record.
-      comments: comments ?? (records?.contents.length === 0 ? [] : (before?.comments ?? null)),
+      comments: comments ?? (isEmpty(records) ? [] : (before?.comments ?? null)),
       isDeleted: before !== undefined,
     });
   }
   return [...edits.values()];
 }
+
+const isEmpty = (records: Records | null): boolean =>
+  records?.contents.length === 0 && records.disabled.length === 0;
 
 function isDelete(value: unknown, path: string): boolean {
   const word = textAt(value, path).toUpperCase();
@@ -149,16 +154,18 @@ function* readRecords(rrset: Fields, type: number, path: string): Generator<void
     throw new Refusal(`${path}.records: a name can have only one ${rrset["type"]} record`);
   }
   const contents: string[] = [];
+  const disabled: string[] = [];
   const rdatas: Uint8Array[] = [];
   const seen = new Set<string>();
   let size = 0;
   for (const [index, value] of list.entries()) {
     const at = `${path}.records.${index}`;
-    const content = contentOf(objectAt(value, at), at);
+    const { content, isDisabled } = recordOf(objectAt(value, at), at);
     if (type === LUA) {
       const dynamic = readDynamic(content);
       if (typeof dynamic === "string") throw new Refusal(`${at}.content: ${dynamic}`);
-      return { ttl, contents: [content], rdatas, dynamic };
+      if (isDisabled) return { ttl, contents, disabled: [content], rdatas };
+      return { ttl, contents: [content], disabled, rdatas, dynamic };
     }
     const rdata = readContent(type, content);
     if (typeof rdata === "string") throw new Refusal(`${at}.content: ${quoted(content)}: ${rdata}`);
@@ -167,23 +174,21 @@ function* readRecords(rrset: Fields, type: number, path: string): Generator<void
     size += RECORD_HEAD_SIZE + rdata.length;
     if (size > MESSAGE_SIZE_MAX) throw new Refusal(`${path}.records: do not fit into a message`);
     seen.add(key);
-    contents.push(content);
-    rdatas.push(rdata);
+    (isDisabled ? disabled : contents).push(content);
+    if (!isDisabled) rdatas.push(rdata);
     yield;
   }
-  return { ttl, contents, rdatas };
+  return { ttl, contents, disabled, rdatas };
 }
 
 /** Equal for equal records. */
 export const rdataKey = (type: number, rdata: Uint8Array): string =>
   Buffer.from(canonicalRdata(type, rdata)).toString("latin1");
 
-function contentOf(record: Fields, path: string): string {
-  if (!isMissing(record["disabled"]) && record["disabled"] !== false) {
-    throw new Refusal(`${path}.disabled: must be false, since Azimuth has no disabled records`);
-  }
+function recordOf(record: Fields, path: string) {
   if ("priority" in record) throw new Refusal(`${path}.priority: belongs into the content`);
-  return textAt(record["content"], `${path}.content`);
+  const isDisabled = flagAt(record["disabled"], `${path}.disabled`) ?? false;
+  return { content: textAt(record["content"], `${path}.content`), isDisabled };
 }
 
 function readComments(value: unknown, path: string): readonly Comment[] | null {

@@ -5,7 +5,7 @@ import type { Reply } from "../../http/problem.ts";
 import { version } from "../../system/version.ts";
 import { type Call, parameterOf, zoneOf } from "./call.ts";
 import { nameAt, quoted, Refusal } from "./fields.ts";
-import { documentReply, SERVER } from "./protocol.ts";
+import { documentReply, SERVER, SERVERS } from "./protocol.ts";
 
 const SERVER_DOCUMENT = {
   config_url: `${SERVER}/config{/config_setting}`,
@@ -18,6 +18,8 @@ const SERVER_DOCUMENT = {
   zones_url: `${SERVER}/zones{/zone}`,
 };
 
+export const getApi = (): Reply =>
+  documentReply([{ api_features: [], server_url: `${SERVERS}{/server}` }]);
 export const listServers = (): Reply => documentReply([SERVER_DOCUMENT]);
 export const getServer = (): Reply => documentReply(SERVER_DOCUMENT);
 

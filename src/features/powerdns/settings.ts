@@ -5,6 +5,7 @@
  */
 
 import type { Host } from "../../host/service.ts";
+import { DEFAULTS } from "../../resource/added-lists.ts";
 import { parseServer, printServer } from "../../resource/server-address.ts";
 import type { ZoneSettings } from "../../resource/zone-settings.ts";
 import { serialAdd } from "../../zone/serial.ts";
@@ -80,7 +81,7 @@ export function zoneDetails(host: Host, zone: ZoneResource) {
 }
 
 type AccessList = ZoneSettings["allowTransfer"];
-type AccessRow = NonNullable<AccessList>[number];
+export type AccessRow = NonNullable<AccessList>[number];
 
 export const isKeyAlone = (row: AccessRow): row is AccessRow & { readonly key: string } =>
   typeof row !== "string" && row.key !== undefined && row.prefix === undefined && !row.tls;
@@ -89,24 +90,29 @@ export const isKeyAlone = (row: AccessRow): row is AccessRow & { readonly key: s
 export const keysIn = (list: AccessList = []): readonly string[] =>
   list.filter(isKeyAlone).map(({ key }) => key);
 
-/** The list with these keys instead of those. Without rows the defaults of all zones apply again. */
-export function withKeys(list: AccessList = [], keys: readonly string[]): AccessList {
-  const rows = [
-    ...list.filter((row) => !isKeyAlone(row)),
-    ...keys.map((key) => ({ key, tls: false })),
-  ];
-  return rows.length === 0 ? undefined : rows;
+/**
+ * The list with `entries` in the place of those that `isOwn` picks. As in PowerDNS, a zone that had the
+ * list of all zones keeps it.
+ */
+export function withEntries<T extends AccessRow>(
+  list: readonly (T | string)[] = [DEFAULTS],
+  isOwn: (row: T | string) => boolean,
+  entries: readonly T[],
+): (T | string)[] | undefined {
+  const rows = [...list.filter((row) => row !== DEFAULTS && !isOwn(row)), ...entries];
+  if (rows.length === 0) return undefined;
+  return list.includes(DEFAULTS) ? [...rows, DEFAULTS] : rows;
 }
 
 export function keyName({ configuration }: Host, id: string): string {
   return configuration.desired().keys.find((key) => key.id === id)?.name ?? id;
 }
 
-/** The id that the configuration has for the key of this name. */
+/** The id of the key of this name. */
 export function keyId({ configuration }: Host, name: string, path: string): string {
   const wanted = nameOfId(name);
   const found = configuration.desired().keys.find((key) => key.name === wanted);
-  if (found === undefined) throw new Refusal(`${path}: the configuration has no key ${wanted}`);
+  if (found === undefined) throw new Refusal(`${path}: there is no key ${wanted}`);
   return found.id;
 }
 
@@ -147,7 +153,8 @@ export function editedBy(
     textsAt(document[field], field)?.map((name, i) => keyId(host, name, `${field}.${i}`));
   const [allowed, signing] = [keysAt("master_tsig_key_ids"), keysAt("slave_tsig_key_ids")];
   if (allowed !== undefined && allowed.join() !== keysIn(settings.allowTransfer).join()) {
-    settings.allowTransfer = withKeys(settings.allowTransfer, allowed);
+    const rows = allowed.map((key) => ({ key, tls: false }));
+    settings.allowTransfer = withEntries<AccessRow>(settings.allowTransfer, isKeyAlone, rows);
   }
   if ((signing?.length ?? 0) > 1) throw new Refusal("slave_tsig_key_ids: may have only one key");
   if (signing !== undefined) settings.key = signing[0];

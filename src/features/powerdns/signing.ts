@@ -2,9 +2,10 @@
 /** Signing, as PowerDNS shows it: `dnssec` and `nsec3param` of a zone, and its `cryptokeys`. */
 import type { Host } from "../../host/service.ts";
 import { zoneAt } from "../../resource/changes.ts";
-import { readDnssec } from "../../resource/signing.ts";
+import { DEFAULT_SIGNING, readDnssec } from "../../resource/signing.ts";
+import type { SigningPolicy } from "../../resource/types.ts";
 import type { ZoneSettings } from "../../resource/zone-settings.ts";
-import { isKeyState, type KeyState, specOf } from "../../sign/key-state.ts";
+import { DEFAULT_ALGORITHM, isKeyState, type KeyState, specOf } from "../../sign/key-state.ts";
 import { readKeyRow } from "../../store/key-rows.ts";
 import { type Fields, isMissing, Refusal, textAt } from "./fields.ts";
 
@@ -31,6 +32,29 @@ export function nsec3Of(host: Host, apex: string): string {
   return denial === "nsec3" ? NSEC3 : "";
 }
 
+/** That of `zoneDefaults`; null if they sign no zone. */
+function usualPolicy(host: Host): SigningPolicy | null {
+  const { zoneDefaults, signing } = host.configuration.desired();
+  const usual = readDnssec(zoneDefaults?.["dnssec"] as ZoneSettings["dnssec"], signing);
+  return typeof usual === "object" && typeof usual.dnssec === "object" ? usual.dnssec : null;
+}
+
+/** The option `dnssec` that gives a zone keys of this algorithm; null is any. */
+export function dnssecFor(host: Host, algorithm: number | null): string {
+  const usual = usualPolicy(host) ?? DEFAULT_SIGNING;
+  // The others are made for particular zones.
+  const general = (host.configuration.desired().signing ?? []).filter(
+    ({ awaitsImport, parents, providers }) =>
+      !awaitsImport && parents.length + providers.length === 0,
+  );
+  const found = [usual, ...general].find(
+    (one) => algorithm === null || (one.algorithm ?? DEFAULT_ALGORITHM) === algorithm,
+  );
+  if (found === undefined)
+    throw new Refusal("algorithm: no policy in section signing of the configuration has it");
+  return found.id;
+}
+
 /** The option `dnssec` after a request. `apex` is null for a new zone. */
 export function dnssecAfter(
   host: Host,
@@ -48,10 +72,7 @@ export function dnssecAfter(
   const wanted = document["dnssec"];
   if (!isMissing(wanted) && typeof wanted !== "boolean")
     throw new Refusal("dnssec: must be true or false");
-  const { zoneDefaults, signing } = host.configuration.desired();
-  const usual = readDnssec(zoneDefaults?.["dnssec"] as ZoneSettings["dnssec"], signing);
-  const policy =
-    typeof usual === "object" && typeof usual.dnssec === "object" ? usual.dnssec : null;
+  const policy = usualPolicy(host);
   const was = apex === null ? policy !== null : isSigned(host, apex);
   // Many clients send `false` for a new zone unasked, so the defaults of zones count then.
   const isOn = wanted === true || (was && (wanted !== false || apex === null));

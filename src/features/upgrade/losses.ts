@@ -8,10 +8,12 @@
 import { aliasOf } from "../../base/alias-id.ts";
 import { listText } from "../../base/list-text.ts";
 import { reasonOf } from "../../base/reason.ts";
+import { sameValue } from "../../base/same-value.ts";
 import { served } from "../../control/state.ts";
 import { readStored } from "../../desired/stored-steering.ts";
 import { nameToText } from "../../dns/names.ts";
 import type { Host } from "../../host/service.ts";
+import { DEFAULTS, withDefaults } from "../../resource/added-lists.ts";
 import { zoneAt } from "../../resource/changes.ts";
 import { keyOf, resourceText } from "../../resource/overlay/keys.ts";
 import { hasOwnFile, isSecondary } from "../../resource/roles.ts";
@@ -67,6 +69,21 @@ const FINDERS: Readonly<Record<Ability, Finder>> = {
       .filter((zone) => isSecondary(zone) && peekSavedZone(zone.file)?.file?.base)
       .map(({ apex }) => apex);
     return [{ what: "the latest transfers of", names, remedy: "run azimuth zone retransfer" }];
+  },
+  "stored-keys"({ configuration }) {
+    const names = configuration
+      .desired()
+      .keys.flatMap(({ id, isFromApi }) => (isFromApi ? id : []));
+    return [{ what: "the TSIG keys made by API", names, remedy: "write them into section keys" }];
+  },
+  "added-lists"({ configuration, storedZones }) {
+    const { zones, zoneDefaults } = configuration.desired();
+    const names = [...zones].flatMap(({ apex }) => {
+      const settings = storedZones.rowOf(apex)?.settings ?? {};
+      return sameValue(withDefaults(settings, zoneDefaults), withDefaults(settings)) ? [] : apex;
+    });
+    const remedy = `write them in the place of ${DEFAULTS} in the settings`;
+    return [{ what: "the secondaries of zoneDefaults in", names, remedy }];
   },
   health: (host) => [lostVerdicts(host, () => true)],
   "target-host"(host, missing) {

@@ -89,7 +89,9 @@ export function* newRecordSteps(
   if (count > NEW_RECORDS_MAX) return refuse(`has more than ${NEW_RECORDS_MAX} records`);
   const signing = given.find(({ type }) => SIGNING_TYPES.has(type));
   if (signing !== undefined) {
-    return refuse(`has ${typeText(signing.type)}: a signed zone needs a file or primaries`);
+    return refuse(
+      `has ${typeText(signing.type)}: a signed zone needs a file or primaries, or dropSignatures`,
+    );
   }
   const whole = withTemplate(apex, given, template, request);
   if ("outcome" in whole) return whole;
@@ -101,8 +103,13 @@ export function* newRecordSteps(
   const faults = checkZone(value, index, steeredIndex(request.steered ?? []));
   yield;
   const warnings = (read?.faults ?? faults).slice(0, WARNINGS_MAX).map(faultText);
+  const serial = firstSerial(given, request, lastSerial);
+  const withSerial = (set: RRset): RRset =>
+    set.type === Type.SOA
+      ? { ...set, rdatas: [soaWithSerial(Uint8Array.from(set.rdatas[0]!), serial)] }
+      : set;
   return (
-    refusalOf(faults) ?? { ...withSerialAfter([...rrsetsOf(value, index)], lastSerial), warnings }
+    refusalOf(faults) ?? { sets: Array.from(rrsetsOf(value, index), withSerial), serial, warnings }
   );
 }
 
@@ -192,14 +199,10 @@ function soaText(apex: Uint8Array, primary: Uint8Array, template: ZoneTemplate):
   return `${nameToText(primary)} ${name} 1 ${times.join(" ")}`;
 }
 
-function withSerialAfter(
-  sets: readonly RRset[],
-  last: number | null,
-): Omit<NewRecords, "warnings"> {
-  const soa = sets.find(({ type }) => type === Type.SOA)!;
+function firstSerial(given: readonly RRset[], { serialOf }: NewZone, last: number | null): number {
+  const soa = given.find(({ type }) => type === Type.SOA);
+  const own = soa === undefined ? null : soaSerial(soa.rdatas[0]!);
   // Serial 0 stands for a zone without data.
-  const wanted = soaSerial(soa.rdatas[0]!) || 1;
-  const serial = last === null || serialNewer(wanted, last) ? wanted : nextCount(last);
-  const rdatas = [soaWithSerial(Uint8Array.from(soa.rdatas[0]!), serial)];
-  return { sets: sets.map((one) => (one === soa ? { ...soa, rdatas } : one)), serial };
+  const wanted = (serialOf?.(own) ?? own) || 1;
+  return last === null || serialNewer(wanted, last) ? wanted : nextCount(last);
 }

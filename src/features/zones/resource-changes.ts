@@ -121,7 +121,8 @@ export function changeZone(
     }
     if (hasPrimaries(settings!)) return planSecondary(host, checked);
     const sets = servedRecords(host, apex);
-    return "outcome" in sets ? sets : planPrimary(host, checked, { sets });
+    const { dropSignatures } = options;
+    return "outcome" in sets ? sets : planPrimary(host, checked, { sets, dropSignatures });
   });
 }
 

@@ -46,6 +46,8 @@ export interface NewZone {
   readonly dropSignatures?: boolean | undefined;
   /** Without any name server it is made all the same, as clients of PowerDNS expect. */
   readonly mayLackNs?: boolean;
+  /** Its first serial, from that of its own SOA; null if the SOA comes from `zoneTemplate`. */
+  readonly serialOf?: (own: number | null) => number;
   /** The steered names that `also` gives it, for the check of its records. */
   readonly steered?: SteeredNames;
 }
@@ -84,6 +86,8 @@ export interface ZoneOptions {
   readonly also?: (() => Rows | ZoneFailure | Promise<Rows | ZoneFailure>) | undefined;
   /** For a change: ETags, one of which its properties must have. */
   readonly ifMatch?: readonly string[] | undefined;
+  /** For a secondary that becomes a primary: the records of its signer are left out. */
+  readonly dropSignatures?: boolean | undefined;
   /** For a deletion: the serial that the zone must have. */
   readonly serial?: number | undefined;
 }

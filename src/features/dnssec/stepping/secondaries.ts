@@ -40,7 +40,7 @@ export function createSecondaries({ host, zoneOf }: Shared, asker: Asker): Secon
   const nameServers = createNameServers(context, () => {});
   const secrets = createKeyring(() => {});
   const keyOf = ({ key: id }: Remote): TsigKey | null => {
-    const [key] = secrets.read(wanted().keys.filter((one) => one.id === id));
+    const [key] = secrets.read(configuration.desired().keys.filter((one) => one.id === id));
     return key === undefined ? null : { ...key, name: nameFromText(key.name)! };
   };
   const serialOf = (apex: string): number | null => headerOf(apex)?.serial ?? null;

@@ -32,13 +32,18 @@ export const shapes = {
     dnssec: z.boolean().default(false),
     edited_serial: z.int().optional(),
     account: z.string().nullish(),
+    catalog: z.string().nullish(),
     rrsets: z.array(
       z.object({
         name: z.string(),
         type: z.string(),
         ttl: z.int().nonnegative(),
         records: z.array(z.object({ content: z.string(), disabled: z.boolean().default(false) })),
-        comments: z.array(z.object({ content: z.string(), account: z.string() })).default([]),
+        comments: z
+          .array(
+            z.object({ content: z.string(), account: z.string(), modified_at: z.int().optional() }),
+          )
+          .default([]),
       }),
     ),
   }),
@@ -64,6 +69,9 @@ const REPLY_MAX = 500 * 1024 * 1024;
 const KEY_SIZE_MAX = 4096;
 /** PowerDNS makes a whole reply before it sends the first byte. */
 const IDLE = { ms: 120_000, message: "it has sent nothing for two minutes" };
+
+/** Older versions do not decode `%3D`. */
+export const inPath = (id: string): string => encodeURIComponent(id).replaceAll("%3D", "=");
 
 /** Throws an ImportError. */
 export function openClient(source: PowerDnsSource): Client {

@@ -23,7 +23,7 @@ import {
   putZone,
   wireName,
 } from "../draft.ts";
-import { signedZone } from "../signing.ts";
+import { type FormerSigner, signedZone } from "../signing.ts";
 import {
   KNOWN_METADATA,
   listOf,
@@ -32,7 +32,14 @@ import {
   type Settings,
   type ZoneSource,
 } from "./access.ts";
-import { type Client, openClient, type PowerDnsSource, shapes, type ZoneEntry } from "./client.ts";
+import {
+  type Client,
+  inPath,
+  openClient,
+  type PowerDnsSource,
+  shapes,
+  type ZoneEntry,
+} from "./client.ts";
 import { convertRecords } from "./zone-file.ts";
 
 interface Server {
@@ -98,10 +105,11 @@ async function convert(draft: Draft, client: Client, zonesFolder: string): Promi
   }
 }
 
-/** Older versions do not decode `%3D`. */
-const inPath = (id: string): string => encodeURIComponent(id).replaceAll("%3D", "=");
-
-function addListeners({ draft, at, settings }: Server): void {
+export function addListeners({
+  draft,
+  at,
+  settings,
+}: Pick<Server, "draft" | "at" | "settings">): void {
   const port = Number(settings.get("local-port") ?? 53);
   for (const text of listOf(settings.get("local-address"))) {
     const address = parseServer(text, port);
@@ -155,25 +163,23 @@ async function addZone(
   putZone(draft, at, name, { file, ...(zone.dnssec ? withSigning(source, row) : row) });
 }
 
-const isPresigned = ({ metadata }: ZoneSource): boolean => metadata.get("PRESIGNED")?.[0] === "1";
+export const isPresigned = ({ metadata }: ZoneSource): boolean =>
+  metadata.get("PRESIGNED")?.[0] === "1";
 
 function withSigning(source: ZoneSource, row: DraftZone): DraftZone {
+  return signedZone(source.draft, source.at, source.name, signerOf(source), row);
+}
+
+export function signerOf(source: ZoneSource): FormerSigner {
   const { draft, at, name, settings, metadata } = source;
   const database = settings.get("gsqlite3-database") || settings.get("bind-dnssec-db");
   const keys = isPresigned(source) ? null : database || null;
   const hasNsec3 = metadata.get("NSEC3PARAM")?.some(Boolean) === true;
-  const signed = signedZone(
-    draft,
-    at,
-    name,
-    { name: hasNsec3 ? "powerdns-nsec3" : "powerdns", keys, hasNsec3 },
-    row,
-  );
   const advice = isPresigned(source)
     ? "it is presigned: KEYS are those of its signer. Or make it a secondary of that signer"
     : `KEYS is a file with the output of \`pdnsutil export-zone-key ${name} ID\` for each key`;
   if (keys === null) note(draft, at, `zone ${name}: ${advice}`);
-  return signed;
+  return { name: hasNsec3 ? "powerdns-nsec3" : "powerdns", keys, hasNsec3 };
 }
 
 function addCatalog(source: ZoneSource, members: readonly string[]): void {

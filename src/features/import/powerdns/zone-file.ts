@@ -23,7 +23,7 @@ import { type Draft, note, type Place, wireName } from "../draft.ts";
 import type { ZoneData } from "./client.ts";
 
 /** PowerDNS keeps no NSEC of a zone that was signed elsewhere, so the others would be of no use. */
-const SIGNING_TYPES: ReadonlySet<string> = new Set(["RRSIG", "NSEC", "NSEC3", "NSEC3PARAM"]);
+export const SIGNING_TYPES: ReadonlySet<string> = new Set(["RRSIG", "NSEC", "NSEC3", "NSEC3PARAM"]);
 
 export interface ZoneFile {
   readonly text: string;
@@ -46,11 +46,7 @@ export function convertRecords(
   const lines = zone.account ? [`; account: ${JSON.stringify(zone.account)}\n`] : [];
   // PowerDNS sorts them backwards.
   const rrsets = zone.rrsets.toReversed().sort((a, b) => Number(isSoa(b)) - Number(isSoa(a)));
-  const addressed = new Set(
-    rrsets.flatMap(({ name, type, records }) =>
-      /^A(?:AAA)?$/.test(type) && records.some(({ disabled }) => !disabled) ? name : [],
-    ),
-  );
+  const addressed = addressedNames(rrsets);
   for (const { name, type: word, ttl, records, comments } of rrsets) {
     for (const { account, content } of comments) {
       lines.push(`; ${JSON.stringify(account === "" ? content : `${account}: ${content}`)}\n`);
@@ -81,6 +77,14 @@ export function convertRecords(
     }
   }
   return { text: lines.join(""), steer };
+}
+
+export function addressedNames(rrsets: ZoneData["rrsets"]): ReadonlySet<string> {
+  return new Set(
+    rrsets.flatMap(({ name, type, records }) =>
+      /^A(?:AAA)?$/.test(type) && records.some(({ disabled }) => !disabled) ? name : [],
+    ),
+  );
 }
 
 interface LuaRecord {
