@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Lists of a zone of the API that add to those of `zoneDefaults`, and follow their changes.
+ * Lists of a zone that add to those of `zoneDefaults`, and follow their changes.
  *
  * Invariant
  *   L1  Stored settings never have the entry DEFAULTS, which release 0.3.0 would take for a missing
@@ -19,7 +19,7 @@ type Lists = Pick<ZoneDefaultsFields, (typeof LISTS)[number]>;
 
 const addingLists = (settings: Lists) => LISTS.filter((name) => settings[name]?.includes(DEFAULTS));
 
-/** The defaults come last, so that an error names the position that the client knows. */
+/** The settings with the entries that DEFAULTS stands for. */
 export function withDefaults<T extends Lists>(settings: T, defaults: Lists = {}): T {
   const lists = addingLists(settings).map((name) => {
     const own = settings[name]!.filter((entry) => entry !== DEFAULTS);

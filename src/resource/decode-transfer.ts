@@ -10,6 +10,7 @@ import { addressText } from "../base/address.ts";
 import { type Fault, type FaultKey, fault } from "../base/faults.ts";
 import { isBase64 } from "../base/text.ts";
 import { parseAddress, parsePrefix, printPrefix } from "../geo/prefix.ts";
+import { DEFAULTS, withDefaults } from "./added-lists.ts";
 import { canonicalName } from "./decode-rows.ts";
 import { asciiHost } from "./host.ts";
 import type { Path, PlaceOf } from "./place.ts";
@@ -121,16 +122,19 @@ export function decodeTransfer(
   context: TransferContext,
 ): ZoneTransfer {
   const { primaries = [] } = fields;
-  const notify = fields.notify ?? defaults.notify ?? [];
+  const notify = withDefaults(fields, defaults).notify ?? defaults.notify ?? [];
   primaries.forEach((id, i) => {
     referRemote(id, [...path, "primaries", i], context);
   });
   const list = (key: keyof AccessDefaults): readonly AccessRule[] => {
     const own = fields[key];
-    return own === undefined ? lists[key] : accessOf(own, [...path, key], context);
+    if (own === undefined) return lists[key];
+    const rows = key === "allowTransfer" ? own.filter((row) => row !== DEFAULTS) : own;
+    const rules = accessOf(rows, [...path, key], context);
+    return rows.length < own.length ? [...rules, ...lists[key]] : rules;
   };
   fields.notify?.forEach((id, i) => {
-    referRemote(id, [...path, "notify", i], context);
+    if (id !== DEFAULTS) referRemote(id, [...path, "notify", i], context);
   });
   const allowUpdate = list("allowUpdate");
   const free = allowUpdate.findIndex((rule) => rule.key === null);

@@ -4,7 +4,6 @@
  * `zoneDefaults` for those that are not given. Other servers may also be given by address.
  */
 import type { Fault } from "../base/faults.ts";
-import { withDefaults } from "./added-lists.ts";
 import { addressId } from "./address-remote.ts";
 import { decodeDefaults, decodeTransfer, type TransferContext } from "./decode-transfer.ts";
 import type { ZoneDefaultsFields } from "./schema-transfer.ts";
@@ -35,9 +34,8 @@ export const TEMPLATE_TTL_SECS = 3600;
 
 export const hasPrimaries = ({ primaries = [] }: ZoneSettings): boolean => primaries.length > 0;
 
-export function decodeSettings(given: ZoneSettings, basis: SettingsBasis): DecodedSettings {
+export function decodeSettings(settings: ZoneSettings, basis: SettingsBasis): DecodedSettings {
   const defaults: ZoneDefaultsFields = basis.zoneDefaults ?? {};
-  const settings = withDefaults(given, defaults);
   const remotes = new Map(basis.remotes.map((remote) => [remote.id, remote]));
   const remoteIds = new Set(remotes.keys());
   const keyIds = new Set(basis.keys.map(({ id }) => id));

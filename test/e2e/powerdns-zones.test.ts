@@ -5,9 +5,11 @@ import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
+import { errorsOf } from "../../src/base/faults.ts";
 import { Rcode } from "../../src/dns/iana.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import { exportFiles } from "../../src/features/export/export.ts";
+import { checkConfig } from "../../src/offline/offline.ts";
 import {
   createSite,
   type Site,
@@ -297,7 +299,9 @@ async function tsigKeys(t: TestContext, { site, server, pdns, configure }: World
     exportFiles(site.configFile, site.path("out"), false);
     const { keys, zones } = parse(readFileSync(site.path("out/azimuth.yaml"), "utf8"));
     assert.deepEqual(keys.dhcp, { name: "dhcp.", fromApi: true });
-    assert.deepEqual(zones["a.test"].allowTransfer.slice(1), ["127.0.0.2", "127.0.0.3"]);
+    assert.deepEqual(zones["a.test"].allowTransfer.slice(1), ["127.0.0.2", "+defaults"]);
+    const { faults } = await checkConfig(site.path("out/azimuth.yaml"));
+    assert.deepEqual(errorsOf(faults), []);
     await configure({ keys });
     await sendAll(pdns, [[200, "PUT /tsigkeys/dhcp.", { key: UPDATE_SECRET }]]);
     await until("the new secret works", () => updates(server, UPDATE_SECRET));

@@ -46,6 +46,18 @@ test("revisions and changes at run time", { skip: skipTls }, async (t) => {
     assert.equal(existsSync(join(stateFolder(cluster, "ns1"), "store.db")), false);
   });
   await step("two challenges of one name, made at once, both stay", () => challenges(world));
+  await step(
+    "all servers get a TSIG key, and a follower neither shows nor changes it",
+    async () => {
+      const path = "/api/v1/servers/localhost/tsigkeys";
+      const { key } = (
+        await world.api("ns2", path, "POST", { name: "k2", algorithm: "hmac-sha256" })
+      ).body;
+      const read = async (name: string) => (await world.api(name, `${path}/k2.`)).body.key;
+      assert.deepEqual(await Promise.all(SERVERS.map(read)), [key, key, key, ""]);
+      assert.equal((await world.api("edge", `${path}/k2.`, "DELETE")).status, 503);
+    },
+  );
   await step("a rollback is served, with a rising serial", () => rollbacks(world));
   await step("an apply keeps changed records, or shows that it overrides them", () =>
     overrides(world),

@@ -126,6 +126,8 @@ async function copyInto(t: TestContext, theirs: Awaited<ReturnType<typeof startP
   const comments = [{ account: "ops", content: "ours", modified_at: 5 }];
   await sendAll(theirs.ask, [
     [204, `PUT ${ZONE}`, { account: "ops" }],
+    // Its first addresses would raise the serial.
+    [204, `PATCH ${ZONE}`, { rrsets: [replace("alias.b.a.test.", "ALIAS")] }],
     [
       204,
       `PATCH ${ZONE}`,

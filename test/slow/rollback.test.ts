@@ -166,6 +166,7 @@ test("0.3.0 and back", { skip }, async (t) => {
     ...PLACES,
     node: { resolvers: [resolver.address] },
     allowAddresses: ["127.0.0.1"],
+    zoneDefaults: { allowTransfer: ["192.0.2.2"] },
     probes: { web: { kind: "http", port: web.port, host: "www.a.test" } },
     pools: {
       cdn: { probes: ["web"], endpoints: { one: { pop: "fra", target: "edge.cdn.test" } } },
@@ -201,7 +202,23 @@ test("0.3.0 and back", { skip }, async (t) => {
   site.replace("azimuth.yaml", `${written}later: 1\n`);
   assert.match(await handOver(released), /azimuth\.yaml:\d+: later is unknown/);
   site.replace("azimuth.yaml", written);
+  const settings = { allowTransfer: ["192.0.2.1", "+defaults"] };
+  await change("POST", "/zones", { zone: "b.test", nameservers: ["ns.test"], settings });
+  await change("POST", "/servers/localhost/tsigkeys", { name: "k", algorithm: "hmac-sha256" });
+  assert.match(
+    await handOver(released),
+    /the TSIG keys made by API k .*of zoneDefaults in b\.test/,
+  );
+  site.replace(
+    "azimuth.yaml",
+    written.replace(
+      /^zoneDefaults:\n(?: .*\n)*/m,
+      "keys: { k: { secret: QUJDREVGR0hBQkNERUZHSA== } }\n",
+    ),
+  );
+  await change("POST", "/reload");
   assert.equal(await handOver(released), "");
+  await change("PUT", "/servers/localhost/zones/b.test.", { account: "changed by 0.3.0" });
   for (const name of ["first", "second"]) {
     assert.deepEqual(await ask(at, `${name}.a.test`), ["192.0.2.8"]);
   }

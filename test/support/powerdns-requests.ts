@@ -103,6 +103,7 @@ export const requests: readonly Request[] = [
   patch(204, replace("s.list.test.", "SSHFP", `1 1 ${"ab".repeat(20)}`)),
   patch(204, replace("u.list.test.", "TYPE65280", "\\# 2 abcd")),
   patch(204, replace("sub.list.test.", "NS", ...NS)),
+  patch(422, replace("sub.list.test.", "DNAME", "example.net.")),
   patch(204, replace("hidden.sub.list.test.", "TXT", '"below a delegation"')),
   patch(204, {
     ...replace("off.list.test.", "A"),

@@ -26,7 +26,6 @@ import { readConfig } from "../../config/read-text.ts";
 import { nodeText } from "../../config/shared.ts";
 import { parseYaml } from "../../config/yaml.ts";
 import { readStored } from "../../desired/stored-steering.ts";
-import { withDefaults } from "../../resource/added-lists.ts";
 import { conflictLines } from "../../resource/overlay/merge.ts";
 import { valueAt } from "../../resource/place.ts";
 import { isPrimary } from "../../resource/roles.ts";
@@ -99,11 +98,9 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader) {
   const raw = value as Written;
   const { state, merged, settingsOf } = readStored(file, loaded, reader);
   const draft = createDraft(raw);
-  addKeys(draft, raw, state.keys);
   const hasUpdates = valueAt(raw, ["zoneDefaults", "allowUpdate"]) !== undefined;
   for (const { apex, isFromApi } of state.zones) {
-    if (isFromApi)
-      addZone(draft, apex, withDefaults(settingsOf(apex)!, state.zoneDefaults), hasUpdates);
+    if (isFromApi) addZone(draft, apex, settingsOf(apex)!, hasUpdates);
   }
   // A produced catalog is made anew from the configuration.
   const primaries = state.zones.filter(
@@ -111,6 +108,7 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader) {
   );
   const zones = zoneFiles(primaries, { folder, stateFolder, reader, raw }, draft);
   if ("error" in zones) return zones;
+  const keyWarnings = addKeys(draft, raw, state.keys);
   if (merged !== null) addSteering(draft, merged);
   return {
     text: editYaml(before, raw, draft.result()),
@@ -120,6 +118,7 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader) {
     warnings: [
       ...(merged === null ? [] : conflictLines({ ...merged, held: new Map() })),
       ...zones.warnings,
+      ...keyWarnings,
     ],
   };
 }

@@ -105,12 +105,14 @@ export function addSteering(draft: Draft, { files, view, parts }: Merged): void 
   }
 }
 
-/** The files have to name the keys that their zones use. The secrets stay in the store. */
-export function addKeys(draft: Draft, raw: Written, keys: readonly TsigKey[]): void {
-  const rows = keys.flatMap(({ id, name, isFromApi }) =>
-    isFromApi ? [[id, { name, fromApi: true }]] : [],
-  );
-  if (rows.length > 0) draft.set("keys", { ...Object.fromEntries(rows), ...(raw["keys"] ?? {}) });
+/** The files have to name the keys that their zones use. The secrets stay in the store: returns that warning. */
+export function addKeys(draft: Draft, raw: Written, keys: readonly TsigKey[]): readonly string[] {
+  const rows = keys
+    .filter((key) => key.isFromApi)
+    .map(({ id, name }) => [id, { name, fromApi: true }]);
+  if (rows.length === 0) return [];
+  draft.set("keys", { ...Object.fromEntries(rows), ...(raw["keys"] ?? {}) });
+  return ["the secrets of the keys with fromApi are not exported"];
 }
 
 /** Relative where that cannot be misread. */

@@ -59,6 +59,7 @@ export async function planEdits(
   const temporary = temporaryRecords(host, apex);
   const sets = await finishInSlices(setsOf(possible, steering, before, temporary));
   await finishInSlices(checkDynamics(edits, sets, servedAt));
+  if (!isNew) checkDnames(apex, sets, servedAt);
   const reader = isNew ? null : host.store.reader;
   const writes = await finishInSlices(extraWrites(reader, apex, edits, hasRecords));
   if (steering.changes.length === 0) {
@@ -122,6 +123,24 @@ function* setsOf(
     sets.push(kept ? { ...set, rdatas: [...without(set, kept).rdatas, ...kept] } : set);
   }
   return sets;
+}
+
+/** Other records at a delegation are only hidden, but a DNAME is forbidden there (RFC 6672 §2.3). */
+function checkDnames(
+  apex: string,
+  sets: readonly RRset[],
+  servedAt: (owner: Uint8Array) => readonly RRset[],
+): void {
+  const isNs = ({ type }: RRset): boolean => type === Type.NS;
+  const cuts = new Map(sets.filter(isNs).map((set) => [nameToText(set.owner), set]));
+  for (const { owner } of sets.filter(
+    ({ type, rdatas }) => type === Type.DNAME && rdatas.length > 0,
+  )) {
+    const name = nameToText(owner);
+    const servers = cuts.get(name) ?? servedAt(owner).find(isNs);
+    if (name !== apex && servers?.rdatas.length)
+      throw new Refusal(`${name} cannot have both NS and DNAME records`);
+  }
 }
 
 /** A dynamic record takes the place of the RRset of its type, and a CNAME stands alone. */

@@ -10,6 +10,8 @@ import { DIALECT_MEDIA, documentReply, ROUTES } from "./protocol.ts";
 const TEXT = { type: "string" };
 const COUNT = { type: "integer" };
 const FLAG = { type: "boolean" };
+/** Ansible sends these as strings, which its own check would refuse for another type. */
+const UNTYPED = {};
 const listOf = (items: object) => ({ type: "array", items });
 
 /** `texts` names the fields that are strings. */
@@ -20,7 +22,7 @@ function objectOf(texts: string, others: object = {}) {
 
 const SERVER = objectOf("type id daemon_type version url config_url zones_url");
 const RRSET = objectOf("name type changetype", {
-  ttl: COUNT,
+  ttl: UNTYPED,
   records: listOf(objectOf("content", { disabled: FLAG })),
   comments: listOf(objectOf("content account", { modified_at: COUNT })),
 });
@@ -31,7 +33,7 @@ const ZONE = objectOf("id name url kind account catalog nsec3param soa_edit soa_
   last_check: COUNT,
   dnssec: FLAG,
   nsec3narrow: FLAG,
-  api_rectify: FLAG,
+  api_rectify: UNTYPED,
   masters: listOf(TEXT),
   nameservers: listOf(TEXT),
   master_tsig_key_ids: listOf(TEXT),

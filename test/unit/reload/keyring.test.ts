@@ -87,3 +87,10 @@ test("faults name the file and the line, of keys and of cookies", (t) => {
     ],
   );
 });
+
+test("a key of the API that the store lacks is left out, also if it was in force", () => {
+  const keyring = createKeyring(() => {});
+  const stored = { ...key, id: "a", name: "a.", isFromApi: true } as const;
+  assert.equal(keyring.read([{ ...stored, secret: SECRET }]).length, 1);
+  assert.deepEqual(keyring.read([stored]), []);
+});

@@ -3,6 +3,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DEFAULTS, packLists, unpackLists } from "../../../src/resource/added-lists.ts";
+import { decodeSettings } from "../../../src/resource/zone-settings.ts";
+
+test("NOTIFY goes to the servers of the zone and to those of all zones", () => {
+  const basis = { keys: [], remotes: [], zoneDefaults: { notify: ["usual"] } };
+  const { transfer, errors } = decodeSettings({ notify: ["192.0.2.1", DEFAULTS] }, basis);
+  assert.deepEqual([transfer.notify, errors], [["192.0.2.1:53", "usual"], []]);
+});
 
 test("L1: an older server sees plain lists, and its change of one stands", () => {
   const row = { settings: { allowTransfer: ["192.0.2.1", DEFAULTS], notify: [DEFAULTS, "b"] } };
