@@ -61,7 +61,7 @@ test("HEAD is GET without the body", async () => {
 });
 
 test("an unknown path is a 404 problem", async () => {
-  for (const path of ["/x", "/api/v1", "/api/v1/zones/", "/metrics/x", "/api/v2/status"]) {
+  for (const path of ["/x", "/api/v2", "/api/v1/zones/", "/metrics/x", "/api/v2/status"]) {
     const got = await ask(base, path);
     assert.ok(got.status === 404 || got.status === 400, path);
     assert.match(String(got.headers["content-type"]), /^application\/problem\+json/, path);
