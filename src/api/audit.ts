@@ -68,9 +68,9 @@ function decoded(text: string): string {
   }
 }
 
-function warningsOf({ document, warnings }: Reply): string {
-  const found = warnings ?? (document as Pick<Reply, "warnings"> | null | undefined)?.warnings;
-  return (found ?? []).join("; ").slice(0, VALUE_MAX);
+function warningsOf({ document }: Reply): string {
+  const { warnings = [] } = (document ?? {}) as { readonly warnings?: readonly string[] };
+  return warnings.join("; ").slice(0, VALUE_MAX);
 }
 
 function detailOf({ body }: Reply): string {

@@ -17,6 +17,7 @@ import { readOverrides } from "../store/steering-rows.ts";
 import { defaultCountryFile } from "../system/default-country.ts";
 import type { LastGood } from "../threads/messages.ts";
 import { type Exported, isDeleted } from "./exported-zones.ts";
+import { withStoredKeys } from "./stored-keys.ts";
 import { createStoredZones } from "./stored-zones.ts";
 
 /** `node` is asked each time, since a reload may change the location of the server. */
@@ -62,7 +63,7 @@ export function readStored(configFile: string, loaded: LastGood, reader: StoreRe
     log: { error },
     served: () => [],
   });
-  const state = plainState(zones.extend(loaded.state));
+  const state = plainState(withStoredKeys(zones, () => reader).extend(loaded.state));
   const settingsOf = (apex: string) => zones.rowOf(apex)?.settings ?? null;
   const ofZones = {
     settingsOf,

@@ -18,6 +18,7 @@ import { reasonOf } from "../base/reason.ts";
 import { remembered } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
 import { withChanges } from "../base/sorted-list.ts";
+import { packLists, unpackLists } from "../resource/added-lists.ts";
 import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
 import { savedFile } from "../resource/decode-zones.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
@@ -56,7 +57,8 @@ export interface StoredZone extends ZoneHome {
   readonly copy?: string;
 }
 
-export const encodeStoredZone = (row: StoredZone): Uint8Array => Buffer.from(JSON.stringify(row));
+export const encodeStoredZone = (row: StoredZone): Uint8Array =>
+  Buffer.from(JSON.stringify(packLists(row)));
 
 /** Deletes a row that says nothing. */
 export function putStoredZone(apex: string, row: StoredZone): Write {
@@ -73,7 +75,7 @@ export function putStoredZone(apex: string, row: StoredZone): Write {
 
 const decoder = new TextDecoder();
 export const decodeStoredZone = (value: Uint8Array): StoredZone =>
-  JSON.parse(decoder.decode(value));
+  unpackLists(JSON.parse(decoder.decode(value)));
 
 export interface StoredZones {
   /** `state` with these zones. The same object as long as nothing changes. */
@@ -229,7 +231,7 @@ function listRows(reader: StoreReader): { apexes: string[]; rows: StoredZone[] }
   for (;;) {
     const page = reader.texts(ZONES_SCOPE, { after: apexes.at(-1) ?? "", limit: PAGE_ROWS });
     for (const [apex, text] of page) {
-      if (!known.has(text)) known.set(text, JSON.parse(text));
+      if (!known.has(text)) known.set(text, unpackLists(JSON.parse(text)));
       apexes.push(apex);
       rows.push(known.get(text)!);
     }

@@ -10,6 +10,7 @@ import { addressText } from "../base/address.ts";
 import { type Fault, type FaultKey, fault } from "../base/faults.ts";
 import { isBase64 } from "../base/text.ts";
 import { parseAddress, parsePrefix, printPrefix } from "../geo/prefix.ts";
+import { DEFAULTS, withDefaults } from "./added-lists.ts";
 import { canonicalName } from "./decode-rows.ts";
 import { asciiHost } from "./host.ts";
 import type { Path, PlaceOf } from "./place.ts";
@@ -45,14 +46,16 @@ export function decodeKey(
   fields: KeyFields,
   context: Finding & { readonly resolvePath: (path: string) => string },
 ): TsigKey {
-  const { algorithm, secret, secretFile, rights } = fields;
+  const { algorithm, secret, secretFile, rights, fromApi = false } = fields;
   const path = ["keys", id];
-  if ((secret === "") === (secretFile === undefined)) {
+  if ([secret !== "", secretFile !== undefined, fromApi].filter(Boolean).length !== 1) {
     add(
       context,
       "CONFIG_KEYS_EXCLUSIVE",
       path,
-      `key ${id} needs either secret or secretFile`,
+      fromApi
+        ? `key ${id} has its secret from the API`
+        : `key ${id} needs either secret or secretFile`,
       true,
     );
   }
@@ -73,6 +76,7 @@ export function decodeKey(
     algorithm,
     secret,
     secretFile: secretFile === undefined ? "" : context.resolvePath(secretFile),
+    ...(fromApi && { isFromApi: true }),
     ...(rights === undefined ? {} : { rights }),
   };
 }
@@ -118,16 +122,19 @@ export function decodeTransfer(
   context: TransferContext,
 ): ZoneTransfer {
   const { primaries = [] } = fields;
-  const notify = fields.notify ?? defaults.notify ?? [];
+  const notify = withDefaults(fields, defaults).notify ?? defaults.notify ?? [];
   primaries.forEach((id, i) => {
     referRemote(id, [...path, "primaries", i], context);
   });
   const list = (key: keyof AccessDefaults): readonly AccessRule[] => {
     const own = fields[key];
-    return own === undefined ? lists[key] : accessOf(own, [...path, key], context);
+    if (own === undefined) return lists[key];
+    const rows = key === "allowTransfer" ? own.filter((row) => row !== DEFAULTS) : own;
+    const rules = accessOf(rows, [...path, key], context);
+    return rows.length < own.length ? [...rules, ...lists[key]] : rules;
   };
   fields.notify?.forEach((id, i) => {
-    referRemote(id, [...path, "notify", i], context);
+    if (id !== DEFAULTS) referRemote(id, [...path, "notify", i], context);
   });
   const allowUpdate = list("allowUpdate");
   const free = allowUpdate.findIndex((rule) => rule.key === null);

@@ -36,7 +36,7 @@ import { isInside, SHARED_CONFIG_NAME, SHARED_FOLDER } from "../../revision/revi
 import { openStoreReader, type StoreReader } from "../../store/reader.ts";
 import { defaultCountryFile } from "../../system/default-country.ts";
 import type { Refusal } from "../../terminal/actions.ts";
-import { addSteering, addZones, createDraft } from "./sections.ts";
+import { addKeys, addSteering, addZones, createDraft } from "./sections.ts";
 import { editYaml } from "./yaml-edit.ts";
 import { zoneFiles } from "./zone-files.ts";
 
@@ -112,6 +112,7 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader) {
   );
   const zones = zoneFiles(primaries, { folder, stateFolder, reader, raw }, draft);
   if ("error" in zones) return zones;
+  const keyWarnings = addKeys(draft, raw, state.keys);
   if (merged !== null) addSteering(draft, merged);
   const resources =
     merged === null ? 0 : [...merged.rows.values().filter(isChange)].length + merged.held.size;
@@ -124,6 +125,7 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader) {
     warnings: [
       ...(merged === null ? [] : conflictLines({ ...merged, held: new Map() })),
       ...zones.warnings,
+      ...keyWarnings,
     ],
   };
 }

@@ -13,6 +13,7 @@ import { keyOf } from "../../resource/overlay/keys.ts";
 import type { Merged } from "../../resource/overlay/merge.ts";
 import { isSame } from "../../resource/overlay/three-way.ts";
 import { valueAt } from "../../resource/place.ts";
+import type { TsigKey } from "../../resource/types.ts";
 import { isMapping, type Written, writtenSections } from "../../resource/written.ts";
 import { hasPrimaries, type ZoneSettings } from "../../resource/zone-settings.ts";
 
@@ -122,6 +123,16 @@ export function addSteering(draft: Draft, { files, view, parts }: Merged): void 
     }
     draft.setZone(apex, { steer: steer.size === 0 ? undefined : Object.fromEntries(steer) });
   }
+}
+
+/** The files have to name the keys that their zones use. The secrets stay in the store: returns that warning. */
+export function addKeys(draft: Draft, raw: Written, keys: readonly TsigKey[]): readonly string[] {
+  const rows = keys
+    .filter((key) => key.isFromApi)
+    .map(({ id, name }) => [id, { name, fromApi: true }]);
+  if (rows.length === 0) return [];
+  draft.set("keys", { ...Object.fromEntries(rows), ...(raw["keys"] ?? {}) });
+  return ["the secrets of the keys with fromApi are not exported"];
 }
 
 /** Relative where that cannot be misread. */

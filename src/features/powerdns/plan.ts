@@ -59,6 +59,7 @@ export async function planEdits(
   const temporary = temporaryRecords(host, apex);
   const sets = await finishInSlices(setsOf(possible, steering, before, temporary));
   await finishInSlices(checkDynamics(edits, sets, servedAt));
+  if (!isNew) checkDnames(apex, sets, servedAt);
   const reader = isNew ? null : host.store.reader;
   const writes = await finishInSlices(extraWrites(reader, apex, edits, hasRecords));
   if (steering.changes.length === 0) {
@@ -81,7 +82,9 @@ export async function planEdits(
  */
 function removesEssential({ owner, type, records }: Edit, apex: string): boolean {
   const isEssential = (type === Type.SOA || type === Type.NS) && nameToText(owner) === apex;
-  return isEssential && records?.contents.length === 0;
+  if (!isEssential || records?.contents.length !== 0) return false;
+  if (records.disabled.length === 0) return true;
+  throw new Refusal(`${apex} ${typeText(type)} cannot be disabled: the zone needs it`);
 }
 
 export async function prepareSteering(
@@ -122,6 +125,24 @@ function* setsOf(
   return sets;
 }
 
+/** Other records at a delegation are only hidden, but a DNAME is forbidden there (RFC 6672 §2.3). */
+function checkDnames(
+  apex: string,
+  sets: readonly RRset[],
+  servedAt: (owner: Uint8Array) => readonly RRset[],
+): void {
+  const isNs = ({ type }: RRset): boolean => type === Type.NS;
+  const cuts = new Map(sets.filter(isNs).map((set) => [nameToText(set.owner), set]));
+  for (const { owner } of sets.filter(
+    ({ type, rdatas }) => type === Type.DNAME && rdatas.length > 0,
+  )) {
+    const name = nameToText(owner);
+    const servers = cuts.get(name) ?? servedAt(owner).find(isNs);
+    if (name !== apex && servers?.rdatas.length)
+      throw new Refusal(`${name} cannot have both NS and DNAME records`);
+  }
+}
+
 /** A dynamic record takes the place of the RRset of its type, and a CNAME stands alone. */
 function* checkDynamics(
   edits: readonly Edit[],
@@ -159,7 +180,8 @@ export function auditedEdits(edits: readonly Edit[]): string {
     const head = `${nameToText(owner)} ${typeWord(type)}`;
     if (records === null) return `${head} (comments)`;
     if (records.dynamic !== undefined) return `${head} (dynamic ${records.dynamic.type})`;
-    const { ttl, contents } = records;
+    const { ttl, disabled } = records;
+    const contents = [...records.contents, ...disabled.map((one) => `${one} (disabled)`)];
     return contents.length === 0 ? `${head} (deleted)` : `${head} ${ttl} ${contents.join(", ")}`;
   });
   const count = edits.length > 1 ? `${edits.length} RRsets: ` : "";

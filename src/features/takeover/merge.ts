@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the steps of merging a replaced store share, and their way of writing. */
 import { setTimeout as pause } from "node:timers/promises";
+import { TSIG_SCOPE } from "../../desired/stored-keys.ts";
 import type { StoreReader } from "../../store/reader.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import type { LastGood } from "../../threads/messages.ts";
@@ -66,5 +67,5 @@ export function noteLost({ host, old, lost }: Merge, scope: string, key: string)
   const value = old.get({ scope, key })!.value!;
   const present = host.store.reader.get({ scope, key })?.value ?? null;
   if (present !== null && Buffer.compare(present, value) === 0) return;
-  lost.push(`; ${scope} ${key}: ${Buffer.from(value)}\n`);
+  lost.push(`; ${scope} ${key}: ${scope === TSIG_SCOPE ? "(secret)" : Buffer.from(value)}\n`);
 }

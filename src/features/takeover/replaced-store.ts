@@ -10,6 +10,7 @@ import { rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { setTimeout as pause, setImmediate as turn } from "node:timers/promises";
 import { loadConfig } from "../../config/load.ts";
+import { TSIG_SCOPE } from "../../desired/stored-keys.ts";
 import { combineContext, readStored } from "../../desired/stored-steering.ts";
 import { ZONES_SCOPE } from "../../desired/stored-zones.ts";
 import { AS_SERVED } from "../../reload/config-reader.ts";
@@ -81,10 +82,17 @@ async function takeAll(m: Merge): Promise<void> {
   if (!isFollower) await takeCatalogs(m, state);
   // The last serials are of deleted zones: nobody has written them, and nothing is served by them.
   // Lookups are no changes of an operator, and the cluster makes its own.
-  const done = [ZONES_SCOPE, STEERING_SCOPE, CATALOGS_SCOPE, LAST_SERIALS_SCOPE, LOOKUP_SCOPE];
+  const done = [
+    ZONES_SCOPE,
+    STEERING_SCOPE,
+    CATALOGS_SCOPE,
+    LAST_SERIALS_SCOPE,
+    LOOKUP_SCOPE,
+    HISTORY_SCOPE,
+    TSIG_SCOPE,
+  ];
   for (const scope of old.scopes("")) {
-    const isDone =
-      scope.startsWith(ZONE_SCOPES) || scope.startsWith(KEY_SCOPES) || scope === HISTORY_SCOPE;
+    const isDone = scope.startsWith(ZONE_SCOPES) || scope.startsWith(KEY_SCOPES);
     if (!isDone && !done.includes(scope)) await takeRows(m, scope);
   }
   // A follower cannot raise serials: its reports ask the cluster to.
@@ -94,10 +102,11 @@ async function takeAll(m: Merge): Promise<void> {
 /**
  * A zone keeps the keys that its DS points to, unless the cluster has others. They come before the zones,
  * which would otherwise get new ones. The keyring of this server then shares the private keys.
+ * Zones need their TSIG keys too.
  */
 async function takeKeys(m: Merge): Promise<void> {
   const { reader } = m.host.store;
-  const scopes = m.old.scopes(KEY_SCOPES);
+  const scopes = [...m.old.scopes(KEY_SCOPES), TSIG_SCOPE];
   for (let at = 0; at < scopes.length; at += KEY_ROWS_AT_ONCE) {
     const rows = scopes.slice(at, at + KEY_ROWS_AT_ONCE).flatMap((scope) => m.old.list(scope));
     if (m.isFollower) await turn();

@@ -135,7 +135,8 @@ export function changeZone(
     }
     if (hasPrimaries(settings!)) return planSecondary(host, checked);
     const sets = options.sets ?? servedRecords(host, apex);
-    return "outcome" in sets ? sets : planPrimary(host, checked, { sets });
+    const { dropSignatures } = options;
+    return "outcome" in sets ? sets : planPrimary(host, checked, { sets, dropSignatures });
   });
 }
 
@@ -161,7 +162,12 @@ export function deleteZone(
     const row = putStoredZone(apex, { settings: null, attributes: {}, deletedUntil });
     const names = steeredNames(host, apex);
     const writes = [row, ...removeRecords(host, apex), ...names.writes];
-    return { zone: undefined, resource: { ...described, serial }, writes, reads: [serialRow(apex), names.range] };
+    return {
+      zone: undefined,
+      resource: { ...described, serial },
+      writes,
+      reads: [serialRow(apex), names.range],
+    };
   });
 }
 

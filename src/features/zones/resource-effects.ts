@@ -41,9 +41,9 @@ export interface ZoneTurn {
 
 /** Its harms, or its refusal. */
 export function reviewTurn(
-  { memory }: Host,
+  { memory, loop }: Host,
   { before, after, resource: { zone: apex } }: ZoneTurn,
-  { holder, refusesHarm, dryRun }: ZoneOptions,
+  { holder, refusesHarm, dryRun, sets }: ZoneOptions,
 ): readonly string[] | ZoneFailure {
   const served = servedNames(memory);
   const hidden = before === undefined && holder?.rights ? served.hiddenBy(apex) : null;
@@ -56,6 +56,9 @@ export function reviewTurn(
     ? { removed: [], put: [{ ...after, steered: before?.steered ?? [] }] }
     : { removed: [apex], put: [] };
   const harms = reviewZones({ zones: before ? [before] : [] }, changes, served);
+  const isPromoted = before && after && !isPrimary(before) && isPrimary(after);
+  if (isPromoted && sets === undefined && !loop.core.zones.get(apex)?.inForce)
+    harms.push(`${apex}: all names are denied, because no records have come from its primaries`);
   if (harms.length === 0 || !refusesHarm || dryRun) return harms;
   return refused(
     NEEDS_FORCE,
