@@ -7,7 +7,7 @@
  * collection takes some milliseconds, in threads that serve no clients.
  */
 
-import { availableParallelism, cpus } from "node:os";
+import { availableParallelism, loadavg } from "node:os";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
@@ -74,17 +74,15 @@ export function collectAfterStart(done: () => void = () => {}): void {
  * priority. On a busy processor that takes seconds, also if other programs keep it busy.
  */
 export function collectAfterStartIfIdle(): void {
-  const idleMs = (): number => cpus().reduce((sum, { times }) => sum + times.idle, 0);
-  const watch = (): void => {
-    const [idleBefore, since] = [idleMs(), performance.now()];
-    whenCalm(() => {
-      const idleProcessors = (idleMs() - idleBefore) / (performance.now() - since);
-      if (idleProcessors > (1 - CALM_RATIO) * cpus().length) collectGarbage();
-      else setTimeout(watch, WATCH_MS.max).unref();
-    });
-  };
-  setTimeout(watch, START_MS).unref();
+  const collectIfIdle = (): void =>
+    loadavg()[0]! <= IDLE_LOAD * availableParallelism()
+      ? collectGarbage()
+      : collectAfterStartIfIdle();
+  setTimeout(whenCalm, START_MS, collectIfIdle).unref();
 }
+
+/** Of the machine, for each processor. */
+const IDLE_LOAD = 0.5;
 
 let awaitingCalm: (() => void)[] = [];
 

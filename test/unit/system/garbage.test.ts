@@ -42,8 +42,8 @@ test("a thread with deadlines collects only when other programs are calm too", a
   old.pop();
   t.mock.timers.enable({ apis: ["setTimeout"] });
   t.mock.method(process, "cpuUsage", () => ({ user: 0, system: 0 }));
-  let [idle, step] = [0, 0];
-  const { mock } = t.mock.method(os, "cpus", () => [{ times: { idle: (idle += step) } }]);
+  let load = 1000;
+  const { mock } = t.mock.method(os, "loadavg", () => [load]);
   syncBuiltinESMExports();
   const looksWithin = (ticks: number): number => {
     mock.resetCalls();
@@ -53,7 +53,7 @@ test("a thread with deadlines collects only when other programs are calm too", a
   collectAfterStartIfIdle();
   looksWithin(10);
   const whileBusy = looksWithin(10);
-  step = 1e9;
+  load = 0;
   looksWithin(10);
   const afterwards = looksWithin(10);
   mock.restore();
