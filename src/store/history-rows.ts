@@ -16,6 +16,9 @@ import type { Write } from "./transaction.ts";
 import { baseOf, nameOfKey, notesScope, rowKey } from "./zone-rows.ts";
 
 export const HISTORY_SCOPE = "history";
+/** SQLite reads a whole row to compare its key, so a long one would slow down the search for others. */
+export const PIECES_SCOPE = "history-pieces";
+const PIECE_SIZE = 4096;
 
 export interface Author {
   readonly by: string;
@@ -51,8 +54,8 @@ export interface HistoryEntry extends Author {
   readonly apex?: string;
   readonly zone?: FormerZone;
   readonly sets?: readonly FormerSet[];
-  /** Rows of `notesScope`, in base 64; null for those that did not exist. */
-  readonly notes?: readonly (readonly [key: string, value: string | null])[];
+  /** Rows of `notesScope`, before and after, in base 64; null for none. */
+  readonly notes?: readonly (readonly [key: string, before: string | null, after: string | null])[];
   readonly resources?: readonly FormerResource[];
   /** What it has replaced was not kept. */
   readonly isTooLarge?: true;
@@ -64,19 +67,20 @@ export interface PastChange extends HistoryEntry {
   readonly atMs: number;
 }
 
-/** Bytes of a row. */
+/** Bytes of a row with its pieces. */
 const RINGS = [
   { name: "small", sizeMax: 64 * 1024, rows: 500 },
   { name: "large", sizeMax: 2 * 1024 * 1024, rows: 16 },
 ] as const;
-/** No more fit into a row. */
-export const FORMER_SETS_MAX = 50_000;
 
 /** By the prefix of a ring: the row that was given out last. */
 const positions = new WeakMap<StoreReader, Map<string, number>>();
 
 const encode = (entries: readonly HistoryEntry[]): Uint8Array =>
   new TextEncoder().encode(JSON.stringify({ atMs: Date.now(), entries }));
+
+const decode = (value: Uint8Array): { atMs: number; entries: HistoryEntry[] } =>
+  JSON.parse(new TextDecoder().decode(value));
 
 export const canKeep = (entry: HistoryEntry): boolean =>
   !entry.isTooLarge && encode([entry]).length <= RINGS[1].sizeMax;
@@ -85,15 +89,40 @@ const outline = ({ sets, notes, resources, ...rest }: HistoryEntry): HistoryEntr
   return { ...rest, isTooLarge: true };
 };
 
-/** `writer` names the server and its thread. */
-export function historyWrite(
+/** Stands among the writes of a change that is only prepared, until `withHistory` takes it. */
+export function pendingEntry(entry: HistoryEntry): Write {
+  return { kind: "put", scope: HISTORY_SCOPE, key: "", value: encode([entry]) };
+}
+
+/** The writes of a transaction with its entries, the pending ones too. `writer` names the server and its ring. */
+export function withHistory(
   reader: StoreReader,
   writer: string,
-  entries: readonly HistoryEntry[],
-): Write {
+  writes: readonly Write[],
+  own: readonly HistoryEntry[] = [],
+): readonly Write[] {
+  const pending = writes.flatMap((write) =>
+    write.scope === HISTORY_SCOPE && write.kind === "put" ? decode(write.value!).entries : [],
+  );
+  const entries = [...own, ...pending];
+  if (entries.length === 0) return writes;
   const whole = encode(entries);
   const value = whole.length > RINGS[1].sizeMax ? encode(entries.map(outline)) : whole;
-  const ring = RINGS[value.length > RINGS[0].sizeMax ? 1 : 0];
+  const key = nextKey(reader, writer, RINGS[value.length > RINGS[0].sizeMax ? 1 : 0]);
+  const all = writes.filter(({ scope }) => scope !== HISTORY_SCOPE);
+  all.push({ kind: "put", scope: HISTORY_SCOPE, key, value: value.slice(0, PIECE_SIZE) });
+  all.push({ kind: "clear", scope: PIECES_SCOPE, prefix: `${key} ` });
+  for (let at = PIECE_SIZE; at < value.length; at += PIECE_SIZE) {
+    const piece = {
+      key: `${key} ${String(at).padStart(7, "0")}`,
+      value: value.slice(at, at + PIECE_SIZE),
+    };
+    all.push({ kind: "put", scope: PIECES_SCOPE, ...piece });
+  }
+  return all;
+}
+
+function nextKey(reader: StoreReader, writer: string, ring: (typeof RINGS)[number]): string {
   const prefix = `${writer} ${ring.name} `;
   const known = positions.get(reader) ?? new Map<string, number>();
   const last =
@@ -101,28 +130,24 @@ export function historyWrite(
     Number(reader.newest(HISTORY_SCOPE, prefix)[0]?.key.slice(prefix.length) ?? 0);
   const next = (last + 1) % ring.rows;
   positions.set(reader, known.set(prefix, next));
-  return { kind: "put", scope: HISTORY_SCOPE, key: prefix + next, value };
+  return prefix + next;
 }
 
 /** The latest first. Each is read when it is asked for. */
 export function* readHistory(reader: StoreReader): Generator<PastChange> {
-  const byVersion = Map.groupBy(reader.newest(HISTORY_SCOPE, ""), ({ version }) => version);
-  for (const [version, keys] of byVersion) {
-    const rows = keys.map((key) => reader.get(key)).filter((row) => row?.version === version);
-    const entries = rows.flatMap((row) => {
-      const { atMs, entries } = JSON.parse(new TextDecoder().decode(row!.value!));
-      return entries.map((entry: HistoryEntry): PastChange => {
-        return { ...entry, atMs, id: `${version}${entry.part ? `.${entry.part}` : ""}` };
-      }) as PastChange[];
-    });
-    const changes = [...Map.groupBy(entries, ({ id }) => id).values()].map((all) =>
-      all.reduce(joined),
-    );
-    yield* changes.sort((a, b) => (b.part ?? Infinity) - (a.part ?? Infinity));
+  for (const { scope, key, version } of reader.newest(HISTORY_SCOPE, "")) {
+    const rows = reader.consistently(() => [
+      reader.get({ scope, key }),
+      ...reader.list(PIECES_SCOPE, `${key} `),
+    ]);
+    if (rows[0]?.version !== version) continue;
+    const { atMs, entries } = decode(Buffer.concat(rows.map((row) => row!.value!)));
+    for (const [part, all] of [...Map.groupBy(entries, ({ part }) => part)].reverse())
+      yield { ...all.reduce(joined), atMs, id: `${version}${part ? `.${part}` : ""}` };
   }
 }
 
-function joined(a: PastChange, b: PastChange): PastChange {
+function joined(a: HistoryEntry, b: HistoryEntry): HistoryEntry {
   const all = [...(a.resources ?? []), ...(b.resources ?? [])];
   const resources = [...new Map(all.map((one) => [keyText(one), one])).values()];
   return { ...a, ...b, by: a.by || b.by, resources };
@@ -155,16 +180,26 @@ export function formerNotes(
   writes: readonly Write[],
 ): Pick<HistoryEntry, "notes"> {
   const scope = notesScope(apex);
-  const rows = writes
-    .filter((write) => write.scope === scope)
-    .flatMap((write): { key: string; value: Uint8Array | null }[] =>
-      write.kind === "clear"
-        ? reader.list(scope, write.prefix)
-        : [{ key: write.key, value: reader.get(write)?.value ?? null }],
-    );
-  return rows.length === 0
-    ? {}
-    : { notes: rows.map(({ key, value }) => [key, value && textOf(value)]) };
+  const after = new Map<string, string | null>();
+  for (const write of writes.filter((one) => one.scope === scope)) {
+    if (write.kind === "put") after.set(write.key, write.value && textOf(write.value));
+    else if (write.kind === "clear")
+      for (const { key } of reader.list(scope, write.prefix)) after.set(key, null);
+  }
+  if (after.size === 0) return {};
+  return { notes: [...after].map(([key, text]) => [key, noteAt(reader, apex, key), text]) };
+}
+
+function noteAt(reader: StoreReader, apex: string, key: string): string | null {
+  const value = reader.get({ scope: notesScope(apex), key })?.value;
+  return value ? textOf(value) : null;
+}
+
+export function hasLaterNotes(
+  reader: StoreReader,
+  { apex = "", notes = [] }: HistoryEntry,
+): boolean {
+  return notes.some(([key, , after]) => noteAt(reader, apex, key) !== after);
 }
 
 export function writesOfNotes({ apex = "", notes = [] }: HistoryEntry): Write[] {

@@ -121,6 +121,36 @@ test("review and undo", async (t) => {
     await run("zone settings new.example", 1);
   });
 
+  await t.test("comments of the PowerDNS API are undone, and later ones stay", async () => {
+    const path = "/api/v1/servers/localhost/zones/shops.example.";
+    const ids = [];
+    for (const content of ["first note", "second note"]) {
+      const rrsets = [
+        {
+          name: "www.shops.example.",
+          type: "A",
+          changetype: "REPLACE",
+          comments: [{ content, account: "" }],
+        },
+      ];
+      assert.equal((await server.api(path, "PATCH", { rrsets })).status, 204);
+      ids.push((await latest()).id);
+    }
+    assert.match(await run(`undo ${ids[0]} --yes`, 1), /comments/);
+    await run("undo --yes");
+    assert.match((await server.api(path)).text, /first note/);
+  });
+
+  await t.test("a secondary gets its records back, and keeps later ones", async () => {
+    await run("zone add role.example --file zone");
+    await run(`zone set role.example --primaries 127.0.0.1:${server.v4.port}`);
+    await run("undo --yes");
+    const promotion = await latest();
+    assert.equal(await www("www.role.example."), FIRST);
+    await run("record set role.example new A 192.0.2.8");
+    assert.match(await run(`undo ${promotion.id} --yes`, 1), /has changed the zone since/);
+  });
+
   await t.test("a new zone hides names only for a caller that may change them", async () => {
     const request = requesterOf(server, "customer");
     const nameservers = ["ns.invalid."];
@@ -153,6 +183,7 @@ test("review and undo", async (t) => {
       "record remove shops.example www AAAA",
       "zone remove free.shops.example",
       "steer add app.shops.example policy=near",
+      "steer remove app.shops.example",
     ]) {
       assert.match(await run(words, 1), /would do harm/);
       assert.match(await run(`${words} --force`), /warning/i);

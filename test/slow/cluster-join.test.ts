@@ -77,6 +77,7 @@ async function open(t: TestContext) {
       cluster.start(name);
       await until("it is ready", async () => (await api(name, "GET", "/readyz")).status === 200);
       for (const line of commands) await verb(name, line);
+      await api(name, "POST", `${SERVER}/tsigkeys`, { name, algorithm: "hmac-sha256" });
       await cluster.end(name, "SIGTERM");
       writeFileSync(cluster.config(name), joined + own);
       cluster.start(name);
@@ -144,6 +145,7 @@ async function member(world: World): Promise<void> {
   await watching(zones, joins, () => check("ns2"));
   assert.equal(await answer("ns2", "www.a.example"), "192.0.2.1");
   assert.match(await verb("ns2", "endpoint show spare/c"), /weight: 7/);
+  assert.equal((await world.api("ns1", "GET", `${SERVER}/tsigkeys/ns2.`)).status, 200);
 }
 
 async function follower(world: World): Promise<void> {
@@ -151,6 +153,7 @@ async function follower(world: World): Promise<void> {
   assert.ok((await world.zone("edge").serial()) > 900);
   await watching([world.zone("edge")], async () => {
     assert.match(await world.hasJoined("edge"), /^mine\.a\.example\. /m);
+    assert.match(await world.hasJoined("edge"), /^; tsig-keys edge\.: \(secret\)$/m);
   });
 }
 

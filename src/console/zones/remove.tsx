@@ -22,12 +22,13 @@ export function openRemove(zone: ZoneStatus): void {
 function Remove({ first, close }: { first: ZoneStatus; close: () => void }) {
   const { zone, owners, steeredCount = 0, dnssec } = useZone(first.zone).data ?? first;
   const name = bareName(zone);
-  const [serial, setSerial] = useState<number | null>(null);
+  const [tried, setTried] = useState<ResourceDocument | null>(null);
+  const serial = tried?.serial ?? null;
   const [typed, setTyped] = useState("");
   const { run, error } = useAction();
   const tryIt = async (): Promise<void> => {
     const path = zonePath(zone, [], { dryRun: true });
-    setSerial((await request<ResourceDocument>("DELETE", path)).data.serial);
+    setTried((await request<ResourceDocument>("DELETE", path)).data);
   };
   useEffect(() => run(tryIt), []);
   const remove = async (): Promise<void> => {
@@ -57,6 +58,11 @@ function Remove({ first, close }: { first: ZoneStatus; close: () => void }) {
         {steeredCount > 0 && `, with ${countText(steeredCount, "steered name")}`}. Activity can undo
         this for a while, unless the zone is very large. Export it first if you may need it again.
       </p>
+      {tried?.warnings?.map((line) => (
+        <Notice key={line} tone="warn">
+          <p>{line}</p>
+        </Notice>
+      ))}
       {dnssec && dnssec.phase !== "off" && (
         <Notice tone="warn">
           <p>The zone is signed. Its keys are kept, since the parent may still have their DS.</p>

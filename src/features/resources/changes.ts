@@ -6,7 +6,7 @@ import { reflattenedZones } from "../../desired/wanted-transfers.ts";
 import type { Host } from "../../host/service.ts";
 import { createTurns } from "../../http/turns.ts";
 import { namesAt } from "../../resource/steered-names.ts";
-import { type FormerResource, historyWrite } from "../../store/history-rows.ts";
+import { type FormerResource, pendingEntry, withHistory } from "../../store/history-rows.ts";
 import { rrsetText } from "../../store/zone-rule.ts";
 import { attempts } from "../../system/attempts.ts";
 import type { RRset } from "../../zone/records.ts";
@@ -53,7 +53,6 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
   const prepare = (
     changes: readonly ResourceChange[],
     options: ChangeOptions = {},
-    isDryRun = false,
   ): (Checked & PreparedChange) | Refused => {
     const now = present();
     if (now === null) return refused(503, `Nothing can be changed: ${NOT_COMBINED}.`);
@@ -64,11 +63,9 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
     });
     if ("refusal" in checked) return checked;
     const revision = data.node.cluster ? { revision: now.revision ?? 0 } : {};
-    const isKept = !isDryRun && checked.writes.length > 0;
+    const isKept = checked.writes.length > 0 || options.author?.undoes !== undefined;
     const entry = { by: "", ...options.author, resources: formerResources(now, checked) };
-    const history = isKept
-      ? [historyWrite(store.reader, `${data.node.name} steering`, [entry])]
-      : [];
+    const history = isKept ? [pendingEntry(entry)] : [];
     return {
       ...checked,
       writes: [...checked.writes, ...history],
@@ -102,7 +99,7 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
     dryRun: (changes, options) =>
       inTurn("dry run", async () => {
         store.poll();
-        const prepared = prepare(changes, options, true);
+        const prepared = prepare(changes, options);
         if ("refusal" in prepared) return prepared;
         const deleted = options?.replacesRecords ? inTheWay(host, changes, prepared) : [];
         const warnings = [...prepared.warnings, ...deleted.flatMap(deletionText)];
@@ -142,13 +139,14 @@ async function tryChange(
 
 type Prepare = () => PreparedChange | Refused;
 
-async function commit({ store }: Host, prepare: Prepare): Promise<Changed | Refused> {
+async function commit({ store, data }: Host, prepare: Prepare): Promise<Changed | Refused> {
   let last: PreparedChange | undefined;
   const result = await store.commit<Refused | null>(() => {
     const prepared = prepare();
     if ("refusal" in prepared) return { declined: prepared };
     last = prepared;
-    const { reads, writes, revision } = prepared;
+    const { reads, revision } = prepared;
+    const writes = withHistory(store.reader, `${data.node.name} steering`, prepared.writes);
     if (writes.length === 0) return { declined: null };
     return { transaction: { reads, writes, ...(revision !== undefined && { revision }) } };
   });

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks a change of steering resources as a whole, and gives its transaction. */
+
+import { listText } from "../../base/list-text.ts";
 import { forcedTable } from "../../control/forced.ts";
 import { lostAddresses, type PresentHealth, type Version } from "../../control/lost-addresses.ts";
 import { believedTracks } from "../../control/plan.ts";
@@ -12,6 +14,7 @@ import { type Merged, merge, wantedCopies } from "../../resource/overlay/merge.t
 import { type View, withOverrides } from "../../resource/overlay/view.ts";
 import { applyPeriods } from "../../resource/periods.ts";
 import { pathText } from "../../resource/place.ts";
+import { namesAt } from "../../resource/steered-names.ts";
 import type { DesiredState, Zone } from "../../resource/types.ts";
 import { NEEDS_FORCE } from "../../review/records.ts";
 import { type ServedNames, servedNames } from "../../review/served-names.ts";
@@ -48,6 +51,7 @@ export interface Checked extends Omit<PreparedChange, "base" | "revision"> {
   readonly states: readonly [before: DesiredState, after: DesiredState];
 }
 
+const NAMED_MAX = 3;
 const NOT_VALID = "The change is not valid. Nothing has changed.";
 
 export function prepareChange(
@@ -82,6 +86,8 @@ export function prepareChange(
     served,
   );
   const lost = lossesOf(core, states, served.hasAddress);
+  // With `replacesRecords` the same transaction may give a name records.
+  if (names.length > 0 && !options.replacesRecords) harms.push(...endedNames(names, states));
   const losses = options.refusesHarm ? [...lost, ...harms] : lost;
   if (losses.length > 0 && !options.force) {
     const detail =
@@ -112,13 +118,29 @@ export function prepareChange(
   };
 }
 
+function endedNames(keys: readonly ResourceChange[], [before, after]: Checked["states"]): string[] {
+  const ended = keys.filter(({ parent, id }) => {
+    const [was, is] = [before, after].map((state) =>
+      namesAt(zoneAt(state, parent)?.steered ?? [], id).flatMap(({ types }) => types),
+    );
+    return !is!.includes("CNAME") && was!.some((type) => !is!.includes(type));
+  });
+  if (ended.length === 0) return [];
+  return [
+    `${listText(
+      ended.map(({ id }) => id),
+      NAMED_MAX,
+    )}: steered answers end`,
+  ];
+}
+
 /** A zone that a state lacks has no steered names there. */
 function harmsOf(
   files: View,
   states: Checked["states"],
   apexes: readonly string[],
   served: ServedNames,
-): readonly string[] {
+): string[] {
   const [zones, put] = states.map((state) =>
     apexes.toSorted().flatMap((apex) => zoneAt(state, apex) ?? zoneAt(files.state, apex) ?? []),
   );

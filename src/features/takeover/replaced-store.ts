@@ -18,7 +18,7 @@ import { zoneAt } from "../../resource/changes.ts";
 import { merge } from "../../resource/overlay/merge.ts";
 import { viewOfFiles } from "../../resource/overlay/view.ts";
 import type { DesiredState } from "../../resource/types.ts";
-import { HISTORY_SCOPE } from "../../store/history-rows.ts";
+import { HISTORY_SCOPE, PIECES_SCOPE } from "../../store/history-rows.ts";
 import { MARK_SCOPE } from "../../store/journal-rows.ts";
 import { KEY_SCOPES } from "../../store/key-rows.ts";
 import { LOOKUP_SCOPE } from "../../store/lookup-rows.ts";
@@ -89,6 +89,7 @@ async function takeAll(m: Merge): Promise<void> {
     LAST_SERIALS_SCOPE,
     LOOKUP_SCOPE,
     HISTORY_SCOPE,
+    PIECES_SCOPE,
     TSIG_SCOPE,
   ];
   for (const scope of old.scopes("")) {

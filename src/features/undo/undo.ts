@@ -7,7 +7,13 @@
  */
 import type { Host } from "../../host/service.ts";
 import type { RouteRequest } from "../../http/route.ts";
-import { type PastChange, rrsetOf, writesOfNotes } from "../../store/history-rows.ts";
+import { hasPrimaries } from "../../resource/zone-settings.ts";
+import {
+  hasLaterNotes,
+  type PastChange,
+  rrsetOf,
+  writesOfNotes,
+} from "../../store/history-rows.ts";
 import { nameOfKey } from "../../store/zone-rows.ts";
 import { attempts } from "../../system/attempts.ts";
 import { service as resourceService } from "../resources/service.ts";
@@ -42,6 +48,8 @@ const TRIES_MAX = 20;
 export async function undo(u: Undo): Promise<Undone> {
   const { isTooLarge, zone, apex } = u.change;
   if (isTooLarge) return { status: 422, reasons: ["it was too large to be kept"] };
+  if (!u.force && hasLaterNotes(u.host.store.reader, u.change))
+    return { status: 409, reasons: ["its comments or disabled records have changed since"] };
   if (apex === undefined) return undoSteering(u);
   if (zone === undefined) return undoRecords(u, apex);
   const done = await undoZone(u, apex);
@@ -134,10 +142,12 @@ async function undoZone(u: Undo, apex: string): Promise<ZoneOutcome> {
   const zones = host.services.get(zoneService);
   const { properties, tag } = change.zone!;
   const options: ZoneOptions = { holder: request, undoes: change.id, dryRun };
+  const { role, serial } = zones.resource(apex) ?? {};
+  const dropsRecords =
+    properties === null || (role === "primary" && hasPrimaries(properties.settings));
+  const later = dropsRecords && !force ? laterChange(u, apex) : null;
+  if (later !== null) return { outcome: "conflict", reason: later };
   if (properties === null) {
-    const later = force ? null : laterChange(u, apex);
-    if (later !== null) return { outcome: "conflict", reason: later };
-    const { role, serial } = zones.resource(apex) ?? {};
     return zones.deleteZone(apex, {
       ...options,
       serial: force || role !== "primary" ? undefined : serial,
@@ -148,8 +158,12 @@ async function undoZone(u: Undo, apex: string): Promise<ZoneOutcome> {
     const rows = await otherRows(u, { newZones: tag === null ? [apex] : [] });
     return "refusal" in rows ? refused(failureOf(rows).reasons.join("; ")) : rows;
   };
-  if (tag === null)
-    return zones.createZone(apex, { ...properties, sets, mayLackNs: true }, { ...options, also });
+  if (tag === null) {
+    const rows = await also();
+    if ("outcome" in rows) return rows;
+    const zone = { ...properties, sets, mayLackNs: true, steered: rows.steered.get(apex) ?? [] };
+    return zones.createZone(apex, zone, { ...options, also });
+  }
   return zones.changeZone(apex, () => properties, {
     ...options,
     also,
@@ -158,7 +172,7 @@ async function undoZone(u: Undo, apex: string): Promise<ZoneOutcome> {
   });
 }
 
-/** Why the deletion of a new zone would take more than its creation has brought; null if it would not. */
+/** Why the records of a zone are more than this change has brought; null if they are not. */
 function laterChange({ host, change }: Undo, apex: string): string | null {
   let steps = 0;
   for (const one of listChanges(host.store.reader)) {
@@ -169,6 +183,8 @@ function laterChange({ host, change }: Undo, apex: string): string | null {
   }
   // Later changes may have left the history, but each has raised the serial.
   const now = host.services.get(zoneService).resource(apex);
+  if (now !== null && now.tag !== change.zone!.tag)
+    return "the settings of the zone have changed since";
   const raises = now?.role === "primary" ? (now.serial - change.zone!.serial) >>> 0 : 0;
   return raises > steps ? "the records of the zone have changed since" : null;
 }

@@ -16,7 +16,7 @@ import {
   formerNotes,
   formerSets,
   type HistoryEntry,
-  historyWrite,
+  withHistory,
 } from "../../store/history-rows.ts";
 import type { StoreReader } from "../../store/reader.ts";
 import { horizonOf, type Range, type Transaction, type Write } from "../../store/transaction.ts";
@@ -109,11 +109,11 @@ function prepareAt(
   } else if (raises > 0) writes.push(...raiseSerial(scope, stored, raises, writes.length));
   const others = made.flatMap(({ also }) => also ?? []);
   const entries = historyOf(store, zone.apex, requests, results);
-  if (entries.length > 0) writes.push(historyWrite(store, `${storeLog.name} records`, entries));
+  const all = [...writes, ...others.flatMap((one) => one.writes)];
   const transaction = {
     ...against,
     reads: [...stored.reads(), ...others.flatMap(({ reads }) => reads)],
-    writes: [...writes, ...others.flatMap((one) => one.writes)],
+    writes: withHistory(store, `${storeLog.name} records`, all, entries),
   };
   return { kind: "changes", results, transaction, head };
 }

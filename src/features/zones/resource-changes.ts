@@ -31,7 +31,7 @@ import { isToBeSigned } from "../../resource/signing.ts";
 import type { Zone } from "../../resource/types.ts";
 import { decodeSettings, hasPrimaries } from "../../resource/zone-settings.ts";
 import { budgetExcess, budgetOf } from "../../sign/budget.ts";
-import { canKeep, historyWrite } from "../../store/history-rows.ts";
+import { canKeep, withHistory } from "../../store/history-rows.ts";
 import { STEERING_SCOPE } from "../../store/steering-rows.ts";
 import { decodeCounter, encodeCounter, type Range, type Write } from "../../store/transaction.ts";
 import {
@@ -377,11 +377,11 @@ async function carryOut(
     const warnings = [...(planned.warnings ?? []), ...harms, ...(canKeep(entry) ? [] : [FINAL])];
     made = { outcome: "done", resource, absent: [], warnings };
     if (dryRun && sets) made = { ...made, contents: contentsOf(resource.zone, sets) };
-    if (dryRun || writes.length === 0) return { declined: made };
-    writes.push(historyWrite(store.reader, `${data.node.name} zones`, [entry]));
+    if (dryRun || (writes.length === 0 && options.undoes === undefined)) return { declined: made };
+    const all = withHistory(store.reader, `${data.node.name} zones`, writes, [entry]);
     const reads = [{ scope: ZONES_SCOPE, key: apex }, ...(planned.reads ?? []), ...others.reads];
     const revision = data.node.cluster ? { revision: loaded.revision ?? 0 } : {};
-    return { transaction: { reads, writes, ...revision } };
+    return { transaction: { reads, writes: all, ...revision } };
   });
   if (result.kind === "declined") return result.value;
   if (result.kind === "unavailable") return unavailable(result.reason);

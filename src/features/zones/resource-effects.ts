@@ -1,17 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the creation, change or deletion of a zone does beyond its own rows: its harms, and its entry in the history. */
-import { Type } from "../../dns/iana.ts";
-import { nameFromText } from "../../dns/names.ts";
+
+import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
+import { Type, typeNumber } from "../../dns/iana.ts";
+import { nameFromText, nameToText } from "../../dns/names.ts";
 import type { Host } from "../../host/service.ts";
 import { refuseWrite } from "../../http/rights.ts";
-import { keyOf, keyText, NO_OVERRIDES } from "../../resource/overlay/keys.ts";
+import { keyText, NO_OVERRIDES } from "../../resource/overlay/keys.ts";
+import { writtenName } from "../../resource/overlay/view.ts";
 import { isPrimary } from "../../resource/roles.ts";
+import { countNames, namesAt, namesIn } from "../../resource/steered-names.ts";
 import type { Zone } from "../../resource/types.ts";
 import { NEEDS_FORCE } from "../../review/records.ts";
 import { servedNames } from "../../review/served-names.ts";
 import { reviewZones } from "../../review/zones.ts";
 import {
-  FORMER_SETS_MAX,
   type FormerResource,
   formerNotes,
   formerSets,
@@ -20,6 +23,7 @@ import {
 import { STEERING_SCOPE, withRows } from "../../store/steering-rows.ts";
 import type { Write } from "../../store/transaction.ts";
 import { readRRsetRows, zoneScope } from "../../store/zone-rows.ts";
+import { isSteeredAway } from "../../store/zone-rule.ts";
 import { currentRoot } from "../../table/publish.ts";
 import { sourceZone, zoneRRsets } from "../../table/zone-records.ts";
 import type { RRset } from "../../zone/records.ts";
@@ -79,17 +83,25 @@ export function historyOfTurn(
   if (before === undefined) return entry;
   const losesRecords = isPrimary(before) && !(after && isPrimary(after));
   const removed = losesRecords ? recordsOf(host, before, old!.serial) : [];
-  if (removed.length > FORMER_SETS_MAX) return { ...entry, isTooLarge: true };
+  const count = removed.reduce(
+    (sum, { rdatas }) => sum + rdatas.length,
+    after ? 0 : countNames(before.steered),
+  );
+  if (count > NEW_RECORDS_MAX) return { ...entry, isTooLarge: true };
   return {
     ...entry,
     ...formerNotes(host.store.reader, apex, writes),
     sets: formerSets({ removed, added: [] }),
-    resources: after ? [] : steeredNames(host, apex),
+    resources: after ? [] : steeredNames(host, before),
   };
 }
 
 /** The table may lack the latest rows. */
-function recordsOf({ store, memory }: Host, { apex, isFromStore }: Zone, serial: number): RRset[] {
+function recordsOf(
+  { store, memory }: Host,
+  { apex, isFromStore, steered }: Zone,
+  serial: number,
+): RRset[] {
   const header = sourceZone(memory.table, currentRoot(memory.control), nameFromText(apex)!);
   const all: Iterable<RRset> =
     isFromStore || header === null
@@ -97,18 +109,21 @@ function recordsOf({ store, memory }: Host, { apex, isFromStore }: Zone, serial:
       : zoneRRsets(memory.table, header);
   const withSerial = (set: RRset): RRset =>
     set.type === Type.SOA ? { ...set, rdatas: [soaWithSerial(set.rdatas[0]!, serial)] } : set;
-  const sets = Iterator.from(all).filter(({ rdatas }) => rdatas.length > 0);
-  return Array.from(sets.take(FORMER_SETS_MAX + 1), withSerial);
+  const rests = ({ owner, type }: RRset): boolean =>
+    isSteeredAway(
+      namesAt(steered, nameToText(owner)).flatMap(({ types }) => types.map(typeNumber)),
+      type,
+    );
+  const sets = Iterator.from(all).filter((set) => set.rdatas.length > 0 && !rests(set));
+  return Array.from(sets.take(NEW_RECORDS_MAX + 1), withSerial);
 }
 
-function steeredNames({ store }: Host, parent: string): FormerResource[] {
-  const page = { after: "", limit: FORMER_SETS_MAX };
-  const stored = store.reader.list(
-    STEERING_SCOPE,
-    keyText({ kind: "names", parent, id: "" }),
-    page,
-  );
-  return [...withRows(NO_OVERRIDES, stored).rows].flatMap(([text, { value, note }]) =>
-    value === null ? [] : { ...keyOf(text), value, note, etag: null },
-  );
+/** Those of an exported zone are in the files. */
+function steeredNames({ store }: Host, { apex: parent, steered }: Zone): FormerResource[] {
+  const stored = store.reader.list(STEERING_SCOPE, keyText({ kind: "names", parent, id: "" }));
+  const { rows } = withRows(NO_OVERRIDES, stored);
+  return [...Map.groupBy(namesIn(steered), ({ owner }) => owner)].map(([id, names]) => {
+    const key = { kind: "names", parent, id } as const;
+    return { ...key, value: writtenName(names), note: rows.get(keyText(key))?.note, etag: null };
+  });
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { historyWrite, readHistory } from "../../../src/store/history-rows.ts";
+import { readHistory, withHistory } from "../../../src/store/history-rows.ts";
 import { openStoreReader } from "../../../src/store/reader.ts";
 import { openStoreWriter } from "../../../src/store/writer.ts";
 import { createFolder } from "../../support/control.ts";
@@ -16,9 +16,10 @@ test("own-rings: a writer replaces its own oldest entries, also after a restart"
   for (const one of [writer, first, second]) t.after(one.close);
   let base = 0;
   const write = (reader, name: string, entry: object) =>
-    writer.apply([{ base: base++, reads: [], writes: [historyWrite(reader, name, [entry])] }]);
+    writer.apply([{ base: base++, reads: [], writes: withHistory(reader, name, [], [entry]) }]);
   write(first, "zones", { by: "rare", sets: [["r a. 1", "", 0, "x".repeat(3_000_000)]] });
-  for (let i = 1; i <= 600; i += 1) write(i < 550 ? first : second, "records", { by: `${i}` });
+  for (let i = 1; i <= 600; i += 1)
+    write(i < 550 ? first : second, "records", { by: `${i}`, apex: "x".repeat((i % 3) * 5000) });
   const all = [...readHistory(first)];
   assert.deepEqual(
     all.map(({ by }) => by),
