@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The review of other files: of an edit, of a revision, or of a rollback. */
+
+import { settleHome, zoneOfFiles } from "../desired/exported-zones.ts";
 import { zoneChanges } from "../resource/changes.ts";
 import type { DesiredState } from "../resource/types.ts";
 import { servedNames } from "../review/served-names.ts";
 import { reviewZones } from "../review/zones.ts";
 import type { Host } from "./service.ts";
-import { settleHome, zoneOfFiles } from "../desired/exported-zones.ts";
 
 export function reviewFiles(
   { memory, storedZones }: Pick<Host, "memory" | "storedZones">,
@@ -16,7 +17,9 @@ export function reviewFiles(
   const ended = removed.filter((apex) => {
     const row = storedZones.rowOf(apex);
     // It may be deleted by API already, or return to the API.
-    return !row || (zoneOfFiles(before, apex, row) && settleHome(after, apex, row).settings === null);
+    return (
+      !row || (zoneOfFiles(before, apex, row) && settleHome(after, apex, row).settings === null)
+    );
   });
   return reviewZones(before, { removed: ended, put }, servedNames(memory));
 }

@@ -48,16 +48,16 @@ test("steering resources", async (t) => {
       Number((await ask(server.v4, "example.org", "SOA"))[0]!.split(" ")[2]);
     const name = { kind: "names", id: "new.example.org" };
     const fra1 = { kind: "endpoints", id: "edge/fra1" };
-    for (const [one, step] of [
+    for (const [one, step, ...warnings] of [
       [{ ...name, value: "web" }, 1],
       [{ ...fra1, set: { weight: 7 } }, 0],
       [{ ...fra1, set: { v4: "192.0.2.77" } }, 1],
       [{ ...fra1, reset: true }, 1],
-      [{ ...name, reset: true }, 1],
+      [{ ...name, reset: true }, 1, "new.example.org.: steered answers end"],
     ] as const) {
       const before = await serial();
       const { status, body } = await change([one]);
-      assert.deepEqual([status, body.warnings, await serial()], [200, [], before + step]);
+      assert.deepEqual([status, body.warnings, await serial()], [200, warnings, before + step]);
     }
   });
 

@@ -109,7 +109,7 @@ test("review and undo", async (t) => {
     assert.doesNotMatch(await run("zone set new.example --allow-transfer 192.0.2.0/24"), /warning/);
     assert.match(await run("undo --yes"), /no longer allowed to 192.0.2.0\/24/);
     await run("steer add app.new.example policy=near");
-    assert.match(await run("zone remove new.example"), /no longer served/);
+    assert.match(await run("zone remove new.example --json"), /no longer served/);
     await run("undo --yes");
     assert.deepEqual(
       [await www("www.new.example."), await www("app.new.example.")],
@@ -186,7 +186,7 @@ test("review and undo", async (t) => {
       "steer remove app.shops.example",
     ]) {
       assert.match(await run(words, 1), /would do harm/);
-      assert.match(await run(`${words} --force`), /warning/i);
+      assert.match(await run(`${words} --force --json`), /"warnings": \[\s+"/);
     }
   });
 

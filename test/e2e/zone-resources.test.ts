@@ -141,7 +141,8 @@ test("zones by API", async (t) => {
     assert.deepEqual(await codeAndOut("record set one.example @ TXT", "v=spf1 -all"), served(6));
     const txt = 'one.example. 3600 IN TXT "v=spf1 -all"\n';
     assert.deepEqual(await codeAndOut("record list one.example --type TXT"), [0, txt]);
-    assert.deepEqual(await codeAndOut("record remove one.example m A"), served(7));
+    const ended = `${served(7)[1]}warning: m.one.example.: no records are left\n`;
+    assert.deepEqual(await codeAndOut("record remove one.example m A"), [0, ended]);
     for (const [line, code] of [
       ["get one.example m A", 1],
       ["remove one.example m A", 1],

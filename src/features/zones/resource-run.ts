@@ -72,7 +72,9 @@ function change(
   const isDry = call.options.dryRun === true;
   const print = (document: ResourceDocument): string => {
     const last = isDry ? DRY_RUN_TEXT : absentText(document.absent);
-    return `${warningsText(document.warnings)}${textOf(document, isDry)}\n${last}`;
+    // The line of a deletion says what its first warning does.
+    const warnings = document.warnings?.slice(request.method === "DELETE" ? 1 : 0);
+    return `${warningsText(warnings)}${textOf(document, isDry)}\n${last}`;
   };
   const path = changePath(request.path, call.options);
   return withServer(call, (server) => ask(server, { ...request, path, read, print }));

@@ -287,6 +287,7 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
       })(),
     recordState: () => ({ serial: zone.serial, digest: "1f", defaultTtl: 3600, signed: false }),
     defaultTtl: () => 3600,
+    refusesHarm: () => false,
     resource: () => zoneResource,
     createZone: async () => zoneDone,
     changeZone: async () => zoneDone,

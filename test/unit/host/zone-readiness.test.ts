@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import assert from "node:assert/strict";
-import { rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { test } from "node:test";
 import { createMemory } from "../../../src/dataplane/memory.ts";
 import { createPublisher, publish } from "../../../src/dataplane/publisher.ts";
@@ -60,7 +60,9 @@ test("a steered zone that is added later leaves the server ready", async (t) => 
 
 test("a saved table of placeholders does not make a server ready", async (t) => {
   const site = createSite(t, { zones: { "example.org": { file: "missing" } } });
-  await (await startTestDaemon(site)).stop();
+  const first = await startTestDaemon(site);
+  await until("its table is saved", () => existsSync(site.path("state/table.azimuth")));
+  await first.stop();
   rmSync(site.path(`state/${LAST_GOOD_NAME}`));
   site.configure({ zones: { "example.org": { fiel: "missing" } } });
   const { status, body } = await (await startTestDaemon(site)).api("/readyz");

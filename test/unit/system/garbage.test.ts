@@ -56,6 +56,8 @@ test("a thread with deadlines collects only when other programs are calm too", a
   load = 0;
   looksWithin(10);
   const afterwards = looksWithin(10);
+  // Otherwise the imports of later tests would keep the mocked timers.
+  t.mock.timers.reset();
   mock.restore();
   syncBuiltinESMExports();
   assert.deepEqual([whileBusy > 0, afterwards, garbage.deref()], [true, 0, undefined]);
