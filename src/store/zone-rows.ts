@@ -189,8 +189,10 @@ export function readZoneHeads(reader: StoreReader, scopes: readonly string[]): Z
 }
 
 const PAGE_ROWS = 1000;
+/** A few long RRsets take as long as many short ones. Bytes. */
+const PAGE_SIZE_MAX = 128 * 1024;
 
-/** All RRset rows, those of one owner next to each other. `onMany` is called after the first page. */
+/** All RRset rows, those of one owner next to each other. `onMany` is called after the first page, or before a large one. */
 export function* readRRsetRows(
   reader: StoreReader,
   scope: string,
@@ -198,6 +200,7 @@ export function* readRRsetRows(
 ): Generator<RRsetRow> {
   for (let after = ""; ; onMany()) {
     const page = reader.list(scope, RRSET_KEYS, { after, limit: PAGE_ROWS });
+    if (page.reduce((sum, { value }) => sum + value.length, 0) > PAGE_SIZE_MAX) onMany();
     for (const row of page) yield decodeRRset(row);
     if (page.length < PAGE_ROWS) return;
     after = page.at(-1)!.key;
