@@ -14,7 +14,6 @@ import { createSite, type Site, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { makeSubscriber, stateFolder, untilFollowing } from "../support/follow.ts";
 import { freePort } from "../support/ports.ts";
-import { LAUNCHER } from "../support/program.ts";
 import { runVerb } from "../support/verbs.ts";
 
 const NAME = "www.example.org.";
@@ -82,7 +81,7 @@ test("servers that follow a cluster answer like it, also without it", async (t) 
   const site = createSite(t, configOf(port));
   site.write("zone", zoneText(1));
   const folder = mkdtempSync(join(tmpdir(), "azimuth-follow-"));
-  const cluster = await createCluster({ folder, names: ["ns1"], program: LAUNCHER }, EDGES);
+  const cluster = await createCluster({ folder, names: ["ns1"] }, EDGES);
   t.after(async () => {
     await cluster.endAll();
     for (const one of endpoints.values()) closeEndpoint(one);

@@ -14,7 +14,6 @@ import { ask } from "../support/daemon-client.ts";
 import { dynamicZone } from "../support/dynamic-zone.ts";
 import { makeSubscriber, stateFolder } from "../support/follow.ts";
 import { dynamicContent, poolOf, replace, SERVER } from "../support/powerdns-client.ts";
-import { LAUNCHER } from "../support/program.ts";
 import { watching } from "../support/update-cluster.ts";
 import { runVerb } from "../support/verbs.ts";
 
@@ -35,7 +34,7 @@ const FILES = {
 
 async function open(t: TestContext) {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-join-"));
-  const options = { folder, names: ["ns1"], profile: "wan", program: LAUNCHER } as const;
+  const options = { folder, names: ["ns1"], profile: "wan" } as const;
   const cluster = await createCluster(options, SERVERS.slice(1));
   t.after(() => cluster.endAll());
   makeSubscriber(cluster, "edge", { follow: ["ns1"] });

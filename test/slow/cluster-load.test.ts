@@ -14,7 +14,6 @@ import { createSite, until, zoneText } from "../support/daemon.ts";
 import { earlierProgram, lacksCommit } from "../support/earlier-version.ts";
 import { netnsReason } from "../support/netns.ts";
 import { createStar } from "../support/netns-star.ts";
-import { LAUNCHER } from "../support/program.ts";
 
 const NAME = "www.example.org.";
 const ZONES = "zones: { example.org: { file: zone } }\n";
@@ -33,7 +32,6 @@ async function prepare(t: TestContext, count: number, profile: "lan" | "wan" = "
   const cluster = await createCluster({
     folder,
     names,
-    program: LAUNCHER,
     profile,
     ...star,
   });

@@ -12,7 +12,6 @@ import { createSite, httpRequest, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { makeSubscriber, stateFolder, untilFollowing } from "../support/follow.ts";
 import { freePort } from "../support/ports.ts";
-import { LAUNCHER } from "../support/program.ts";
 import { runVerb } from "../support/verbs.ts";
 
 const MEMBERS = ["ns1", "ns2", "ns3"];
@@ -44,7 +43,7 @@ const sectionsOf = (last: number, more: object = {}) => ({
 
 async function openFleet(t: TestContext) {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-reports-"));
-  const options = { folder, names: MEMBERS, profile: "wan", program: LAUNCHER } as const;
+  const options = { folder, names: MEMBERS, profile: "wan" } as const;
   const cluster = await createCluster(options, ["relay", "edge"]);
   t.after(() => cluster.endAll());
   makeSubscriber(cluster, "relay", { follow: MEMBERS, isRelay: true });

@@ -16,7 +16,6 @@ import { compactedUpTo, useClusterStore } from "../support/cluster-store.ts";
 import { createSite, httpRequest, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { earlierProgram, lacksCommit, RELEASES } from "../support/earlier-version.ts";
-import { LAUNCHER } from "../support/program.ts";
 
 const RELEASE = RELEASES["0.2.0"];
 const NAMES = ["ns1", "ns2", "ns3"];
@@ -29,7 +28,7 @@ const filesOf = (serial: number) => ({
 async function prepare(t: TestContext) {
   const site = createSite(t, {});
   const folder = site.path("servers");
-  const cluster = await createCluster({ folder, names: NAMES, program: LAUNCHER, profile: "wan" });
+  const cluster = await createCluster({ folder, names: NAMES, profile: "wan" });
   const stateOf = (name: string): string => join(cluster.folder(name), "state");
   const acknowledged: string[] = [];
   let count = 0;

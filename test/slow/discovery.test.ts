@@ -176,7 +176,7 @@ async function startCluster(t: TestContext, etcd?: string) {
   const more = () => [`resolvers: ["${node.resolvers[0]}"]`];
   const followers = etcd === undefined ? ["f"] : [];
   const cluster = await createCluster(
-    { folder, names: NAMES, more, ...(etcd && { etcd }) },
+    { folder, names: NAMES, profile: "wan", more, ...(etcd && { etcd }) },
     followers,
   );
   t.after(cluster.endAll);
@@ -215,7 +215,11 @@ async function sourceOn(cluster: Cluster, name: string, method = "GET"): Promise
 
 test("a cluster serves one list through a stand-in, a new leader and the loss of its majority", async (t) => {
   const { cluster, all, list, allServe } = await startCluster(t);
-  const leader = (await sourceOn(cluster, "f")).lookedUpBy;
+  // After a slow start the first list comes from a stand-in.
+  const leader = await until("the leader looks up", async () => {
+    const fleet = await cluster.ask("a", { kind: "fleet" });
+    return (await sourceOn(cluster, "f")).lookedUpBy === fleet.leader && fleet.leader;
+  });
   const [second, third] = NAMES.filter((name) => name !== leader) as [string, string];
   list(leader, addresses(1));
   await until("it is held", async () => (await sourceOn(cluster, second)).held === 3);

@@ -18,7 +18,6 @@ import { changeFiles, createCluster, isWhole } from "../support/cluster.ts";
 import { createSite, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { startWeb } from "../support/daemon-web.ts";
-import { LAUNCHER } from "../support/program.ts";
 
 const NAME = "www.example.org.";
 const { addon } = loadNative();
@@ -77,7 +76,6 @@ test("failover, Raft and an upgrade on a saturated processor", { skip }, async (
   const cluster = await createCluster({
     folder: site.path("servers"),
     names,
-    program: LAUNCHER,
     profile: "wan",
     inside: (_, command) => [...unprivileged, "taskset", "-c", `${addon!.cpuAt(0)}`, ...command],
   });

@@ -18,7 +18,6 @@ import {
 import { ask } from "../support/daemon-client.ts";
 import { makeSubscriber, stateFolder } from "../support/follow.ts";
 import { freePort } from "../support/ports.ts";
-import { LAUNCHER } from "../support/program.ts";
 import { runVerb } from "../support/verbs.ts";
 
 const [FRA, IAD] = ["192.0.2.1", "192.0.2.2"];
@@ -146,7 +145,7 @@ test("servers add up their reports, and all decide alike until the reports cease
   const names = ["ns1", "ns2"];
   const all = [...names, "edge"];
   const site = siteWith(t, { networksMin: 20, samplesMin: 20, windowSecs: 15 });
-  const options = { folder: site.path("servers"), names, program: LAUNCHER };
+  const options = { folder: site.path("servers"), names };
   const cluster = await createCluster({ ...options, profile: "wan" }, ["edge"]);
   site.atEnd(cluster.endAll);
   makeSubscriber(cluster, "edge", { follow: ["ns1"] });

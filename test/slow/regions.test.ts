@@ -17,7 +17,6 @@ import { createCluster, isWhole } from "../support/cluster.ts";
 import { createSite, until, zoneText } from "../support/daemon.ts";
 import { netnsReason } from "../support/netns.ts";
 import { createStar, type Star } from "../support/netns-star.ts";
-import { LAUNCHER } from "../support/program.ts";
 import { runVerb } from "../support/verbs.ts";
 
 const SPEAKS_FOR: Readonly<Record<string, string>> = { ns1: "EU", ns2: "EU", ns3: "NA", ns4: "NA" };
@@ -70,7 +69,6 @@ test("a POP that the servers of one region cannot reach is left out for that reg
   const cluster = await createCluster({
     folder,
     names: NAMES,
-    program: LAUNCHER,
     profile: "wan",
     more,
     ...star,
@@ -120,15 +118,19 @@ test("a POP that the servers of one region cannot reach is left out for that reg
   await untilServed(near!, near!);
   for (const name of ["ns1", "ns2"]) star.block(name, near!);
   await untilServed(far!, near!);
-  const listed = JSON.parse((await verb("ns4", "endpoints", "--json")).out) as EndpointStatus[];
-  const bos1 = listed.find(({ endpoint }) => endpoint === "web/bos1")!;
-  assert.deepEqual(
-    [bos1.status, bos1.downFor],
-    ["degraded", [{ region: "EU", servers: ["ns1", "ns2"] }]],
-  );
-  assert.match(
-    (await verb("ns4", "endpoints")).out,
-    /web\/bos1 +degraded \(down for EU \(seen by ns1, ns2\)\)/,
+  // The verdict stays while one of the two is not heard, but only those that are heard are named.
+  await until("both are named in the document", async () => {
+    const listed = JSON.parse((await verb("ns4", "endpoints", "--json")).out) as EndpointStatus[];
+    const bos1 = listed.find(({ endpoint }) => endpoint === "web/bos1")!;
+    assert.deepEqual(
+      [bos1.status, bos1.downFor],
+      ["degraded", [{ region: "EU", servers: ["ns1", "ns2"] }]],
+    );
+  });
+  await until("both are named in the table", async () =>
+    /web\/bos1 +degraded \(down for EU \(seen by ns1, ns2\)\)/.test(
+      (await verb("ns4", "endpoints")).out,
+    ),
   );
   assert.match((await verb("ns4", "transitions")).out, /web\/bos1 +up +down for EU/);
   const explain = ["explain", "www.example.org", "--subnet", EUROPE];

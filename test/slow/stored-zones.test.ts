@@ -16,7 +16,6 @@ import { createSite, httpRequest, startTestDaemon, until, zoneText } from "../su
 import { ask, askUdp, framed, openStream } from "../support/daemon-client.ts";
 import { dynamicZone } from "../support/dynamic-zone.ts";
 import { stateFolder } from "../support/follow.ts";
-import { LAUNCHER } from "../support/program.ts";
 import {
   APEX,
   apexText,
@@ -184,7 +183,7 @@ test("a zone of a million rows is served, and a change of it writes a few shards
 test("records of a cluster", { skip: skipTls }, async (t) => {
   const names = ["ns1", "ns2", "ns3"];
   const folder = mkdtempSync(join(tmpdir(), "azimuth-records-"));
-  const cluster = await createCluster({ folder, names, profile: "wan", program: LAUNCHER });
+  const cluster = await createCluster({ folder, names, profile: "wan" });
   t.after(() => cluster.endAll().then(() => rmSync(folder, { recursive: true, force: true })));
   const sections = (v4: string) => ({
     ...steering(v4),

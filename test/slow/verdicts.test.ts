@@ -32,7 +32,6 @@ import { makeSubscriber, stateFolder } from "../support/follow.ts";
 import { startImported } from "../support/imported.ts";
 import { findDaemon, stopDaemon } from "../support/peers.ts";
 import { freePort } from "../support/ports.ts";
-import { LAUNCHER } from "../support/program.ts";
 import { runVerb } from "../support/verbs.ts";
 
 const [FRA, IAD] = ["192.0.2.1", "192.0.2.2"];
@@ -216,7 +215,7 @@ test("in a cluster with wrong clocks a verdict counts everywhere, and ends", asy
     );
     return [node, "--require", site.path(`${name}.cjs`), ...rest];
   };
-  const options = { folder: site.path("servers"), names, inside, program: LAUNCHER };
+  const options = { folder: site.path("servers"), names, inside };
   const cluster = await createCluster({ ...options, profile: "wan" }, ["edge"]);
   site.atEnd(cluster.endAll);
   makeSubscriber(cluster, "edge", { follow: ["ns1"] });

@@ -21,7 +21,7 @@ export interface ClusterOptions {
   readonly profile?: "lan" | "wan";
   /** The URL of an etcd by which they agree. */
   readonly etcd?: string;
-  /** Launcher of the program; the sources without it. */
+  /** Launcher of another program than the compiled sources. */
   readonly program?: string;
   /** Address of a server for the others; loopback without it. */
   readonly host?: (name: string) => string;
@@ -69,7 +69,7 @@ export async function createCluster(
 ): Promise<Cluster> {
   const { folder: top, names, profile = "lan", host = () => "127.0.0.1" } = options;
   const all = [...names, ...others];
-  const launcher = options.program ?? join(import.meta.dirname, "../../bin/azimuth.mjs");
+  const launcher = options.program ?? (await import("./program.ts")).LAUNCHER;
   const ports = new Map<string, { readonly dns: number; readonly peers: number }>();
   for (const name of all) ports.set(name, { dns: await freePort(), peers: await freePort() });
   const folder = (name: string): string => join(top, name);

@@ -7,7 +7,6 @@ import { type ClusterOptions, createCluster } from "./cluster.ts";
 import { createSite, httpRequest, until, zoneText } from "./daemon.ts";
 import { ask } from "./daemon-client.ts";
 import { stateFolder } from "./follow.ts";
-import { LAUNCHER } from "./program.ts";
 import { runVerb } from "./verbs.ts";
 
 const SHARED = {
@@ -28,10 +27,7 @@ export async function createRecordCluster(
 ) {
   const site = createSite(t, { ...SHARED, ...settings });
   const folder = site.path("servers");
-  const cluster = await createCluster(
-    { ...options, folder, profile: "wan", program: LAUNCHER },
-    others,
-  );
+  const cluster = await createCluster({ ...options, folder, profile: "wan" }, others);
   site.atEnd(cluster.endAll);
   const verb = (name: string, ...args: string[]) =>
     runVerb(site, ...args, "-c", cluster.config(name));

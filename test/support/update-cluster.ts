@@ -10,7 +10,6 @@ import { createCluster } from "./cluster.ts";
 import { createSite, httpRequest } from "./daemon.ts";
 import { type Dynamic, dynamicZone, UPDATE_SECRET } from "./dynamic-zone.ts";
 import { makeSubscriber, stateFolder } from "./follow.ts";
-import { LAUNCHER } from "./program.ts";
 import { runVerb } from "./verbs.ts";
 
 export const MEMBERS = ["ns1", "ns2", "ns3"];
@@ -28,7 +27,7 @@ export function sectionsOf(...names: readonly string[]) {
 /** Nothing is started yet. `site` is the operator's checkout, and ns4 a server that may join. */
 export async function openUpdateCluster(t: TestContext, zones: readonly string[]) {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-records-"));
-  const options = { folder, names: MEMBERS, profile: "wan", program: LAUNCHER } as const;
+  const options = { folder, names: MEMBERS, profile: "wan" } as const;
   const cluster = await createCluster(options, ["edge", "ns4"]);
   t.after(() => cluster.endAll());
   makeSubscriber(cluster, "edge", { follow: MEMBERS });
