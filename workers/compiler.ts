@@ -11,7 +11,6 @@ import { isMainThread, workerData } from "node:worker_threads";
 import { move, transferableSymbol, valueSymbol } from "piscina";
 import { fault } from "../src/base/faults.ts";
 import { compileMap, type MapJob, type MapResult } from "../src/compile/map.ts";
-import type { Overrides, OverridesJob } from "../src/compile/overrides.ts";
 import {
   type PackedZones,
   type PackJob,
@@ -21,6 +20,7 @@ import {
 import type { CompilerData } from "../src/compile/pool.ts";
 import type { ReplacedRows, ReplacedRowsJob } from "../src/compile/replaced-rows.ts";
 import type { NextConfigJob } from "../src/compile/revision-files.ts";
+import type { RevisionZones, RevisionZonesJob } from "../src/compile/revision-zones.ts";
 import { editRowsVerified, type RowEdit, type RowsJob } from "../src/compile/row-edit.ts";
 import { assist, dismiss, type WorkLink } from "../src/compile/shared-work.ts";
 import type { SignAnswer, SignTask } from "../src/compile/sign-pool.ts";
@@ -147,9 +147,9 @@ export async function signHelper(link: WorkLink): Promise<void> {
 }
 
 /** For the preview of a revision. */
-export async function overrides(job: OverridesJob): Promise<Overrides> {
+export async function revisionZones(job: RevisionZonesJob): Promise<RevisionZones> {
   if (isOther) throw new Error(OTHER);
-  return (await import("../src/compile/overrides.ts")).findOverrides(job);
+  return (await import("../src/compile/revision-zones.ts")).reviewRevisionZones(job);
 }
 
 /** Reads the configuration of a revision that is not made yet. */

@@ -63,15 +63,20 @@ export function createScratch(stateFolder?: string) {
   };
 }
 
+/** The files of the revision that a server has loaded. */
+export function presentTree(stateFolder: string): Tree {
+  const list = join(stateFolder, SHARED_LOADED);
+  return loadedTree(existsSync(list) ? readFileSync(list, "utf8") : "");
+}
+
 /** The revision of a server with `changes`. A file that the server lacks is empty, and is added to `missing`. */
 export function nextRevision(
   stateFolder: string,
   changes: TreeChanges,
   missing: Set<FileDigest>,
 ): RevisionSource {
-  const list = join(stateFolder, SHARED_LOADED);
   return {
-    tree: changedTree(loadedTree(existsSync(list) ? readFileSync(list, "utf8") : ""), changes),
+    tree: changedTree(presentTree(stateFolder), changes),
     async read(digest) {
       const file = join(stateFolder, FILES_FOLDER, digest);
       if (existsSync(file)) return readFileSync(file);
@@ -118,8 +123,6 @@ export async function readRevisionConfig(source: RevisionSource): Promise<Revisi
 export interface NextConfigJob {
   readonly stateFolder: string;
   readonly changes: TreeChanges;
-  /** `changes` are all files of the revision. */
-  readonly isWhole?: boolean;
   /** Of the configuration, if the server has not saved it yet. */
   readonly text?: Uint8Array;
 }
@@ -134,11 +137,10 @@ export interface NextConfig {
 }
 
 /** `next` is null if it has errors. `missing`: files that the server needs first. */
-export async function readNextConfig({ stateFolder, changes, isWhole, text }: NextConfigJob) {
+export async function readNextConfig({ stateFolder, changes, text }: NextConfigJob) {
   const missing = new Set<FileDigest>();
   const source = {
     ...nextRevision(stateFolder, changes, missing),
-    ...(isWhole && { tree: changedTree(new Map(), changes) }),
     ...(text && { read: async () => text }),
   };
   const config = await readRevisionConfig(source).finally(source.scratch.remove);

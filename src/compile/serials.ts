@@ -36,7 +36,7 @@ export function serialFaults(
   return [fault("ZONE_SERIAL", { file: zoneFile.file, line: 0, column: 0 }, detail)];
 }
 
-function sameFiles(a: readonly FileStamp[], b: readonly FileStamp[]): boolean {
+export function sameFiles(a: readonly FileStamp[], b: readonly FileStamp[]): boolean {
   return (
     a.length === b.length &&
     a.every(({ file, stamp }, i) => file === b[i]!.file && stamp === b[i]!.stamp)

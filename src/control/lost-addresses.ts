@@ -3,7 +3,7 @@
  * Finds the names that another configuration would leave without addresses, with the present health
  * and forced states. Plans are made and judged as for the preview of a drain (preview.ts).
  *
- * No geographic database is needed, so this runs on an operator's machine too. Distance decides only
+ * No geographic database is needed. Distance decides only
  * which endpoint a client gets. Whether it gets one depends on its rows of `match`, so one region for
  * each location that a row names stands for all clients.
  */
@@ -25,7 +25,9 @@ import { createGroups } from "../steer/groups.ts";
 import { createPlanner } from "../steer/plans.ts";
 import { strengthOf } from "../steer/strength.ts";
 import { forcedTable, overlayForced } from "./forced.ts";
+import { believedTracks } from "./plan.ts";
 import { service, serviceIn } from "./preview.ts";
+import type { SteeringCore } from "./state.ts";
 
 export type AddressType = "A" | "AAAA";
 
@@ -41,6 +43,17 @@ export interface PresentHealth {
   statusOf(target: ProbeTarget): JudgedStatus;
   /** By commands and agents; those of the configuration are in each version. */
   readonly forced: readonly ForcedState[];
+}
+
+export function presentHealth(
+  core: Pick<SteeringCore, "agreed" | "tracks" | "vantages" | "desired" | "forced" | "drains">,
+): PresentHealth {
+  const tracks = believedTracks(core);
+  const forced = [...forcedTable(core.desired, core.forced, core.drains).values()];
+  return {
+    statusOf: ({ key }) => tracks.get(key)?.status ?? "unknown",
+    forced: forced.filter(({ source }) => source !== "configuration"),
+  };
 }
 
 export interface AddressLoss {

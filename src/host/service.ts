@@ -27,6 +27,7 @@ import type { Family } from "../telemetry/metrics.ts";
 import type { Transition, TransitionRing } from "../telemetry/transitions.ts";
 import type { ControlCommand, ControlData, ControlReport, LastGood } from "../threads/messages.ts";
 import type { Explainer } from "./explainer.ts";
+import type { EditReview } from "./review-edits.ts";
 
 /** A revision of a cluster that is not made yet, without the changes of the store. */
 export interface NextRevision {
@@ -41,6 +42,8 @@ export interface RevisionEffects {
   readonly overridden: readonly string[];
   /** Changes that stay, and cannot be served with it. */
   readonly broken: readonly string[];
+  /** Steering before and after, with those changes. Not given: there are none. */
+  readonly steering?: readonly [before: DesiredState, after: DesiredState] | undefined;
 }
 
 export type OtherRows = Pick<Transaction, "reads" | "writes">;
@@ -133,6 +136,7 @@ export interface Sources {
   readonly store: ControlStore;
   readonly joining: Joining;
   readonly transfer: ControlTransfer;
+  readonly review: EditReview;
   /** Reads all files again; resolves when they are in force or refused. */
   readonly reloadFiles: () => Promise<ReloadResult>;
   /** The same for an operator, who thereby confirms that catalogs remove most zones. */
@@ -233,6 +237,7 @@ export function createServices(): Services {
       return {
         overridden: effects.flatMap((one) => one?.overridden ?? []),
         broken: effects.flatMap((one) => one?.broken ?? []),
+        steering: effects.find((one) => one?.steering)?.steering,
       };
     },
     async rowsOfDeletion(apex) {

@@ -18,6 +18,7 @@ import type { ZoneRecord } from "../reconcile/state.ts";
 import type { ChangedFiles } from "../reload/changed-files.ts";
 import { type Configuration, NEEDS_RESTART } from "../reload/configuration.ts";
 import { changedMembers, hasLargeFolders } from "../reload/large-folders.ts";
+import type { EditReview } from "./review-edits.ts";
 
 /** How long an order may take before the reply says that it is still running. Milliseconds. */
 export const ORDER_WAIT_MS = 30_000;
@@ -41,15 +42,20 @@ interface Reloading {
   readonly configuration: Pick<Configuration, "state" | "reload">;
   readonly files: Pick<ChangedFiles, "check" | "isChecking">;
   readonly loop: Pick<Loop, "core" | "serving" | "signing" | "overridden">;
+  readonly review: Pick<EditReview, "take">;
 }
 
 /** Reads all files again. The result is `ok` only if all of them are served. */
-export async function reloadAll({ configuration, files, loop }: Reloading): Promise<ReloadResult> {
+export async function reloadAll({
+  configuration,
+  files,
+  loop,
+  review,
+}: Reloading): Promise<ReloadResult> {
   const { state } = configuration;
   const { core } = loop;
   const members = hasLargeFolders(state.loaded) ? await changedMembers(state.loaded) : null;
   const isGood = configuration.reload(true, members);
-  const { harms = [] } = state;
   // The watcher cannot tell whether a job that runs now has read a file before or after its edit.
   const wasCompiling = isCompiling(core);
   files.check();
@@ -74,7 +80,7 @@ export async function reloadAll({ configuration, files, loop }: Reloading): Prom
   const reasons = [...(isDone ? [] : [STILL_COMPILING]), ...keyless, ...errors.map(faultLine)];
   const warnings = [
     ...(unapplied.length === 0 ? [] : [`${unapplied.join(", ")}: ${NEEDS_RESTART}`]),
-    ...harms,
+    ...(await review.take()),
     ...takeOverridden(loop),
     ...revisionNotes(loaded.revision, faults),
   ];

@@ -15,7 +15,7 @@ import { type Build, textOf, type Wanted } from "../compile/batches.ts";
 import { createCheckedZones } from "../compile/checked.ts";
 import type { BuildOptions } from "../compile/compilers.ts";
 import { HELPER_SIZE_MIN } from "../compile/pool.ts";
-import { serialFaults } from "../compile/serials.ts";
+import { sameFiles, serialFaults } from "../compile/serials.ts";
 import { QUICK_SIZE_MAX, type ZoneJob, type ZoneResult } from "../compile/zone.ts";
 import { uncompiledText } from "../desired/unserved-text.ts";
 import { TICK_MS } from "../failover/runner.ts";
@@ -27,6 +27,7 @@ import { isPrimary, isSecondary } from "../resource/roles.ts";
 import { updatesFinder } from "../state/updates-file.ts";
 import type { ReadyZone } from "../table/packed-zone.ts";
 import { currentRoot } from "../table/publish.ts";
+import { sourceOf } from "../table/table-image.ts";
 import type { Edits } from "./edits.ts";
 import { logFaults, logOverridden } from "./log-faults.ts";
 import { sourceInForce } from "./parts.ts";
@@ -177,8 +178,17 @@ function takeResult(
     work.superseded = isSuperseded ? work.superseded + 1 : 0;
     s.feed({ kind: "zone-compiled", now: s.now(), apex, built: signed, faults, isSuperseded });
   };
-  if (built !== null && refusal === null) putDraft(work, { built, deliver: pass });
-  else pass(null, refusal === null ? [] : [refusal]);
+  if (built === null || refusal !== null) return void pass(null, refusal === null ? [] : [refusal]);
+  if (isPrimary(zone)) reportEdit(s, result, built);
+  putDraft(work, { built, deliver: pass });
+}
+
+function reportEdit(s: RowParts, { apex, files }: CompiledZone, built: ReadyZone): void {
+  const readBefore = s.filesRead.zones.get(apex);
+  if (readBefore === undefined || sameFiles(readBefore, files)) return;
+  const served = s.table.zoneOf(apex);
+  if (served === null || served.header.negativeSoa.length === 0) return;
+  s.onEdited?.({ apex, before: { ...served, header: sourceOf(served.header) }, built });
 }
 
 function blockedBy({ now }: RowParts, { blocked }: Work, result: CompiledZone): Blocked | null {

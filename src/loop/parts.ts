@@ -6,6 +6,7 @@ import type { ZoneInForce } from "../compile/zone-source.ts";
 import { type Publisher, releaseHold, takeHold } from "../dataplane/publisher.ts";
 import type { ControlEvent } from "../reconcile/event.ts";
 import type { ControlCore } from "../reconcile/state.ts";
+import type { ReadyZone } from "../table/packed-zone.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { Tracer } from "../telemetry/tracer.ts";
 import type { Bases } from "./bases.ts";
@@ -28,6 +29,15 @@ export interface Surroundings {
   readonly onTableChanged: () => void;
   /** A job has read these files; `before`: what the last job of the same zone or map has read. */
   readonly onFiles: (files: readonly FileStamp[], before: readonly FileStamp[]) => void;
+  /** The changed files of a zone that is served were compiled. */
+  readonly onEdited?: (zone: EditedZone) => void;
+}
+
+export interface EditedZone {
+  readonly apex: string;
+  /** Valid during the call only. */
+  readonly before: ZoneInForce;
+  readonly built: ReadyZone;
 }
 
 export interface LoopParts extends Surroundings {

@@ -44,8 +44,6 @@ export interface ConfigurationState {
   readonly isHeld: boolean;
   /** Keys of section `node` that wait for the next start. */
   readonly unapplied: readonly string[];
-  /** What the last edit has ended, until a reload that was asked for has reported it. */
-  readonly harms?: readonly string[];
   /** When the last reading began. Milliseconds of UNIX time. */
   readonly readAt: number;
 }
@@ -77,8 +75,6 @@ export interface ConfigurationOptions {
   /** A saved table is served: a start without any good configuration is possible. */
   readonly servesSaved: boolean;
   readonly joining?: Pick<Joining, "holds">;
-  /** The harms of a change from one state of the files to the next. */
-  readonly review?: (before: DesiredState, after: DesiredState) => readonly string[];
   /** Brings `loaded` into force. `keep` saves it, and gives it for the next thread; null if that has it. */
   readonly onApply: (loaded: LastGood, keep: () => Packed | null) => void;
 }
@@ -110,7 +106,6 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
   // Large folders take seconds to read, and the saved table is to follow health meanwhile.
   if (before !== null || !options.servesSaved) readFirst();
   const notes = createNotes(options);
-  const review = createReview(options);
   const wanted = (): DesiredState => composer.extend(state.loaded.state);
   const { desired, check } = createPeriods(wanted, () => apply());
   const apply = (): void => {
@@ -155,25 +150,12 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       // Its revision was removed from the disk while it runs: that one stays until the next.
       if (next.value.awaitsRevision && state.loaded.revision !== undefined) return true;
       notes.loaded(state, next.value);
-      state.harms = review(state.loaded, next.value, asked);
       state.loaded = next.value;
       state.credentialFaults = readCredentials(state, log);
       state.isConfigured ||= !state.loaded.awaitsRevision;
       apply();
       return true;
     },
-  };
-}
-
-/** The watcher is often faster than the operator, whose reload then finds no change. A revision has had its review. */
-function createReview({ review, log }: ConfigurationOptions) {
-  let unreported: readonly string[] = [];
-  return (before: LastGood, next: LastGood, asked: boolean): readonly string[] => {
-    const found = (next.revision === undefined && review?.(before.state, next.state)) || [];
-    for (const harm of found) log.warn({ harm }, "the edited configuration does harm");
-    const harms = found.length > 0 || next.digest !== before.digest ? found : unreported;
-    unreported = asked ? [] : harms;
-    return harms;
   };
 }
 

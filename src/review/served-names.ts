@@ -7,14 +7,22 @@ import { findZoneHeader } from "../table/find-zone.ts";
 import { currentRoot } from "../table/publish.ts";
 import type { TableViews } from "../table/reader.ts";
 import { readNames } from "../table/shard-nodes.ts";
-import { servedZone, sourceZone, type ZonePlace, zoneNode } from "../table/zone-records.ts";
-import type { Family } from "./records.ts";
+import {
+  ownerShard,
+  servedZone,
+  sourceZone,
+  type ZonePlace,
+  zoneNode,
+} from "../table/zone-records.ts";
+import type { RecordTypes } from "./addresses.ts";
+import { typesIn } from "./versions.ts";
 
 export interface ServedNames {
   /** What another zone answers at or below this name, and a zone of this name would hide; null for nothing. */
   hiddenBy(apex: string): { readonly parent: string; readonly sets: readonly Target[] } | null;
   /** By records of its own, not by a policy. */
-  hasAddress(owner: string, family: Family): boolean;
+  hasAddress(owner: string, family: "A" | "AAAA"): boolean;
+  readonly recordTypes: RecordTypes;
   /** With keys of Azimuth. */
   isSigned(apex: string): boolean;
 }
@@ -24,9 +32,13 @@ interface Table {
   readonly control: Parameters<typeof currentRoot>[0];
 }
 
+/** For this turn only. */
 export function servedNames({ table, control }: Table): ServedNames {
+  return namesAtRoot(table, currentRoot(control));
+}
+
+export function namesAtRoot(table: TableViews, root: number): ServedNames {
   const zoneOf = (name: Uint8Array | null): ZonePlace | null => {
-    const root = currentRoot(control);
     if (name === null || root === 0) return null;
     const isApex = findZoneHeader(table, root, name) !== 0;
     return isApex ? sourceZone(table, root, name) : zoneOf(parentName(name));
@@ -47,8 +59,14 @@ export function servedNames({ table, control }: Table): ServedNames {
       // What a CNAME or an ALIAS leads to is not known here.
       return node?.rrsets.has(Type[family]) === true;
     },
+    recordTypes(text) {
+      const owner = nameFromText(text);
+      const zone = zoneOf(owner);
+      if (owner === null || zone === null) return null;
+      const shard = { views: table, ref: zone.shardRefs[ownerShard(zone, owner)]! };
+      return typesIn(shard, { apex: zone.apex, policies: zone.aliases }, owner).records;
+    },
     isSigned(apex) {
-      const root = currentRoot(control);
       const zone = root === 0 ? null : servedZone(table, root, nameFromText(apex)!);
       return (zone?.signing?.facts.windows.length ?? 0) > 0;
     },

@@ -48,6 +48,7 @@ const report = z
     ownZones: texts
       .optional()
       .describe("Before the first revision: up to 100 zones of its own files."),
+    ended: texts.optional().describe("What its first revision has ended of its own files."),
   })
   .optional()
   .describe("Not given by earlier versions.");
@@ -199,6 +200,9 @@ export const revisionShape = z.looseObject({
     .array(z.looseObject({ path: text, digest: text.describe("SHA-256.") }))
     .optional()
     .describe("Only if one revision was asked for."),
+  warnings: texts
+    .optional()
+    .describe("The review of its files. Only in the reply to the request that has made it."),
 });
 
 export const filePartShape = z.looseObject({
@@ -215,6 +219,10 @@ export const previewShape = z.looseObject({
     .describe(
       "What clients, secondaries and validators lose. With `node.requireForce` it is in `broken`.",
     ),
+  losses: texts
+    .optional()
+    .describe("Steered names that would lose addresses, with the present health."),
+  findings: texts.optional().describe("What `azimuth check` finds in the zone files that change."),
   missing: texts.describe(
     "Digests of files that the server needs first. Send them, and ask again; until then the other lists are empty.",
   ),

@@ -51,6 +51,8 @@ export interface ServerReport {
   readonly cannotAddKeys?: boolean | undefined;
   /** Before the first revision: the first zones of its own files. */
   readonly ownZones?: readonly string[] | undefined;
+  /** What its first revision has ended of those files. */
+  readonly ended?: readonly string[] | undefined;
 }
 
 export interface ZoneSerial {

@@ -7,6 +7,7 @@ import {
   assertSoundEverywhere,
   NASTY,
   openConsole,
+  questions,
   sees,
   settled,
   skipBrowser,
@@ -372,6 +373,7 @@ async function changeTwice({ page, button, open, send, field, messages, dig, oth
   }
   await button("Delete twice A").click();
   await send({}, /Deleted twice/, /^Delete 1 record$/);
+  assert.match(questions.get(page)!.at(-1)!, /^twice.example.org.: no records are left/);
   assert.deepEqual(await dig("twice"), []);
   await button("Edit twice A").click();
   await sees(messages, /has no records any more/);

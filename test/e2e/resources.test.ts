@@ -53,7 +53,7 @@ test("steering resources", async (t) => {
       [{ ...fra1, set: { weight: 7 } }, 0],
       [{ ...fra1, set: { v4: "192.0.2.77" } }, 1],
       [{ ...fra1, reset: true }, 1],
-      [{ ...name, reset: true }, 1, "new.example.org.: steered answers end"],
+      [{ ...name, reset: true }, 1, "new.example.org.: all clients get no IPv4 address"],
     ] as const) {
       const before = await serial();
       const { status, body } = await change([one]);

@@ -23,7 +23,16 @@ class Exit extends Error {
 }
 
 /** What `azimuth` with these arguments prints and ends with, in the folder of the site. */
-export async function runVerb(site: Site, ...args: readonly string[]): Promise<Ended> {
+export function runVerb(site: Site, ...args: readonly string[]): Promise<Ended> {
+  return runVerbAt(site, {}, args);
+}
+
+/** The same with other parts of the terminal. */
+export async function runVerbAt(
+  site: Site,
+  own: Partial<Terminal>,
+  args: readonly string[],
+): Promise<Ended> {
   const output = { out: "", err: "" };
   const take = (stream: "out" | "err") => (text: string) => {
     output[stream] += text;
@@ -41,6 +50,7 @@ export async function runVerb(site: Site, ...args: readonly string[]): Promise<E
       throw new Exit(code);
     },
     finish: () => {},
+    ...own,
   };
   const { createActions, runProgram } = await commandLine();
   try {

@@ -13,14 +13,7 @@ export const corePackages: Readonly<Record<string, readonly string[]>> = {
 /** The only features that import other features. */
 export const featureImports: Readonly<Record<string, readonly string[]>> = {
   // A drain applies to all servers, and a staged revision runs its own strategies and has the changes by API.
-  // The preview of a rollback uses the present health and lookups.
-  "features/cluster": [
-    "features/discovery",
-    "features/drain",
-    "features/probes",
-    "features/resources",
-    "features/strategies",
-  ],
+  "features/cluster": ["features/drain", "features/resources", "features/strategies"],
   // The summary of a policy has its queries per second.
   "features/steering": ["features/impact"],
   // The targets of ALIAS records are lookups like any other.

@@ -27,7 +27,7 @@ import { service as probeService } from "../../src/features/probes/service.ts";
 import type { ProberReport } from "../../src/health/types.ts";
 import { createExplainer, type Explainer } from "../../src/host/explainer.ts";
 import { createNodeSettings, createZoneKinds } from "../../src/host/node-settings.ts";
-import { reviewFiles } from "../../src/host/review-files.ts";
+import { createEditReview } from "../../src/host/review-edits.ts";
 import {
   adoptSteering,
   createRulesKeeper,
@@ -138,9 +138,9 @@ function openSources(
   composer.use("members of catalogs", { extend: catalogs.extend });
   const canHold = (): boolean => Boolean(data.node.cluster) && currentRoot(memory.control) !== 0;
   const joining = createJoining({ stateFolder, now, canHold });
-  const review = reviewFiles.bind(null, { memory, storedZones });
+  const review = createEditReview(memory, log, () => host().loop);
   const configuration = traced(
-    openConfiguration({ ...basics, composer, joining, review, onApply }),
+    openConfiguration({ ...basics, composer, joining, onApply }),
     basics,
   );
   const handlers = createTransferHandlers(host, now, () => post({ kind: "transfers" }));
@@ -149,6 +149,7 @@ function openSources(
   const sources = { ...basics, catalogs, storedZones, composer, joining, configuration, transfer };
   return {
     ...sources,
+    review,
     reloadFiles: createReloads(() => reloadAll(host())),
     reload: () => reloadConfirming(host()),
     checkCatalogs() {
@@ -282,6 +283,7 @@ function openLoop(host: WithSources) {
     },
     health: { node: data.node, post, onProbes: services.onProbes },
     onFiles: host.files.read,
+    onEdited: host.review.edited,
   });
   return { loop, saver, rules, firstTable };
 }
@@ -339,6 +341,7 @@ function createApply(
     const { image } = publisher;
     const { desired, zones } = loop.core;
     removeFormerCopies(desired, state, (apex) => zones.get(apex)?.phase === "loaded");
+    host.review.configured(loaded, state);
     loop.feed({
       kind: "configured",
       now: now(),

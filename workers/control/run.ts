@@ -138,6 +138,7 @@ function tick(host: ControlHost): void {
   configuration.checkPeriods();
   loop.feed({ kind: loop.failover.isHandedOver() ? "publication-tick" : "tick", now: now() });
   services.tick();
+  host.review.tick();
   // A report of a change may be lost with its thread.
   store.poll();
   // A member that begins anew may have had nothing in the table whose end would be published.

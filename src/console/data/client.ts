@@ -86,7 +86,7 @@ export async function request<T>(
   if (ifMatch !== "") sent.set("if-match", ifMatch);
   if (ifNew) sent.set("if-none-match", "*");
   const isRead = method === "GET";
-  if (!isRead) sent.set("prefer", "handling=strict");
+  if (!isRead) sent.set("prefer", "handling=strict, harm=refuse");
   const timeout = AbortSignal.timeout(isRead && !isCostly ? READ_TIMEOUT_MS : CHANGE_TIMEOUT_MS);
   let reply: Response;
   let text: string;

@@ -45,12 +45,13 @@ const force: OptionRow = {
   doc: "Go on even if names lose addresses, or resources of the API lose what they use.",
 };
 
+const numberCheck = must(
+  (text) => /^(0|[1-9]\d{0,8})$/.test(text),
+  "It must be the number of a revision, or 0.",
+);
 const base: OptionRow = {
   flags: "--base <revision>",
-  check: must(
-    (text) => /^(0|[1-9]\d{0,8})$/.test(text),
-    "It must be the number of a revision, or 0.",
-  ),
+  check: numberCheck,
   doc: "Refuse the change if another revision is in force. `azimuth revision` prints the number.",
 };
 
@@ -132,7 +133,12 @@ const verbs: readonly Verb<ClusterActions>[] = [
     summary: "bring an earlier revision into force again",
     doc: "Makes a new revision with the files of an earlier one. A revision that is being rolled out is withdrawn first.",
     arguments: [
-      { name: "revision", required: true, check: revisionCheck, doc: "Number of the revision." },
+      {
+        name: "revision",
+        required: true,
+        check: numberCheck,
+        doc: "Number of the revision. 0: the files that this server had before its first one.",
+      },
     ],
     options: [yes, reason, dryRun, base, keepAddresses, force, ...ofServer],
     negative: refused,

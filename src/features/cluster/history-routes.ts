@@ -7,11 +7,7 @@ import { noQuery, one, type RouteRequest, type RouteRow, route } from "../../htt
 import type { ControlView } from "../../http/view.ts";
 import { currentRevision, revisionBefore } from "../../revision/changes.ts";
 import type { HistoryRow, PreviewDocument, RollbackDocument } from "../../revision/documents.ts";
-import { SHARED_CONFIG_NAME } from "../../revision/revision.ts";
 import { changesShape, rollbackShape } from "../../revision/schemas.ts";
-import { service as discovery } from "../discovery/service.ts";
-import { service as drain } from "../drain/service.ts";
-import { service as probes } from "../probes/service.ts";
 import {
   answer,
   author,
@@ -23,9 +19,8 @@ import {
   reason,
   resultReply,
   revisionOf,
+  warningsOf,
 } from "./replies.ts";
-import type { Health } from "./revision-jobs.ts";
-import type { LookupDocument } from "./revision-losses.ts";
 import { service } from "./service.ts";
 
 const params = { revision: "Number of the revision, or `latest` for the one in force." };
@@ -98,7 +93,7 @@ export const historyRoutes: readonly RouteRow[] = [
     ],
     handle: (view, _, request) =>
       withRevision(view, request, async (target, history) => {
-        const plan = await planRollback(view, target, history, true);
+        const plan = await planRollback(view, target, history);
         return { ...jsonReply(plan), headers: { etag: `"${plan.inForce}"` } };
       }),
   }),
@@ -123,7 +118,7 @@ export const historyRoutes: readonly RouteRow[] = [
     ],
     handle: (view, _, request, body) =>
       withRevision(view, request, async (target, history) =>
-        rollBack(view, request, body, await planRollback(view, target, history, false), history),
+        rollBack(view, request, body, await planRollback(view, target, history), history),
       ),
   }),
 ];
@@ -168,7 +163,6 @@ async function planRollback(
   view: ControlView,
   target: HistoryRow,
   history: readonly HistoryRow[],
-  wantsLosses: boolean,
 ): Promise<RollbackDocument> {
   const cluster = view.get(service);
   const inForce = currentRevision(history)!;
@@ -180,15 +174,7 @@ async function planRollback(
   const effects = preview.kind === "answer" ? (preview.value as PreviewDocument) : null;
   if (effects === null || effects.missing.length > 0) {
     const why = preview.kind === "answer" ? "this server lacks a file" : preview.detail;
-    doubts.push(`cannot tell what the files override: ${why}`);
-  }
-  let losses: readonly string[] = [];
-  try {
-    if (wantsLosses && changes.has(SHARED_CONFIG_NAME)) {
-      losses = await cluster.compare("losses", { ...trees, ...(await healthOf(view)) });
-    }
-  } catch (error) {
-    doubts.push(`cannot tell whether names lose addresses: ${reasonOf(error)}`);
+    doubts.push(`cannot tell what the files do: ${why}`);
   }
   return {
     revision: target.number,
@@ -198,24 +184,16 @@ async function planRollback(
     overridden: effects?.overridden ?? [],
     broken: effects?.broken ?? [],
     ...(effects?.harms && { harms: effects.harms }),
-    losses,
+    losses: effects?.losses ?? [],
     doubts,
   };
-}
-
-async function healthOf(view: ControlView): Promise<Health> {
-  const lookups = ((await view.get(discovery).running())?.lookups() ??
-    []) as readonly LookupDocument[];
-  const rows = view.get(probes).listEndpoints({});
-  const endpoints = rows.map((row) => row.document());
-  return { endpoints, forced: view.get(drain).forced(), lookups };
 }
 
 async function rollBack(
   view: ControlView,
   { caller, ifMatch }: RouteRequest,
   body: z.infer<typeof rollbackBody>,
-  { revision, inForce, changedFiles, withdraws, broken }: RollbackDocument,
+  { revision, inForce, changedFiles, withdraws, broken, ...plan }: RollbackDocument,
   history: readonly HistoryRow[],
 ): Promise<Reply> {
   const cluster = view.get(service);
@@ -239,6 +217,6 @@ async function rollBack(
   }
   const files = { files: [], contents: [], filesOf: revision };
   return answer(cluster, { kind: "change", base, ...who, ...files }, (result) =>
-    resultReply(base, result),
+    resultReply(base, result, warningsOf({ ...plan, broken })),
   );
 }

@@ -10,6 +10,7 @@ import type {
   ClusterQuestion,
   ClusterReply,
   HistoryRow,
+  PreviewDocument,
   RevisionDocument,
 } from "../../revision/documents.ts";
 import { busyText } from "../../revision/rollout.ts";
@@ -70,7 +71,18 @@ export function revisionOf({
   return { ...about, rollout: { percent: rollout.percent, why: rollout.why } };
 }
 
-export function resultReply(base: number, result: ChangeResult): Reply {
+/** The review of a revision that is made. */
+export function warningsOf(review: Partial<PreviewDocument>): readonly string[] {
+  const { harms = [], losses = [], broken = [], overridden = [], findings = [] } = review;
+  const lost = overridden.map((line) => `the files override ${line}`);
+  return [...new Set([...harms, ...losses, ...broken, ...lost, ...findings])];
+}
+
+export function resultReply(
+  base: number,
+  result: ChangeResult,
+  warnings: readonly string[] = [],
+): Reply {
   if (result.kind === "conflict") {
     const detail = `Revision ${result.current} was made meanwhile, and the change is for revision ${base}.`;
     return problemReply(412, detail);
@@ -80,7 +92,8 @@ export function resultReply(base: number, result: ChangeResult): Reply {
     return problemReply(409, `${busyText(revision, percent)}.`);
   }
   const { revision } = result;
-  return { ...jsonReply(revisionOf(revision)), headers: { etag: `"${revision.number}"` } };
+  const document = { ...revisionOf(revision), ...(warnings.length > 0 && { warnings }) };
+  return { ...jsonReply(document), headers: { etag: `"${revision.number}"` } };
 }
 
 const BREAKS =

@@ -16,7 +16,6 @@ import {
   treeChanges,
 } from "../../revision/revision.ts";
 import { diffTexts } from "./line-diff.ts";
-import type { LossRequest } from "./revision-losses.ts";
 import { digestOf } from "./thread/files.ts";
 
 /** The digests of two lists of files; "" before the first revision. */
@@ -34,8 +33,6 @@ export interface DiffJob extends TwoTrees {
   readonly hasLines: boolean;
 }
 
-export type Health = Pick<LossRequest, "endpoints" | "forced" | "lookups">;
-
 type ChangedFile = ChangesDocument["files"][number];
 
 /** Of one file. A page ends with the file that reaches one of these in sum. */
@@ -43,10 +40,9 @@ export const LINES_MAX = 1000;
 const SIZE_MAX = 64 * 1024 * 1024;
 /** Characters of a line. */
 const WIDTH_MAX = 1000;
-const LOSSES_MAX = 100;
 
 /** Each gets the state folder first. */
-export const revisionJobs = { changes, diff, losses };
+export const revisionJobs = { changes, diff, keepOwn };
 export type RevisionJobs = typeof revisionJobs;
 
 export interface RevisionTask {
@@ -105,19 +101,8 @@ function contentOf(
   return { ...sizes, shown: count > LINES_MAX ? "part" : "all", added, removed, lines };
 }
 
-/** One line for each name that would lose addresses. */
-async function losses(folder: string, job: TwoTrees & Health): Promise<readonly string[]> {
-  const { revisionLosses } = await import("./revision-losses.ts");
-  const found = await revisionLosses({
-    ...job,
-    stateFolder: folder,
-    before: [...treeOf(folder, job.before)],
-    after: [...treeOf(folder, job.after)],
-    read: async (digest) => read(folder, digest),
-  });
-  if ("error" in found) throw new Error(found.error);
-  const rest = found.length > LOSSES_MAX ? [`and ${found.length - LOSSES_MAX} more`] : [];
-  return [...found.slice(0, LOSSES_MAX).map(({ text }) => text), ...rest];
+async function keepOwn(folder: string, configFile: string): Promise<void> {
+  (await import("./own-files.ts")).keepOwnFiles(folder, configFile);
 }
 
 function treeOf(folder: string, digest: FileDigest): Tree {

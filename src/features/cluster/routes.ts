@@ -32,6 +32,7 @@ import {
   reason,
   resultReply,
   revisionOf,
+  warningsOf,
 } from "./replies.ts";
 import { type ClusterAccess, service } from "./service.ts";
 
@@ -254,7 +255,7 @@ export const routes: readonly RouteRow[] = [
     method: "POST",
     role: "admin",
     path: "/api/v1/revisions/preview",
-    doc: "What other files would do to the records and resources that were changed at run time. Changes nothing.",
+    doc: "What other files would do to answers, and to the changes made at run time. Changes nothing.",
     query: noQuery,
     body: previewBody,
     replies: [one("RevisionPreview", "The effects."), noCluster, refused],
@@ -372,13 +373,17 @@ async function createRevision(
   const given = baseIn(ifMatch);
   if (given !== null && typeof given !== "number") return given;
   const files = body.files.map((one) => [one.path, one.digest] as const);
-  const broken = body.force || body.staged?.force ? [] : await cluster.brokenBy(new Map(files));
-  if (broken.length > 0) return breaksReply(broken);
+  const preview = await cluster.previewFiles(new Map(files));
+  // The cluster refuses a file that was not sent, and each server one with errors.
+  const review: Partial<PreviewDocument> =
+    preview.kind === "answer" ? (preview.value as PreviewDocument) : {};
+  if (review.broken?.length && !body.force && !body.staged?.force)
+    return breaksReply(review.broken);
   const make = (base: number): Promise<Reply> => {
     const who = { author: authorOf(body.author, caller), reason: body.reason };
     const { staged } = body;
     const request = { kind: "change", base, ...who, files, contents: [], staged } as const;
-    return answer(cluster, request, (result) => resultReply(base, result));
+    return answer(cluster, request, (result) => resultReply(base, result, warningsOf(review)));
   };
   if (given !== null) return make(given);
   const latest = await cluster.ask({ kind: "files", revision: null });

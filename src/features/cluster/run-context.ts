@@ -12,7 +12,7 @@ export const ownActions = {
   check: lazy(async () => (await import("../../offline/offline.ts")).checkConfig),
   sharedFiles: lazy(async () => (await import("./client.ts")).sharedFiles),
   askCluster: lazy(async () => (await import("./client.ts")).askCluster),
-  lostAddresses: lazy(async () => (await import("./revision-losses.ts")).revisionLosses),
+  readOwnFiles: lazy(async () => (await import("./own-files.ts")).readOwnFiles),
 };
 
 export type ClusterActions = typeof ownActions;

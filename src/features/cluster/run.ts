@@ -5,6 +5,7 @@
  * A change applies only to the revision that was compared and shown. If there is a later one when
  * the change arrives, the servers refuse it.
  */
+import { dirname } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { hasError } from "../../base/faults.ts";
 import { revisionBefore } from "../../revision/changes.ts";
@@ -18,18 +19,18 @@ import type {
 import { conditionOf, progressOf } from "../../revision/progress.ts";
 import { type FileDigest, treeText } from "../../revision/revision.ts";
 import { busyText } from "../../revision/rollout.ts";
-import { jsonText, printDocument, printFaults } from "../../terminal/context.ts";
+import { jsonText, printDocument, printFaults, refuse } from "../../terminal/context.ts";
 import { printable } from "../../terminal/table.ts";
 import { isColoured, isConfirmed } from "../../terminal/terminal.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
-import { type GuardOptions, guardAddresses } from "./address-guard.ts";
-import { guardOverrides } from "./override-guard.ts";
+import type { SharedFiles } from "./client.ts";
+import { type ReviewOptions, showReview } from "./review.ts";
 import { NOT_STAGED, rolloutText } from "./rollout-text.ts";
 import { ask, type ClusterContext, endWith } from "./run-context.ts";
 import { differenceLines, inForceLines, obstacleLines } from "./served-text.ts";
 import { clusterText, diffText, historyText } from "./text.ts";
 
-export interface ChangeOptions extends GuardOptions {
+export interface ChangeOptions extends ReviewOptions {
   readonly yes?: true;
   readonly reason?: string;
   readonly dryRun?: true;
@@ -66,9 +67,7 @@ export function runApply(
       terminal.err(`azimuth: ${printable(shared.error)}\n`);
       return exitCodes.NEGATIVE;
     }
-    const contents = new Map(shared.files.map(({ digest, octets }) => [digest, octets]));
-    const files = shared.files.map(({ path, digest }) => [path, digest] as const);
-    return propose(context, { files, contents, reason: "", staged, ends: null }, options);
+    return propose(context, { ...proposed(shared), reason: "", staged, ends: null }, options);
   });
 }
 
@@ -78,7 +77,8 @@ export function runRollback(
   options: ChangeOptions,
 ): Promise<number> {
   return endWith(async () => {
-    const { files } = await ask(context, { kind: "files", revision });
+    const earlier = await earlierFiles(context, revision);
+    if ("error" in earlier) return refuse(context, earlier);
     const reason = `return to revision ${revision}`;
     const rollout = await ask(context, { kind: "rollout" });
     const ends = rollout.percent > 0 && rollout.percent < 100 ? rollout : null;
@@ -88,8 +88,25 @@ export function runRollback(
       );
       return exitCodes.NEGATIVE;
     }
-    return propose(context, { files, contents: new Map(), reason, ends }, options);
+    return propose(context, { ...earlier, reason, ends }, options);
   });
+}
+
+async function earlierFiles(context: ClusterContext, revision: number) {
+  if (revision > 0) {
+    const { files } = await ask(context, { kind: "files", revision });
+    return { files, contents: new Map() };
+  }
+  if (context.remote) return { error: "revision 0 is on each server alone: run the command there" };
+  const own = await context.actions.readOwnFiles(dirname(context.socketPath));
+  return "error" in own ? own : proposed(own);
+}
+
+function proposed({ files }: SharedFiles): Pick<Proposal, "files" | "contents"> {
+  return {
+    files: files.map(({ path, digest }) => [path, digest] as const),
+    contents: new Map(files.map(({ digest, octets }) => [digest, octets])),
+  };
 }
 
 /** Prints the number of the revision in force, or of the latest one that has the files of `config`. */
@@ -164,6 +181,8 @@ export function runMembership(
         await pause(POLL_MS);
         continue;
       }
+      for (const harm of removed ? [] : (member?.report?.ended ?? []))
+        terminal.err(`azimuth: warning: ${printable(`on ${name}, ${harm}`)}\n`);
       const lacks = !removed && isMember && progress !== "serves";
       if (context.json) terminal.out(jsonText({ server: name, role }));
       else if (!lacks) terminal.out(`${printable(serverText(name, removed, isDone))}\n`);
@@ -218,7 +237,7 @@ interface Proposal {
 async function propose(
   context: ClusterContext,
   next: Proposal,
-  { yes, dryRun, reason = next.reason, base: expected, ...guards }: ChangeOptions,
+  { yes, dryRun, reason = next.reason, base: expected, ...care }: ChangeOptions,
 ): Promise<number> {
   const { terminal } = context;
   const before = await ask(context, { kind: "files", revision: null });
@@ -239,8 +258,7 @@ async function propose(
   const read = async (digest: FileDigest): Promise<Uint8Array> =>
     contents.get(digest) ?? (await ask(context, { kind: "content", digests: [digest] }))[0]!;
   const revisions = { before: before.files, after: files, read };
-  if (!(await guardAddresses(context, revisions, guards))) return exitCodes.NEGATIVE;
-  const forced = await guardOverrides(context, revisions, guards);
+  const forced = await showReview(context, revisions, care);
   if (forced === null) return exitCodes.NEGATIVE;
   if (dryRun) return exitCodes.GOOD;
   const question = staged ? "Give this to some of the clients now?" : "Apply this to all servers?";

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Connects the parts of the cluster that run in the control thread (control/). */
 
+import { reasonOf } from "../../base/reason.ts";
 import { createPool } from "../../compile/pool.ts";
 import { type Symptom, warned } from "../../control/symptom.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
@@ -8,6 +9,7 @@ import { watchCertificates } from "../../reload/expiries.ts";
 import type { ClusterQuestion, ClusterReply } from "../../revision/documents.ts";
 import type { Tree, TreeChanges } from "../../revision/revision.ts";
 import type { ServerReport } from "../../revision/served.ts";
+import type { LastGood } from "../../threads/messages.ts";
 import { service as drainService } from "../drain/service.ts";
 import { service as resourceService } from "../resources/service.ts";
 import { service as strategyService } from "../strategies/service.ts";
@@ -23,10 +25,10 @@ export interface ClusterAccess extends Service {
   standing(): Standing;
   /** Asks the thread of the cluster; "unreachable" without a cluster. */
   ask(question: ClusterQuestion | VaultQuestion): Promise<ClusterReply>;
-  /** What a revision with these changes would override; the answer is a `PreviewDocument`. */
+  /** What a revision with these changes would do; the answer is a `PreviewDocument`. */
   preview(changes: TreeChanges): Promise<ClusterReply>;
-  /** One line for each change by API that a revision with these files would break. */
-  brokenBy(files: Tree): Promise<readonly string[]>;
+  /** The same for all files of a revision. */
+  previewFiles(files: Tree): Promise<ClusterReply>;
   /** Runs a job on the files of two revisions. All share one thread, which ends when it is idle. */
   compare<K extends keyof RevisionJobs>(
     kind: K,
@@ -75,6 +77,10 @@ export const service = defineService("cluster", (host): ClusterAccess => {
   );
   const load = exchangeLoad(host);
   let pool: ReturnType<typeof createPool> | undefined;
+  const compare: ClusterAccess["compare"] = (kind, job) => {
+    pool ??= createPool(host.entries.compiler);
+    return pool.run({ kind, stateFolder, job } satisfies RevisionTask, { name: "revisions" });
+  };
   const ofFleet = fleetSymptoms(host, cluster.ask);
   return {
     onCommand(command) {
@@ -104,10 +110,8 @@ export const service = defineService("cluster", (host): ClusterAccess => {
       void pool?.destroy();
       return signedZones?.close();
     },
-    compare(kind, job) {
-      pool ??= createPool(host.entries.compiler);
-      return pool.run({ kind, stateFolder, job } satisfies RevisionTask, { name: "revisions" });
-    },
+    compare,
+    configured: keepOwnFiles(host, compare),
     symptoms: async () => [
       ...certificates.symptoms(),
       ...warned("cluster", [...(signedZones?.warnings() ?? []), ...load.warnings()]),
@@ -118,18 +122,35 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     ask: cluster.ask,
     preview: async (changes) =>
       (await import("./control/preview.ts")).preview({ ...host, ask: cluster.ask }, changes),
-    brokenBy: async (files) =>
-      data.node.cluster
-        ? (await import("./control/preview.ts")).brokenBy({ ...host, ask: cluster.ask }, files)
-        : [],
+    previewFiles: async (files) =>
+      (await import("./control/preview.ts")).previewFiles({ ...host, ask: cluster.ask }, files),
   };
 });
 
 const OWN_ZONES_MAX = 100;
+/** Servers send each other their reports every second. */
+const ENDED_MAX = 10;
+
+/** For `azimuth rollback 0`. A follower makes no revisions. */
+function keepOwnFiles({ data, log }: Host, compare: ClusterAccess["compare"]) {
+  let hasOwn = false;
+  return ({ revision, state }: LastGood): void => {
+    if (hasOwn && revision !== undefined && !("follow" in (data.node.cluster ?? {}))) {
+      compare("keepOwn", data.configFile).catch((error) =>
+        log.warn(
+          { reason: reasonOf(error) },
+          "the files from before the first revision were not kept",
+        ),
+      );
+    }
+    hasOwn = revision === undefined && state.zones.length > 0;
+  };
+}
 
 /** For the review of the first revision, which any server may make. */
-function ownZones({ configuration }: Host): Partial<ServerReport> {
+function ownZones({ configuration, review }: Host): Partial<ServerReport> {
   const { revision, state } = configuration.state.loaded;
+  if (review.ofJoining().length > 0) return { ended: review.ofJoining().slice(0, ENDED_MAX) };
   if (revision !== undefined || state.zones.length === 0) return {};
   return { ownZones: state.zones.slice(0, OWN_ZONES_MAX).map(({ apex }) => apex) };
 }

@@ -77,7 +77,7 @@ const verbs: readonly Verb[] = [
         flags: "--outside",
         doc: "Also write files outside the folders of the configuration and the state, at the paths that they had.",
       },
-      { flags: "--dry-run", doc: "Only check the backup, and whether it could be restored." },
+      { flags: "--dry-run", doc: "Only check the backup, and show which answers it would end." },
       ...serialRows(0),
       {
         ...config,

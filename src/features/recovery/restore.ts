@@ -32,6 +32,7 @@ import {
   readArchive,
 } from "./archive.ts";
 import { keepLaterKeys } from "./later-keys.ts";
+import { reviewRestore } from "./review.ts";
 import { planSerials, type SerialOptions } from "./serials.ts";
 import { isAuditLog, isReplaced, namesIn } from "./state-files.ts";
 import { giveToOwner, ownerOf, type Placement, unpack } from "./unpack.ts";
@@ -79,9 +80,14 @@ export async function restoreBackup(
     };
     const nothing = { replaced: null, raised: 0, role: null, warnings: [], faults: [] };
     const report = { ...about, files: placement.targets.size, ...nothing };
-    return options.isDryRun
-      ? report
-      : { ...report, ...(await restore(archive, placement, options)) };
+    // What is restored is often damaged, and that must not stop its repair.
+    const harms = await reviewRestore(archive, options.config, placement).catch((error) => [
+      `cannot tell what the backup lacks: ${reasonOf(error)}`,
+    ]);
+    const done: Partial<RestoreReport> = options.isDryRun
+      ? {}
+      : await restore(archive, placement, options);
+    return { ...report, ...done, warnings: [...harms, ...(done.warnings ?? [])] };
   } catch (error) {
     if (!(error instanceof BadArchive)) return { error: reasonOf(error) };
     return { error: `nothing was restored from ${archive}: ${error.message}` };

@@ -1,10 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks a change of steering resources as a whole, and gives its transaction. */
 
-import { listText } from "../../base/list-text.ts";
-import { forcedTable } from "../../control/forced.ts";
-import { lostAddresses, type PresentHealth, type Version } from "../../control/lost-addresses.ts";
-import { believedTracks } from "../../control/plan.ts";
+import { lostAddresses, presentHealth, type Version } from "../../control/lost-addresses.ts";
 import type { Memory } from "../../dataplane/memory.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { withZones, zoneAt } from "../../resource/changes.ts";
@@ -14,8 +11,8 @@ import { type Merged, merge, wantedCopies } from "../../resource/overlay/merge.t
 import { type View, withOverrides } from "../../resource/overlay/view.ts";
 import { applyPeriods } from "../../resource/periods.ts";
 import { pathText } from "../../resource/place.ts";
-import { namesAt } from "../../resource/steered-names.ts";
 import type { DesiredState, Zone } from "../../resource/types.ts";
+import { reviewAddresses } from "../../review/addresses.ts";
 import { NEEDS_FORCE } from "../../review/records.ts";
 import { type ServedNames, servedNames } from "../../review/served-names.ts";
 import { reviewZones } from "../../review/zones.ts";
@@ -51,7 +48,6 @@ export interface Checked extends Omit<PreparedChange, "base" | "revision"> {
   readonly states: readonly [before: DesiredState, after: DesiredState];
 }
 
-const NAMED_MAX = 3;
 const NOT_VALID = "The change is not valid. Nothing has changed.";
 
 export function prepareChange(
@@ -87,7 +83,8 @@ export function prepareChange(
   );
   const lost = lossesOf(core, states, served.hasAddress);
   // With `replacesRecords` the same transaction may give a name records.
-  if (names.length > 0 && !options.replacesRecords) harms.push(...endedNames(names, states));
+  if (names.length > 0 && !options.replacesRecords)
+    harms.push(...endedNames(core, states, served).filter((one) => !lost.includes(one)));
   const losses = options.refusesHarm ? [...lost, ...harms] : lost;
   if (losses.length > 0 && !options.force) {
     const detail =
@@ -118,20 +115,10 @@ export function prepareChange(
   };
 }
 
-function endedNames(keys: readonly ResourceChange[], [before, after]: Checked["states"]): string[] {
-  const ended = keys.filter(({ parent, id }) => {
-    const [was, is] = [before, after].map((state) =>
-      namesAt(zoneAt(state, parent)?.steered ?? [], id).flatMap(({ types }) => types),
-    );
-    return !is!.includes("CNAME") && was!.some((type) => !is!.includes(type));
-  });
-  if (ended.length === 0) return [];
-  return [
-    `${listText(
-      ended.map(({ id }) => id),
-      NAMED_MAX,
-    )}: steered answers end`,
-  ];
+/** Steering may be removed on purpose, so these losses need `force` only as other harms do. */
+function endedNames(core: CoreView, [was, is]: Checked["states"], { recordTypes }: ServedNames) {
+  const before = { state: was, recordTypes: () => null };
+  return reviewAddresses(before, { state: is, recordTypes }, presentHealth(core), Date.now());
 }
 
 /** A zone that a state lacks has no steered names there. */
@@ -190,23 +177,17 @@ export function steeredPart(merged: Merged): DesiredState {
   return withCombined({ ...state, zones }, merged);
 }
 
-/** As for `apply`. A name or type that the request itself removes is no accident. */
+/** A name or type that the request itself removes is no accident. */
 export function lossesOf(
   core: CoreView,
   states: Checked["states"],
   hadRecords: Version["hasRecords"] = () => false,
 ): readonly string[] {
-  const tracks = believedTracks(core);
-  const forced = [...forcedTable(core.desired, core.forced, core.drains).values()];
-  const health: PresentHealth = {
-    statusOf: ({ key }) => tracks.get(key)?.status ?? "unknown",
-    forced: forced.filter(({ source }) => source !== "configuration"),
-  };
   const [before, after] = states.map((state) => applyPeriods(state, Date.now()).state);
   const losses = lostAddresses(
     { state: before!, hasRecords: hadRecords },
     { state: after!, hasRecords: () => true },
-    health,
+    presentHealth(core),
   );
   return losses.map(({ text }) => text);
 }

@@ -6,7 +6,7 @@ import { conflictLines, merge } from "../../resource/overlay/merge.ts";
 import { viewOfFiles } from "../../resource/overlay/view.ts";
 import type { DesiredState } from "../../resource/types.ts";
 import { writtenRows } from "../../resource/written.ts";
-import type { Present } from "./prepare.ts";
+import { type Present, steeredPart } from "./prepare.ts";
 
 /** `loaded`: what the files in force say, without the zones of the API and of catalogs. */
 export function previewRevision(
@@ -27,5 +27,6 @@ export function previewRevision(
   return {
     overridden: after.overridden,
     broken: conflictLines(after).filter((line) => !known.has(line)),
+    steering: [steeredPart(merged), steeredPart(after)],
   };
 }

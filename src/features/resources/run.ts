@@ -8,8 +8,9 @@ import { KIND_WORDS, type ResourceKind } from "../../resource/overlay/keys.ts";
 import { isMapping, mergePatch, type Written } from "../../resource/written.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 import { type Call, type Outcome, pathOf, withServer } from "../../terminal/command.ts";
+import { askForChange, type ChangeFlags } from "../../terminal/confirm.ts";
 import { refuse } from "../../terminal/context.ts";
-import { ask } from "../../terminal/request.ts";
+import { ask, type Question } from "../../terminal/request.ts";
 import { cell, printable, tableText } from "../../terminal/table.ts";
 import { impactText } from "../impact/text.ts";
 import { whatIfText } from "../what-if/text.ts";
@@ -113,16 +114,16 @@ export async function runChanges(call: ChangeCall): Promise<Outcome> {
 }
 
 function send(call: ChangeCall, changes: readonly object[]): Promise<Outcome> {
-  const { dryRun = false, force = false, replace = false } = call.options;
-  return withServer(call, (server) =>
-    ask(server, {
-      method: "POST",
-      path: `${PATH}?dryRun=${dryRun}&force=${force}&replace=${replace}`,
-      body: { changes },
-      read: () => (value) => resultShape.safeParse(value).data ?? null,
-      print: resultText,
-    }),
-  );
+  const { replace = false } = call.options;
+  const question: Omit<Question<ResultDocument>, "path"> = {
+    method: "POST",
+    body: { changes },
+    read: () => (value) => resultShape.safeParse(value).data ?? null,
+    print: resultText,
+  };
+  const pathWith = ({ dryRun, force }: ChangeFlags): string =>
+    `${PATH}?dryRun=${dryRun ?? false}&force=${force ?? false}&replace=${replace}`;
+  return withServer(call, (server) => askForChange(server, question, call.options, pathWith));
 }
 
 function show(call: Call, kind: string, id: string): Promise<Outcome> {

@@ -36,6 +36,7 @@ import { serialNewer, soaSerial, soaWithSerial } from "../../zone/serial.ts";
 import { type SteeredTypes, typesOfKind } from "../../zone/steered.ts";
 import { refusesStrict } from "../../zone/strict.ts";
 import type { SteeredOwner } from "../../zone/value.ts";
+import { newFindings } from "./findings.ts";
 import type { StoredZone } from "./stored-zone.ts";
 
 export interface ChangeRequest extends Omit<ZoneChange, "by"> {
@@ -110,7 +111,11 @@ export function evaluateChange(
     request.author && changed.removed.length > 0 ? reviewRecords(changed, typesAfter) : [];
   if (harms.length > 0 && request.refusesHarm && !request.dryRun)
     return { ...refuse(Rcode.REFUSED, NEEDS_FORCE), warnings: harms };
-  const warnings = [...(hidden ? [hidden.reason] : []), ...harms];
+  // An UPDATE has no room for them in its reply.
+  const isChecked = request.isStrict && request.author && hidden === null && !isPlain(changed);
+  const near = (owners: readonly Uint8Array[]) => steeredNear(steering, owners, after);
+  const findings = isChecked ? newFindings([view, after], touchedOwners(diff), near) : [];
+  const warnings = [...(hidden ? [hidden.reason] : []), ...harms, ...findings];
   const warned = warnings.length > 0 && { warnings };
   const done = {
     rcode,
@@ -124,6 +129,14 @@ export function evaluateChange(
   if (wrong !== null) return { ...refuse(Rcode.SERVFAIL, wrong), about: { field: "data" } };
   if (!request.dryRun) stored.apply(diff);
   return { ...done, serial: soaSerial(soa.rdatas[0]!), isChange: !request.dryRun };
+}
+
+/** Other addresses or texts for names that have some, which is most of all changes, bring no finding. */
+function isPlain({ removed, added }: ZoneDiff): boolean {
+  const isReplaced = (set: RRset, i: number): boolean =>
+    [Type.A, Type.AAAA, Type.TXT].some((type) => type === set.type) &&
+    rrsetKey(set) === rrsetKey(removed[i]!);
+  return removed.length === added.length && added.every(isReplaced);
 }
 
 export const refuse = (

@@ -306,7 +306,7 @@ function change(
       by: request.caller,
       dryRun,
       allowsHidden: isLenient,
-      refusesHarm: zones.refusesHarm(query.force === "true"),
+      refusesHarm: zones.refusesHarm(query.force === "true", request.prefer),
     });
     if (done === null) return problemReply(404, `There is no zone ${request.params["zone"]}.`);
     const hasTags = expected.length > 0 && (done.outcome === "done" || done.isSaved);

@@ -5,6 +5,7 @@ import type { RecordSet } from "../../control/documents.ts";
 import { recordSetShape, zoneVersionShape } from "../../control/schemas.ts";
 import { isSubdomain, labelCount, nameFromText, nameToText } from "../../dns/names.ts";
 import { type Call, type Outcome, withServer } from "../../terminal/command.ts";
+import { askForChange } from "../../terminal/confirm.ts";
 import { jsonText } from "../../terminal/context.ts";
 import {
   ask,
@@ -121,9 +122,8 @@ function change(
   server: ServerContext,
   question: Omit<Question<Version>, "read" | "print">,
 ): Promise<number> {
-  return ask(server, {
+  const asked: Question<Version> = {
     ...question,
-    path: changePath(question.path, options),
     read: () => (value) => zoneVersionShape.safeParse(value).data ?? null,
     print(version, colour) {
       const { zone, serial, servedSerial = serial, unchanged, absent } = version;
@@ -134,7 +134,8 @@ function change(
       if (options.dryRun) return differenceText(version, colour) + DRY_RUN_TEXT;
       return `${printable(zone)} is served with serial ${servedSerial}.\n${absentText(absent)}`;
     },
-  });
+  };
+  return askForChange(server, asked, options, (flags) => changePath(question.path, flags));
 }
 
 function differenceText({ removed = [], added = [] }: Version, colour: boolean): string {

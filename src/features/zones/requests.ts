@@ -18,7 +18,9 @@ export const changeQuery = z.strictObject({
   force: z
     .enum(["true", "false"])
     .default("false")
-    .describe("Make the change even if it does harm and `node.requireForce` is set."),
+    .describe(
+      "Make the change even if it does harm, under `node.requireForce` or with the header `Prefer: harm=refuse`.",
+    ),
 });
 
 /** Absolute and in lower case; null if `text` is no name. */

@@ -170,7 +170,11 @@ function optionsOf(
   { dryRun, force }: z.infer<typeof changeQuery>,
   holder: RouteRequest,
 ): ZoneOptions {
-  return { holder, dryRun: dryRun === "true", refusesHarm: zones.refusesHarm(force === "true") };
+  return {
+    holder,
+    dryRun: dryRun === "true",
+    refusesHarm: zones.refusesHarm(force === "true", holder.prefer),
+  };
 }
 
 async function create(

@@ -2,6 +2,7 @@
 /** The handlers of `azimuth zone add`, `set`, `settings` and `remove`. */
 import { reasonOf } from "../../base/reason.ts";
 import { type Call, type Outcome, pathOf, withServer } from "../../terminal/command.ts";
+import { askForChange } from "../../terminal/confirm.ts";
 import { ask, type Question } from "../../terminal/request.ts";
 import { cell, listText, printable } from "../../terminal/table.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
@@ -76,8 +77,11 @@ function change(
     const warnings = document.warnings?.slice(request.method === "DELETE" ? 1 : 0);
     return `${warningsText(warnings)}${textOf(document, isDry)}\n${last}`;
   };
-  const path = changePath(request.path, call.options);
-  return withServer(call, (server) => ask(server, { ...request, path, read, print }));
+  return withServer(call, (server) =>
+    askForChange(server, { ...request, read, print }, call.options, (flags) =>
+      changePath(request.path, flags),
+    ),
+  );
 }
 
 function wordsOf(list: string | undefined): readonly string[] | undefined {

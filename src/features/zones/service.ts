@@ -11,6 +11,8 @@ import type {
   ZoneStatus,
 } from "../../control/documents.ts";
 import type { SecondaryStatus, ZoneChange } from "../../dataplane/transfer-link.ts";
+import { Type } from "../../dns/iana.ts";
+import { lowerName, nameToText } from "../../dns/names.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
 import { apexOf } from "../../resource/changes.ts";
@@ -66,8 +68,8 @@ export interface ZoneService extends Service {
     options?: ZoneOptions,
   ): Promise<ZoneOutcome>;
   deleteZone(zone: string, options?: ZoneOptions): Promise<ZoneOutcome>;
-  /** For a caller that can give `force`. */
-  refusesHarm(force: boolean): boolean;
+  /** For a caller that can give `force`. `prefer`: that header, by which the console wants to be asked. */
+  refusesHarm(force: boolean, prefer?: string): boolean;
   /** Of records that are given none. Seconds. */
   defaultTtl(): number;
   /**
@@ -87,6 +89,8 @@ export interface ZoneService extends Service {
   /** The zone in force as a master file, in pieces that are made as they are read; null without data. */
   zoneFile(zone: string): Iterable<string> | null;
 }
+
+const REFUSE = /(?:^|,)\s*harm\s*=\s*"?refuse\b/i;
 
 const changes = () => import("./resource-changes.ts");
 
@@ -156,13 +160,22 @@ export const service = defineService("zones", (host): ZoneService => {
     createZone: async (...given) => (await changes()).createZone(host, ...given),
     changeZone: async (...given) => (await changes()).changeZone(host, ...given),
     deleteZone: async (...given) => (await changes()).deleteZone(host, ...given),
-    refusesHarm: (force) => !force && configuration.state.loaded.node.requireForce === true,
+    refusesHarm: (force, prefer = "") =>
+      !force && (configuration.state.loaded.node.requireForce === true || REFUSE.test(prefer)),
     zoneAction: actions.order,
     ...recordReaders(host),
-    changeRecords: async (zone, change) =>
-      loop.core.zones.has(zone)
-        ? transfer.change(zone, { records: [], author: { by: change.by }, ...change })
-        : null,
+    async changeRecords(zone, change) {
+      if (!loop.core.zones.has(zone)) return null;
+      const done = await transfer.change(zone, {
+        records: [],
+        author: { by: change.by },
+        ...change,
+      });
+      const failing = done.outcome === "done" ? failingAliases(host, zone, change) : [];
+      return failing.length === 0
+        ? done
+        : { ...done, warnings: [...(done.warnings ?? []), ...failing] };
+    },
     servedSerial(zone, serial) {
       const offset = loop.signing.factsOf(zone)?.serialOffset;
       return offset ? serialAdd(serial, offset) : undefined;
@@ -170,6 +183,24 @@ export const service = defineService("zones", (host): ZoneService => {
     zoneFile: (zone) => zoneFile(memory, zone, zoneAt(zone)?.steered),
   };
 });
+
+/** A zone is served with a new ALIAS only after the first lookup of its target. */
+function failingAliases({ services }: Host, zone: string, { sets }: RecordsChange): string[] {
+  const aliases = sets.filter(({ type, rdatas }) => type === Type.ALIAS && rdatas.length > 0);
+  const known = aliases.length === 0 ? [] : (services.zonePart(zone).aliases ?? []);
+  const byTarget = Map.groupBy(known, ({ target }) => target);
+  return aliases.flatMap(({ owner, rdatas }) => {
+    const families = byTarget.get(nameToText(lowerName(rdatas[0]!))) ?? [];
+    const isAnswered = families.some(
+      ({ policy, regions }) =>
+        policy !== null || regions.some(({ addresses }) => addresses.length > 0),
+    );
+    const [why] = families.flatMap(({ notes }) => notes);
+    return isAnswered || why === undefined
+      ? []
+      : `${nameToText(owner)}: all clients get no address: ${why}`;
+  });
+}
 
 function recordReaders({ memory, loop, configuration, data }: Host) {
   const isFollower = "follow" in (data.node.cluster ?? {});

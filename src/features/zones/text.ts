@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The zones of a running server, all in a table or one in detail, as text for people. */
 import type { ZoneStatus } from "../../control/documents.ts";
+import type { ChangeFlags } from "../../terminal/confirm.ts";
 import { faultLines, state } from "../../terminal/state-text.ts";
 import { type Cell, cell, listText, printable, tableText } from "../../terminal/table.ts";
 
@@ -164,9 +165,6 @@ export function warningsText(warnings: readonly string[] = []): string {
 }
 
 /** Only what is given is sent, since earlier versions refuse parameters that they do not know. */
-export function changePath(
-  path: string,
-  { dryRun, force }: { dryRun?: true; force?: true },
-): string {
+export function changePath(path: string, { dryRun, force }: ChangeFlags): string {
   return path + (dryRun ? "?dryRun=true" : force ? "?force=true" : "");
 }

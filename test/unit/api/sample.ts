@@ -229,7 +229,7 @@ export type SampleView = ControlView &
     readonly reportAnycast: (report: AnycastReport) => AnycastOrder | null;
     readonly fleet: ClusterAccess["ask"];
     readonly preview: ClusterAccess["preview"];
-    readonly brokenBy: ClusterAccess["brokenBy"];
+    readonly previewFiles: ClusterAccess["previewFiles"];
     readonly upgrade: UpgradeService["last"];
     readonly beginUpgrade: UpgradeService["begin"];
   };
@@ -239,7 +239,7 @@ export function servicesOf(all: SampleView): Readonly<Record<string, object>> {
   return {
     acme: { list: all.challenges, add: all.addChallenge, remove: all.removeChallenge },
     anycast: { report: all.reportAnycast },
-    cluster: { ask: all.fleet, preview: all.preview, brokenBy: all.brokenBy, compare },
+    cluster: { ask: all.fleet, preview: all.preview, previewFiles: all.previewFiles, compare },
     databases: { list: all.databases, put: all.putDatabase, change: all.changeDatabase },
     drain: all,
     explain: all,
@@ -495,7 +495,10 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
         ? { error: "no table is in force" }
         : { ...story, question: { name: query.name, type: query.type }, client: query.client },
     preview: async () => ({ kind: "answer", value: { overridden: [], broken: [], missing: [] } }),
-    brokenBy: async () => [],
+    previewFiles: async () => ({
+      kind: "answer",
+      value: { overridden: [], broken: [], missing: [] },
+    }),
     fleet: async (question) => ({ kind: "answer", value: fleetAnswer(question) }),
     reload: async () => ({ ok: true, reasons: [] }),
     stop: () => {},

@@ -10,10 +10,8 @@ import type {
 import type { Revision } from "../../../src/revision/revision.ts";
 import type { AllActions } from "./fake.ts";
 
-/** The fake has no API, so a change of the configuration begins with these notes. */
-export const NO_HEALTH =
-  "azimuth: the health of endpoints is not known, so the preview takes them as healthy\n" +
-  "azimuth: cannot tell what the new files override: the socket does not exist\n";
+/** The fake has no API, so a change of the configuration begins with this note. */
+export const NO_REVIEW = "azimuth: cannot tell what the new files do: the socket does not exist\n";
 
 const octets = (text: string): Uint8Array => new TextEncoder().encode(text);
 const member = (name: string, revision: number) => ({

@@ -122,7 +122,7 @@ export function fakeActions(changes: Partial<AllActions> = {}): AllActions {
     readYaml: async () => ({ value: {} }),
     exportFiles: async (config) => ({ config, resources: 0, zones: 0, links: [], warnings: [] }),
     sharedFiles: async () => ({ files: [] }),
-    lostAddresses: async () => [],
+    readOwnFiles: async () => ({ files: [] }),
     controlSocket: async () => null,
     hasEnded: async () => true,
     ...changes,

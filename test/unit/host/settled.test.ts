@@ -15,6 +15,7 @@ test("a reload is no success while zones are unsigned because their keys are lat
   };
   const parts = {
     configuration: { state, reload: () => true },
+    review: { take: async () => [] },
     files: { check() {}, isChecking: () => false },
     loop: {
       core: createCore(),

@@ -4,7 +4,6 @@ import { readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { fetchZone, nextRevision } from "../../../src/compile/revision-files.ts";
-import { revisionLosses } from "../../../src/features/cluster/revision-losses.ts";
 import { withErrors } from "../../../src/features/import/check.ts";
 import { withText } from "../../../src/features/zones/offline.ts";
 import { openForWriting } from "../../../src/store/database.ts";
@@ -59,8 +58,6 @@ test("apply, import and zone check work without a temporary folder", async (t) =
     source.scratch.remove();
     assert.deepEqual(readdirSync(folder), before);
 
-    const request = { before: files, after: files, read, endpoints: [], forced: [] };
-    assert.deepEqual(await revisionLosses(request), []);
     assert.deepEqual((await withErrors({ yaml: "zones: {}", notes: [] } as never)).errors, []);
     assert.equal(await withText({ file: "/dev/null" }, (text) => statSync(text!).size), 0);
   });

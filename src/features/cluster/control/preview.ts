@@ -1,31 +1,46 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a next revision would do to zones, and to the changes in the store. Zone files are read in a thread of their
- * own, and only those of zones that have such changes.
+ * The review of a next revision: what it would do to answers, and to the changes in the store. Only the zone files
+ * that change are read, in a thread of their own.
  */
 import { setImmediate as turn } from "node:timers/promises";
 import { reasonOf } from "../../../base/reason.ts";
-import type { Overrides, OverridesJob } from "../../../compile/overrides.ts";
 import { createPool } from "../../../compile/pool.ts";
-import { reviewFiles } from "../../../host/review-files.ts";
+import { presentTree } from "../../../compile/revision-files.ts";
+import { type NextZone, noZones, type RevisionZones } from "../../../compile/revision-zones.ts";
+import { presentHealth } from "../../../control/lost-addresses.ts";
+import { releaseHold, takeHold } from "../../../dataplane/publisher.ts";
+import { settleHome, zoneOfFiles } from "../../../desired/exported-zones.ts";
+import { faultLine } from "../../../desired/unserved-text.ts";
 import type { Host, NextRevision } from "../../../host/service.ts";
-import { zoneAt } from "../../../resource/changes.ts";
-import { endedZones } from "../../../review/zones.ts";
+import { zoneAt, zoneChanges } from "../../../resource/changes.ts";
+import type { DesiredState } from "../../../resource/types.ts";
+import { ownersToKnow, reviewAddresses, zoneAbove } from "../../../review/addresses.ts";
+import { servedNames } from "../../../review/served-names.ts";
+import { endedZones, reviewZones } from "../../../review/zones.ts";
 import type {
   ClusterDocument,
   ClusterQuestion,
   ClusterReply,
   PreviewDocument,
 } from "../../../revision/documents.ts";
-import { SHARED_CONFIG_NAME, type Tree, type TreeChanges } from "../../../revision/revision.ts";
+import {
+  SHARED_CONFIG_NAME,
+  type Tree,
+  type TreeChanges,
+  treeChanges,
+} from "../../../revision/revision.ts";
 import { RRSET_KEYS, zoneScope } from "../../../store/zone-rows.ts";
-import { changedZones, nextConfigOf } from "./changed-zones.ts";
+import { currentRoot } from "../../../table/publish.ts";
+import { type ChangedZone, changedZones, nextConfigOf } from "./changed-zones.ts";
 
 interface Previewer extends Host {
   ask(question: ClusterQuestion): Promise<ClusterReply>;
 }
 
-const NOTHING: PreviewDocument = { overridden: [], broken: [], missing: [] };
+type States = readonly [before: DesiredState, after: DesiredState];
+
+const NOTHING: PreviewDocument = { overridden: [], broken: [], losses: [], missing: [] };
 /** Lines of one list; of more the number is given. */
 const LINES_MAX = 1000;
 
@@ -33,31 +48,104 @@ export async function preview(host: Previewer, changes: TreeChanges): Promise<Cl
   if (!host.data.node.cluster) return { kind: "unreachable", detail: "this server has no cluster" };
   try {
     host.store.poll();
-    const isEmpty = host.store.head().version === 0 && !changes.has(SHARED_CONFIG_NAME);
-    return { kind: "answer", value: isEmpty ? NOTHING : await effectsOf(host, changes) };
+    return { kind: "answer", value: await effectsOf(host, changes) };
   } catch (error) {
     return { kind: "refused", detail: reasonOf(error) };
   }
 }
 
-/** The changes by API that would not fit these files. Zone files are not read: they break none. */
-export async function brokenBy(host: Previewer, tree: Tree): Promise<readonly string[]> {
-  host.store.poll();
-  if (host.store.head().version === 0 && !requiresForce(host)) return [];
-  const { next, missing } = await nextConfigOf(host, { changes: tree, isWhole: true });
-  // The cluster refuses a file that was not sent, and each server one with errors.
-  if (next === null || missing.length > 0) return [];
-  const harms = requiresForce(host) ? await harmsOf(host, next) : [];
-  return firstOf([...harms, ...(await host.services.previewRevision(next)).broken]);
+/** The same for all files of a revision. */
+export function previewFiles(host: Previewer, files: Tree): Promise<ClusterReply> {
+  return preview(host, treeChanges(presentTree(host.stateFolder), files));
 }
 
-const requiresForce = ({ configuration }: Host): boolean =>
-  configuration.state.loaded.node.requireForce === true;
+async function effectsOf(host: Previewer, changes: TreeChanges): Promise<PreviewDocument> {
+  const { configuration, services } = host;
+  const { loaded } = configuration.state;
+  const present = presentTree(host.stateFolder);
+  // In a zone folder a file that comes or goes is a zone.
+  const mayChangeZones = ([path, digest]: readonly [string, string | null]): boolean =>
+    path === SHARED_CONFIG_NAME || digest === null || !present.has(path);
+  const read = changes.entries().some(mayChangeZones)
+    ? await nextConfigOf(host, { changes })
+    : null;
+  if (read?.missing.length) return { ...NOTHING, missing: read.missing };
+  if (read?.next === null) throw new Error("the new configuration has errors");
+  const next = read?.next ?? null;
+  await turn();
+  const effects = next && (await services.previewRevision(next));
+  const steering: States | null = next && (effects?.steering ?? [loaded.state, next.state]);
+  const changed = changedZones(host, changes, next);
+  const zones = await inThread(host, changes, nextZones(host, changed, next, steering));
+  if (zones.missing.length > 0) return { ...NOTHING, missing: zones.missing };
+  const harms = [...(next ? await zoneHarms(host, next) : []), ...zones.harms];
+  const losses = steering ? lossesOf(host, steering, next!, zones) : [];
+  const refused = loaded.node.requireForce ? [...harms, ...losses] : [];
+  const overridden = [...lostRows(host, changed, next), ...(effects?.overridden ?? [])];
+  return {
+    overridden: firstOf([...overridden, ...zones.overridden]),
+    broken: firstOf([...refused, ...(effects?.broken ?? [])]),
+    ...(harms.length > 0 && refused.length === 0 && { harms: firstOf(harms) }),
+    losses: firstOf(losses),
+    ...(zones.faults.length > 0 && { findings: firstOf(zones.faults.map(faultLine)) }),
+    missing: [],
+  };
+}
+
+function nextZones(
+  { loop }: Host,
+  changed: readonly ChangedZone[],
+  next: NextRevision | null,
+  steering: States | null,
+): NextZone[] {
+  const state = next?.state ?? loop.core.desired;
+  const asked = steering ? ownersToKnow(...steering) : [];
+  const owners = Map.groupBy(asked, (owner) => zoneAbove(state, owner)?.apex);
+  return changed.flatMap(({ apex, path }) => {
+    const zone = (steering && zoneAt(steering[1], apex)) ?? zoneAt(state, apex);
+    if (path === null || zone === undefined) return [];
+    const { steered, aliases } = zone;
+    const files = loop.filesRead.zones.get(apex) ?? [];
+    return {
+      apex,
+      path,
+      steered,
+      ...(aliases && { aliases }),
+      files,
+      owners: owners.get(apex) ?? [],
+    };
+  });
+}
+
+async function inThread(
+  { entries, loop, memory, stateFolder }: Host,
+  changes: TreeChanges,
+  zones: readonly NextZone[],
+): Promise<RevisionZones> {
+  if (zones.length === 0) return noZones();
+  const [pool, hold] = [createPool(entries.compiler), takeHold(loop.publisher)];
+  const served = { views: memory.table, root: currentRoot(memory.control) };
+  return pool
+    .run({ stateFolder, changes, served, zones }, { name: "revisionZones" })
+    .finally(() => {
+      releaseHold(loop.publisher, hold);
+      void pool.destroy();
+    });
+}
 
 /** Before the first revision each server has files of its own, and all of them are replaced. */
-async function harmsOf(host: Previewer, { state }: NextRevision): Promise<readonly string[]> {
+async function zoneHarms(host: Previewer, { state }: NextRevision): Promise<readonly string[]> {
   const { loaded } = host.configuration.state;
-  const own = reviewFiles(host, loaded.state, state);
+  const { removed, put } = zoneChanges(loaded.state, state);
+  const ended = removed.filter((apex) => {
+    const row = host.storedZones.rowOf(apex);
+    // It may be deleted by API already, or return to the API.
+    return (
+      !row ||
+      (zoneOfFiles(loaded.state, apex, row) && settleHome(state, apex, row).settings === null)
+    );
+  });
+  const own = reviewZones(loaded.state, { removed: ended, put }, servedNames(host.memory));
   const fleet = loaded.revision === undefined ? await host.ask({ kind: "fleet" }) : null;
   const members = fleet?.kind === "answer" ? (fleet.value as ClusterDocument).members : [];
   const isLost = (apex: string) => !zoneAt(state, apex) && !zoneAt(loaded.state, apex);
@@ -67,38 +155,33 @@ async function harmsOf(host: Previewer, { state }: NextRevision): Promise<readon
   return [...own, ...others];
 }
 
-async function effectsOf(host: Previewer, changes: TreeChanges): Promise<PreviewDocument> {
-  const { stateFolder, store, services } = host;
-  const read = changes.has(SHARED_CONFIG_NAME) ? await nextConfigOf(host, { changes }) : null;
-  if (read?.missing.length) return { ...NOTHING, missing: read.missing };
-  if (read?.next === null) throw new Error("the new configuration has errors");
-  const next = read?.next ?? null;
-  await turn();
-  const changed = changedZones(host, changes, next).filter(
-    ({ apex }) =>
-      store.reader.list(zoneScope(apex), RRSET_KEYS, { after: "", limit: 1 }).length > 0,
+function lossesOf(host: Host, steering: States, next: NextRevision, { types }: RevisionZones) {
+  const [before, after] = steering.map(host.composer.preview);
+  const { recordTypes } = servedNames(host.memory);
+  // The names of an exported zone that returns to the API stay.
+  const { state } = host.storedZones.preview(next.state);
+  const typesAfter = (owner: string) =>
+    types.get(owner) ?? (zoneAbove(state, owner) ? recordTypes(owner) : []);
+  return reviewAddresses(
+    { state: before!, recordTypes },
+    { state: after!, recordTypes: typesAfter },
+    presentHealth(host.loop.core),
+    Date.now(),
   );
-  const zones = changed.flatMap(({ apex, path }) => (path === null ? [] : { apex, path }));
-  const records = await inThread(host, { stateFolder, changes, zones });
-  if (records.missing.length > 0) return { ...NOTHING, missing: records.missing };
-  const after = next && host.storedZones.preview(next.state).state;
-  const removed = changed
-    .filter(({ apex, path }) => path === null && !(after && zoneAt(after, apex)?.isFromApi))
-    .map(({ apex }) => `all changed records of ${apex}, which has no file any more`);
-  const { overridden, broken } = next === null ? NOTHING : await services.previewRevision(next);
-  const harms = next === null ? [] : await harmsOf(host, next);
-  return {
-    overridden: firstOf([...removed, ...overridden, ...records.lines]),
-    broken: firstOf([...(requiresForce(host) ? harms : []), ...broken]),
-    ...(harms.length > 0 && !requiresForce(host) && { harms: firstOf(harms) }),
-    missing: [],
-  };
 }
 
-async function inThread({ entries }: Host, job: OverridesJob): Promise<Overrides> {
-  if (job.zones.length === 0) return { lines: [], missing: [] };
-  const pool = createPool(entries.compiler);
-  return pool.run(job, { name: "overrides" }).finally(() => pool.destroy());
+function lostRows(
+  host: Host,
+  changed: readonly ChangedZone[],
+  next: NextRevision | null,
+): string[] {
+  const after = next && host.storedZones.preview(next.state).state;
+  const hasRows = (apex: string): boolean =>
+    host.store.reader.list(zoneScope(apex), RRSET_KEYS, { after: "", limit: 1 }).length > 0;
+  return changed
+    .filter(({ apex, path }) => path === null && !(after && zoneAt(after, apex)?.isFromApi))
+    .filter(({ apex }) => hasRows(apex))
+    .map(({ apex }) => `all changed records of ${apex}, which has no file any more`);
 }
 
 function firstOf(lines: readonly string[]): readonly string[] {

@@ -6,9 +6,7 @@
  * The whole revision is judged, also what comes only with the last stage, such as another policy for a
  * name. Zone files are not read here, so a name that is no longer steered is left to `azimuth apply`.
  */
-import { forcedTable } from "../../../control/forced.ts";
-import { lostAddresses, type PresentHealth } from "../../../control/lost-addresses.ts";
-import { believedTracks } from "../../../control/plan.ts";
+import { lostAddresses, presentHealth } from "../../../control/lost-addresses.ts";
 import type { CoreView } from "../../../reconcile/state.ts";
 import { applyPeriods } from "../../../resource/periods.ts";
 import type { DesiredState } from "../../../resource/types.ts";
@@ -21,15 +19,9 @@ export function stagedLosses(
   inForce: DesiredState,
   staged: DesiredState,
 ): readonly string[] {
-  const tracks = believedTracks(core);
-  const forced = [...forcedTable(core.desired, core.forced, core.drains).values()];
-  const health: PresentHealth = {
-    statusOf: ({ key }) => tracks.get(key)?.status ?? "unknown",
-    forced: forced.filter(({ source }) => source !== "configuration"),
-  };
   const before = { state: applyPeriods(inForce, Date.now()).state, hasRecords: () => false };
   const after = { state: applyPeriods(staged, Date.now()).state, hasRecords: () => true };
   // Endpoints that are down are the matter of the guard `success`, which allows for chance.
-  const losses = lostAddresses(before, after, health).filter(({ isEmpty }) => isEmpty);
+  const losses = lostAddresses(before, after, presentHealth(core)).filter(({ isEmpty }) => isEmpty);
   return losses.slice(0, REPORTED_MAX).map(({ text }) => text);
 }

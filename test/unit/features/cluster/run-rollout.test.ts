@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RolloutDocument } from "../../../../src/revision/documents.ts";
 import { run } from "../../cli/fake.ts";
-import { clusterOf, NO_HEALTH, revisionOf } from "../../cli/fake-cluster.ts";
+import { clusterOf, NO_REVIEW, revisionOf } from "../../cli/fake-cluster.ts";
 
 test("a change goes to some clients first, and is promoted or withdrawn", async () => {
   const cluster = clusterOf(["a"], "b");
@@ -60,7 +60,7 @@ test("a staged change is followed until the servers serve it, or refuse it", asy
   const bad = await followed(words, at(0), refused);
   assert.deepEqual(
     [bad.code, bad.err],
-    [1, `${NO_HEALTH}azimuth: Revision 9 was withdrawn: ns1 refuses it: no database.\n`],
+    [1, `${NO_REVIEW}azimuth: Revision 9 was withdrawn: ns1 refuses it: no database.\n`],
   );
   assert.doesNotMatch(bad.out, /get it now/);
 });

@@ -11,7 +11,7 @@ import type { ClusterQuestion, ClusterReply } from "../../../../src/revision/doc
 import { NO_REPORT } from "../../../../src/revision/served.ts";
 import { logOf, view } from "../../api/sample.ts";
 import { type AllActions, run, runnerFor } from "../../cli/fake.ts";
-import { clusterOf, NO_HEALTH } from "../../cli/fake-cluster.ts";
+import { clusterOf, NO_REVIEW } from "../../cli/fake-cluster.ts";
 
 test("apply shows the change, asks, and prints where it is in force", async () => {
   const cluster = clusterOf(["a\nb\n"], "a\nc\n");
@@ -37,7 +37,7 @@ test("a script that cannot be asked needs --yes, and --dry-run changes nothing",
   const { code, err } = await run("apply --socket s", cluster.actions);
   assert.deepEqual(
     [code, err],
-    [1, `${NO_HEALTH}azimuth: there is no terminal to ask for confirmation; use --yes\n`],
+    [1, `${NO_REVIEW}azimuth: there is no terminal to ask for confirmation; use --yes\n`],
   );
   assert.equal((await run("apply --socket s --dry-run", cluster.actions)).code, 0);
   assert.equal(cluster.texts.length, 1);
@@ -142,7 +142,7 @@ test("the same verbs ask a server on another machine over its API", async (t) =>
   const value = () => ({ overridden: [], broken, missing: [] });
   const preview = async () => ({ kind: "answer", value: value() }) as const;
   const api = await startApi({
-    view: view({ fleet: ask, preview, brokenBy: async () => broken }),
+    view: view({ fleet: ask, preview, previewFiles: preview }),
     socketPath: null,
     log: logOf(),
     access,
@@ -158,6 +158,8 @@ test("the same verbs ask a server on another machine over its API", async (t) =>
     run(`${words} --server ${url}`, actionsWith(token));
   const applied = await there("apply --yes --force --reason more");
   broken = [];
+  // This preview has no `losses`, as that of version 0.3.0.
+  assert.match(applied.err, /cannot tell whether names lose addresses/);
   assert.match(applied.out, /^azimuth.yaml\n-a\n\+b\nRevision 2 is agreed on\.\nIt is in force on/);
   assert.deepEqual([applied.code, cluster.kept], [0, ["b\n"]]);
   const change = cluster.asked.findLast(({ kind }) => kind === "change");
@@ -165,6 +167,7 @@ test("the same verbs ask a server on another machine over its API", async (t) =>
   assert.match((await there("history")).out, / 2 .*ada +more\n/);
   assert.match((await there("fleet")).out, /ns2 +192\.0\.2\.1:5301 +follower/);
   cluster.texts.push("d");
+  assert.equal((await there("apply --yes --keep-addresses")).code, 1);
   await there("apply --yes --staged --stages 7,100");
   assert.match((await there("rollout")).out, /^Revision 9 is in force for 7 %/);
   assert.equal((await there("rollout promote --after 100")).code, 2);

@@ -60,6 +60,7 @@ function openServer(t: TestContext) {
       }),
       publisher: { image: createImage(createArena(new Uint8Array(0))) },
     },
+    review: { take: async () => [] },
     cluster: { clockOffsetMs: () => 0 },
     strategies: { versions: () => "" },
     certificates: { warnings: () => none },

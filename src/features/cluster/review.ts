@@ -1,44 +1,66 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Shows before `apply` and `rollback` which changes by API, UPDATE or command give way to the new files.
- * That is the rule, and stops nothing. A change that would stay and no longer work stops the command.
+ * Shows the server's review of the files before `apply` and `rollback`.
+ *
+ * To remove a name is an ordinary change, and scripts do it with `--yes`. So a loss of addresses stops the command
+ * only where the operator has asked for care: with `--keep-addresses`, or in a staged rollout.
  */
-import type { PreviewDocument } from "../../revision/documents.ts";
-import { treeChanges } from "../../revision/revision.ts";
+import type { PreviewDocument, RevisionFiles } from "../../revision/documents.ts";
+import { type FileDigest, treeChanges } from "../../revision/revision.ts";
 import { request } from "../../terminal/request.ts";
 import { printable } from "../../terminal/table.ts";
-import type { GuardOptions } from "./address-guard.ts";
-import type { LossRequest } from "./revision-losses.ts";
 import { type ClusterContext, tryAsk } from "./run-context.ts";
 
-type Revisions = Pick<LossRequest, "before" | "after" | "read">;
+export interface ReviewOptions {
+  readonly keepAddresses?: true;
+  readonly staged?: true;
+  readonly force?: true;
+}
+
+interface Revisions {
+  readonly before: RevisionFiles["files"];
+  readonly after: RevisionFiles["files"];
+  read(digest: FileDigest): Promise<Uint8Array>;
+}
 
 /** Each round may find files that those of the last one include. */
 const ROUNDS_MAX = 20;
 
 /** Null if the change must not be made, or else what its request has to say. */
-export async function guardOverrides(
+export async function showReview(
   context: ClusterContext,
   revisions: Revisions,
-  { force }: GuardOptions,
+  { force, keepAddresses, staged }: ReviewOptions,
 ): Promise<{ readonly force?: true } | null> {
   const { terminal, json } = context;
   const warn = (line: string): void => terminal.err(`azimuth: ${printable(line)}\n`);
+  const refuse = (why: string): null => {
+    warn(`nothing was changed${why}`);
+    return null;
+  };
   const preview = await askPreview(context, revisions);
-  if (typeof preview === "string") warn(`cannot tell what the new files override: ${preview}`);
-  if (preview === null || typeof preview === "string")
+  if (preview === null || typeof preview === "string") {
+    warn(`cannot tell what the new files do: ${preview ?? EARLIER}`);
+    if (keepAddresses) return refuse(UNCHECKED);
     return force && preview !== null ? { force } : {};
-  const { overridden, broken, harms = [] } = preview;
+  }
+  const { overridden, broken, harms = [], losses } = preview;
   if (overridden.length > 0) {
     const lines = overridden.map((line) => `  ${printable(line)}\n`).join("");
     (json ? terminal.err : terminal.out)(`The files override changes made at run time:\n${lines}`);
   }
-  for (const line of [...harms, ...broken]) warn(`warning: ${line}`);
-  if (broken.length === 0) return {};
-  if (force) return { force };
-  warn("nothing was changed. Change these resources first, or use --force");
-  return null;
+  for (const line of losses ?? []) warn(`warning: after this change, ${line}`);
+  for (const line of [...harms, ...broken]) if (!losses?.includes(line)) warn(`warning: ${line}`);
+  if (losses === undefined) warn(`cannot tell whether names lose addresses: ${EARLIER}`);
+  if (losses === undefined && keepAddresses) return refuse(UNCHECKED);
+  if (force) return broken.length > 0 ? { force } : {};
+  if (losses?.length && (keepAddresses || staged))
+    return refuse(", because names would lose addresses. If this is intended, use --force");
+  return broken.length > 0 ? refuse(". If this is intended, use --force") : {};
 }
+
+const EARLIER = "the server has an earlier version";
+const UNCHECKED = ", because --keep-addresses cannot be checked";
 
 /** Null from a server that has no store. A text is the reason of a failure. */
 async function askPreview(

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Compares the file that a zone is to have, and its rows, with what a table serves of it. */
+import type { Fault } from "../base/faults.ts";
+import { nameFromText, nameToText } from "../dns/names.ts";
+import { steeredTypes } from "../review/addresses.ts";
+import { reviewVersion } from "../review/versions.ts";
+import type { TableViews } from "../table/reader.ts";
+import { sourceZone } from "../table/zone-records.ts";
+import { rrsetEnd } from "../zone/owner-index.ts";
+import { recordType } from "../zone/records.ts";
+import { readChangedZone, type ZoneJob } from "./zone.ts";
+
+export interface ServedTable {
+  readonly views: TableViews;
+  /** 0 without a table. */
+  readonly root: number;
+}
+
+export interface NextZoneReview {
+  readonly harms: readonly string[];
+  readonly faults: readonly Fault[];
+  /** Of the records of `owners`. A zone with errors is not loaded, and has no harms and none of these. */
+  readonly types: ReadonlyMap<string, readonly number[]>;
+}
+
+export function reviewNextZone(
+  { views, root }: ServedTable,
+  job: Omit<ZoneJob, "known" | "strict">,
+  owners: readonly string[],
+): NextZoneReview {
+  const { zone, faults } = readChangedZone(job);
+  if (zone === null) return { harms: [], faults, types: new Map() };
+  const { value, index } = zone;
+  const recordsAt = (name: Uint8Array): number[] => {
+    const [owner, types] = [index.find(name, 0, name.length), [] as number[]];
+    if (owner < 0) return types;
+    for (
+      let at = index.start[owner]!;
+      at < index.start[owner + 1]!;
+      at = rrsetEnd(value, index, owner, at)
+    )
+      types.push(recordType(value, index.order[at]!));
+    return types;
+  };
+  const types = new Map(owners.map((one) => [one, recordsAt(nameFromText(one)!)]));
+  const served = root === 0 ? null : sourceZone(views, root, value.apex);
+  if (served === null) return { harms: [], faults, types };
+  const shards = Array.from(served.shardRefs, (ref) => ({ views, ref }));
+  const work = reviewVersion({ apex: served.apex, shards, policies: served.aliases }, (owner) => ({
+    records: recordsAt(owner),
+    steered: job.steered.length === 0 ? [] : steeredTypes(job, nameToText(owner)),
+  }));
+  for (let step = work.next(); ; step = work.next()) {
+    if (step.done) return { harms: step.value, faults, types };
+  }
+}

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What the zone files of a next revision would end, and which RRsets of the store would give way to them. */
+import { hash } from "node:crypto";
+import { relative } from "node:path";
+import type { Fault } from "../base/faults.ts";
+import { rdataToText } from "../dns/rdata.ts";
+import type { Zone } from "../resource/types.ts";
+import type { FileDigest, TreeChanges } from "../revision/revision.ts";
+import { openStoreReader, type StoreReader } from "../store/reader.ts";
+import { readZonePast } from "../store/zone-past.ts";
+import { type RRsetRow, readRRsetRows, readZoneHead, zoneScope } from "../store/zone-rows.ts";
+import { isOverride, judgeRows, overrideText, rrsetText } from "../store/zone-rule.ts";
+import { readRegular } from "../system/file.ts";
+import { reviewNextZone, type ServedTable } from "./next-zone.ts";
+import { fetchZone, nextRevision } from "./revision-files.ts";
+import { type FileStamp, readZone, stampOf } from "./zone.ts";
+
+export interface NextZone extends Pick<Zone, "apex" | "steered" | "aliases"> {
+  /** Of its file in that revision. */
+  readonly path: string;
+  /** What it is served from. */
+  readonly files: readonly FileStamp[];
+  /** Names whose types are wanted. */
+  readonly owners: readonly string[];
+}
+
+export interface RevisionZonesJob {
+  readonly stateFolder: string;
+  readonly changes: TreeChanges;
+  readonly served: ServedTable;
+  readonly zones: readonly NextZone[];
+}
+
+export interface RevisionZones {
+  readonly overridden: string[];
+  readonly harms: string[];
+  readonly faults: Fault[];
+  readonly types: Map<string, readonly number[]>;
+  /** Files that the server needs first. */
+  readonly missing: FileDigest[];
+}
+
+export const noZones = (): RevisionZones => {
+  return { overridden: [], harms: [], faults: [], types: new Map(), missing: [] };
+};
+
+/** Characters of the records in one line. */
+const DATA_MAX = 120;
+const FAULTS_MAX = 1000;
+
+export async function reviewRevisionZones(job: RevisionZonesJob): Promise<RevisionZones> {
+  const { stateFolder, changes, served } = job;
+  const missing = new Set<FileDigest>();
+  const source = nextRevision(stateFolder, changes, missing);
+  const reader = openStoreReader(stateFolder);
+  const found = noZones();
+  try {
+    const zones = job.zones.filter((zone) => !isServedFrom(zone, source.tree.get(zone.path)));
+    for (const { path } of zones) await fetchZone(source, path);
+    if (missing.size > 0) return { ...found, missing: [...missing] };
+    for (const { path, owners, ...zone } of zones) {
+      const file = await fetchZone(source, path);
+      const hasRows = readZoneHead(reader, zoneScope(zone.apex)).version !== 0;
+      const store = hasRows ? { stateFolder } : undefined;
+      const { harms, faults, types } = reviewNextZone(served, { ...zone, file, store }, owners);
+      found.harms.push(...harms);
+      for (const [owner, own] of types) found.types.set(owner, own);
+      for (const { place, ...rest } of found.faults.length < FAULTS_MAX ? faults : []) {
+        const inRevision = relative(source.scratch.pathOf(source.name), place.file);
+        const name = inRevision.startsWith("..") ? place.file : inRevision;
+        found.faults.push({ ...rest, place: { ...place, file: name } });
+      }
+      if (hasRows)
+        for (const line of overriddenBy(reader, zone.apex, file)) found.overridden.push(line);
+    }
+    return found;
+  } finally {
+    reader.close();
+    source.scratch.remove();
+  }
+}
+
+/** The first revision mostly has the files that a server has already. They need not be sent. */
+function isServedFrom(
+  { files: [own, included] }: NextZone,
+  digest: FileDigest | undefined,
+): boolean {
+  if (own === undefined || included !== undefined || stampOf(own.file) !== own.stamp) return false;
+  const octets = readRegular(own.file);
+  return typeof octets !== "string" && hash("sha256", octets) === digest;
+}
+
+function* overriddenBy(reader: StoreReader, apex: string, file: string): Generator<string> {
+  const { zone, digest } = readZone({ apex, file, steered: [] });
+  // A file with errors is not loaded, and so overrides nothing.
+  if (zone === null) return;
+  const scope = zoneScope(apex);
+  const [rows, past] = [readRRsetRows(reader, scope), readZonePast(reader, scope, digest)];
+  for (const verdict of judgeRows(zone, rows, past)) {
+    if (verdict.fate === "overridden") yield lineOf(verdict.row);
+    else if (isOverride(verdict)) yield overrideText(verdict);
+  }
+}
+
+function lineOf(row: RRsetRow): string {
+  const data = row.rdatas.map((rdata) => rdataToText(row.type, rdata)).join(", ") || "deleted";
+  return `${rrsetText(row)} (${data.length > DATA_MAX ? `${data.slice(0, DATA_MAX)} …` : data})`;
+}

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What a restore would end of the answers of a single server. A member of a cluster gets the later changes again.
+ * The backup is read in a temporary folder, and only zones with other files or other rows are compared.
+ */
+
+import { readFileSync, statSync } from "node:fs";
+import { appendFile } from "node:fs/promises";
+import { basename, dirname, join, relative } from "node:path";
+import { sameValue } from "../../base/same-value.ts";
+import { reviewNextZone, type ServedTable } from "../../compile/next-zone.ts";
+import { createScratch } from "../../compile/revision-files.ts";
+import { loadConfig, loadConfigText } from "../../config/load.ts";
+import type { PresentHealth } from "../../control/lost-addresses.ts";
+import { createMemory } from "../../dataplane/memory.ts";
+import { readTable } from "../../dataplane/saved/read-table.ts";
+import { SAVED_TABLE_NAME } from "../../dataplane/saved/saved-name.ts";
+import { withLookups } from "../../desired/stored-lookups.ts";
+import { withStored } from "../../desired/stored-steering.ts";
+import { zoneAt, zoneChanges } from "../../resource/changes.ts";
+import { isPrimary } from "../../resource/roles.ts";
+import type { DesiredState, Zone } from "../../resource/types.ts";
+import { ownersToKnow, reviewAddresses, zoneAbove } from "../../review/addresses.ts";
+import { namesAtRoot } from "../../review/served-names.ts";
+import { reviewZones } from "../../review/zones.ts";
+import { STORE_FILE } from "../../store/database.ts";
+import { openStoreReader } from "../../store/reader.ts";
+import { readZoneHead, zoneScope } from "../../store/zone-rows.ts";
+import { defaultCountryFile } from "../../system/default-country.ts";
+import type { LastGood } from "../../threads/messages.ts";
+import { readArchive } from "./archive.ts";
+import type { Placement } from "./unpack.ts";
+
+const ALL_UP: PresentHealth = { statusOf: () => "up", forced: [] };
+
+/** Nothing on a new machine. */
+export async function reviewRestore(
+  archive: string,
+  config: string,
+  { stateFolder, targets }: Placement,
+): Promise<readonly string[]> {
+  if (!statSync(join(stateFolder, SAVED_TABLE_NAME), { throwIfNoEntry: false })) return [];
+  const options = { defaultCountryFile: defaultCountryFile() };
+  const { value: present } = loadConfig(config, options);
+  if (present === null || present.node.cluster) return [];
+  const memory = createMemory(present.node.limits.tableMiB);
+  const root = readTable(memory, stateFolder).header?.root;
+  if (root === undefined) return [];
+  const scratch = createScratch(stateFolder);
+  try {
+    const folders = { config: dirname(config), outside: "/" };
+    const copyOf = (file: string): string => scratch.pathOf(join("files", file));
+    const manifest = await readArchive(archive, async ({ area, path }, content) => {
+      const isWanted = area !== "state" || path === STORE_FILE;
+      const name = area === "state" ? path : join("files", folders[area], path);
+      if (isWanted) scratch.write(name, new Uint8Array());
+      for await (const part of content) if (isWanted) await appendFile(scratch.pathOf(name), part);
+    });
+    const text = readFileSync(copyOf(join(dirname(config), basename(manifest.config))));
+    const { value: restored } = loadConfigText(config, text, options);
+    if (restored === null) return [];
+    const stateOf = (loaded: LastGood, folder: string): DesiredState =>
+      withLookups(config, withStored(config, loaded, folder).state, loaded.node, folder).state;
+    const backup = scratch.pathOf("");
+    const states = [stateOf(present, stateFolder), stateOf(restored, backup)] as const;
+    const written = new Set(targets.values());
+    const sources = { folders: [stateFolder, backup], written, copyOf } as const;
+    return compare({ views: memory.table, root }, states, sources);
+  } finally {
+    scratch.remove();
+  }
+}
+
+interface Sources {
+  /** Of the two stores. */
+  readonly folders: readonly [present: string, backup: string];
+  /** The files that the restore writes. */
+  readonly written: ReadonlySet<string>;
+  copyOf(file: string): string;
+}
+
+function compare(
+  table: ServedTable,
+  [before, after]: readonly [DesiredState, DesiredState],
+  sources: Sources,
+): readonly string[] {
+  const served = namesAtRoot(table.views, table.root);
+  const harms = reviewZones(before, zoneChanges(before, after), served);
+  const owners = Map.groupBy(ownersToKnow(before, after), (one) => zoneAbove(after, one)?.apex);
+  const types = new Map<string, readonly number[]>();
+  for (const zone of changedZones(before, after, sources)) {
+    const copy = sources.copyOf(zone.file);
+    const file = statSync(copy, { throwIfNoEntry: false })?.isFile() ? copy : zone.file;
+    const job = { ...zone, file, store: { stateFolder: sources.folders[1] } };
+    const found = reviewNextZone(table, job, owners.get(zone.apex) ?? []);
+    harms.push(...found.harms);
+    for (const [owner, own] of found.types) types.set(owner, own);
+  }
+  const recordTypes = (owner: string) =>
+    types.get(owner) ?? (zoneAbove(after, owner) ? served.recordTypes(owner) : []);
+  const old = { state: before, recordTypes: served.recordTypes };
+  return [...harms, ...reviewAddresses(old, { state: after, recordTypes }, ALL_UP, Date.now())];
+}
+
+function changedZones(
+  before: DesiredState,
+  after: DesiredState,
+  { folders, written }: Sources,
+): Zone[] {
+  const readers = folders.map((folder) => openStoreReader(folder));
+  const zoneFiles = new Set([...after.zones].map(({ file }) => file));
+  // Any zone may include a file that is no zone itself.
+  const mayBeIncluded = [...written].some(
+    (file) =>
+      !zoneFiles.has(file) &&
+      relative(folders[0], file).startsWith("..") &&
+      !/\.(ya?ml|json)$/.test(file),
+  );
+  try {
+    return [...after.zones].filter((zone) => {
+      const old = zoneAt(before, zone.apex);
+      if (old === undefined || !isPrimary(zone)) return false;
+      if (mayBeIncluded || written.has(zone.file) || old.file !== zone.file) return true;
+      const [present, backup] = readers.map((one) => readZoneHead(one, zoneScope(zone.apex)));
+      return !sameValue(present, backup);
+    });
+  } finally {
+    for (const reader of readers) reader.close();
+  }
+}

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The warnings of `azimuth check` that a change of records brings about. The check gets an excerpt of the zone: the
+ * changed names, the apex, the cuts above them and the targets of their records.
+ */
+import { severityOf } from "../../base/faults.ts";
+import { Type } from "../../dns/iana.ts";
+import { isSubdomain, lowerName, nameToText, parentName } from "../../dns/names.ts";
+import { rdataNames } from "../../dns/rdata.ts";
+import type { UpdateView } from "../../transfer/update.ts";
+import { checkZone } from "../../zone/check.ts";
+import { indexZone } from "../../zone/owner-index.ts";
+import { type RRset, zoneOfRRsets } from "../../zone/records.ts";
+import type { SteeredOwner } from "../../zone/value.ts";
+
+/** Records whose targets are checked. */
+const POINTING = [Type.NS, Type.MX, Type.SRV, Type.SVCB, Type.HTTPS];
+const FINDINGS_MAX = 20;
+
+export function newFindings(
+  [before, after]: readonly [UpdateView, UpdateView],
+  changed: readonly Uint8Array[],
+  steeredAt: (owners: readonly Uint8Array[]) => readonly SteeredOwner[],
+): string[] {
+  const owners = excerpt(after, changed);
+  const findingsIn = (view: UpdateView): string[] => {
+    const sets = owners.flatMap((owner) =>
+      view.types(owner).map((type) => view.rrset(owner, type)!),
+    );
+    const value = zoneOfRRsets(view.apex, sets);
+    const faults = checkZone(value, indexZone(value), steeredAt(owners), true);
+    return faults.filter((one) => severityOf(one) === "warning").map(({ detail }) => detail);
+  };
+  const found = findingsIn(after);
+  const known = new Set(found.length > 0 ? findingsIn(before) : []);
+  return found.filter((one) => !known.has(one)).slice(0, FINDINGS_MAX);
+}
+
+function excerpt(view: UpdateView, changed: readonly Uint8Array[]): Uint8Array[] {
+  const owners = new Map<string, Uint8Array>();
+  const add = (owner: Uint8Array): void => {
+    for (let name = owner; name.length >= view.apex.length; name = parentName(name)!) {
+      owners.set(nameToText(name), name);
+      if (name.length === view.apex.length) break;
+    }
+  };
+  for (const owner of changed) add(lowerName(owner));
+  const sets = [...owners.values()].flatMap((owner) =>
+    POINTING.flatMap((type) => view.rrset(owner, type) ?? []),
+  );
+  for (const target of sets.flatMap(targetsOf)) if (isSubdomain(target, view.apex)) add(target);
+  return [...owners.values()];
+}
+
+function targetsOf({ type, rdatas }: RRset): Uint8Array[] {
+  return rdatas.flatMap((rdata) =>
+    rdataNames(type, rdata).map(({ at, size }) => lowerName(rdata.subarray(at, at + size))),
+  );
+}

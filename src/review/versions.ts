@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The harms of another version of a whole zone, as from an edited file. Only types are compared, and no record
+ * is unpacked. What a policy gave before is judged by its plans (addresses.ts).
+ */
+import { isHidden } from "../base/alias-id.ts";
+import { compareOctets } from "../base/octets.ts";
+import { Type } from "../dns/iana.ts";
+import { RRSET_FLAG_STEERED } from "../layout/gen/enums.ts";
+import * as layout from "../layout/gen/table.ts";
+import { type BuiltZone, shardOctets } from "../table/build-zone.ts";
+import { DIGEST_SIZE } from "../table/digest.ts";
+import { type TableViews, viewsOf } from "../table/reader.ts";
+import { findNode, readNames } from "../table/shard-nodes.ts";
+import type { ZoneHeader } from "../table/table-image.ts";
+import { ownerShard } from "../table/zone-records.ts";
+import { createRecordReview } from "./records.ts";
+
+export interface NameTypes {
+  /** Of its records, with ALIAS. */
+  readonly records: readonly number[];
+  readonly steered: readonly number[];
+}
+
+export interface Shard {
+  readonly views: TableViews;
+  readonly ref: number;
+}
+
+/** Some or all names of a zone. */
+export interface ZonePart {
+  readonly apex: Uint8Array;
+  readonly shards: Iterable<Shard>;
+  /** The ids of its policies; needed only if it has ALIAS records. */
+  readonly policies: readonly string[] | undefined;
+}
+
+/** Yields after each shard. */
+export function* reviewVersion(
+  before: ZonePart,
+  after: (owner: Uint8Array) => NameTypes,
+): Generator<void, string[]> {
+  const { apex } = before;
+  const review = createRecordReview();
+  for (const shard of before.shards) {
+    for (const labels of readNames(shard.views, shard.ref)) {
+      const owner = new Uint8Array(labels.length + apex.length);
+      owner.set(labels);
+      owner.set(apex, labels.length);
+      const [was, is] = [typesIn(shard, before, owner), after(owner)];
+      const isNewlySteered = was.steered.length === 0 && is.steered.length > 0;
+      const gone = was.records.filter((type) => !is.records.includes(type));
+      if (gone.length > 0 && !isNewlySteered)
+        review.add(owner, gone, [...is.records, ...is.steered]);
+    }
+    yield;
+  }
+  return review.lines();
+}
+
+/** The shards in which `built` differs are copied at once, so the table may change during the review. */
+export function reviewBuilt(
+  views: TableViews,
+  header: ZoneHeader,
+  policies: readonly string[],
+  built: BuiltZone,
+): Generator<void, string[]> {
+  const [old, next] = [header.shardDigests, built.shards.digests];
+  const isSame = (at: number): boolean =>
+    old.length === next.length && compareOctets(old, at, DIGEST_SIZE, next, at, DIGEST_SIZE) === 0;
+  const shards = [...header.shardRefs]
+    .filter((_, i) => !isSame(i * DIGEST_SIZE))
+    .map((ref) => views.u8.slice(ref, ref + views.u32[(ref + layout.SEGMENT_LENGTH) >> 2]!))
+    .map((copy) => ({ views: viewsOf(copy), ref: 0 }));
+  const opened: Shard[] = [];
+  return reviewVersion({ apex: built.apex, shards, policies }, (owner) => {
+    const i = ownerShard(built, owner);
+    opened[i] ??= { views: viewsOf(shardOctets(built.shards, i)), ref: 0 };
+    return typesIn(opened[i], built, owner);
+  });
+}
+
+export function typesIn(
+  { views, ref: shard }: Shard,
+  { apex, policies }: Omit<ZonePart, "shards">,
+  owner: Uint8Array,
+): NameTypes {
+  const at = findNode(views, shard, apex, owner);
+  const [records, steered]: [number[], number[]] = [[], []];
+  for (let i = 0; at !== 0 && i < views.u8[at + layout.NODE_RRSET_COUNT]!; i += 1) {
+    const ref = at + layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
+    const type = views.u16[(ref + layout.RRSET_REF_TYPE) >> 1]!;
+    const data = views.u32[(ref + layout.RRSET_REF_DATA) >> 2]!;
+    if ((views.u16[(ref + layout.RRSET_REF_FLAGS) >> 1]! & RRSET_FLAG_STEERED) === 0)
+      records.push(type);
+    else if (isHidden(policies?.[data] ?? "")) records.push(Type.ALIAS);
+    else steered.push(type);
+  }
+  return { records, steered };
+}

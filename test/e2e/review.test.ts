@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The review of one server against its real answers, and the questions of a terminal. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import { createSite, startTestDaemon, zoneText } from "../support/daemon.ts";
+import { ask } from "../support/daemon-client.ts";
+import { runVerb, runVerbAt } from "../support/verbs.ts";
+
+const DATA = { A: "192.0.2.1", AAAA: "2001:db8::1", TXT: '"text"' };
+const TYPES = Object.keys(DATA);
+const LABELS = ["a", "b", "c"];
+const nameOf = (label: string): string => `${label}.example.org.`;
+
+const sections = (steer = {}) => ({
+  node: { watch: false },
+  pops: { fra: { latitude: 50, longitude: 8 } },
+  maps: { world: { default: "EU" } },
+  pools: {
+    four: { endpoints: { f1: { pop: "fra", v4: "198.51.100.1" } } },
+    both: { endpoints: { f1: { pop: "fra", v4: "198.51.100.1", v6: "2001:db8::51" } } },
+  },
+  policies: { four: { pool: "four" }, both: { pool: "both" } },
+  zones: { "example.org": { file: "zone", steer }, "api.example": { file: "api" } },
+});
+
+test("the review of one server", async (t) => {
+  const site = createSite(t, sections());
+  for (const file of ["zone", "api"]) site.write(file, zoneText(1));
+  const server = await startTestDaemon(site);
+  const run = async (words: string): Promise<string> => {
+    const { code, out, err } = await runVerb(site, ...words.split(" "));
+    assert.equal(code, 0, out + err);
+    return out + err;
+  };
+
+  /** Makes a change, and compares its warnings with what clients get before and after it. */
+  const compare = async (names: readonly string[], change: () => Promise<readonly string[]>) => {
+    const answered = (name: string) =>
+      Promise.all(TYPES.map(async (type) => (await ask(server.v4, name, type)).length > 0));
+    const before = await Promise.all(names.map(answered));
+    const warnings = await change();
+    for (const [i, name] of names.entries()) {
+      const [had, has] = [before[i], await answered(name)];
+      const says = (harm: RegExp) => warnings.some((one) => one.includes(name) && harm.test(one));
+      const about = JSON.stringify({ name, had, has, warnings });
+      const isGone = says(/no records are left/);
+      for (const [at, family] of [/no IPv4 address/, /no IPv6 address/].entries())
+        assert.equal(says(family) || (isGone && had[at]), had[at] && !has[at], about);
+      if (isGone) assert.deepEqual([had.includes(true), has.includes(true)], [true, false], about);
+      if (had.includes(true) && !has.includes(true)) assert.ok(says(/./), about);
+    }
+  };
+  const draws = <T>(each: fc.Arbitrary<T>) =>
+    fc.sample(fc.array(each, { minLength: 3, maxLength: 3 }), { seed: 44, numRuns: 40 });
+
+  await t.test("edited files: it names the answers that end, and no others", async () => {
+    const name = fc.record({
+      types: fc.subarray(TYPES),
+      policy: fc.constantFrom("", "", "four", "both"),
+    });
+    for (const [serial, names] of draws(name).entries()) {
+      const lines = names.flatMap(({ types, policy }, i) =>
+        types
+          .filter((type) => !policy || type === "TXT")
+          .map((type) => `${LABELS[i]} ${type} ${DATA[type]}`),
+      );
+      const steer = names.flatMap(({ policy }, i) => (policy ? [[LABELS[i], policy]] : []));
+      site.write("zone", zoneText(serial + 2, ...lines));
+      site.configure(sections(Object.fromEntries(steer)));
+      await compare(
+        LABELS.map(nameOf),
+        async () => (await server.api("/api/v1/reload", "POST")).body.warnings,
+      );
+    }
+  });
+
+  await t.test("records by API: the same", async () => {
+    const names = LABELS.map((label) => `${label}.api.example.`);
+    for (const drawn of draws(fc.subarray(TYPES))) {
+      const changes = names.flatMap((name, i) =>
+        TYPES.map((type) => ({
+          name,
+          type,
+          ttl: 60,
+          data: drawn[i].includes(type) ? [DATA[type]] : [],
+        })),
+      );
+      await compare(names, async () => {
+        const { status, body } = await server.api("/api/v1/zones/api.example/records", "POST", {
+          changes,
+        });
+        assert.equal(status, 200);
+        return body.warnings ?? [];
+      });
+    }
+  });
+
+  await t.test("of a large zone it counts the names that end, also with other shards", async () => {
+    const hosts = (count: number) => Array.from({ length: count }, (_, i) => `h${i} A 192.0.2.1`);
+    site.configure(sections());
+    for (const [serial, count, harm] of [
+      [100, 5000, /./],
+      [101, 4999, /h4999.example.org.: no records are left/],
+      [
+        102,
+        10,
+        /h10.example.org., h100.example.org., h1000.example.org. and 4986 more: no records/,
+      ],
+    ] as const) {
+      site.write("zone", zoneText(serial, hosts(count).join("\n")));
+      assert.match(await run("reload"), harm);
+    }
+  });
+
+  await t.test("a change of records gets the findings of check, but not the old ones", async () => {
+    await run("record set api.example old CNAME ns.invalid.");
+    assert.match(
+      await run("record set api.example @ MX 10\told.api.example."),
+      /warning: .*old.api.example/,
+    );
+    assert.doesNotMatch(await run("record set api.example new A 192.0.2.1"), /warning/);
+    assert.match(
+      await run("record set api.example sub NS ns.sub.api.example. --dry-run"),
+      /warning: .*ns.sub.api.example/,
+    );
+  });
+
+  await t.test("an ALIAS that cannot be followed is a warning", async () => {
+    assert.doesNotMatch(await run("record set api.example app ALIAS h1.example.org."), /warning/);
+    assert.match(
+      await run("record set api.example app ALIAS none.example.org."),
+      /warning: app.api.example.: all clients get no address: none.* does not exist/,
+    );
+  });
+
+  await t.test("a terminal asks before a harm, and only then", async () => {
+    for (const [words, reply, code, asked, addresses] of [
+      ["record set api.example www A 192.0.2.7", "n", 0, 0, 1],
+      ["record remove api.example www A", "n", 1, 1, 1],
+      ["record remove api.example www A", "y", 0, 1, 0],
+      ["steer add www.api.example policy=both", "n", 0, 0, 1],
+      ["steer remove www.api.example", "", 1, 1, 1],
+      ["zone add www.api.example --nameservers ns.invalid", "n", 1, 1, 1],
+      ["steer remove www.api.example", "yes", 0, 1, 0],
+    ] as const) {
+      const questions = [];
+      const answer = async (question: string) => (questions.push(question) ? reply : "");
+      const done = await runVerbAt(site, { ask: answer, errIsTerminal: true }, words.split(" "));
+      const served = await ask(server.v4, "www.api.example.");
+      assert.deepEqual(
+        [done.code, questions.length, served.length],
+        [code, asked, addresses],
+        words + done.err,
+      );
+    }
+  });
+});

@@ -1,0 +1,247 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Each kind of harm through each way in that can do it: the finding is the same. */
+import assert from "node:assert/strict";
+import { hash } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { stringify } from "yaml";
+import { createCluster, isWhole } from "../support/cluster.ts";
+import { createSite, httpRequest, runAzimuth, until, zoneText } from "../support/daemon.ts";
+import { ask } from "../support/daemon-client.ts";
+import { dynamicZone, UPDATE_SECRET } from "../support/dynamic-zone.ts";
+import { stateFolder } from "../support/follow.ts";
+import { freePort } from "../support/ports.ts";
+import { runVerb } from "../support/verbs.ts";
+
+const LINES = [
+  "www A 192.0.2.1",
+  "www AAAA 2001:db8::1",
+  "old TXT x",
+  "sub NS ns.invalid.",
+  `sub DS 1 13 2 ${"ab".repeat(32)}`,
+];
+const ACCESS = {
+  allowTransfer: ["192.0.2.0/24"],
+  allowUpdate: [{ key: "k1" }],
+  transferSteered: "flatten",
+};
+const sections = () => ({
+  keys: { k1: { secret: UPDATE_SECRET } },
+  pops: { fra: { latitude: 50, longitude: 8 } },
+  maps: { world: { default: "EU" } },
+  pools: { web: { endpoints: { f1: { pop: "fra", v4: "198.51.100.1", v6: "2001:db8::51" } } } },
+  policies: { web: { pool: "web" } },
+  zones: {
+    "a.example": { file: "a.zone", steer: { cdn: "web" }, ...ACCESS },
+    "b.example": { file: "b.zone", allowTransfer: ["192.0.2.0/24"] },
+  },
+});
+
+/** `line` goes from a.zone, and `edit` changes the configuration. `command` does the same by API, to `api` for b. */
+const HARMS = [
+  {
+    finding: "www.a.example.: all clients get no IPv6 address",
+    line: 1,
+    command: "record remove a.example www AAAA",
+  },
+  {
+    finding: "old.a.example.: no records are left",
+    line: 2,
+    command: "record remove a.example old TXT",
+  },
+  {
+    finding: "sub.a.example.: the zone stops validating without its DS",
+    line: 4,
+    command: "record remove a.example sub DS",
+  },
+  {
+    finding: "cdn.a.example.: all clients get no IPv6 address",
+    edit: (all) => delete all.pools.web.endpoints.f1.v6,
+    command: "endpoint set web/f1 v6=null --force",
+  },
+  {
+    finding: "cdn.a.example.: all clients get no IPv4 address",
+    edit: (all) => delete all.zones["a.example"].steer,
+    command: "steer remove cdn.a.example",
+  },
+  {
+    finding: "b.example.: the zone is no longer served",
+    edit: (all) => delete all.zones["b.example"],
+    command: "zone remove api.example --json",
+  },
+  {
+    finding: "www.a.example.: hidden in a.example. by the new zone www.a.example.",
+    edit: (all) => (all.zones["www.a.example"] = { file: "b.zone" }),
+    command: "zone add www.a.example --file b.zone",
+  },
+  {
+    finding: "b.example.: transfers are no longer allowed to 192.0.2.0/24",
+    edit: (all) => (all.zones["b.example"].allowTransfer = ["198.51.100.0/24"]),
+    command: "zone set api.example --allow-transfer 198.51.100.0/24",
+  },
+];
+
+let serial = 1;
+
+function filesOf({ line = -1, edit = (_) => {} }, node?: object): Record<string, string> {
+  const all = sections();
+  edit(all);
+  serial += 1;
+  return {
+    "a.zone": zoneText(serial, ...LINES.filter((_, i) => i !== line)),
+    "b.zone": zoneText(1),
+    "azimuth.yaml": stringify({ node, ...all }),
+  };
+}
+
+function open(t) {
+  const site = createSite(t, {});
+  return {
+    site,
+    write(files: Record<string, string>): void {
+      for (const [name, text] of Object.entries(files)) site.replace(name, text);
+    },
+    async run(words: string, expected = 0): Promise<string> {
+      const { code, out, err } = await runVerb(site, ...words.trim().split(" "));
+      assert.equal(code, expected, `${words}: ${out}${err}`);
+      return out + err;
+    },
+  };
+}
+
+const names = (text: string, finding: string, way: string) =>
+  assert.ok(text.includes(finding), `${way} does not say "${finding}", but: ${text}`);
+
+test("one server: commands, UPDATE, the API of PowerDNS, edited files and restore", async (t) => {
+  const { site, write, run } = open(t);
+  const at = { host: "127.0.0.1", port: await freePort() };
+  const node = {
+    listen: [`${at.host}:${at.port}`],
+    workers: 1,
+    watch: false,
+    state: "state",
+    api: "off",
+  };
+  write(filesOf({}, node));
+  const server = runAzimuth(site, ["serve", "azimuth.yaml"]);
+  await until("it serves", () =>
+    run("zone add api.example --file b.zone --allow-transfer 192.0.2.0/24"),
+  );
+  const logged = async (finding: string, change: () => Promise<unknown>): Promise<void> => {
+    const log = () => server.stdout() + server.stderr();
+    const count = log().split(finding).length;
+    await change();
+    await until(`the log says "${finding}"`, () => log().split(finding).length > count);
+    await run("undo --yes");
+  };
+  for (const [i, harm] of HARMS.entries()) {
+    const { finding, command, line } = harm;
+    names(await run(`${command} --dry-run`), finding.replace(/^b\./, "api."), command);
+    if (line !== undefined) {
+      const [label, type] = LINES[line].split(" ");
+      await logged(finding, () => dynamicZone(at, "a").update(`${label} 0 ANY ${type}`));
+      const rrsets = [{ name: `${label}.a.example.`, type, changetype: "DELETE" }];
+      const url = "http://localhost/api/v1/servers/localhost/zones/a.example.";
+      await logged(finding, () =>
+        httpRequest(url, "PATCH", site.path("state/control.sock"), { rrsets }),
+      );
+    }
+    write(filesOf(harm, node));
+    names(await run("reload"), finding, "reload");
+    await run(`backup ${i}.tar`);
+    write(filesOf({}, node));
+    await run("reload");
+  }
+  await run("backup same.tar");
+  await run("record set api.example late A 192.0.2.9");
+  await run("stop");
+  await server.ended;
+  for (const [i, { finding }] of HARMS.entries())
+    names(await run(`restore ${i}.tar --force --dry-run`), finding, "restore");
+  assert.deepEqual((await run("restore same.tar --force")).match(/^azimuth: .*/gm), [
+    "azimuth: late.api.example.: no records are left",
+  ]);
+});
+
+test("a cluster: apply, rollout, REST, rollback, joining, and the way back from the first revision", async (t) => {
+  const { site, write, run } = open(t);
+  const folder = site.path("servers");
+  const more = (name: string) => (name === "ns2" ? ["requireForce: true"] : []);
+  const cluster = await createCluster({ folder, names: ["ns1"], profile: "wan", more }, ["ns2"]);
+  site.atEnd(cluster.endAll);
+  for (const name of ["ns1", "ns2"]) {
+    for (const [file, text] of Object.entries(filesOf({})))
+      writeFileSync(join(cluster.folder(name), file), text, { flag: "a" });
+  }
+  const on = (words: string, code = 0, name = "ns1") =>
+    run(`${words} -c ${cluster.config(name)}`, code);
+  const api = (method: string, path: string, body?: object) =>
+    httpRequest(
+      `http://localhost/api/v1/${path}`,
+      method,
+      join(stateFolder(cluster, "ns1"), "control.sock"),
+      body,
+    );
+  const www = () => ask({ host: "127.0.0.1", port: cluster.port("ns1") }, "www.a.example.");
+  cluster.start("ns1");
+  await cluster.until("ns1", isWhole);
+  await until(
+    "it serves its own files",
+    async () => (await api("GET", "zones/a.example")).body.state === "loaded",
+  );
+
+  site.replace("azimuth.yaml", "zones: {}\n");
+  names(
+    await on("apply azimuth.yaml --yes"),
+    "a.example., b.example.: these zones are no longer served",
+    "apply",
+  );
+  assert.deepEqual(await www(), []);
+  await until("its files are kept", () => on("rollback 0 --yes"));
+  assert.deepEqual(await www(), ["192.0.2.1"]);
+
+  for (const harm of HARMS) {
+    const files = filesOf(harm);
+    write(files);
+    const isLoss = harm.finding.startsWith("cdn.");
+    names(await on("apply azimuth.yaml --dry-run"), harm.finding, "apply");
+    names(await on("apply azimuth.yaml --dry-run --staged", +isLoss), harm.finding, "rollout");
+    await on("apply azimuth.yaml --dry-run --keep-addresses", +isLoss);
+    const rows = Object.entries(files).map(([path, text]) => ({
+      path,
+      text,
+      digest: hash("sha256", text),
+    }));
+    for (const { digest, text } of rows)
+      await api("PUT", `revisions/files/${digest}`, {
+        size: text.length,
+        offset: 0,
+        data: btoa(text),
+      });
+    const made = await api("POST", "revisions", {
+      files: rows.map(({ path, digest }) => ({ path, digest })),
+    });
+    names(`${made.body.warnings}`, harm.finding, "REST");
+    await on("rollback 2 --yes");
+    names(await on(`rollback ${made.body.number} --dry-run`), harm.finding, "rollback");
+    names(
+      (await api("GET", `revisions/${made.body.number}/rollback`)).text,
+      harm.finding,
+      "console",
+    );
+    names(await on("audit --json"), harm.finding, "audit");
+  }
+
+  const [records, ...others] = [HARMS[0], HARMS[3], HARMS[5]];
+  write(filesOf({ line: records.line, edit: (all) => others.map(({ edit }) => edit(all)) }));
+  await on("apply azimuth.yaml --yes");
+  cluster.start("ns2");
+  await until("ns2 serves its own files", () => on("record get a.example www A", 0, "ns2"));
+  const joined = await on(`fleet add ns2 ${cluster.address("ns2")}`);
+  for (const { finding } of [records, ...others]) names(joined, finding, "joining");
+
+  site.replace("a.zone", readFileSync(site.path("a.zone"), "utf8").replace("old TXT x", ""));
+  names(await on("apply azimuth.yaml --yes", 1, "ns2"), HARMS[1].finding, "requireForce");
+  await on("apply azimuth.yaml --yes --force", 0, "ns2");
+});
