@@ -151,6 +151,31 @@ async function wholeZones(t: TestContext, { server, pdns }: World): Promise<void
     ]);
   });
 
+  await t.test("a list with dnssec=false lacks only the fields of signing", async () => {
+    const [{ dnssec, edited_serial, ...others }] = (await pdns("GET /zones?zone=a.test.")).body;
+    assert.deepEqual([dnssec, edited_serial], [false, others.serial]);
+    assert.deepEqual((await pdns("GET /zones?zone=a.test.&dnssec=false")).body, [others]);
+  });
+
+  await t.test("AXFR-SOURCE is kept only where it would have no effect", async () => {
+    const SOURCE = "/zones/c.test./metadata/AXFR-SOURCE";
+    const source = { metadata: ["127.0.0.2"] };
+    const secondary = { kind: "Slave", masters: [`127.0.0.1:${server.v4.port}`] };
+    await sendAll(pdns, [
+      [201, "POST /zones", { ...NEW, name: "c.test." }],
+      [200, `PUT ${SOURCE}`, source],
+      [422, "PUT /zones/c.test.", secondary],
+    ]);
+    assert.deepEqual((await pdns(`GET ${SOURCE}`)).body.metadata, source.metadata);
+    await sendAll(pdns, [
+      [204, `DELETE ${SOURCE}`],
+      [204, "PUT /zones/c.test.", secondary],
+      [422, `PUT ${SOURCE}`, source],
+      [204, `DELETE ${SOURCE}`],
+      [204, "DELETE /zones/c.test."],
+    ]);
+  });
+
   await t.test("/api/docs has the names that generated clients use", async () => {
     const { put } = (await pdns("GET /api/docs")).body.paths[
       "/servers/{server_id}/tsigkeys/{tsigkey_id}"

@@ -19,6 +19,7 @@ import {
   keyId,
   keyName,
   keysIn,
+  NO_SOURCE,
   serverText,
   withEntries,
   withoutUndefined,
@@ -112,6 +113,7 @@ const KINDS: Readonly<Record<string, Kind>> = {
   "AXFR-MASTER-TSIG": {
     read: ({ settings: { key } }, host) => namesOf(host, key === undefined ? [] : [key]),
   },
+  "AXFR-SOURCE": attribute("AXFR-SOURCE", true),
   "SOA-EDIT": attribute("soa_edit", false),
   "SOA-EDIT-API": { read: attribute("soa_edit_api", false).read },
   "SOA-EDIT-DNSUPDATE": attribute("soa_edit_dnsupdate", false),
@@ -190,6 +192,9 @@ async function change(
   const { read, write } = kindNamed(name);
   call.audited["kind"] = name;
   if (write === undefined) throw new Refusal(`kind: ${name} is changed by a field of the zone`);
+  if (name === "AXFR-SOURCE" && zoneOf(call).role === "secondary" && edit([]).length > 0) {
+    throw new Refusal(NO_SOURCE);
+  }
   const zone = await editZone(call, apex, (now) =>
     write(now, [...new Set(edit(read(now, host)))], host),
   );

@@ -11,15 +11,16 @@ import { reserveCopy } from "./copies.ts";
 import { idOf, nameAt, quoted, Refusal } from "./fields.ts";
 import { documentReply, listPieces, piecesReply } from "./protocol.ts";
 import { typeOf } from "./rrsets.ts";
-import { zoneDetails, zoneSummary } from "./settings.ts";
+import { zoneDetails, zoneOutline, zoneSummary } from "./settings.ts";
 
 export function listZones(call: Call): Reply {
   const { zones } = call;
   const name = parameterOf(call, "zone");
   const all =
     name === undefined ? zones.resources() : [zones.resource(nameToText(nameAt(name, "zone")))];
+  const describe = parameterOf(call, "dnssec") === "false" ? zoneOutline : zoneSummary;
   function* summaries(): Generator<object | null> {
-    for (const zone of all) yield isListed(call, zone) ? zoneSummary(call.host, zone) : null;
+    for (const zone of all) yield isListed(call, zone) ? describe(call.host, zone) : null;
   }
   return piecesReply(listPieces(summaries()));
 }

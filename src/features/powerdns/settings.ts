@@ -31,6 +31,10 @@ const KINDS: Readonly<Record<string, string>> = {
   secondary: "Slave",
 };
 
+/** Only a secondary would use that metadata, and a master that is given by address has no source. */
+export const NO_SOURCE =
+  "A secondary zone cannot have AXFR-SOURCE: give it a remote of the configuration with `source`";
+
 function kindOf({ loop }: Host, { zone, role, isCatalog, attributes }: ZoneResource): string {
   if (loop.core.zones.get(zone)?.zone.transfer.isProduced) return "Producer";
   if (role === "secondary") return isCatalog ? "Consumer" : "Slave";
@@ -44,14 +48,13 @@ export function serverText(text: string): string {
   return server.port === 53 ? server.host : printServer(server);
 }
 
-export function zoneSummary(host: Host, zone: ZoneResource) {
+/** The fields that do not depend on signing. */
+export function zoneOutline(host: Host, zone: ZoneResource) {
   const { zone: name, serial, attributes, primaries } = zone;
   const id = idOf(name);
   return {
     account: attributes["account"] ?? "",
     catalog: attributes["catalog"] ?? "",
-    dnssec: isSigned(host, name),
-    edited_serial: serialAdd(serial, host.loop.signing.factsOf(name)?.serialOffset ?? 0),
     id,
     kind: kindOf(host, zone),
     last_check: 0,
@@ -60,6 +63,14 @@ export function zoneSummary(host: Host, zone: ZoneResource) {
     notified_serial: 0,
     serial,
     url: `${SERVER}/zones/${id}`,
+  };
+}
+
+export function zoneSummary(host: Host, zone: ZoneResource) {
+  return {
+    ...zoneOutline(host, zone),
+    dnssec: isSigned(host, zone.zone),
+    edited_serial: serialAdd(zone.serial, host.loop.signing.factsOf(zone.zone)?.serialOffset ?? 0),
   };
 }
 
@@ -146,6 +157,9 @@ export function editedBy(
   const current = zone?.primaries.map(serverText) ?? [];
   const wanted = isSecondary ? (masters ?? current) : [];
   if (isSecondary && wanted.length === 0) throw new Refusal("masters: a secondary zone needs one");
+  if (isSecondary && current.length === 0 && "AXFR-SOURCE" in attributes) {
+    throw new Refusal(NO_SOURCE);
+  }
   // Otherwise remotes that are given by id stay.
   if (wanted.join() !== current.join()) settings.primaries = isSecondary ? wanted : undefined;
 
