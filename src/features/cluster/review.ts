@@ -49,9 +49,9 @@ export async function showReview(
     const lines = overridden.map((line) => `  ${printable(line)}\n`).join("");
     (json ? terminal.err : terminal.out)(`The files override changes made at run time:\n${lines}`);
   }
+  if (losses === undefined) warn(`cannot tell whether names lose addresses: ${EARLIER}`);
   for (const line of losses ?? []) warn(`warning: after this change, ${line}`);
   for (const line of [...harms, ...broken]) if (!losses?.includes(line)) warn(`warning: ${line}`);
-  if (losses === undefined) warn(`cannot tell whether names lose addresses: ${EARLIER}`);
   if (losses === undefined && keepAddresses) return refuse(UNCHECKED);
   if (force) return broken.length > 0 ? { force } : {};
   if (losses?.length && (keepAddresses || staged))
