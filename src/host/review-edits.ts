@@ -6,6 +6,7 @@
  * The watcher is often faster than the operator, whose reload then finds no change. So the harms of the last edit of
  * each file are kept until a reload has reported them.
  */
+import { reasonOf } from "../base/reason.ts";
 import { presentHealth } from "../control/lost-addresses.ts";
 import type { Memory } from "../dataplane/memory.ts";
 import { finishInSlices } from "../http/work-queue.ts";
@@ -32,7 +33,7 @@ export interface EditReview {
   ofJoining(): readonly string[];
 }
 
-/** Files with harms that are logged and kept until the next reload. */
+/** Files with harms that are kept until the next reload. */
 const FILES_MAX = 100;
 const CONFIGURATION = "";
 
@@ -52,8 +53,14 @@ export function createEditReview(memory: Memory, log: Log, loop: () => Loop): Ed
     if (last?.revision !== undefined) joining = [...joining, ...harms].slice(0, FILES_MAX);
     for (const harm of harms) log.warn({ harm }, "the edited configuration does harm");
   };
+  // A review that fails must not keep the files from being served.
+  const fail = (error: unknown) => log.error({ reason: reasonOf(error) }, "the review has failed");
   const settle = (): void => {
-    if (addresses !== null) keep(CONFIGURATION, addresses(), unreported.get(CONFIGURATION));
+    try {
+      if (addresses !== null) keep(CONFIGURATION, addresses(), unreported.get(CONFIGURATION));
+    } catch (error) {
+      fail(error);
+    }
     addresses = null;
     isJoining = false;
   };
@@ -84,7 +91,8 @@ export function createEditReview(memory: Memory, log: Log, loop: () => Loop): Ed
     edited({ apex, before: { views, header, policies }, built }) {
       if (last?.revision !== undefined && !isJoining) return;
       const work = finishInSlices(reviewBuilt(views, header, policies, unpackZone(built)));
-      running = Promise.all([running, work.then((harms) => keep(apex, harms))]).then(() => {});
+      const done = work.then((harms) => keep(apex, harms), fail);
+      running = running.then(() => done);
     },
     tick() {
       if (addresses !== null && loop().serving.awaited() !== "job") settle();
