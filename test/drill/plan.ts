@@ -122,7 +122,8 @@ export function drawPlan(seed: number, outsideRatio: number): Plan {
   return { shape, scenes };
 }
 
-const WEEK_LENGTH = 20;
+/** A week has each step once, and this many a second time. */
+const WEEK_REPEATS = 5;
 
 export function drawWeek(seed: number): Plan {
   const dice = createDice(seed);
@@ -133,9 +134,12 @@ export function drawWeek(seed: number): Plan {
     hasAnycast: false,
     hasStrategies: false,
     hasManyZones: false,
+    isSigned: true,
   };
-  const step = () => ({ row: dice.pick(Object.keys(WEEK_STEPS)), seed: dice.seed() });
-  return { shape, isWeek: true, scenes: [Array.from({ length: WEEK_LENGTH }, step)] };
+  const names = Object.keys(WEEK_STEPS);
+  const rows = [...names, ...dice.some(names, WEEK_REPEATS)];
+  const steps = dice.some(rows, rows.length).map((row) => ({ row, seed: dice.seed() }));
+  return { shape, isWeek: true, scenes: [steps] };
 }
 
 function drawShape(dice: Dice, outsideRatio: number): Shape {

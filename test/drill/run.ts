@@ -8,6 +8,7 @@ import { createDice } from "./dice.ts";
 import { buildPrograms, drillReason, type Failure, playIsolated } from "./isolate.ts";
 import { ACTIONS, drawPlan, drawWeek, type Plan, smallerPlans, TROUBLES } from "./plan.ts";
 import { canShiftClock, isInstalled } from "./system.ts";
+import { hasDelv, hasKnot } from "./week-peers.ts";
 
 function number(text: string): number {
   if (!/^\d+(\.\d+)?$/.test(text)) throw new InvalidArgumentError("It is not a number.");
@@ -46,6 +47,8 @@ if (kinds.length === 0) {
 }
 if (!isInstalled("nsupdate")) console.log("Without nsupdate, UPDATE is left out.");
 if (!canShiftClock) console.log("Without libfaketime, wrong clocks are left out.");
+if (!hasKnot) console.log("Without knotd, the secondary of a week is left out.");
+if (!hasDelv) console.log("Without delv, the validator of a week is left out.");
 const canDiscover = existsSync(join(options.program, "src/discovery"));
 if (!canDiscover) console.log("The program has no discovery, so outside.example is left out.");
 const draw = (seed: number): Plan =>
@@ -57,6 +60,7 @@ const build = mkdtempSync(join(tmpdir(), "azimuth-drill-program-"));
 process.once("exit", () => rmSync(build, { recursive: true }));
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(130));
 const programs = buildPrograms(resolve(options.program), build);
+if (!programs[0].canUndo) console.log("The program has no undo, so that is left out.");
 const pairs = new Set<string>();
 let [worlds, failed] = [0, 0];
 

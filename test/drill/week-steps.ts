@@ -1,63 +1,102 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The work of an ordinary week. Each step says which answers it is meant to change. */
-import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Week } from "./week.ts";
+import { parse } from "yaml";
+import { sh } from "./system.ts";
+import { type Done, NEW_SERVER, type Week, type Work, warningsOf } from "./week.ts";
+import { type Files, writeTexts, zoneText } from "./week-files.ts";
+import { KNOT, SIGNED } from "./week-peers.ts";
+import { joinCluster, upgrade } from "./week-servers.ts";
 
-const [WWW, MAIL, NEWS] = ["www", "mail", "news"].map((name) => `${name}.cdn.example A`);
+const [WWW, IMG, MAIL, NEWS] = ["www", "img", "mail", "news"].map((one) => `${one}.cdn.example A`);
 const CUSTOMER = "www.customer.example A";
 const SHOP = "www.shops.example";
+/** Several times `parentCheckSecs`. */
+const PARENT_MS = 10_000;
 
 const anyAddress = ({ dice }: Week): string => `198.18.${dice.below(256)}.${1 + dice.below(254)}`;
 const inForce = async (week: Week): Promise<number> =>
   Number.parseInt((await week.run("revision")).text, 10);
 
-type Done = Awaited<ReturnType<Week["expect"]>>;
-
 const undo = (week: Week, done: Done) =>
-  done && week.expect(done.before, () => week.run("undo --yes"));
+  done && week.world.programs[0].canUndo ? week.change(done.before, "undo --yes") : null;
 
 function expectWarning(week: Week, done: Done, harm: RegExp): void {
-  const warnings = done?.text.split("\n").filter((line) => /warning/i.test(line));
-  if (warnings?.some((line) => harm.test(line)) === false)
+  if (done && !warningsOf(done.text).some((line) => harm.test(line)))
     week.object("the harm is named", done.text);
 }
 
 /** Applies an edit of the checkout, and now and then rolls it back. */
-async function edit(week: Week, change: Partial<Week["files"]>, meant = {}): Promise<void> {
+async function edit(week: Week, change: Partial<Files>, meant = {}): Promise<void> {
   const [revision, files] = [await inForce(week), week.files];
   week.files = { ...files, ...change };
-  const done = await week.expect(meant, week.apply);
+  const done = await week.change(meant, week.apply());
   if (done === null || week.dice.chance(0.6)) return;
   week.files = files;
-  await week.expect(done.before, () => week.run(`rollback ${revision} --yes`));
+  await week.change(done.before, `rollback ${revision} --yes`);
 }
 
-function addZone(week: Week, apex: string, record: string) {
-  const file = join(week.world.folder, "new.zone");
-  writeFileSync(file, `$TTL 60\n${record}\n`);
-  return week.run(`zone add ${apex} --file ${file} --nameservers ns.invalid`);
+/** Gives the words that add the zone. */
+function addZone(week: Week, apex: string, record: string): string {
+  const file = writeTexts(week.world.folder, { "new.zone": `$TTL 60\n${record}\n` });
+  return `zone add ${apex} --file ${file} --nameservers ns.invalid`;
 }
 
-async function setRecord(week: Week, name: string): Promise<Done> {
+function setRecord(week: Week, name: string): Promise<Done> {
   const [question, address] = [`${name}.cdn.example A`, anyAddress(week)];
-  return week.expect({ [question]: address }, () =>
-    week.run(`record set cdn.example ${name} A ${address}`),
-  );
+  return week.change({ [question]: address }, `record set cdn.example ${name} A ${address}`);
 }
 
-const weigh = (week: Week) => week.run(`endpoint set web/f1 weight=${1 + week.dice.below(99)}`);
+const weigh = (week: Week) => `endpoint set web/f1 weight=${1 + week.dice.below(99)}`;
 
 async function steer(week: Week, policy: string): Promise<void> {
   if (week.answers[`${SHOP} A`] !== "192.0.2.104") return;
   const meant = { [`${SHOP} A`]: "198.51.100.250", "shops.example AXFR": "refused" };
-  const act = () => week.run(`steer add ${SHOP} policy=${policy} --replace`);
-  const done = await week.expect(meant, act, policy === "four");
+  const words = `steer add ${SHOP} policy=${policy} --replace`;
+  const done = await week.change(meant, words, policy === "four");
   expectWarning(week, done, /secondaries/);
   await undo(week, done);
 }
 
-export const WEEK_STEPS: Readonly<Record<string, (week: Week) => Promise<unknown>>> = {
+/** Adds a machine to the pool `img`, or removes it. */
+function scale(week: Week, number: number): Promise<Done> {
+  const [address, others] = [`198.51.100.${10 + number}`, new Set(week.answers[IMG].split(", "))];
+  const isNew = !others.delete(address);
+  const meant = { [IMG]: [...others, ...(isNew ? [address] : [])].sort().join(", ") };
+  const words = isNew ? `add img/f${number} pop=fra v4=${address}` : `remove img/f${number}`;
+  return week.change(meant, `endpoint ${words}`);
+}
+
+async function addCustomer(week: Week): Promise<void> {
+  if (week.answers[CUSTOMER] !== "REFUSED") return;
+  const address = anyAddress(week);
+  await week.change({ [CUSTOMER]: address }, addZone(week, "customer.example", `www A ${address}`));
+}
+
+const removeCustomer = (week: Week) =>
+  week.change({ [CUSTOMER]: "REFUSED" }, "zone remove customer.example");
+
+/** The zone comes from a BIND that has the same secondary. */
+function importZone(week: Week): Promise<void> {
+  const { folder, programs } = week.world;
+  const [v4, v6] = [anyAddress(week), "2001:db8::106"];
+  const access = `allow-transfer { ${KNOT}; }; notify explicit; also-notify { ${KNOT}; };`;
+  const file = writeTexts(join(folder, "checkout"), {
+    "imported.zone": zoneText(60, 2026010100, `www A ${v4}`, `  AAAA ${v6}`),
+    "named.conf": `options { directory "${folder}/checkout"; ${access} };
+zone "imported.example" { type primary; file "imported.zone"; };\n`,
+  });
+  const imported = parse(sh(`${process.execPath} ${programs[0].launcher} import bind ${file}`));
+  // A cluster takes only paths from the folder of the configuration.
+  imported.zones["imported.example"].file = "imported.zone";
+  return edit(
+    week,
+    { imported },
+    { "www.imported.example A": v4, "www.imported.example AAAA": v6 },
+  );
+}
+
+export const WEEK_STEPS: Work = {
   deploy(week) {
     const www = anyAddress(week);
     return edit(week, { www }, { [WWW]: www });
@@ -67,7 +106,12 @@ export const WEEK_STEPS: Readonly<Record<string, (week: Week) => Promise<unknown
     return edit(week, { news }, { [NEWS]: news });
   },
   "change the TTL": (week) => edit(week, { ttl: week.files.ttl === 300 ? 60 : 300 }),
-  "change a weight": (week) => week.expect({}, () => weigh(week)),
+  "change a weight": (week) => week.change({}, weigh(week)),
+  async "add and remove machines"(week) {
+    await scale(week, 2);
+    const done = await scale(week, week.dice.pick([2, 3]));
+    if (week.dice.chance(0.3)) await undo(week, done);
+  },
   async "set a record"(week) {
     const done = await setRecord(week, week.dice.pick(["mail", "old", "app"]));
     if (week.dice.chance(0.3)) await undo(week, done);
@@ -75,58 +119,73 @@ export const WEEK_STEPS: Readonly<Record<string, (week: Week) => Promise<unknown
   async "delete a record"(week) {
     const name = `${week.dice.pick(["old", "app"])}.cdn.example`;
     if (week.answers[`${name} A`] === "NXDOMAIN") return;
-    const done = await week.expect({ [`${name} A`]: "NXDOMAIN" }, () =>
-      week.run(`record remove cdn.example ${name} A`),
-    );
+    const words = `record remove cdn.example ${name} A`;
+    const done = await week.change({ [`${name} A`]: "NXDOMAIN" }, words);
     if (week.dice.chance(0.3)) await undo(week, done);
   },
   "steer an existing name": (week) => steer(week, "both"),
   "steer it to a pool without IPv6": (week) => steer(week, "four"),
-  async "a customer comes or goes"(week) {
-    const address = anyAddress(week);
-    const done = await (week.answers[CUSTOMER] === "REFUSED"
-      ? week.expect({ [CUSTOMER]: address }, () =>
-          addZone(week, "customer.example", `www A ${address}`),
-        )
-      : week.expect({ [CUSTOMER]: "REFUSED" }, () => week.run("zone remove customer.example")));
-    if (week.dice.chance(0.3)) await undo(week, done);
+  "a customer comes": addCustomer,
+  async "delete a zone and undo it"(week) {
+    await addCustomer(week);
+    await undo(week, await removeCustomer(week));
   },
   async "add a zone over a name"(week) {
     const address = anyAddress(week);
-    const done = await week.expect({ [NEWS]: address }, () =>
-      addZone(week, "news.cdn.example", `@ A ${address}`),
-    );
+    const words = addZone(week, "news.cdn.example", `@ A ${address}`);
+    const done = await week.change({ [NEWS]: address }, words);
     expectWarning(week, done, /news\.cdn\.example/);
-    if (done) await week.expect(done.before, () => week.run("zone remove news.cdn.example"));
+    if (done) await week.change(done.before, "zone remove news.cdn.example");
   },
+  "import a zone": async (week) => week.files.imported.zones ?? importZone(week),
   async "try files without zones"(week) {
-    const file = join(week.world.folder, "empty.yaml");
-    writeFileSync(file, "zones: {}\n");
-    expectWarning(
-      week,
-      await week.expect({}, () => week.run(`apply ${file} --dry-run`), true),
-      /shops\.example/,
-    );
+    const file = writeTexts(week.world.folder, { "empty.yaml": "zones: {}\n" });
+    const done = await week.expect({}, () => week.run(`apply ${file} --dry-run`), true);
+    expectWarning(week, done, /\sshops\.example/);
+  },
+  async "try to turn signing off"(week) {
+    const words = week.dice.pick(["rollback 1", week.apply({ ...week.files, dnssec: "off" })]);
+    const done = await week.expect({}, () => week.run(`${words} --dry-run`));
+    expectWarning(week, done, new RegExp(SIGNED));
+  },
+  async "mistype the DS"(week) {
+    const status = (wanted: number) => async () => {
+      const { code, text } = await week.run("dnssec status");
+      return code === wanted ? null : `exit code ${code}: ${text}`;
+    };
+    await week.change({}, `record set cdn.example pay DS 1\t13\t2\t${"ab".repeat(32)} --ttl 1`);
+    await week.holds("a bogus zone is reported", status(1), PARENT_MS);
+    await week.change({}, "record remove cdn.example pay DS");
+    await week.holds("the report ends with its cause", status(0), PARENT_MS);
   },
   async "export, apply and roll back"(week) {
-    const [revision, folder] = [
-      await inForce(week),
-      join(week.world.folder, `export${week.dice.seed()}`),
-    ];
+    const revision = await inForce(week);
+    const folder = join(week.world.folder, `export${week.dice.seed()}`);
     await week.expect({}, () => week.run(`export ${folder}`));
-    await week.expect({}, () => week.run(`apply ${folder}/azimuth.yaml --yes`));
-    await week.expect({}, () => week.run(`rollback ${revision} --yes`));
+    await week.change({}, `apply ${folder}/azimuth.yaml --yes`);
+    if (week.dice.chance(0.5) && week.answers[CUSTOMER] !== "REFUSED") await removeCustomer(week);
+    await week.change({}, `rollback ${revision} --yes`);
   },
   async "roll out beside other changes"(week) {
     const [www, mail, later] = [anyAddress(week), anyAddress(week), anyAddress(week)];
     week.files = { ...week.files, www, mail };
     await week.expect({ [WWW]: www, [MAIL]: later }, async () => {
-      const staged = await week.apply("--staged");
+      const staged = await week.run(`${week.apply()} --staged`);
       if (staged.code !== 0) return staged;
       await week.run(`record set cdn.example mail A ${later}`);
-      await weigh(week);
+      await week.run(weigh(week));
       return week.run("rollout promote --to 100");
     });
   },
-  upgrade: (week) => week.expect({}, () => week.run("upgrade")),
+  async "a server joins"(week) {
+    if (week.world.servers.some(({ name }) => name === NEW_SERVER)) return;
+    await setRecord(week, "app");
+    await joinCluster(week, anyAddress(week));
+  },
+  async "upgrade, and go back"(week) {
+    const server = week.dice.pick(week.world.servers);
+    await upgrade(week, server);
+    await setRecord(week, week.dice.pick(["mail", "old", "app"]));
+    if (week.dice.chance(0.7)) await upgrade(week, server);
+  },
 };

@@ -3,106 +3,144 @@
  * An ordinary week: a cluster without troubles, judged by what each step was meant to do. The model is only a list
  * of answers. With the product's rules it would excuse their results.
  */
-import { mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { stringify } from "yaml";
 import { createDice, type Dice } from "./dice.ts";
 import { ask, show, transfer } from "./dns.ts";
-import { Broken, eventually, forAll } from "./patience.ts";
+import { Broken, eventually, forAll, type Objection } from "./patience.ts";
 import type { Step } from "./plan.ts";
-import { command, type Server, start } from "./server.ts";
-import { deciders, type World } from "./world.ts";
+import { command, start } from "./server.ts";
+import type { Outcome } from "./system.ts";
+import { type Answers, FIRST, FIRST_FILES, type Files, writeCheckout } from "./week-files.ts";
+import { hasDelv, hasKnot, KNOT, SIGNED, startKnot, trust, validates } from "./week-peers.ts";
+import { certify, deciders, type World } from "./world.ts";
 
-/** By "name TYPE". */
-export type Answers = Record<string, string>;
-
-const FIRST_FILES = { ttl: 300, www: "198.51.100.1", mail: "192.0.2.101", news: "192.0.2.102" };
-const FIRST: Answers = {
-  "www.cdn.example A": FIRST_FILES.www,
-  "www.cdn.example AAAA": "2001:db8:e::1",
-  "mail.cdn.example A": FIRST_FILES.mail,
-  "news.cdn.example A": FIRST_FILES.news,
-  "old.cdn.example A": "192.0.2.103",
-  "app.cdn.example A": "NXDOMAIN",
-  "www.shops.example A": "192.0.2.104",
-  "www.shops.example AAAA": "2001:db8::104",
-  "shops.example AXFR": "sent",
-  "www.customer.example A": "REFUSED",
-};
+/** The answers that a change has replaced, and its output. Null after a refusal. */
+export type Done = { readonly before: Answers; readonly text: string } | null;
 
 export interface Week {
   readonly world: World;
   dice: Dice;
   /** What the operator's checkout says. */
-  files: typeof FIRST_FILES;
+  files: Files;
   readonly answers: Answers;
+  /** Questions that the secondary has failed. Nobody waits for them again. */
+  readonly stale: Set<string>;
   /** On any member. */
-  run(words: string): ReturnType<typeof command>;
-  apply(flags?: string): ReturnType<typeof command>;
+  run(words: string): Promise<Outcome>;
+  /** Writes the checkout, and gives the words that apply it. */
+  apply(files?: Files): string;
   /**
    * Does something that is to change these answers and no others. A refusal must change none, and is a failure
-   * without `mayRefuse`. Gives the answers that it has replaced, and the output; null after a refusal.
+   * without `mayRefuse`.
    */
-  expect(
-    meant: Answers,
-    act: () => ReturnType<typeof command>,
-    mayRefuse?: boolean,
-  ): Promise<{ before: Answers; text: string } | null>;
+  expect(meant: Answers, act: () => Promise<Outcome>, mayRefuse?: boolean): Promise<Done>;
+  /** The same for a command that has a dry run, which mostly comes first. */
+  change(meant: Answers, words: string, mayRefuse?: boolean): Promise<Done>;
+  /** Waits for the claim, and tells whether it has come true. */
+  holds(claim: string, check: () => Promise<Objection>, patienceMs?: number): Promise<boolean>;
   /** The week goes on, so that one world can show several faults. */
   object(claim: string, seen: string): void;
 }
 
-function writeCheckout({ world, files }: Week, serial: number): string {
-  const folder = join(world.folder, "checkout");
-  const zone = (...lines: string[]) =>
-    `$TTL ${files.ttl}\n@ SOA ns.invalid. admin.invalid. ${serial} 3600 600 86400 60\n@ NS ns.invalid.\n${lines.join("\n")}\n`;
-  const pool = (addresses: object) => ({ endpoints: { f1: { pop: "fra", ...addresses } } });
-  const texts = {
-    "cdn.zone": zone(`mail A ${files.mail}`, `news A ${files.news}`, "old A 192.0.2.103"),
-    "shops.zone": zone("www A 192.0.2.104", "www AAAA 2001:db8::104"),
-    "azimuth.yaml": stringify({
-      pops: { fra: { latitude: 50, longitude: 8 } },
-      maps: { world: { default: "EU" } },
-      pools: {
-        web: pool({ v4: files.www, v6: "2001:db8:e::1" }),
-        four: pool({ v4: "198.51.100.250" }),
-        both: pool({ v4: "198.51.100.250", v6: "2001:db8::104" }),
-      },
-      policies: { web: { pool: "web" }, four: { pool: "four" }, both: { pool: "both" } },
-      zones: {
-        "cdn.example": { file: "cdn.zone", steer: { www: "web" } },
-        "shops.example": { file: "shops.zone", allowTransfer: ["192.0.2.0/24"] },
-      },
-    }),
+export type Work = Readonly<Record<string, (week: Week) => Promise<unknown>>>;
+
+export const NEW_SERVER = "ns4";
+/** A command does not await a slow follower. Short, because a week goes on after a fault. */
+const SERVERS_MS = 4000;
+/** A new zone takes two transfers and a reload of Knot. */
+const SECONDARY_MS = 15_000;
+const QUESTIONS = Object.keys(FIRST).filter((one) => !one.endsWith("AXFR"));
+
+export async function playWeek(
+  world: World,
+  work: Work,
+  steps: readonly Step[],
+  report: (broken: Broken) => void,
+): Promise<void> {
+  let [serial, name] = [0, "the first day"];
+  const week: Week = {
+    world,
+    dice: createDice(0),
+    files: FIRST_FILES,
+    answers: { ...FIRST },
+    stale: new Set(),
+    run: (words) => command(world, week.dice.pick(deciders(world)), words.split(" ")),
+    apply: (files = week.files) => `apply ${writeCheckout(world, files, (serial += 1))} --yes`,
+    expect: (...given) => expect(week, ...given),
+    change: (...given) => change(week, ...given),
+    holds: (claim, check, patienceMs) =>
+      eventually("D10", claim, check, patienceMs).then(
+        () => true,
+        (error) => {
+          if (!(error instanceof Broken)) throw error;
+          week.object(claim, error.message);
+          return false;
+        },
+      ),
+    object: (claim, seen) => report(new Broken("D10", `${name}: ${claim}`, seen)),
   };
-  mkdirSync(folder, { recursive: true });
-  for (const [name, text] of Object.entries(texts)) writeFileSync(join(folder, name), text);
-  return join(folder, "azimuth.yaml");
+  await setUp(week);
+  for (const { row, seed } of steps) {
+    [name, week.dice] = [row, createDice(seed)];
+    world.note(`== ${row}`);
+    await work[row](week);
+  }
 }
 
-async function answerOf({ host }: Server, question: string): Promise<string> {
+/** Revision 1 has signing off, and revision 2 has it on. */
+async function setUp(week: Week): Promise<void> {
+  const { world } = week;
+  certify(world, NEW_SERVER);
+  await Promise.all(world.servers.map((server) => start(world, server)));
+  for (const files of [{ ...FIRST_FILES, dnssec: "off" }, FIRST_FILES]) {
+    await eventually("D1", "a new cluster takes its first revisions", async () => {
+      const { code, text } = await week.run(week.apply(files));
+      return code === 0 ? null : text;
+    });
+  }
+  if (hasKnot) startKnot(world);
+  await eventually("D1", "all serve the first revisions", () => differences(week, [FIRST]));
+  await eventually("D7", "a signed zone gets a DS", async () => {
+    const { text } = await week.run(`dnssec ds ${SIGNED}`);
+    const record = text.split("\n").find((line) => /\sIN\s+DS\s/.test(line));
+    if (record !== undefined) trust(world, record);
+    return record === undefined ? text : null;
+  });
+  await judgePeers(week);
+}
+
+async function answerOf(address: string, question: string): Promise<string> {
   const [name, type] = question.split(" ");
-  if (type === "AXFR") return (await transfer(host.v4, name)) ? "sent" : "refused";
-  return show(await ask(host.v4, name, type));
+  if (type === "AXFR") return (await transfer(address, name)) ? "sent" : "refused";
+  return show(await ask(address, name, type));
 }
 
-const differences = (servers: Server[], allowed: Answers[], questions = Object.keys(FIRST)) =>
-  forAll(servers, (server) =>
+const differences = (
+  { world }: Week,
+  allowed: Answers[],
+  servers = world.servers,
+  questions = Object.keys(FIRST),
+) =>
+  forAll(servers, ({ name, host }) =>
     forAll(questions, async (question) => {
-      const seen = await answerOf(server, question);
+      const seen = await answerOf(host.v4, question);
       const isRight = seen === "TIMEOUT" || allowed.some((one) => one[question] === seen);
-      return isRight ? null : `${server.name}: ${question} is ${seen}, not ${allowed[0][question]}`;
+      return isRight ? null : `${name}: ${question} is ${seen}, not ${allowed[0][question]}`;
     }),
   );
 
 /** Clients ask the followers all the time. Gives the first answer that is neither the old nor the new one. */
-async function watchClients({ world, answers }: Week, wanted: Answers, until: Promise<unknown>) {
-  const followers = world.servers.filter(({ kind }) => kind !== "member");
-  const questions = Object.keys(FIRST).filter((one) => !one.endsWith("AXFR"));
+async function watchClients(week: Week, wanted: Answers, until: Promise<unknown>) {
+  const followers = week.world.servers.filter(({ kind }) => kind !== "member");
+  // A name that was refused has no clients that a SERVFAIL could harm while its zone is loaded.
+  const refused = QUESTIONS.filter((one) => week.answers[one] === "REFUSED");
+  const loading = refused
+    .filter((one) => wanted[one] !== "REFUSED")
+    .map((one) => [one, "SERVFAIL"]);
+  const allowed = [wanted, week.answers, Object.fromEntries(loading)];
   let objection = null;
   while (await Promise.race([until.then(() => false), pause(100, true)]))
-    objection ??= await differences(followers, [wanted, answers], questions);
+    objection ??= await differences(week, allowed, followers, QUESTIONS);
   return objection;
 }
 
@@ -114,45 +152,51 @@ async function expect(week: Week, ...[meant, act, mayRefuse]: Parameters<Week["e
   const { code, text } = await acting;
   if (code === 0) Object.assign(answers, meant);
   else if (!mayRefuse) week.object("it succeeds", text);
-  // A follower that was slow is not awaited by the command.
-  const afterwards = await eventually(
-    "D1",
-    "",
-    () => differences(world.servers, [answers]),
-    3000,
-  ).catch(({ message }) => message);
-  if (afterwards ?? meanwhile) week.object("only what was meant changes", afterwards ?? meanwhile);
-  for (const one of afterwards ? Object.keys(answers) : [])
-    answers[one] = await answerOf(world.servers[0], one);
+  const claim = "only what was meant changes";
+  if (!(await week.holds(claim, () => differences(week, [answers]), SERVERS_MS))) {
+    for (const one of Object.keys(answers))
+      answers[one] = await answerOf(world.servers[0].host.v4, one);
+  }
+  if (meanwhile) week.object(claim, meanwhile);
+  await judgePeers(week);
   return code === 0 ? { before, text } : null;
 }
 
-export async function playWeek(
-  world: World,
-  work: Readonly<Record<string, (week: Week) => Promise<unknown>>>,
-  steps: readonly Step[],
-  report: (broken: Broken) => void,
-): Promise<void> {
-  let [serial, name] = [0, ""];
-  const week: Week = {
-    world,
-    dice: createDice(0),
-    files: { ...FIRST_FILES },
-    answers: { ...FIRST },
-    run: (words) => command(world, week.dice.pick(deciders(world)), words.trim().split(" ")),
-    apply: (flags = "") => week.run(`apply ${writeCheckout(week, (serial += 1))} --yes ${flags}`),
-    expect: (...given) => expect(week, ...given),
-    object: (claim, seen) => report(new Broken("D10", `${name}: ${claim}`, seen)),
+async function judgePeers(week: Week): Promise<void> {
+  const { world, answers, stale } = week;
+  const isSent = (question: string) =>
+    answers["shops.example AXFR"] === "sent" || !question.includes(".shops.example ");
+  const asked = QUESTIONS.filter((one) => hasKnot && isSent(one) && !stale.has(one));
+  let wrong: string[] = [];
+  const follows = async () => {
+    const seen = await Promise.all(asked.map((one) => answerOf(KNOT, one)));
+    wrong = asked.filter((one, i) => seen[i] !== answers[one]);
+    const words = (one: string) => `${one} is ${seen[asked.indexOf(one)]}, not ${answers[one]}`;
+    return wrong.map(words).join("; ") || null;
   };
-  await Promise.all(world.servers.map((server) => start(world, server)));
-  await eventually("D1", "a new cluster takes its first revision", async () => {
-    const { code, text } = await week.apply();
-    return code === 0 ? null : text;
-  });
-  await eventually("D1", "all serve the first revision", () => differences(world.servers, [FIRST]));
-  for (const { row, seed } of steps) {
-    [name, week.dice] = [row, createDice(seed)];
-    world.note(`== ${row}`);
-    await work[row](week);
-  }
+  await week.holds("the secondary has what was meant", follows, SECONDARY_MS);
+  for (const one of wrong) stale.add(one);
+  if (!hasDelv) return;
+  const { host } = week.dice.pick(world.servers.slice(0, 5));
+  await week.holds("the signed zone validates", () => validates(world, host.v4), SERVERS_MS);
+}
+
+/** Not the findings on the text of the files, such as an unused policy. */
+export const warningsOf = (text: string): string[] =>
+  text.split("\n").filter((line) => /warning:/i.test(line));
+
+async function change(week: Week, ...[meant, words, mayRefuse]: Parameters<Week["change"]>) {
+  const act = () => week.expect(meant, () => week.run(words), mayRefuse);
+  if (week.dice.chance(0.3)) return act();
+  const serial = () => answerOf(week.world.servers[0].host.v4, "cdn.example SOA");
+  const before = await serial();
+  const preview = await week.expect({}, () => week.run(`${words} --dry-run`), mayRefuse);
+  const after = await serial();
+  if (after !== before) week.object("a dry run changes nothing", `serial ${before} is ${after}`);
+  const done = await act();
+  const [told, seen] = [preview, done].map((one) =>
+    one === null ? "a refusal" : `[${warningsOf(one.text).sort().join(" / ")}]`,
+  );
+  if (told !== seen) week.object("the preview was true", `${words}: first ${told}, then ${seen}`);
+  return done;
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A world: the servers, the mocks around them, and the model of what they must serve. */
 import { execFileSync } from "node:child_process";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Endpoints, startEndpoints } from "./endpoints.ts";
 import { type Etcd, startEtcd } from "./etcd.ts";
@@ -19,6 +19,7 @@ import { replaceFile, shiftedClock } from "./system.ts";
 export interface Program {
   readonly launcher: string;
   readonly version: string;
+  readonly canUndo: boolean;
 }
 
 export interface World {
@@ -136,16 +137,19 @@ export function writePrices({ folder, model }: World): void {
   replaceFile(join(folder, "cheapest"), model.cheapPop);
 }
 
-function writeCredentials({ folder, servers }: World): void {
+function writeCredentials(world: World): void {
+  const { folder, servers } = world;
   writeFileSync(join(folder, "token"), API_TOKEN, { mode: 0o600 });
   writeFileSync(join(folder, "signing-secret"), "5e".repeat(32), { mode: 0o600 });
   writeFileSync(join(folder, "etcd-password"), ETCD_PASSWORD, { mode: 0o600 });
+  for (const { name } of servers) certify(world, name);
+}
+
+/** Makes the certificate of a server, which all others trust. */
+export function certify({ folder }: World, name: string): void {
   // Valid since yesterday, for a server whose clock is behind.
   const env = { ...process.env, ...shiftedClock("-1d") };
-  const certificates = servers.map(({ name }) => {
-    const line = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 365 -subj /CN=${name} -addext subjectAltName=DNS:${name} -keyout ${name}.key -out ${name}.pem`;
-    execFileSync("openssl", line.split(" "), { cwd: folder, env, stdio: "ignore" });
-    return readFileSync(join(folder, `${name}.pem`), "utf8");
-  });
-  writeFileSync(join(folder, "servers.pem"), certificates.join(""));
+  const line = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 365 -subj /CN=${name} -addext subjectAltName=DNS:${name} -keyout ${name}.key -out ${name}.pem`;
+  execFileSync("openssl", line.split(" "), { cwd: folder, env, stdio: "ignore" });
+  appendFileSync(join(folder, "servers.pem"), readFileSync(join(folder, `${name}.pem`)));
 }
