@@ -1,6 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Decides which files are watched, and handles changes of them. */
-import { dirname, resolve, sep } from "node:path";
+/**
+ * Decides which files are watched, and handles changes of them.
+ *
+ * Invariant
+ *   revision-is-whole  The zone files of a revision wait for its configuration. A secondary would otherwise get the
+ *       new serial with the old addresses of steered names, and keep those.
+ */
+import { existsSync } from "node:fs";
+import { dirname, join, resolve, sep } from "node:path";
 import type { Fault } from "../base/faults.ts";
 import { isTransient, TRANSIENT_RETRY_MS } from "../base/reason.ts";
 import { sameValue } from "../base/same-value.ts";
@@ -10,11 +17,13 @@ import type { Loop } from "../loop/loop.ts";
 import { zoneChanges } from "../resource/changes.ts";
 import { hasOwnFile, isSecondary } from "../resource/roles.ts";
 import type { GeoMap, Zone } from "../resource/types.ts";
+import { SHARED_FOLDER, SHARED_INCOMPLETE, SHARED_LOADED } from "../revision/revision.ts";
+import { readRegular } from "../system/file.ts";
 import type { LastGood } from "../threads/messages.ts";
 import type { Configuration } from "./configuration.ts";
 import type { Members } from "./folder-events.ts";
 import { changedMembers, hasLargeFolders } from "./large-folders.ts";
-import { AWAITED, createWatcher } from "./watch.ts";
+import { AWAITED, createWatcher, type Watcher } from "./watch.ts";
 
 /** Jobs report what they have read one by one; the watcher gets it in batches. Milliseconds. */
 const GROUP_MS = 100;
@@ -45,8 +54,15 @@ export interface ChangedFilesOptions {
 
 export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
   const reloadListed = createListedReload(options);
-  const watcher = createWatcher(
-    (...change) => onChange(options, reloadListed, ...change),
+  const early = new Set<string>();
+  let isAsked = false;
+  const watcher: Watcher = createWatcher(
+    (files, members) => {
+      const waiting = isAsked || watcher.isChecking() ? [] : ofNextRevision(options, files);
+      for (const file of waiting) early.add(file);
+      const due = waiting.length === 0 ? files : files.filter((file) => !early.has(file));
+      if (due.length > 0) onChange(options, reloadListed, due, members);
+    },
     options.active,
     (path) => isReceived(options, path),
   );
@@ -87,7 +103,13 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
         clearTimeout(timer);
         watchFresh();
       }
+      const { folders } = options.configuration().state.loaded;
+      for (const folder of folders) early.delete(folder);
+      if (early.size > 0) onChange(options, reloadListed, [...early], null);
+      early.clear();
+      isAsked = true;
       watcher.check();
+      isAsked = false;
     },
     isChecking: watcher.isChecking,
     configured() {
@@ -119,6 +141,25 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
       watcher.close();
     },
   };
+}
+
+/** revision-is-whole. The cluster has each revision loaded, which ends with a check. */
+function ofNextRevision(
+  { configuration }: ChangedFilesOptions,
+  files: readonly string[],
+): readonly string[] {
+  const { loaded, isRefused } = configuration().state;
+  const { stateFolder } = loaded.node;
+  const folder = join(stateFolder, SHARED_FOLDER);
+  const shared = files.filter((file) => file === folder || file.startsWith(folder + sep));
+  if (loaded.revision === undefined || shared.length === 0) return [];
+  if (existsSync(join(stateFolder, SHARED_INCOMPLETE))) return shared;
+  const list = readRegular(join(stateFolder, SHARED_LOADED));
+  const written =
+    typeof list === "string"
+      ? 0
+      : Number.parseInt(String.fromCharCode(...list.subarray(0, 12)), 10);
+  return written > loaded.revision && !isRefused ? shared : [];
 }
 
 /** W11 of watch.ts. If the state folder is that of the configuration, `zones` may be a zone folder too. */

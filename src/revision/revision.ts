@@ -38,6 +38,8 @@ export const SHARED_CONFIG_NAME = "azimuth.yaml";
 export const FILES_FOLDER = "cluster/files";
 export const SHARED_FOLDER = "cluster/config";
 export const SHARED_LOADED = "cluster/loaded";
+/** Is there while SHARED_FOLDER has files of two revisions. */
+export const SHARED_INCOMPLETE = "cluster/incomplete";
 /** The same of the revision that is rolled out in stages. */
 export const STAGED_FOLDER = "cluster/staged";
 export const STAGED_LOADED = "cluster/staged-loaded";

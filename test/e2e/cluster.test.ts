@@ -39,7 +39,7 @@ test("a cluster takes changes and answers clients while its leader is killed", {
   const serverOf = (name: string) => ({ host: "127.0.0.1", port: PORTS[name]! });
   const apply = async (last: number, name: string): Promise<void> => {
     site.write("zone", zoneText(last, `www A 192.0.2.${last}`));
-    const done = await runVerb(site, "apply", "azimuth.yaml", "--yes", ...by(name));
+    const done = await runVerb(site, "apply", "azimuth.yaml", "--yes", "--force", ...by(name));
     assert.equal(done.code, 0, done.out + done.err);
   };
   const serves = (name: string, last: number): Promise<unknown> =>

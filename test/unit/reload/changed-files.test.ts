@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { renameSync } from "node:fs";
+import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { stampOf } from "../../../src/compile/zone.ts";
 import { loadConfig } from "../../../src/config/load.ts";
 import { createFilesRead } from "../../../src/loop/files-read.ts";
 import type { Loop } from "../../../src/loop/loop.ts";
@@ -57,4 +58,39 @@ test("W9: so is a new file in a zone folder", async (t) => {
   watch();
   assert.deepEqual(zones(), ["example.org."]);
   await until("the zone is found", () => zones().includes("plain.example."));
+});
+
+test("revision-is-whole: its zone files wait until it is loaded, and other files do not", async (t) => {
+  const { folder, write } = createFolder(t);
+  const [shared, own] = [write("cluster/config/zone", zoneText(1)), write("own", zoneText(1))];
+  const filesRead = { zones: createFilesRead(), maps: createFilesRead() };
+  for (const file of [shared, own]) filesRead.zones.set(file, [{ file, stamp: stampOf(file) }]);
+  const { node, state } = loadConfig(write("azimuth.yaml", "node: { state: . }\nzones: {}\n"), {
+    defaultCountryFile: "",
+  }).value!;
+  const loaded = { node, revision: 1, files: [], folders: [], state };
+  const read = [];
+  const files = createChangedFiles({
+    configFile: join(folder, "azimuth.yaml"),
+    active: true,
+    savedZonesFolder: join(folder, "zones"),
+    now: () => 0,
+    configuration: () => ({ state: { loaded, faults: [], credentialFaults: [] } }),
+    loop: () => ({ core: createCore(), filesRead, feed: ({ zones }) => read.push(...zones) }),
+  });
+  t.after(files.close);
+  files.configured();
+  const replaceBoth = async (serial: number): Promise<string[]> => {
+    for (const file of [shared, own]) renameSync(write("next", zoneText(serial)), file);
+    await until("the other file is read", () => read.includes(own));
+    return read.splice(0);
+  };
+  const marker = write("cluster/incomplete", "");
+  assert.deepEqual(await replaceBoth(2), [own]);
+  write("cluster/loaded", "2\n");
+  rmSync(marker);
+  assert.deepEqual(await replaceBoth(3), [own]);
+  loaded.revision = 2;
+  files.check();
+  assert.deepEqual(read, [shared]);
 });

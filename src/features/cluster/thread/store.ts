@@ -15,7 +15,7 @@
  *   K1  A revision is added to the list only when all its files are on disk.
  *   K2  In config/ only changed files are replaced, each as a whole, and azimuth.yaml last. All are
  *       written before the first is replaced, so a full disk leaves the previous revision whole.
- *       Meanwhile each zone is served from the old or the new revision, as during manual edits.
+ *       The watcher leaves them alone until the revision is loaded (src/reload/changed-files.ts).
  *   K3  Files of the previous revision are removed only when the latest one is in force. Until
  *       then, which may be long if the latest is refused, the previous revision has all its files.
  *       Only those go earlier whose paths the latest one needs as folders, or the other way round.
@@ -55,6 +55,7 @@ import {
   type Revision,
   SHARED_CONFIG_NAME,
   SHARED_FOLDER,
+  SHARED_INCOMPLETE,
   SHARED_LOADED,
   STAGED_FOLDER,
   STAGED_LOADED,
@@ -94,7 +95,6 @@ const AT_ONCE = 8;
 const RENAMES_AT_ONCE = 100;
 /** Below the state folder. */
 const NEXT_FOLDER = "cluster/next";
-const INCOMPLETE_FILE = "cluster/incomplete";
 
 /** The disk has damaged the list of revisions, or a file that it needs. */
 export class StoreDamaged extends Error {}
@@ -236,7 +236,7 @@ async function showInForce(
   const wanted = loadedText(latest.number, treeText(tree));
   const at = join(stateFolder, SHARED_LOADED);
   const present = textIn(at);
-  const marker = join(stateFolder, INCOMPLETE_FILE);
+  const marker = join(stateFolder, SHARED_INCOMPLETE);
   // After a crash the list does not show which revision a file is of.
   const isMixed = existsSync(marker);
   const isOther = wanted !== present || isMixed;
