@@ -3,7 +3,9 @@
 import type { Fault } from "../base/faults.ts";
 import { nameFromText, nameToText } from "../dns/names.ts";
 import { steeredTypes } from "../review/addresses.ts";
+import { isDelegated, isPointer } from "../review/records.ts";
 import { reviewVersion } from "../review/versions.ts";
+import { rrsetsAt } from "../store/zone-rule.ts";
 import type { TableViews } from "../table/reader.ts";
 import { sourceZone } from "../table/zone-records.ts";
 import { rrsetEnd } from "../zone/owner-index.ts";
@@ -46,10 +48,17 @@ export function reviewNextZone(
   const served = root === 0 ? null : sourceZone(views, root, value.apex);
   if (served === null) return { harms: [], faults, types };
   const shards = Array.from(served.shardRefs, (ref) => ({ views, ref }));
-  const work = reviewVersion({ apex: served.apex, shards, policies: served.aliases }, (owner) => ({
-    records: recordsAt(owner),
-    steered: job.steered.length === 0 ? [] : steeredTypes(job, nameToText(owner)),
-  }));
+  const work = reviewVersion({ apex: served.apex, shards, policies: served.aliases }, (owner) => {
+    const records = recordsAt(owner);
+    const pointer = records.find(isPointer);
+    const sets = pointer === undefined ? [] : rrsetsAt(zone, owner);
+    return {
+      records,
+      steered: job.steered.length === 0 ? [] : steeredTypes(job, nameToText(owner)),
+      target: sets.find(({ type }) => type === pointer)?.rdatas[0] ?? null,
+      isDelegated: isDelegated(owner, value.apex, recordsAt),
+    };
+  });
   for (let step = work.next(); ; step = work.next()) {
     if (step.done) return { harms: step.value, faults, types };
   }

@@ -3,8 +3,8 @@
  * Reviews the files that a server loads by itself: edits without a cluster, and the revision that replaces its own
  * files when it joins one. Later revisions were reviewed before they were made.
  *
- * The watcher is often faster than the operator, whose reload then finds no change. So the harms of the last edit of
- * each file are kept until a reload has reported them.
+ * The watcher is often faster than the operator, whose reload then finds no change. So harms are kept for a while,
+ * until a reload has reported them.
  */
 import { reasonOf } from "../base/reason.ts";
 import { presentHealth } from "../control/lost-addresses.ts";
@@ -16,9 +16,11 @@ import { zoneChanges } from "../resource/changes.ts";
 import type { DesiredState } from "../resource/types.ts";
 import { ownersToKnow, reviewAddresses } from "../review/addresses.ts";
 import { servedNames } from "../review/served-names.ts";
-import { reviewBuilt } from "../review/versions.ts";
+import { reviewBuilt, typesInTable } from "../review/versions.ts";
 import { reviewZones } from "../review/zones.ts";
 import { unpackZone } from "../table/packed-zone.ts";
+import { currentRoot } from "../table/publish.ts";
+import { sourceZone } from "../table/zone-records.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { LastGood } from "../threads/messages.ts";
 
@@ -33,31 +35,36 @@ export interface EditReview {
   ofJoining(): readonly string[];
 }
 
-/** Files with harms that are kept until the next reload. */
-const FILES_MAX = 100;
-const CONFIGURATION = "";
+/** Lines of one report; of more the number is given. */
+const LINES_MAX = 100;
+/** Without any later harm. Milliseconds. */
+const KEPT_MS = 600_000;
 
 export function createEditReview(memory: Memory, log: Log, loop: () => Loop): EditReview {
-  /** By apex. */
-  const unreported = new Map<string, readonly string[]>();
+  let unreported = { lines: new Set<string>(), more: 0, at: 0 };
   let last: LastGood | undefined;
   let joining: readonly string[] = [];
   let isJoining = false;
   let running: Promise<unknown> = Promise.resolve();
   /** Whether a name that is no longer steered has records shows only when its zone is compiled. */
   let addresses: (() => readonly string[]) | null = null;
-  const keep = (key: string, harms: readonly string[], earlier: readonly string[] = []): void => {
-    if (earlier.length + harms.length === 0) return void unreported.delete(key);
-    if (unreported.size >= FILES_MAX) unreported.delete(unreported.keys().next().value!);
-    unreported.set(key, [...earlier, ...harms]);
-    if (last?.revision !== undefined) joining = [...joining, ...harms].slice(0, FILES_MAX);
-    for (const harm of harms) log.warn({ harm }, "the edited configuration does harm");
+  const keep = (harms: readonly string[]): void => {
+    for (const harm of harms) {
+      log.warn({ harm }, "the edited configuration does harm");
+      unreported.at = performance.now();
+      if (unreported.lines.size < LINES_MAX) unreported.lines.add(harm);
+      else unreported.more += 1;
+    }
+    if (last?.revision !== undefined) joining = [...joining, ...harms].slice(0, LINES_MAX);
+  };
+  const forget = (): void => {
+    unreported = { lines: new Set(), more: 0, at: 0 };
   };
   // A review that fails must not keep the files from being served.
   const fail = (error: unknown) => log.error({ reason: reasonOf(error) }, "the review has failed");
   const settle = (): void => {
     try {
-      if (addresses !== null) keep(CONFIGURATION, addresses(), unreported.get(CONFIGURATION));
+      if (addresses !== null) keep(addresses());
     } catch (error) {
       fail(error);
     }
@@ -78,7 +85,7 @@ export function createEditReview(memory: Memory, log: Log, loop: () => Loop): Ed
       settle();
       isJoining = loaded.revision !== undefined;
       const served = servedNames(memory);
-      keep(CONFIGURATION, reviewZones(before, changes, served));
+      keep(reviewZones(before, changes, served));
       const had = new Map(ownersToKnow(before, state).map((one) => [one, served.recordTypes(one)]));
       addresses = () =>
         reviewAddresses(
@@ -88,21 +95,25 @@ export function createEditReview(memory: Memory, log: Log, loop: () => Loop): Ed
           Date.now(),
         );
     },
-    edited({ apex, before: { views, header, policies }, built }) {
+    edited({ before: { views, header, policies }, built }) {
       if (last?.revision !== undefined && !isJoining) return;
-      const work = finishInSlices(reviewBuilt(views, header, policies, unpackZone(built)));
-      const done = work.then((harms) => keep(apex, harms), fail);
+      const next = unpackZone(built);
+      const inTable = (owner: Uint8Array) =>
+        typesInTable(views, sourceZone(views, currentRoot(memory.control), next.apex), owner);
+      const work = finishInSlices(reviewBuilt(views, header, policies, next, inTable));
+      const done = work.then(keep, fail);
       running = running.then(() => done);
     },
     tick() {
       if (addresses !== null && loop().serving.awaited() !== "job") settle();
+      if (unreported.lines.size > 0 && performance.now() > unreported.at + KEPT_MS) forget();
     },
     async take() {
       settle();
       await running;
-      const all = [...new Set([...unreported.values()].flat())];
-      unreported.clear();
-      return all;
+      const { lines, more } = unreported;
+      forget();
+      return more === 0 ? [...lines] : [...lines, `and ${more} more, which the log has`];
     },
     ofJoining: () => joining,
   };

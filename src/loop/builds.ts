@@ -188,7 +188,7 @@ function reportEdit(s: RowParts, { apex, files }: CompiledZone, built: ReadyZone
   if (readBefore === undefined || sameFiles(readBefore, files)) return;
   const served = s.table.zoneOf(apex);
   if (served === null || served.header.negativeSoa.length === 0) return;
-  s.onEdited?.({ apex, before: { ...served, header: sourceOf(served.header) }, built });
+  s.onEdited?.({ before: { ...served, header: sourceOf(served.header) }, built });
 }
 
 function blockedBy({ now }: RowParts, { blocked }: Work, result: CompiledZone): Blocked | null {

@@ -34,7 +34,6 @@ export interface Surroundings {
 }
 
 export interface EditedZone {
-  readonly apex: string;
   /** Valid during the call only. */
   readonly before: ZoneInForce;
   readonly built: ReadyZone;

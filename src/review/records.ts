@@ -1,20 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The harms of a change of records: names, address families and chains of trust that end. */
 import { Type } from "../dns/iana.ts";
-import { nameToText } from "../dns/names.ts";
+import { isSubdomain, lowerName, nameToText, parentName } from "../dns/names.ts";
 import type { ZoneDiff } from "../zone/diff.ts";
 import { rrsetKey } from "../zone/records.ts";
 
 /** Names in one line. */
 const NAMED_MAX = 3;
-const UNDERSCORE = 0x5f;
+const [UNDERSCORE, ASTERISK] = [0x5f, 0x2a];
 
 /** The target of these is taken to have addresses. */
 export const isPointer = (type: number): boolean => type === Type.CNAME || type === Type.ALIAS;
 
+/** Of the records and policies of a name in lower case. */
+export type TypesAt = (owner: Uint8Array) => readonly number[];
+
+export const HIDDEN = "hidden by a new delegation";
+export const DANGLING = "all clients get no address, because the new target does not exist";
+
 export interface RecordReview {
   /** `gone`: types that the name has no more. `left`: those of its records and policies afterwards. */
   add(owner: Uint8Array, gone: readonly number[], left: readonly number[]): void;
+  note(owner: Uint8Array, harm: string): void;
   /** The same in whatever order the names came. */
   lines(): string[];
 }
@@ -22,14 +29,17 @@ export interface RecordReview {
 /** Names such as `_acme-challenge` come and go all the time, so their end is no harm. */
 export function createRecordReview(): RecordReview {
   const found = new Map<string, { first: string[]; count: number }>();
+  const note = (owner: Uint8Array, harm: string): void => {
+    const { first = [], count = 0 } = found.get(harm) ?? {};
+    const names = [...first, nameToText(owner)].sort().slice(0, NAMED_MAX);
+    found.set(harm, { first: names, count: count + 1 });
+  };
   return {
+    note,
     add(owner, gone, left) {
-      if (owner[1] === UNDERSCORE) return;
-      for (const harm of new Set(gone.flatMap((type) => harmOf(type, left) ?? []))) {
-        const { first = [], count = 0 } = found.get(harm) ?? {};
-        const names = [...first, nameToText(owner)].sort().slice(0, NAMED_MAX);
-        found.set(harm, { first: names, count: count + 1 });
-      }
+      if (owner[1] === UNDERSCORE && !gone.includes(Type.DS)) return;
+      for (const harm of new Set(gone.flatMap((type) => harmOf(type, left) ?? [])))
+        note(owner, harm);
     },
     lines: () =>
       Array.from(found, ([harm, { first, count }]) => {
@@ -39,12 +49,16 @@ export function createRecordReview(): RecordReview {
   };
 }
 
-/** `typesAfter`: of the records and policies that a name has afterwards. */
-export function reviewRecords(
-  { removed, added }: ZoneDiff,
-  typesAfter: (owner: Uint8Array) => readonly number[],
-): string[] {
-  const replaced = new Set(added.map(rrsetKey));
+export interface ChangedZone {
+  readonly apex: Uint8Array;
+  readonly typesAfter: TypesAt;
+  /** The names below one that becomes a delegation; null if they are in another zone already. */
+  below(cut: Uint8Array): Iterable<Uint8Array> | null;
+}
+
+export function reviewRecords({ removed, added }: ZoneDiff, zone: ChangedZone): string[] {
+  const { apex, typesAfter } = zone;
+  const [old, replaced] = [new Set(removed.map(rrsetKey)), new Set(added.map(rrsetKey))];
   const gone = removed.filter((set) => !replaced.has(rrsetKey(set)));
   const review = createRecordReview();
   for (const sets of Map.groupBy(gone, ({ owner }) => nameToText(owner)).values()) {
@@ -55,7 +69,41 @@ export function reviewRecords(
       typesAfter(owner),
     );
   }
+  for (const { owner, type, rdatas } of added) {
+    const had = (one: number): boolean => old.has(rrsetKey({ owner, type: one }));
+    if (isPointer(type) && WITH_ADDRESS.some(had) && isMissing(rdatas[0]!, apex, typesAfter))
+      review.note(owner, DANGLING);
+    const below = type === Type.NS && !had(type) && owner.length > apex.length && zone.below(owner);
+    for (const name of below ? [owner, ...below] : [])
+      if (typesAfter(name).some(isAnswer)) review.note(name, HIDDEN);
+  }
   return review.lines();
+}
+
+export const WITH_ADDRESS: readonly number[] = [Type.A, Type.AAAA, Type.CNAME, Type.ALIAS];
+
+/** No part of a delegation. */
+export const isAnswer = (type: number): boolean =>
+  ![Type.NS, Type.DS, Type.NSEC, Type.RRSIG].some((one) => one === type);
+
+/** At or below a zone cut. */
+export function isDelegated(owner: Uint8Array, apex: Uint8Array, typesAt: TypesAt): boolean {
+  for (let name = owner; name.length > apex.length; name = parentName(name)!)
+    if (typesAt(name).includes(Type.NS)) return true;
+  return false;
+}
+
+/** Whether the zone is sure to have no answer for a name. */
+export function isMissing(target: Uint8Array, apex: Uint8Array, typesAt: TypesAt): boolean {
+  let name = lowerName(target);
+  if (!isSubdomain(name, apex) || typesAt(name).length > 0 || isDelegated(name, apex, typesAt))
+    return false;
+  while (name.length > apex.length) {
+    name = parentName(name)!;
+    const wildcard = new Uint8Array([1, ASTERISK, ...name]);
+    if (typesAt(wildcard).length > 0 || typesAt(name).includes(Type.DNAME)) return false;
+  }
+  return true;
 }
 
 function harmOf(gone: number, left: readonly number[]): string | null {

@@ -7,15 +7,9 @@ import { findZoneHeader } from "../table/find-zone.ts";
 import { currentRoot } from "../table/publish.ts";
 import type { TableViews } from "../table/reader.ts";
 import { readNames } from "../table/shard-nodes.ts";
-import {
-  ownerShard,
-  servedZone,
-  sourceZone,
-  type ZonePlace,
-  zoneNode,
-} from "../table/zone-records.ts";
+import { servedZone, sourceZone, type ZonePlace, zoneNode } from "../table/zone-records.ts";
 import type { RecordTypes } from "./addresses.ts";
-import { typesIn } from "./versions.ts";
+import { typesInTable } from "./versions.ts";
 
 export interface ServedNames {
   /** What another zone answers at or below this name, and a zone of this name would hide; null for nothing. */
@@ -23,6 +17,8 @@ export interface ServedNames {
   /** By records of its own, not by a policy. */
   hasAddress(owner: string, family: "A" | "AAAA"): boolean;
   readonly recordTypes: RecordTypes;
+  /** Of a name that is to become a zone: its types in the signed zone above it; null without one. */
+  inSignedParent(apex: string): readonly number[] | null;
   /** With keys of Azimuth. */
   isSigned(apex: string): boolean;
 }
@@ -63,8 +59,14 @@ export function namesAtRoot(table: TableViews, root: number): ServedNames {
       const owner = nameFromText(text);
       const zone = zoneOf(owner);
       if (owner === null || zone === null) return null;
-      const shard = { views: table, ref: zone.shardRefs[ownerShard(zone, owner)]! };
-      return typesIn(shard, { apex: zone.apex, policies: zone.aliases }, owner).records;
+      return typesInTable(table, zone, owner).records;
+    },
+    inSignedParent(apex) {
+      const top = nameFromText(apex)!;
+      const parent = zoneOf(parentName(top));
+      if (parent === null || !servedZone(table, root, parent.apex)?.signed) return null;
+      const { records, isDelegated } = typesInTable(table, parent, top);
+      return isDelegated && !records.includes(Type.NS) ? null : records;
     },
     isSigned(apex) {
       const zone = root === 0 ? null : servedZone(table, root, nameFromText(apex)!);

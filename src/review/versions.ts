@@ -1,25 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The harms of another version of a whole zone, as from an edited file. Only types are compared, and no record
- * is unpacked. What a policy gave before is judged by its plans (addresses.ts).
+ * The harms of another version of a whole zone, as from an edited file. Only types and the targets of aliases
+ * are compared. What a policy gave before is judged by its plans (addresses.ts).
  */
-import { isHidden } from "../base/alias-id.ts";
+import { aliasOf } from "../base/alias-id.ts";
 import { compareOctets } from "../base/octets.ts";
 import { Type } from "../dns/iana.ts";
-import { RRSET_FLAG_STEERED } from "../layout/gen/enums.ts";
+import { equalName, nameFromText } from "../dns/names.ts";
+import { NODE_FLAG_CUT, NODE_FLAG_OCCLUDED, RRSET_FLAG_STEERED } from "../layout/gen/enums.ts";
 import * as layout from "../layout/gen/table.ts";
 import { type BuiltZone, shardOctets } from "../table/build-zone.ts";
 import { DIGEST_SIZE } from "../table/digest.ts";
 import { type TableViews, viewsOf } from "../table/reader.ts";
-import { findNode, readNames } from "../table/shard-nodes.ts";
+import { findNode, readNames, readRRset } from "../table/shard-nodes.ts";
 import type { ZoneHeader } from "../table/table-image.ts";
-import { ownerShard } from "../table/zone-records.ts";
-import { createRecordReview } from "./records.ts";
+import { ownerShard, type ZonePlace } from "../table/zone-records.ts";
+import {
+  createRecordReview,
+  DANGLING,
+  HIDDEN,
+  isAnswer,
+  isMissing,
+  WITH_ADDRESS,
+} from "./records.ts";
 
 export interface NameTypes {
   /** Of its records, with ALIAS. */
   readonly records: readonly number[];
   readonly steered: readonly number[];
+  /** Of its CNAME or ALIAS. */
+  readonly target: Uint8Array | null;
+  /** At or below a zone cut. */
+  readonly isDelegated: boolean;
 }
 
 export interface Shard {
@@ -42,6 +54,7 @@ export function* reviewVersion(
 ): Generator<void, string[]> {
   const { apex } = before;
   const review = createRecordReview();
+  const typesAfter = (owner: Uint8Array) => allOf(after(owner));
   for (const shard of before.shards) {
     for (const labels of readNames(shard.views, shard.ref)) {
       const owner = new Uint8Array(labels.length + apex.length);
@@ -50,20 +63,35 @@ export function* reviewVersion(
       const [was, is] = [typesIn(shard, before, owner), after(owner)];
       const isNewlySteered = was.steered.length === 0 && is.steered.length > 0;
       const gone = was.records.filter((type) => !is.records.includes(type));
-      if (gone.length > 0 && !isNewlySteered)
-        review.add(owner, gone, [...is.records, ...is.steered]);
+      if (gone.length > 0 && !isNewlySteered) review.add(owner, gone, allOf(is));
+      if (
+        is.isDelegated &&
+        !was.isDelegated &&
+        allOf(was).some(isAnswer) &&
+        allOf(is).some(isAnswer)
+      )
+        review.note(owner, HIDDEN);
+      if (is.target === null || (was.target !== null && equalName(was.target, is.target))) continue;
+      const hadAddress = allOf(was).some((type) => WITH_ADDRESS.includes(type));
+      if (hadAddress && isMissing(is.target, apex, typesAfter)) review.note(owner, DANGLING);
     }
     yield;
   }
   return review.lines();
 }
 
-/** The shards in which `built` differs are copied at once, so the table may change during the review. */
+const allOf = ({ records, steered }: NameTypes): readonly number[] => [...records, ...steered];
+
+/**
+ * The shards in which `built` differs are copied at once, so the table may change during the review. `built` may lack
+ * the others: `inTable` is asked for their names.
+ */
 export function reviewBuilt(
   views: TableViews,
   header: ZoneHeader,
   policies: readonly string[],
   built: BuiltZone,
+  inTable: (owner: Uint8Array) => NameTypes,
 ): Generator<void, string[]> {
   const [old, next] = [header.shardDigests, built.shards.digests];
   const isSame = (at: number): boolean =>
@@ -76,25 +104,48 @@ export function reviewBuilt(
   return reviewVersion({ apex: built.apex, shards, policies }, (owner) => {
     const i = ownerShard(built, owner);
     opened[i] ??= { views: viewsOf(shardOctets(built.shards, i)), ref: 0 };
-    return typesIn(opened[i], built, owner);
+    return opened[i].views.u8.length === 0 ? inTable(owner) : typesIn(opened[i], built, owner);
   });
 }
 
-export function typesIn(
+function typesIn(
   { views, ref: shard }: Shard,
   { apex, policies }: Omit<ZonePart, "shards">,
   owner: Uint8Array,
 ): NameTypes {
   const at = findNode(views, shard, apex, owner);
   const [records, steered]: [number[], number[]] = [[], []];
-  for (let i = 0; at !== 0 && i < views.u8[at + layout.NODE_RRSET_COUNT]!; i += 1) {
+  if (at === 0) return NO_NAME;
+  let target: Uint8Array | null = null;
+  for (let i = 0; i < views.u8[at + layout.NODE_RRSET_COUNT]!; i += 1) {
     const ref = at + layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
     const type = views.u16[(ref + layout.RRSET_REF_TYPE) >> 1]!;
     const data = views.u32[(ref + layout.RRSET_REF_DATA) >> 2]!;
-    if ((views.u16[(ref + layout.RRSET_REF_FLAGS) >> 1]! & RRSET_FLAG_STEERED) === 0)
-      records.push(type);
-    else if (isHidden(policies?.[data] ?? "")) records.push(Type.ALIAS);
-    else steered.push(type);
+    const isSteered = (views.u16[(ref + layout.RRSET_REF_FLAGS) >> 1]! & RRSET_FLAG_STEERED) !== 0;
+    const alias = isSteered ? aliasOf(policies?.[data] ?? "") : null;
+    if (alias) target = nameFromText(alias.target);
+    else if (type === Type.CNAME && !isSteered)
+      target = readRRset(views, shard + data, owner, apex).rdatas[0]!;
+    (isSteered && !alias ? steered : records).push(alias ? Type.ALIAS : type);
   }
-  return { records, steered };
+  const flags = views.u16[(at + layout.NODE_FLAGS) >> 1]!;
+  return {
+    records,
+    steered,
+    target,
+    isDelegated: (flags & (NODE_FLAG_CUT | NODE_FLAG_OCCLUDED)) !== 0,
+  };
+}
+
+const NO_NAME: NameTypes = { records: [], steered: [], target: null, isDelegated: false };
+
+/** A name of a zone in the table. */
+export function typesInTable(
+  views: TableViews,
+  zone: ZonePlace | null,
+  owner: Uint8Array,
+): NameTypes {
+  if (zone === null) return NO_NAME;
+  const shard = { views, ref: zone.shardRefs[ownerShard(zone, owner)]! };
+  return typesIn(shard, { apex: zone.apex, policies: zone.aliases }, owner);
 }

@@ -4,6 +4,7 @@
 import { addressFromText } from "../base/address.ts";
 import { listText } from "../base/list-text.ts";
 import type { ListChanges } from "../base/sorted-list.ts";
+import { Type } from "../dns/iana.ts";
 import { nameToText } from "../dns/names.ts";
 import { zoneAt } from "../resource/changes.ts";
 import type { AccessRule, DesiredState, Zone } from "../resource/types.ts";
@@ -32,6 +33,17 @@ export function reviewZones(
   }
   const others = [...zonesBy].map(([harm, zones]) => `${listText(zones, NAMED_MAX)}: ${harm}`);
   return [...endedZones(removed), ...hiding, ...others];
+}
+
+/** Warnings for a new zone whose parent is on this server. They are no harms: the parent may be changed next. */
+export function trustWarnings(apex: string, isSigned: boolean, served: ServedNames): string[] {
+  const types = served.inSignedParent(apex);
+  if (types === null) return [];
+  if (!types.includes(Type.NS))
+    return [`${apex}: validators reject it until its signed parent has a delegation`];
+  return types.includes(Type.DS) && !isSigned
+    ? [`${apex}: validators reject it, because it is not signed and its parent has a DS`]
+    : [];
 }
 
 export function endedZones(apexes: readonly string[]): string[] {

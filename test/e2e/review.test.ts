@@ -113,6 +113,17 @@ test("the review of one server", async (t) => {
     }
   });
 
+  await t.test(
+    "a new target is looked for in the unchanged parts of a large zone too",
+    async () => {
+      const hosts = Array.from({ length: 5000 }, (_, i) => `h${i} A 192.0.2.1`).join("\n");
+      for (const [i, target] of ["h1", "h2", "h3", "h4", "none"].entries()) {
+        site.write("zone", zoneText(200 + i, hosts, `www CNAME ${target}`));
+        assert.equal(/does not exist/.test(await run("reload")), target === "none");
+      }
+    },
+  );
+
   await t.test("a change of records gets the findings of check, but not the old ones", async () => {
     await run("record set api.example old CNAME ns.invalid.");
     assert.match(

@@ -20,6 +20,7 @@ const LINES = [
   "old TXT x",
   "sub NS ns.invalid.",
   `sub DS 1 13 2 ${"ab".repeat(32)}`,
+  "ftp CNAME www",
 ];
 const ACCESS = {
   allowTransfer: ["192.0.2.0/24"],
@@ -38,7 +39,7 @@ const sections = () => ({
   },
 });
 
-/** `line` goes from a.zone, and `edit` changes the configuration. `command` does the same by API, to `api` for b. */
+/** `line` goes from a.zone, `more` comes, and `edit` changes the configuration. `command` does the same by API, to `api` for b. */
 const HARMS = [
   {
     finding: "www.a.example.: all clients get no IPv6 address",
@@ -54,6 +55,17 @@ const HARMS = [
     finding: "sub.a.example.: the zone stops validating without its DS",
     line: 4,
     command: "record remove a.example sub DS",
+  },
+  {
+    finding: "www.a.example.: hidden by a new delegation",
+    more: "www NS ns.invalid.",
+    command: "record set a.example www NS ns.invalid.",
+  },
+  {
+    finding: "ftp.a.example.: all clients get no address, because the new target does not exist",
+    line: 5,
+    more: "ftp CNAME none",
+    command: "record set a.example ftp CNAME none.a.example.",
   },
   {
     finding: "cdn.a.example.: all clients get no IPv6 address",
@@ -84,12 +96,15 @@ const HARMS = [
 
 let serial = 1;
 
-function filesOf({ line = -1, edit = (_) => {} }, node?: object): Record<string, string> {
+function filesOf(
+  { line = -1, more = "", edit = (_) => {} },
+  node?: object,
+): Record<string, string> {
   const all = sections();
   edit(all);
   serial += 1;
   return {
-    "a.zone": zoneText(serial, ...LINES.filter((_, i) => i !== line)),
+    "a.zone": zoneText(serial, ...LINES.filter((_, i) => i !== line), more),
     "b.zone": zoneText(1),
     "azimuth.yaml": stringify({ node, ...all }),
   };
@@ -138,7 +153,7 @@ test("one server: commands, UPDATE, the API of PowerDNS, edited files and restor
   for (const [i, harm] of HARMS.entries()) {
     const { finding, command, line } = harm;
     names(await run(`${command} --dry-run`), finding.replace(/^b\./, "api."), command);
-    if (line !== undefined) {
+    if (line !== undefined && harm.more === undefined) {
       const [label, type] = LINES[line].split(" ");
       await logged(finding, () => dynamicZone(at, "a").update(`${label} 0 ANY ${type}`));
       const rrsets = [{ name: `${label}.a.example.`, type, changetype: "DELETE" }];
@@ -159,6 +174,7 @@ test("one server: commands, UPDATE, the API of PowerDNS, edited files and restor
   await server.ended;
   for (const [i, { finding }] of HARMS.entries())
     names(await run(`restore ${i}.tar --force --dry-run`), finding, "restore");
+  site.replace("azimuth.yaml", "oops: [");
   assert.deepEqual((await run("restore same.tar --force")).match(/^azimuth: .*/gm), [
     "azimuth: late.api.example.: no records are left",
   ]);
@@ -233,7 +249,7 @@ test("a cluster: apply, rollout, REST, rollback, joining, and the way back from 
     names(await on("audit --json"), harm.finding, "audit");
   }
 
-  const [records, ...others] = [HARMS[0], HARMS[3], HARMS[5]];
+  const [records, ...others] = [HARMS[0], HARMS[5], HARMS[7]];
   write(filesOf({ line: records.line, edit: (all) => others.map(({ edit }) => edit(all)) }));
   await on("apply azimuth.yaml --yes");
   cluster.start("ns2");
@@ -244,4 +260,30 @@ test("a cluster: apply, rollout, REST, rollback, joining, and the way back from 
   site.replace("a.zone", readFileSync(site.path("a.zone"), "utf8").replace("old TXT x", ""));
   names(await on("apply azimuth.yaml --yes", 1, "ns2"), HARMS[1].finding, "requireForce");
   await on("apply azimuth.yaml --yes --force", 0, "ns2");
+});
+
+test("signing: a rollback that ends it, and new zones that validators would reject", async (t) => {
+  const { site, run } = open(t);
+  const more = () => ["requireForce: true", "signing: { secretFile: ../secret }"];
+  const cluster = await createCluster({ folder: site.path("servers"), names: ["ns1"], more });
+  site.atEnd(cluster.endAll);
+  writeFileSync(site.path("servers/secret"), UPDATE_SECRET, { mode: 0o600 });
+  const on = (words: string, code = 0) => run(`${words} -c ${cluster.config("ns1")}`, code);
+  cluster.start("ns1");
+  await cluster.until("ns1", isWhole);
+  site.write("a.zone", zoneText(1, ...LINES));
+  site.write("b.zone", zoneText(1));
+  for (const dnssec of ["off", "on"]) {
+    site.replace("azimuth.yaml", stringify({ zones: { "a.example": { file: "a.zone", dnssec } } }));
+    await on("apply azimuth.yaml --yes");
+  }
+  assert.match(await on("rollback 1 --yes", 1), /a.example.: the parent is asked to remove the DS/);
+  assert.match(
+    await on("zone add new.a.example --file b.zone"),
+    /until its signed parent has a delegation/,
+  );
+  assert.match(
+    await on("zone add sub.a.example --file b.zone"),
+    /not signed and its parent has a DS/,
+  );
 });

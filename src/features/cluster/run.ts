@@ -330,6 +330,11 @@ export async function watch(context: ClusterContext, revision: number): Promise<
   for (const line of [...obstacleLines(cluster, revision), ...differenceLines(cluster)]) {
     terminal.err(`azimuth: ${printable(line)}\n`);
   }
+  // The review before the first revision knows the records of one server only.
+  for (const { name, report } of revision === 1 ? cluster.members : []) {
+    for (const harm of name === cluster.name ? [] : (report?.ended ?? []))
+      terminal.err(`azimuth: warning: ${printable(`on ${name}, ${harm}`)}\n`);
+  }
   const states = statesOf(cluster);
   return states.has("refuses") || states.has("pending") ? exitCodes.NEGATIVE : exitCodes.GOOD;
 }

@@ -17,6 +17,7 @@ import { readTable } from "../../dataplane/saved/read-table.ts";
 import { SAVED_TABLE_NAME } from "../../dataplane/saved/saved-name.ts";
 import { withLookups } from "../../desired/stored-lookups.ts";
 import { withStored } from "../../desired/stored-steering.ts";
+import { readLastGood } from "../../reload/last-good.ts";
 import { zoneAt, zoneChanges } from "../../resource/changes.ts";
 import { isPrimary } from "../../resource/roles.ts";
 import type { DesiredState, Zone } from "../../resource/types.ts";
@@ -31,6 +32,7 @@ import type { LastGood } from "../../threads/messages.ts";
 import { readArchive } from "./archive.ts";
 import type { Placement } from "./unpack.ts";
 
+const LINES_MAX = 100;
 const ALL_UP: PresentHealth = { statusOf: () => "up", forced: [] };
 
 /** Nothing on a new machine. */
@@ -41,8 +43,9 @@ export async function reviewRestore(
 ): Promise<readonly string[]> {
   if (!statSync(join(stateFolder, SAVED_TABLE_NAME), { throwIfNoEntry: false })) return [];
   const options = { defaultCountryFile: defaultCountryFile() };
-  const { value: present } = loadConfig(config, options);
-  if (present === null || present.node.cluster) return [];
+  const present = loadConfig(config, options).value ?? readLastGood(stateFolder, config);
+  if (present === null) throw new Error("there is no good configuration to compare it with");
+  if (present.node.cluster) return [];
   const memory = createMemory(present.node.limits.tableMiB);
   const root = readTable(memory, stateFolder).header?.root;
   if (root === undefined) return [];
@@ -65,7 +68,9 @@ export async function reviewRestore(
     const states = [stateOf(present, stateFolder), stateOf(restored, backup)] as const;
     const written = new Set(targets.values());
     const sources = { folders: [stateFolder, backup], written, copyOf } as const;
-    return compare({ views: memory.table, root }, states, sources);
+    const harms = compare({ views: memory.table, root }, states, sources);
+    const more = harms.length - LINES_MAX;
+    return more > 0 ? [...harms.slice(0, LINES_MAX), `and ${more} more`] : harms;
   } finally {
     scratch.remove();
   }

@@ -107,8 +107,13 @@ export function evaluateChange(
   const soa = diff.added.find(({ type }) => type === Type.SOA);
   const changed = withoutSerial(diff);
   const typesAfter = (owner: Uint8Array) => [...after.types(owner), ...steering.typesOf(owner)];
+  // Without a node there is nothing below, and the zone need not be searched.
+  const below = (cut: Uint8Array) =>
+    setting.isZone(cut) || !stored.hasNode(cut) ? null : view.below(cut);
   const harms =
-    request.author && changed.removed.length > 0 ? reviewRecords(changed, typesAfter) : [];
+    request.author && !isPlain(changed)
+      ? reviewRecords(changed, { apex: view.apex, typesAfter, below })
+      : [];
   if (harms.length > 0 && request.refusesHarm && !request.dryRun)
     return { ...refuse(Rcode.REFUSED, NEEDS_FORCE), warnings: harms };
   // An UPDATE has no room for them in its reply.

@@ -13,7 +13,7 @@ import { countNames, namesAt, namesIn } from "../../resource/steered-names.ts";
 import type { Zone } from "../../resource/types.ts";
 import { NEEDS_FORCE } from "../../review/records.ts";
 import { servedNames } from "../../review/served-names.ts";
-import { reviewZones } from "../../review/zones.ts";
+import { reviewZones, trustWarnings } from "../../review/zones.ts";
 import {
   type FormerResource,
   formerNotes,
@@ -63,7 +63,11 @@ export function reviewTurn(
   const isPromoted = before && after && !isPrimary(before) && isPrimary(after);
   if (isPromoted && sets === undefined && !loop.core.zones.get(apex)?.inForce)
     harms.push(`${apex}: all names are denied, because no records have come from its primaries`);
-  if (harms.length === 0 || !refusesHarm || dryRun) return harms;
+  const isNewPrimary = before === undefined && after !== undefined && isPrimary(after);
+  const mayBeSigned =
+    (after?.dnssec ?? "off") !== "off" || sets?.some(({ type }) => type === Type.DNSKEY) === true;
+  const warnings = isNewPrimary ? trustWarnings(apex, mayBeSigned, served) : [];
+  if (harms.length === 0 || !refusesHarm || dryRun) return [...harms, ...warnings];
   return refused(
     NEEDS_FORCE,
     harms.map((detail) => ({ field: "force", detail })),

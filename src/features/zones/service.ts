@@ -20,6 +20,7 @@ import { isSecondary } from "../../resource/roles.ts";
 import { namesIn } from "../../resource/steered-names.ts";
 import type { SteeredName } from "../../resource/types.ts";
 import { TEMPLATE_TTL_SECS } from "../../resource/zone-settings.ts";
+import { DANGLING } from "../../review/records.ts";
 import type { Lag } from "../../store/progress.ts";
 import { zoneScope } from "../../store/zone-rows.ts";
 import { serialAdd } from "../../zone/serial.ts";
@@ -171,7 +172,10 @@ export const service = defineService("zones", (host): ZoneService => {
         author: { by: change.by },
         ...change,
       });
-      const failing = done.outcome === "done" ? failingAliases(host, zone, change) : [];
+      const failing =
+        done.outcome === "done" && !done.warnings?.some((one) => one.endsWith(DANGLING))
+          ? failingAliases(host, zone, change)
+          : [];
       return failing.length === 0
         ? done
         : { ...done, warnings: [...(done.warnings ?? []), ...failing] };

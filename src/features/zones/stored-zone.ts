@@ -28,7 +28,7 @@ import {
 import type { TableViews } from "../../table/reader.ts";
 import { readNames } from "../../table/shard-nodes.ts";
 import type { ZoneHeader } from "../../table/table-image.ts";
-import { wholeNode, zoneRRsets } from "../../table/zone-records.ts";
+import { wholeNode, zoneNode, zoneRRsets } from "../../table/zone-records.ts";
 import type { UpdateView } from "../../transfer/update.ts";
 import type { ZoneDiff } from "../../zone/diff.ts";
 import type { RRset } from "../../zone/records.ts";
@@ -41,6 +41,8 @@ export interface StoredZone extends UpdateView {
   serial(): number;
   /** No fewer than its different ALIAS records, but for those that the table does not have yet. */
   aliasesAtMost(): number;
+  /** Whether the table has this name, or names below it. */
+  hasNode(owner: Uint8Array): boolean;
   /** All RRsets. Like `below`, it reads the whole zone. */
   all(): Iterable<RRset>;
   /** The result depends on the serial, and so on every change of the zone. */
@@ -99,6 +101,7 @@ export function openStoredZone(input: StoredZoneInput): StoredZone {
     types: (name) => [...at(name, Type.ANY).now.keys()],
     serial: () => soaSerial(at(apex, Type.SOA).now.get(Type.SOA)!.rdatas[0]!),
     aliasesAtMost: () => (header.aliases?.length ?? 0) / ALIAS_TYPES.length + aliasesAdded,
+    hasNode: (owner) => zoneNode(table, header, owner) !== null,
     *below(top) {
       readWhole();
       const isBelow = (name: Uint8Array): boolean =>
