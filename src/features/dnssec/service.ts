@@ -69,7 +69,12 @@ export const service = defineService("dnssec", (host): DnssecService => {
     return held !== null || isOurs ? WAIT : PLAIN;
   };
   signing.use(orderOf, {
-    areAwaited: (apex) => dnssec?.orders.awaitsKeys(apex) === true,
+    areAwaited(apex) {
+      if (dnssec !== null) return dnssec.orders.awaitsKeys(apex);
+      // The first zone that is to be signed waits for the import too.
+      const zones = held !== null && configured !== null ? wanted(configured[1].zones) : null;
+      return zones !== null && (apex === undefined ? zones.size > 0 : zones.has(apex));
+    },
     whyUnsaved: () => dnssec?.stepper.unsavedKey() ?? null,
     missed: () => [...(dnssec?.orders.missed ?? [])],
     forgetMissed: () => dnssec?.orders.missed.clear(),
