@@ -21,6 +21,8 @@ export function progressOf(server: Server, revision: number): Progress {
   // With a reason it can be reached, but has the state of another cluster.
   if (role === "unreachable") return reasons.length === 0 ? "unreachable" : "refuses";
   if (server.revision < revision) return refused >= revision ? "refuses" : "pending";
+  // The report of its first revision comes a moment later, and says what that has ended.
+  if (revision > 0 && refused === 0 && report?.ownZones?.length) return "pending";
   const isPartial =
     report === undefined
       ? reasons.some((one) => EARLIER_REFUSAL.test(one))

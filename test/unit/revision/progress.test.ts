@@ -35,3 +35,8 @@ test("servers differ by drains of their own, unless all have the same", () => {
     ["sound", "unsettled", "sound"],
   );
 });
+
+test("a server that joins is awaited until it has reported on its first revision", () => {
+  const server = { revision: 1, reasons: [], report: { ...NO_REPORT, ownZones: ["a.example."] } };
+  assert.deepEqual([progressOf(server, 1), progressOf(server, 0)], ["pending", "serves"]);
+});
