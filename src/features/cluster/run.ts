@@ -11,6 +11,7 @@ import { hasError } from "../../base/faults.ts";
 import { revisionBefore } from "../../revision/changes.ts";
 import type {
   ClusterDocument,
+  ClusterMember,
   HistoryRow,
   RevisionFiles,
   RolloutDocument,
@@ -181,8 +182,7 @@ export function runMembership(
         await pause(POLL_MS);
         continue;
       }
-      for (const harm of removed ? [] : (member?.report?.ended ?? []))
-        terminal.err(`azimuth: warning: ${printable(`on ${name}, ${harm}`)}\n`);
+      if (!removed && member) printEnded(context, member);
       const lacks = !removed && isMember && progress !== "serves";
       if (context.json) terminal.out(jsonText({ server: name, role }));
       else if (!lacks) terminal.out(`${printable(serverText(name, removed, isDone))}\n`);
@@ -192,6 +192,12 @@ export function runMembership(
       return exitCodes.NEGATIVE;
     }
   });
+}
+
+/** What its first revision has ended of a server's own files. */
+function printEnded({ terminal }: ClusterContext, { name, report }: ClusterMember): void {
+  for (const harm of report?.ended ?? [])
+    terminal.err(`azimuth: warning: ${printable(`on ${name}, ${harm}`)}\n`);
 }
 
 function serverText(name: string, removed: boolean, isDone: boolean): string {
@@ -331,9 +337,8 @@ export async function watch(context: ClusterContext, revision: number): Promise<
     terminal.err(`azimuth: ${printable(line)}\n`);
   }
   // The review before the first revision knows the records of one server only.
-  for (const { name, report } of revision === 1 ? cluster.members : []) {
-    for (const harm of name === cluster.name ? [] : (report?.ended ?? []))
-      terminal.err(`azimuth: warning: ${printable(`on ${name}, ${harm}`)}\n`);
+  for (const member of revision === 1 ? cluster.members : []) {
+    if (member.name !== cluster.name) printEnded(context, member);
   }
   const states = statesOf(cluster);
   return states.has("refuses") || states.has("pending") ? exitCodes.NEGATIVE : exitCodes.GOOD;

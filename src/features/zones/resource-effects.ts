@@ -2,15 +2,16 @@
 /** What the creation, change or deletion of a zone does beyond its own rows: its harms, and its entry in the history. */
 
 import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
-import { Type, typeNumber } from "../../dns/iana.ts";
+import { Type } from "../../dns/iana.ts";
 import { nameFromText, nameToText } from "../../dns/names.ts";
 import type { Host } from "../../host/service.ts";
 import { refuseWrite } from "../../http/rights.ts";
 import { keyText, NO_OVERRIDES } from "../../resource/overlay/keys.ts";
 import { writtenName } from "../../resource/overlay/view.ts";
 import { isPrimary } from "../../resource/roles.ts";
-import { countNames, namesAt, namesIn } from "../../resource/steered-names.ts";
+import { countNames, namesIn } from "../../resource/steered-names.ts";
 import type { Zone } from "../../resource/types.ts";
+import { steeredTypes } from "../../review/addresses.ts";
 import { NEEDS_FORCE } from "../../review/records.ts";
 import { servedNames } from "../../review/served-names.ts";
 import { reviewZones, trustWarnings } from "../../review/zones.ts";
@@ -114,10 +115,7 @@ function recordsOf(
   const withSerial = (set: RRset): RRset =>
     set.type === Type.SOA ? { ...set, rdatas: [soaWithSerial(set.rdatas[0]!, serial)] } : set;
   const rests = ({ owner, type }: RRset): boolean =>
-    isSteeredAway(
-      namesAt(steered, nameToText(owner)).flatMap(({ types }) => types.map(typeNumber)),
-      type,
-    );
+    isSteeredAway(steeredTypes({ steered }, nameToText(owner)), type);
   const sets = Iterator.from(all).filter((set) => set.rdatas.length > 0 && !rests(set));
   return Array.from(sets.take(NEW_RECORDS_MAX + 1), withSerial);
 }

@@ -79,9 +79,11 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
   const zones = await inThread(host, changes, nextZones(host, changed, next, steering));
   if (zones.missing.length > 0) return { ...NOTHING, missing: zones.missing };
   const harms = [...(next ? await zoneHarms(host, next) : []), ...zones.harms];
-  const losses = steering ? lossesOf(host, steering, next!, zones) : [];
+  // An exported zone that the files lack returns to the API, and keeps its names.
+  const withApi = next && host.storedZones.preview(next.state).state;
+  const losses = steering && withApi ? lossesOf(host, steering, withApi, zones) : [];
   const refused = loaded.node.requireForce ? [...harms, ...losses] : [];
-  const overridden = [...lostRows(host, changed, next), ...(effects?.overridden ?? [])];
+  const overridden = [...lostRows(host, changed, withApi), ...(effects?.overridden ?? [])];
   return {
     overridden: firstOf([...overridden, ...zones.overridden]),
     broken: firstOf([...refused, ...(effects?.broken ?? [])]),
@@ -155,11 +157,9 @@ async function zoneHarms(host: Previewer, { state }: NextRevision): Promise<read
   return [...own, ...others];
 }
 
-function lossesOf(host: Host, steering: States, next: NextRevision, { types }: RevisionZones) {
+function lossesOf(host: Host, steering: States, state: DesiredState, { types }: RevisionZones) {
   const [before, after] = steering.map(host.composer.preview);
   const { recordTypes } = servedNames(host.memory);
-  // The names of an exported zone that returns to the API stay.
-  const { state } = host.storedZones.preview(next.state);
   const typesAfter = (owner: string) =>
     types.get(owner) ?? (zoneAbove(state, owner) ? recordTypes(owner) : []);
   return reviewAddresses(
@@ -173,9 +173,8 @@ function lossesOf(host: Host, steering: States, next: NextRevision, { types }: R
 function lostRows(
   host: Host,
   changed: readonly ChangedZone[],
-  next: NextRevision | null,
+  after: DesiredState | null,
 ): string[] {
-  const after = next && host.storedZones.preview(next.state).state;
   const hasRows = (apex: string): boolean =>
     host.store.reader.list(zoneScope(apex), RRSET_KEYS, { after: "", limit: 1 }).length > 0;
   return changed
