@@ -2,6 +2,7 @@
 /** Known queries to a whole server: its counters, its history over a restart, and its busiest names. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
 import { loadNative } from "../../src/dataplane/native.ts";
 import { countryMmdb, createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { askUdp, frame, openStream } from "../support/daemon-client.ts";
@@ -20,6 +21,9 @@ const sections = (node: object) => ({
   zones: { "example.org": { file: "org", steer: { www: "www" } } },
 });
 
+/** A thread takes one sample in 2 ms, and a name is listed only with several. A fast client would get too few. */
+const nextSample = () => pause(4);
+
 const names = (rows) => rows.map(({ name }) => name);
 
 for (const { plane, skip } of PLANES) {
@@ -31,12 +35,15 @@ for (const { plane, skip } of PLANES) {
     const get = async (path: string) => (await server.api(`/api/v1/${path}`)).body;
     await until("the history has begun", async () => (await get("traffic")).timesSecs.length > 0);
     await get("busiest");
-    for (let i = 0; i < 30; i += 1)
+    for (let i = 0; i < 30; i += 1) {
       await askUdp(server.v4, { name: "WWW.example.org.", type: "A" });
+      await nextSample();
+    }
     const stream = await openStream(server.v6);
     for (let i = 0; i < 30; i += 1) {
       stream.socket.write(frame({ name: "x.example.org.", type: "CAA" }));
       await stream.got(i + 1);
+      await nextSample();
     }
     stream.socket.destroy();
     await askUdp(server.v4, { name: "www.example.org.", type: "TYPE258" });
