@@ -318,6 +318,8 @@ export interface WantedZone {
   readonly steeredNames?: SteeredNames;
   /** Warnings refuse it, too. */
   readonly strict?: boolean;
+  /** Signatures and denials from its primaries are left out. */
+  readonly dropsSignatures?: true;
   /** It has no file. */
   readonly isFromStore?: true;
   /** The servers that queries for the zone are forwarded to. */

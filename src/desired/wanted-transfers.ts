@@ -49,6 +49,8 @@ function wantedZones(state: DesiredState, zones: Iterable<Zone>): readonly Wante
     steered: zone.steered.length > 0,
     ...(zone.steered.length > 0 ? { steeredNames: zone.steered } : {}),
     ...(zone.strict === true ? { strict: true } : {}),
+    ...(typeof zone.dnssec === "object" &&
+      zone.dnssec.replacesSignatures && { dropsSignatures: true as const }),
     ...(zone.isFromStore === true ? { isFromStore: true } : {}),
     ...(zone.forward === undefined ? {} : { forward: zone.forward }),
     flattened: isFlattened(zone) ? flatten(zone, choiceFor) : NOT_FLATTENED,

@@ -65,6 +65,7 @@ export function decodeSigning(id: string, fields: SigningFields, found: Findings
     parentCheckSecs: fields.parentCheckSecs,
     parents: addressesOf(fields.parents),
     providers: addressesOf(fields.providers),
+    ...(fields.replaceSignatures && { replacesSignatures: true }),
     ...(fields.imported && { awaitsImport: true }),
   };
   checkSigning(policy, found);

@@ -64,6 +64,12 @@ export const signingFields = z
       .describe(
         "The zones are signed already, and get their keys by `azimuth dnssec import`. Until then no key is made, and they are never served unsigned.",
       ),
+    replaceSignatures: z
+      .boolean()
+      .optional()
+      .describe(
+        "Secondary zones drop the signatures that their primaries send, and get their own. They are never served unsigned.",
+      ),
   })
   .meta({ description: "How zones are signed. A zone names it in `dnssec`." });
 

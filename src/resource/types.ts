@@ -492,6 +492,8 @@ export interface SigningPolicy {
   readonly providers: readonly string[];
   /** A zone gets no first keys, and is not served unsigned. */
   readonly awaitsImport?: true | undefined;
+  /** Those of a primary. A zone is not served unsigned. */
+  readonly replacesSignatures?: true | undefined;
 }
 
 /** What the SOA and NS records of a new zone are made from. */

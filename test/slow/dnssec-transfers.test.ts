@@ -175,3 +175,45 @@ test(
     assert.ok(serialOf(again) >= serialOf(changed));
   },
 );
+
+test("a secondary replaces the signatures of its primary, also after IXFR", options, async (t) => {
+  const [old, own] = [await freePort(), await freePort()];
+  const zone = { dnssec: "own", allowTransfer: ["127.0.0.1"] };
+  const primary = createSite(t, {
+    node: { listen: [`127.0.0.1:${old}`, "[::1]:0"] },
+    remotes: { next: { addresses: [`127.0.0.1:${own}`] } },
+    signing: { own: { denial: "nsec3", parents: [`127.0.0.1:${old}`] } },
+    zones: { [APEX]: { ...zone, file: "zone", notify: ["next"] } },
+  });
+  primary.write("zone", zoneText(1));
+  const first = await startTestDaemon(primary);
+  await until("it is signed", async () => has(/ RRSIG /)(await transferOf(old)));
+  const sections = (dnssec?: object) => ({
+    node: { listen: [`127.0.0.1:${own}`, "[::1]:0"] },
+    remotes: { old: { addresses: [`127.0.0.1:${old}`] } },
+    signing: { own: { parents: [`127.0.0.1:${old}`], ...dnssec } },
+    zones: { [APEX]: { ...zone, primaries: ["old"], dnssec: dnssec && "own" } },
+  });
+  const site = createSite(t, sections());
+  await startTestDaemon(site);
+  await until("it is served as it comes", async () => has(/ NSEC3 /)(await transferOf(own)));
+
+  const resigned = async (pattern: RegExp): Promise<void> => {
+    const lines = await until(`${pattern}`, async () => {
+      const now = await transferOf(own);
+      assert.ok(has(/ RRSIG SOA /)(now));
+      return has(pattern)(now) && now;
+    });
+    assert.ok(!has(/NSEC3/)(lines));
+    assert.equal(lines.filter((line) => / IN DNSKEY /.test(line)).length, 2);
+    await verify(site, lines);
+  };
+  site.configure(sections({ replaceSignatures: true }));
+  await resigned(/ IN NSEC /);
+  const wholes = async () =>
+    (await first.metrics()).get('azimuth_transfers_out_total{result="axfr"}');
+  const before = await wholes();
+  primary.replace("zone", zoneText(2, "new TXT edited"));
+  await resigned(/ TXT "edited"/);
+  assert.equal(await wholes(), before);
+});

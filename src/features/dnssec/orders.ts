@@ -6,7 +6,7 @@
  *   O1  A zone with a row is signed by that row, whatever the configuration says.
  *   O2  A zone that is served with our signatures is never served unsigned for lack of its row or keys.
  *   O3  A zone that was never signed waits for its first keys for FIRST_KEYS_MS at most, and is then
- *       served unsigned until it has them. One whose keys are to be imported is not served.
+ *       served unsigned until it has them. One that another server has signed is not served.
  *       Servers without keys do as their signer does.
  *   O4  One whose keys are being fetched waits as long, and is then blocked. A zone that waits holds up
  *       the change that it came with.
@@ -101,7 +101,8 @@ export function createOrders(sources: OrderSources): Orders {
       // O5
       const isOff =
         isKeyState(state) && state.phase === "off" && (state.isHandedOver || !wantsSigning(zone));
-      const isMoving = typeof zone.dnssec === "object" && zone.dnssec.awaitsImport;
+      const policy = typeof zone.dnssec === "object" ? zone.dnssec : null;
+      const isMoving = policy?.awaitsImport || policy?.replacesSignatures;
       if (!isOff && !keyring.isSigner()) {
         if (isOurs || isMoving || !sources.isUnsignedThere(apex)) return RECEIVE;
         // No report of a signer says whether it knows a member yet, so its keys get their time here too.
@@ -119,7 +120,10 @@ export function createOrders(sources: OrderSources): Orders {
       }
       const obstacle = stepper.obstacleOf(apex);
       const meanwhile: SigningOrder = isMoving
-        ? { kind: "blocked", fault: obstacle ?? notImported(apex) }
+        ? {
+            kind: "blocked",
+            fault: obstacle ?? (policy?.awaitsImport ? notImported : noKeysYet)(apex),
+          }
         : PLAIN;
       const order = obstacle === null ? waitOr(zone, meanwhile) : meanwhile;
       if (obstacle !== null || isMoving) for (const list of [expected, missed]) list.delete(apex);
@@ -145,6 +149,11 @@ export function createOrders(sources: OrderSources): Orders {
     awaitsKeys: (apex) => (apex === undefined ? expected.size > 0 : expected.has(apex)),
     forget,
   };
+}
+
+function noKeysYet(apex: string): Fault {
+  const detail = `${apex} has no keys yet, and is not served without signatures`;
+  return fault("DNSSEC_KEY_AWAITED", { file: "", line: 0, column: 0 }, detail);
 }
 
 function lostState(apex: string): Fault {

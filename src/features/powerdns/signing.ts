@@ -44,8 +44,8 @@ export function dnssecFor(host: Host, algorithm: number | null): string {
   const usual = usualPolicy(host) ?? DEFAULT_SIGNING;
   // The others are made for particular zones.
   const general = (host.configuration.desired().signing ?? []).filter(
-    ({ awaitsImport, parents, providers }) =>
-      !awaitsImport && parents.length + providers.length === 0,
+    ({ awaitsImport, replacesSignatures, parents, providers }) =>
+      !awaitsImport && !replacesSignatures && parents.length + providers.length === 0,
   );
   const found = [usual, ...general].find(
     (one) => algorithm === null || (one.algorithm ?? DEFAULT_ALGORITHM) === algorithm,

@@ -183,6 +183,8 @@ function take(s: State, zone: WantedZone): void {
   const primaries = primariesOf(context, zone);
   const known = zones.get(apex);
   const before = known?.zone.file === zone.file ? known : undefined;
+  // A version from before a start may have signatures too.
+  const needsWhole = zone.dropsSignatures !== before?.zone.dropsSignatures;
   let held = before;
   if (held === undefined || JSON.stringify(held.primaries) !== JSON.stringify(primaries)) {
     const machine = createSecondary(primaries.length, before?.machine ?? firstData(s, zone));
@@ -205,7 +207,7 @@ function take(s: State, zone: WantedZone): void {
   s.changed.add(apex);
   // The control thread may be a new one.
   if (s.kept.unsavedText(apex) !== null) reportVersion(s, apex);
-  step(s, held, { kind: "tick" });
+  step(s, held, needsWhole ? { kind: "asked", whole: true } : { kind: "tick" });
 }
 
 /**

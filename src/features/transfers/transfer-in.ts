@@ -35,6 +35,7 @@ import type { TransferRecord, TransferStep } from "../../transfer/receive.ts";
 import type { SecondaryReport, SoaTimes } from "../../transfer/secondary.ts";
 import { editByDiff } from "../../transfer/step-edit.ts";
 import { diffOfSteps, patchRRsets } from "../../transfer/steps.ts";
+import { SIGNER_TYPES } from "../../transfer/update.ts";
 import { viewForSteps } from "../../transfer/zone-view.ts";
 import type { ZoneDiff } from "../../zone/diff.ts";
 import { masterFile } from "../../zone/master.ts";
@@ -111,7 +112,9 @@ async function receive(
   const apex = nameFromText(zone.apex)!;
   let soa: Uint8Array | null = null;
   let records = 0;
+  const isKept = ({ type }: TransferRecord) => !(zone.dropsSignatures && SIGNER_TYPES.has(type));
   const take = (record: TransferRecord): void => {
+    if (!isKept(record)) return;
     records += 1;
     soa ??= record.rdata;
     whole.write(record);
@@ -124,7 +127,11 @@ async function receive(
   if (receipt.kind === "more") return failed("the transfer ended early");
   const left = receipt.left ?? null;
   if (receipt.kind === "current") return { kind: "current", left };
-  const applied = receipt.kind === "steps" ? applySteps(context, job, receipt.steps, draft) : null;
+  const kept = (step: TransferStep): TransferStep => {
+    return { ...step, removed: step.removed.filter(isKept), added: step.added.filter(isKept) };
+  };
+  const applied =
+    receipt.kind === "steps" ? applySteps(context, job, receipt.steps.map(kept), draft) : null;
   soa = applied?.soa ?? soa;
   if (soa === null) return failed("the differences do not match our version");
   const end = { kind: "received", serial: soaSerial(soa), times: timesOf(soa), left } as const;
