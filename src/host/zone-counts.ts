@@ -14,12 +14,13 @@ export function zoneCounts(loop: Loop) {
   let stale = 0;
   let failed = 0;
   let saved = 0;
+  const isHeld = !loop.core.hasStarted && loop.core.zones.compiling.size > 0;
   for (const zone of unsettled.values()) {
     const phase = phaseOf(loop.core, zone);
     if (zone.inForce) served += 1;
     if (phase === "failed" || phase === "expired") failed += 1;
     if (phase === "stale") stale += 1;
-    if (phase === "loading" && zone.inForce) saved += 1;
+    if (zone.inForce && (phase === "loading" || (isHeld && zone.waiting !== null))) saved += 1;
   }
   return { served, failed, stale, saved };
 }

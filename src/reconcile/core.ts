@@ -8,7 +8,7 @@
  *   whole-changes        A change comes into force whole or not at all, and waits for no other. New steering waits
  *                        for the maps, for the zones that were changed with it, and for those whose steered names
  *                        have changed. All other zones neither delay it nor wait for it. A start is one change of
- *                        everything, unless it finds a table with the zones and the steering that are wanted.
+ *                        everything, unless it finds a table with the steering that is wanted, and no names have moved.
  *   refusal-visible      The reason why a publication was refused stays visible until one succeeds. The previous
  *                        version stays in service.
  *   unsteered-goes-on    Steering that was refused, or lacks a map that was never valid, delays only steered names.
@@ -34,7 +34,7 @@ import { createSteeringCore, isSameSteering, settleTime, stepSteering } from "..
 import { noteEffect } from "../control/effect.ts";
 import { retimedPolicies } from "../control/retime.ts";
 import { RULE_PARTS } from "../control/state.ts";
-import { zoneChanges } from "../resource/changes.ts";
+import { parentOf, zoneAbove, zoneChanges } from "../resource/changes.ts";
 import type { DesiredState } from "../resource/types.ts";
 import type { ControlEffect, Steer } from "./effect.ts";
 import type { Configured, ControlEvent, FilesChanged, PublicationDone } from "./event.ts";
@@ -158,14 +158,19 @@ function onConfigured(
   return [...effects, ...publishIfReady(core, now, steer)];
 }
 
-/** whole-changes. `saved`: the rules of the table. A zone that came or went meanwhile may have traded names with another. */
+/**
+ * whole-changes. `saved`: the rules of the table. A zone that went meanwhile may have left its names to another, and
+ * one that came may have taken some from its parent.
+ */
 function isResumed(
   { zones, policiesInForce }: ControlCore,
   saved: DesiredState,
   { state, apexesInForce }: Configured,
 ): boolean {
-  if (apexesInForce?.size !== zones.size || zones.absent.size === zones.size) return false;
-  if (!zones.absent.keys().every((apex) => apexesInForce.has(apex))) return false;
+  if (apexesInForce === undefined || zones.absent.size === zones.size) return false;
+  const come = [...zones.absent.keys().filter((apex) => !apexesInForce.has(apex))];
+  if (apexesInForce.size + come.length !== zones.size) return false;
+  if (come.some((apex) => zoneAbove(state, parentOf(apex)) !== undefined)) return false;
   return policiesInForce.size + state.policies.length === 0 || isSameSteering(saved, state);
 }
 

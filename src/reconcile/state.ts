@@ -133,7 +133,12 @@ export interface ControlCore extends SteeringCore {
 /** What features see. It changes only by events; serving.ts says how far a change has come. */
 export interface CoreView
   extends Readonly<SteeringCore>,
-    Readonly<Pick<ControlCore, "revision" | "heldBack" | "zones" | "isConfigured" | "refusal">> {
+    Readonly<
+      Pick<
+        ControlCore,
+        "revision" | "heldBack" | "zones" | "isConfigured" | "hasStarted" | "refusal"
+      >
+    > {
   readonly maps: ReadonlyMap<string, MapRecord>;
   readonly signedVersions: ReadonlyMap<string, SignedFacts["versions"]>;
   readonly signingFaults: ReadonlyMap<string, Fault>;

@@ -77,3 +77,11 @@ export function resourceOf<T extends { readonly id: string }>(
 ): T | undefined {
   return findRow(list, id, idOf);
 }
+
+/** The zone that answers for a name. */
+export function zoneAbove(state: Pick<DesiredState, "zones">, name: string): Zone | undefined {
+  return zoneAt(state, name) ?? (name === "." ? undefined : zoneAbove(state, parentOf(name)));
+}
+
+/** Of the root it is the root. */
+export const parentOf = (name: string): string => name.replace(/^(?:\\.|[^.\\])*\./, "") || ".";

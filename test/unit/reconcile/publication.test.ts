@@ -149,7 +149,7 @@ test("whole-changes: a policy stays until the zone that an earlier change took i
   assert.deepEqual(release(), [{ serials: [1], others: [], hasSteering: true }]);
 });
 
-test("after a restart a slow zone holds up the rest only if zones or steering have changed meanwhile", (t) => {
+test("after a restart a slow zone holds up the rest only if names have moved or steering has changed", (t) => {
   const { folder } = createFolder(t);
   const rules = { ...desiredState(folder), zones: [] };
   const apexesInForce = new Set(["example.org.", "plain.example."]);
@@ -168,6 +168,10 @@ test("after a restart a slow zone holds up the rest only if zones or steering ha
   };
   assert.equal(publishes(CONFIG), true);
   assert.equal(publishes(CONFIG, false), false);
+  const withZone = (apex: string) =>
+    CONFIG.replace(/^( *)plain.example:/m, `$1${apex}: { file: plain.example.zone }\n$&`);
+  assert.equal(publishes(withZone("new.example")), true);
+  assert.equal(publishes(withZone("sub.example.org")), false);
   assert.equal(publishes(CONFIG.replace("192.0.2.1 ", "192.0.2.9 ")), false);
   assert.equal(publishes(CONFIG.replace("plain.example:", "sub.example.org:")), false);
   assert.equal(publishes(CONFIG.replace("plain.example:", "#")), false);
