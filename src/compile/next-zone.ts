@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Compares the file that a zone is to have, and its rows, with what a table serves of it. */
 import type { Fault } from "../base/faults.ts";
+import { Type } from "../dns/iana.ts";
 import { nameFromText, nameToText } from "../dns/names.ts";
 import { steeredTypes } from "../review/addresses.ts";
+import { childrenOf } from "../review/children.ts";
 import { isDelegated, isPointer } from "../review/records.ts";
 import { reviewVersion } from "../review/versions.ts";
 import { rrsetsAt } from "../store/zone-rule.ts";
 import type { TableViews } from "../table/reader.ts";
 import { sourceZone } from "../table/zone-records.ts";
-import { rrsetEnd } from "../zone/owner-index.ts";
-import { recordType } from "../zone/records.ts";
+import { typesAt } from "../zone/owner-index.ts";
 import { readChangedZone, type ZoneJob } from "./zone.ts";
 
 export interface ServedTable {
@@ -32,33 +33,28 @@ export function reviewNextZone(
 ): NextZoneReview {
   const { zone, faults } = readChangedZone(job);
   if (zone === null) return { harms: [], faults, types: new Map() };
-  const { value, index } = zone;
-  const recordsAt = (name: Uint8Array): number[] => {
-    const [owner, types] = [index.find(name, 0, name.length), [] as number[]];
-    if (owner < 0) return types;
-    for (
-      let at = index.start[owner]!;
-      at < index.start[owner + 1]!;
-      at = rrsetEnd(value, index, owner, at)
-    )
-      types.push(recordType(value, index.order[at]!));
-    return types;
-  };
+  const { value } = zone;
+  const recordsAt = (name: Uint8Array) => typesAt(zone, name);
   const types = new Map(owners.map((one) => [one, recordsAt(nameFromText(one)!)]));
   const served = root === 0 ? null : sourceZone(views, root, value.apex);
   if (served === null) return { harms: [], faults, types };
   const shards = Array.from(served.shardRefs, (ref) => ({ views, ref }));
-  const work = reviewVersion({ apex: served.apex, shards, policies: served.aliases }, (owner) => {
-    const records = recordsAt(owner);
-    const pointer = records.find(isPointer);
-    const sets = pointer === undefined ? [] : rrsetsAt(zone, owner);
-    return {
-      records,
-      steered: job.steered.length === 0 ? [] : steeredTypes(job, nameToText(owner)),
-      target: sets.find(({ type }) => type === pointer)?.rdatas[0] ?? null,
-      isDelegated: isDelegated(owner, value.apex, recordsAt),
-    };
-  });
+  const work = reviewVersion(
+    { apex: served.apex, shards, policies: served.aliases },
+    (owner) => {
+      const records = recordsAt(owner);
+      const pointer = records.find(isPointer);
+      const sets = pointer !== undefined || records.includes(Type.DS) ? rrsetsAt(zone, owner) : [];
+      return {
+        records,
+        steered: job.steered.length === 0 ? [] : steeredTypes(job, nameToText(owner)),
+        target: sets.find(({ type }) => type === pointer)?.rdatas[0] ?? null,
+        ds: sets.find(({ type }) => type === Type.DS)?.rdatas ?? [],
+        isDelegated: isDelegated(owner, value.apex, recordsAt),
+      };
+    },
+    childrenOf(views, () => root, value.apex),
+  );
   for (let step = work.next(); ; step = work.next()) {
     if (step.done) return { harms: step.value, faults, types };
   }

@@ -37,7 +37,7 @@ export interface RevisionSource {
   readonly name: string;
 }
 
-interface RevisionConfig {
+export interface RevisionConfig {
   readonly state: DesiredState;
   readonly raw: Readonly<Record<string, unknown>>;
   /** The path of a zone's file in the revision. */
@@ -89,7 +89,7 @@ export function nextRevision(
 }
 
 /** Null if it has errors. */
-async function readRevisionConfig(source: RevisionSource): Promise<RevisionConfig | null> {
+export async function readRevisionConfig(source: RevisionSource): Promise<RevisionConfig | null> {
   const { tree, read, scratch, name } = source;
   const digest = tree.get(SHARED_CONFIG_NAME);
   if (digest === undefined) return null;

@@ -36,12 +36,21 @@ export interface RevisionZones {
   readonly harms: string[];
   readonly faults: Fault[];
   readonly types: Map<string, readonly number[]>;
+  /** The zones that get other records. */
+  readonly edited: Set<string>;
   /** Files that the server needs first. */
   readonly missing: FileDigest[];
 }
 
 export const noZones = (): RevisionZones => {
-  return { overridden: [], harms: [], faults: [], types: new Map(), missing: [] };
+  return {
+    overridden: [],
+    harms: [],
+    faults: [],
+    types: new Map(),
+    edited: new Set(),
+    missing: [],
+  };
 };
 
 /** Characters of the records in one line. */
@@ -64,6 +73,7 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
       const store = hasRows ? { stateFolder } : undefined;
       const { harms, faults, types } = reviewNextZone(served, { ...zone, file, store }, owners);
       found.harms.push(...harms);
+      found.edited.add(zone.apex);
       for (const [owner, own] of types) found.types.set(owner, own);
       for (const { place, ...rest } of found.faults.length < FAULTS_MAX ? faults : []) {
         const inRevision = relative(source.scratch.pathOf(source.name), place.file);

@@ -6,18 +6,21 @@
  * The watcher is often faster than the operator, whose reload then finds no change. So harms are kept for a while,
  * until a reload has reported them.
  */
+import { type Fault, severityOf } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import { presentHealth } from "../control/lost-addresses.ts";
 import type { Memory } from "../dataplane/memory.ts";
+import { faultLine } from "../desired/unserved-text.ts";
 import { finishInSlices } from "../http/work-queue.ts";
 import type { Loop } from "../loop/loop.ts";
 import type { EditedZone } from "../loop/parts.ts";
 import { zoneChanges } from "../resource/changes.ts";
 import type { DesiredState } from "../resource/types.ts";
 import { ownersToKnow, reviewAddresses } from "../review/addresses.ts";
+import { childrenOf } from "../review/children.ts";
 import { servedNames } from "../review/served-names.ts";
 import { reviewBuilt, typesInTable } from "../review/versions.ts";
-import { reviewZones } from "../review/zones.ts";
+import { resentZones, reviewZones, staleSecondaries } from "../review/zones.ts";
 import { unpackZone } from "../table/packed-zone.ts";
 import { currentRoot } from "../table/publish.ts";
 import { sourceZone } from "../table/zone-records.ts";
@@ -26,10 +29,10 @@ import type { LastGood } from "../threads/messages.ts";
 
 export interface EditReview {
   /** Before `state` is fed to the loop. */
-  configured(loaded: LastGood, state: DesiredState): void;
+  configured(loaded: LastGood, state: DesiredState, faults: readonly Fault[]): void;
   edited(zone: EditedZone): void;
   tick(): void;
-  /** The harms that no reload has reported yet. To be called when the files are served. */
+  /** The harms and new findings that no reload has reported yet. To be called when the files are served. */
   take(): Promise<readonly string[]>;
   /** What the cluster has ended of its own files. */
   ofJoining(): readonly string[];
@@ -48,12 +51,22 @@ export function createEditReview(memory: Memory, log: Log, loop: () => Loop): Ed
   let running: Promise<unknown> = Promise.resolve();
   /** Whether a name that is no longer steered has records shows only when its zone is compiled. */
   let addresses: (() => readonly string[]) | null = null;
+  let lastFaults: readonly Fault[] = [];
+  const hold = (line: string): void => {
+    unreported.at = performance.now();
+    if (unreported.lines.size < LINES_MAX) unreported.lines.add(line);
+    else unreported.more += 1;
+  };
+  /** The log has these already. */
+  const holdFindings = (before: readonly Fault[], after: readonly Fault[]): void => {
+    const known = new Set(before.map(({ detail }) => detail));
+    for (const one of after)
+      if (severityOf(one) === "warning" && !known.has(one.detail)) hold(faultLine(one));
+  };
   const keep = (harms: readonly string[]): void => {
     for (const harm of harms) {
       log.warn({ harm }, "the edited configuration does harm");
-      unreported.at = performance.now();
-      if (unreported.lines.size < LINES_MAX) unreported.lines.add(harm);
-      else unreported.more += 1;
+      hold(harm);
     }
     if (last?.revision !== undefined) joining = [...joining, ...harms].slice(0, LINES_MAX);
   };
@@ -72,10 +85,11 @@ export function createEditReview(memory: Memory, log: Log, loop: () => Loop): Ed
     isJoining = false;
   };
   return {
-    configured(loaded, state) {
-      const [previous, { core }] = [last, loop()];
-      last = loaded;
+    configured(loaded, state, faults) {
+      const [previous, previousFaults, { core, signing }] = [last, lastFaults, loop()];
+      [last, lastFaults] = [loaded, faults];
       if (previous === undefined || previous === loaded || previous.revision !== undefined) return;
+      if (loaded.revision === undefined) holdFindings(previousFaults, faults);
       const before = core.desired;
       const changes = zoneChanges(before, state);
       // Zone folders bring other zones with the same text.
@@ -87,20 +101,32 @@ export function createEditReview(memory: Memory, log: Log, loop: () => Loop): Ed
       const served = servedNames(memory);
       keep(reviewZones(before, changes, served));
       const had = new Map(ownersToKnow(before, state).map((one) => [one, served.recordTypes(one)]));
-      addresses = () =>
-        reviewAddresses(
+      const resent = new Map(
+        resentZones(before, state).map((one) => [one, signing.sourceSerial(one)]),
+      );
+      const keepsSerial = ([apex, serial]: [string, number | null]): boolean =>
+        serial !== null &&
+        serial === signing.sourceSerial(apex) &&
+        !servedNames(memory).isSigned(apex);
+      addresses = () => [
+        ...reviewAddresses(
           { state: before, recordTypes: (owner) => had.get(owner) ?? null },
           { state, recordTypes: servedNames(memory).recordTypes },
           presentHealth(core),
           Date.now(),
-        );
+        ),
+        ...staleSecondaries([...resent].filter(keepsSerial).map(([apex]) => apex)),
+      ];
     },
-    edited({ before: { views, header, policies }, built }) {
+    edited({ before: { views, header, policies }, built, faults }) {
       if (last?.revision !== undefined && !isJoining) return;
       const next = unpackZone(built);
+      if (!isJoining) holdFindings(faults.before, faults.after);
+      const root = () => currentRoot(memory.control);
       const inTable = (owner: Uint8Array) =>
-        typesInTable(views, sourceZone(views, currentRoot(memory.control), next.apex), owner);
-      const work = finishInSlices(reviewBuilt(views, header, policies, next, inTable));
+        typesInTable(views, sourceZone(views, root(), next.apex), owner);
+      const children = childrenOf(views, root, next.apex);
+      const work = finishInSlices(reviewBuilt(views, header, policies, next, inTable, children));
       const done = work.then(keep, fail);
       running = running.then(() => done);
     },

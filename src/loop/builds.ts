@@ -183,12 +183,17 @@ function takeResult(
   putDraft(work, { built, deliver: pass });
 }
 
-function reportEdit(s: RowParts, { apex, files }: CompiledZone, built: ReadyZone): void {
+function reportEdit(
+  s: RowParts,
+  { apex, files, faults: after }: CompiledZone,
+  built: ReadyZone,
+): void {
   const readBefore = s.filesRead.zones.get(apex);
   if (readBefore === undefined || sameFiles(readBefore, files)) return;
   const served = s.table.zoneOf(apex);
   if (served === null || served.header.negativeSoa.length === 0) return;
-  s.onEdited?.({ before: { ...served, header: sourceOf(served.header) }, built });
+  const faults = { before: s.core.zones.get(apex)?.faults ?? [], after };
+  s.onEdited?.({ before: { ...served, header: sourceOf(served.header) }, built, faults });
 }
 
 function blockedBy({ now }: RowParts, { blocked }: Work, result: CompiledZone): Blocked | null {

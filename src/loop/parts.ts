@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What all sources and jobs of the loop work with. */
+import type { Fault } from "../base/faults.ts";
 import type { Compilers } from "../compile/compilers.ts";
 import type { FileStamp } from "../compile/zone.ts";
 import type { ZoneInForce } from "../compile/zone-source.ts";
@@ -37,6 +38,7 @@ export interface EditedZone {
   /** Valid during the call only. */
   readonly before: ZoneInForce;
   readonly built: ReadyZone;
+  readonly faults: Readonly<Record<"before" | "after", readonly Fault[]>>;
 }
 
 export interface LoopParts extends Surroundings {

@@ -7,7 +7,7 @@ import {
   type Version,
 } from "../control/lost-addresses.ts";
 import { Type, typeNumber } from "../dns/iana.ts";
-import { zoneAt } from "../resource/changes.ts";
+import { parentOf, zoneAbove } from "../resource/changes.ts";
 import { applyPeriods } from "../resource/periods.ts";
 import { namesAt } from "../resource/steered-names.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
@@ -57,12 +57,4 @@ export function steeredTypes(zone: Pick<Zone, "steered"> | undefined, owner: str
   return namesAt(zone?.steered ?? [], owner).flatMap(({ types }) => types.map(typeNumber));
 }
 
-/** The zone that answers for a name. */
-export function zoneAbove(state: Pick<DesiredState, "zones">, name: string): Zone | undefined {
-  return (
-    zoneAt(state, name) ?? (name === "." ? undefined : zoneAbove(state, parentOf(name) || "."))
-  );
-}
-
-const parentOf = (name: string): string => name.replace(/^(?:\\.|[^.\\])*\./, "");
-const wildcardOf = (name: string): string => `*.${parentOf(name)}`;
+const wildcardOf = (name: string): string => `*.${parentOf(name)}`.replace(/^\*\.\.$/, "*.");

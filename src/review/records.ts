@@ -4,6 +4,7 @@ import { Type } from "../dns/iana.ts";
 import { isSubdomain, lowerName, nameToText, parentName } from "../dns/names.ts";
 import type { ZoneDiff } from "../zone/diff.ts";
 import { rrsetKey } from "../zone/records.ts";
+import type { Children } from "./children.ts";
 
 /** Names in one line. */
 const NAMED_MAX = 3;
@@ -22,12 +23,14 @@ export interface RecordReview {
   /** `gone`: types that the name has no more. `left`: those of its records and policies afterwards. */
   add(owner: Uint8Array, gone: readonly number[], left: readonly number[]): void;
   note(owner: Uint8Array, harm: string): void;
+  /** The DS records of a name. */
+  compareDs(owner: Uint8Array, before: readonly Uint8Array[], after: readonly Uint8Array[]): void;
   /** The same in whatever order the names came. */
   lines(): string[];
 }
 
 /** Names such as `_acme-challenge` come and go all the time, so their end is no harm. */
-export function createRecordReview(): RecordReview {
+export function createRecordReview(children: Children): RecordReview {
   const found = new Map<string, { first: string[]; count: number }>();
   const note = (owner: Uint8Array, harm: string): void => {
     const { first = [], count = 0 } = found.get(harm) ?? {};
@@ -35,8 +38,15 @@ export function createRecordReview(): RecordReview {
     found.set(harm, { first: names, count: count + 1 });
   };
   return {
-    note,
-    add(owner, gone, left) {
+    note(owner, harm) {
+      if (!children.has(owner)) note(owner, harm);
+    },
+    compareDs(owner, before, after) {
+      if (children.isBogus(owner, after) && !children.isBogus(owner, before))
+        note(owner, "validators reject the zone, because no DS fits its keys");
+    },
+    add(owner, types, left) {
+      const gone = children.has(owner) ? types.filter((type) => !isAnswer(type)) : types;
       if (owner[1] === UNDERSCORE && !gone.includes(Type.DS)) return;
       for (const harm of new Set(gone.flatMap((type) => harmOf(type, left) ?? [])))
         note(owner, harm);
@@ -52,15 +62,17 @@ export function createRecordReview(): RecordReview {
 export interface ChangedZone {
   readonly apex: Uint8Array;
   readonly typesAfter: TypesAt;
+  readonly children: Children;
   /** The names below one that becomes a delegation; null if they are in another zone already. */
   below(cut: Uint8Array): Iterable<Uint8Array> | null;
 }
 
 export function reviewRecords({ removed, added }: ZoneDiff, zone: ChangedZone): string[] {
   const { apex, typesAfter } = zone;
-  const [old, replaced] = [new Set(removed.map(rrsetKey)), new Set(added.map(rrsetKey))];
+  const old = new Map(removed.map((set) => [rrsetKey(set), set.rdatas]));
+  const replaced = new Set(added.map(rrsetKey));
   const gone = removed.filter((set) => !replaced.has(rrsetKey(set)));
-  const review = createRecordReview();
+  const review = createRecordReview(zone.children);
   for (const sets of Map.groupBy(gone, ({ owner }) => nameToText(owner)).values()) {
     const { owner } = sets[0]!;
     review.add(
@@ -73,6 +85,7 @@ export function reviewRecords({ removed, added }: ZoneDiff, zone: ChangedZone): 
     const had = (one: number): boolean => old.has(rrsetKey({ owner, type: one }));
     if (isPointer(type) && WITH_ADDRESS.some(had) && isMissing(rdatas[0]!, apex, typesAfter))
       review.note(owner, DANGLING);
+    if (type === Type.DS) review.compareDs(owner, old.get(rrsetKey({ owner, type })) ?? [], rdatas);
     const below = type === Type.NS && !had(type) && owner.length > apex.length && zone.below(owner);
     for (const name of below ? [owner, ...below] : [])
       if (typesAfter(name).some(isAnswer)) review.note(name, HIDDEN);

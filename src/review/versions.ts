@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The harms of another version of a whole zone, as from an edited file. Only types and the targets of aliases
- * are compared. What a policy gave before is judged by its plans (addresses.ts).
+ * The harms of another version of a whole zone, as from an edited file. Only types, DS records and the targets of
+ * aliases are compared. What a policy gave before is judged by its plans (addresses.ts).
  */
 import { aliasOf } from "../base/alias-id.ts";
 import { compareOctets } from "../base/octets.ts";
@@ -15,6 +15,7 @@ import { type TableViews, viewsOf } from "../table/reader.ts";
 import { findNode, readNames, readRRset } from "../table/shard-nodes.ts";
 import type { ZoneHeader } from "../table/table-image.ts";
 import { ownerShard, type ZonePlace } from "../table/zone-records.ts";
+import type { Children } from "./children.ts";
 import {
   createRecordReview,
   DANGLING,
@@ -30,6 +31,7 @@ export interface NameTypes {
   readonly steered: readonly number[];
   /** Of its CNAME or ALIAS. */
   readonly target: Uint8Array | null;
+  readonly ds: readonly Uint8Array[];
   /** At or below a zone cut. */
   readonly isDelegated: boolean;
 }
@@ -51,9 +53,10 @@ export interface ZonePart {
 export function* reviewVersion(
   before: ZonePart,
   after: (owner: Uint8Array) => NameTypes,
+  children: Children,
 ): Generator<void, string[]> {
   const { apex } = before;
-  const review = createRecordReview();
+  const review = createRecordReview(children);
   const typesAfter = (owner: Uint8Array) => allOf(after(owner));
   for (const shard of before.shards) {
     for (const labels of readNames(shard.views, shard.ref)) {
@@ -64,6 +67,7 @@ export function* reviewVersion(
       const isNewlySteered = was.steered.length === 0 && is.steered.length > 0;
       const gone = was.records.filter((type) => !is.records.includes(type));
       if (gone.length > 0 && !isNewlySteered) review.add(owner, gone, allOf(is));
+      if (is.ds.length > 0) review.compareDs(owner, was.ds, is.ds);
       if (
         is.isDelegated &&
         !was.isDelegated &&
@@ -92,6 +96,7 @@ export function reviewBuilt(
   policies: readonly string[],
   built: BuiltZone,
   inTable: (owner: Uint8Array) => NameTypes,
+  children: Children,
 ): Generator<void, string[]> {
   const [old, next] = [header.shardDigests, built.shards.digests];
   const isSame = (at: number): boolean =>
@@ -101,11 +106,15 @@ export function reviewBuilt(
     .map((ref) => views.u8.slice(ref, ref + views.u32[(ref + layout.SEGMENT_LENGTH) >> 2]!))
     .map((copy) => ({ views: viewsOf(copy), ref: 0 }));
   const opened: Shard[] = [];
-  return reviewVersion({ apex: built.apex, shards, policies }, (owner) => {
-    const i = ownerShard(built, owner);
-    opened[i] ??= { views: viewsOf(shardOctets(built.shards, i)), ref: 0 };
-    return opened[i].views.u8.length === 0 ? inTable(owner) : typesIn(opened[i], built, owner);
-  });
+  return reviewVersion(
+    { apex: built.apex, shards, policies },
+    (owner) => {
+      const i = ownerShard(built, owner);
+      opened[i] ??= { views: viewsOf(shardOctets(built.shards, i)), ref: 0 };
+      return opened[i].views.u8.length === 0 ? inTable(owner) : typesIn(opened[i], built, owner);
+    },
+    children,
+  );
 }
 
 function typesIn(
@@ -117,6 +126,7 @@ function typesIn(
   const [records, steered]: [number[], number[]] = [[], []];
   if (at === 0) return NO_NAME;
   let target: Uint8Array | null = null;
+  let ds = NO_NAME.ds;
   for (let i = 0; i < views.u8[at + layout.NODE_RRSET_COUNT]!; i += 1) {
     const ref = at + layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
     const type = views.u16[(ref + layout.RRSET_REF_TYPE) >> 1]!;
@@ -126,6 +136,7 @@ function typesIn(
     if (alias) target = nameFromText(alias.target);
     else if (type === Type.CNAME && !isSteered)
       target = readRRset(views, shard + data, owner, apex).rdatas[0]!;
+    else if (type === Type.DS) ds = readRRset(views, shard + data, owner, apex).rdatas;
     (isSteered && !alias ? steered : records).push(alias ? Type.ALIAS : type);
   }
   const flags = views.u16[(at + layout.NODE_FLAGS) >> 1]!;
@@ -133,11 +144,12 @@ function typesIn(
     records,
     steered,
     target,
+    ds,
     isDelegated: (flags & (NODE_FLAG_CUT | NODE_FLAG_OCCLUDED)) !== 0,
   };
 }
 
-const NO_NAME: NameTypes = { records: [], steered: [], target: null, isDelegated: false };
+const NO_NAME: NameTypes = { records: [], steered: [], target: null, ds: [], isDelegated: false };
 
 /** A name of a zone in the table. */
 export function typesInTable(

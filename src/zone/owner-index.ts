@@ -339,6 +339,19 @@ export function findRRset(zone: ZoneValue, index: ZoneIndex, owner: number, type
   return -1;
 }
 
+/** The types of the records of a name in lower case. */
+export function typesAt(
+  { value, index }: { readonly value: ZoneValue; readonly index: ZoneIndex },
+  name: Uint8Array,
+): number[] {
+  const [owner, types] = [index.find(name, 0, name.length), [] as number[]];
+  if (owner < 0) return types;
+  const end = index.start[owner + 1]!;
+  for (let at = index.start[owner]!; at < end; at = rrsetEnd(value, index, owner, at))
+    types.push(recordType(value, index.order[at]!));
+  return types;
+}
+
 /** The name of an owner, as a view. */
 export function ownerName(zone: ZoneValue, index: ZoneIndex, owner: number): Uint8Array {
   const at = index.ownerAt[owner]!;

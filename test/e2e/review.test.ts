@@ -137,6 +137,25 @@ test("the review of one server", async (t) => {
     );
   });
 
+  await t.test("a reload gets them too, and `zone reload` the harms", async () => {
+    const lines = ["old CNAME ns.invalid.", "@ MX 10 old"];
+    site.write("zone", zoneText(300, ...lines, "x A 192.0.2.1", "h1 A 192.0.2.1"));
+    assert.match(await run("reload"), /warning ZONE_\w+ .*old.example.org/);
+    site.write("zone", zoneText(301, ...lines, "h1 A 192.0.2.1"));
+    const text = await run("zone reload example.org");
+    assert.match(text, /x.example.org.: no records are left/);
+    assert.doesNotMatch(text, /ZONE_/);
+    site.configure({ ...sections(), probes: { idle: { kind: "tcp", port: 80 } } });
+    assert.match(await run("reload"), /CONFIG_UNUSED .*idle/);
+    assert.doesNotMatch(await run("reload"), /CONFIG_UNUSED/);
+  });
+
+  await t.test("what a child zone answers is no loss of its parent", async () => {
+    await run("record set api.example www.team A 192.0.2.1");
+    await run("zone add team.api.example --nameservers ns.invalid");
+    assert.doesNotMatch(await run("record remove api.example www.team A"), /warning/);
+  });
+
   await t.test("an ALIAS that cannot be followed is a warning", async () => {
     assert.doesNotMatch(await run("record set api.example app ALIAS h1.example.org."), /warning/);
     assert.match(

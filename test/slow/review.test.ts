@@ -10,6 +10,7 @@ import { createCluster, isWhole } from "../support/cluster.ts";
 import { createSite, httpRequest, runAzimuth, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { dynamicZone, UPDATE_SECRET } from "../support/dynamic-zone.ts";
+import { earlierProgram, lacksCommit, RELEASES } from "../support/earlier-version.ts";
 import { stateFolder } from "../support/follow.ts";
 import { freePort } from "../support/ports.ts";
 import { runVerb } from "../support/verbs.ts";
@@ -21,6 +22,7 @@ const LINES = [
   "sub NS ns.invalid.",
   `sub DS 1 13 2 ${"ab".repeat(32)}`,
   "ftp CNAME www",
+  "kid NS ns.invalid.",
 ];
 const ACCESS = {
   allowTransfer: ["192.0.2.0/24"],
@@ -35,6 +37,7 @@ const sections = () => ({
   policies: { web: { pool: "web" } },
   zones: {
     "a.example": { file: "a.zone", steer: { cdn: "web" }, ...ACCESS },
+    "kid.a.example": { file: "b.zone" },
     "b.example": { file: "b.zone", allowTransfer: ["192.0.2.0/24"] },
   },
 });
@@ -66,6 +69,11 @@ const HARMS = [
     line: 5,
     more: "ftp CNAME none",
     command: "record set a.example ftp CNAME none.a.example.",
+  },
+  {
+    finding: "kid.a.example.: validators reject the zone, because no DS fits its keys",
+    more: `kid DS 1 13 2 ${"ab".repeat(32)}`,
+    command: `record set a.example kid DS 1\t13\t2\t${"ab".repeat(32)}`,
   },
   {
     finding: "cdn.a.example.: all clients get no IPv6 address",
@@ -109,6 +117,13 @@ function filesOf(
     "azimuth.yaml": stringify({ node, ...all }),
   };
 }
+
+/** Another address, and the zone file as it is. */
+function moved(node?: object) {
+  const edit = (all) => (all.pools.web.endpoints.f1.v4 = "198.51.100.2");
+  return { "azimuth.yaml": filesOf({ edit }, node)["azimuth.yaml"] };
+}
+const STALE = "a.example.: secondaries keep the old records of steered names";
 
 function open(t) {
   const site = createSite(t, {});
@@ -168,6 +183,10 @@ test("one server: commands, UPDATE, the API of PowerDNS, edited files and restor
     write(filesOf({}, node));
     await run("reload");
   }
+  write(moved(node));
+  names(await run("reload"), STALE, "reload");
+  write(filesOf({}, node));
+  assert.ok(!(await run("reload")).includes(STALE));
   await run("backup same.tar");
   await run("record set api.example late A 192.0.2.9");
   await run("stop");
@@ -210,12 +229,19 @@ test("a cluster: apply, rollout, REST, rollback, joining, and the way back from 
   site.replace("azimuth.yaml", "zones: {}\n");
   names(
     await on("apply azimuth.yaml --yes"),
-    "a.example., b.example.: these zones are no longer served",
+    "a.example., b.example., kid.a.example.: these zones are no longer served",
     "apply",
   );
   assert.deepEqual(await www(), []);
   await until("its files are kept", () => on("rollback 0 --yes"));
   assert.deepEqual(await www(), ["192.0.2.1"]);
+
+  write(filesOf({}));
+  await on("apply azimuth.yaml --yes");
+  write(moved());
+  names(await on("apply azimuth.yaml --dry-run"), STALE, "apply");
+  write({ ...filesOf({}), ...moved() });
+  assert.ok(!(await on("apply azimuth.yaml --dry-run")).includes(STALE));
 
   for (const harm of HARMS) {
     const files = filesOf(harm);
@@ -249,7 +275,7 @@ test("a cluster: apply, rollout, REST, rollback, joining, and the way back from 
     names(await on("audit --json"), harm.finding, "audit");
   }
 
-  const [records, ...others] = [HARMS[0], HARMS[5], HARMS[7]];
+  const [records, ...others] = [HARMS[0], HARMS[6], HARMS[8]];
   write(filesOf({ line: records.line, edit: (all) => others.map(({ edit }) => edit(all)) }));
   await on("apply azimuth.yaml --yes");
   cluster.start("ns2");
@@ -286,4 +312,30 @@ test("signing: a rollback that ends it, and new zones that validators would reje
     await on("zone add sub.a.example --file b.zone"),
     /not signed and its parent has a DS/,
   );
+});
+
+test("--keep-addresses and --staged work with a server of 0.3.0", {
+  skip: lacksCommit(RELEASES["0.3.0"]),
+}, async (t) => {
+  const { site, write, run } = open(t);
+  const cluster = await createCluster({
+    folder: site.path("servers"),
+    names: ["ns1"],
+    profile: "wan",
+  });
+  site.atEnd(cluster.endAll);
+  cluster.start("ns1", earlierProgram(RELEASES["0.3.0"], site.path("released")));
+  await cluster.until("ns1", isWhole);
+  const apply = (flags: string, code = 0) =>
+    run(`apply azimuth.yaml ${flags} -c ${cluster.config("ns1")}`, code);
+  write(filesOf({}));
+  await apply("--yes --keep-addresses");
+  for (const harm of HARMS) {
+    write(filesOf(harm));
+    const isLoss = harm.finding.startsWith("cdn.");
+    for (const flag of ["--keep-addresses", "--staged"]) {
+      const text = await apply(`--dry-run ${flag}`, +isLoss);
+      if (isLoss) names(text, harm.finding, flag);
+    }
+  }
 });

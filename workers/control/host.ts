@@ -341,7 +341,7 @@ function createApply(
     const { image } = publisher;
     const { desired, zones } = loop.core;
     removeFormerCopies(desired, state, (apex) => zones.get(apex)?.phase === "loaded");
-    host.review.configured(loaded, state);
+    host.review.configured(loaded, state, host.configuration.state.faults);
     loop.feed({
       kind: "configured",
       now: now(),

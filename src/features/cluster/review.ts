@@ -5,22 +5,17 @@
  * To remove a name is an ordinary change, and scripts do it with `--yes`. So a loss of addresses stops the command
  * only where the operator has asked for care: with `--keep-addresses`, or in a staged rollout.
  */
-import type { PreviewDocument, RevisionFiles } from "../../revision/documents.ts";
-import { type FileDigest, treeChanges } from "../../revision/revision.ts";
+import type { PreviewDocument } from "../../revision/documents.ts";
+import { SHARED_CONFIG_NAME, treeChanges } from "../../revision/revision.ts";
 import { request } from "../../terminal/request.ts";
 import { printable } from "../../terminal/table.ts";
+import type { Revisions } from "./local-losses.ts";
 import { type ClusterContext, tryAsk } from "./run-context.ts";
 
 export interface ReviewOptions {
   readonly keepAddresses?: true;
   readonly staged?: true;
   readonly force?: true;
-}
-
-interface Revisions {
-  readonly before: RevisionFiles["files"];
-  readonly after: RevisionFiles["files"];
-  read(digest: FileDigest): Promise<Uint8Array>;
 }
 
 /** Each round may find files that those of the last one include. */
@@ -39,28 +34,45 @@ export async function showReview(
     return null;
   };
   const preview = await askPreview(context, revisions);
-  if (preview === null || typeof preview === "string") {
-    warn(`cannot tell what the new files do: ${preview ?? EARLIER}`);
-    if (keepAddresses) return refuse(UNCHECKED);
-    return force && preview !== null ? { force } : {};
-  }
-  const { overridden, broken, harms = [], losses } = preview;
+  const known = typeof preview === "string" ? null : preview;
+  if (known === null)
+    warn(`cannot tell what the new files do: ${preview ?? "the server has an earlier version"}`);
+  const { overridden = [], broken = [], harms = [] } = known ?? {};
+  const found = known?.losses ?? (await compareHere(context, revisions));
+  const losses = typeof found === "string" ? [] : found;
   if (overridden.length > 0) {
     const lines = overridden.map((line) => `  ${printable(line)}\n`).join("");
     (json ? terminal.err : terminal.out)(`The files override changes made at run time:\n${lines}`);
   }
-  if (losses === undefined) warn(`cannot tell whether names lose addresses: ${EARLIER}`);
-  for (const line of losses ?? []) warn(`warning: after this change, ${line}`);
-  for (const line of [...harms, ...broken]) if (!losses?.includes(line)) warn(`warning: ${line}`);
-  if (losses === undefined && keepAddresses) return refuse(UNCHECKED);
-  if (force) return broken.length > 0 ? { force } : {};
-  if (losses?.length && (keepAddresses || staged))
+  if (typeof found === "string") warn(`cannot tell whether names lose addresses: ${found}`);
+  for (const line of losses) warn(`warning: after this change, ${line}`);
+  for (const line of [...harms, ...broken]) if (!losses.includes(line)) warn(`warning: ${line}`);
+  if (typeof found === "string" && keepAddresses)
+    return refuse(", because --keep-addresses cannot be checked");
+  if (force) return broken.length > 0 || typeof preview === "string" ? { force } : {};
+  if (losses.length > 0 && (keepAddresses || staged))
     return refuse(", because names would lose addresses. If this is intended, use --force");
   return broken.length > 0 ? refuse(". If this is intended, use --force") : {};
 }
 
-const EARLIER = "the server has an earlier version";
-const UNCHECKED = ", because --keep-addresses cannot be checked";
+/** If the server does not report their health, all endpoints count as healthy. */
+async function compareHere(context: ClusterContext, revisions: Revisions) {
+  const [old, next] = [revisions.before, revisions.after].map((files) =>
+    new Map(files).get(SHARED_CONFIG_NAME),
+  );
+  if (old === undefined || old === next) return [];
+  const readers = await context.actions.readers();
+  const get = async (path: string): Promise<unknown> => {
+    const reply = await request(context, `/api/v1/${path}`);
+    return reply.kind === "document" ? reply.document : null;
+  };
+  const lookups = await get("lookups");
+  return context.actions.localLosses(revisions, {
+    endpoints: readers.endpoints(await get("endpoints")) ?? [],
+    forced: readers.status(await get("status"))?.forced ?? [],
+    lookups: Array.isArray(lookups) ? lookups : [],
+  });
+}
 
 /** Null from a server that has no store. A text is the reason of a failure. */
 async function askPreview(

@@ -12,6 +12,7 @@ export const ownActions = {
   check: lazy(async () => (await import("../../offline/offline.ts")).checkConfig),
   sharedFiles: lazy(async () => (await import("./client.ts")).sharedFiles),
   askCluster: lazy(async () => (await import("./client.ts")).askCluster),
+  localLosses: lazy(async () => (await import("./local-losses.ts")).localLosses),
   readOwnFiles: lazy(async () => (await import("./own-files.ts")).readOwnFiles),
 };
 

@@ -6,6 +6,7 @@ import { dirname, join, relative } from "node:path";
 import type { Condition, ZoneAction } from "../../control/documents.ts";
 import type { ControlTransfer } from "../../desired/transfer.ts";
 import { faultLine, STILL_COMPILING } from "../../desired/unserved-text.ts";
+import type { EditReview } from "../../host/review-edits.ts";
 import { ORDER_WAIT_MS, waitUntil } from "../../host/settled.ts";
 import type { Loop } from "../../loop/loop.ts";
 import { zoneAt } from "../../resource/changes.ts";
@@ -24,6 +25,7 @@ export interface ZoneActionsOptions {
   readonly desired: () => DesiredState;
   readonly loop: Loop;
   readonly transfer: Pick<ControlTransfer, "ask">;
+  readonly review: Pick<EditReview, "take">;
   readonly now: () => number;
   readonly hasCluster: boolean;
   readonly configFile: string;
@@ -63,7 +65,7 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
     if (serving.kind === "pending") return refuse(STILL_COMPILING);
     if (serving.kind === "failed") return { ok: false, reasons: serving.faults.map(faultLine) };
     return loop.core.zones.has(apex)
-      ? { ok: true, reasons: [] }
+      ? { ok: true, reasons: await options.review.take() }
       : refuse("it was removed meanwhile");
   };
 

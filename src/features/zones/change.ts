@@ -20,6 +20,7 @@ import { equalName, lowerName, nameToText, parentName } from "../../dns/names.ts
 import { equalRdata, rdataNames } from "../../dns/rdata.ts";
 import { namesAt, ownersBelow } from "../../resource/steered-names.ts";
 import type { SteeredNames } from "../../resource/types.ts";
+import type { Children } from "../../review/children.ts";
 import { NEEDS_FORCE, reviewRecords } from "../../review/records.ts";
 import { nextCount } from "../../store/transaction.ts";
 import { baseOf } from "../../store/zone-rows.ts";
@@ -62,6 +63,7 @@ export interface Setting {
   readonly isSigned: boolean;
   /** Whether this server has a zone of this name. */
   readonly isZone: (name: Uint8Array) => boolean;
+  readonly children: Children;
   readonly log: Log;
 }
 
@@ -112,7 +114,7 @@ export function evaluateChange(
     setting.isZone(cut) || !stored.hasNode(cut) ? null : view.below(cut);
   const harms =
     request.author && !isPlain(changed)
-      ? reviewRecords(changed, { apex: view.apex, typesAfter, below })
+      ? reviewRecords(changed, { apex: view.apex, typesAfter, below, children: setting.children })
       : [];
   if (harms.length > 0 && request.refusesHarm && !request.dryRun)
     return { ...refuse(Rcode.REFUSED, NEEDS_FORCE), warnings: harms };

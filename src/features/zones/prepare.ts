@@ -9,9 +9,11 @@
  *   P3  No change is prepared while the rows belong to another file than the one in force. The
  *       transaction is then the rebase.
  */
+
 import type { WantedZone, ZoneBasis } from "../../dataplane/transfer-link.ts";
 import { Rcode } from "../../dns/iana.ts";
 import { nameFromText } from "../../dns/names.ts";
+import { childrenOf } from "../../review/children.ts";
 import {
   formerNotes,
   formerSets,
@@ -91,7 +93,8 @@ function prepareAt(
   if (header === null || isOther) throw new TableBehind();
   const stored = openStoredZone({ table, header, store, scope, head, basis });
   const isZone = (name: Uint8Array): boolean => findZoneHeader(table, root, name) !== 0;
-  const setting = { zone, isSigned: header.signed, isZone, log };
+  const children = childrenOf(table, () => root, header.apex);
+  const setting = { zone, isSigned: header.signed, isZone, children, log };
   const first = stored.serial();
   const results = requests.map((request) => {
     const { also } = request;

@@ -103,6 +103,7 @@ export const service = defineService("zones", (host): ZoneService => {
     desired,
     loop,
     transfer,
+    review: host.review,
     now,
     hasCluster,
     configFile: data.configFile,

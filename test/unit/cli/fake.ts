@@ -122,6 +122,7 @@ export function fakeActions(changes: Partial<AllActions> = {}): AllActions {
     readYaml: async () => ({ value: {} }),
     exportFiles: async (config) => ({ config, resources: 0, zones: 0, links: [], warnings: [] }),
     sharedFiles: async () => ({ files: [] }),
+    localLosses: async () => [],
     readOwnFiles: async () => ({ files: [] }),
     controlSocket: async () => null,
     hasEnded: async () => true,

@@ -13,11 +13,11 @@ import { releaseHold, takeHold } from "../../../dataplane/publisher.ts";
 import { settleHome, zoneOfFiles } from "../../../desired/exported-zones.ts";
 import { faultLine } from "../../../desired/unserved-text.ts";
 import type { Host, NextRevision } from "../../../host/service.ts";
-import { zoneAt, zoneChanges } from "../../../resource/changes.ts";
+import { zoneAbove, zoneAt, zoneChanges } from "../../../resource/changes.ts";
 import type { DesiredState } from "../../../resource/types.ts";
-import { ownersToKnow, reviewAddresses, zoneAbove } from "../../../review/addresses.ts";
+import { ownersToKnow, reviewAddresses } from "../../../review/addresses.ts";
 import { servedNames } from "../../../review/served-names.ts";
-import { endedZones, reviewZones } from "../../../review/zones.ts";
+import { endedZones, resentZones, reviewZones, staleSecondaries } from "../../../review/zones.ts";
 import type {
   ClusterDocument,
   ClusterQuestion,
@@ -78,7 +78,8 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
   const changed = changedZones(host, changes, next);
   const zones = await inThread(host, changes, nextZones(host, changed, next, steering));
   if (zones.missing.length > 0) return { ...NOTHING, missing: zones.missing };
-  const harms = [...(next ? await zoneHarms(host, next) : []), ...zones.harms];
+  const stale = steering ? staleHarms(host, steering, zones.edited) : [];
+  const harms = [...(next ? await zoneHarms(host, next) : []), ...stale, ...zones.harms];
   // An exported zone that the files lack returns to the API, and keeps its names.
   const withApi = next && host.storedZones.preview(next.state).state;
   const losses = steering && withApi ? lossesOf(host, steering, withApi, zones) : [];
@@ -155,6 +156,13 @@ async function zoneHarms(host: Previewer, { state }: NextRevision): Promise<read
     endedZones(report?.ownZones?.filter(isLost) ?? []).map((line) => `${line} by ${name}`),
   );
   return [...own, ...others];
+}
+
+function staleHarms(host: Host, steering: States, edited: ReadonlySet<string>): string[] {
+  const [before, after] = steering.map(host.composer.preview);
+  const { isSigned } = servedNames(host.memory);
+  const resent = resentZones(before!, after!);
+  return staleSecondaries(resent.filter((apex) => !edited.has(apex) && !isSigned(apex)));
 }
 
 function lossesOf(host: Host, steering: States, state: DesiredState, { types }: RevisionZones) {

@@ -158,8 +158,6 @@ test("the same verbs ask a server on another machine over its API", async (t) =>
     run(`${words} --server ${url}`, actionsWith(token));
   const applied = await there("apply --yes --force --reason more");
   broken = [];
-  // This preview has no `losses`, as that of version 0.3.0.
-  assert.match(applied.err, /cannot tell whether names lose addresses/);
   assert.match(applied.out, /^azimuth.yaml\n-a\n\+b\nRevision 2 is agreed on\.\nIt is in force on/);
   assert.deepEqual([applied.code, cluster.kept], [0, ["b\n"]]);
   const change = cluster.asked.findLast(({ kind }) => kind === "change");
@@ -167,7 +165,6 @@ test("the same verbs ask a server on another machine over its API", async (t) =>
   assert.match((await there("history")).out, / 2 .*ada +more\n/);
   assert.match((await there("fleet")).out, /ns2 +192\.0\.2\.1:5301 +follower/);
   cluster.texts.push("d");
-  assert.equal((await there("apply --yes --keep-addresses")).code, 1);
   await there("apply --yes --staged --stages 7,100");
   assert.match((await there("rollout")).out, /^Revision 9 is in force for 7 %/);
   assert.equal((await there("rollout promote --after 100")).code, 2);

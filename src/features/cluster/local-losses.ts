@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds the names that would lose addresses in the command itself, for servers up to version 0.3.0, whose preview
+ * does not. Only those zone files are fetched in which a name begins or ceases to be steered.
+ */
+import { reasonOf } from "../../base/reason.ts";
+import {
+  createScratch,
+  fetchZone,
+  type RevisionConfig,
+  type RevisionSource,
+  readRevisionConfig,
+} from "../../compile/revision-files.ts";
+import { readZone } from "../../compile/zone.ts";
+import type { EndpointStatus, ForcedStatus } from "../../control/documents.ts";
+import type { PresentHealth } from "../../control/lost-addresses.ts";
+import { lookupKey } from "../../discovery/lookups.ts";
+import { expandPools } from "../../discovery/pools.ts";
+import type { FindLookup, Found, Target } from "../../discovery/types.ts";
+import { nameFromText } from "../../dns/names.ts";
+import { addressWithPort } from "../../health/targets.ts";
+import type { ForcedState, JudgedStatus } from "../../health/verdict.ts";
+import { zoneAbove } from "../../resource/changes.ts";
+import { hasOwnFile } from "../../resource/roles.ts";
+import { type Answering, ownersToKnow, reviewAddresses } from "../../review/addresses.ts";
+import type { RevisionFiles } from "../../revision/documents.ts";
+import type { FileDigest } from "../../revision/revision.ts";
+import { typesAt } from "../../zone/owner-index.ts";
+
+export interface Revisions {
+  readonly before: RevisionFiles["files"];
+  readonly after: RevisionFiles["files"];
+  read(digest: FileDigest): Promise<Uint8Array>;
+}
+
+/** What a server reports now. */
+export interface Reported {
+  readonly endpoints: readonly EndpointStatus[];
+  readonly forced: readonly ForcedStatus[];
+  readonly lookups: readonly LookupDocument[];
+}
+
+interface LookupDocument {
+  readonly key: string;
+  readonly isAnswered: boolean;
+  readonly targets: readonly (Omit<Target, "labels"> & {
+    readonly labels: readonly { readonly name: string; readonly value: string }[];
+  })[];
+}
+
+/** A text is the reason of a failure. */
+export async function localLosses(
+  { before, after, read }: Revisions,
+  reported: Reported,
+): Promise<readonly string[] | string> {
+  const scratch = createScratch();
+  const old = { tree: new Map(before), read, scratch, name: "before" };
+  const next = { tree: new Map(after), read, scratch, name: "after" };
+  try {
+    const [was, is] = [await readRevisionConfig(old), await readRevisionConfig(next)];
+    if (was === null) return "the revision in force has errors";
+    if (is === null) return "the new revision has errors";
+    const [owners, find] = [ownersToKnow(was.state, is.state), findIn(reported.lookups)];
+    return reviewAddresses(
+      await answering(old, was, owners, find),
+      await answering(next, is, owners, find),
+      healthOf(reported),
+      Date.now(),
+    );
+  } catch (error) {
+    // A full disk must not keep an operator from changing the cluster.
+    if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
+    return reasonOf(error);
+  } finally {
+    scratch.remove();
+  }
+}
+
+async function answering(
+  source: RevisionSource,
+  { state, pathOf }: RevisionConfig,
+  owners: readonly string[],
+  find: FindLookup,
+): Promise<Answering> {
+  const types = new Map<string, readonly number[]>();
+  for (const [zone, own] of Map.groupBy(owners, (owner) => zoneAbove(state, owner))) {
+    if (zone !== undefined && !hasOwnFile(zone)) continue;
+    const file = zone && (await fetchZone(source, pathOf(zone)));
+    const read =
+      zone && file ? readZone({ apex: zone.apex, file, steered: zone.steered }).zone : undefined;
+    if (read === null) continue;
+    for (const owner of own) types.set(owner, read ? typesAt(read, nameFromText(owner)!) : []);
+  }
+  return { state: expandPools(state, find), recordTypes: (owner) => types.get(owner) ?? null };
+}
+
+function findIn(lookups: readonly LookupDocument[]): FindLookup {
+  const founds = new Map<string, Found>();
+  for (const { key, targets } of lookups.filter(({ isAnswered }) => isAnswered)) {
+    const rows = targets.map(({ labels, ...target }) => {
+      const byName = Object.fromEntries(labels.map(({ name, value }) => [name, value]));
+      return [target.id, { ...target, labels: byName }] as const;
+    });
+    // With a TTL, a name without addresses does not count as pending.
+    founds.set(key, { targets: new Map(rows), ttlSecs: 0 });
+  }
+  return (lookup) => founds.get(lookupKey(lookup)) ?? null;
+}
+
+/** An address that the server does not probe yet is unknown. */
+function healthOf({ endpoints, forced }: Reported): PresentHealth {
+  const statuses = new Map<string, JudgedStatus>();
+  for (const { probed, addresses } of endpoints) {
+    const isDownHere = addresses.some(({ status }) => status === "down");
+    for (const { address, status } of addresses) {
+      // `probed` is what the cluster has agreed on, and `status` what this server sees.
+      const isDown = isDownHere ? status === "down" && probed !== "up" : probed === "down";
+      if (statuses.get(address) !== "down") statuses.set(address, isDown ? "down" : "up");
+    }
+  }
+  return {
+    statusOf: (target) => statuses.get(addressWithPort(target)) ?? "unknown",
+    forced: forced.filter(({ source }) => source !== "configuration").map(forcedOf),
+  };
+}
+
+function forcedOf({ subject, state, source, author, reason }: ForcedStatus): ForcedState {
+  const [, scope = "endpoint", id = subject] = /^(pop|pool):(.*)$/.exec(subject) ?? [];
+  const own = scope as ForcedState["scope"];
+  return { scope: own, id, state, source, author, reason, since: null, until: null };
+}

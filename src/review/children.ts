@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What the review of a zone needs to know of the zones below it on this server. */
+import { hash } from "node:crypto";
+import { sameOctets } from "../base/octets.ts";
+import { Type } from "../dns/iana.ts";
+import { parentName } from "../dns/names.ts";
+import { type DigestType, DS_HASHES, dsRdata } from "../sign/key-records.ts";
+import { findZoneHeader } from "../table/find-zone.ts";
+import type { TableViews } from "../table/reader.ts";
+import { servedZone, zoneNode } from "../table/zone-records.ts";
+
+export interface Children {
+  /** One of them answers for the name, whatever the parent has. */
+  has(owner: Uint8Array): boolean;
+  /** Whether validators reject the zone of this name if its parent has these DS records. */
+  isBogus(child: Uint8Array, ds: readonly Uint8Array[]): boolean;
+}
+
+/** `root` gives that of the table in force, 0 for none. */
+export function childrenOf(views: TableViews, root: () => number, apex: Uint8Array): Children {
+  const isZone = (name: Uint8Array): boolean =>
+    root() !== 0 && findZoneHeader(views, root(), name) !== 0;
+  return {
+    has(owner) {
+      for (let name = owner; name.length > apex.length; name = parentName(name)!)
+        if (isZone(name)) return true;
+      return false;
+    },
+    isBogus(child, ds) {
+      // Validators ignore the digests that they do not know (RFC 6840 §5.2).
+      const known = ds.filter((one) => one[3]! in DS_HASHES);
+      const zone = known.length > 0 && isZone(child) ? servedZone(views, root(), child) : null;
+      const top = zone && zoneNode(views, zone, child);
+      if (!top?.rrsets.has(Type.SOA)) return false;
+      const fits = (one: Uint8Array, key: Uint8Array): boolean =>
+        sameOctets(
+          one,
+          dsRdata(child, key, one[3] as DigestType, (name, all) => hash(name, all, "buffer")),
+        );
+      const keys = top.rrsets.get(Type.DNSKEY)?.rdatas ?? [];
+      return !known.some((one) => keys.some((key) => fits(one, key)));
+    },
+  };
+}
