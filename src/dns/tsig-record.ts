@@ -11,12 +11,19 @@ import { concat, HEADER_SIZE, nameAt } from "./message.ts";
 import { LABEL_SIZE_MAX, lowerName, nameFromText } from "./names.ts";
 import { get16, get32 } from "./sink.ts";
 
-/** RFC 8945 §6: the algorithms that we speak. SHA-1 and MD5 are not among them. */
-const SIZES = { "hmac-sha256": 32, "hmac-sha384": 48, "hmac-sha512": 64 } as const;
+/** Octets of the MAC of each algorithm (RFC 8945 §6). The last two are for peers that have no other. */
+export const MAC_SIZES = {
+  "hmac-sha256": 32,
+  "hmac-sha384": 48,
+  "hmac-sha512": 64,
+  "hmac-sha1": 20,
+  "hmac-md5": 16,
+} as const;
+const MD5_NAME = "hmac-md5.sig-alg.reg.int";
 
-export type TsigAlgorithm = keyof typeof SIZES;
+export type TsigAlgorithm = keyof typeof MAC_SIZES;
 
-export const tsigAlgorithms = Object.keys(SIZES) as readonly TsigAlgorithm[];
+export const tsigAlgorithms = Object.keys(MAC_SIZES) as readonly TsigAlgorithm[];
 
 /** §10: the clocks of two servers may differ by so much. Seconds. */
 export const TSIG_FUDGE_SECS = 300;
@@ -115,12 +122,18 @@ function nameEnd(octets: Uint8Array, at: number): number {
 }
 
 export function tsigName(algorithm: TsigAlgorithm): Uint8Array {
-  return nameFromText(algorithm)!;
+  return nameFromText(algorithm === "hmac-md5" ? MD5_NAME : algorithm)!;
+}
+
+/** Also by its name in messages, in any case. Null if it is not supported. */
+export function tsigAlgorithmOf(text: string): TsigAlgorithm | null {
+  const name = text.toLowerCase().replace(/\.$/, "");
+  return name === MD5_NAME ? "hmac-md5" : (tsigAlgorithms.find((one) => one === name) ?? null);
 }
 
 /** §5.2.2.1: neither longer than the hash, nor shorter than its half or ten octets. */
 export function macCut(mac: Uint8Array, algorithm: TsigAlgorithm): "whole" | "cut" | "malformed" {
-  const whole = SIZES[algorithm];
+  const whole = MAC_SIZES[algorithm];
   if (mac.length === whole) return "whole";
   return mac.length > whole || mac.length < Math.max(10, whole / 2) ? "malformed" : "cut";
 }
@@ -194,7 +207,7 @@ export function withRecord(
 /** Octets that a signature with `key` adds to a message at most. */
 export function tsigSize(key: TsigKey): number {
   const fixed = 10 + 8 + 2 + 6 + 6;
-  return key.name.length + tsigName(key.algorithm).length + fixed + SIZES[key.algorithm];
+  return key.name.length + tsigName(key.algorithm).length + fixed + MAC_SIZES[key.algorithm];
 }
 
 export function set16(octets: Uint8Array, at: number, value: number): void {

@@ -7,6 +7,8 @@ const HASHES: Readonly<Record<TsigAlgorithm, string>> = {
   "hmac-sha256": "sha256",
   "hmac-sha384": "sha384",
   "hmac-sha512": "sha512",
+  "hmac-sha1": "sha1",
+  "hmac-md5": "md5",
 };
 
 export const tsigCrypto: TsigCrypto = {

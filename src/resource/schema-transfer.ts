@@ -41,8 +41,8 @@ export const keyFields = z
       "Name of the key in messages. It must be the same on the other server. If not given, the id is used.",
     ).optional(),
     algorithm: oneOf(
-      ["hmac-sha256", "hmac-sha384", "hmac-sha512"],
-      "Algorithm of the signatures (RFC 8945 §6).",
+      ["hmac-sha256", "hmac-sha384", "hmac-sha512", "hmac-sha1", "hmac-md5"],
+      "Algorithm of the signatures (RFC 8945 §6). Use `hmac-sha1` and `hmac-md5` only with a peer that has no other.",
     ).default("hmac-sha256"),
     secret: optionalText({
       max: 1024,

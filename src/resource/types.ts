@@ -343,7 +343,7 @@ export interface TsigKey {
   readonly id: string;
   /** On the wire: lower case, absolute. */
   readonly name: string;
-  readonly algorithm: "hmac-sha256" | "hmac-sha384" | "hmac-sha512";
+  readonly algorithm: "hmac-sha256" | "hmac-sha384" | "hmac-sha512" | "hmac-sha1" | "hmac-md5";
   /** Base64; "" if it stands in `secretFile`. Never logged, never shown. */
   readonly secret: string;
   /** Absolute path; "" if it stands in `secret`. */

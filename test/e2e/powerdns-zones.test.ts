@@ -8,6 +8,7 @@ import { parse } from "yaml";
 import { errorsOf } from "../../src/base/faults.ts";
 import { Rcode } from "../../src/dns/iana.ts";
 import { nameFromText } from "../../src/dns/names.ts";
+import type { TsigAlgorithm } from "../../src/dns/tsig.ts";
 import { exportFiles } from "../../src/features/export/export.ts";
 import { checkConfig } from "../../src/offline/offline.ts";
 import {
@@ -270,12 +271,12 @@ async function secondaries(t: TestContext, { server, pdns, configure }: World): 
   );
 }
 
-async function updates({ v4 }: TestDaemon, secret: string): Promise<boolean> {
-  const key = {
-    name: nameFromText("dhcp.")!,
-    algorithm: "hmac-sha256",
-    secret: Buffer.from(secret, "base64"),
-  } as const;
+async function updates(
+  { v4 }: TestDaemon,
+  secret: string,
+  algorithm: TsigAlgorithm = "hmac-sha256",
+): Promise<boolean> {
+  const key = { name: nameFromText("dhcp.")!, algorithm, secret: Buffer.from(secret, "base64") };
   return (await updatedZone(v4, "a.test.", key).update("pc 60 A 192.0.2.8")) === Rcode.NOERROR;
 }
 
@@ -301,6 +302,14 @@ async function tsigKeys(t: TestContext, { site, server, pdns, configure }: World
       ]);
     },
   );
+
+  await t.test("a key may have an older algorithm, and then works with no other", async () => {
+    for (const algorithm of ["hmac-md5", "hmac-sha1", "hmac-sha256"] as const) {
+      await sendAll(pdns, [[200, "PUT /tsigkeys/dhcp.", { algorithm }]]);
+      await until(`${algorithm} works`, () => updates(server, secret, algorithm));
+      assert.equal(await updates(server, secret, "hmac-md5"), algorithm === "hmac-md5");
+    }
+  });
 
   await t.test("G1: only an admin reads its secret, and nobody one of the files", async () => {
     const admin = clientOf(server.daemon.api[0]!, "admin");

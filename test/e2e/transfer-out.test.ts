@@ -66,6 +66,7 @@ const [LARGER, LARGEST] = process.env["LONG"] === undefined ? [1000, 2000] : [50
 const sizes = [
   { algorithm: null, size: 0 },
   { algorithm: "hmac-sha256", size: 300 },
+  { algorithm: "hmac-md5", size: 300 },
   { algorithm: "hmac-sha384", size: LARGER },
   { algorithm: "hmac-sha512", size: LARGEST },
 ] as const;

@@ -39,7 +39,7 @@ import { recordOf } from "../support/transfers.ts";
 
 const NSUPDATE = findDaemon("nsupdate");
 const skip = NSUPDATE === null ? "no nsupdate here: bind9-dnsutils" : false;
-const ALGORITHMS = ["hmac-sha256", "hmac-sha384", "hmac-sha512"] as const;
+const ALGORITHMS = ["hmac-sha256", "hmac-sha384", "hmac-sha512", "hmac-sha1", "hmac-md5"] as const;
 const SECRET = Buffer.from("a secret of more than thirty-two octets, to be sure").toString(
   "base64",
 );

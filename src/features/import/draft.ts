@@ -10,9 +10,11 @@
  *   I1  References lead only to keys and servers in the draft: otherwise `keyId` returns null.
  *   I2  No note contains a secret.
  */
+
 import { globSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { Document, isPair, isScalar, visit, type YAMLMap, type YAMLSeq } from "yaml";
+import { tsigAlgorithmOf } from "../../dns/tsig-record.ts";
 import { parseAddress, parsePrefix } from "../../geo/prefix.ts";
 import { LIST_MAX } from "../../resource/schema-transfer.ts";
 import { parseServer } from "../../resource/server-address.ts";
@@ -185,18 +187,18 @@ export function note(draft: Draft, { file, line }: Place, text: string): void {
 }
 
 const PLAIN_ID = /^[a-z0-9][a-z0-9._-]{0,62}$/;
-const ALGORITHMS = /^hmac-sha(?:256|384|512)$/;
 
-/** A key that others share with this server; one of an older HMAC is left out. */
+/** A key that others share with this server; one of an unsupported algorithm is left out. */
 export function addKey(
   draft: Draft,
   at: Place,
   key: { readonly name: string; readonly algorithm: string; readonly secret: string },
 ): void {
   const wire = wireName(key.name);
-  const algorithm = wireName(key.algorithm);
-  if (!ALGORITHMS.test(algorithm)) {
-    note(draft, at, `key ${wire} is left out: ${algorithm || "its algorithm"} is not supported`);
+  const algorithm = tsigAlgorithmOf(key.algorithm);
+  if (algorithm === null) {
+    const named = wireName(key.algorithm) || "its algorithm";
+    note(draft, at, `key ${wire} is left out: ${named} is not supported`);
     return;
   }
   if (key.secret === "") {

@@ -10,6 +10,7 @@ import { randomBytes } from "node:crypto";
 import { isBase64 } from "../../base/text.ts";
 import { putKey, type StoredKey, storedKeyId, TSIG_SCOPE } from "../../desired/stored-keys.ts";
 import { nameToText } from "../../dns/names.ts";
+import { MAC_SIZES, tsigAlgorithmOf, tsigAlgorithms } from "../../dns/tsig-record.ts";
 import type { Host } from "../../host/service.ts";
 import type { Reply } from "../../http/problem.ts";
 import type { TsigKey, Zone } from "../../resource/types.ts";
@@ -18,8 +19,6 @@ import { type Call, secretDocument } from "./call.ts";
 import { type Fields, idOf, nameAt, nameOfId, Refusal, textAt } from "./fields.ts";
 import { documentReply, NO_CONTENT } from "./protocol.ts";
 
-/** Octets of a new secret: those of the hash (RFC 8945 §8). */
-const SIZES = { "hmac-sha256": 32, "hmac-sha384": 48, "hmac-sha512": 64 } as const;
 /** Characters, as in the files. */
 const SECRET_MAX = 1024;
 
@@ -76,7 +75,8 @@ export async function createTsigKey(call: Call): Promise<Reply> {
   const key = {
     name,
     algorithm,
-    secret: secret ?? randomBytes(SIZES[algorithm]).toString("base64"),
+    // RFC 8945 §8: as long as the hash.
+    secret: secret ?? randomBytes(MAC_SIZES[algorithm]).toString("base64"),
   };
   await commit(call.host, () => {
     requireFree(call, name);
@@ -119,13 +119,13 @@ function readKey(document: Fields, status: number): Partial<NamedKey> {
   if (secret !== "" && (secret.length > SECRET_MAX || !isBase64(secret))) {
     throw new Refusal(`key: must be base64 of at most ${SECRET_MAX} characters`);
   }
-  const algorithm = text("algorithm").toLowerCase().replace(/\.$/, "");
-  if (algorithm !== "" && !Object.hasOwn(SIZES, algorithm)) {
-    throw new Refusal(`algorithm: must be one of ${Object.keys(SIZES).join(", ")}`, status);
+  const algorithm = tsigAlgorithmOf(text("algorithm"));
+  if (algorithm === null && text("algorithm") !== "") {
+    throw new Refusal(`algorithm: must be one of ${tsigAlgorithms.join(", ")}`, status);
   }
   return {
     ...(name !== "" && { name: nameToText(nameAt(name.replace(/\.?$/, "."), "name")) }),
-    ...(algorithm !== "" && { algorithm: algorithm as keyof typeof SIZES }),
+    ...(algorithm !== null && { algorithm }),
     ...(secret !== "" && { secret }),
   };
 }

@@ -37,6 +37,6 @@ test("no typing error puts a secret into a fault", () => {
 
 test("short words and other sections are still quoted", () => {
   assert.match(detailsOf("keys: { k: { secret SECRET } }"), /secret \(not shown\)" is unknown/);
-  assert.match(detailsOf("keys: { k: { algorithm: hmac-md5 } }"), /is "hmac-md5"/);
+  assert.match(detailsOf("keys: { k: { algorithm: hmac-sha224 } }"), /is "hmac-sha224"/);
   assert.match(detailsOf("node: { api: nowhere-at-all-in-the-world }"), /nowhere-at-all/);
 });

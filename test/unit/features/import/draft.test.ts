@@ -20,7 +20,7 @@ test("a key keeps its name on the wire, whatever its id must be", () => {
   const key = { algorithm: "HMAC-SHA256.", secret: "c2VjcmV0" };
   addKey(draft, at, { ...key, name: "Plain.Key." });
   addKey(draft, at, { ...key, name: "*.odd" });
-  addKey(draft, at, { ...key, name: "old", algorithm: "hmac-sha1" });
+  addKey(draft, at, { ...key, name: "old", algorithm: "hmac-sha224" });
   addKey(draft, at, { ...key, name: "empty", secret: "" });
   assert.equal(keyId(draft, "PLAIN.key"), "plain.key");
   assert.equal(keyId(draft, "*.odd."), "key-2");
@@ -30,6 +30,12 @@ test("a key keeps its name on the wire, whatever its id must be", () => {
   assert.equal(keys["key-2"].name, "*.odd");
   assert.equal(draft.notes.length, 2);
   assert.ok(!JSON.stringify(draft.notes).includes("c2VjcmV0"));
+});
+
+test("a key of HMAC-MD5 is kept, also under its name in messages", () => {
+  const draft = createDraft();
+  addKey(draft, at, { name: "dhcp", algorithm: "HMAC-MD5.SIG-ALG.REG.INT", secret: "c2VjcmV0" });
+  assert.equal(parse(draftYaml(draft, "/x")).keys.dhcp.algorithm, "hmac-md5");
 });
 
 test("a server is written once for an address, a port and a key", () => {

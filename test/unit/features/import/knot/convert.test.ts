@@ -25,7 +25,7 @@ key:
     algorithm: hmac-sha256
     secret: ${SECRET}
   - id: old
-    algorithm: hmac-md5
+    algorithm: hmac-sha224
     secret: ${SECRET}
 remote:
   - id: hidden
@@ -175,7 +175,7 @@ test("zones, keys, servers and rules of a knot.conf", (t) => {
 
 const TOLD = [
   "5 the section log is not mapped",
-  "12 key old is left out: hmac-md5 is not supported",
+  "12 key old is left out: hmac-sha224 is not supported",
   "36 acl never: queries cannot be denied, Azimuth answers everybody",
   "5 template default: semantic-checks is not mapped",
   "27 server quiet: no-edns is not mapped",

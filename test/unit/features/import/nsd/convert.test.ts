@@ -23,7 +23,7 @@ server:
 key: name: "k1" algorithm: hmac-sha256 secret: "${SECRET}"
 key:
   name: old
-  algorithm: hmac-md5
+  algorithm: hmac-sha224
   secret: "${SECRET}"
 pattern:
   name: fetched
@@ -52,7 +52,7 @@ zone:
   provide-xfr: 192.0.2.66 BLOCKED
   multi-master-check: yes
 zone:
-  name: md5.example
+  name: sha224.example
   request-xfr: 192.0.2.9 old
 zone:
   name: ranges.example
@@ -90,11 +90,11 @@ test("zones, keys, servers and rules of an nsd.conf", (t) => {
   const told = notes.map(({ line, text }) => `${line} ${text}`).join("\n");
   for (const part of [
     "7 server: verbosity",
-    "9 key old is left out: hmac-md5",
+    "9 key old is left out: hmac-sha224",
     "14 zone closed.example: multi-master-check",
     "13 zone closed.example: provide-xfr with BLOCKED is left out as a whole",
     "17 server 192.0.2.9 is left out: key old does not exist",
-    "15 zone md5.example is left out",
+    "15 zone sha224.example is left out",
     "21 zone ranges.example: provide-xfr 192.0.2.1-192.0.2.9 is left out",
   ]) {
     assert.ok(told.includes(part), `${part} in\n${told}`);
@@ -198,13 +198,13 @@ function imported(t: TestContext, text: string) {
 
 test("short names of algorithms, and none, are those of the long ones", (t) => {
   const key = (name: string, more: string) => `key: name: ${name} ${more} secret: "${SECRET}"\n`;
-  const text = key("a", "algorithm: SHA512") + key("b", "") + key("c", "algorithm: md5");
+  const text = key("a", "algorithm: SHA512") + key("b", "") + key("c", "algorithm: sha224");
   const { keys, told } = imported(t, text);
   assert.deepEqual(keys, {
     a: { algorithm: "hmac-sha512", secret: SECRET },
     b: { algorithm: "hmac-sha256", secret: SECRET },
   });
-  assert.match(told, /3 key c is left out: hmac-md5/);
+  assert.match(told, /3 key c is left out: hmac-sha224/);
 });
 
 test("an include takes braces, and passes folders by", (t) => {

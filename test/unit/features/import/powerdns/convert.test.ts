@@ -31,7 +31,7 @@ async function importOf(t: TestContext, config: object, zones: Record<string, Zo
     ["/config", listOf({ "local-address": "192.0.2.53, [::1]:5300", ...config }, "name", "value")],
     ["/tsigkeys", [{ id: "k." }, { id: "old." }]],
     ["/tsigkeys/k.", { name: "k", algorithm: "hmac-sha256", key: SECRET }],
-    ["/tsigkeys/old.", { name: "old", algorithm: "hmac-md5", key: SECRET }],
+    ["/tsigkeys/old.", { name: "old", algorithm: "hmac-sha224", key: SECRET }],
   ]);
   const list = Object.entries(zones).map(([name, { metadata = {}, ...zone }]) => {
     const id = name.replaceAll("/", "=2F");
