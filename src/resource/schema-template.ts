@@ -12,9 +12,12 @@ const seconds = (doc: string, min = 1) => integer({ min, max: 0x7fff_ffff, unit:
 export const zoneTemplateFields = z
   .strictObject({
     nameservers: z.array(nameField("Name.")).max(NAMESERVERS_MAX).default([]).meta({
-      description: "Names of the name servers, for the NS records. The SOA names the first one.",
+      description: "Names of the name servers, for the NS records.",
       "x-type": "list of domain names",
     }),
+    primary: nameField(
+      "Name of the primary server in the SOA, to which clients send updates. If not given, the first name server of the zone.",
+    ).optional(),
     contact: nameField(
       "Mailbox of the person responsible, such as hostmaster@example.org. If not given, `hostmaster` at the zone.",
     ).optional(),

@@ -497,6 +497,7 @@ export interface SigningPolicy {
 /** What the SOA and NS records of a new zone are made from. */
 export interface ZoneTemplate {
   readonly nameservers: readonly string[];
+  readonly primary?: string | undefined;
   readonly contact?: string | undefined;
   readonly ttlSecs: number;
   readonly refreshSecs: number;

@@ -182,7 +182,8 @@ function withTemplate(
   }
   const withNs = own === undefined && ns.rdatas.length > 0 ? [...given, ns] : given;
   if (atApex(Type.SOA) !== undefined) return withNs;
-  const soa = rdataFromText(Type.SOA, soaText(apex, ns.rdatas[0] ?? apex, template), ROOT_NAME);
+  const primary = template.primary ? nameFromText(template.primary)! : (ns.rdatas[0] ?? apex);
+  const soa = rdataFromText(Type.SOA, soaText(apex, primary, template), ROOT_NAME);
   if ("error" in soa) return refuse("records", `needs a SOA, as none can be made: ${soa.error}`);
   return [...withNs, made(Type.SOA, [soa.rdata])];
 }

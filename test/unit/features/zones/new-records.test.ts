@@ -31,6 +31,12 @@ test("only what is missing comes from the template", () => {
   );
 });
 
+test("the primary of the template is named only by a SOA that is made from it", () => {
+  const rules = { template: { ...template, primary: "hidden.example.org" } };
+  assert.match(made({}, rules), / NS ns\.example\.org\.\n.* SOA hidden\.example\.org\. /);
+  assert.doesNotMatch(made({ text: soa(5) }, rules), /hidden/);
+});
+
 test("the serial is newer than that of an earlier zone, also where serials wrap", () => {
   const serialOf = ([wanted, lastSerial]: readonly (number | null)[]) =>
     Number(/ (\d+) 7200 /.exec(made({ text: soa(wanted!) }, { lastSerial }))![1]);
