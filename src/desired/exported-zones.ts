@@ -60,7 +60,8 @@ function effectOf(
   field: Field,
 ): unknown {
   if (field === "strict") return strict;
-  if (field === "dnssec") return typeof dnssec === "object" ? dnssec.id : dnssec;
+  const signing = dnssec ?? transfer.catalog?.members.dnssec;
+  if (field === "dnssec") return typeof signing === "object" ? signing.id : signing;
   if (field === "transferSteered") return transfer.steered;
   if (field !== "primaries" && field !== "notify") return transfer[field];
   return transfer[field].map((id) => ({
@@ -158,8 +159,12 @@ export function overriddenIn(files: DesiredState, apex: string, row: ZoneHome): 
 }
 
 /** The zone of the files with these fields of the API. */
-export function withFields(zone: Zone, ours: Decoded, fields: readonly Field[]): Zone {
-  const take = <T extends object>(to: T, from: Partial<T>, key: keyof T): T => {
+export function withFields<Z extends Decoded>(zone: Z, ours: Decoded, fields: readonly Field[]): Z {
+  const take = <T extends object, K extends keyof T>(
+    to: T,
+    from: Partial<Record<K, unknown>>,
+    key: K,
+  ): T => {
     const { [key]: _, ...rest } = to;
     return (from[key] === undefined ? rest : { ...to, [key]: from[key] }) as T;
   };
@@ -168,7 +173,10 @@ export function withFields(zone: Zone, ours: Decoded, fields: readonly Field[]):
     if (field === "strict" || field === "dnssec") own = take(own, ours, field);
     else transfer = take(transfer, ours.transfer, field === "transferSteered" ? "steered" : field);
   }
-  return { ...own, transfer };
+  const [catalog, wanted] = [transfer.catalog, ours.transfer.catalog];
+  if (catalog === null || wanted === null) return { ...own, transfer };
+  const members = withFields(catalog.members, wanted.members, fields);
+  return { ...own, transfer: { ...transfer, catalog: { ...catalog, members } } };
 }
 
 /** The settings of the API that are true of `zone`: the files may have changed others. */
@@ -178,7 +186,8 @@ export function shownSettings(
   { settings }: Exported,
 ): ZoneSettings {
   const ours = decodeSettings(settings, files);
-  const stale: readonly string[] = FIELDS.filter((field) => !isAlike(files, zone, ours, field));
+  const stale: string[] = FIELDS.filter((field) => !isAlike(files, zone, ours, field));
+  if (zone.transfer.catalog === null) stale.push("catalog");
   const shown = Object.fromEntries(
     Object.entries(settings).filter(([field]) => !stale.includes(field)),
   );
@@ -201,7 +210,7 @@ export function withEdit(
     ...edited.map((field) => ({ field, base: fieldText(files, zone, field) })),
   ];
   const unshown = Object.entries(exported.settings).filter(
-    ([field]) => !(field in shown) && field !== "primaries",
+    ([field]) => !(field in shown) && field !== "primaries" && field !== "catalog",
   );
   return { ...exported, settings: { ...Object.fromEntries(unshown), ...wanted }, changes };
 }

@@ -16,6 +16,8 @@ export interface ZoneSettings extends ZoneDefaultsFields {
   readonly primaries?: readonly string[] | undefined;
   /** Id of the TSIG key for the servers that are given by address. */
   readonly key?: string | undefined;
+  /** The zone is a catalog, whose members get these settings. */
+  readonly catalog?: boolean | undefined;
 }
 
 /** The parts of a configuration that settings refer to. */
@@ -70,6 +72,10 @@ export function decodeSettings(settings: ZoneSettings, basis: SettingsBasis): De
   }
   const strict = settings.strict ?? defaults.strict ?? false;
   const dnssec = readDnssec(settings.dnssec ?? defaults.dnssec, basis.signing);
-  if (typeof dnssec !== "string") return { transfer, strict, ...dnssec, errors };
-  return { transfer, strict, errors: [...errors, { field: "dnssec", detail: dnssec }] };
+  if (typeof dnssec === "string") errors.push({ field: "dnssec", detail: dnssec });
+  const own = { transfer, strict, ...(typeof dnssec !== "string" && dnssec) };
+  if (!settings.catalog) return { ...own, errors };
+  if (!hasPrimaries(settings)) errors.push({ field: "catalog", detail: "needs primaries" });
+  // As in the files, `dnssec` is for the members alone.
+  return { transfer: { ...transfer, catalog: { members: own, groups: [] } }, strict, errors };
 }

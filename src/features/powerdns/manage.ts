@@ -54,6 +54,9 @@ export async function createZone(call: Call): Promise<Reply> {
   if (text !== "" && edits.length > 0) throw new Refusal("zone: cannot go with rrsets");
   const isSecondary = properties.settings.primaries !== undefined;
   if (isSecondary && edits.length > 0) throw new Refusal("rrsets: a secondary zone takes none");
+  if (properties.settings.catalog && nameserversOf(document).length > 0) {
+    throw new Refusal("nameservers: a Consumer zone takes none");
+  }
   const plan = () => planEdits(call, apex, edits, true);
   const first = await plan();
   const zone = {

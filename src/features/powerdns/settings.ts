@@ -29,6 +29,7 @@ const KINDS: Readonly<Record<string, string>> = {
   primary: "Master",
   slave: "Slave",
   secondary: "Slave",
+  consumer: "Consumer",
 };
 
 /** Only a secondary would use that metadata, and a master that is given by address has no source. */
@@ -147,9 +148,17 @@ export function editedBy(
   if (document["api_rectify"] === true) attributes["api_rectify"] = "1";
   if (document["api_rectify"] === false) delete attributes["api_rectify"];
 
-  const given =
-    isMissing(document["kind"]) && zone !== null ? kindOf(host, zone) : document["kind"];
-  const kind = zone !== null && given === kindOf(host, zone) ? kindOf(host, zone) : kindAt(given);
+  const was = zone && kindOf(host, zone);
+  const given = document["kind"] ?? was;
+  const kind = was !== null && given === was ? was : kindAt(given);
+  if (kind !== was) settings.catalog = kind === "Consumer" || undefined;
+  // The option would sign its members instead.
+  if (
+    settings.catalog &&
+    (document["dnssec"] || (zone && kind !== was && isSigned(host, zone.zone)))
+  ) {
+    throw new Refusal("dnssec: a Consumer zone cannot be signed");
+  }
   const masters = textsAt(document["masters"], "masters")?.map(masterAt);
   const isSecondary = kind === "Slave" || kind === "Consumer";
   if (kind === "Native") attributes["kind"] = kind;
@@ -181,8 +190,8 @@ export const withoutUndefined = (settings: ZoneSettings): ZoneSettings =>
 function kindAt(value: unknown): string {
   const text = textAt(value, "kind").toLowerCase();
   if (Object.hasOwn(KINDS, text)) return KINDS[text]!;
-  const advice = /^(?:producer|consumer)$/.test(text) ? "; catalogs belong into azimuth.yaml" : "";
-  throw new Refusal(`kind: must be Native, Master or Slave${advice}`);
+  const advice = text === "producer" ? "; a Producer needs section catalogs of azimuth.yaml" : "";
+  throw new Refusal(`kind: must be Native, Master, Slave or Consumer${advice}`);
 }
 
 function masterAt(text: string, index: number): string {

@@ -247,7 +247,8 @@ function planExported(
   const { settings, attributes } = checked.row;
   const before = host.storedZones.rowOf(zone.apex);
   if (!before?.exported) return refuseForeign(host, now, "change its settings");
-  if (!hasSameRole(zone, settings!)) return refuseForeign(host, now, "change its role");
+  if (!hasSameRole(zone, settings!) || !settings!.catalog !== !now.settings.catalog)
+    return refuseForeign(host, now, "change its role");
   const exported = withEdit(files, zoneAt(files, zone.apex)!, before.exported, [
     now.settings,
     settings!,

@@ -2,6 +2,7 @@
 /** What the creation, change or deletion of a zone does beyond its own rows: its harms, and its entry in the history. */
 
 import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
+import { sameValue } from "../../base/same-value.ts";
 import { Type } from "../../dns/iana.ts";
 import { nameFromText, nameToText } from "../../dns/names.ts";
 import type { Host } from "../../host/service.ts";
@@ -46,7 +47,7 @@ export interface ZoneTurn {
 
 /** Its harms, or its refusal. */
 export function reviewTurn(
-  { memory, loop }: Host,
+  { memory, loop, catalogs }: Host,
   { before, after, resource: { zone: apex } }: ZoneTurn,
   { holder, refusesHarm, dryRun, sets }: ZoneOptions,
 ): readonly string[] | ZoneFailure {
@@ -57,10 +58,18 @@ export function reviewTurn(
     const reason = `The zone ${apex} would hide records of another zone, which the ${holder!.caller} may not change`;
     return { outcome: "forbidden", reason };
   }
+  const [was, is] = [before?.transfer.catalog ?? null, after?.transfer.catalog ?? null];
+  if (holder?.rights && !sameValue(was, is)) {
+    const reason = `The catalog ${apex} can list any zone, so this change needs a token without rights`;
+    return { outcome: "forbidden", reason };
+  }
   const changes = after
     ? { removed: [], put: [{ ...after, steered: before?.steered ?? [] }] }
     : { removed: [apex], put: [] };
   const harms = reviewZones({ zones: before ? [before] : [] }, changes, served);
+  const members = was && !is ? (catalogs.statusOf(apex)?.members ?? 0) : 0;
+  if (members > 0)
+    harms.push(`${apex}: the zones of this catalog are no longer served: ${members}`);
   const isPromoted = before && after && !isPrimary(before) && isPrimary(after);
   if (isPromoted && sets === undefined && !loop.core.zones.get(apex)?.inForce)
     harms.push(`${apex}: all names are denied, because no records have come from its primaries`);

@@ -22,6 +22,12 @@ export const settingsShape = z
   .strictObject({
     primaries: servers(LIST_MAX.primaries, "Servers from which the zone is transferred."),
     key: reference("TSIG key for the servers that are given by address.").optional(),
+    catalog: z
+      .boolean()
+      .optional()
+      .describe(
+        "The zone is a catalog (RFC 9432), and its members are served with these settings. It needs `primaries`.",
+      ),
     ...transferShape,
     notify: servers(LIST_MAX.notify, "Servers that receive a NOTIFY when the zone has changed."),
   })
