@@ -50,7 +50,7 @@ test("zones of the PowerDNS API", async (t) => {
   const sections = {
     node: { apiAccess: { tokens }, watch: false },
     keys: { own: { secret: UPDATE_SECRET } },
-    signing: { edwards: { algorithm: "ed25519" } },
+    signing: { edwards: { algorithm: "ed25519" }, hashed: { denial: "nsec3" } },
     zoneDefaults: { allowTransfer: ["127.0.0.1"] },
     zones: {},
   };
@@ -211,6 +211,33 @@ async function signing(t: TestContext, { server, pdns }: World): Promise<void> {
       assert.equal((await pdns(`POST ${KEYS}`, wanted)).body.id, key.id);
     },
   );
+
+  await t.test("nsec3param chooses the policy that differs only in its denial", async () => {
+    const nsec3param = "1 0 0 -";
+    await sendAll(pdns, [
+      [201, "POST /zones", { ...NEW, name: "n1.test.", dnssec: true, nsec3param }],
+      [201, "POST /zones", { ...NEW, name: "n2.test." }],
+      [422, "PUT /zones/n2.test.", { nsec3param }],
+      [201, "POST /zones/n2.test./cryptokeys", { keytype: "csk", active: true }],
+      [422, "PUT /zones/n2.test.", { nsec3param: "1 0 1 ab" }],
+      [
+        201,
+        "POST /zones",
+        { ...NEW, name: "n3.test.", azimuth: { settings: { dnssec: "edwards" } } },
+      ],
+      [422, "PUT /zones/n3.test.", { nsec3param }],
+    ]);
+    const keys = (await pdns("GET /zones/n2.test./cryptokeys")).body;
+    await sendAll(pdns, [[204, "PUT /zones/n2.test.", { nsec3param }]]);
+    for (const name of ["n1.test.", "n2.test."]) {
+      assert.equal((await pdns(`GET /zones/${name}`)).body.nsec3param, nsec3param);
+      await until(
+        "it has NSEC3",
+        async () => (await ask(server.v4, name, "NSEC3PARAM")).length > 0,
+      );
+    }
+    assert.deepEqual((await pdns("GET /zones/n2.test./cryptokeys")).body, keys);
+  });
 
   await t.test(
     "a secondary becomes a primary only with records, and unsigned only on request",

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Signing, as PowerDNS shows it: `dnssec` and `nsec3param` of a zone, and its `cryptokeys`. */
+import { sameValue } from "../../base/same-value.ts";
 import type { Host } from "../../host/service.ts";
 import { zoneAt } from "../../resource/changes.ts";
 import { DEFAULT_SIGNING, readDnssec } from "../../resource/signing.ts";
@@ -55,6 +56,21 @@ export function dnssecFor(host: Host, algorithm: number | null): string {
   return found.id;
 }
 
+function policyOf(host: Host, apex: string): SigningPolicy | null {
+  const setting = zoneAt(host.configuration.desired(), apex)?.dnssec;
+  return typeof setting === "object" ? setting : (keyStateOf(host, apex)?.policy ?? null);
+}
+
+/** The id of the same policy with NSEC3. Any other difference could begin a rollover that nobody asked for. */
+function withNsec3({ configuration }: Host, policy: SigningPolicy): string {
+  const { signing = [] } = configuration.desired();
+  const found = signing.find((one) => sameValue(one, { ...policy, denial: "nsec3" }, "id"));
+  if (found !== undefined) return found.id;
+  throw new Refusal(
+    `nsec3param: section signing of the configuration needs a policy with \`denial: nsec3\` that is otherwise like ${policy.id}`,
+  );
+}
+
 /** The option `dnssec` after a request. `apex` is null for a new zone. */
 export function dnssecAfter(
   host: Host,
@@ -80,10 +96,12 @@ export function dnssecAfter(
   const parameters = isMissing(document["nsec3param"])
     ? ""
     : textAt(document["nsec3param"], "nsec3param");
-  if (parameters !== "" && !(isOn && hasNsec3 && parameters.trim() === NSEC3)) {
-    throw new Refusal(
-      `nsec3param: can only be "${NSEC3}", in a signed zone whose signing policy has \`denial: nsec3\``,
-    );
+  if (parameters !== "" && !(isOn && parameters.trim() === NSEC3)) {
+    throw new Refusal(`nsec3param: can only be "${NSEC3}" (RFC 9276), in a signed zone`);
+  }
+  if (parameters !== "" && !hasNsec3) {
+    const own = was && apex !== null ? policyOf(host, apex) : null;
+    return withNsec3(host, own ?? policy ?? DEFAULT_SIGNING);
   }
   if (isOn === was) return now;
   if (!isOn) return "off";
