@@ -27,6 +27,8 @@ export const ABILITIES = [
   "target-host",
   /** Reads what the API has changed of the settings of exported zones, and which ones it has deleted. */
   "exported-zones",
+  /** Follows the catalogs that were made by API. */
+  "stored-catalogs",
 ] as const;
 
 export type Ability = (typeof ABILITIES)[number];

@@ -205,10 +205,13 @@ test("0.3.0 and back", { skip }, async (t) => {
   const settings = { allowTransfer: ["192.0.2.1", "+defaults"] };
   await change("POST", "/zones", { zone: "b.test", nameservers: ["ns.test"], settings });
   await change("POST", "/servers/localhost/tsigkeys", { name: "k", algorithm: "hmac-sha256" });
+  const catalog = { name: "list.test.", kind: "Consumer", masters: ["127.0.0.1:1"] };
+  await change("POST", "/servers/localhost/zones", catalog);
   assert.match(
     await handOver(released),
-    /the TSIG keys made by API k .*of zoneDefaults in b\.test/,
+    /the TSIG keys made by API k .*of zoneDefaults in b\.test.*catalogs made by API list\.test/,
   );
+  await change("DELETE", "/zones/list.test");
   site.replace(
     "azimuth.yaml",
     written.replace(

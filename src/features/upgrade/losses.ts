@@ -86,6 +86,12 @@ const FINDERS: Readonly<Record<Ability, Finder>> = {
       .keys.flatMap(({ id, isFromApi }) => (isFromApi ? id : []));
     return [{ what: "the TSIG keys made by API", names, remedy: "write them into section keys" }];
   },
+  "stored-catalogs"({ configuration }) {
+    const names = [...configuration.desired().zones].flatMap(({ apex, isFromApi, transfer }) =>
+      isFromApi && transfer.catalog ? apex : [],
+    );
+    return [{ what: "the catalogs made by API", names, remedy: "use the files of azimuth export" }];
+  },
   "added-lists"({ configuration, storedZones }) {
     const { zones, zoneDefaults } = configuration.desired();
     const names = [...zones].flatMap(({ apex }) => {
