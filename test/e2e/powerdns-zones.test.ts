@@ -8,6 +8,7 @@ import { parse } from "yaml";
 import { errorsOf } from "../../src/base/faults.ts";
 import { Rcode } from "../../src/dns/iana.ts";
 import { nameFromText } from "../../src/dns/names.ts";
+import type { TsigAlgorithm } from "../../src/dns/tsig.ts";
 import { exportFiles } from "../../src/features/export/export.ts";
 import { checkConfig } from "../../src/offline/offline.ts";
 import {
@@ -49,7 +50,7 @@ test("zones of the PowerDNS API", async (t) => {
   const sections = {
     node: { apiAccess: { tokens }, watch: false },
     keys: { own: { secret: UPDATE_SECRET } },
-    signing: { edwards: { algorithm: "ed25519" } },
+    signing: { edwards: { algorithm: "ed25519" }, hashed: { denial: "nsec3" } },
     zoneDefaults: { allowTransfer: ["127.0.0.1"] },
     zones: {},
   };
@@ -211,6 +212,33 @@ async function signing(t: TestContext, { server, pdns }: World): Promise<void> {
     },
   );
 
+  await t.test("nsec3param chooses the policy that differs only in its denial", async () => {
+    const nsec3param = "1 0 0 -";
+    await sendAll(pdns, [
+      [201, "POST /zones", { ...NEW, name: "n1.test.", dnssec: true, nsec3param }],
+      [201, "POST /zones", { ...NEW, name: "n2.test." }],
+      [422, "PUT /zones/n2.test.", { nsec3param }],
+      [201, "POST /zones/n2.test./cryptokeys", { keytype: "csk", active: true }],
+      [422, "PUT /zones/n2.test.", { nsec3param: "1 0 1 ab" }],
+      [
+        201,
+        "POST /zones",
+        { ...NEW, name: "n3.test.", azimuth: { settings: { dnssec: "edwards" } } },
+      ],
+      [422, "PUT /zones/n3.test.", { nsec3param }],
+    ]);
+    const keys = (await pdns("GET /zones/n2.test./cryptokeys")).body;
+    await sendAll(pdns, [[204, "PUT /zones/n2.test.", { nsec3param }]]);
+    for (const name of ["n1.test.", "n2.test."]) {
+      assert.equal((await pdns(`GET /zones/${name}`)).body.nsec3param, nsec3param);
+      await until(
+        "it has NSEC3",
+        async () => (await ask(server.v4, name, "NSEC3PARAM")).length > 0,
+      );
+    }
+    assert.deepEqual((await pdns("GET /zones/n2.test./cryptokeys")).body, keys);
+  });
+
   await t.test(
     "a secondary becomes a primary only with records, and unsigned only on request",
     async (t) => {
@@ -270,12 +298,12 @@ async function secondaries(t: TestContext, { server, pdns, configure }: World): 
   );
 }
 
-async function updates({ v4 }: TestDaemon, secret: string): Promise<boolean> {
-  const key = {
-    name: nameFromText("dhcp.")!,
-    algorithm: "hmac-sha256",
-    secret: Buffer.from(secret, "base64"),
-  } as const;
+async function updates(
+  { v4 }: TestDaemon,
+  secret: string,
+  algorithm: TsigAlgorithm = "hmac-sha256",
+): Promise<boolean> {
+  const key = { name: nameFromText("dhcp.")!, algorithm, secret: Buffer.from(secret, "base64") };
   return (await updatedZone(v4, "a.test.", key).update("pc 60 A 192.0.2.8")) === Rcode.NOERROR;
 }
 
@@ -301,6 +329,14 @@ async function tsigKeys(t: TestContext, { site, server, pdns, configure }: World
       ]);
     },
   );
+
+  await t.test("a key may have an older algorithm, and then works with no other", async () => {
+    for (const algorithm of ["hmac-md5", "hmac-sha1", "hmac-sha256"] as const) {
+      await sendAll(pdns, [[200, "PUT /tsigkeys/dhcp.", { algorithm }]]);
+      await until(`${algorithm} works`, () => updates(server, secret, algorithm));
+      assert.equal(await updates(server, secret, "hmac-md5"), algorithm === "hmac-md5");
+    }
+  });
 
   await t.test("G1: only an admin reads its secret, and nobody one of the files", async () => {
     const admin = clientOf(server.daemon.api[0]!, "admin");
