@@ -37,11 +37,10 @@ export type ColourOption = "auto" | "always" | "never";
 
 /** The terminal of this process. */
 export function processTerminal(): Terminal {
-  // A reader such as `head` that has seen enough is no failure.
+  // A reader such as `head` that has seen enough is no failure. The command goes on: it may have a change to make.
   for (const stream of [process.stdout, process.stderr]) {
     stream.on("error", (error: NodeJS.ErrnoException) => {
-      if (error.code === "EPIPE") process.exit(process.exitCode ?? 0);
-      throw error;
+      if (error.code !== "EPIPE") throw error;
     });
   }
   return {

@@ -28,12 +28,12 @@ test("the user is the one who is there, also behind sudo", () => {
   assert.equal(stdout, process.getuid!() === 0 ? "ops" : userInfo().username);
 });
 
-test("a reader that has seen enough ends the command quietly", () => {
+test("a reader that has seen enough does not keep the command from finishing", () => {
   const url = new URL("../../../src/terminal/terminal.ts", import.meta.url).href;
   const code = `import(${JSON.stringify(url)}).then(({ processTerminal }) => {
     const t = processTerminal();
-    t.finish(1);
     for (let i = 0; i < 50_000; i += 1) t.out("a line that nobody reads\\n");
+    process.stdout.once("error", () => setImmediate(() => t.out("more") ?? t.finish(1)));
   })`;
   const command = `"$0" -e '${code}' | head -n 1; echo "\${PIPESTATUS[0]}"`;
   const { stdout, stderr } = spawnSync("bash", ["-c", command, process.execPath], {
