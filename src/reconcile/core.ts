@@ -81,6 +81,7 @@ export function createCore(): ControlCore {
     publishing: null,
     publishedAt: Number.NEGATIVE_INFINITY,
     isPublishScheduled: false,
+    unfit: new WeakSet(),
     refusal: [],
     steeringRefusal: [],
   };
@@ -209,6 +210,7 @@ function onPublicationDone(core: ControlCore, event: PublicationDone): readonly 
   if (publishing === null) return refusalNote(event.faults);
   if (event.faults.length > 0) {
     const { now } = event;
+    if (!ofSteering && publishing.put.length === 1) core.unfit.add(publishing.put[0]!.waiting!);
     const rest = ofSteering ? publishUnsteered(core, now) : publishFewer(core, now, publishing);
     return [...refusalNote(event.faults), ...rest];
   }

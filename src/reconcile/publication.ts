@@ -81,7 +81,17 @@ export function publishIfReady(core: ControlCore, now: number, steer: Steer): Co
   if (awaitsSources(core, now) || !settled(core, now) || !mapsComplete(core) || isEarly)
     return publishUnsteered(core, now);
   const refusal = refusePlans(core) ?? unsigned;
-  if (refusal === null) return publishSteering(core, now, ready, steer);
+  const isLeftOut = ({ waiting, zone, isWithSteering }: ZoneRecord): boolean =>
+    core.unfit.has(waiting!) &&
+    !isWithSteering &&
+    zone.steered.length + waiting!.policies.length === 0;
+  if (refusal === null)
+    return publishSteering(
+      core,
+      now,
+      ready.filter((one) => !isLeftOut(one)),
+      steer,
+    );
   const isNew = core.steeringRefusal.length === 0;
   core.steeringRefusal = [refusal];
   core.refusal = [refusal];

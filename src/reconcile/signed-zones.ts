@@ -8,7 +8,7 @@
  *   covers-served        Without new steering, a signed zone is published only if it covers the steering in force.
  *   unsignable-refuses   A zone that cannot be signed for new steering refuses it. One that is being signed delays
  *                        it.
- *   room-for-renewals    A zone for which the table has no room does not let the signatures of others expire.
+ *   room-for-renewals    A zone for which the table has no room holds up no smaller ones, and no renewal.
  */
 import { isHidden } from "../base/alias-id.ts";
 import type { Fault } from "../base/faults.ts";
@@ -81,16 +81,24 @@ export function unsignedSteering(core: CoreView): Fault | "signing" | null {
   return found;
 }
 
-/** room-for-renewals: what is tried after these zones were refused together: the signed ones, then their smaller half. */
+/**
+ * room-for-renewals: what is tried after these zones were refused together: all but one that outweighs the others,
+ * the signed ones, then their smaller half.
+ */
 export function fewerZones(refused: readonly ZoneRecord[]): ZoneRecord[] {
-  const signed = refused.flatMap((record) => {
-    const zone = record.waiting!;
-    return zone.signing ? { record, size: zone.shards.at.at(-1)! } : [];
-  });
+  const all = refused.map((record) => ({ record, size: sizeOf(record.waiting!) }));
+  const total = all.reduce((sum, { size }) => sum + size, 0);
+  const small = all.filter(({ size }) => 2 * size <= total);
+  if (small.length < all.length) return small.map(({ record }) => record);
+  const signed = all.filter(({ record }) => record.waiting!.signing);
   const count = signed.length < refused.length ? signed.length : signed.length >> 1;
   signed.sort((a, b) => a.size - b.size);
   return signed.slice(0, count).map(({ record }) => record);
 }
+
+/** Octets that it adds to the table. Of a small zone in a pack that is an estimate. */
+const sizeOf = (zone: ReadyZone): number =>
+  "shards" in zone ? zone.shards.at.at(-1)! : 256 * zone.ownerCount;
 
 /** The signed zones that the wanted steering waits for. */
 export function* uncoveredZones(

@@ -124,6 +124,8 @@ export interface ControlCore extends SteeringCore {
   /** When something was last asked to be published; minus infinity if nothing ever was. */
   publishedAt: number;
   isPublishScheduled: boolean;
+  /** Versions that the table has refused when they came alone. */
+  readonly unfit: WeakSet<ReadyZone>;
   /** What the last publication was refused for; it is tried again when something has changed. */
   refusal: readonly Fault[];
   /** The part of it that is about steering: it stays while zones alone are published. */

@@ -8,6 +8,7 @@ import type { ControlEffect } from "../../../src/reconcile/effect.ts";
 import type { ControlEvent } from "../../../src/reconcile/event.ts";
 import { SOURCES_MS_MAX } from "../../../src/reconcile/publication.ts";
 import { CONFIG, createFolder, desiredState, drive, publications } from "../../support/control.ts";
+import { zoneText } from "../../support/daemon.ts";
 
 const configured = (state: ReturnType<typeof desiredState>) =>
   ({ kind: "configured", now: 0, state, tableInForce: false }) as const;
@@ -175,4 +176,23 @@ test("after a restart a slow zone holds up the rest only if names have moved or 
   assert.equal(publishes(CONFIG.replace("192.0.2.1 ", "192.0.2.9 ")), false);
   assert.equal(publishes(CONFIG.replace("plain.example:", "sub.example.org:")), false);
   assert.equal(publishes(CONFIG.replace("plain.example:", "#")), false);
+});
+
+test("a zone that does not fit holds up neither smaller ones nor the steering", (t) => {
+  const { folder, write } = createFolder(t);
+  const core = createCore();
+  const refuse = ({ put }) => put.some(({ serial }) => serial === 77);
+  const changed = (apex: string, serial: number, lines = "") => {
+    write(`${apex}zone`, zoneText(serial, lines));
+    drive(core, { kind: "files-changed", now: serial, zones: [apex], maps: [] }, { refuse });
+  };
+  drive(core, configured(desiredState(folder)));
+  changed("plain.example.", 77, "$GENERATE 1-500 h$ A 192.0.2.1");
+  changed("example.org.", 80);
+  assert.equal(core.zones.get("example.org.")!.serial, 80);
+  const state = desiredState(folder, CONFIG.replace("192.0.2.1 ", "192.0.2.9 "));
+  drive(core, { ...configured(state), now: 100 }, { refuse });
+  assert.equal(core.steeringDirty, false);
+  drive(core, { kind: "tick", now: 200 }, { refuse });
+  assert.equal(core.refusal[0]?.key, "TABLE_FULL");
 });
