@@ -20,7 +20,7 @@ export interface Supplier {
   /** Why the rows of the zone up to this version are not served; null while they are only late. */
   lagOf(apex: string, version: number): Pick<Lag, "reason" | "isOfDisk"> | null;
   /** Why no change of the zone can be prepared; "" if one can, null if that has to be waited for. */
-  obstacleOf(apex: string, hasBasis: boolean): string | null;
+  obstacleOf(apex: string, hasBasis: boolean, isSameFile: () => boolean): string | null;
 }
 
 export interface ReceivedZones extends Omit<Supplier, "want"> {
@@ -83,7 +83,7 @@ export function createReceivedZones(context: LoopParts): ReceivedStage {
       onUnsigned = listener;
     },
     lagOf: (apex, version) => supplier?.lagOf(apex, version) ?? null,
-    obstacleOf: (apex, hasBasis) => supplier?.obstacleOf(apex, hasBasis) ?? null,
+    obstacleOf: (...question) => supplier?.obstacleOf(...question) ?? null,
     put(apex, built, { basis, signingFault = null }) {
       feed({ kind: "zone-signed", now: now(), apex, built, fault: signingFault });
       // A copy of the store does not change what a version of the cluster stands for.

@@ -12,7 +12,7 @@ import { zoneAt } from "../resource/changes.ts";
 import { hasOwnFile, isPrimary } from "../resource/roles.ts";
 import { type DesiredState, type Zone } from "../resource/types.ts";
 import type { Lag } from "../store/progress.ts";
-import { zoneScope } from "../store/zone-rows.ts";
+import { NO_FILE, zoneScope } from "../store/zone-rows.ts";
 import { reloadZone } from "./parts.ts";
 import type { Work } from "./queue.ts";
 import {
@@ -140,7 +140,10 @@ function findBasis(s: RowParts, apex: string, waitedMs: number): ZoneBasis | str
   const [served, waiting] = [s.bases.served.get(apex), s.bases.waiting(apex)];
   const [isGood, isReceived] = [record.phase === "loaded", s.received.has(apex)];
   const hasBasis = !isGood || (served ?? waiting) !== undefined;
-  const obstacle = isReceived ? s.received.obstacleOf(apex, hasBasis) : "";
+  const isSameFile = (): boolean =>
+    record.owners < QUICK_OWNERS_MAX &&
+    served?.file === (hasOwnFile(record.zone) ? digestOfZoneFile(record.zone.file) : NO_FILE);
+  const obstacle = isReceived ? s.received.obstacleOf(apex, hasBasis, isSameFile) : "";
   if (obstacle !== "") return obstacle;
   // An edit that has not been noticed yet is the earlier change. Most files are read without a digest.
   if (!isAsRead(s, apex) || !hasBasis) {

@@ -281,3 +281,16 @@ test("thousands of zones take few questions, and another signer sends none of th
   await loops.until(() => offers > rows.length && edge.isIdle());
   assert.equal(edge.received, 0);
 });
+
+test("a zone whose file stays takes changes while others of a revision are signed", async (t) => {
+  const loops = createLoops(t);
+  const signer = loops.signer(signOrder(null));
+  const edge = loops.receiver(signer.answer);
+  await Promise.all([signer.configure(), edge.configure()]);
+  await loops.until(() => edge.loop.received.obstacleOf(APEX, true, () => false) === "");
+  edge.revision += 1;
+  const obstacles = [false, true].map((same) =>
+    edge.loop.received.obstacleOf(APEX, true, () => same),
+  );
+  assert.deepEqual(obstacles, [null, ""]);
+});

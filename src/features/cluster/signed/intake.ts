@@ -134,7 +134,7 @@ export function createIntake(options: IntakeOptions): Intake {
       const { lag } = fetches.statusOf(apex);
       return lag !== undefined && fetches.stampOf(apex).version >= version ? { reason: lag } : null;
     },
-    obstacleOf: (apex, hasBasis) => obstacleOf(s, apex, hasBasis),
+    obstacleOf: (...question) => obstacleOf(s, ...question),
     isCurrent: () => fetches.stampOf().revision >= own().revision,
     trouble: () => troubleOf(s),
     tick() {
@@ -290,12 +290,17 @@ function refuseSteering(s: State): void {
 const NOWHERE = { file: "", line: 0, column: 0 } as const;
 
 /** A change that is prepared against the file of an earlier revision would bring that file back. */
-function obstacleOf(s: State, apex: string, hasBasis: boolean): string | null {
+function obstacleOf(
+  s: State,
+  apex: string,
+  hasBasis: boolean,
+  isSameFile: () => boolean,
+): string | null {
   if (troubleOf(s) !== "") return notReceived(troubleOf(s));
-  if (s.fetches.stampOf(apex).revision < s.own().revision) return null;
   if (hasBasis) {
     s.basesAsked.delete(apex);
-    return "";
+    // The stamp rises only when all zones of a revision are signed.
+    return s.fetches.stampOf(apex).revision >= s.own().revision || isSameFile() ? "" : null;
   }
   if (s.now() >= (s.basesAsked.get(apex) ?? 0)) {
     s.basesAsked.set(apex, s.now() + TIMES.failing);
