@@ -45,7 +45,7 @@ export interface ShardWork {
 
 export function refuseSignedSource(apex: Uint8Array, found: string): never {
   const advice =
-    "remove these records, or set `replaceSignatures` if a primary sends them. If another signer takes over, run `azimuth dnssec forget`";
+    "remove these records, or have them dropped at the next transfer by `replaceSignatures`. If another signer takes over, run `azimuth dnssec forget`";
   refuse("DNSSEC_SOURCE_SIGNED", `${nameToText(apex)} has ${found}; ${advice}`);
 }
 

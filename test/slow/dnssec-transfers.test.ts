@@ -12,6 +12,7 @@ import { createSite, type Site, startTestDaemon, until, zoneText } from "../supp
 import { findDaemon } from "../support/peers.ts";
 import { freePort } from "../support/ports.ts";
 import { startSecondary } from "../support/secondaries.ts";
+import { runVerb } from "../support/verbs.ts";
 
 const APEX = "example.org.";
 const missing = ["nsd", "knotd", "dig", "ldns-verify-zone", "dnssec-verify"].find(
@@ -216,4 +217,14 @@ test("a secondary replaces the signatures of its primary, also after IXFR", opti
   primary.replace("zone", zoneText(2, "new TXT edited"));
   await resigned(/ TXT "edited"/);
   assert.equal(await wholes(), before);
+
+  await runVerb(site, "dnssec", "forget", APEX, "--force");
+  site.configure(sections());
+  await runVerb(site, "reload");
+  await until("it is handed back", async () => has(/ NSEC3 /)(await transferOf(own)));
+  site.configure(sections({ replaceSignatures: true }));
+  await until("it lacks keys", async () =>
+    /DNSSEC_/.test((await runVerb(site, "zones", "--json")).out),
+  );
+  assert.ok(has(/ RRSIG SOA /)(await transferOf(own)), "it is never unsigned");
 });

@@ -103,6 +103,8 @@ export function createOrders(sources: OrderSources): Orders {
         isKeyState(state) && state.phase === "off" && (state.isHandedOver || !wantsSigning(zone));
       const policy = typeof zone.dnssec === "object" ? zone.dnssec : null;
       const isMoving = policy?.awaitsImport || policy?.replacesSignatures;
+      // The signatures of its primary are dropped already.
+      if (isOff && policy?.replacesSignatures) return { kind: "blocked", fault: notImported(apex) };
       if (!isOff && !keyring.isSigner()) {
         if (isOurs || isMoving || !sources.isUnsignedThere(apex)) return RECEIVE;
         // No report of a signer says whether it knows a member yet, so its keys get their time here too.
