@@ -16,7 +16,13 @@ export function refusedText(hasLastGood: boolean): string {
     : "the configuration was refused and there is no last good one: only the saved table is served, without transfers";
 }
 
-export function missedKeysLines([first, ...more]: readonly string[]): string[] {
+/** Why zones of the files are served without signatures. */
+export function keylessLines(keys: {
+  whyUnsaved(): Fault | null;
+  missed(): readonly string[];
+}): string[] {
+  const [unsaved, [first, ...more]] = [keys.whyUnsaved(), keys.missed()];
+  if (unsaved !== null) return [faultLine(unsaved)];
   const zones = more.length === 0 ? `${first} has` : `${first} and ${more.length} more zones have`;
   return first === undefined ? [] : [`${zones} no keys yet: see azimuth dnssec status`];
 }

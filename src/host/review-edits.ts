@@ -11,6 +11,7 @@ import { reasonOf } from "../base/reason.ts";
 import { presentHealth } from "../control/lost-addresses.ts";
 import type { Memory } from "../dataplane/memory.ts";
 import { faultLine } from "../desired/unserved-text.ts";
+import { nameToText } from "../dns/names.ts";
 import { finishInSlices } from "../http/work-queue.ts";
 import type { Loop } from "../loop/loop.ts";
 import type { EditedZone } from "../loop/parts.ts";
@@ -42,42 +43,54 @@ export interface EditReview {
 const LINES_MAX = 100;
 /** Without any later harm. Milliseconds. */
 const KEPT_MS = 600_000;
+const HARM = "the edited configuration does harm";
 
 export function createEditReview(memory: Memory, log: Log, loop: () => Loop): EditReview {
-  let unreported = { lines: new Set<string>(), more: 0, at: 0 };
+  /** Each line with its zone, if a zone file has brought it. */
+  let unreported = { lines: new Map<string, string | undefined>(), more: 0, at: 0 };
   let last: LastGood | undefined;
   let joining: readonly string[] = [];
   let isJoining = false;
   let running: Promise<unknown> = Promise.resolve();
   /** Whether a name that is no longer steered has records shows only when its zone is compiled. */
   let addresses: (() => readonly string[]) | null = null;
+  /** Zones with other flattened records, and their serials before. The operator may raise those a little later. */
+  const resent = new Map<string, number | null>();
   let lastFaults: readonly Fault[] = [];
-  const hold = (line: string): void => {
+  const hold = (line: string, apex?: string): void => {
     unreported.at = performance.now();
-    if (unreported.lines.size < LINES_MAX) unreported.lines.add(line);
+    if (unreported.lines.size < LINES_MAX) unreported.lines.set(line, apex);
     else unreported.more += 1;
   };
   /** The log has these already. */
-  const holdFindings = (before: readonly Fault[], after: readonly Fault[]): void => {
+  const holdFindings = (before: readonly Fault[], after: readonly Fault[], apex?: string): void => {
     const known = new Set(before.map(({ detail }) => detail));
     for (const one of after)
-      if (severityOf(one) === "warning" && !known.has(one.detail)) hold(faultLine(one));
+      if (severityOf(one) === "warning" && !known.has(one.detail)) hold(faultLine(one), apex);
   };
-  const keep = (harms: readonly string[]): void => {
+  const keep = (harms: readonly string[], apex?: string): void => {
     for (const harm of harms) {
-      log.warn({ harm }, "the edited configuration does harm");
-      hold(harm);
+      log.warn({ harm }, HARM);
+      hold(harm, apex);
     }
     if (last?.revision !== undefined) joining = [...joining, ...harms].slice(0, LINES_MAX);
   };
   const forget = (): void => {
-    unreported = { lines: new Set(), more: 0, at: 0 };
+    unreported = { lines: new Map(), more: 0, at: 0 };
   };
   // A review that fails must not keep the files from being served.
   const fail = (error: unknown) => log.error({ reason: reasonOf(error) }, "the review has failed");
+  const stale = (): string[] => {
+    const { isSigned } = servedNames(memory);
+    for (const [apex, serial] of resent)
+      if (serial === null || serial !== loop().signing.sourceSerial(apex) || isSigned(apex))
+        resent.delete(apex);
+    return staleSecondaries([...resent.keys()]);
+  };
   const settle = (): void => {
     try {
       if (addresses !== null) keep(addresses());
+      if (addresses !== null) for (const harm of stale()) log.warn({ harm }, HARM);
     } catch (error) {
       fail(error);
     }
@@ -101,33 +114,29 @@ export function createEditReview(memory: Memory, log: Log, loop: () => Loop): Ed
       const served = servedNames(memory);
       keep(reviewZones(before, changes, served));
       const had = new Map(ownersToKnow(before, state).map((one) => [one, served.recordTypes(one)]));
-      const resent = new Map(
-        resentZones(before, state).map((one) => [one, signing.sourceSerial(one)]),
-      );
-      const keepsSerial = ([apex, serial]: [string, number | null]): boolean =>
-        serial !== null &&
-        serial === signing.sourceSerial(apex) &&
-        !servedNames(memory).isSigned(apex);
-      addresses = () => [
-        ...reviewAddresses(
+      for (const apex of resentZones(before, state)) resent.set(apex, signing.sourceSerial(apex));
+      addresses = () =>
+        reviewAddresses(
           { state: before, recordTypes: (owner) => had.get(owner) ?? null },
           { state, recordTypes: servedNames(memory).recordTypes },
           presentHealth(core),
           Date.now(),
-        ),
-        ...staleSecondaries([...resent].filter(keepsSerial).map(([apex]) => apex)),
-      ];
+        );
     },
     edited({ before: { views, header, policies }, built, faults }) {
       if (last?.revision !== undefined && !isJoining) return;
       const next = unpackZone(built);
-      if (!isJoining) holdFindings(faults.before, faults.after);
+      const apex = nameToText(next.apex);
+      // This edit may have mended them.
+      for (const [line, of] of unreported.lines)
+        if (of === apex && unreported.lines.delete(line)) hold(`after an earlier edit: ${line}`);
+      if (!isJoining) holdFindings(faults.before, faults.after, apex);
       const root = () => currentRoot(memory.control);
       const inTable = (owner: Uint8Array) =>
         typesInTable(views, sourceZone(views, root(), next.apex), owner);
       const children = childrenOf(views, root, next.apex);
       const work = finishInSlices(reviewBuilt(views, header, policies, next, inTable, children));
-      const done = work.then(keep, fail);
+      const done = work.then((harms) => keep(harms, apex), fail);
       running = running.then(() => done);
     },
     tick() {
@@ -137,9 +146,10 @@ export function createEditReview(memory: Memory, log: Log, loop: () => Loop): Ed
     async take() {
       settle();
       await running;
-      const { lines, more } = unreported;
+      const [lines, { more }] = [[...unreported.lines.keys(), ...stale()], unreported];
+      resent.clear();
       forget();
-      return more === 0 ? [...lines] : [...lines, `and ${more} more, which the log has`];
+      return more === 0 ? lines : [...lines, `and ${more} more, which the log has`];
     },
     ofJoining: () => joining,
   };

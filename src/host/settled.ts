@@ -7,14 +7,14 @@ import type { ReloadResult } from "../control/documents.ts";
 import {
   faultLine,
   JOINING,
-  missedKeysLines,
+  keylessLines,
   ONLY_SAVED,
   STILL_COMPILING,
 } from "../desired/unserved-text.ts";
 import type { Loop } from "../loop/loop.ts";
 import { isCompiling } from "../reconcile/publication.ts";
 import { errorsOfAll } from "../reconcile/serving.ts";
-import type { ZoneRecord } from "../reconcile/state.ts";
+import { isAwaited, type ZoneRecord } from "../reconcile/state.ts";
 import type { ChangedFiles } from "../reload/changed-files.ts";
 import { type Configuration, NEEDS_RESTART } from "../reload/configuration.ts";
 import { changedMembers, hasLargeFolders } from "../reload/large-folders.ts";
@@ -75,11 +75,20 @@ export async function reloadAll({
     files.check();
     isDone = await waitUntil(isSettled);
   }
+  const isEmpty = ({ zone: { apex }, faults, phase }: ZoneRecord): boolean =>
+    phase !== "expired" && faults.length > 0 && isAwaited(core, { apex, faults });
+  const isOfFiles = (record: ZoneRecord): boolean => !record.zone.isFromApi && !isEmpty(record);
   const errors = errorsOf([...faults, ...credentialFaults, ...errorsOfAll(core, isOfFiles)]);
-  const keyless = loaded.node.cluster ? [] : missedKeysLines(loop.signing.keys.missed());
+  const empty = [...core.zones.faulty.values()].filter(
+    (one) => !one.inForce && !one.zone.isFromApi && isEmpty(one),
+  );
+  const keyless = loaded.node.cluster ? [] : keylessLines(loop.signing.keys);
   const reasons = [...(isDone ? [] : [STILL_COMPILING]), ...keyless, ...errors.map(faultLine)];
   const warnings = [
     ...(unapplied.length === 0 ? [] : [`${unapplied.join(", ")}: ${NEEDS_RESTART}`]),
+    ...(empty.length === 0
+      ? []
+      : [`secondary zones that wait for their first transfer: ${empty.length}`]),
     ...(await review.take()),
     ...takeOverridden(loop),
     ...revisionNotes(loaded.revision, faults),
@@ -96,8 +105,6 @@ function takeOverridden({ overridden }: Reloading["loop"]): string[] {
     ? []
     : [`The files override changes made at run time: ${listText(all, NAMED_MAX)}`];
 }
-
-const isOfFiles = ({ zone }: ZoneRecord): boolean => !zone.isFromApi;
 
 /** In a cluster an operator may expect more of a reload than it does. */
 function revisionNotes(revision: number | undefined, faults: readonly Fault[]): string[] {

@@ -4,10 +4,15 @@ import { hash } from "node:crypto";
 import { sameOctets } from "../base/octets.ts";
 import { Type } from "../dns/iana.ts";
 import { parentName } from "../dns/names.ts";
-import { type DigestType, DS_HASHES, dsRdata } from "../sign/key-records.ts";
+import { get16 } from "../dns/sink.ts";
+import { type DigestType, DS_HASHES, dsRdata, keyTag } from "../sign/key-records.ts";
 import { findZoneHeader } from "../table/find-zone.ts";
 import type { TableViews } from "../table/reader.ts";
 import { servedZone, zoneNode } from "../table/zone-records.ts";
+import { coveredBy } from "../zone/records.ts";
+
+/** RFC 4034 §3.1 */
+const RRSIG_TAG_AT = 16;
 
 export interface Children {
   /** One of them answers for the name, whatever the parent has. */
@@ -37,7 +42,14 @@ export function childrenOf(views: TableViews, root: () => number, apex: Uint8Arr
           one,
           dsRdata(child, key, one[3] as DigestType, (name, all) => hash(name, all, "buffer")),
         );
-      const keys = top.rrsets.get(Type.DNSKEY)?.rdatas ?? [];
+      const signatures = top.signatures.filter((set) => coveredBy(set) === Type.DNSKEY);
+      const tags = signatures.flatMap(({ rdatas }) =>
+        rdatas.map((one) => get16(one, RRSIG_TAG_AT)),
+      );
+      // The DS of another key, such as a ZSK, is of no use.
+      const keys = (top.rrsets.get(Type.DNSKEY)?.rdatas ?? []).filter((key) =>
+        tags.includes(keyTag(key)),
+      );
       return !known.some((one) => keys.some((key) => fits(one, key)));
     },
   };

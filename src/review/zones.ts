@@ -8,6 +8,7 @@ import { reflattenedZones } from "../desired/wanted-transfers.ts";
 import { Type } from "../dns/iana.ts";
 import { nameToText } from "../dns/names.ts";
 import { zoneAt } from "../resource/changes.ts";
+import { isSecondary } from "../resource/roles.ts";
 import type { AccessRule, DesiredState, Zone } from "../resource/types.ts";
 import type { ServedNames } from "./served-names.ts";
 
@@ -37,14 +38,21 @@ export function reviewZones(
 }
 
 /** Warnings for a new zone whose parent is on this server. They are no harms: the parent may be changed next. */
-export function trustWarnings(apex: string, isSigned: boolean, served: ServedNames): string[] {
+export function trustWarnings(
+  { apex, dnssec }: Zone,
+  hasKeys: boolean,
+  served: ServedNames,
+): string[] {
   const types = served.inSignedParent(apex);
   if (types === null) return [];
   if (!types.includes(Type.NS))
     return [`${apex}: validators reject it until its signed parent has a delegation`];
-  return types.includes(Type.DS) && !isSigned
-    ? [`${apex}: validators reject it, because it is not signed and its parent has a DS`]
-    : [];
+  const policy = typeof dnssec === "object" ? dnssec : null;
+  if (!types.includes(Type.DS) || hasKeys || policy?.awaitsImport) return [];
+  const why = policy
+    ? "unless it gets the key of its parent's DS"
+    : "because it is not signed and its parent has a DS";
+  return [`${apex}: validators reject it, ${why}`];
 }
 
 /** The zones whose secondaries need other records of steered names. */
@@ -108,6 +116,10 @@ function ruleText({ prefix, key }: AccessRule): string {
 }
 
 function signingHarms(old: Zone | undefined, zone: Zone, served: ServedNames): string[] {
+  const policy = typeof zone.dnssec === "object" ? zone.dnssec : null;
+  const isReplaced = policy?.replacesSignatures && !policy.awaitsImport && isSecondary(zone);
+  if (isReplaced && old !== undefined && typeof old.dnssec !== "object")
+    return ["validators reject the new signatures until the parent has a DS for their key"];
   if (zone.dnssec !== "off" || old?.dnssec === "off" || !served.isSigned(zone.apex)) return [];
   return ["the parent is asked to remove the DS, and the zone then stops validating"];
 }

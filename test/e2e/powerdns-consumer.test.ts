@@ -74,9 +74,7 @@ test("a Consumer zone", async (t) => {
     const text = readFileSync(site.path("out/azimuth.yaml"), "utf8");
     assert.equal(parse(text).zones["list.test"].catalog, true);
     site.replace("azimuth.yaml", text);
-    await until("the files are in force", async () => {
-      return (await server.api("/api/v1/reload", "POST")).status === 200;
-    });
+    assert.equal((await server.api("/api/v1/reload", "POST")).status, 200);
     assert.equal((await server.api(SETTINGS)).body.origin, "file");
     await sendAll(clientWith(KEY), [
       [422, `PUT ${CATALOG}`, { kind: "Slave" }],

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { createSite, startTestDaemon, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
+import { freePort } from "../support/ports.ts";
 import { runVerb, runVerbAt } from "../support/verbs.ts";
 
 const DATA = { A: "192.0.2.1", AAAA: "2001:db8::1", TXT: '"text"' };
@@ -143,11 +144,22 @@ test("the review of one server", async (t) => {
     assert.match(await run("reload"), /warning ZONE_\w+ .*old.example.org/);
     site.write("zone", zoneText(301, ...lines, "h1 A 192.0.2.1"));
     const text = await run("zone reload example.org");
-    assert.match(text, /x.example.org.: no records are left/);
+    assert.match(text, /in force.\nwarning: x.example.org.: no records are left/);
     assert.doesNotMatch(text, /ZONE_/);
     site.configure({ ...sections(), probes: { idle: { kind: "tcp", port: 80 } } });
     assert.match(await run("reload"), /CONFIG_UNUSED .*idle/);
     assert.doesNotMatch(await run("reload"), /CONFIG_UNUSED/);
+  });
+
+  await t.test("a new secondary is no error before its first transfer", async () => {
+    const all = sections();
+    const remotes = { none: { addresses: [`127.0.0.1:${await freePort()}`] } };
+    site.configure({
+      ...all,
+      remotes,
+      zones: { ...all.zones, "new.example": { primaries: ["none"] } },
+    });
+    assert.match(await run("reload"), /wait for their first transfer: 1/);
   });
 
   await t.test("what a child zone answers is no loss of its parent", async () => {

@@ -312,6 +312,11 @@ test("signing: a rollback that ends it, and new zones that validators would reje
     await on("zone add sub.a.example --file b.zone"),
     /not signed and its parent has a DS/,
   );
+  await on("zone remove sub.a.example --force");
+  assert.match(
+    await on("zone add sub.a.example --file b.zone --dnssec on --dry-run"),
+    /unless it gets the key of its parent's DS/,
+  );
 });
 
 test("--keep-addresses and --staged work with a server of 0.3.0", {

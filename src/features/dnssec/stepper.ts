@@ -88,7 +88,8 @@ export function createStepper(host: Host, keyring: Keyring, clock: Clock): Stepp
     unsavedKey() {
       for (const apex of unsaved) {
         const [zone, fault] = [s.zoneOf(apex), s.obstacles.get(apex)];
-        if (fault?.key !== "DNSSEC_KEY_UNSAVED") unsaved.delete(apex);
+        const isUnreadable = fault?.key === "DNSSEC_KEY_UNREADABLE" && s.stateOf(apex) === null;
+        if (fault?.key !== "DNSSEC_KEY_UNSAVED" && !isUnreadable) unsaved.delete(apex);
         // Only the signer that steps drops the obstacle of a zone that is no longer signed.
         else if (typeof zone?.dnssec === "object" && !zone.isFromApi) return fault;
       }

@@ -87,10 +87,7 @@ function configurationSymptoms({
         ? []
         : [{ kind: "file-refused", subject, details: why } as const],
     ),
-    ...warned(
-      "restart-needed",
-      state.unapplied.map((key) => `node.${key}`),
-    ),
+    ...warned("restart-needed", state.unapplied),
     ...warned("configuration-warnings", lesser.map(faultText)),
   ];
 }

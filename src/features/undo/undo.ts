@@ -150,7 +150,7 @@ async function undoZone(u: Undo, apex: string): Promise<ZoneOutcome> {
   if (properties === null) {
     return zones.deleteZone(apex, {
       ...options,
-      serial: force || role !== "primary" ? undefined : serial,
+      serial: force || role !== "primary" ? undefined : serial || change.zone!.serial,
     });
   }
   const sets = change.sets?.length ? change.sets.map(rrsetOf) : undefined;
@@ -185,6 +185,8 @@ function laterChange({ host, change }: Undo, apex: string): string | null {
   const now = host.services.get(zoneService).resource(apex);
   if (now !== null && now.tag !== change.zone!.tag)
     return "the settings of the zone have changed since";
-  const raises = now?.role === "primary" ? (now.serial - change.zone!.serial) >>> 0 : 0;
+  // One that is not served has no serial, and has taken no changes.
+  const raises =
+    now?.role === "primary" && now.serial !== 0 ? (now.serial - change.zone!.serial) >>> 0 : 0;
   return raises > steps ? "the records of the zone have changed since" : null;
 }

@@ -74,9 +74,8 @@ export function reviewTurn(
   if (isPromoted && sets === undefined && !loop.core.zones.get(apex)?.inForce)
     harms.push(`${apex}: all names are denied, because no records have come from its primaries`);
   const isNewPrimary = before === undefined && after !== undefined && isPrimary(after);
-  const mayBeSigned =
-    (after?.dnssec ?? "off") !== "off" || sets?.some(({ type }) => type === Type.DNSKEY) === true;
-  const warnings = isNewPrimary ? trustWarnings(apex, mayBeSigned, served) : [];
+  const hasKeys = sets?.some(({ type }) => type === Type.DNSKEY) === true;
+  const warnings = isNewPrimary ? trustWarnings(after, hasKeys, served) : [];
   if (harms.length === 0 || !refusesHarm || dryRun) return [...harms, ...warnings];
   return refused(
     NEEDS_FORCE,

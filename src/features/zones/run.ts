@@ -134,7 +134,11 @@ export function runZoneAction(
     method: "POST",
     path: `${zonePath(zone)}/${action}`,
     read: ({ condition }) => condition,
-    print: ({ reasons }) => `${reasons[0] ?? CONFIRMATIONS[action]}\n`,
+    print({ ok, reasons }) {
+      if (!ok || action !== "reload") return `${reasons[0] ?? CONFIRMATIONS[action]}\n`;
+      const warnings = reasons.map((line) => `warning: ${printable(line)}\n`);
+      return `${CONFIRMATIONS.reload}\n${warnings.join("")}`;
+    },
     code: ({ ok }) => (ok ? exitCodes.GOOD : exitCodes.NEGATIVE),
   });
 }

@@ -16,9 +16,8 @@ import { sameValue } from "../../../base/same-value.ts";
 import { isStagedId } from "../../../base/staged-id.ts";
 import { sharedCredentialFiles } from "../../../config/load.ts";
 import { localForcedOf } from "../../../control/forced.ts";
-import { faultLine, missedKeysLines } from "../../../desired/unserved-text.ts";
+import { faultLine, keylessLines } from "../../../desired/unserved-text.ts";
 import type { Loop } from "../../../loop/loop.ts";
-import type { FirstKeys } from "../../../loop/signing.ts";
 import { lackOf } from "../../../reconcile/serving.ts";
 import type { CoreView, ZoneRecord } from "../../../reconcile/state.ts";
 import type { ConfigurationState } from "../../../reload/configuration.ts";
@@ -129,12 +128,6 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
       if (performance.now() >= nextCheckAt) check();
     },
   };
-}
-
-function keylessLines({ whyUnsaved, missed }: FirstKeys): readonly string[] {
-  const unsaved = whyUnsaved();
-  if (unsaved !== null) return [faultLine(unsaved)];
-  return missedKeysLines(missed());
 }
 
 const storePart = (storeVersion: number | null) => (storeVersion ? { storeVersion } : {});
