@@ -23,6 +23,7 @@ import {
   type Result,
   type Row,
   type Transaction,
+  type Write,
 } from "./transaction.ts";
 
 /** All methods block the thread, and throw errors of SQLite. `position`: see `LocalHead`. */
@@ -107,13 +108,21 @@ function applyOne(connection: Connection, head: Draft, transaction: Transaction)
   if (hasConflict(connection, head, transaction)) return { kind: "conflict" };
   const version = head.version + 1;
   const counters: number[] = [];
-  for (const write of transaction.writes) {
+  const { writes } = transaction;
+  for (const [i, write] of writes.entries()) {
     if (write.kind === "clear") {
       head.digest = clear(connection, head.digest, write, version);
       continue;
     }
     const { scope, key } = write;
-    if (write.kind === "increment") counters.push(nextCount(counterOf(connection, write) ?? 0));
+    if (write.kind === "increment") {
+      // Changes that share a transaction each raise the serial. The row is read and written once.
+      const isSame = (other: Write | undefined): boolean =>
+        other?.kind === "increment" && other.scope === scope && other.key === key;
+      const last = isSame(writes[i - 1]) ? counters.at(-1) : counterOf(connection, write);
+      counters.push(nextCount(last ?? 0));
+      if (isSame(writes[i + 1])) continue;
+    }
     const value = write.kind === "put" ? write.value : encodeCounter(counters.at(-1)!);
     head.digest = put(connection, "rows", head.digest, { scope, key, value, version });
   }
@@ -174,10 +183,13 @@ function clear(
   const where = "WHERE scope = ? AND key BETWEEN ? AND ? AND value IS NOT NULL";
   const range = [scope, prefix, endOf(prefix)];
   let left = digest;
+  let count = 0;
   for (const { hash } of sql(`SELECT hash FROM rows ${where}`).iterate(...range)) {
+    count += 1;
     left = (left + DIGEST_RANGE - Number(hash)) % DIGEST_RANGE;
   }
-  sql(`UPDATE rows SET value = NULL, hash = 0, version = ? ${where}`).run(version, ...range);
+  if (count > 0)
+    sql(`UPDATE rows SET value = NULL, hash = 0, version = ? ${where}`).run(version, ...range);
   return left;
 }
 
