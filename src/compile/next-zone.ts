@@ -3,6 +3,7 @@
 import type { Fault } from "../base/faults.ts";
 import { Type } from "../dns/iana.ts";
 import { nameFromText, nameToText } from "../dns/names.ts";
+import { digest } from "../keys/key-pair.ts";
 import { steeredTypes } from "../review/addresses.ts";
 import { childrenOf } from "../review/children.ts";
 import { isDelegated, isPointer } from "../review/records.ts";
@@ -53,7 +54,7 @@ export function reviewNextZone(
         isDelegated: isDelegated(owner, value.apex, recordsAt),
       };
     },
-    childrenOf(views, () => root, value.apex),
+    childrenOf(views, () => root, value.apex, digest),
   );
   for (let step = work.next(); ; step = work.next()) {
     if (step.done) return { harms: step.value, faults, types };

@@ -15,7 +15,7 @@ import type {
   WantedZone,
 } from "../dataplane/transfer-link.ts";
 import { typeNumber } from "../dns/iana.ts";
-import { apexOf, zoneChanges } from "../resource/changes.ts";
+import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
 import { packedNames } from "../resource/steered-names.ts";
 import type { DesiredState, Policy, Zone } from "../resource/types.ts";
 import { type Choice, choiceOf, flattenedRdatas, isFlattened } from "../steer/flatten.ts";
@@ -124,6 +124,15 @@ export function reflattenedZones(before: DesiredState, after: DesiredState): rea
     differences(old!.get(apex) ?? [], now!.get(apex) ?? []).some(
       ([, was, is]) => was?.length || is?.length,
     ),
+  );
+}
+
+/** The zones whose secondaries need other records of steered names. */
+export function resentZones(before: DesiredState, after: DesiredState): string[] {
+  const isSent = (state: DesiredState, apex: string): boolean =>
+    (zoneAt(state, apex)?.transfer.allowTransfer.length ?? 0) > 0;
+  return reflattenedZones(before, after).filter(
+    (apex) => isSent(before, apex) && isSent(after, apex),
   );
 }
 

@@ -11,8 +11,10 @@ import { reasonOf } from "../base/reason.ts";
 import { presentHealth } from "../control/lost-addresses.ts";
 import type { Memory } from "../dataplane/memory.ts";
 import { faultLine } from "../desired/unserved-text.ts";
+import { resentZones } from "../desired/wanted-transfers.ts";
 import { nameToText } from "../dns/names.ts";
 import { finishInSlices } from "../http/work-queue.ts";
+import { digest } from "../keys/key-pair.ts";
 import type { Loop } from "../loop/loop.ts";
 import type { EditedZone } from "../loop/parts.ts";
 import { zoneChanges } from "../resource/changes.ts";
@@ -21,7 +23,7 @@ import { ownersToKnow, reviewAddresses } from "../review/addresses.ts";
 import { childrenOf } from "../review/children.ts";
 import { servedNames } from "../review/served-names.ts";
 import { reviewBuilt, typesInTable } from "../review/versions.ts";
-import { resentZones, reviewZones, staleSecondaries } from "../review/zones.ts";
+import { reviewZones, staleSecondaries } from "../review/zones.ts";
 import { unpackZone } from "../table/packed-zone.ts";
 import { currentRoot } from "../table/publish.ts";
 import { sourceZone } from "../table/zone-records.ts";
@@ -134,7 +136,7 @@ export function createEditReview(memory: Memory, log: Log, loop: () => Loop): Ed
       const root = () => currentRoot(memory.control);
       const inTable = (owner: Uint8Array) =>
         typesInTable(views, sourceZone(views, root(), next.apex), owner);
-      const children = childrenOf(views, root, next.apex);
+      const children = childrenOf(views, root, next.apex, digest);
       const work = finishInSlices(reviewBuilt(views, header, policies, next, inTable, children));
       const done = work.then((harms) => keep(harms, apex), fail);
       running = running.then(() => done);

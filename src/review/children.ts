@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the review of a zone needs to know of the zones below it on this server. */
-import { hash } from "node:crypto";
 import { sameOctets } from "../base/octets.ts";
 import { Type } from "../dns/iana.ts";
 import { parentName } from "../dns/names.ts";
 import { get16 } from "../dns/sink.ts";
-import { type DigestType, DS_HASHES, dsRdata, keyTag } from "../sign/key-records.ts";
+import { type Digest, type DigestType, DS_HASHES, dsRdata, keyTag } from "../sign/key-records.ts";
 import { findZoneHeader } from "../table/find-zone.ts";
 import type { TableViews } from "../table/reader.ts";
 import { servedZone, zoneNode } from "../table/zone-records.ts";
@@ -22,7 +21,12 @@ export interface Children {
 }
 
 /** `root` gives that of the table in force, 0 for none. */
-export function childrenOf(views: TableViews, root: () => number, apex: Uint8Array): Children {
+export function childrenOf(
+  views: TableViews,
+  root: () => number,
+  apex: Uint8Array,
+  digest: Digest,
+): Children {
   const isZone = (name: Uint8Array): boolean =>
     root() !== 0 && findZoneHeader(views, root(), name) !== 0;
   return {
@@ -38,10 +42,7 @@ export function childrenOf(views: TableViews, root: () => number, apex: Uint8Arr
       const top = zone && zoneNode(views, zone, child);
       if (!top?.rrsets.has(Type.SOA)) return false;
       const fits = (one: Uint8Array, key: Uint8Array): boolean =>
-        sameOctets(
-          one,
-          dsRdata(child, key, one[3] as DigestType, (name, all) => hash(name, all, "buffer")),
-        );
+        sameOctets(one, dsRdata(child, key, one[3] as DigestType, digest));
       const signatures = top.signatures.filter((set) => coveredBy(set) === Type.DNSKEY);
       const tags = signatures.flatMap(({ rdatas }) =>
         rdatas.map((one) => get16(one, RRSIG_TAG_AT)),

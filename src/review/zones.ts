@@ -4,7 +4,6 @@
 import { addressFromText } from "../base/address.ts";
 import { listText } from "../base/list-text.ts";
 import type { ListChanges } from "../base/sorted-list.ts";
-import { reflattenedZones } from "../desired/wanted-transfers.ts";
 import { Type } from "../dns/iana.ts";
 import { nameToText } from "../dns/names.ts";
 import { zoneAt } from "../resource/changes.ts";
@@ -55,16 +54,7 @@ export function trustWarnings(
   return [`${apex}: validators reject it, ${why}`];
 }
 
-/** The zones whose secondaries need other records of steered names. */
-export function resentZones(before: DesiredState, after: DesiredState): string[] {
-  const isSent = (state: DesiredState, apex: string): boolean =>
-    (zoneAt(state, apex)?.transfer.allowTransfer.length ?? 0) > 0;
-  return reflattenedZones(before, after).filter(
-    (apex) => isSent(before, apex) && isSent(after, apex),
-  );
-}
-
-/** For those of them that keep their serial: an edit of steering in the files raises only that of a signed zone. */
+/** For zones with other flattened records that keep their serial: an edit of steering in the files raises only that of a signed zone. */
 export function staleSecondaries(apexes: readonly string[]): string[] {
   const harm = "secondaries keep the old records of steered names until the serial rises";
   return apexes.length === 0 ? [] : [`${listText(apexes, NAMED_MAX)}: ${harm}`];

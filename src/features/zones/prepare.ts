@@ -13,6 +13,7 @@
 import type { WantedZone, ZoneBasis } from "../../dataplane/transfer-link.ts";
 import { Rcode } from "../../dns/iana.ts";
 import { nameFromText } from "../../dns/names.ts";
+import { digest } from "../../keys/key-pair.ts";
 import { childrenOf } from "../../review/children.ts";
 import {
   formerNotes,
@@ -93,7 +94,7 @@ function prepareAt(
   if (header === null || isOther) throw new TableBehind();
   const stored = openStoredZone({ table, header, store, scope, head, basis });
   const isZone = (name: Uint8Array): boolean => findZoneHeader(table, root, name) !== 0;
-  const children = childrenOf(table, () => root, header.apex);
+  const children = childrenOf(table, () => root, header.apex, digest);
   const setting = { zone, isSigned: header.signed, isZone, children, log };
   const first = stored.serial();
   const results = requests.map((request) => {

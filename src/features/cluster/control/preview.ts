@@ -12,12 +12,13 @@ import { presentHealth } from "../../../control/lost-addresses.ts";
 import { releaseHold, takeHold } from "../../../dataplane/publisher.ts";
 import { settleHome, zoneOfFiles } from "../../../desired/exported-zones.ts";
 import { faultLine } from "../../../desired/unserved-text.ts";
+import { resentZones } from "../../../desired/wanted-transfers.ts";
 import type { Host, NextRevision } from "../../../host/service.ts";
 import { zoneAbove, zoneAt, zoneChanges } from "../../../resource/changes.ts";
 import type { DesiredState } from "../../../resource/types.ts";
 import { ownersToKnow, reviewAddresses } from "../../../review/addresses.ts";
 import { servedNames } from "../../../review/served-names.ts";
-import { endedZones, resentZones, reviewZones, staleSecondaries } from "../../../review/zones.ts";
+import { endedZones, reviewZones, staleSecondaries } from "../../../review/zones.ts";
 import type {
   ClusterDocument,
   ClusterQuestion,
