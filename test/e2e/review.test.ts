@@ -144,7 +144,7 @@ test("the review of one server", async (t) => {
     assert.match(await run("reload"), /warning ZONE_\w+ .*old.example.org/);
     site.write("zone", zoneText(301, ...lines, "h1 A 192.0.2.1"));
     const text = await run("zone reload example.org");
-    assert.match(text, /in force.\nwarning: x.example.org.: no records are left/);
+    assert.match(text, /in force.\nazimuth: warning: x.example.org.: no records are left/);
     assert.doesNotMatch(text, /ZONE_/);
     site.configure({ ...sections(), probes: { idle: { kind: "tcp", port: 80 } } });
     assert.match(await run("reload"), /CONFIG_UNUSED .*idle/);

@@ -136,8 +136,8 @@ export function runZoneAction(
     read: ({ condition }) => condition,
     print({ ok, reasons }) {
       if (!ok || action !== "reload") return `${reasons[0] ?? CONFIRMATIONS[action]}\n`;
-      const warnings = reasons.map((line) => `warning: ${printable(line)}\n`);
-      return `${CONFIRMATIONS.reload}\n${warnings.join("")}`;
+      for (const line of reasons) context.terminal.err(`azimuth: warning: ${printable(line)}\n`);
+      return `${CONFIRMATIONS.reload}\n`;
     },
     code: ({ ok }) => (ok ? exitCodes.GOOD : exitCodes.NEGATIVE),
   });

@@ -21,7 +21,7 @@ test("a reload is no success while zones are unsigned because their keys are lat
       core: createCore(),
       serving: { awaited: () => null },
       overridden: new Map(),
-      signing: { keys: { missed: () => missed } },
+      signing: { keys: { missed: () => missed, whyUnsaved: () => null } },
     },
   };
   const { ok, reasons } = await reloadAll(parts);
