@@ -183,6 +183,8 @@ test("one server: commands, UPDATE, the API of PowerDNS, edited files and restor
     write(filesOf({}, node));
     await run("reload");
   }
+  // The store follows the last file now. Later, that would load the next file ahead of its configuration.
+  await run("record set a.example ftp CNAME www.a.example. --dry-run");
   write(moved(node));
   names(await run("reload"), STALE, "reload");
   write(filesOf({}, node));
