@@ -16,12 +16,13 @@ export function refusedText(hasLastGood: boolean): string {
     : "the configuration was refused and there is no last good one: only the saved table is served, without transfers";
 }
 
-/** Why zones of the files are served without signatures. */
-export function keylessLines(keys: {
-  whyUnsaved(): Fault | null;
-  missed(): readonly string[];
-}): string[] {
-  const [unsaved, [first, ...more]] = [keys.whyUnsaved(), keys.missed()];
+/** Why a zone is served without signatures. Without an apex: any zone of the files. */
+export function keylessLines(
+  keys: { whyUnsaved(apex?: string): Fault | null; missed(): readonly string[] },
+  apex?: string,
+): string[] {
+  const unsaved = keys.whyUnsaved(apex);
+  const [first, ...more] = keys.missed().filter((one) => one === (apex ?? one));
   if (unsaved !== null) return [faultLine(unsaved)];
   const zones = more.length === 0 ? `${first} has` : `${first} and ${more.length} more zones have`;
   return first === undefined ? [] : [`${zones} no keys yet: see azimuth dnssec status`];

@@ -93,7 +93,10 @@ export async function reloadAll({
     ...takeOverridden(loop),
     ...revisionNotes(loaded.revision, faults),
   ];
-  return { ok: reasons.length === 0, inForce: core.refusal.length === 0, reasons, warnings };
+  // A zone that the table refuses is like one with errors: the rest is served.
+  const isHeld = loop.serving.hasNewSteering() || loop.serving.leaving.size > 0;
+  const inForce = core.refusal.length === 0 || !isHeld;
+  return { ok: reasons.length === 0, inForce, reasons, warnings };
 }
 
 const NAMED_MAX = 20;

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Puts what the core wants published into the table. */
+import type { Fault } from "../base/faults.ts";
 import type { PlanLayout } from "../dataplane/plan-layout.ts";
 import { type Publisher, publish } from "../dataplane/publisher.ts";
 import { nameFromText } from "../dns/names.ts";
 import type { PublishEffect } from "../reconcile/effect.ts";
 import type { PublicationDone } from "../reconcile/event.ts";
+import { bySize } from "../reconcile/signed-zones.ts";
+import type { ZoneRecord } from "../reconcile/state.ts";
 import { sha256 } from "../system/digest.ts";
 import { buildSteering } from "../table/build-steering.ts";
 import { digestText } from "../table/digest.ts";
@@ -27,8 +30,9 @@ export function publishTable(
   const done = publishEffect(publisher, effect, { remove: zonesToRemove(s, effect), fill });
   if (!("epoch" in done)) {
     s.last.refused += 1;
-    logFaults(log, "publication refused", done);
-    return { faults: done };
+    const faults = done.map((one) => withLargestZone(one, s.core.publishing?.put ?? []));
+    logFaults(log, "publication refused", faults);
+    return { faults };
   }
   if (done.epoch === epochBefore) {
     // Rows that were kept may have other plans.
@@ -43,6 +47,14 @@ export function publishTable(
   log.info({ epoch, revision, digest, zones, changed: put.length, octets }, "table published");
   onTableChanged();
   return { faults: [] };
+}
+
+/** The table only knows the last piece that it has found no room for. */
+function withLargestZone(fault: Fault, put: readonly ZoneRecord[]): Fault {
+  const largest = fault.key === "TABLE_FULL" ? bySize(put).at(-1) : undefined;
+  if (largest === undefined) return fault;
+  const zone = `${largest.record.zone.apex} with ${Math.ceil(largest.size / 1024)} KiB`;
+  return { ...fault, detail: `${fault.detail}; the largest zone that waits is ${zone}` };
 }
 
 /** Also for commands without a server. */

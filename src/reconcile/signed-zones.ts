@@ -8,7 +8,8 @@
  *   covers-served        Without new steering, a signed zone is published only if it covers the steering in force.
  *   unsignable-refuses   A zone that cannot be signed for new steering refuses it. One that is being signed delays
  *                        it.
- *   room-for-renewals    A zone for which the table has no room holds up no smaller ones, and no renewal.
+ *   room-for-renewals    A zone for which the table has no room holds up no renewal, and no zones that together are
+ *                        smaller than it.
  */
 import { isHidden } from "../base/alias-id.ts";
 import type { Fault } from "../base/faults.ts";
@@ -82,23 +83,30 @@ export function unsignedSteering(core: CoreView): Fault | "signing" | null {
 }
 
 /**
- * room-for-renewals: what is tried after these zones were refused together: all but one that outweighs the others,
- * the signed ones, then their smaller half.
+ * room-for-renewals: what is tried after these zones were refused together: the most that each of the others
+ * outweighs, else the signed ones, then their smaller half. Halving all would fill the table with a part of a large
+ * change, and leave no room for renewals.
  */
 export function fewerZones(refused: readonly ZoneRecord[]): ZoneRecord[] {
-  const all = refused.map((record) => ({ record, size: sizeOf(record.waiting!) }));
-  const total = all.reduce((sum, { size }) => sum + size, 0);
-  const small = all.filter(({ size }) => 2 * size <= total);
-  if (small.length < all.length) return small.map(({ record }) => record);
+  const all = bySize(refused);
+  let [count, total] = [0, 0];
+  for (const [i, { size }] of all.entries()) {
+    if (size > total) count = i;
+    total += size;
+  }
   const signed = all.filter(({ record }) => record.waiting!.signing);
-  const count = signed.length < refused.length ? signed.length : signed.length >> 1;
-  signed.sort((a, b) => a.size - b.size);
-  return signed.slice(0, count).map(({ record }) => record);
+  const half = signed.length < all.length ? signed.length : signed.length >> 1;
+  return (count > 0 ? all.slice(0, count) : signed.slice(0, half)).map(({ record }) => record);
 }
 
-/** Octets that it adds to the table. Of a small zone in a pack that is an estimate. */
-const sizeOf = (zone: ReadyZone): number =>
-  "shards" in zone ? zone.shards.at.at(-1)! : 256 * zone.ownerCount;
+/** The smallest first, with the octets that each adds to the table. Of a small zone in a pack that is an estimate. */
+export function bySize(records: readonly ZoneRecord[]) {
+  const sizeOf = (zone: ReadyZone): number =>
+    "shards" in zone ? zone.shards.at.at(-1)! : 256 * zone.ownerCount;
+  return records
+    .map((record) => ({ record, size: sizeOf(record.waiting!) }))
+    .sort((a, b) => a.size - b.size);
+}
 
 /** The signed zones that the wanted steering waits for. */
 export function* uncoveredZones(

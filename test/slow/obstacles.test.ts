@@ -38,7 +38,9 @@ test("a zone that does not fit holds up no records, zones or steering", async (t
   const { site, server, run } = await start(t, { dnssec: "own" });
   await run("reload");
   site.write("big", zoneText(2, `$GENERATE 1-25000 h$ TXT ${"x".repeat(200)}`));
-  assert.match(await run("reload", 1), /TABLE_FULL/);
+  const refusal = await run("reload", 1);
+  assert.match(refusal, /TABLE_FULL.* big\.test\. with \d+ KiB/);
+  assert.doesNotMatch(refusal, /previous one stays/);
   await run("record set s.test new A 192.0.2.7");
   await run("zone add new.test --file small");
   assert.deepEqual(await ask(server.v4, "new.s.test."), ["192.0.2.7"]);
@@ -55,6 +57,8 @@ test("a reload fails if the keys of a zone cannot be saved", async (t) => {
   site.write("state/dnssec", "not a folder");
   site.configure(sections("192.0.2.1", { dnssec: "own" }));
   assert.match(await run("reload", 1), /DNSSEC_KEY_UN/);
+  assert.match(await run("zone reload big.test", 1), /DNSSEC_KEY_UN/);
+  await run("zone reload s.test");
 });
 
 test("the creation of a zone that is not served can be undone", async (t) => {

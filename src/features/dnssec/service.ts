@@ -75,7 +75,7 @@ export const service = defineService("dnssec", (host): DnssecService => {
       const zones = held !== null && configured !== null ? wanted(configured[1].zones) : null;
       return zones !== null && (apex === undefined ? zones.size > 0 : zones.has(apex));
     },
-    whyUnsaved: () => dnssec?.stepper.unsavedKey() ?? null,
+    whyUnsaved: (apex) => dnssec?.stepper.unsavedKey(apex) ?? null,
     missed: () => [...(dnssec?.orders.missed ?? [])],
     forgetMissed: () => dnssec?.orders.missed.clear(),
   });

@@ -40,8 +40,8 @@ export interface Stepper extends Required<Pick<Service, Hooks | "close">> {
   states(): ReadonlyMap<string, KeyState | Fault>;
   /** Why a zone gets no first keys. */
   obstacleOf(apex: string): Fault | null;
-  /** The first obstacle that lies with this machine, of a zone that the API has not made. */
-  unsavedKey(): Fault | null;
+  /** An obstacle that lies with this machine. Without an apex: the first of a zone that the API has not made. */
+  unsavedKey(apex?: string): Fault | null;
   /** State or obstacle of these zones has changed. */
   onChange(listener: (apexes: readonly string[]) => void): void;
   roll(apex: string, kind: "zsk" | "ksk" | "algorithm"): Promise<Outcome>;
@@ -85,13 +85,13 @@ export function createStepper(host: Host, keyring: Keyring, clock: Clock): Stepp
     stateOf: s.stateOf,
     states: () => book.states,
     obstacleOf: (apex) => s.obstacles.get(apex) ?? null,
-    unsavedKey() {
-      for (const apex of unsaved) {
+    unsavedKey(only) {
+      for (const apex of only === undefined ? unsaved : [only]) {
         const [zone, fault] = [s.zoneOf(apex), s.obstacles.get(apex)];
         const isUnreadable = fault?.key === "DNSSEC_KEY_UNREADABLE" && s.stateOf(apex) === null;
         if (fault?.key !== "DNSSEC_KEY_UNSAVED" && !isUnreadable) unsaved.delete(apex);
         // Only the signer that steps drops the obstacle of a zone that is no longer signed.
-        else if (typeof zone?.dnssec === "object" && !zone.isFromApi) return fault;
+        else if (typeof zone?.dnssec === "object" && (only || !zone.isFromApi)) return fault;
       }
       return null;
     },

@@ -5,7 +5,7 @@ import { readFile, stat } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
 import type { Condition, ZoneAction } from "../../control/documents.ts";
 import type { ControlTransfer } from "../../desired/transfer.ts";
-import { faultLine, STILL_COMPILING } from "../../desired/unserved-text.ts";
+import { faultLine, keylessLines, STILL_COMPILING } from "../../desired/unserved-text.ts";
 import type { EditReview } from "../../host/review-edits.ts";
 import { ORDER_WAIT_MS, waitUntil } from "../../host/settled.ts";
 import type { Loop } from "../../loop/loop.ts";
@@ -64,6 +64,8 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
     const serving = loop.serving.ofZone(apex);
     if (serving.kind === "pending") return refuse(STILL_COMPILING);
     if (serving.kind === "failed") return { ok: false, reasons: serving.faults.map(faultLine) };
+    const keyless = keylessLines(loop.signing.keys, apex);
+    if (keyless.length > 0) return { ok: false, reasons: keyless };
     return loop.core.zones.has(apex)
       ? { ok: true, reasons: await options.review.take() }
       : refuse("it was removed meanwhile");

@@ -19,7 +19,7 @@ test("a reload is no success while zones are unsigned because their keys are lat
     files: { check() {}, isChecking: () => false },
     loop: {
       core: createCore(),
-      serving: { awaited: () => null },
+      serving: { awaited: () => null, hasNewSteering: () => false, leaving: new Set() },
       overridden: new Map(),
       signing: { keys: { missed: () => missed, whyUnsaved: () => null } },
     },
