@@ -20,7 +20,7 @@ export function zoneCounts(loop: Loop) {
     if (zone.inForce) served += 1;
     if (phase === "failed" || phase === "expired") failed += 1;
     if (phase === "stale") stale += 1;
-    if (zone.inForce && (phase === "loading" || (isHeld && zone.waiting !== null))) saved += 1;
+    if (zone.inForce && (phase === "loading" || (isHeld && zone.isWithSteering))) saved += 1;
   }
   return { served, failed, stale, saved };
 }

@@ -7,8 +7,8 @@
  *   no-io                The result depends on the core and the event alone: no clock, no I/O, no randomness.
  *   whole-changes        A change comes into force whole or not at all, and waits for no other. New steering waits
  *                        for the maps, for the zones that were changed with it, and for those whose steered names
- *                        have changed. All other zones neither delay it nor wait for it. A start is one change of
- *                        everything, unless it finds a table with the steering that is wanted, and no names have moved.
+ *                        have changed. All other zones neither delay it nor wait for it. What has changed while the
+ *                        server was stopped is one change, if it brings other steering or moves names between zones.
  *   refusal-visible      The reason why a publication was refused stays visible until one succeeds. The previous
  *                        version stays in service.
  *   unsteered-goes-on    Steering that was refused, or lacks a map that was never valid, delays only steered names.
@@ -40,6 +40,7 @@ import type { ControlEffect, Steer } from "./effect.ts";
 import type { Configured, ControlEvent, FilesChanged, PublicationDone } from "./event.ts";
 import {
   callAgain,
+  hasServedZones,
   onTurnEnded,
   publishFewer,
   publishIfReady,
@@ -52,6 +53,7 @@ import type { ControlCore } from "./state.ts";
 import { onMapCompiled, wantMap, wantMaps } from "./wanted-maps.ts";
 import {
   compileZones,
+  joinSteering,
   onZoneCompiled,
   onZoneExpired,
   onZoneSigned,
@@ -156,6 +158,7 @@ function onConfigured(
   const isWithSteering = isOther && isConfigured;
   effects.push(...wantZones(core, zoneChanges(before, state), event.zonesInForce, isWithSteering));
   if (!isConfigured) core.hasStarted = isResumed(core, before, event);
+  if (!isConfigured && !core.hasStarted && hasServedZones(core)) joinSteering(core);
   return [...effects, ...publishIfReady(core, now, steer)];
 }
 
@@ -168,7 +171,7 @@ function isResumed(
   saved: DesiredState,
   { state, apexesInForce }: Configured,
 ): boolean {
-  if (apexesInForce === undefined || zones.absent.size === zones.size) return false;
+  if (apexesInForce === undefined || !hasServedZones({ zones })) return false;
   const come = [...zones.absent.keys().filter((apex) => !apexesInForce.has(apex))];
   if (apexesInForce.size + come.length !== zones.size) return false;
   if (come.some((apex) => zoneAbove(state, parentOf(apex)) !== undefined)) return false;

@@ -35,6 +35,9 @@ export function isBusy(core: ControlCore): boolean {
   return areZonesOthers(core) || (core.steeringDirty && mapsComplete(core));
 }
 
+export const hasServedZones = ({ zones }: Pick<CoreView, "zones">): boolean =>
+  zones.absent.size < zones.size;
+
 /** The table has zones or data that it should not have, or lacks a placeholder. */
 export function areZonesOthers({ zonesDirty, removed }: ControlCore): boolean {
   return zonesDirty || removed.size > 0;
@@ -63,8 +66,8 @@ export function mapsCompiling(core: CoreView): boolean {
 export function publishIfReady(core: ControlCore, now: number, steer: Steer): ControlEffect[] {
   const { steeringDirty } = core;
   if (core.zones.waiting.size === 0 && !steeringDirty && !areZonesOthers(core)) return [];
-  // Asked for after each result of a start, which has thousands of zones that wait.
-  if (steeringDirty && !core.hasStarted && isCompiling(core)) return [];
+  // A first table has all zones.
+  if (steeringDirty && !core.hasStarted && isCompiling(core) && !hasServedZones(core)) return [];
   if (steeringDirty && (isSteeringHeldBack(core) || mapsCompiling(core))) {
     const able = core.zones.independent.values().filter((zone) => isSteeringInForce(core, zone));
     return publishAhead(core, now, able.toArray());

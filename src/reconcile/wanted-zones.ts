@@ -45,6 +45,12 @@ export function wantZones(
   return compileZones(core, own, inForce, isWithSteering);
 }
 
+/** whole-changes: all that is being compiled waits for the new steering. A zone that proves unchanged is free again. */
+export function joinSteering({ zones }: ControlCore): void {
+  for (const record of zones.compiling.values())
+    putZone(zones, record.zone.apex, { ...record, isWithSteering: true });
+}
+
 export function compileZones(
   core: ControlCore,
   zones: readonly Zone[],

@@ -2,11 +2,13 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { compileZone } from "../../../src/compile/zone.ts";
+import { zoneCounts } from "../../../src/host/zone-counts.ts";
 import { POLICY_REGIONS_MAX } from "../../../src/layout/limits.ts";
 import { createCore, step } from "../../../src/reconcile/core.ts";
 import type { ControlEffect } from "../../../src/reconcile/effect.ts";
 import type { ControlEvent } from "../../../src/reconcile/event.ts";
 import { SOURCES_MS_MAX } from "../../../src/reconcile/publication.ts";
+import { fewerZones } from "../../../src/reconcile/signed-zones.ts";
 import { CONFIG, createFolder, desiredState, drive, publications } from "../../support/control.ts";
 import { zoneText } from "../../support/daemon.ts";
 
@@ -176,6 +178,45 @@ test("after a restart a slow zone holds up the rest only if names have moved or 
   assert.equal(publishes(CONFIG.replace("192.0.2.1 ", "192.0.2.9 ")), false);
   assert.equal(publishes(CONFIG.replace("plain.example:", "sub.example.org:")), false);
   assert.equal(publishes(CONFIG.replace("plain.example:", "#")), false);
+});
+
+test("a start with other steering waits for a slow zone, and unchanged zones take edits meanwhile", (t) => {
+  const { folder } = createFolder(t);
+  const core = createCore();
+  const rules = { ...desiredState(folder), zones: [] };
+  step(core, { kind: "wanted", now: 0, state: rules, ends: new Map(), change: "structure" });
+  const zonesInForce = new Map([
+    ["example.org.", 1],
+    ["plain.example.", 1],
+  ]);
+  const table = { tableInForce: true, policiesInForce: ["nearest"], zonesInForce };
+  step(core, {
+    ...configured(desiredState(folder, moved(CONFIG))),
+    ...table,
+    apexesInForce: zonesInForce,
+  });
+  const edit = { kind: "files-changed", now: 9, zones: ["plain.example."], maps: [] } as const;
+  drive(core, {
+    kind: "zones-known",
+    now: 1,
+    zones: [{ apex: "plain.example.", owners: 1, faults: [] }],
+  });
+  const published = publications(drive(core, edit));
+  assert.deepEqual(
+    published.map(({ put, steering }) => [put.map(({ serial }) => serial), steering]),
+    [[[2], null]],
+  );
+  assert.equal(zoneCounts({ core }).saved, 1);
+});
+
+test("several zones that do not fit hold up no smaller one, and a large change is not split", () => {
+  const fewer = (...counts: number[]) =>
+    fewerZones(counts.map((ownerCount) => ({ waiting: { ownerCount } }))).map(
+      (one) => one.waiting.ownerCount,
+    );
+  assert.deepEqual(fewer(900, 3, 900, 4, 900), [3, 4]);
+  assert.deepEqual(fewer(5, 5, 5, 5), []);
+  assert.deepEqual(fewer(900), []);
 });
 
 test("a zone that does not fit holds up neither smaller ones nor the steering", (t) => {
