@@ -48,7 +48,12 @@ export interface Compilers {
   /** Reads the table, so the caller holds it meanwhile. Rejects if a row is damaged, or the thread is lost. */
   editRows(job: RowsJob, isUrgent: boolean): Promise<RowEdit | null>;
   /** Reads the table like `editRows`. Rejects if a key cannot sign, or a thread is lost. */
-  sign(job: SignJob, isUrgent: boolean, onProgress: OnProgress): Promise<Result<BuiltZone>>;
+  sign(
+    job: SignJob,
+    isUrgent: boolean,
+    onProgress: OnProgress,
+    abort?: AbortController,
+  ): Promise<Result<BuiltZone>>;
   /** A large text will soon have to be checked. */
   expectLarge(): void;
   isBusy(): boolean;
@@ -107,9 +112,9 @@ export function createCompilers(entry: URL, jobMs = JOB_MS): Compilers {
       collectIfLarge(workSize(edit?.built ?? null), trimMemory);
       return edit;
     },
-    sign: (job, isUrgent, onProgress) =>
+    sign: (job, isUrgent, onProgress, abort) =>
       pools.run({ isUrgent, isLarge: isLargeSigning(job) }, (pool) =>
-        signInPool(pool, job, onProgress),
+        signInPool(pool, job, onProgress, abort),
       ),
     expectLarge: pools.warmUp,
     isBusy: pools.isBusy,

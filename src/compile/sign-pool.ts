@@ -39,6 +39,7 @@ export async function signInPool(
   pool: Piscina,
   job: SignJob,
   onProgress: OnProgress,
+  abort = new AbortController(),
 ): Promise<Result<BuiltZone>> {
   const { inForce } = job;
   const source = job.source ?? keptZone({ ...inForce!, header: sourceOf(inForce!.header) });
@@ -49,7 +50,6 @@ export async function signInPool(
     const share = Atomics.load(progress, 0) / Math.max(1, Atomics.load(progress, 1));
     onProgress(Math.floor(100 * share));
   }, PROGRESS_MS).unref();
-  const abort = new AbortController();
   try {
     const task: SignTask = { job, link, progress };
     const transferList = link === null ? [] : [link.port];

@@ -235,7 +235,9 @@ function createRunner(s: LoopState): Runner {
   return {
     step(work) {
       hasSeenRows ||= work.rows !== null;
-      if (work.isOutdated && work.running?.kind === "build") builds.interrupt(work);
+      const { kind, isCancelled } = work.running ?? {};
+      if (kind === "build" && (work.isOutdated || isCancelled)) builds.interrupt(work);
+      if (kind === "sign" && isCancelled) work.abort?.abort();
       const job = nextJob(s.core, work, facts);
       if (job === null) return false;
       switch (job.kind) {

@@ -33,6 +33,8 @@ export interface Work extends ZoneWork {
   checks: readonly Wanted[];
   draft: Draft | null;
   isUrgent: boolean;
+  /** Ends the last signing in the pool, if that takes long. */
+  abort?: AbortController | undefined;
   /** Builds in a row that were ended for a later change. */
   restarts: number;
   /** Results in a row whose settings were outdated. */

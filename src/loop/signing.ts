@@ -27,8 +27,8 @@ import type { Work } from "./queue.ts";
 export interface FirstKeys {
   /** They are on their way, and the zone is unsigned or not served meanwhile. */
   readonly areAwaited: Jobs["awaitsKeys"];
-  /** Why this machine cannot keep those of a zone of the configuration. */
-  readonly whyUnsaved: () => Fault | null;
+  /** Why this machine cannot keep those of the zone. Without an apex: of any zone of the configuration. */
+  readonly whyUnsaved: (apex?: string) => Fault | null;
   /** Zones that were awaited in vain since `forgetMissed`, and still have no keys. */
   readonly missed: () => readonly string[];
   readonly forgetMissed: () => void;
@@ -209,13 +209,15 @@ function sign(s: State, work: Work, wanted: Sign): boolean {
     takeResult(s, work, wanted, signHere(apex, job));
     return true;
   }
-  if (!s.queue.begin(work, "sign", isLargeSigning(job))) return false;
+  const isLarge = isLargeSigning(job);
+  if (!s.queue.begin(work, "sign", isLarge)) return false;
+  work.abort = isLarge ? new AbortController() : undefined;
   const mark = s.table.markOf(apex);
   const onProgress = (percent: number) => s.log.info({ zone: apex, percent }, "signing a zone");
   const signed =
     signer === null
       ? import("../compile/sign-job.ts").then((loaded) => void (signer = loaded))
-      : withHold(s, () => s.compilers.sign(job, work.isUrgent, onProgress));
+      : withHold(s, () => s.compilers.sign(job, work.isUrgent, onProgress, work.abort));
   void signed
     .catch((error) => failed(apex, error))
     .then((result) => {

@@ -70,18 +70,23 @@ export const NEVER = Number.POSITIVE_INFINITY;
 export function isWorking(work: ZoneWork | undefined): boolean {
   if (work === undefined) return false;
   const isReviewed = work.needsReview && work.deferredTo === null;
-  return isReviewed || work.running !== null || work.checks.length > 0 || isReplaced(work);
+  return isReviewed || runningKind(work) !== null || work.checks.length > 0 || isReplaced(work);
 }
 
 /** Another version is on its way, which may come from another file. */
 export function isReplaced(work: ZoneWork | undefined): boolean {
   if (work === undefined) return false;
-  return work.isOutdated || work.draft !== null || work.running?.kind === "build";
+  return work.isOutdated || work.draft !== null || runningKind(work) === "build";
 }
+
+/** Nobody waits for a job whose result is dropped. */
+const runningKind = ({ running }: ZoneWork) =>
+  (running?.isCancelled ? null : running?.kind) ?? null;
 
 export function isSettled(work: ZoneWork): boolean {
   return (
-    !isWorking(work) && (work.rows ?? work.deferredTo ?? work.signing ?? work.blocked) === null
+    !isWorking(work) &&
+    (work.running ?? work.rows ?? work.deferredTo ?? work.signing ?? work.blocked) === null
   );
 }
 

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { Piscina } from "piscina";
 import { fault } from "../../../src/base/faults.ts";
 import { policyVersion } from "../../../src/sign/variants.ts";
 import { liveExtents } from "../../../src/table/table-image.ts";
-import { zoneText } from "../../support/daemon.ts";
+import { until, zoneText } from "../../support/daemon.ts";
 import {
   APEX,
   configText,
@@ -118,4 +120,20 @@ test("a served zone gets signed in place, and unsigned again with a higher seria
   assert.deepEqual(signing.source.shardRefs, shardRefs);
   await scene.change({ spec: { ...SPEC, step: 2, keys: [] } });
   assert.deepEqual([scene.header().signed, scene.header().serial > serial], [false, true]);
+});
+
+test("the signing of a zone that is removed ends, and nothing waits for it", async (t) => {
+  const server = createLoops(t).signer(SIGNED);
+  const { loop } = server;
+  await server.configure(config(2));
+  const made = loop.signing.signaturesMade();
+  const run = t.mock.method(Piscina.prototype, "run");
+  void server.edit(zoneText(2, "$GENERATE 1-20000 h$ A 192.0.2.1"));
+  await until("it signs", () => run.mock.calls.some((one) => one.arguments[1].name === "sign"));
+  const { signal } = run.mock.calls.find((one) => one.arguments[1].name === "sign").arguments[1];
+  const removed = server.configure(config(2).replace(/example\.org: \{.*?dnssec: on \},/, ""));
+  await setImmediate();
+  assert.deepEqual([loop.serving.isRunning(), loop.serving.ofZone(APEX).kind], [false, "served"]);
+  await removed;
+  assert.deepEqual([signal.aborted, loop.signing.signaturesMade()], [true, made]);
 });
