@@ -103,6 +103,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     metrics: () => [...cluster.families(), ...certificates.families()],
     warnings: () => [
       ...certificates.warnings(),
+      ...revisions.warnings(),
       ...(signedZones?.warnings() ?? []),
       ...load.warnings(),
     ],

@@ -54,6 +54,8 @@ export interface ClusterService {
   /** Measures a rollout. */
   tick(): void;
   families(): readonly Family[];
+  /** The latest revision that this server has heard of. */
+  latestRevision(): number;
   /** The clock of the cluster is so much ahead of that of this server. */
   clockOffsetMs(): number;
 }
@@ -92,6 +94,7 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
   return {
     ask,
     standing: createStanding(cluster, () => figures),
+    latestRevision: () => (figures === null ? 0 : figureOf(figures, "revision")),
     force: shared.order,
     clockOffsetMs: shared.clockOffsetMs,
     take(command) {

@@ -36,10 +36,15 @@ const REASONS_MAX = 10;
 /** A check visits all zones, and may take this part of the time at most. */
 const POLL_SHARE_MAX = 1 / 20;
 
+/** A revision may be on its way for so long. Milliseconds. */
+const ARRIVAL_MS = 3000;
+
 export interface Revisions {
   load(revision: number): Promise<void>;
   /** The last revision that this server has finished, with errors or without. */
   settled(): number;
+  /** It knows of a revision that it has not taken. */
+  warnings(): readonly string[];
   /** Reports what has changed. */
   tick(): void;
 }
@@ -47,7 +52,7 @@ export interface Revisions {
 export interface RevisionsParts {
   readonly configuration: { readonly state: ConfigurationState };
   readonly loop: Pick<Loop, "core" | "publisher" | "last" | "serving" | "signing">;
-  readonly cluster: Pick<ClusterService, "clockOffsetMs">;
+  readonly cluster: Pick<ClusterService, "clockOffsetMs" | "latestRevision">;
   readonly certificates: Pick<CertificateWatch, "warnings">;
   readonly strategies: Pick<Strategies, "versions">;
   readonly signedZones?: Pick<SignedZones, "isCurrent" | "warnings"> | undefined;
@@ -71,6 +76,7 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
   /** The inputs of the last complete check. */
   let seen: readonly unknown[] = [];
   let nextCheckAt = 0;
+  const lag = watchLag(parts);
 
   const check = (): void => {
     const { loaded } = state;
@@ -124,9 +130,27 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
       check();
     },
     settled: () => settled,
+    warnings: lag.warnings,
     tick(): void {
+      lag.tick();
       if (performance.now() >= nextCheckAt) check();
     },
+  };
+}
+
+/** The configuration warns by itself of a revision that it refuses. One that the disk refuses never reaches it. */
+function watchLag({ configuration: { state }, cluster }: RevisionsParts) {
+  const own = (): number => state.loaded.revision ?? 0;
+  const isBehind = () => state.isConfigured && !state.isRefused && cluster.latestRevision() > own();
+  let currentAt = performance.now();
+  return {
+    tick(): void {
+      if (!isBehind()) currentAt = performance.now();
+    },
+    warnings: (): string[] =>
+      isBehind() && performance.now() > currentAt + ARRIVAL_MS
+        ? [`revision ${own()} is served, not ${cluster.latestRevision()}: see azimuth fleet`]
+        : [],
   };
 }
 

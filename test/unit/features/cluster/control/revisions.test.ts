@@ -61,7 +61,7 @@ function openServer(t: TestContext) {
       publisher: { image: createImage(createArena(new Uint8Array(0))) },
     },
     review: { take: async () => [] },
-    cluster: { clockOffsetMs: () => 0 },
+    cluster: { clockOffsetMs: () => 0, latestRevision: () => 7 },
     strategies: { versions: () => "" },
     certificates: { warnings: () => none },
     post: (one: ClusterReport) => news.push(one),
@@ -105,6 +105,18 @@ test("E1: a revision is reported when it is compiled, and again when a zone brea
     pass(250);
   }
   assert.deepEqual(reports(), ["7 true 0", "7 true 1", "7 true 0"]);
+});
+
+test("a revision that is known and never arrives is a warning", (t) => {
+  const { revisions, parts, state, pass } = openServer(t);
+  pass(60_000);
+  parts.cluster.latestRevision = () => 8;
+  pass(250);
+  assert.deepEqual(revisions.warnings(), []);
+  pass(5000);
+  assert.deepEqual(revisions.warnings(), ["revision 7 is served, not 8: see azimuth fleet"]);
+  state.loaded.revision = 8;
+  assert.deepEqual(revisions.warnings(), []);
 });
 
 test("E1: a revision that was refused is reported once more when it can be used", async (t) => {
