@@ -228,3 +228,54 @@ test("a secondary replaces the signatures of its primary, also after IXFR", opti
   );
   assert.ok(has(/ RRSIG SOA /)(await transferOf(own)), "it is never unsigned");
 });
+
+test("replaced signatures are bogus until the parent has their DS", options, async (t) => {
+  const [old, own] = [await freePort(), await freePort()];
+  const at = `127.0.0.1:${old}`;
+  const signed = { file: "zone", dnssec: "own", allowTransfer: ["127.0.0.1"] };
+  const primary = createSite(t, {
+    node: { listen: [at, "[::1]:0"] },
+    signing: { own: { parents: [at] } },
+    zones: { [APEX]: signed, org: { file: "parent" } },
+  });
+  primary.write("zone", zoneText(1));
+  primary.write("parent", zoneText(1, "example NS ns.invalid."));
+  await startTestDaemon(primary);
+  /** Gives the parent a DS for each key that this server has in the zone. */
+  const publish = async (port: number): Promise<void> => {
+    const lines = await until("it has keys", async () => {
+      const now = await transferOf(port);
+      return has(/ IN DNSKEY /)(now) && now;
+    });
+    primary.write("keys", lines.filter((line) => / IN DNSKEY /.test(line)).join("\n") + "\n");
+    const records = await run("dnssec-dsfromkey", "-2", "-f", primary.path("keys"), APEX);
+    await runVerb(
+      primary,
+      "record",
+      "set",
+      "org",
+      "example",
+      "DS",
+      ...records.match(/(?<=DS ).*/g),
+    );
+  };
+  await publish(old);
+  const sections = (dnssec?: string) => ({
+    node: { watch: false, listen: [`127.0.0.1:${own}`, "[::1]:0"] },
+    remotes: { old: { addresses: [at] } },
+    signing: {
+      own: { replaceSignatures: true, providers: [at], parents: [at], parentCheckSecs: 1 },
+    },
+    zones: { [APEX]: { primaries: ["old"], dnssec, allowTransfer: ["127.0.0.1"] } },
+  });
+  const site = createSite(t, sections());
+  await startTestDaemon(site);
+  site.configure(sections("own"));
+  assert.match((await runVerb(site, "reload")).out, /validators reject the new signatures/);
+  const status = async () => (await runVerb(site, "dnssec", "status", APEX)).out;
+  await until("it is bogus", async () =>
+    /validators reject the zone.* added/s.test(await status()),
+  );
+  await publish(own);
+  await until("it is accepted", async () => !/validators reject/.test(await status()));
+});

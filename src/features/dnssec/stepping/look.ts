@@ -167,7 +167,7 @@ async function observe(t: Tools, apex: string, before: KeyState): Promise<[KeySt
   const mismatch =
     answers.sets.length === 0
       ? mismatchIn(state.obstacles.parent)
-      : (await unusableDs(t, apex, state, answers))?.detail;
+      : await unusableDs(t, apex, state, answers);
   const isAwaited = awaitsParent(state) ? !state.ds.isConfirmed : state.ds.standing === "wanted";
   const command = `azimuth dnssec confirm ${state.isLeaving ? "no-ds" : "ds"} ${apex}`;
   const unseen = `the parent cannot be observed (${answers.trouble}). Set \`parents\`, or run \`${command}\` when it has made the change`;

@@ -62,10 +62,16 @@ export async function foreignDs(
   return text === "" ? null : fault("DNSSEC_FOREIGN_DS", place, detail);
 }
 
-/** The same for validators, which accept only the DS of a key that signs the DNSKEY set. */
-export function unusableDs(t: Tools, apex: string, state: KeyState, answers: ParentAnswers) {
+/**
+ * The same for validators, which accept only the DS of a key that signs the DNSKEY set. A secondary that replaces
+ * signatures is mostly in the delegation already, and there a DS of its provider's key is of no use.
+ */
+export async function unusableDs(t: Tools, apex: string, state: KeyState, answers: ParentAnswers) {
   const keys = state.keys.filter(({ signsKeys }) => signsKeys);
-  return foreignDs(t, apex, { policy: state.policy, keys }, answers);
+  const dnssec = t.s.zoneOf(apex)?.dnssec;
+  if (typeof dnssec === "object" && dnssec.replacesSignatures)
+    return foreignDsText(answers, apex, keys, "the DS of `azimuth dnssec ds` added");
+  return (await foreignDs(t, apex, { policy: state.policy, keys }, answers))?.detail;
 }
 
 export async function addKeys(t: Tools, apex: string, pairs: readonly KeyPair[]) {

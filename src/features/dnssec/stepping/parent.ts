@@ -142,13 +142,13 @@ export function foreignDsText(
   answers: ParentAnswers,
   apex: string,
   keys: readonly PublicKey[],
+  replace = "the DS replaced by that of `azimuth dnssec ds`",
 ): string {
   const { atAny, algorithms } = viewOf(answers, apex, keys);
   if (atAny.length > 0 || algorithms.length === 0) return "";
   const all = answers.sets.flatMap(({ rdatas }) => rdatas);
   const tags = [...new Set(all.map((ds) => (ds[0]! << 8) | ds[1]!))].sort((a, b) => a - b);
   const found = `${DS_MISMATCH} ${apex} has a DS for key ${tags.join(" and ")}`;
-  const replace = "the DS replaced by that of `azimuth dnssec ds`";
   if (keys.some(({ tag }) => tags.includes(tag))) {
     return `${found} with a wrong digest or algorithm. Have ${replace}`;
   }
