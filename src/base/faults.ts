@@ -415,6 +415,11 @@ export const faults = {
     text: "a secret must be written in base64",
     see: "RFC 4648 §4",
   },
+  CONFIG_KEY_MD5: {
+    severity: "warning",
+    text: "HMAC-MD5 must not be used for TSIG any more",
+    see: "RFC 8945 §6",
+  },
   CONFIG_SECRET_SHORT: {
     severity: "warning",
     text: "a secret should be about as long as the output of its hash",

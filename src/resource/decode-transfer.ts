@@ -70,6 +70,10 @@ export function decodeKey(
     const detail = `the secret of key ${id} has fewer than ${SECRET_OCTETS_MIN} bytes`;
     add(context, "CONFIG_SECRET_SHORT", [...path, "secret"], detail);
   }
+  if (algorithm === "hmac-md5") {
+    const detail = `key ${id} uses hmac-md5; change to hmac-sha256 when its peers can`;
+    add(context, "CONFIG_KEY_MD5", [...path, "algorithm"], detail);
+  }
   return {
     id,
     name: canonicalName(fields.name ?? id),

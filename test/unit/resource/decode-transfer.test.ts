@@ -161,3 +161,12 @@ test("a secret that is no base64, and one that is easily guessed", () => {
   assert.deepEqual(keysOf("hunter2hunter2!!"), ["CONFIG_SECRET"]);
   assert.deepEqual(keysOf("aHVudGVyMg=="), ["CONFIG_SECRET_SHORT"]);
 });
+
+test("a key with MD5 is a warning", () => {
+  const key = "{ algorithm: hmac-md5, secret: c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0 }";
+  const { faults } = load(`keys: { k: ${key} }\nzones: { a.example: { file: a } }\n`);
+  assert.deepEqual(
+    faults.map((one) => one.key),
+    ["CONFIG_KEY_MD5"],
+  );
+});
