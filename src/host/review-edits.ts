@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reviews the files that a server loads by itself: edits without a cluster, and the revision that replaces its own
+ * Reviews the files that a server loads by itself: edits without a cluster, also while it was stopped, and the revision that replaces its own
  * files when it joins one. Later revisions were reviewed before they were made.
  *
  * The watcher is often faster than the operator, whose reload then finds no change. So harms are kept for a while,
  * until a reload has reported them.
  */
+import { statSync } from "node:fs";
+import { join } from "node:path";
 import { type Fault, severityOf } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
+import { sameValue } from "../base/same-value.ts";
+import { type ListChanges, withChanges } from "../base/sorted-list.ts";
 import { presentHealth } from "../control/lost-addresses.ts";
 import type { Memory } from "../dataplane/memory.ts";
 import { faultLine } from "../desired/unserved-text.ts";
@@ -15,10 +19,12 @@ import { resentZones } from "../desired/wanted-transfers.ts";
 import { nameToText } from "../dns/names.ts";
 import { finishInSlices } from "../http/work-queue.ts";
 import { digest } from "../keys/key-pair.ts";
+import { logFaults } from "../loop/log-faults.ts";
 import type { Loop } from "../loop/loop.ts";
 import type { EditedZone } from "../loop/parts.ts";
-import { zoneChanges } from "../resource/changes.ts";
-import type { DesiredState } from "../resource/types.ts";
+import { hadLargeFolders, LAST_GOOD_NAME, readLastGood } from "../reload/last-good.ts";
+import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
+import type { DesiredState, Zone } from "../resource/types.ts";
 import { ownersToKnow, reviewAddresses } from "../review/addresses.ts";
 import { childrenOf } from "../review/children.ts";
 import { servedNames } from "../review/served-names.ts";
@@ -29,6 +35,7 @@ import { currentRoot } from "../table/publish.ts";
 import { sourceZone } from "../table/zone-records.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { LastGood } from "../threads/messages.ts";
+import { createSigningReview } from "./review-signing.ts";
 
 export interface EditReview {
   /** Before `state` is fed to the loop. */
@@ -47,7 +54,15 @@ const LINES_MAX = 100;
 const KEPT_MS = 600_000;
 const HARM = "the edited configuration does harm";
 
-export function createEditReview(memory: Memory, log: Log, loop: () => Loop): EditReview {
+interface Surroundings {
+  readonly memory: Memory;
+  readonly log: Log;
+  readonly data: { readonly configFile: string };
+  readonly stateFolder: string;
+}
+
+export function createEditReview(parts: Surroundings, loop: () => Loop): EditReview {
+  const { memory, log } = parts;
   /** Each line with its zone, if a zone file has brought it. */
   let unreported = { lines: new Map<string, string | undefined>(), more: 0, at: 0 };
   let last: LastGood | undefined;
@@ -58,6 +73,7 @@ export function createEditReview(memory: Memory, log: Log, loop: () => Loop): Ed
   let addresses: (() => readonly string[]) | null = null;
   /** Zones with other flattened records, and their serials before. The operator may raise those a little later. */
   const resent = new Map<string, number | null>();
+  const signing = createSigningReview(loop);
   let lastFaults: readonly Fault[] = [];
   const hold = (line: string, apex?: string): void => {
     unreported.at = performance.now();
@@ -91,39 +107,60 @@ export function createEditReview(memory: Memory, log: Log, loop: () => Loop): Ed
   };
   const settle = (): void => {
     try {
-      if (addresses !== null) keep(addresses());
-      if (addresses !== null) for (const harm of stale()) log.warn({ harm }, HARM);
+      keep(addresses?.() ?? []);
+      for (const harm of addresses ? stale() : []) log.warn({ harm }, HARM);
     } catch (error) {
       fail(error);
     }
     addresses = null;
     isJoining = false;
   };
+  const settleSigning = (): void => {
+    const found = signing.take().then((faults) => {
+      logFaults(log, "signing", faults);
+      for (const one of faults) hold(faultLine(one));
+    }, fail);
+    running = running.then(() => found);
+  };
+  const compare = (before: DesiredState, state: DesiredState, changes: ListChanges<Zone>): void => {
+    const served = servedNames(memory);
+    keep(reviewZones(before, changes, served));
+    const had = new Map(ownersToKnow(before, state).map((one) => [one, served.recordTypes(one)]));
+    for (const apex of resentZones(before, state))
+      resent.set(apex, loop().signing.sourceSerial(apex));
+    addresses = () =>
+      reviewAddresses(
+        { state: before, recordTypes: (owner) => had.get(owner) ?? null },
+        { state, recordTypes: servedNames(memory).recordTypes },
+        presentHealth(loop().core),
+        Date.now(),
+      );
+  };
   return {
     configured(loaded, state, faults) {
-      const [previous, previousFaults, { core, signing }] = [last, lastFaults, loop()];
+      const [previous, previousFaults, { core }] = [last, lastFaults, loop()];
       [last, lastFaults] = [loaded, faults];
-      if (previous === undefined || previous === loaded || previous.revision !== undefined) return;
-      if (loaded.revision === undefined) holdFindings(previousFaults, faults);
-      const before = core.desired;
-      const changes = zoneChanges(before, state);
-      // Zone folders bring other zones with the same text.
-      const isSameText = previous.digest === loaded.digest;
-      if (isSameText && changes.removed.length === 0 && before.zones.length === state.zones.length)
-        return;
-      settle();
-      isJoining = loaded.revision !== undefined;
-      const served = servedNames(memory);
-      keep(reviewZones(before, changes, served));
-      const had = new Map(ownersToKnow(before, state).map((one) => [one, served.recordTypes(one)]));
-      for (const apex of resentZones(before, state)) resent.set(apex, signing.sourceSerial(apex));
-      addresses = () =>
-        reviewAddresses(
-          { state: before, recordTypes: (owner) => had.get(owner) ?? null },
-          { state, recordTypes: servedNames(memory).recordTypes },
-          presentHealth(core),
-          Date.now(),
-        );
+      if (previous === loaded || previous?.revision !== undefined) return;
+      if (previous && loaded.revision === undefined) holdFindings(previousFaults, faults);
+      try {
+        const before = previous ? core.desired : beforeStart(parts, core.desired, loaded, state);
+        if (before === null) return;
+        const changes = zoneChanges(before, state);
+        // Zone folders bring other zones with the same text.
+        const isSameText = previous?.digest === loaded.digest;
+        if (loaded.revision === undefined) signing.configured(before, state, changes.put);
+        if (
+          isSameText &&
+          changes.removed.length === 0 &&
+          before.zones.length === state.zones.length
+        )
+          return;
+        settle();
+        isJoining = loaded.revision !== undefined;
+        compare(before, state, changes);
+      } catch (error) {
+        fail(error);
+      }
     },
     edited({ before: { views, header, policies }, built, faults }) {
       if (last?.revision !== undefined && !isJoining) return;
@@ -133,6 +170,7 @@ export function createEditReview(memory: Memory, log: Log, loop: () => Loop): Ed
       for (const [line, of] of unreported.lines)
         if (of === apex && unreported.lines.delete(line)) hold(`after an earlier edit: ${line}`);
       if (!isJoining) holdFindings(faults.before, faults.after, apex);
+      if (!isJoining) signing.edited(apex);
       const root = () => currentRoot(memory.control);
       const inTable = (owner: Uint8Array) =>
         typesInTable(views, sourceZone(views, root(), next.apex), owner);
@@ -142,11 +180,15 @@ export function createEditReview(memory: Memory, log: Log, loop: () => Loop): Ed
       running = running.then(() => done);
     },
     tick() {
-      if (addresses !== null && loop().serving.awaited() !== "job") settle();
+      if ((addresses !== null || signing.isDue()) && loop().serving.awaited() !== "job") {
+        settle();
+        settleSigning();
+      }
       if (unreported.lines.size > 0 && performance.now() > unreported.at + KEPT_MS) forget();
     },
     async take() {
       settle();
+      settleSigning();
       await running;
       const [lines, { more }] = [[...unreported.lines.keys(), ...stale()], unreported];
       resent.clear();
@@ -155,4 +197,26 @@ export function createEditReview(memory: Memory, log: Log, loop: () => Loop): Ed
     },
     ofJoining: () => joining,
   };
+}
+
+/**
+ * What the last run has served, if the configuration was edited since. `rules`: those of the saved table. Large folders
+ * are left out, since a start would take much longer.
+ */
+function beforeStart(
+  { memory, stateFolder, data: { configFile } }: Surroundings,
+  rules: DesiredState,
+  loaded: LastGood,
+  state: DesiredState,
+): DesiredState | null {
+  if (loaded.node.cluster || currentRoot(memory.control) === 0) return null;
+  const [saved, edited] = [join(stateFolder, LAST_GOOD_NAME), configFile].map(
+    (file) => statSync(file, { throwIfNoEntry: false })?.ctimeMs,
+  );
+  if (!(edited! > saved!) || hadLargeFolders(stateFolder)) return null;
+  const files = readLastGood(stateFolder, configFile);
+  if (files === null || files.digest === loaded.digest) return null;
+  const { removed, put } = zoneChanges(loaded.state, files.state);
+  const changed = put.filter((zone) => !sameValue(zone, zoneAt(loaded.state, zone.apex)));
+  return { ...rules, zones: withChanges(state.zones, { removed, put: changed }, apexOf) };
 }

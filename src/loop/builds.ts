@@ -25,7 +25,7 @@ import { isSameZone } from "../reconcile/zone-table.ts";
 import { type Blocked, NEVER } from "../reconcile/zone-work.ts";
 import { isPrimary, isSecondary } from "../resource/roles.ts";
 import { updatesFinder } from "../state/updates-file.ts";
-import type { ReadyZone } from "../table/packed-zone.ts";
+import { PackedZone, type ReadyZone } from "../table/packed-zone.ts";
 import { currentRoot } from "../table/publish.ts";
 import { sourceOf } from "../table/table-image.ts";
 import type { Edits } from "./edits.ts";
@@ -189,10 +189,14 @@ function reportEdit(
   built: ReadyZone,
 ): void {
   const readBefore = s.filesRead.zones.get(apex);
-  if (readBefore === undefined || sameFiles(readBefore, files)) return;
+  const record = s.core.zones.get(apex);
+  if (record === undefined || (readBefore !== undefined && sameFiles(readBefore, files))) return;
+  // The first build after a start. Of many zones only those with another serial are worth the time.
+  const isSame = built instanceof PackedZone && built.serial === record.serial;
+  if (readBefore === undefined && (!record.inForce || record.zone.isFromStore || isSame)) return;
   const served = s.table.zoneOf(apex);
   if (served === null || served.header.negativeSoa.length === 0) return;
-  const faults = { before: s.core.zones.get(apex)?.faults ?? [], after };
+  const faults = { before: readBefore === undefined ? after : record.faults, after };
   s.onEdited?.({ before: { ...served, header: sourceOf(served.header) }, built, faults });
 }
 

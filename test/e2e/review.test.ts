@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { createSite, startTestDaemon, zoneText } from "../support/daemon.ts";
+import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { freePort } from "../support/ports.ts";
 import { runVerb, runVerbAt } from "../support/verbs.ts";
@@ -197,4 +197,64 @@ test("the review of one server", async (t) => {
       );
     }
   });
+});
+
+test("edits while the server was stopped are reviewed at its start", async (t) => {
+  const site = createSite(t, sections({ www: "both" }));
+  site.write("zone", zoneText(1, "old TXT x"));
+  site.write("api", zoneText(1));
+  const restart = async (edit: () => void): Promise<string[]> => {
+    await server.stop();
+    edit();
+    server = await startTestDaemon(site);
+    return (await server.api("/api/v1/reload", "POST")).body.warnings;
+  };
+  let server = await startTestDaemon(site);
+  await runVerb(site, "zone", "add", "own.example", "--nameservers", "ns.invalid");
+  assert.deepEqual(await restart(() => site.configure(sections({ www: "both" }))), []);
+  const warnings = await restart(() => {
+    const all = sections({ www: "four" });
+    delete all.zones["api.example"];
+    site.configure(all);
+    site.write("zone", zoneText(2));
+  });
+  assert.deepEqual(warnings.sort(), [
+    "api.example.: the zone is no longer served",
+    "old.example.org.: no records are left",
+    "www.example.org.: all clients get no IPv6 address",
+  ]);
+});
+
+test("a reload has the findings of check about signing, each once", async (t) => {
+  const zones = (dnssec?: string) => ({
+    node: { watch: false },
+    signing: { own: { parents: ["127.0.0.1:9"], validityDays: 7 } },
+    zones: {
+      "example.org": { file: "zone", dnssec, allowTransfer: ["127.0.0.1"] },
+      "kid.example.org": { file: "zone" },
+    },
+  });
+  const site = createSite(t, zones());
+  site.write("zone", "$TTL 60\n@ SOA ns.invalid. host 1 60 60 1209600 60\n@ NS ns.invalid.\n");
+  await startTestDaemon(site);
+  await runVerb(site, "reload");
+  site.configure(zones("own"));
+  const codes = async (verb: string) => {
+    const { out, err } = await runVerb(site, verb);
+    return (out + err).match(/DNSSEC_\w+/g)?.sort();
+  };
+  for (const verb of ["check", "reload"])
+    assert.deepEqual(await codes(verb), ["DNSSEC_NO_DELEGATION", "DNSSEC_SOA_EXPIRE"], verb);
+  assert.equal(await codes("reload"), undefined);
+});
+
+test("a harm of the watcher's load is marked after another edit of that zone", async (t) => {
+  const site = createSite(t, { ...sections(), node: { watch: true } });
+  for (const file of ["zone", "api"]) site.write(file, zoneText(1, "www A 192.0.2.1"));
+  const server = await startTestDaemon(site);
+  for (const [i, lines] of [[], ["www A 192.0.2.1"]].entries()) {
+    site.replace("zone", zoneText(2 + i, ...lines));
+    await until("it is served", async () => (await ask(server.v4, nameOf("www"))).length === i);
+  }
+  assert.match((await runVerb(site, "reload")).out, /after an earlier edit: www.example.org/);
 });
