@@ -90,7 +90,9 @@ export function sharedSections(world: World, config: Config): string {
     policies: policies(world, config),
     keys: { update: { secret: TSIG_SECRET } },
     remotes: Object.fromEntries(remotes),
-    signing: world.shape.isSigned ? { brisk: BRISK_SIGNING } : undefined,
+    signing: world.shape.isSigned
+      ? { brisk: BRISK_SIGNING, takeover: { replaceSignatures: true } }
+      : undefined,
     zones: zones(world, config),
     catalogs: world.shape.hasManyZones ? { [PRODUCED_CATALOG]: {} } : undefined,
   };

@@ -14,6 +14,7 @@ import { outsideActions } from "./actions-outside.ts";
 import { overloadActions } from "./actions-overload.ts";
 import { powerDnsActions } from "./actions-powerdns.ts";
 import { recordActions } from "./actions-records.ts";
+import { secondaryActions } from "./actions-secondaries.ts";
 import { steeringActions } from "./actions-steering.ts";
 import { streamActions } from "./actions-streams.ts";
 import { DEMANDS, trafficActions } from "./actions-traffic.ts";
@@ -43,6 +44,7 @@ export const ACTIONS: readonly Row[] = [
   ...overloadActions,
   ...keyActions,
   ...outsideActions,
+  ...secondaryActions,
 ];
 export const TROUBLES: readonly Row[] = [
   ...processTroubles,

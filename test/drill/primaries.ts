@@ -9,6 +9,26 @@ const TIMERS = [2, 2, 8] as const;
 /** So that a change of the other members is never a mass removal. */
 const LASTING_MEMBERS = ["member1.example", "member2.example", "member3.example"];
 
+export const [API_CATALOG, API_MEMBER] = ["taken.example", "taken-member.example"];
+export const RESIGNED = "resigned.example";
+
+/** No validator accepts it. */
+const FOREIGN_SIGNATURE = {
+  name: `source.${RESIGNED}`,
+  type: "RRSIG",
+  data: {
+    typeCovered: "TXT",
+    algorithm: 13,
+    labels: 3,
+    originalTTL: 1,
+    expiration: 2,
+    inception: 1,
+    keyTag: 1,
+    signersName: RESIGNED,
+    signature: Buffer.alloc(64),
+  },
+};
+
 function put(
   peer: Peer,
   apex: string,
@@ -26,6 +46,10 @@ const nextSerial = (peer: Peer, apex: string) => (peer.zones.get(apex)?.serial ?
 export function stockPeers(world: World): void {
   const { steady, resolver, first, second } = world.peers;
   for (const apex of [...ROLE_ZONES, ...LASTING_MEMBERS]) put(steady, apex, 1, "member");
+  for (const apex of [API_MEMBER, RESIGNED]) put(steady, apex, 1, "member", [2, 2, 3600]);
+  const resigned = steady.zones.get(RESIGNED)!;
+  steady.zones.set(RESIGNED, { ...resigned, records: [...resigned.records, FOREIGN_SIGNATURE] });
+  steady.zones.set(API_CATALOG, catalogOf(API_CATALOG, 1, [API_MEMBER]));
   for (const apex of ROLE_ZONES) put(resolver, apex, 1, "forward");
   // The answers of one zone stay in the caches, and those of the other become stale.
   const [cached] = ROLE_ZONES;
@@ -66,12 +90,14 @@ function largeZone(serial: number): PeerZone {
 }
 
 export function publishCatalog({ peers, model }: World): void {
-  const members = [...LASTING_MEMBERS, ...model.members].map((zone) => {
-    return { name: `${zone.split(".")[0]}.zones.catalog.example`, type: "PTR", data: zone };
+  const [apex, members] = ["catalog.example", [...LASTING_MEMBERS, ...model.members]];
+  peers.steady.zones.set(apex, catalogOf(apex, nextSerial(peers.steady, apex), members));
+}
+
+function catalogOf(apex: string, serial: number, zones: readonly string[]): PeerZone {
+  const members = zones.map((zone) => {
+    return { name: `${zone.split(".")[0]}.zones.${apex}`, type: "PTR", data: zone };
   });
-  peers.steady.zones.set("catalog.example", {
-    serial: nextSerial(peers.steady, "catalog.example"),
-    timers: [2, 2, 3600],
-    records: [{ name: "version.catalog.example", type: "TXT", data: "2" }, ...members],
-  });
+  const version = { name: `version.${apex}`, type: "TXT", data: "2" };
+  return { serial, timers: [2, 2, 3600], records: [version, ...members] };
 }

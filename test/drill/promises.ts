@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { catalogListsTheZones } from "./actions-catalog.ts";
 import { MADE_ZONES } from "./actions-made-zones.ts";
 import { POWERDNS_ZONE, patchesAreWhole } from "./actions-powerdns.ts";
+import { secondariesAreServed } from "./actions-secondaries.ts";
 import { steeringIsServed } from "./actions-steering.ts";
 import { apply, edit, nextConfig, reload } from "./change.ts";
 import { deadInAnswers } from "./decisions.ts";
@@ -77,6 +78,7 @@ export async function afterTroubles(world: World): Promise<void> {
   await settleForcedStates(world);
   await changesWork(world);
   await catalogListsTheZones(world);
+  await secondariesAreServed(world);
   await steeringIsServed(world);
   await outsideIsServed(world);
   await patchesAreWhole(world);
