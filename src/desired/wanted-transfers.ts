@@ -113,10 +113,13 @@ function editedWants(
   return zones === wanted.zones ? wanted : { ...wanted, zones };
 }
 
+/** Costs what differs from the list that it was given last. */
+const flattenedOf = createFilter(apexOf, isFlattened);
+
 /** The zones whose steered names are other records in a transfer after a change of steering. */
 export function reflattenedZones(before: DesiredState, after: DesiredState): readonly string[] {
   const [old, now] = [before, after].map((state) => {
-    const zones = wantedZones(state, [...state.zones].filter(isFlattened));
+    const zones = wantedZones(state, flattenedOf(state.zones).values());
     return new Map(zones.map(({ apex, flattened }) => [apex, flattened]));
   });
   const apexes = new Set([...old!.keys(), ...now!.keys()]);

@@ -14,6 +14,8 @@ import { coveredBy } from "../zone/records.ts";
 const RRSIG_TAG_AT = 16;
 
 export interface Children {
+  /** Whether this server has a zone of this name. */
+  isZone(name: Uint8Array): boolean;
   /** One of them answers for the name, whatever the parent has. */
   has(owner: Uint8Array): boolean;
   /** Whether validators reject the zone of this name if its parent has these DS records. */
@@ -30,6 +32,7 @@ export function childrenOf(
   const isZone = (name: Uint8Array): boolean =>
     root() !== 0 && findZoneHeader(views, root(), name) !== 0;
   return {
+    isZone,
     has(owner) {
       for (let name = owner; name.length > apex.length; name = parentName(name)!)
         if (isZone(name)) return true;

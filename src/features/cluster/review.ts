@@ -55,7 +55,6 @@ export async function showReview(
   return broken.length > 0 ? refuse(". If this is intended, use --force") : {};
 }
 
-/** If the server does not report their health, all endpoints count as healthy. */
 async function compareHere(context: ClusterContext, revisions: Revisions) {
   const [old, next] = [revisions.before, revisions.after].map((files) =>
     new Map(files).get(SHARED_CONFIG_NAME),
@@ -67,8 +66,13 @@ async function compareHere(context: ClusterContext, revisions: Revisions) {
     return reply.kind === "document" ? reply.document : null;
   };
   const lookups = await get("lookups");
+  const endpoints = readers.endpoints(await get("endpoints"));
+  if (endpoints === null)
+    context.terminal.err(
+      "azimuth: the server reports no health, so all endpoints count as healthy\n",
+    );
   return context.actions.localLosses(revisions, {
-    endpoints: readers.endpoints(await get("endpoints")) ?? [],
+    endpoints: endpoints ?? [],
     forced: readers.status(await get("status"))?.forced ?? [],
     lookups: Array.isArray(lookups) ? lookups : [],
   });

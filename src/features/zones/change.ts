@@ -61,8 +61,6 @@ export interface Applied extends ChangeResult {
 export interface Setting {
   readonly zone: WantedZone;
   readonly isSigned: boolean;
-  /** Whether this server has a zone of this name. */
-  readonly isZone: (name: Uint8Array) => boolean;
   readonly children: Children;
   readonly log: Log;
 }
@@ -104,14 +102,14 @@ export function evaluateChange(
   const after = withDiff(view, diff);
   const undone = request.isStrict ? findUndone(after, records) : null;
   if (undone !== null) return undone;
-  const hidden = request.isStrict ? findHidden(after, sets, setting.isZone) : null;
+  const hidden = request.isStrict ? findHidden(after, sets, setting.children.isZone) : null;
   if (hidden !== null && !request.allowsHidden) return hidden;
   const soa = diff.added.find(({ type }) => type === Type.SOA);
   const changed = withoutSerial(diff);
   const typesAfter = (owner: Uint8Array) => [...after.types(owner), ...steering.typesOf(owner)];
   // Without a node there is nothing below, and the zone need not be searched.
   const below = (cut: Uint8Array) =>
-    setting.isZone(cut) || !stored.hasNode(cut) ? null : view.below(cut);
+    setting.children.isZone(cut) || !stored.hasNode(cut) ? null : view.below(cut);
   const harms =
     request.author && !isPlain(changed)
       ? reviewRecords(changed, { apex: view.apex, typesAfter, below, children: setting.children })

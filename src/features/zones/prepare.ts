@@ -34,7 +34,6 @@ import {
   type ZoneHead,
   zoneScope,
 } from "../../store/zone-rows.ts";
-import { findZoneHeader } from "../../table/find-zone.ts";
 import { sourceZone } from "../../table/zone-records.ts";
 import type { TransferContext } from "../../threads/transfer/context.ts";
 import { type Applied, type ChangeRequest, evaluateChange, refuse } from "./change.ts";
@@ -93,9 +92,8 @@ function prepareAt(
   const isOther = head.file === null ? basis.counter !== null : head.file.digest !== basis.file;
   if (header === null || isOther) throw new TableBehind();
   const stored = openStoredZone({ table, header, store, scope, head, basis });
-  const isZone = (name: Uint8Array): boolean => findZoneHeader(table, root, name) !== 0;
   const children = childrenOf(table, () => root, header.apex, digest);
-  const setting = { zone, isSigned: header.signed, isZone, children, log };
+  const setting = { zone, isSigned: header.signed, children, log };
   const first = stored.serial();
   const results = requests.map((request) => {
     const { also } = request;

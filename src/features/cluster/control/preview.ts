@@ -79,11 +79,13 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
   const changed = changedZones(host, changes, next);
   const zones = await inThread(host, changes, nextZones(host, changed, next, steering));
   if (zones.missing.length > 0) return { ...NOTHING, missing: zones.missing };
-  const stale = steering ? staleHarms(host, steering, zones.edited) : [];
+  const { preview } = host.composer;
+  const served: States | null = steering && [preview(steering[0]), preview(steering[1])];
+  const stale = served ? staleHarms(host, served, zones.edited) : [];
   const harms = [...(next ? await zoneHarms(host, next) : []), ...stale, ...zones.harms];
   // An exported zone that the files lack returns to the API, and keeps its names.
   const withApi = next && host.storedZones.preview(next.state).state;
-  const losses = steering && withApi ? lossesOf(host, steering, withApi, zones) : [];
+  const losses = served && withApi ? lossesOf(host, served, withApi, zones) : [];
   const refused = loaded.node.requireForce ? [...harms, ...losses] : [];
   const overridden = [...lostRows(host, changed, withApi), ...(effects?.overridden ?? [])];
   return {
@@ -160,20 +162,19 @@ async function zoneHarms(host: Previewer, { state }: NextRevision): Promise<read
 }
 
 function staleHarms(host: Host, steering: States, edited: ReadonlySet<string>): string[] {
-  const [before, after] = steering.map(host.composer.preview);
   const { isSigned } = servedNames(host.memory);
-  const resent = resentZones(before!, after!);
+  const resent = resentZones(...steering);
   return staleSecondaries(resent.filter((apex) => !edited.has(apex) && !isSigned(apex)));
 }
 
 function lossesOf(host: Host, steering: States, state: DesiredState, { types }: RevisionZones) {
-  const [before, after] = steering.map(host.composer.preview);
+  const [before, after] = steering;
   const { recordTypes } = servedNames(host.memory);
   const typesAfter = (owner: string) =>
     types.get(owner) ?? (zoneAbove(state, owner) ? recordTypes(owner) : []);
   return reviewAddresses(
-    { state: before!, recordTypes },
-    { state: after!, recordTypes: typesAfter },
+    { state: before, recordTypes },
+    { state: after, recordTypes: typesAfter },
     presentHealth(host.loop.core),
     Date.now(),
   );
