@@ -2,6 +2,7 @@
 /** The tab Servers: whether changes are possible, and what each server and follower serves. */
 import type { ComponentChildren, ComponentProps } from "preact";
 import { useRef } from "preact/hooks";
+import { partialRevision } from "../../base/partial-revision.ts";
 import type { ClusterDocument } from "../../revision/documents.ts";
 import { href, useQuery } from "../data/address.ts";
 import { Search } from "../parts/form.tsx";
@@ -143,8 +144,8 @@ function Following({ cluster }: Props) {
         <Tile name="Follows" value={server ?? "Nobody"} tone={server === null ? "bad" : ""}>
           {server === null ? "It reaches no server" : "A follower has no vote"}
         </Tile>
-        <Tile name="Revision in force" value={<RevisionLink number={self.revision} />}>
-          {self.revision === cluster.revision
+        <Tile name="Revision in force" value={<ServedRevision server={self} />}>
+          {(partialRevision(self) ?? self.revision) === cluster.revision
             ? `The latest one${self.isCutOff ? " that it knows" : ""}`
             : `The latest is ${cluster.revision}`}
         </Tile>
@@ -243,8 +244,20 @@ function stateCell({ state, progress, since }: Judged) {
   );
 }
 
-function revisionCell({ revision, revisionSince, progress }: Judged) {
+function ServedRevision({ server }: { server: Server }) {
+  const partial = partialRevision(server);
+  return (
+    <span class="nowrap">
+      <RevisionLink number={partial ?? server.revision} />
+      {partial !== null && ", in part"}
+    </span>
+  );
+}
+
+function revisionCell(server: Judged) {
+  const { revision, revisionSince, progress } = server;
   if (progress === "unreachable" && revision === 0) return null;
+  if (partialRevision(server) !== null) return <ServedRevision server={server} />;
   return (
     <span class="nowrap">
       <RevisionLink number={revision} />{" "}

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Servers that follow a cluster, as text for people. */
+import { partialRevision } from "../../base/partial-revision.ts";
 import type { ClusterDocument } from "../../revision/documents.ts";
 import type { FollowerDocument, FollowingDocument } from "../../revision/followers.ts";
 import { progressOf } from "../../revision/progress.ts";
@@ -7,6 +8,12 @@ import { type Cell, cell, tableText } from "../../terminal/table.ts";
 
 /** Rows that are shown; JSON has all. */
 const SHOWN_MAX = 40;
+
+export function revisionCell(server: Parameters<typeof partialRevision>[0], latest: number): Cell {
+  const partial = partialRevision(server);
+  if (partial !== null) return cell(`${partial}, in part`, "warn");
+  return cell(server.revision, server.revision === latest ? "plain" : "warn");
+}
 
 /** Those that lack something first; "" without any. */
 export function followersText(
@@ -24,7 +31,7 @@ export function followersText(
     .map((one): Cell[] => [
       cell(one.name),
       cell(one.follows),
-      cell(one.revision, one.revision === revision ? "plain" : "warn"),
+      revisionCell(one, revision),
       cell(timeText(one.since)),
       cell(one.generation),
       ...(hasStore ? [cell(one.store?.version ?? ""), cell(one.store?.digest ?? "")] : []),
@@ -43,7 +50,9 @@ export function followersText(
   const count = followers.filter((one) => progressOf(one, revision) === "serves").length;
   const more = rest > 0 ? `and ${rest} more; --json lists all\n` : "";
   const all = `${followers.length} servers that follow the cluster`;
-  const sum = `${count} of ${all} have revision ${revision}.\n`;
+  const partial = followers.filter((one) => partialRevision(one) === revision).length;
+  const inPart = partial === 0 ? "" : `, and ${partial} in part`;
+  const sum = `${count} of ${all} have revision ${revision}${inPart}.\n`;
   return `\n${tableText(columns, rows, colour)}${more}${sum}`;
 }
 

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Documents of a cluster as text for people. */
+import { partialRevision } from "../../base/partial-revision.ts";
 import type { ClusterDocument, ClusterMember, HistoryRow } from "../../revision/documents.ts";
 import { type Cell, cell, paint, type Style, tableText } from "../../terminal/table.ts";
-import { followersText, followingText } from "./follow-text.ts";
+import { followersText, followingText, revisionCell } from "./follow-text.ts";
 import type { DiffLine } from "./line-diff.ts";
 import { differenceLines, localForcedLines, warningLines } from "./served-text.ts";
 
@@ -24,11 +25,8 @@ export function clusterText(cluster: ClusterDocument, colour: boolean): string {
     ...(hasAddress ? [cell(one.address)] : []),
     cell(one.role, ROLES[one.role]),
     cell(one.since === null ? "" : timeText(one.since)),
-    cell(
-      one.role === "unreachable" ? "" : one.revision,
-      one.revision === revision ? "plain" : "warn",
-    ),
-    cell(one.revisionSince === null ? "" : timeText(one.revisionSince)),
+    one.role === "unreachable" ? cell("") : revisionCell(one, revision),
+    cell(one.revisionSince === null || partialRevision(one) ? "" : timeText(one.revisionSince)),
     ...(hasStore ? [cell(one.store?.version ?? ""), cell(one.store?.digest ?? "")] : []),
   ]);
   const columns = [

@@ -53,3 +53,18 @@ test("a follower shows its source, and how old its health is", () => {
   const lost = clusterText({ ...FLEET, name: "edge1", following: alone }, false);
   assert.match(lost, /reaches no server.*\nIt has no health of endpoints yet\.\nIt has refused 3/);
 });
+
+test("a revision that is served but for one zone is shown as served in part", () => {
+  const report = { digest: { revision: 12 }, warnings: [] };
+  const partial = { ...subscriber("edge", 0, ["a key is missing"]), refused: 12, report };
+  const member = { ...partial, name: "ns1", address: "", role: "leader", revisionSince: null };
+  const refusing = { ...partial, name: "old", revision: 11, report: { digest: { revision: 11 } } };
+  const text = clusterText(
+    { ...FLEET, members: [member], subscribers: [partial, refusing] },
+    false,
+  );
+  assert.match(text, /^ns1 +leader .* 12, in part/m);
+  assert.match(text, /^edge +ns1 +12, in part /m);
+  assert.match(text, /^old +ns1 +11 /m);
+  assert.match(text, /^0 of 2 .* have revision 12, and 1 in part\.$/m);
+});
