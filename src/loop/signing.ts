@@ -142,6 +142,7 @@ function run(s: State, work: Work, job: SigningJob): boolean {
       deliver(work, work.draft?.built ?? null, []);
       break;
     case "blocked":
+      restateFault(s, work, job.fault);
       setFault(s, work, job.fault);
       if (work.blocked?.by === "signing") work.blocked.retryAt = NEVER;
       deliver(work, null, [job.fault]);
@@ -174,6 +175,16 @@ function deliver(work: Work, built: ReadyZone | null, faults: readonly Fault[]):
   work.draft = null;
   if (built === null) work.blocked ??= { by: "signing", retryAt: NEVER };
   draft.deliver(built, faults);
+}
+
+/** A draft that was dropped for an earlier reason is not built again to learn the present one. */
+function restateFault(s: State, { apex, draft, blocked, signing }: Work, found: Fault): void {
+  const [record, earlier] = [s.core.zones.get(apex), signing?.fault?.detail];
+  if (draft !== null || blocked?.by !== "signing" || record?.compiling !== false) return;
+  if (earlier === found.detail || !record.faults.some(({ detail }) => detail === earlier)) return;
+  const faults = record.faults.map((one) => (one.detail === earlier ? found : one));
+  s.last.compilations += 1;
+  s.feed({ kind: "zone-compiled", now: s.now(), apex, built: null, faults });
 }
 
 function report({ feed, now }: State, { apex, signing }: Work, built: ReadyZone | null): void {

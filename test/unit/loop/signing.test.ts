@@ -111,6 +111,18 @@ test("without its key a zone stays as it is, others go on, and its edit is serve
   assert.equal(scene.loop.core.zones.get(APEX).phase, "loaded");
 });
 
+test("a zone that cannot be signed has the present reason, not the first one", async (t) => {
+  const [first, next] = ["it cannot be fetched", "there is no copy"].map((detail) =>
+    fault("DNSSEC_KEY_MISSING", { file: "key", line: 0, column: 0 }, detail),
+  );
+  const scene = createScene(t, { kind: "blocked", fault: first });
+  await scene.configure(config(2));
+  await scene.change({ kind: "blocked", fault: next });
+  assert.deepEqual(scene.loop.core.zones.get(APEX).faults, [next]);
+  await scene.change({});
+  assert.deepEqual([scene.header().signed, scene.loop.core.zones.get(APEX).faults], [true, []]);
+});
+
 test("a served zone gets signed in place, and unsigned again with a higher serial", async (t) => {
   const scene = createScene(t, { kind: "plain" });
   await scene.configure(config(2));
