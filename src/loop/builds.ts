@@ -19,13 +19,14 @@ import { sameFiles, serialFaults } from "../compile/serials.ts";
 import { QUICK_SIZE_MAX, type ZoneJob, type ZoneResult } from "../compile/zone.ts";
 import { uncompiledText } from "../desired/unserved-text.ts";
 import { TICK_MS } from "../failover/runner.ts";
+import { isSourceOf } from "../reconcile/next-signing.ts";
 import { lackOf } from "../reconcile/serving.ts";
 import { isAwaited } from "../reconcile/state.ts";
 import { isSameZone } from "../reconcile/zone-table.ts";
 import { type Blocked, NEVER } from "../reconcile/zone-work.ts";
 import { isPrimary, isSecondary } from "../resource/roles.ts";
 import { updatesFinder } from "../state/updates-file.ts";
-import { PackedZone, type ReadyZone } from "../table/packed-zone.ts";
+import { PackedZone, type ReadyZone, unpackZone } from "../table/packed-zone.ts";
 import { currentRoot } from "../table/publish.ts";
 import { sourceOf } from "../table/table-image.ts";
 import type { Edits } from "./edits.ts";
@@ -176,11 +177,19 @@ function takeResult(
     const wanted = work.isOutdated ? s.core.zones.get(apex)?.zone : undefined;
     const isSuperseded = !!wanted && !isSameZone(wanted, zone) && work.superseded < SUPERSEDED_MAX;
     work.superseded = isSuperseded ? work.superseded + 1 : 0;
-    s.feed({ kind: "zone-compiled", now: s.now(), apex, built: signed, faults, isSuperseded });
+    const found = { apex, built: signed, faults, isSuperseded, isAsSaved: isAsSaved(s, result) };
+    s.feed({ kind: "zone-compiled", now: s.now(), ...found });
   };
   if (built === null || refusal !== null) return void pass(null, refusal === null ? [] : [refusal]);
   if (isPrimary(zone)) reportEdit(s, result, built);
   putDraft(work, { built, deliver: pass });
+}
+
+/** whole-changes of src/reconcile/core.ts. A start compiles zones that known-zones.ts cannot prove unchanged. */
+function isAsSaved({ core, table }: RowParts, { apex, built }: CompiledZone): boolean {
+  if (core.hasStarted || built === null || !core.zones.awaited.has(apex)) return false;
+  const saved = table.zoneOf(apex);
+  return saved !== null && isSourceOf(saved, unpackZone(built));
 }
 
 function reportEdit(

@@ -39,6 +39,8 @@ export interface ZoneCompiled {
   readonly updated?: boolean;
   /** It was made with earlier settings, so the zone is still being compiled. */
   readonly isSuperseded?: boolean;
+  /** The saved table has the same records and steered names, so it is no part of what has changed. */
+  readonly isAsSaved?: boolean;
 }
 
 /** These zones need no compiling: what serves was compiled from their files as they are. */

@@ -133,7 +133,7 @@ function review(core: ControlCore, work: ZoneWork, reviewed: Reviewed): Step {
   return isPaused ? AT_TICK : { kind: "offer" };
 }
 
-function isSourceOf({ header, policies }: ZoneInTable, source: BuiltZone): boolean {
+export function isSourceOf({ header, policies }: ZoneInTable, source: BuiltZone): boolean {
   const isSame = sameOctets(sourceOf(header).shardDigests, source.shards.digests);
   return isSame && `${policies}` === `${source.policies}`;
 }

@@ -102,6 +102,7 @@ export function onZoneCompiled(core: ControlCore, event: ZoneCompiled): readonly
           faults,
           waiting: built,
           compiling,
+          isWithSteering: old.isWithSteering && (compiling || event.isAsSaved !== true),
           loadedAt: now,
         };
   putZone(core.zones, event.apex, next);

@@ -27,7 +27,7 @@ const COUNT = 70;
 const compilerEntry = new URL("../../../workers/compiler.ts", import.meta.url);
 
 /** A server that is started on a table and a state folder, as far as zones go. */
-async function startOn(
+function beginOn(
   t: TestContext,
   folder: string,
   zones: readonly Zone[],
@@ -60,11 +60,16 @@ async function startOn(
   const zonesInForce = { get: () => (tableInForce ? 1 : undefined) };
   const state = { ...NOTHING_DESIRED, zones };
   loop.feed({ kind: "configured", now: 0, state, tableInForce, zonesInForce });
+  return { known, loop, memory, compiled };
+}
+
+async function startOn(...given: Parameters<typeof beginOn>) {
+  const server = beginOn(...given);
   await until("all is published", () => {
-    const records = [...loop.core.zones.values()];
+    const records = [...server.loop.core.zones.values()];
     return records.every((one) => one.phase === "loaded" && one.waiting === null);
   });
-  return { known, loop, memory, compiled };
+  return server;
 }
 
 test("a start on a saved table compiles the zones that have changed, and no others", async (t) => {
@@ -189,4 +194,22 @@ test("one large zone of the store is not compiled again at a start", async (t) =
   const first = await startOn(t, folder, zones);
   await first.known.save(first.loop);
   assert.deepEqual((await startOn(t, folder, zones, first.memory)).compiled, []);
+});
+
+test("a zone that compiles to what the saved table has does not wait for the rest of a start", async (t) => {
+  const { folder, write } = createFolder(t);
+  const names = ["edited", "gone", "same", "slow"];
+  for (const name of names) write(name, zoneText(1));
+  const rows = names.map((name) => `${name}.example: { file: ${name} }`);
+  const { zones } = desiredState(folder, `zones: { ${rows} }`);
+  const { memory } = await startOn(t, folder, zones);
+  write("edited", zoneText(1, "www A 192.0.2.1"));
+  const { loop } = beginOn(t, folder, zones.toSpliced(1, 1), memory);
+  loop.signing.use(({ apex }) => ({ kind: apex === "slow.example." ? "wait" : "plain" }));
+  const recordOf = (name: string) => loop.core.zones.get(`${name}.example.`)!;
+  await until("they are compiled", () => loop.core.zones.compiling.size === 1);
+  write("same", zoneText(2));
+  loop.feed({ kind: "files-changed", now: 1, zones: ["same.example."], maps: [] });
+  await until("its edit is served", () => recordOf("same").serial === 2);
+  assert.deepEqual([recordOf("slow").compiling, recordOf("edited").waiting !== null], [true, true]);
 });
