@@ -213,7 +213,6 @@ function onPublicationDone(core: ControlCore, event: PublicationDone): readonly 
   if (publishing === null) return refusalNote(event.faults);
   if (event.faults.length > 0) {
     const { now } = event;
-    if (!ofSteering && publishing.put.length === 1) core.unfit.add(publishing.put[0]!.waiting!);
     const rest = ofSteering ? publishUnsteered(core, now) : publishFewer(core, now, publishing);
     return [...refusalNote(event.faults), ...rest];
   }

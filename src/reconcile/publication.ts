@@ -197,6 +197,8 @@ export function publishFewer(
   { kind, put }: Publishing,
 ): ControlEffect[] {
   const fewer = fewerZones(put);
+  const tried = new Set(fewer);
+  for (const one of put) if (!tried.has(one)) core.unfit.add(one.waiting!);
   if (kind === "ahead") return publishAhead(core, now, fewer);
   return fewer.length === 0 ? [] : [publishEffect(core, now, fewer, null)];
 }

@@ -124,7 +124,7 @@ export interface ControlCore extends SteeringCore {
   /** When something was last asked to be published; minus infinity if nothing ever was. */
   publishedAt: number;
   isPublishScheduled: boolean;
-  /** Versions that the table has refused when they came alone. */
+  /** Versions that the table has refused, and that are not among the fewer ones tried next. */
   readonly unfit: WeakSet<ReadyZone>;
   /** What the last publication was refused for; it is tried again when something has changed. */
   refusal: readonly Fault[];

@@ -237,3 +237,23 @@ test("a zone that does not fit holds up neither smaller ones nor the steering", 
   drive(core, { kind: "tick", now: 200 }, { refuse });
   assert.equal(core.refusal[0]?.key, "TABLE_FULL");
 });
+
+test("two zones that do not fit do not hold up the steering either", (t) => {
+  const { folder, write } = createFolder(t);
+  const core = createCore();
+  const refuse = ({ put }) => put.some(({ serial }) => serial === 77);
+  const text = CONFIG.replace(
+    "  plain.example:",
+    "  other.example: { file: other.example.zone }\n$&",
+  );
+  write("other.example.zone", zoneText(1));
+  drive(core, configured(desiredState(folder, text)));
+  for (const [i, apex] of ["plain.example.", "other.example."].entries()) {
+    write(`${apex}zone`, zoneText(77, `$GENERATE 1-${500 + i} h$ A 192.0.2.1`));
+    drive(core, { kind: "files-changed", now: 77, zones: [apex], maps: [] }, { refuse });
+  }
+  assert.equal(core.zones.waiting.size, 2);
+  const state = desiredState(folder, text.replace("192.0.2.1 ", "192.0.2.9 "));
+  drive(core, { ...configured(state), now: 100 }, { refuse });
+  assert.equal(core.steeringDirty, false);
+});
