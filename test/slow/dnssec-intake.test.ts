@@ -293,4 +293,12 @@ test("a zone whose file stays takes changes while others of a revision are signe
     edge.loop.received.obstacleOf(APEX, true, () => same),
   );
   assert.deepEqual(obstacles, [null, ""]);
+  // Also when that takes so long that the server warns.
+  await loops.until(() => edge.intake!.trouble() !== "", 10_000);
+  assert.match(`${edge.loop.received.obstacleOf(APEX, true, () => false)}`, /not received/);
+  assert.equal(
+    edge.loop.received.obstacleOf(APEX, true, () => true),
+    "",
+  );
+  assert.equal(edge.loop.received.lagOf(APEX, 0), null);
 });

@@ -130,7 +130,8 @@ export function createIntake(options: IntakeOptions): Intake {
       if (!fetches.want(apex)) s.cursor = FIRST_CURSOR;
     },
     lagOf(apex, version) {
-      if (troubleOf(s) !== "") return { reason: notReceived(troubleOf(s)), isOfDisk: true };
+      const trouble = troubleOfRows(s, apex);
+      if (trouble !== "") return { reason: notReceived(trouble), isOfDisk: true };
       const { lag } = fetches.statusOf(apex);
       return lag !== undefined && fetches.stampOf(apex).version >= version ? { reason: lag } : null;
     },
@@ -216,11 +217,20 @@ function isGoalOver({ goal, fetches, own }: State): boolean {
   return reaches(fetches.stampOf(), goal) || own().revision > goal.revision;
 }
 
-function troubleOf(s: State): string {
+function failureOf(s: State): string {
   for (const { reason, since } of s.failures.values())
     if (reason !== "" && s.now() - since > TIMES.failing) return reason;
-  if (s.itsTrouble !== "" && s.itsRevision >= s.own().revision) return s.itsTrouble;
-  return behindMs(s) > TIMES.behind ? s.fetches.obstacle() : "";
+  return s.itsRevision >= s.own().revision ? s.itsTrouble : "";
+}
+
+function troubleOf(s: State): string {
+  return failureOf(s) || (behindMs(s) > TIMES.behind ? s.fetches.obstacle() : "");
+}
+
+/** A signer that is late with a revision, as with one large zone, still sends the changes of the others. */
+function troubleOfRows(s: State, apex: string): string {
+  const isFollowed = !s.awaited.has(apex) && s.fetches.stampOf(apex).version >= s.goal.version;
+  return isFollowed ? failureOf(s) : troubleOf(s);
 }
 
 const notReceived = (reason: string): string => `signed zones are not received: ${reason}`;
@@ -296,11 +306,15 @@ function obstacleOf(
   hasBasis: boolean,
   isSameFile: () => boolean,
 ): string | null {
-  if (troubleOf(s) !== "") return notReceived(troubleOf(s));
+  if (failureOf(s) !== "") return notReceived(failureOf(s));
+  // The stamp rises only when all zones of a revision are signed.
+  const hasFile =
+    hasBasis && (s.fetches.stampOf(apex).revision >= s.own().revision || isSameFile());
+  const trouble = hasFile ? troubleOfRows(s, apex) : troubleOf(s);
+  if (trouble !== "") return notReceived(trouble);
   if (hasBasis) {
     s.basesAsked.delete(apex);
-    // The stamp rises only when all zones of a revision are signed.
-    return s.fetches.stampOf(apex).revision >= s.own().revision || isSameFile() ? "" : null;
+    return hasFile ? "" : null;
   }
   if (s.now() >= (s.basesAsked.get(apex) ?? 0)) {
     s.basesAsked.set(apex, s.now() + TIMES.failing);
