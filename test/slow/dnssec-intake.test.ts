@@ -180,6 +180,7 @@ test("without a signer a new zone fails and is never served unsigned, until it c
   assert.match(edge.record().faults[0]!.detail, /later format: upgrade this server/);
   assert.equal(edge.header()!.negativeSoa.length, 0);
   assert.match(`${edge.loop.received.obstacleOf(APEX, true)}`, /signed zones are not received/);
+  assert.match(edge.intake!.warning(), /not received: .* \(not served: example\.org\.\)$/);
   edge.connect(signer.answer);
   await loops.until(() => edge.record().phase === "loaded" && edge.digest() === signer.digest());
 });

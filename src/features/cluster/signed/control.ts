@@ -54,7 +54,7 @@ export function openSignedZones(host: Host, settled: () => number): SignedZones 
   });
   return {
     isCurrent: () => !received.any() || intake?.isCurrent() === true,
-    warnings: () => (trouble() === "" ? [] : [`signed zones are not received: ${trouble()}`]),
+    warnings: () => (trouble() === "" ? [] : [intake!.warning()]),
     tick() {
       intake?.tick();
       offers?.tick();

@@ -14,6 +14,7 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { type Fault, fault } from "../../../base/faults.ts";
+import { listText } from "../../../base/list-text.ts";
 import { reasonOf } from "../../../base/reason.ts";
 import { sameValue } from "../../../base/same-value.ts";
 import type { Supplier } from "../../../loop/received-zones.ts";
@@ -28,6 +29,8 @@ export interface Intake extends Supplier {
   isCurrent(): boolean;
   /** Why no new versions come; "" if they do. */
   trouble(): string;
+  /** The same for operators, with the zones that are not served at all. */
+  warning(): string;
   tick(): void;
   close(): void;
 }
@@ -138,6 +141,7 @@ export function createIntake(options: IntakeOptions): Intake {
     obstacleOf: (...question) => obstacleOf(s, ...question),
     isCurrent: () => fetches.stampOf().revision >= own().revision,
     trouble: () => troubleOf(s),
+    warning: () => warningOf(s),
     tick() {
       fetches.tick();
       if (isGoalOver(s) || !reaches(own(), s.goal)) s.goal = goalNow();
@@ -234,6 +238,21 @@ function troubleOfRows(s: State, apex: string): string {
 }
 
 const notReceived = (reason: string): string => `signed zones are not received: ${reason}`;
+
+const NAMED_MAX = 5;
+
+function warningOf(s: State): string {
+  const trouble = troubleOf(s);
+  if (trouble === "") return "";
+  const { core, received } = s.loop;
+  const unserved = core.zones.unsettled
+    .values()
+    .filter(({ zone, inForce }) => !inForce && received.has(zone.apex))
+    .map(({ zone }) => zone.apex)
+    .toArray();
+  const named = unserved.length === 0 ? "" : ` (not served: ${listText(unserved, NAMED_MAX)})`;
+  return `${notReceived(trouble)}${named}`;
+}
 
 function logTrouble(s: State): void {
   const trouble = troubleOf(s);
