@@ -35,7 +35,7 @@ groups:
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} refused a new version of the database {{ $labels.database }}" }
       - alert: AzimuthDatabaseOld
-        expr: azimuth_database_age_seconds{file!~".*/geo-whois-asn-country.mmdb"} > 86400 * 45
+        expr: azimuth_database_age_seconds{file!~".*/(geo-whois-asn-country|data/world).mmdb"} > 86400 * 45
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} uses {{ $labels.file }}, which is older than 45 days" }
       - alert: AzimuthTableStale

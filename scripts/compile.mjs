@@ -9,7 +9,7 @@
  *
  * Plain JavaScript, because `npm install` may run it with a Node that cannot read types.
  */
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
@@ -106,6 +106,7 @@ export async function compile(folder = join(root, "dist")) {
   // One by one: what several threads need would else be in a hundred small files, and a thread takes
   // longer to find and open these than to read what they hold.
   const built = await Promise.all(ENTRIES.map((one) => build({ ...options, entryPoints: [one] })));
+  cpSync(join(root, "data"), join(folder, "data"), { recursive: true });
   const inputs = built.flatMap(({ metafile }) => Object.keys(metafile.inputs));
   writeFileSync(join(folder, BUNDLED), `${packageFolders(inputs).join("\n")}\n`);
 }

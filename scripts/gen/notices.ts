@@ -39,6 +39,15 @@ const CC_BY = "Licence text: https://creativecommons.org/licenses/by/4.0/";
 
 const DATA: readonly Credit[] = [
   {
+    title: "Built-in database (`database: builtin`)",
+    licence: "CC-BY-4.0",
+    text: `IP Geolocation by DB-IP, https://db-ip.com
+${CC_BY}
+The data is provided as it is, without warranty. It is IP to City Lite of June 2026, in the conversion of
+the project ip-location-db. Azimuth has reduced it to countries and the states of seven of them, and has
+merged small networks. The codes of states are those of ISO 3166-2.`,
+  },
+  {
     title: "Country database (`country: default`)",
     licence: "CC-BY-4.0",
     text: `Contains data of the Number Resource Organization (NRO), https://www.nro.net/

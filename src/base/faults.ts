@@ -958,6 +958,11 @@ export const faults = {
     text: "the database should have the fields that its map needs, under known names",
     see: "docs/steer.md",
   },
+  MAP_GEOFEED: {
+    severity: "warning",
+    text: "a geofeed should have a network and a country in each line; other lines are left out",
+    see: "RFC 8805 §2.1",
+  },
   MAP_LATENCY: {
     severity: "warning",
     text: "the list of latencies should have an address, a POP and milliseconds in each line; other lines are left out",
@@ -983,9 +988,14 @@ export const faults = {
     text: "clients should have endpoints at more than one POP, so that they can be moved when one fails",
     see: "docs/steer.md",
   },
+  STEER_ROW_UNUSED: {
+    severity: "warning",
+    text: "a row should name a place that the database of its map knows",
+    see: "docs/maps.md",
+  },
   STEER_POP_PASSED: {
     severity: "warning",
-    text: "clients near a POP should be sent to it; if their region is too large, use a city database, `spread` or networks with a location",
+    text: "clients near a POP should be sent to it; if their region is too large, use `database: builtin` or networks with a location",
     see: "docs/steer.md",
   },
   // tables

@@ -77,11 +77,14 @@ export const configCommands: Commands = {
   verbs: withActions(own, verbs),
 };
 
+const BETTER_MAP =
+  "each country is one point. `database: builtin` knows states and cables; `azimuth what-if` shows who would move";
+
 async function runCheck(context: VerbContext<ConfigActions>, config: string): Promise<number> {
   const { terminal } = context;
   const report = await context.actions.check(config);
   if (context.json) {
-    const { faults, ...found } = report;
+    const { faults, coarseMaps: _, ...found } = report;
     terminal.out(jsonText({ ...faultsDocument(faults), ...found }));
   } else {
     const colour = isColoured(terminal, "out", context.color);
@@ -90,6 +93,9 @@ async function runCheck(context: VerbContext<ConfigActions>, config: string): Pr
       terminal.out((await import("./signing-text.ts")).signingText(report.signing));
     }
     terminal.out(summaryText(report));
+    // No finding: scripts may rely on a check without any.
+    if (report.coarseMaps !== undefined && terminal.errIsTerminal)
+      terminal.err(`azimuth: map ${report.coarseMaps.join(", ")}: ${BETTER_MAP}\n`);
   }
   return codeOf(report.faults);
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the lists beside the databases of a map: measured latencies, and where the users of resolvers
- * are.
+ * Reads the lists beside the databases of a map: measured latencies, geofeeds, and where the users of
+ * resolvers are.
  *
  * A list that is missing, empty or of another kind would move clients at once. So the server keeps a
  * copy of the last good version in its state folder and uses it instead, also after a restart. Single
@@ -25,13 +25,15 @@ interface Skipped {
 }
 
 export interface ListKind<T> {
-  readonly key: "MAP_LATENCY" | "MAP_RESOLVERS";
+  readonly key: "MAP_LATENCY" | "MAP_RESOLVERS" | "MAP_GEOFEED";
   /** What lines without use lack. */
   readonly lack: string;
   readonly sizeMax: number;
   readonly read: (text: string) => T;
   /** Why a list must not replace the one before it; null if nothing speaks against it. */
   readonly problem: (list: T) => string | null;
+  /** Its entries. With this, a list that has lost most of them is taken for a cut one. */
+  readonly sizeOf?: (list: T) => number;
 }
 
 /** Where the last good version is. */
@@ -42,13 +44,17 @@ export interface SavedList {
   readonly writes: boolean;
 }
 
-interface Found {
+export interface Found {
   readonly files: FileStamp[];
   readonly faults: Fault[];
 }
 
 /** The name of the last good version of a list. */
-export function savedListFile(folder: string, list: "latency" | "resolvers", map: string): string {
+export function savedListFile(
+  folder: string,
+  list: "latency" | "resolvers" | "geofeed",
+  map: string,
+): string {
   return join(folder, `${list}-${map}.last`);
 }
 
@@ -69,7 +75,10 @@ export function readList<T extends Skipped>(
   const octets = readRegular(file, kind.sizeMax);
   const text = typeof octets === "string" ? "" : textOf(octets);
   const list = typeof octets === "string" ? null : kind.read(text);
-  const problem = typeof octets === "string" ? octets : problemIn(text, list!, kind);
+  const problem =
+    typeof octets === "string"
+      ? octets
+      : (problemIn(text, list!, kind) ?? lossIn(list!, kind, saved.file));
   if (problem === null) {
     const failure = saved.writes ? keep(saved.file, octets as Uint8Array) : null;
     if (failure !== null) {
@@ -103,6 +112,19 @@ function problemIn<T extends Skipped>(
     return `most of its lines cannot be used; line ${firstSkipped}${why === "" ? "" : `: ${why}`}`;
   }
   return problem(list);
+}
+
+function lossIn<T>(
+  list: T,
+  { sizeOf, read, sizeMax }: ListKind<T>,
+  savedFile: string,
+): string | null {
+  const before = sizeOf && savedFile !== "" ? readRegular(savedFile, sizeMax) : "";
+  if (typeof before === "string") return null;
+  const [now, then] = [sizeOf!(list), sizeOf!(read(textOf(before)))];
+  return 2 * now < then
+    ? `it has ${now} of ${then} entries; if that is right, remove ${savedFile} and touch the list`
+    : null;
 }
 
 /** A warning if there are lines without use. */

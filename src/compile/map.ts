@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The job "map": databases and rules → a folded partition → its segment. Runs beside the traffic. */
 import { existsSync } from "node:fs";
+import { basename } from "node:path";
 import { type Fault, fault, type Place } from "../base/faults.ts";
 import { foldMap } from "../geo/build.ts";
+import { feedProblem, type Geofeed, readGeofeed } from "../geo/geofeed.ts";
 import { type Latency, readLatencies, SAMPLES_MIN } from "../geo/latency.ts";
 import { doubtOf, problemOf, type ResolverList, readResolvers } from "../geo/resolvers.ts";
 import { withSizes } from "../geo/sizes.ts";
@@ -11,7 +13,8 @@ import { readMmdb } from "../mmdb/mmdb.ts";
 import type { GeoMap, Pop } from "../resource/types.ts";
 import { sha256 } from "../system/digest.ts";
 import { type BuiltMap, buildMap } from "../table/build-map.ts";
-import { type ListKind, readList, savedListFile } from "./lists.ts";
+import { builtinFile, downloadedFile } from "./builtin-map.ts";
+import { type Found, type ListKind, readList, savedListFile } from "./lists.ts";
 import { type FileStamp, stampOf } from "./zone.ts";
 
 export interface MapJob {
@@ -49,7 +52,12 @@ export function compileMap(job: MapJob): MapResult {
     failed ||= walked.value === null;
     return walked.value;
   };
-  const geo = walk(map.cityFile === "" ? map.countryFile : map.cityFile);
+  const isBuiltin = map.isBuiltin && map.cityFile === "";
+  const geoFile = isBuiltin ? builtinFile(map) : map.cityFile || map.countryFile;
+  const downloaded = downloadedFile(map);
+  if (isBuiltin && geoFile !== downloaded)
+    files.push({ file: downloaded, stamp: stampOf(downloaded) });
+  const geo = walk(geoFile);
   const asn = walk(map.asnFile);
   const none = {
     id: map.id,
@@ -63,7 +71,13 @@ export function compileMap(job: MapJob): MapResult {
   if (failed) return none;
   const found = { files, faults };
   const resolvers = readResolverList(job, geo, found);
-  const folded = foldMap({ ...job, geo, asn, ...(resolvers && { resolvers }) });
+  const folded = foldMap({
+    ...job,
+    geo,
+    asn,
+    feeds: readFeeds(job, found),
+    ...(resolvers && { resolvers }),
+  });
   faults.push(...folded.faults);
   if (folded.value === null) return none;
   const { value } = folded;
@@ -75,7 +89,7 @@ export function compileMap(job: MapJob): MapResult {
       key: "MAP_LATENCY",
       lack: "address, known POP or milliseconds",
       sizeMax: LATENCY_SIZE_MAX,
-      read: (text) => readLatencies(text, pops, value),
+      read: (text) => readLatencies(text, pops, value, map.isRouted),
       problem: ({ rows }) => (rows.length > 0 ? null : `no POP has ${SAMPLES_MIN} measurements`),
     },
     {
@@ -88,7 +102,9 @@ export function compileMap(job: MapJob): MapResult {
     id: map.id,
     latencies: latencies?.rows ?? [],
     built: buildMap(map.id, folded.value, sha256),
-    regions: withSizes(folded.value),
+    regions: withSizes(folded.value).map((one) =>
+      map.isRouted ? { ...one, isRouted: true } : one,
+    ),
     faults,
     files,
     networkCount: folded.value.v4Starts.length + folded.value.v6High.length,
@@ -108,10 +124,29 @@ const RESOLVERS: ListKind<ResolverList> = {
   problem: problemOf,
 };
 
+const GEOFEED: ListKind<Geofeed> = {
+  key: "MAP_GEOFEED",
+  lack: "network or country",
+  sizeMax: 64 * 1024 * 1024,
+  read: readGeofeed,
+  problem: feedProblem,
+  sizeOf: ({ rows }) => rows.length,
+};
+
+function readFeeds({ map, keeps = false }: MapJob, found: Found): Geofeed[] {
+  const { id, feedFiles = [], listFolder = "" } = map;
+  return feedFiles.flatMap((file) => {
+    // By its name, since the folder differs from one revision of a cluster to the next.
+    const saved = listFolder && savedListFile(listFolder, "geofeed", `${id}-${basename(file)}`);
+    const feed = readList(file, GEOFEED, { file: saved, writes: keeps }, found);
+    return feed === null || feedProblem(feed) !== null ? [] : feed;
+  });
+}
+
 function readResolverList(
   { map, keeps = false }: MapJob,
   geo: WalkedDatabase | null,
-  found: { readonly files: FileStamp[]; readonly faults: Fault[] },
+  found: Found,
 ): ResolverList | null {
   const { id, resolverFile = "", learnsResolvers = false, listFolder = "" } = map;
   // What is learned may be nothing, and ends by itself.

@@ -31,7 +31,7 @@ import { describe, keysOf } from "../resource/issues.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import { suggestionText } from "../resource/suggest.ts";
 import type { PlainState } from "../resource/types.ts";
-import { writtenRows } from "../resource/written.ts";
+import { isMapping, writtenRows } from "../resource/written.ts";
 import { budgetFaults } from "../sign/budget.ts";
 import { exportMarkOf } from "./export-mark.ts";
 import { expandFolders } from "./folders.ts";
@@ -132,7 +132,8 @@ export function loadConfigText(
   const sections: Sections = isShared
     ? sharedSections(stateFolder, { ...own, file, octets }, faults, options.stagedFolder)
     : own;
-  const { raw, placeOf, mark } = sections;
+  const { placeOf, mark } = sections;
+  const raw = withDefaultMap(sections.raw);
   if ((raw["zones"] ?? raw["zoneFolders"] ?? null) === null && !isOnlyNode(ownRaw)) {
     const detail = `the file ${value === null ? "is empty" : "has neither zones nor zoneFolders"}`;
     faults.push(fault("CONFIG_EMPTY", { file, line: 0, column: 0 }, detail));
@@ -175,6 +176,15 @@ export function loadConfigText(
   const isWaiting =
     isShared && !options.stagedFolder && (isOnlyNode(ownRaw) || hasJoined(stateFolder));
   return good(isWaiting ? { ...loaded, awaitsRevision: true } : loaded, faults);
+}
+
+/** Policies need no section `maps`. */
+function withDefaultMap(raw: Sections["raw"]): Sections["raw"] {
+  const isEmpty = (name: string): boolean => Object.keys(raw[name] ?? {}).length === 0;
+  const isAbsent = isEmpty("maps") && isMapping(raw["maps"] ?? {});
+  return isAbsent && !isEmpty("policies")
+    ? { ...raw, maps: { world: { database: "builtin" } } }
+    : raw;
 }
 
 /** What seems unused may be used by what an error has left out. */
@@ -283,7 +293,14 @@ function filesOf(
     const { cityFile, countryFile, asnFile, latencyFile = "" } = map;
     // What is learned is announced by who writes it.
     const resolverFile = map.learnsResolvers ? "" : (map.resolverFile ?? "");
-    for (const one of [cityFile, countryFile, asnFile, latencyFile, resolverFile]) {
+    for (const one of [
+      cityFile,
+      countryFile,
+      asnFile,
+      latencyFile,
+      resolverFile,
+      ...(map.feedFiles ?? []),
+    ]) {
       if (one !== "") all.add(one);
     }
   }

@@ -38,6 +38,17 @@ export interface WhatIfCase {
    * address decides. Not given if that does not change.
    */
   readonly site?: readonly [string | null, string | null];
+  readonly roundTrips?: RoundTrips;
+}
+
+/** Means of measured networks, before and after. */
+export interface RoundTrips {
+  readonly networks: number;
+  /** Those left out, because they get a POP that they have not measured. */
+  readonly unmeasured: number;
+  readonly ms: readonly [number, number];
+  /** More than to the best POP. */
+  readonly lostMs: readonly [number, number];
 }
 
 export interface WhatIfReport {

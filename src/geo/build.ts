@@ -2,7 +2,7 @@
 /**
  * Builds a map: combines databases and the operator's rules into one partition with regions.
  *
- *   default < continent < country < subdivision < city < resolvers < ASN < private < operator networks
+ *   default < continent < country < subdivision < city < geofeeds < resolvers < ASN < private < operator networks
  *
  * The first five come from one database with the most exact location of each network, so they are
  * one layer of disjoint networks and need no precedence among themselves. Networks of resolvers
@@ -19,12 +19,21 @@ import type { Place } from "../base/faults.ts";
 import { hasError } from "../base/faults.ts";
 import { bad, good, type Result } from "../base/result.ts";
 import { findLack, findLacks } from "./fields.ts";
+import { type Geofeed, pathInMap } from "./geofeed.ts";
 import { type GeoLayer, geoLayers, leafValue, REGION_COUNT_MAX } from "./layers.ts";
 import { type Cover, coverOf, NONE, overlay, type Steps, stepsOf } from "./partition.ts";
 import { type Placement, placeRules } from "./places.ts";
 import { type Prefix, parsePrefix } from "./prefix.ts";
 import { privatePrefixes } from "./private.ts";
-import { aliasesOf, layerOfPath, meansOf, pathAt, pathOfRecord, pointOfPath } from "./regions.ts";
+import {
+  aliasesOf,
+  layerOfPath,
+  type Means,
+  meansOf,
+  pathAt,
+  pathOfRecord,
+  pointOfPath,
+} from "./regions.ts";
 import { placeResolvers, type ResolverList } from "./resolvers.ts";
 import {
   type Findings,
@@ -34,7 +43,7 @@ import {
   readNetworkRules,
   stepsOfPrefixes,
 } from "./rules.ts";
-import type { FoldedMap, MapRules, PlacedPop, Region, WalkedDatabase } from "./types.ts";
+import type { FoldedMap, GeoRecord, MapRules, PlacedPop, Region, WalkedDatabase } from "./types.ts";
 
 export interface FoldInput {
   readonly map: MapRules;
@@ -44,6 +53,8 @@ export interface FoldInput {
   readonly pops: readonly PlacedPop[];
   /** Not given: none. */
   readonly resolvers?: Pick<ResolverList, "rows" | "uses">;
+  /** The strongest last. */
+  readonly feeds?: readonly Pick<Geofeed, "rows">[];
   /** Where the map stands in the configuration, for faults. */
   readonly place?: Place;
 }
@@ -85,11 +96,12 @@ export function foldMap(input: FoldInput): Result<FoldedMap> {
   const nets = readNetworkRules(map.networks, netValues, findings);
   const asnSlots = slotsOfAsns(input, byAsn, findings);
   const resolvers = slotsOfResolvers(input, slots);
+  const [means, aliases] = [meansOf(geo), aliasesOf(geo, map.granularity)];
+  const lists = { feeds: slotsOfFeeds(input, means, aliases, slots), resolvers, nets };
 
-  const v4 = foldFamily(input, 4, geoSlots, resolvers, asnSlots, nets);
-  const v6 = foldFamily(input, 6, geoSlots, resolvers, asnSlots, nets);
+  const v4 = foldFamily(input, 4, geoSlots, asnSlots, lists);
+  const v6 = foldFamily(input, 6, geoSlots, asnSlots, lists);
 
-  const means = meansOf(geo);
   const slotPaths = slots.map((s) => (s.name === "default" ? "" : s.name));
   const placed = placeRules({ map, pops: input.pops, means, v4, v6, slotPaths, findings });
   if (hasError(findings.faults)) return bad(findings.faults);
@@ -104,7 +116,6 @@ export function foldMap(input: FoldInput): Result<FoldedMap> {
   const words = slots.map((s) => leafValue(indexes.get(s.name) ?? 0, s.layer));
   const coverV4 = coverOf(v4.folded, 32);
   const coverV6 = coverOf(v6.folded, 64);
-  const aliases = aliasesOf(geo, map.granularity);
   const regionOf = (name: string): Region => {
     const alias = aliases.get(name);
     const region = placed.get(name) ?? regionOfPath(name, pointOfPath(name, means));
@@ -135,6 +146,31 @@ function slotsOfGeo(input: FoldInput, slots: Slot[], findings: Findings): Uint32
     byPath.set(path, slots.length);
     return slots.push({ name: path, layer: layerOfPath(path) }) - 1;
   });
+}
+
+/** For each feed its networks. They count as the database does, and share its regions. */
+function slotsOfFeeds(
+  { map, feeds = [] }: FoldInput,
+  means: Means,
+  aliases: ReadonlyMap<string, string>,
+  slots: Slot[],
+): PrefixValue[][] {
+  if (feeds.length === 0) return [];
+  const known = new Map([...means.keys()].map((path) => [path, path]));
+  for (const [path, alias] of aliases) if (!known.has(alias)) known.set(alias, path);
+  const byPath = new Map(
+    slots.flatMap(({ name, layer }, i) => (layer <= geoLayers.CITY ? [[name, i] as const] : [])),
+  );
+  const byPlace = new Map<GeoRecord, number>();
+  const slotOf = (place: GeoRecord): number => {
+    const name = pathInMap(place, map.granularity, known);
+    if (!byPath.has(name)) byPath.set(name, slots.push({ name, layer: layerOfPath(name) }) - 1);
+    byPlace.set(place, byPath.get(name)!);
+    return byPath.get(name)!;
+  };
+  return feeds.map(({ rows }) =>
+    rows.map(({ prefix, place }) => ({ prefix, value: byPlace.get(place) ?? slotOf(place) })),
+  );
 }
 
 /** The networks of resolvers, with slots for the places of their users at the map's granularity. */
@@ -191,15 +227,21 @@ function slotsOfAsns(
   return Uint32Array.from(input.asn.records, (r) => byAsn.get(r.asn) ?? NONE);
 }
 
+interface Lists extends Readonly<Record<"resolvers" | "nets", readonly PrefixValue[]>> {
+  readonly feeds: readonly (readonly PrefixValue[])[];
+}
+
 function foldFamily(
   input: FoldInput,
   family: 4 | 6,
   geoSlots: Uint32Array,
-  resolvers: readonly PrefixValue[],
   asnSlots: Uint32Array,
-  nets: readonly PrefixValue[],
+  { feeds, resolvers, nets }: Lists,
 ): Layers {
-  const geo = stepsOfDatabase(input.geo, family, geoSlots, DEFAULT_SLOT);
+  const geo = feeds.reduce(
+    (under, feed) => overlay(under, stepsOfPrefixes(feed, family)),
+    stepsOfDatabase(input.geo, family, geoSlots, DEFAULT_SLOT),
+  );
   let folded = resolvers.length === 0 ? geo : overlay(geo, stepsOfPrefixes(resolvers, family));
   // A map without rules on ASNs need not pay for a walk through all of them.
   if (asnSlots.some((slot) => slot !== NONE)) {

@@ -3,10 +3,11 @@
  * Latencies that clients have measured, by region and POP.
  *
  * The list has a line for each measurement: an address or network, a POP, milliseconds. The figure
- * of a region and a POP is the 95th percentile, since a mean hides clients with high latency. A
+ * of a region and a POP is the 95th percentile, since a mean hides clients with high latency. With `isByNetwork` that
+ * is taken for each network, and their median counts: the far end of a large region then does not decide for all. A
  * pair with fewer than SAMPLES_MIN measurements has no figure, and distance is used instead.
  */
-import { parseLogged, parsePrefix } from "./prefix.ts";
+import { keyHigh, parseLogged, parsePrefix } from "./prefix.ts";
 import type { FoldedMap } from "./types.ts";
 
 /** Below it a percentile is the luck of one client. */
@@ -31,36 +32,58 @@ export interface Latencies {
   readonly why?: string;
 }
 
-export function readLatencies(
+/** Calls `take` for each measurement. */
+export function readMeasurements(
   text: string,
   pops: ReadonlySet<string>,
-  map: Pick<FoldedMap, "v4Starts" | "v4Leaves" | "v6High" | "v6Low" | "v6Leaves">,
-): Latencies {
-  const cells = new Map<string, { region: number; pop: string; all: number[] }>();
+  take: (address: Uint8Array, pop: string, ms: number) => void,
+): Omit<Latencies, "rows"> {
   const seen: { skipped: number; firstSkipped: number; why?: string } = {
     skipped: 0,
     firstSkipped: 0,
   };
-  text.split(/\r\n|\r|\n/).forEach((line, i) => {
+  for (const [i, line] of text.split(/\r\n|\r|\n/).entries()) {
     const found = readLine(line, pops);
-    if (typeof found === "string") {
-      // The first line may be a title.
-      if (line.trim() === "" || i === 0) return;
+    if (typeof found !== "string") take(found.address, found.pop, found.ms);
+    // The first line may be a title.
+    else if (line.trim() !== "" && i > 0) {
       if (seen.skipped === 0) seen.firstSkipped = i + 1;
       seen.why ??= found;
       seen.skipped += 1;
-      return;
     }
-    const region = regionAt(map, found.address);
-    const key = `${region} ${found.pop}`;
-    const cell = cells.get(key) ?? { region, pop: found.pop, all: [] };
+  }
+  return seen;
+}
+
+/** Sorts `values`. */
+export function percentileOf(values: number[], part: number): number {
+  return values.sort((a, b) => a - b)[Math.ceil(values.length * part) - 1]!;
+}
+
+/** A /24, or a /32 of IPv6. */
+const networkKey = (octets: Uint8Array): number =>
+  octets.length === 4 ? -1 - (keyHigh(octets) >>> 8) : keyHigh(octets);
+
+export function readLatencies(
+  text: string,
+  pops: ReadonlySet<string>,
+  map: Pick<FoldedMap, "v4Starts" | "v4Leaves" | "v6High" | "v6Low" | "v6Leaves">,
+  isByNetwork = false,
+): Latencies {
+  const cells = new Map<string, { region: number; pop: string; all: Map<number, number[]> }>();
+  const seen = readMeasurements(text, pops, (address, pop, ms) => {
+    const region = regionAt(map, address);
+    const key = `${region} ${pop}`;
+    const cell = cells.get(key) ?? { region, pop, all: new Map<number, number[]>() };
     cells.set(key, cell);
-    cell.all.push(found.ms);
+    const network = isByNetwork ? networkKey(address) : 0;
+    if (!cell.all.get(network)?.push(ms)) cell.all.set(network, [ms]);
   });
   const rows = [...cells.values()].flatMap(({ region, pop, all }) => {
-    if (all.length < SAMPLES_MIN) return [];
-    all.sort((a, b) => a - b);
-    return [{ region, pop, ms: all[Math.ceil(all.length * PERCENTILE) - 1]! }];
+    const networks = [...all.values()];
+    if (networks.reduce((sum, { length }) => sum + length, 0) < SAMPLES_MIN) return [];
+    const figures = networks.map((one) => percentileOf(one, PERCENTILE));
+    return [{ region, pop, ms: percentileOf(figures, 0.5) }];
   });
   return { rows, ...seen };
 }

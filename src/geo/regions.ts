@@ -15,6 +15,7 @@
 import { continentOf, continents, countries } from "./countries.ts";
 import { type GeoLayer, geoLayers } from "./layers.ts";
 import { ancestors, cleanPart, NO_SUBDIVISION } from "./location.ts";
+import { stateCode } from "./states.ts";
 import type { GeoRecord, MapRules, WalkedDatabase } from "./types.ts";
 
 export interface Point {
@@ -66,16 +67,19 @@ export function pathAt(path: string, granularity: Granularity): string {
   return ancestors(parts.join("/"))[0]!;
 }
 
-/** By path: the same with names of subdivisions, where the database has names beside codes. */
+/** By path: the same with the name of its subdivision if the database has that beside the code, or else with the code. */
 export function aliasesOf(
   database: WalkedDatabase | null,
   granularity: Granularity,
 ): ReadonlyMap<string, string> {
   const aliases = new Map<string, string>();
   if (depths[granularity] < 3) return aliases;
+  const codes = new Map<string, string | null>();
   for (const record of database?.records ?? []) {
-    const { subdivisionName: subdivision } = record;
-    if (subdivision === undefined) continue;
+    const name = `${record.country} ${record.subdivision}`;
+    if (!codes.has(name)) codes.set(name, stateCode(record.country, record.subdivision));
+    const subdivision = record.subdivisionName ?? codes.get(name)!;
+    if (subdivision === null || subdivision === record.subdivision) continue;
     const path = pathOfRecord(record, granularity);
     if (aliases.has(path)) continue;
     const alias = pathOfRecord({ ...record, subdivision }, granularity);

@@ -96,7 +96,7 @@ export function readResolvers(text: string): ResolverList {
 const LINE_SIZE_MAX = 4096;
 
 /** Names of cities have spaces, and in quotes commas. A comment may follow. */
-function fieldsOf(line: string): readonly string[] {
+export function fieldsOf(line: string): readonly string[] {
   const fields: string[] = [];
   // With a stray quote, the pattern below would try every way to divide long runs of blanks.
   const short = line.replace(/\s{2,}/g, (run) => (run.includes("\t") ? "\t" : " "));
@@ -163,7 +163,7 @@ function locationOf(text: string): string | null {
 }
 
 /** A file of another kind may be one long line. */
-function shorten(text: string): string {
+export function shorten(text: string): string {
   return text.length <= 40 ? text : `${text.slice(0, 40)}…`;
 }
 
@@ -299,7 +299,7 @@ export function networkAround(address: Address): Prefix {
   return cut(address, address.family === 4 ? 24 : 48);
 }
 
-function cut({ family, octets }: Address, length: number): Prefix {
+export function cut({ family, octets }: Address, length: number): Prefix {
   const whole = Math.ceil(length / 8);
   const rest = whole * 8 - length;
   const network = octets.slice().fill(0, whole);

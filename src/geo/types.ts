@@ -13,13 +13,15 @@ export interface Region {
   readonly name: string;
   /** Location path for policy matching; for net/asn regions that of their place, "" if unknown. */
   readonly location: string;
-  /** The same path with the name of the subdivision instead of its code: rows may use either. */
+  /** The same path with the name of the subdivision for its code, or the other way round: rows may use either. */
   readonly alias?: string;
   /** Degrees, or null if unknown. */
   readonly latitude: number | null;
   readonly longitude: number | null;
   /** IPv4 addresses in it, in 256ths: a first guess at how many clients it has. */
   readonly addresses?: number;
+  /** Its distances follow the cables (routes.ts). Not given: the great circle. */
+  readonly isRouted?: true;
 }
 
 /**

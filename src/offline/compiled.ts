@@ -8,6 +8,7 @@ import { join, resolve } from "node:path";
 import { policyText } from "../base/alias-id.ts";
 import { append } from "../base/append.ts";
 import { type Fault, fault } from "../base/faults.ts";
+import { downloadedFile } from "../compile/builtin-map.ts";
 import { compileMap } from "../compile/map.ts";
 import type { StoreJob } from "../compile/stored-rows.ts";
 import { compileZone } from "../compile/zone.ts";
@@ -242,7 +243,7 @@ function withDatabases(map: GeoMap, databases: ReadonlyMap<string, string>): Geo
   const { cityFile, countryFile, asnFile } = map;
   return {
     ...map,
-    cityFile: fileOf(cityFile),
+    cityFile: map.isBuiltin ? (databases.get(downloadedFile(map)) ?? "") : fileOf(cityFile),
     countryFile: fileOf(countryFile),
     asnFile: fileOf(asnFile),
   };

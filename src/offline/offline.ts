@@ -38,6 +38,8 @@ export interface CheckReport {
   readonly summary: Readonly<Record<string, number>>;
   /** Not given: no zone is to be signed. */
   readonly signing?: SigningReport;
+  /** Maps with one point for each country, for which the built-in database would be better. */
+  readonly coarseMaps?: readonly string[];
 }
 
 /** What came of compiling: the file that was written, or null if faults kept it from being. */
@@ -63,7 +65,14 @@ export async function checkConfig(config: string, anywhere = false): Promise<Che
       ? null
       : (await import("./signing-check.ts")).checkSigning(compiled, toSign);
   const ownFaults = [...faults, ...(signing?.faults ?? []), ...(await strategyFaults(compiled))];
+  const coarseMaps = state.maps
+    .filter(
+      ({ isRouted, granularity, cityFile, countryFile }) =>
+        !isRouted && granularity === "country" && (cityFile || countryFile),
+    )
+    .map(({ id }) => id);
   return {
+    ...(coarseMaps.length > 0 && { coarseMaps }),
     ...(signing && { signing: signing.report }),
     faults: [...ownFaults.map(refuse), ...adviceOn(state, maps, placeOf).toSorted(byPlace)],
     summary: {

@@ -97,9 +97,11 @@ function isMapInForce({ desired, policiesInForce }: ControlCore, id: string): bo
  */
 function withoutDatabases(core: ControlCore, id: string): GeoMap | null {
   const map = core.desired.maps.find((one) => one.id === id);
-  if (map === undefined || `${map.cityFile}${map.countryFile}${map.asnFile}` === "") return null;
+  if (map === undefined) return null;
+  const { isBuiltin, ...rest } = map;
+  if (!isBuiltin && `${map.cityFile}${map.countryFile}${map.asnFile}` === "") return null;
   const record = core.maps.get(id);
   // A second refusal means that the rules are at fault, too.
   if (record === undefined || record.bare) return null;
-  return { ...map, cityFile: "", countryFile: "", asnFile: "", asns: [] };
+  return { ...rest, cityFile: "", countryFile: "", asnFile: "", asns: [] };
 }

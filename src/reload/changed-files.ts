@@ -254,5 +254,5 @@ function awaitedFiles(zones: readonly Zone[]): readonly FileStamp[] {
 
 function filesOf(map: GeoMap): readonly string[] {
   const { cityFile, countryFile, asnFile, latencyFile = "", resolverFile = "" } = map;
-  return [cityFile, countryFile, asnFile, latencyFile, resolverFile];
+  return [cityFile, countryFile, asnFile, latencyFile, resolverFile, ...(map.feedFiles ?? [])];
 }

@@ -24,6 +24,7 @@ export function refusedFiles(
     map.countryFile,
     map.asnFile,
     map.latencyFile ?? "",
+    ...(map.feedFiles ?? []),
     map.learnsResolvers ? "" : (map.resolverFile ?? ""),
   ]);
   const files = new Map<string, readonly string[]>();

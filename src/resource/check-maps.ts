@@ -33,7 +33,9 @@ function checkCountry(pop: Pop, context: CheckContext): void {
 
 export function checkMap(map: GeoMap, context: CheckContext): void {
   const path = ["maps", map.id];
-  const refusal = locationRefusal(map.defaultLocation);
+  const isGiven = valueAt(context.raw, [...path, "default"]) !== undefined;
+  const refusal =
+    isGiven || map.defaultLocation !== "" ? locationRefusal(map.defaultLocation) : null;
   if (refusal !== null) {
     add(context, "CONFIG_LOCATION", [...path, "default"], `${map.defaultLocation}: ${refusal}`);
   }

@@ -153,7 +153,7 @@ function unreachable(location: Location, map: GeoMap, context: CheckContext): st
   const countryDepth = map.countryFile === "" ? 0 : DEPTHS.country;
   // What a list of resolvers names may be as fine as a city.
   const isFine = map.cityFile !== "" || map.resolverFile !== undefined;
-  const databaseDepth = isFine ? DEPTHS.city : countryDepth;
+  const databaseDepth = isFine ? DEPTHS.city : map.isBuiltin ? DEPTHS.subdivision : countryDepth;
   if (location.length <= Math.min(databaseDepth, DEPTHS[map.granularity])) return null;
   // Rules and the default place clients, too.
   const places = [...map.networks, ...map.asns].map((rule) => rule.location ?? "");
@@ -164,6 +164,8 @@ function unreachable(location: Location, map: GeoMap, context: CheckContext): st
     if (inner !== null && isAtOrBelow(inner, location)) return null;
   }
   if (databaseDepth === 0) return `map ${map.id} has no database of countries or cities`;
+  if (location.length > databaseDepth && map.isBuiltin)
+    return "the built-in database has no cities";
   if (location.length > databaseDepth) return `the database of map ${map.id} has only countries`;
   return `map ${map.id} has granularity ${map.granularity}`;
 }

@@ -20,6 +20,7 @@ import { decodeRecords } from "./records.ts";
 import {
   type EndpointFields,
   type MapFields,
+  mapFields,
   type NetworkFields,
   type PolicyFields,
   type PoolFields,
@@ -140,29 +141,51 @@ export function decodeMap(id: string, fields: MapFields, context: RowContext): G
     const detail = "give either a city database or a country database, not both";
     add(context, "CONFIG_KEYS_EXCLUSIVE", [...path, "country"], detail);
   }
+  const { database } = fields;
+  if (database !== undefined && (fields.city ?? fields.country) !== undefined) {
+    const detail = "give either database, or city or country";
+    add(context, "CONFIG_KEYS_EXCLUSIVE", [...path, "database"], detail);
+  }
+  const isMistyped = hasMistyped(
+    valueAt(context.raw, path),
+    ["default", "database"],
+    keysOf(mapFields),
+  );
+  if (
+    database === undefined &&
+    valueAt(context.raw, [...path, "default"]) === undefined &&
+    !isMistyped
+  ) {
+    const place = context.placeOf(path, "key");
+    context.faults.push(fault("CONFIG_MAP_NO_DEFAULT", place, `maps.${id}.default is missing`));
+  }
   if (fields.asn === undefined && Object.keys(fields.asns).length > 0) {
     const detail = "asns need an ASN database: add the key asn";
     add(context, "CONFIG_KEY_MISSING", [...path, "asns"], detail);
   }
   const resolve = (file: string | undefined) =>
     file === undefined ? "" : context.resolvePath(file);
+  const isBuiltin = database === "builtin";
   const isDefault = fields.country === "default";
   return {
     id,
-    cityFile: resolve(fields.city),
+    cityFile: isBuiltin ? "" : resolve(database ?? fields.city),
+    ...(isBuiltin && { isBuiltin }),
+    ...(database !== undefined && { isRouted: true }),
+    ...(fields.geofeeds?.length && { feedFiles: fields.geofeeds.map(resolve) }),
     countryFile: isDefault ? context.defaultCountryFile : resolve(fields.country),
     asnFile: resolve(fields.asn),
     ...(fields.latency === undefined ? {} : { latencyFile: resolve(fields.latency) }),
     ...(fields.latencySmoothing === undefined ? {} : { latencySmoothing: fields.latencySmoothing }),
     ...(fields.reachability && { reachability: fields.reachability }),
     ...resolversOf(id, fields, context),
-    ...((fields.latency ?? fields.resolvers) === undefined
+    ...((fields.latency ?? fields.resolvers ?? fields.geofeeds) === undefined && !isBuiltin
       ? {}
       : { listFolder: context.learnedFolder }),
-    granularity: fields.granularity,
+    granularity: fields.granularity ?? (database === undefined ? "country" : "subdivision"),
     networks: decodeNetworks(fields.networks, [...path, "networks"], context),
     asns: decodeAsns(fields.asns, [...path, "asns"], context),
-    defaultLocation: fields.default,
+    defaultLocation: fields.default ?? "",
   };
 }
 

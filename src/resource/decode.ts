@@ -229,7 +229,7 @@ function readSection<T>(
     const path = [name, id];
     const keyFaults = name === "zones" || name === "catalogs" ? [] : idFaults(id, path, placeOf);
     const result = check(sections[name], row, path, placeOf);
-    append(faults, [...keyFaults, ...specific(name, result.faults, path, row, placeOf)]);
+    append(faults, [...keyFaults, ...specific(name, result.faults, path, row)]);
     if (result.value === null || keyFaults.length > 0) broken.add(id);
     const value = result.value ?? salvage(sections[name], row, result.issues);
     if (value !== null && keyFaults.length === 0) rows.set(id, value as T);
@@ -259,16 +259,12 @@ function idFaults(id: string, path: readonly string[], placeOf: PlaceOf): Fault[
   return [fault("CONFIG_VALUE", placeOf(path, "key"), detail)];
 }
 
-/**
- * Findings that deserve a rule of their own: a map without its default, and a POP whose country is
- * no code at all.
- */
+/** A POP whose country is no code at all deserves a finding of its own. */
 function specific(
   name: SectionName,
   found: readonly Fault[],
   path: readonly string[],
   row: unknown,
-  placeOf: PlaceOf,
 ): readonly Fault[] {
   if (typeof row !== "object" || row === null) return found;
   if (name === "pops") {
@@ -280,13 +276,7 @@ function specific(
       return fault("CONFIG_COUNTRY", f.place, countryRefusal(path[1]!, country, hint));
     });
   }
-  if (name !== "maps" || "default" in row) return found;
-  const missing = `maps.${path[1]}.default is missing`;
-  return found.map((f) =>
-    f.key === "CONFIG_KEY_MISSING" && f.detail.endsWith(".default is missing")
-      ? fault("CONFIG_MAP_NO_DEFAULT", placeOf(path, "key"), missing)
-      : f,
-  );
+  return found;
 }
 
 /** The id of the only map, which policies then need not name; "" if there are none or several. */

@@ -260,10 +260,17 @@ export const asnFields = z
 
 export const mapFields = z
   .strictObject({
-    country: pathField(
-      "Country database (MMDB). `default` is the included one, with data of the NRO (nro.net) under CC BY 4.0.",
+    database: pathField(
+      "`builtin`, or a database (MMDB) of countries or cities. The built-in one knows the states of large countries; its data is by DB-IP (db-ip.com), under CC BY 4.0. Distances follow the main cables.",
     ).optional(),
-    city: pathField("City database (MMDB), instead of `country`.").optional(),
+    geofeeds: z.array(pathField("File.")).max(64).optional().meta({
+      description:
+        "Files in which operators say where their networks are (RFC 8805). They override the database, and later ones earlier ones.",
+    }),
+    country: pathField(
+      "Country database (MMDB), instead of `database`. Distances are great circles. `default` is the included one, with data of the NRO (nro.net) under CC BY 4.0.",
+    ).optional(),
+    city: pathField("The same for a city database.").optional(),
     asn: pathField("ASN database (MMDB).").optional(),
     latency: pathField(
       "File with latencies that clients have measured, for scorers that compare latency. Each line has an address or network, a POP and milliseconds.",
@@ -279,15 +286,18 @@ export const mapFields = z
     ).optional(),
     granularity: oneOf(
       ["continent", "country", "subdivision", "city"],
-      "Smallest areas that the map distinguishes. The database may be less detailed.",
-    ).default("country"),
+      "Smallest areas that the map distinguishes. The database may be less detailed. If not given: `subdivision` with `database`, and else `country`.",
+    ).optional(),
     networks: z.record(idField, networkFields).default({}).meta({
       description: "Your own networks, by id.",
     }),
     asns: z.record(idField, asnFields).default({}).meta({
       description: "Groups of AS numbers, by id.",
     }),
-    default: text({ max: 200, doc: "Location path of all other clients, such as EU." }),
+    default: text({
+      max: 200,
+      doc: "Location path of all other clients, such as EU. With `database` it may be left out: they then get any POP.",
+    }).optional(),
   })
   .meta({ description: "Where clients are, and how they are grouped into regions." });
 

@@ -209,6 +209,12 @@ export interface GeoMap {
   readonly cityFile: string;
   readonly countryFile: string;
   readonly asnFile: string;
+  /** In the place of both, the database that comes with the program. */
+  readonly isBuiltin?: true;
+  /** It was written with `database`: distances follow cables, and a region's latency is that of most networks. */
+  readonly isRouted?: true;
+  /** Geofeeds, the strongest last: absolute paths. */
+  readonly feedFiles?: readonly string[];
   /** Measured latencies: an absolute path; not given: none. */
   readonly latencyFile?: string;
   /** λ of measured latencies for each minute; not given: 0.85. */
@@ -219,7 +225,7 @@ export interface GeoMap {
   readonly resolverFile?: string;
   /** The server writes that file. */
   readonly learnsResolvers?: true;
-  /** Where the server keeps the last good versions of both lists; not given: nowhere. */
+  /** Where the server keeps the last good versions of lists, and a later built-in database; not given: nowhere. */
   readonly listFolder?: string;
   readonly granularity: "continent" | "country" | "subdivision" | "city";
   readonly networks: readonly NetworkRule[];

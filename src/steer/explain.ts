@@ -4,10 +4,10 @@
  * to people why a client gets its endpoint.
  */
 
-import { distanceKm } from "../geo/distance.ts";
 import { policyOfBranch } from "../resource/shares.ts";
 import { type PolicyStructure, ranksOf } from "./lines.ts";
 import type { MemberShare } from "./members.ts";
+import { wayKm } from "./reach.ts";
 import type { Strength } from "./strength.ts";
 
 export interface ExplainedSite {
@@ -56,7 +56,7 @@ export function explainSites(
           rank,
           distanceKm:
             isPlaced && latitude !== null && longitude !== null
-              ? Math.round(distanceKm(latitude, longitude, pop.latitude, pop.longitude))
+              ? Math.round(wayKm(structure.regions[region]!, pop))
               : null,
           standby: section.standby,
           otherRow: !line.own.includes(section),

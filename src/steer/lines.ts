@@ -23,7 +23,7 @@ import type { WeightedEntry } from "../resource/shares.ts";
 import type { Policy } from "../resource/types.ts";
 import { type Group, type GroupTable, type Section, sectionOf } from "./groups.ts";
 import { type NearestPops, nearestPops, popAt } from "./nearest.ts";
-import { reachKm } from "./reach.ts";
+import { equalKm, reachKm } from "./reach.ts";
 
 export interface Line {
   /** Location of the row. */
@@ -183,17 +183,17 @@ export function nextRank(
   }
   const { pops } = nearest;
   let rank: number[] | null = null;
-  let equalKm = 0;
+  let untilKm = 0;
   for (; walk.passed < pops.length && walk.met < section.sites; walk.passed += 1) {
     const pop = popAt(nearest, region, walk.passed);
     const group = section.atPop[pop]!;
     if (group < 0) continue;
-    const km = reachKm(latitude, longitude, pops[pop]!);
+    const km = reachKm(regions[region]!, pops[pop]!);
     if (rank === null) {
       rank = [group];
-      equalKm = km * (1 + policy.toleranceRatio);
+      untilKm = equalKm(regions[region]!, km, policy.toleranceRatio);
     } else {
-      if (km > equalKm && walk.met >= policy.spread) return rank;
+      if (km > untilKm && walk.met >= policy.spread) return rank;
       rank.push(group);
     }
     walk.met += 1;

@@ -62,7 +62,7 @@ function sortMore({ pops, regions, places, order, sorted }: NearestPops, region:
   // Distance and number in one, since numbers are sorted without a call for each comparison.
   const steps = Math.min(MM_PER_KM, Math.floor(2 ** 53 / (REACH_KM_MAX * length)));
   const keyOf = (pop: number): number =>
-    Math.round(reachKm(latitude, longitude, pops[pop]!) * steps) * length + pop;
+    Math.round(reachKm(regions[region]!, pops[pop]!) * steps) * length + pop;
   const wanted = Math.max(FIRST, MORE * sorted[region]!);
   const isFew = wanted * MORE <= length;
   const keys = isFew
@@ -81,6 +81,7 @@ function samePlaces(a: readonly Pop[], b: readonly Pop[]): boolean {
       pop.id === other.id &&
       pop.latitude === other.latitude &&
       pop.longitude === other.longitude &&
+      pop.country === other.country &&
       pop.bias === other.bias &&
       pop.costKm === other.costKm
     );

@@ -45,7 +45,13 @@ function regionAt(
   regions: readonly Region[],
 ): Region {
   const alias = regions.find(({ name }) => name === location)?.alias;
-  const region = { name: SITE_REGION, location, ...(alias === undefined ? {} : { alias }) };
+  const isRouted = regions[0]?.isRouted;
+  const region = {
+    name: SITE_REGION,
+    location,
+    ...(alias && { alias }),
+    ...(isRouted && { isRouted }),
+  };
   if (latitude !== null && longitude !== null) return { ...region, latitude, longitude };
   const points = regions.flatMap((one) =>
     one.latitude === null || one.longitude === null

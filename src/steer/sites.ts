@@ -194,7 +194,6 @@ function totalRoom(members: readonly Member[]): number {
 }
 
 /** How far a POP counts for a region (reach.ts); 0 for a region without coordinates. */
-export function kmTo({ latitude, longitude }: Region, pop: Pop): number {
-  if (latitude === null || longitude === null) return 0;
-  return reachKm(latitude, longitude, pop);
+export function kmTo(region: Region, pop: Pop): number {
+  return region.latitude === null || region.longitude === null ? 0 : reachKm(region, pop);
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decodes the options of geographic databases that are updated automatically. */
+import { join } from "node:path";
 import { type Fault, fault } from "../../base/faults.ts";
 import type { PlaceOf } from "../../resource/place.ts";
 import type { NodeFields } from "../schema.ts";
@@ -21,12 +22,17 @@ export interface DatabaseConfig {
   readonly everyMs: number;
   /** The largest part of the clients of a name that a new version may move, 0..1. */
   readonly movedMax: number;
+  /** New versions are condensed into the built-in database. */
+  readonly isBuiltin?: true;
 }
 
+/** In the state folder. */
+export const BUILTIN_NAME = "builtin.mmdb";
+const BUILTIN_URL = "https://download.db-ip.com/free/dbip-city-lite-{month}.mmdb.gz";
 const HOUR_MS = 3_600_000;
 
 export function decodeDatabases(
-  { databases }: NodeFields,
+  { databases, state }: NodeFields,
   resolvePath: (path: string) => string,
   placeOf: PlaceOf,
   faults: Fault[],
@@ -35,13 +41,23 @@ export function decodeDatabases(
   const taken = new Map<string, string>();
   return Object.entries(databases).map(([id, row]) => {
     const place = (key: string) => placeOf(["node", "databases", id, key]);
-    const file = absolute(row.file);
+    const isBuiltin = id === "builtin" && row.file === undefined;
+    if (row.file === undefined && !isBuiltin) {
+      const detail = `node.databases.${id}.file is missing`;
+      faults.push(fault("CONFIG_KEY_MISSING", placeOf(["node", "databases", id], "key"), detail));
+    }
+    const file = isBuiltin ? join(absolute(state), BUILTIN_NAME) : absolute(row.file);
     const other = taken.get(file);
     if (other !== undefined) {
       faults.push(fault("CONFIG_VALUE", place("file"), `${other} has the same file`));
     }
     taken.set(file, id);
-    const { url = "", checksumUrl = "", user = "", secretFile = "" } = row;
+    const {
+      url = isBuiltin ? BUILTIN_URL : "",
+      checksumUrl = "",
+      user = "",
+      secretFile = "",
+    } = row;
     const needsSecret = user !== "" || `${url}${checksumUrl}`.includes("{secret}");
     if (needsSecret && secretFile === "") {
       const detail = "secretFile, because user or {secret} is given";
@@ -57,6 +73,7 @@ export function decodeDatabases(
       ca: absolute(row.ca),
       everyMs: row.everyHours * HOUR_MS,
       movedMax: row.maxMovedPercent / 100,
+      ...(isBuiltin && { isBuiltin }),
     };
   });
 }

@@ -7,10 +7,10 @@ import { urlField } from "./schema-telemetry.ts";
 const databaseFields = z
   .strictObject({
     file: pathField(
-      "Path of the database, as in the map that uses it. The server must be allowed to write to its folder.",
-    ),
+      "Path of the database, as in the map that uses it. The server must be allowed to write to its folder. Not for `builtin`.",
+    ).optional(),
     url: urlField(
-      "URL of new versions: an MMDB file, plain, as `.gz` or in a `.tar.gz`. `{secret}` is replaced by the secret. Without a URL, use `azimuth database put` for new versions.",
+      "URL of new versions: an MMDB file, plain, as `.gz` or in a `.tar.gz`. `{secret}` is replaced by the secret, and `{month}` by one such as 2026-12. Without a URL, use `azimuth database put` for new versions.",
     ).optional(),
     checksumUrl: urlField(
       "URL of the SHA-256 checksum of the download, in a text or JSON document. If it has not changed, nothing is downloaded.",
@@ -41,5 +41,6 @@ const databaseFields = z
   .meta({ description: "A geographic database." });
 
 export const databasesField = z.record(idField, databaseFields).default({}).meta({
-  description: "Geographic databases that the server updates, by name.",
+  description:
+    "Geographic databases that the server updates, by name. `builtin: {}` keeps the built-in one current from DB-IP.",
 });

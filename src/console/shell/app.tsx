@@ -126,6 +126,13 @@ function Identity({ caller }: { caller: CallerDocument }) {
         <a href={`./sign-in${href(address.parts, Object.fromEntries(address.query))}`}>Sign in</a>
       )}
       <a href="./api">API</a>
+      <a
+        href="https://db-ip.com"
+        rel="noreferrer"
+        title="The built-in map has IP geolocation by DB-IP"
+      >
+        DB-IP
+      </a>
     </div>
   );
 }

@@ -71,7 +71,7 @@ function absenceIn(folder: string): string {
     : `the server takes no part in the cluster: ${textOf(failure)}`;
 }
 
-/** The shared part of a configuration, and the zone files that it names. */
+/** The shared part of a configuration, and the zone files and geofeeds that it names. */
 export function sharedFiles(config: string): SharedFiles | Refusal {
   const file = resolve(config);
   const folder = dirname(file);
@@ -87,6 +87,9 @@ export function sharedFiles(config: string): SharedFiles | Refusal {
   const queue = loaded.value.state.zones
     .filter(({ transfer, forward }) => transfer.primaries.length === 0 && forward === undefined)
     .map((zone) => zone.file);
+  // A feed elsewhere is a file of each machine, as databases are.
+  const feeds = loaded.value.state.maps.flatMap(({ feedFiles = [] }) => feedFiles);
+  queue.push(...feeds.filter((one) => isInside(relative(folder, one))));
   // It grows by the files that these include.
   for (const one of queue) {
     const path = relative(folder, one);

@@ -16,11 +16,15 @@
  */
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
+import { dirname } from "node:path";
 import { hasError, severityOf } from "../../base/faults.ts";
 import { reasonOf } from "../../base/reason.ts";
+import { builtinFile, packagedFile } from "../../compile/builtin-map.ts";
 import type { DatabaseConfig } from "../../config/node/databases.ts";
 import type { DatabaseOutcome, WhatIfReport } from "../../control/databases.ts";
-import { readMmdb } from "../../mmdb/mmdb.ts";
+import { stateCode } from "../../geo/states.ts";
+import { buildTime } from "../../mmdb/build-time.ts";
+import { readMmdb, walkMmdb } from "../../mmdb/mmdb.ts";
 import { createAuthorities } from "../../net/authorities.ts";
 import {
   type Downloaded,
@@ -33,6 +37,7 @@ import { beginFile } from "../../state/write-file.ts";
 import { FILE_SIZE_MAX } from "../../system/file.ts";
 import { whatIf } from "../what-if/what-if.ts";
 import { databaseIn } from "./archive.ts";
+import { condense } from "./condense.ts";
 import {
   candidateOf,
   type DatabaseNote,
@@ -56,6 +61,8 @@ export interface DatabaseRequest {
 
 /** The largest databases have a gigabyte or two: minutes on a slow line. */
 const DOWNLOAD_MS = 1_800_000;
+/** The file of a month appears in its first days. */
+const PUBLISHED_MS = 5 * 86_400_000;
 const CHECKSUM_MS = 30_000;
 const CHECKSUM_SIZE_MAX = 64 * 1024;
 /** The loss of a POP with fewer clients than this is ignored. */
@@ -122,9 +129,10 @@ async function fetchNew(database: DatabaseConfig, last: DatabaseNote): Promise<D
   const { checksumUrl, secretFile, user, ca } = database;
   const secret = secretFile === "" ? "" : readToken(secretFile);
   if (secret instanceof Error) return { kind: "failed", reason: `secretFile: ${secret.message}` };
+  const month = new Date(Date.now() - PUBLISHED_MS).toISOString().slice(0, 7);
   const trusted = createAuthorities();
   const requestOf = (url: string, sizeMax: number, timeoutMs: number): DownloadRequest => ({
-    url: url.replaceAll("{secret}", encodeURIComponent(secret)),
+    url: url.replaceAll("{secret}", encodeURIComponent(secret)).replaceAll("{month}", month),
     credentials: user === "" ? "" : `${user}:${secret}`,
     secureContext: () => trusted(ca),
     sizeMax,
@@ -160,7 +168,8 @@ async function consider(
   const before = readNote(file);
   const isSilent = dryRun || version === null;
   const stamp = databaseStamp(file);
-  const octets = await databaseIn(offered);
+  const whole = await databaseIn(offered);
+  const octets = database.isBuiltin && typeof whole !== "string" ? condensed(whole) : whole;
   if (typeof octets === "string") return fail(database, octets, isSilent);
   try {
     const writer = beginFile(file, 0o644, candidateOf(file));
@@ -197,6 +206,16 @@ async function consider(
   }
 }
 
+/** A string is the error. */
+function condensed(octets: Uint8Array): Uint8Array | string {
+  const { value, faults } = walkMmdb(octets, "");
+  if (value === null) return faults[0]!.detail;
+  const hasStates = value.records.some(({ country, subdivision }) =>
+    stateCode(country, subdivision),
+  );
+  return hasStates ? condense(value, value) : "it knows no states";
+}
+
 interface Comparison {
   /** Null for the first version. */
   readonly report?: WhatIfReport | null;
@@ -209,13 +228,16 @@ type Incomparable = Comparison & { readonly error: string; readonly isReadable: 
 
 /** What a new version would change for clients. */
 async function compare(
-  { file, movedMax }: DatabaseConfig,
+  { file, movedMax, isBuiltin }: DatabaseConfig,
   config: string,
   candidate: string,
 ): Promise<Comparison | Incomparable> {
   const { value, faults } = readMmdb(candidate);
   if (hasError(faults)) return { error: faults[0]!.detail, isReadable: false };
-  if (!existsSync(file)) return { report: null, moves: "it is the first version" };
+  const inUse = isBuiltin ? builtinFile({ listFolder: dirname(file) }) : file;
+  if (isBuiltin && buildTime(candidate)! <= buildTime(packagedFile())!)
+    return { report: null, moves: "the one that comes with Azimuth is as new" };
+  if (!existsSync(inUse)) return { report: null, moves: "it is the first version" };
   const same = { before: config, after: config, queries: null, load: null, down: [], atMs: null };
   const report = await whatIf({ ...same, databases: new Map([[file, candidate]]) });
   if ("error" in report) {
@@ -233,7 +255,7 @@ async function compare(
       .map(({ pop }) => `POP ${pop} would lose all clients of ${names[0]}`),
   );
   // Clients are compared by IPv4 addresses.
-  if (value?.v6High.length === 0 && (readMmdb(file).value?.v6High.length ?? 0) > 0) {
+  if (value?.v6High.length === 0 && (readMmdb(inUse).value?.v6High.length ?? 0) > 0) {
     lost.push("it has no IPv6 networks, but the version in use has some");
   }
   const reasons = part > movedMax ? [`${clients} would move`, ...lost] : lost;

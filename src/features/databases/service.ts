@@ -15,6 +15,7 @@
 
 import { rm } from "node:fs/promises";
 import { hashLabel, mixHash, NAME_HASH_ROOT } from "../../base/hash.ts";
+import { builtinFile, packagedFile } from "../../compile/builtin-map.ts";
 import type { DatabaseConfig } from "../../config/node/databases.ts";
 import type {
   DatabaseOffer,
@@ -25,6 +26,7 @@ import type {
 } from "../../control/databases.ts";
 import { type Symptom, warned } from "../../control/symptom.ts";
 import { defineService } from "../../host/service.ts";
+import { buildTime } from "../../mmdb/build-time.ts";
 import type { GeoMap } from "../../resource/types.ts";
 import { defaultCountryFile } from "../../system/default-country.ts";
 import { receiveFile } from "../../system/receive-file.ts";
@@ -32,14 +34,7 @@ import type { Log } from "../../telemetry/log.ts";
 import type { Family } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
 import type { LastGood } from "../../threads/messages.ts";
-import {
-  buildTime,
-  type DatabaseNote,
-  databaseStamp,
-  databaseStatus,
-  offeredTo,
-  readNote,
-} from "./files.ts";
+import { type DatabaseNote, databaseStamp, databaseStatus, offeredTo, readNote } from "./files.ts";
 import { type DatabaseOrder, type DatabaseThread, startDatabaseThread } from "./thread.ts";
 
 const RETRY_MS = 300_000;
@@ -104,7 +99,7 @@ export function createDatabases(options: DatabasesOptions): Databases {
   const work = createWork(options);
   let wanted: readonly DatabaseConfig[] = [];
   let notes = new Map<string, DatabaseNote>();
-  let files: readonly string[] = [];
+  let files = (): readonly string[] => [];
   let steppedAt = Number.NEGATIVE_INFINITY;
 
   /** Gives each job the database as it is configured now; the notes may differ afterwards. */
@@ -121,7 +116,9 @@ export function createDatabases(options: DatabasesOptions): Databases {
   return {
     configured({ node, state }) {
       wanted = node.databases ?? [];
-      files = [...new Set([...state.maps.flatMap(databasesOf), ...wanted.map(({ file }) => file)])];
+      const { maps } = state;
+      const own = wanted.flatMap(({ file, isBuiltin }) => (isBuiltin ? [] : file));
+      files = () => [...new Set([...maps.flatMap(databasesOf), ...own])];
       steppedAt = Number.NEGATIVE_INFINITY;
     },
     tick() {
@@ -143,9 +140,9 @@ export function createDatabases(options: DatabasesOptions): Databases {
       ),
     warnings: () => [...notes].flatMap(([id, note]) => warningOf(id, note)),
     symptoms() {
-      return warned("databases", [...this.warnings(), ...oldOnes(ages(files, now()))]);
+      return warned("databases", [...this.warnings(), ...oldOnes(ages(files(), now()))]);
     },
-    metrics: () => [ages(files, now()), ...familiesOf(notes)],
+    metrics: () => [ages(files(), now()), ...familiesOf(notes)],
     close: work.close,
   };
 }
@@ -211,8 +208,9 @@ function hashPart(text: string): number {
   return mixHash(hashLabel(NAME_HASH_ROOT, octets, 0, octets.length)) / 2 ** 32;
 }
 
-function databasesOf({ cityFile, countryFile, asnFile }: GeoMap): readonly string[] {
-  return [cityFile, countryFile, asnFile].filter((file) => file !== "");
+function databasesOf(map: GeoMap): readonly string[] {
+  const cityFile = map.isBuiltin ? builtinFile(map) : map.cityFile;
+  return [cityFile, map.countryFile, map.asnFile].filter((file) => file !== "");
 }
 
 function warningOf(id: string, { error, state, detail }: DatabaseNote): readonly string[] {
@@ -220,12 +218,16 @@ function warningOf(id: string, { error, state, detail }: DatabaseNote): readonly
   return state === "refused" ? [`a new version of database ${id} was refused: ${detail}`] : [];
 }
 
-const OLD_DAYS = 45;
+const [OLD_DAYS, OLD_PACKAGED_DAYS] = [45, 365];
 
-/** Not the one that comes with the program, which only an upgrade renews. */
+/** Not that of `country: default`, which nobody renews. */
 function oldOnes({ samples }: Family): readonly string[] {
   return samples.flatMap(({ labels: { file = "" }, value }) => {
     const days = Math.floor(value / 86_400);
+    if (file === packagedFile()) {
+      const remedy = "upgrade Azimuth, or add `builtin: {}` to node.databases";
+      return days > OLD_PACKAGED_DAYS ? `the built-in database is ${days} days old: ${remedy}` : [];
+    }
     return days > OLD_DAYS && file !== defaultCountryFile() ? `${file} is ${days} days old` : [];
   });
 }

@@ -19,7 +19,7 @@ export const POP_ROW: Row = { latitude: 0, longitude: 0 };
 
 export interface Surroundings {
   /** The key of a map that names the geographic database. */
-  readonly database: { readonly country: string } | { readonly city: string };
+  readonly database: Readonly<Partial<Record<"database" | "city" | "country", string>>>;
   readonly hasProbe: boolean;
 }
 
@@ -72,7 +72,7 @@ export function dynamicRows(
   }
   const locations = rules.flatMap((rule) => rule.locations);
   const province = locations.find((one) => one.split("/").length > 2);
-  if (province !== undefined && !("city" in database)) {
+  if (province !== undefined && "country" in database) {
     return `the geo ${province.replaceAll("/", "-")} needs a map with a city database`;
   }
   const map = {

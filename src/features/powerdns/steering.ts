@@ -139,10 +139,14 @@ async function surroundingsOf(resources: Resources): Promise<Surroundings> {
   const maps = (await resources.list("maps")).filter(({ source }) => source === "file");
   const fileOf = (key: string) =>
     maps.map(({ value }) => valueAt(value, [key])).find(Boolean) as string;
-  const city = fileOf("city");
+  const [database, city] = [fileOf("database"), fileOf("city")];
   const probe = await resources.read({ kind: "probes", parent: "", id: OCTODNS });
   return {
-    database: city ? { city } : { country: fileOf("country") ?? "default" },
+    database: database
+      ? { database }
+      : city
+        ? { city }
+        : { country: fileOf("country") ?? "default" },
     hasProbe: probe !== null,
   };
 }

@@ -122,6 +122,7 @@ export function budgetErrors(
 
 /** An estimate, by the maps that have the same database. */
 function regionsOfDatabase({ maps }: Pick<CoreView, "maps">, map: GeoMap): number {
+  if (map.isBuiltin) return (map.granularity === "country" ? 1 : 2) * COUNTRIES_MAX;
   if (map.cityFile === "") return map.countryFile === "" ? 0 : COUNTRIES_MAX;
   const alike = [...maps.values()].filter(({ source }) => source[0].cityFile === map.cityFile);
   return Math.max(COUNTRIES_MAX, ...alike.map(({ regions }) => regions.length));

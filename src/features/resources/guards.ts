@@ -17,10 +17,13 @@ import { type Refused, refused } from "./types.ts";
 
 /** Keys whose values name a file. A strategy is a file with code. */
 const FILE_KEYS: Partial<Record<ResourceKind, readonly string[]>> = {
-  maps: ["country", "city", "asn", "latency", "resolvers"],
+  maps: ["database", "geofeeds", "country", "city", "asn", "latency", "resolvers"],
   probes: ["ca", "tokenFile", "headerFiles", "file"],
   policies: ["strategy"],
 };
+
+/** Values that name no file. */
+const INCLUDED: Readonly<Record<string, string>> = { country: "default", database: "builtin" };
 
 /** For all roles: only the operator knows which files are on every server, and are meant for this. */
 export function refuseFiles(
@@ -35,7 +38,7 @@ export function refuseFiles(
     }
     for (const name of FILE_KEYS[key.kind] ?? []) {
       const file = valueAt(row?.value, [name]);
-      if (file === undefined || (name === "country" && file === "default")) continue;
+      if (file === undefined || file === INCLUDED[name]) continue;
       const others = known.flatMap((view) => [
         ...view.sections[key.kind as WrittenSection].values(),
       ]);

@@ -27,6 +27,7 @@ export type WhatIfActions = typeof own;
 
 interface WhatIfOptions {
   readonly queries?: string;
+  readonly roundTrips?: string;
   readonly load?: string;
   readonly resources?: string;
   readonly down?: string;
@@ -47,6 +48,10 @@ const verbs: readonly Verb<WhatIfActions>[] = [
       {
         flags: "--queries <file>",
         doc: "Clients to look at: a packet capture (pcap, pcapng), or a text with an IP address or network in each line, and optionally a count.",
+      },
+      {
+        flags: "--round-trips <file>",
+        doc: "Measurements, with an address or network, a POP and milliseconds in each line. Shows the mean round trip, and how much is lost against the best POP.",
       },
       {
         flags: "--load <n>",
@@ -131,6 +136,7 @@ async function runWhatIf(call: WhatIfCall, before: string): Promise<number> {
     before,
     after: pathOf(call, args[0]!),
     queries: options.queries === undefined ? null : pathOf(call, options.queries),
+    ...(options.roundTrips !== undefined && { roundTrips: pathOf(call, options.roundTrips) }),
     load: options.load === undefined ? null : Number(options.load),
     ...(options.resources !== undefined && { resources: amountsOf(options.resources) }),
     down: options.down?.split(",").filter((one) => one !== "") ?? [],

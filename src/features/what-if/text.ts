@@ -39,7 +39,19 @@ function headText(one: WhatIfCase, colour: boolean): string {
   const bits = scopeBits.map((length) => `/${length.toFixed(1)}`);
   const scope =
     bits[0] === bits[1] ? "" : `Answers hold for ${bits[1]} on average, before for ${bits[0]}.\n`;
-  return `${paint(head + result, moved === 0 ? "plain" : "bold", colour)}\n${scope}${siteText(one)}`;
+  return `${paint(head + result, moved === 0 ? "plain" : "bold", colour)}\n${scope}${siteText(one)}${tripsText(one)}`;
+}
+
+function tripsText({ roundTrips }: WhatIfCase): string {
+  if (roundTrips === undefined) return "";
+  const { networks, unmeasured, ms, lostMs } = roundTrips;
+  const left =
+    unmeasured === 0
+      ? ""
+      : `Networks that get a POP which they have not measured: ${unmeasured}.\n`;
+  if (networks === 0) return left;
+  const [trip, lost] = [ms, lostMs].map((pair) => pair.map((one) => one.toFixed(1)).join(" → "));
+  return `Mean round trip of ${networks} networks: ${trip} ms. More than to the best POP: ${lost} ms.\n${left}`;
 }
 
 function siteText({ site }: WhatIfCase): string {

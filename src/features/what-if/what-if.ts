@@ -18,12 +18,14 @@ import type { WhatIfCase, WhatIfMove, WhatIfReport } from "../../control/databas
 import { lookupWarnings } from "../../desired/stored-lookups.ts";
 import { SITE_REGION } from "../../geo/location.ts";
 import type { SigningZone } from "../../offline/to-be-signed.ts";
+import { reachOf } from "../../resource/chain.ts";
 import type { DesiredState, SteeredName } from "../../resource/types.ts";
 import type { MapNetworks } from "../../table/map-networks.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 import { asksSite } from "./expectations.ts";
 import { fullness, loadsOf, type Mix, mixOf } from "./fullness.ts";
 import { readQueryList } from "./query-list.ts";
+import { compareRoundTrips, type MeasuredNetwork, readRoundTrips } from "./round-trips.ts";
 import { type SampleClient, sampleClients } from "./samples.ts";
 import { type Refused, type Trial, type Tried, tryConfig, trySteered } from "./trial.ts";
 import { answersOf, changedPart, moveTexts, placesOf, plainAnswer } from "./trial-answers.ts";
@@ -34,6 +36,8 @@ export interface WhatIfRequest {
   readonly after: string;
   /** A list of clients; null: networks of the maps stand for them. */
   readonly queries: string | null;
+  /** A list of measured round trips. */
+  readonly roundTrips?: string;
   /** Of all clients together, in the unit of the capacities; null: load is ignored. */
   readonly load: number | null;
   /** What they use of further resources at that load, by name. */
@@ -101,6 +105,11 @@ async function compareTried(
   const trials = [before.trial!, after.trial!] as const;
   const list = request.queries === null ? null : readQueryList(request.queries);
   if (list !== null && "error" in list) return list;
+  const pops = new Set(
+    trials.flatMap(({ compiled }) => compiled.loaded.state.pops.map(({ id }) => id)),
+  );
+  const trips = request.roundTrips === undefined ? null : readRoundTrips(request.roundTrips, pops);
+  if (trips !== null && trips.error !== undefined) return { error: trips.error };
   // A POP may be in one of the two alone.
   const unknown = request.down.filter((one) => trials.every((trial) => trial.refuse(one) !== null));
   if (unknown.length > 0) return { error: after.trial!.refuse(unknown[0]!)! };
@@ -129,14 +138,36 @@ async function compareTried(
     if ("refusal" in set) return { error: `${[request.before, request.after][i]}: ${set.refusal}` };
     full = set.full;
   }
+  const { warnings: ofLookups = [] } = lookupWarnings([...before.faults, ...after.faults]);
+  const warnings = [...ofLookups, ...(trips?.warnings ?? [])];
   return {
     clients: list === null ? "networks" : "list",
     skippedLines: list?.skipped ?? 0,
     gone: steeredOnlyIn(trials[0], trials[1]),
     added: steeredOnlyIn(trials[1], trials[0]),
-    cases: compared.map((one) => compare(trials, one, full)),
-    ...lookupWarnings([...before.faults, ...after.faults]),
+    cases: compared.map((one) => ({
+      ...compare(trials, one, full),
+      ...roundTripsOf(trials, one, trips?.networks),
+    })),
+    ...(warnings.length > 0 && { warnings }),
   };
+}
+
+function roundTripsOf(
+  trials: Pair<Trial>,
+  { names, owners, types }: Case,
+  networks?: readonly MeasuredNetwork[],
+) {
+  if (networks === undefined || names.includes(null)) return {};
+  const sides = trials.map((trial, i) => {
+    const { policies, pools } = trial.compiled.core.desired;
+    const byId = new Map(policies.map((one) => [one.id, one]));
+    const used = reachOf(byId.get(names[i]!.policy)!, byId).pools;
+    const endpoints = pools.flatMap(({ id, endpoints }) => (used.has(id) ? endpoints : []));
+    const ask = answersOf(trial, owners[0]!, names[i]!, types[0]!);
+    return { ask, pops: new Set(endpoints.map(({ pop }) => pop)) };
+  });
+  return { roundTrips: compareRoundTrips(networks, sides) };
 }
 
 function steeredOnlyIn(trial: Trial, other: Trial): readonly string[] {

@@ -57,3 +57,13 @@ test("a list without a column is reported with the missing column", () => {
   assert.match(why("192.0.2.1,12")!, /no id of a POP/);
   assert.match(why("fra,12")!, /no address/);
 });
+
+test("by network, the far end of a region does not decide for all", () => {
+  const map = { v4Starts: Uint32Array.of(0), v4Leaves: Uint32Array.of(0) };
+  const text = Array.from({ length: 30 }, (_, i) => `10.0.${i}.1,fra,${i < 20 ? 10 : 80}`).join(
+    "\n",
+  );
+  const msOf = (isByNetwork: boolean) =>
+    readLatencies(text, new Set(["fra"]), map, isByNetwork).rows[0].ms;
+  assert.deepEqual([msOf(false), msOf(true)], [80, 10]);
+});

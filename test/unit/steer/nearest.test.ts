@@ -25,11 +25,14 @@ test("the order is that of all distances, whatever the places and biases", () =>
     ...(i % 3 === 0 ? { bias: Math.round(within(99)) } : { costKm: i }),
     ...(i % 20 === 0 ? { bias: -99 } : {}),
   }));
-  const regions = Array.from({ length: 40 }, (_, i) => region(`r${i}`, within(90), within(180)));
+  const regions = Array.from({ length: 40 }, (_, i) => ({
+    ...region(`r${i}`, within(90), within(180)),
+    ...(i % 2 === 0 && { isRouted: true }),
+  }));
   const nearest = nearestPops(regions, pops);
-  regions.forEach(({ latitude, longitude }, at) => {
+  regions.forEach((from, at) => {
     const wanted = pops
-      .map((one) => ({ id: one.id, km: reachKm(latitude!, longitude!, one) }))
+      .map((one) => ({ id: one.id, km: reachKm(from, one) }))
       .sort((a, b) => a.km - b.km)
       .map(({ id }) => id);
     assert.deepEqual(order(nearest, at), wanted);

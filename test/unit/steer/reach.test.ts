@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { reachKm } from "../../../src/steer/reach.ts";
-import { pop } from "./world.ts";
+import { pop, region } from "./world.ts";
 
 test("a bias changes the distance, and a cost is added to it", () => {
   const km = (fields: object): number =>
-    Math.round(reachKm(0, 0, { ...pop("a", 0, 10), ...fields }));
+    Math.round(reachKm(region("r", 0, 0), { ...pop("a", 0, 10), ...fields }));
   assert.deepEqual(
     [
       km({}),

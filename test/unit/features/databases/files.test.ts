@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import {
-  buildTime,
   candidateOf,
   keepPrevious,
   NOTHING_NOTED,
@@ -11,6 +10,7 @@ import {
   restorePrevious,
   writeNote,
 } from "../../../../src/features/databases/files.ts";
+import { buildTime } from "../../../../src/mmdb/build-time.ts";
 import { defaultCountryFile } from "../../../../src/system/default-country.ts";
 import { createFolder } from "../../../support/control.ts";
 

@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The milliseconds that clients lose against their best POP, by measured round trips between cities.
+ *
+ *     node bench/location.ts places.csv trips.csv [all | rules | held-out]
+ *
+ * places.csv has the columns id, name, country, state_abbv, latitude and longitude, and trips.csv source, destination
+ * and avg, as WonderNetwork publishes them. Each city is a client in its own region, so errors of a database come on
+ * top. Only the clients of `rules` were used to choose the rules of src/geo/routes.ts; `held-out` is the other half.
+ */
+import { hash } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { compileMap } from "../src/compile/map.ts";
+import { loadConfigText } from "../src/config/load.ts";
+import { continentOf, countries } from "../src/geo/countries.ts";
+import { distanceKm } from "../src/geo/distance.ts";
+import { stateCode } from "../src/geo/states.ts";
+import type { Region } from "../src/geo/types.ts";
+import { indexEndpoints } from "../src/steer/endpoints.ts";
+import { createGroups } from "../src/steer/groups.ts";
+import { newWalk, nextRank, structureOf } from "../src/steer/lines.ts";
+import { defaultCountryFile } from "../src/system/default-country.ts";
+import { percentile, tableText } from "./kit.ts";
+
+const [PLACES, TRIPS, CLIENTS = "held-out"] = process.argv.slice(2);
+if (PLACES === undefined || TRIPS === undefined) throw new Error("name places.csv and trips.csv");
+
+const DRAWS = 500;
+const [POPS_MIN, POPS_MAX] = [3, 30];
+const THREE = "Washington Frankfurt Singapore";
+const SETS = {
+  3: THREE,
+  5: `${THREE} SanJose Tokyo`,
+  7: "Washington Dallas SanFrancisco Amsterdam Lyon Singapore SaoPaulo",
+  16: `${THREE} Seattle SanJose LosAngeles Dallas Chicago London Stockholm SaoPaulo Johannesburg Pune Tokyo Sydney HongKong`,
+};
+const WEST = /^NA\/US\/(CA|OR|WA|NV|AZ|UT)$/;
+const MAPS = {
+  "`country: default`": { country: "default", default: "EU" },
+  "`database: builtin`": { database: "builtin" },
+};
+
+function rowsOf(file: string): Record<string, string>[] {
+  const lines = readFileSync(file, "utf8").trim().split(/\r?\n/);
+  const [head, ...rows] = lines.map((line) => line.replaceAll('"', "").split(","));
+  return rows.map((row) => Object.fromEntries(head!.map((name, i) => [name, row[i] ?? ""])));
+}
+
+const english = new Intl.DisplayNames("en", { type: "region" });
+const codes = new Map([
+  ["Czech Republic", "CZ"],
+  ["Turkey", "TR"],
+  ...[...countries].flatMap(([code, { name }]) =>
+    [
+      code,
+      name,
+      english.of(code)!,
+      new Intl.DisplayNames("en", { type: "region", style: "short" }).of(code)!,
+    ].map((one) => [one, code] as const),
+  ),
+]);
+const trips = new Map(
+  rowsOf(TRIPS).map((row) => [`${row["source"]} ${row["destination"]}`, Number(row["avg"])]),
+);
+const listed = rowsOf(PLACES).map((row) => {
+  const country = codes.get(row["country"]!);
+  if (country === undefined) throw new Error(`${row["country"]} is no known country`);
+  const home = `${continentOf(country)}/${country}`;
+  const state = stateCode(country, row["state_abbv"]!);
+  const [latitude, longitude] = [Number(row["latitude"]), Number(row["longitude"])];
+  return {
+    id: row["id"]!,
+    name: row["name"]!,
+    country,
+    home,
+    location: state ? `${home}/${state}` : home,
+    latitude,
+    longitude,
+  };
+});
+type Place = (typeof listed)[number];
+
+const msOf = (a: Place, b: Place) => trips.get(`${a.id} ${b.id}`) ?? trips.get(`${b.id} ${a.id}`);
+/** A machine that others reach faster than light is not where it is listed. */
+const isMisplaced = (a: Place): boolean =>
+  listed.filter(
+    (b) =>
+      100 * (msOf(a, b) ?? Infinity) <
+      distanceKm(a.latitude, a.longitude, b.latitude, b.longitude) - 300,
+  ).length > 10;
+const places = listed.filter((one) => !isMisplaced(one));
+const halfOf = ({ name }: Place) => (hash("sha256", name, "buffer")[0]! & 1 ? "held-out" : "rules");
+const clients = places.filter((one) => CLIENTS === "all" || halfOf(one) === CLIENTS);
+
+function stateOf(map: object, pops: readonly Place[]) {
+  const config = {
+    pops: Object.fromEntries(
+      pops.map(({ id, latitude, longitude, country }) => [
+        `p${id}`,
+        { latitude, longitude, country },
+      ]),
+    ),
+    pools: {
+      web: {
+        endpoints: Object.fromEntries(
+          pops.map(({ id }, i) => [`e${id}`, { pop: `p${id}`, v4: `192.0.2.${i + 1}` }]),
+        ),
+      },
+    },
+    maps: { world: map },
+    policies: { web: { pool: "web" } },
+    zones: {},
+  };
+  const options = { defaultCountryFile: defaultCountryFile() };
+  const { value, faults } = loadConfigText(
+    "azimuth.yaml",
+    Buffer.from(JSON.stringify(config)),
+    options,
+  );
+  if (value === null) throw new Error(faults[0]?.detail);
+  return value.state;
+}
+
+/** By client; without those that have not measured all POPs. */
+function lossesOf(
+  map: object,
+  regions: readonly Region[],
+  pops: readonly Place[],
+): [Place, number][] {
+  const state = stateOf(map, pops);
+  const structure = structureOf(state.policies[0]!, regions, createGroups(indexEndpoints(state)));
+  return clients.flatMap((client): [Place, number][] => {
+    const ms = new Map(pops.map((pop) => [`p${pop.id}`, msOf(client, pop) ?? Number.NaN]));
+    const region = [client.location, client.home]
+      .map((path) => regions.findIndex(({ name }) => name === path))
+      .find((i) => i >= 0)!;
+    const groups = nextRank(structure, region, structure.lines[0]!.own[0]!, newWalk())!;
+    const loss =
+      mean(groups.map((group) => ms.get(structure.groups[group]!.pop!.id)!)) -
+      Math.min(...ms.values());
+    return Number.isNaN(loss) ? [] : [[client, loss]];
+  });
+}
+
+const mean = (values: readonly number[]): number =>
+  values.reduce((sum, one) => sum + one, 0) / values.length;
+
+function drawn(seed: number): Place[] {
+  const order = places.map((one) => [hash("sha256", `${seed} ${one.name}`), one] as const);
+  const count = POPS_MIN + (seed % (POPS_MAX - POPS_MIN + 1));
+  return order
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .slice(0, count)
+    .map(([, one]) => one);
+}
+
+const named = (names: string): Place[] =>
+  places.filter(({ name }) => names.split(" ").includes(name));
+const sets = [
+  ...Object.values(SETS).map((names) => [named(names)]),
+  Array.from({ length: DRAWS }, (_, seed) => drawn(seed)),
+];
+const rows = Object.entries(MAPS).flatMap(([label, map]) => {
+  const { regions } = compileMap({ map: stateOf(map, places.slice(0, 1)).maps[0]!, pops: [] });
+  const all = sets.map((draws) => draws.flatMap((pops) => lossesOf(map, regions, pops)));
+  const row = (title: string, counts: (client: Place) => boolean) => [
+    title,
+    ...all.map((losses) => {
+      const ms = losses.flatMap(([client, loss]) => (counts(client) ? loss : []));
+      return `${mean(ms).toFixed(1)} (${percentile(ms, 0.95).toFixed(0)})`;
+    }),
+  ];
+  return [
+    row(label, () => true),
+    row(`${label}, western US`, ({ location }) => WEST.test(location)),
+  ];
+});
+const head = [
+  "map",
+  ...Object.values(SETS).map((names) => `${named(names).length} POPs`),
+  `${DRAWS} drawn sets`,
+];
+console.log(
+  `${clients.length} clients of ${places.length} cities; ${listed.length - places.length} are misplaced`,
+);
+console.log(tableText({ title: "Loss in ms: mean (95th percentile)", head, rows }));
