@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { basename } from "node:path";
 import { type Fault, fault, type Place } from "../base/faults.ts";
 import { foldMap } from "../geo/build.ts";
-import { feedProblem, type Geofeed, readGeofeed } from "../geo/geofeed.ts";
+import { FEED_SIZE_MAX, feedProblem, type Geofeed, readGeofeed } from "../geo/geofeed.ts";
 import { type Latency, readLatencies, SAMPLES_MIN } from "../geo/latency.ts";
 import { doubtOf, problemOf, type ResolverList, readResolvers } from "../geo/resolvers.ts";
 import { withSizes } from "../geo/sizes.ts";
@@ -127,7 +127,7 @@ const RESOLVERS: ListKind<ResolverList> = {
 const GEOFEED: ListKind<Geofeed> = {
   key: "MAP_GEOFEED",
   lack: "network or country",
-  sizeMax: 64 * 1024 * 1024,
+  sizeMax: FEED_SIZE_MAX,
   read: readGeofeed,
   problem: feedProblem,
   sizeOf: ({ rows }) => rows.length,

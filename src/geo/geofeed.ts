@@ -23,6 +23,9 @@ export interface Geofeed {
 /** By family, prefix lengths: of the largest and the smallest network, and of all networks of a feed together. */
 const LENGTHS = { 4: { least: 8, most: 32, all: 4 }, 6: { least: 19, most: 64, all: 12 } } as const;
 
+/** Over a million lines. */
+export const FEED_SIZE_MAX = 64 * 1024 * 1024;
+
 const NOWHERE = { continent: "", latitude: null, longitude: null, asn: 0 };
 
 /** Titles, comments and empty lines do not count, nor do networks whose place is left out on purpose. */

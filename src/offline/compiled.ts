@@ -246,5 +246,6 @@ function withDatabases(map: GeoMap, databases: ReadonlyMap<string, string>): Geo
     cityFile: map.isBuiltin ? (databases.get(downloadedFile(map)) ?? "") : fileOf(cityFile),
     countryFile: fileOf(countryFile),
     asnFile: fileOf(asnFile),
+    ...(map.feedFiles && { feedFiles: map.feedFiles.map(fileOf) }),
   };
 }

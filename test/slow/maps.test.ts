@@ -104,6 +104,38 @@ test("the built-in map", async (t) => {
     },
   );
 
+  await t.test(
+    "a geofeed is downloaded, unless it is none or moves too many clients",
+    async (t) => {
+      let text = `${MIT},US,US-CA`;
+      const vendor = createServer((_, response) => response.end(text));
+      await new Promise((done) => vendor.listen(0, "127.0.0.1", done));
+      t.after(() => vendor.close());
+      site.write("cloud.csv", "44.0.0.0/24,DE");
+      const cloud = {
+        file: "cloud.csv",
+        url: `http://127.0.0.1:${vendor.address().port}/`,
+        maxMovedPercent: 1,
+      };
+      const maps = { world: { database: "builtin", geofeeds: ["cloud.csv"] } };
+      site.configure(sections({ node: { databases: { cloud } }, maps }));
+      await run("reload");
+      await until("it is used", async () => (await popOf(MIT)) === "sjc");
+      const update = () =>
+        until(
+          "it is free",
+          async () =>
+            /no usable geofeed|would move/.exec(await run("database", "update", "cloud"))?.[0] ??
+            false,
+        );
+      text = "<html>Not found</html>";
+      assert.equal(await update(), "no usable geofeed");
+      text = [3, 4, 6, 7, 11, 12].map((first) => `${first}.0.0.0/8,IN`).join("\n");
+      assert.equal(await update(), "would move");
+      assert.equal(await popOf(MIT), "sjc");
+    },
+  );
+
   await t.test("one option fetches a later version", async (t) => {
     const later = named(
       [

@@ -7,7 +7,7 @@ import { urlField } from "./schema-telemetry.ts";
 const databaseFields = z
   .strictObject({
     file: pathField(
-      "Path of the database, as in the map that uses it. The server must be allowed to write to its folder. Not for `builtin`.",
+      "Path of the database, as in the map that uses it. The server must be allowed to write to its folder. A name that ends in `.csv` is that of a geofeed. Not for `builtin`.",
     ).optional(),
     url: urlField(
       "URL of new versions: an MMDB file, plain, as `.gz` or in a `.tar.gz`. `{secret}` is replaced by the secret, and `{month}` by one such as 2026-12. Without a URL, use `azimuth database put` for new versions.",

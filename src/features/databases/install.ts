@@ -19,9 +19,11 @@ import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { hasError, severityOf } from "../../base/faults.ts";
 import { reasonOf } from "../../base/reason.ts";
+import { textOf } from "../../base/text.ts";
 import { builtinFile, packagedFile } from "../../compile/builtin-map.ts";
 import type { DatabaseConfig } from "../../config/node/databases.ts";
 import type { DatabaseOutcome, WhatIfReport } from "../../control/databases.ts";
+import { FEED_SIZE_MAX, feedProblem, readGeofeed } from "../../geo/geofeed.ts";
 import { stateCode } from "../../geo/states.ts";
 import { buildTime } from "../../mmdb/build-time.ts";
 import { readMmdb, walkMmdb } from "../../mmdb/mmdb.ts";
@@ -34,7 +36,7 @@ import {
 } from "../../net/download.ts";
 import { readToken } from "../../net/token-file.ts";
 import { beginFile } from "../../state/write-file.ts";
-import { FILE_SIZE_MAX } from "../../system/file.ts";
+import { FILE_SIZE_MAX, readRegular } from "../../system/file.ts";
 import { whatIf } from "../what-if/what-if.ts";
 import { databaseIn } from "./archive.ts";
 import { condense } from "./condense.ts";
@@ -168,7 +170,7 @@ async function consider(
   const before = readNote(file);
   const isSilent = dryRun || version === null;
   const stamp = databaseStamp(file);
-  const whole = await databaseIn(offered);
+  const whole = isFeed(file) ? offered : await databaseIn(offered);
   const octets = database.isBuiltin && typeof whole !== "string" ? condensed(whole) : whole;
   if (typeof octets === "string") return fail(database, octets, isSilent);
   try {
@@ -206,6 +208,24 @@ async function consider(
   }
 }
 
+const isFeed = (file: string): boolean => file.toLowerCase().endsWith(".csv");
+
+/** The error, if the file cannot be used. */
+function examine(
+  file: string,
+  candidate: string,
+): { readonly error: string } | { readonly hasV6: boolean } {
+  if (isFeed(file)) {
+    const octets = readRegular(candidate, FEED_SIZE_MAX);
+    const error = typeof octets === "string" ? octets : feedProblem(readGeofeed(textOf(octets)));
+    return error === null ? { hasV6: true } : { error: `it is no usable geofeed: ${error}` };
+  }
+  const { value, faults } = readMmdb(candidate);
+  return value === null || hasError(faults)
+    ? { error: faults[0]!.detail }
+    : { hasV6: value.v6High.length > 0 };
+}
+
 /** A string is the error. */
 function condensed(octets: Uint8Array): Uint8Array | string {
   const { value, faults } = walkMmdb(octets, "");
@@ -232,8 +252,8 @@ async function compare(
   config: string,
   candidate: string,
 ): Promise<Comparison | Incomparable> {
-  const { value, faults } = readMmdb(candidate);
-  if (hasError(faults)) return { error: faults[0]!.detail, isReadable: false };
+  const found = examine(file, candidate);
+  if ("error" in found) return { ...found, isReadable: false };
   const inUse = isBuiltin ? builtinFile({ listFolder: dirname(file) }) : file;
   if (isBuiltin && buildTime(candidate)! <= buildTime(packagedFile())!)
     return { report: null, moves: "the one that comes with Azimuth is as new" };
@@ -241,8 +261,8 @@ async function compare(
   const same = { before: config, after: config, queries: null, load: null, down: [], atMs: null };
   const report = await whatIf({ ...same, databases: new Map([[file, candidate]]) });
   if ("error" in report) {
-    const found = report.faults?.find((one) => severityOf(one) === "error")?.detail;
-    const reason = found === undefined ? report.error : `${report.error}: ${found}`;
+    const first = report.faults?.find((one) => severityOf(one) === "error")?.detail;
+    const reason = first === undefined ? report.error : `${report.error}: ${first}`;
     return { error: `it cannot be compared: ${reason}`, isReadable: true };
   }
   const [most] = report.cases.toSorted((a, b) => b.moved - a.moved);
@@ -255,7 +275,7 @@ async function compare(
       .map(({ pop }) => `POP ${pop} would lose all clients of ${names[0]}`),
   );
   // Clients are compared by IPv4 addresses.
-  if (value?.v6High.length === 0 && (readMmdb(inUse).value?.v6High.length ?? 0) > 0) {
+  if (!found.hasV6 && (readMmdb(inUse).value?.v6High.length ?? 0) > 0) {
     lost.push("it has no IPv6 networks, but the version in use has some");
   }
   const reasons = part > movedMax ? [`${clients} would move`, ...lost] : lost;
