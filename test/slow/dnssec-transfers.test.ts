@@ -260,11 +260,11 @@ test("replaced signatures are bogus until the parent has their DS", options, asy
     );
   };
   await publish(old);
-  const sections = (dnssec?: string) => ({
+  const sections = (dnssec?: string, parentCheckSecs = 3600) => ({
     node: { watch: false, listen: [`127.0.0.1:${own}`, "[::1]:0"] },
     remotes: { old: { addresses: [at] } },
     signing: {
-      own: { replaceSignatures: true, providers: [at], parents: [at], parentCheckSecs: 1 },
+      own: { replaceSignatures: true, providers: [at], parents: [at], parentCheckSecs },
     },
     zones: { [APEX]: { primaries: ["old"], dnssec, allowTransfer: ["127.0.0.1"] } },
   });
@@ -277,5 +277,7 @@ test("replaced signatures are bogus until the parent has their DS", options, asy
     /validators reject the zone.* added/s.test(await status()),
   );
   await publish(own);
+  site.configure(sections("own", 1));
+  await runVerb(site, "reload");
   await until("it is accepted", async () => !/validators reject/.test(await status()));
 });

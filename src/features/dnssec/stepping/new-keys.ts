@@ -186,5 +186,7 @@ export async function startingState(
   if ("place" in made) return made;
   const at = momentOf(t, apex);
   const first = firstState(policy, made, at.now);
+  // Its provider's DS fits nothing that is served from now on, which has to show at once.
+  if (policy.replacesSignatures) t.askedAt.set(apex, 0);
   return before === null ? beyondServed(t, apex, first) : succeeding(before, first, at);
 }
