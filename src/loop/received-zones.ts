@@ -28,6 +28,8 @@ export interface ReceivedZones extends Omit<Supplier, "want"> {
   use(open: () => Promise<Supplier>): void;
   has(apex: string): boolean;
   any(): boolean;
+  /** Some of them are served, or are zones of the files. The others have nothing to do with a revision. */
+  concernsRevision(): boolean;
   /** A signed version is in force, or waits. */
   isSigned(apex: string): boolean;
   /** Its signer has no keys for it, and serves it unsigned. So does this server, until there are keys. */
@@ -72,6 +74,11 @@ export function createReceivedZones(context: LoopParts): ReceivedStage {
     },
     has: (apex) => apexes.has(apex),
     any: () => apexes.size > 0,
+    concernsRevision: () =>
+      apexes.values().some((apex) => {
+        const record = core.zones.get(apex);
+        return record !== undefined && (record.inForce || !record.zone.isFromApi);
+      }),
     isSigned: (apex) => latestOf(context, apex) !== null,
     isUnsigned: (apex) => unsigned.has(apex),
     markUnsigned(apex) {

@@ -51,7 +51,7 @@ export interface Revisions {
 
 export interface RevisionsParts {
   readonly configuration: { readonly state: ConfigurationState };
-  readonly loop: Pick<Loop, "core" | "publisher" | "last" | "serving" | "signing">;
+  readonly loop: Pick<Loop, "core" | "publisher" | "last" | "serving" | "signing" | "received">;
   readonly cluster: Pick<ClusterService, "clockOffsetMs" | "latestRevision">;
   readonly certificates: Pick<CertificateWatch, "warnings">;
   readonly strategies: Pick<Strategies, "versions">;
@@ -102,7 +102,10 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     // The other report goes out meanwhile: by it the signer is chosen that makes the keys.
     const isOnItsWay = awaitsKeys || (!isReceived && unreceived.length === 0);
     const isOpen = state.isHeld || isOnItsWay || (revision === wanted && awaitsRevision(core));
-    const late = [...(isReceived ? [] : unreceived), ...keyless];
+    const late = [
+      ...(isReceived || !loop.received.concernsRevision() ? [] : unreceived),
+      ...keyless,
+    ];
     if (wanted > 0 && !isOpen) post({ kind: "loaded", ...loadedOf(wanted, state, core, late) });
     if (!isOpen && isReceived && state.isConfigured) settled = revision;
     const isCompared = revision > 0 && state.isConfigured;

@@ -47,6 +47,7 @@ function openServer(t: TestContext) {
       core,
       last,
       overridden: new Map(),
+      received: { concernsRevision: () => true },
       signing: {
         keys: {
           whyUnsaved: () => null,
@@ -218,4 +219,13 @@ test("E1: the result of a job that another one follows is not reported", async (
   setZone({});
   pass(250);
   assert.deepEqual(reports(), ["7 true 0"]);
+});
+
+test("E2: a zone of the API that no signer has sent is no fault of a revision", async (t) => {
+  const { revisions, parts, reports } = openServer(t);
+  parts.signedZones = { isCurrent: () => false, warnings: () => ["no signer"] };
+  await revisions.load(7);
+  parts.loop.received.concernsRevision = () => false;
+  await revisions.load(7);
+  assert.deepEqual(reports(), ["7 true 1", "7 true 0"]);
 });
