@@ -144,7 +144,8 @@ export const routes: readonly RouteRow[] = [
       const detail = done.inForce
         ? "The configuration is in force, but some of its files cannot be used. Their previous versions stay in service."
         : "The configuration was refused. The previous one stays in service.";
-      return problemReply(422, detail, done.reasons);
+      const warnings = (done.warnings ?? []).map((one) => `warning: ${one}`);
+      return problemReply(422, detail, [...done.reasons, ...warnings]);
     },
   }),
 ];

@@ -12,6 +12,8 @@ import { type Fault, severityOf } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import { sameValue } from "../base/same-value.ts";
 import { type ListChanges, withChanges } from "../base/sorted-list.ts";
+import type { Loaded } from "../config/load.ts";
+import { isSameSteering } from "../control/core.ts";
 import { presentHealth } from "../control/lost-addresses.ts";
 import type { Memory } from "../dataplane/memory.ts";
 import { faultLine } from "../desired/unserved-text.ts";
@@ -24,6 +26,7 @@ import type { Loop } from "../loop/loop.ts";
 import type { EditedZone } from "../loop/parts.ts";
 import { hadLargeFolders, LAST_GOOD_NAME, readLastGood } from "../reload/last-good.ts";
 import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
+import { placeNowhere } from "../resource/place.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
 import { ownersToKnow, reviewAddresses } from "../review/addresses.ts";
 import { childrenOf } from "../review/children.ts";
@@ -36,6 +39,7 @@ import { sourceZone } from "../table/zone-records.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { LastGood } from "../threads/messages.ts";
 import { createSigningReview } from "./review-signing.ts";
+import { findingsOf, type Steering, steeringOf } from "./review-steering.ts";
 
 export interface EditReview {
   /** Before `state` is fed to the loop. */
@@ -73,6 +77,8 @@ export function createEditReview(parts: Surroundings, loop: () => Loop): EditRev
   let addresses: (() => readonly string[]) | null = null;
   /** Zones with other flattened records, and their serials before. The operator may raise those a little later. */
   const resent = new Map<string, number | null>();
+  /** Before the first edit that no reload has reported. */
+  let steering: Steering | null = null;
   const signing = createSigningReview(loop);
   let lastFaults: readonly Fault[] = [];
   const hold = (line: string, apex?: string): void => {
@@ -95,6 +101,7 @@ export function createEditReview(parts: Surroundings, loop: () => Loop): EditRev
   };
   const forget = (): void => {
     unreported = { lines: new Map(), more: 0, at: 0 };
+    steering = null;
   };
   // A review that fails must not keep the files from being served.
   const fail = (error: unknown) => log.error({ reason: reasonOf(error) }, "the review has failed");
@@ -157,6 +164,10 @@ export function createEditReview(parts: Surroundings, loop: () => Loop): EditRev
           return;
         settle();
         isJoining = loaded.revision !== undefined;
+        if (previous && !isJoining && !isSameSteering(before, state)) {
+          steering ??= steeringOf(core);
+          unreported.at = performance.now();
+        }
         compare(before, state, changes);
       } catch (error) {
         fail(error);
@@ -166,30 +177,38 @@ export function createEditReview(parts: Surroundings, loop: () => Loop): EditRev
       if (last?.revision !== undefined && !isJoining) return;
       const next = unpackZone(built);
       const apex = nameToText(next.apex);
-      // This edit may have mended them.
-      for (const [line, of] of unreported.lines)
-        if (of === apex && unreported.lines.delete(line)) hold(`after an earlier edit: ${line}`);
-      if (!isJoining) holdFindings(faults.before, faults.after, apex);
       if (!isJoining) signing.edited(apex);
       const root = () => currentRoot(memory.control);
       const inTable = (owner: Uint8Array) =>
         typesInTable(views, sourceZone(views, root(), next.apex), owner);
       const children = childrenOf(views, root, next.apex, digest);
       const work = finishInSlices(reviewBuilt(views, header, policies, next, inTable, children));
-      const done = work.then((harms) => keep(harms, apex), fail);
-      running = running.then(() => done);
+      const harms = work.catch((error) => void fail(error));
+      const findings = isJoining ? null : faults;
+      // In the order of the edits, since each may have mended what those before it have found.
+      running = running.then(async () => {
+        for (const [line, of] of unreported.lines)
+          if (of === apex && unreported.lines.delete(line)) hold(`after an earlier edit: ${line}`);
+        if (findings !== null) holdFindings(findings.before, findings.after, apex);
+        keep((await harms) ?? [], apex);
+      });
     },
     tick() {
       if ((addresses !== null || signing.isDue()) && loop().serving.awaited() !== "job") {
         settle();
         settleSigning();
       }
-      if (unreported.lines.size > 0 && performance.now() > unreported.at + KEPT_MS) forget();
+      if ((unreported.lines.size > 0 || steering) && performance.now() > unreported.at + KEPT_MS)
+        forget();
     },
     async take() {
       settle();
       settleSigning();
       await running;
+      if (steering !== null) {
+        const placeOf = (last as Partial<Loaded>).placeOf ?? placeNowhere(parts.data.configFile);
+        holdFindings(findingsOf(steering, placeOf), findingsOf(steeringOf(loop().core), placeOf));
+      }
       const [lines, { more }] = [[...unreported.lines.keys(), ...stale()], unreported];
       resent.clear();
       forget();

@@ -19,7 +19,7 @@ import { unusedRowFaults } from "../steer/unused-rows.ts";
 /** All warnings about `state`. */
 export function adviceOn(
   whole: DesiredState,
-  maps: ReadonlyMap<string, MapRecord>,
+  maps: ReadonlyMap<string, Pick<MapRecord, "regions">>,
   placeOf: PlaceOf,
 ): readonly Fault[] {
   const isShown = ({ id }: { readonly id: string }): boolean => !isHidden(id);

@@ -151,6 +151,17 @@ test("the review of one server", async (t) => {
     assert.doesNotMatch(await run("reload"), /CONFIG_UNUSED/);
   });
 
+  await t.test("an error in one zone hides no harm in another", async () => {
+    site.write("api", "oops");
+    site.write("zone", zoneText(302));
+    const { code, out, err } = await runVerb(site, "reload");
+    assert.equal(code, 1);
+    assert.match(out + err, /warning: .*h1.example.org..*: no records are left/);
+    site.write("api", zoneText(1));
+    site.write("zone", zoneText(303, "h1 A 192.0.2.1"));
+    await run("reload");
+  });
+
   await t.test("a new secondary is no error before its first transfer", async () => {
     const all = sections();
     const remotes = { none: { addresses: [`127.0.0.1:${await freePort()}`] } };
