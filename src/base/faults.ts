@@ -975,7 +975,7 @@ export const faults = {
   },
   MAP_LIST_REFUSED: {
     severity: "error",
-    text: "a list of resolvers or latencies must be a file with usable entries; its last good version stays in use",
+    text: "a geofeed, or a list of resolvers or latencies, must be a file with usable entries; its last good version stays in use",
     see: "docs/resolvers.md",
   },
   MAP_DATABASE_NO_IPV6: {

@@ -32,8 +32,8 @@ export interface ListKind<T> {
   readonly read: (text: string) => T;
   /** Why a list must not replace the one before it; null if nothing speaks against it. */
   readonly problem: (list: T) => string | null;
-  /** Its entries. With this, a list that has lost most of them is taken for a cut one. */
-  readonly sizeOf?: (list: T) => number;
+  /** It is mostly downloaded, so its end may be missing. */
+  readonly mayBeCut?: true;
 }
 
 /** Where the last good version is. */
@@ -78,7 +78,7 @@ export function readList<T extends Skipped>(
   const problem =
     typeof octets === "string"
       ? octets
-      : (problemIn(text, list!, kind) ?? lossIn(list!, kind, saved.file));
+      : (problemIn(text, list!, kind) ?? (kind.mayBeCut ? cutIn(text, saved.file) : null));
   if (problem === null) {
     const failure = saved.writes ? keep(saved.file, octets as Uint8Array) : null;
     if (failure !== null) {
@@ -114,16 +114,13 @@ function problemIn<T extends Skipped>(
   return problem(list);
 }
 
-function lossIn<T>(
-  list: T,
-  { sizeOf, read, sizeMax }: ListKind<T>,
-  savedFile: string,
-): string | null {
-  const before = sizeOf && savedFile !== "" ? readRegular(savedFile, sizeMax) : "";
-  if (typeof before === "string") return null;
-  const [now, then] = [sizeOf!(list), sizeOf!(read(textOf(before)))];
-  return 2 * now < then
-    ? `it has ${now} of ${then} entries; if that is right, remove ${savedFile} and touch the list`
+/** The last line needs no line end, unless the version before had one and was longer. */
+function cutIn(text: string, savedFile: string): string | null {
+  const before = savedFile === "" || /[\r\n]$/.test(text) ? "" : readRegular(savedFile);
+  const earlier = typeof before === "string" ? "" : textOf(before);
+  const isCut = /[\r\n]$/.test(earlier) && text.length < earlier.length;
+  return isCut
+    ? "it seems to be cut: it has become shorter, and its last line has no line end"
     : null;
 }
 

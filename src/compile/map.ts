@@ -130,7 +130,7 @@ const GEOFEED: ListKind<Geofeed> = {
   sizeMax: FEED_SIZE_MAX,
   read: readGeofeed,
   problem: feedProblem,
-  sizeOf: ({ rows }) => rows.length,
+  mayBeCut: true,
 };
 
 function readFeeds({ map, keeps = false }: MapJob, found: Found): Geofeed[] {

@@ -73,3 +73,8 @@ export function stateCode(country: string, name: string): string | null {
     codes.get(keyOf(country, text)) ?? codes.get(keyOf(country, text.replace(KINDS, ""))) ?? null
   );
 }
+
+export function stateName(country: string, code: string): string {
+  const rows = Object.hasOwn(ROWS, country) ? ROWS[country as keyof typeof ROWS] : "";
+  return new RegExp(`(?:^|,\\s+)${code} ([^,/]+)`).exec(rows)?.[1] ?? code;
+}

@@ -54,17 +54,24 @@ test("the built-in map", async (t) => {
   await t.test("it is used without a section maps, and knows states", async () => {
     await until("it steers", async () => (await popOf(STANFORD)) === "sjc");
     assert.equal(await popOf(MIT), "iad");
+    const expect = [["iad", "sjc"], ["iad"]].map((from) => ({
+      name: "www.example.org",
+      client: "NA/US",
+      from,
+    }));
+    site.write("azimuth.tests.yaml", JSON.stringify({ expect }));
+    assert.deepEqual((await run("test")).match(/^(ok|FAILED)/gm), ["ok", "FAILED"]);
+    assert.match(await run("explain", "www.example.org", "--region", "California"), /NA\/US\/CA/);
   });
 
   await t.test("a geofeed overrides it, and a cut one does not count", async () => {
     const lines = [`${MIT},US,US-CA,Palo Alto,`, `${STANFORD},SA,SA-01,Riyadh,`, "44.0.0.0/24,DE"];
-    site.write("feed.csv", [...lines, "44.0.1.0/24,Germany"].join("\n"));
+    site.write("feed.csv", [...lines, "44.0.1.0/24,Germany", ""].join("\n"));
     site.configure(sections({ maps: { world: { database: "builtin", geofeeds: ["feed.csv"] } } }));
-    await run("reload");
-    assert.match(await run("check"), /MAP_GEOFEED .*line 4/);
+    assert.match(await run("reload"), /MAP_GEOFEED .*line 4/);
     assert.deepEqual([await popOf(MIT), await popOf(STANFORD)], ["sjc", "lhr"]);
     site.replace("feed.csv", lines[0]);
-    assert.match(await run("reload"), /MAP_LIST_REFUSED it has 1 of 3 entries/);
+    assert.match(await run("reload"), /MAP_LIST_REFUSED it seems to be cut/);
     assert.equal(await popOf(STANFORD), "lhr");
   });
 
@@ -94,9 +101,9 @@ test("the built-in map", async (t) => {
       all.pools.far = { endpoints: { bom: { pop: "bom", v4: "192.0.2.3" } } };
       all.policies.web = { match: { "NA/US/CA": "far", "NA/US/TX": "far", default: "web" } };
       site.configure(all);
-      await run("reload");
+      const warnings = await run("reload");
       assert.equal(await popOf(STANFORD), "bom");
-      const found = (await run("check")).match(/STEER_ROW_UNUSED .*/g);
+      const found = warnings.match(/STEER_ROW_UNUSED .*/g);
       assert.deepEqual(
         found.map((line) => /NA\/US\/\w+/.exec(line)[0]),
         ["NA/US/TX"],

@@ -8,7 +8,7 @@
  */
 import { continentOf } from "../../geo/countries.ts";
 import { meansOf } from "../../geo/regions.ts";
-import { stateCode } from "../../geo/states.ts";
+import { stateCode, stateName } from "../../geo/states.ts";
 import type { GeoRecord, WalkedDatabase } from "../../geo/types.ts";
 import { type Branch, NOTHING, writeMmdb } from "../../mmdb/write.ts";
 
@@ -68,7 +68,10 @@ export function condense(v4: WalkedDatabase, v6: WalkedDatabase): Uint8Array {
   const means = meansOf({ ...four, v6Records: new Uint32Array(0) });
   const records = places.map(({ country, state }) => {
     const point = means.get(`${continentOf(country)}/${country}/${state}`);
-    return { country_code: country, ...(point && { region_code: state, ...point }) };
+    return {
+      country_code: country,
+      ...(point && { region_code: state, region: stateName(country, state), ...point }),
+    };
   });
   const type = "Azimuth built-in, from DB-IP City Lite (db-ip.com, CC BY 4.0)";
   return writeMmdb({ nodes, ...roots, records, type, buildEpochSecs: v4.buildEpochSecs });

@@ -11,10 +11,11 @@ import { KEYS_FOLDER } from "../../keys/key-folder.ts";
 const COPIED = [
   /^(updates|updates\.taken|unmerged|zones|cluster\.joined)$/,
   /^(forced|delays|challenges|catalogs|latencies|regulars)\.json$/,
+  /^builtin\.mmdb(\.json|\.previous)?$/,
   /^api\.(crt|key)$/,
   /^store\.replaced(\.\d+)?\.db$/,
   /^resolvers-.+\.csv$/,
-  /^(resolvers|latency)-.+\.last$/,
+  /^(resolvers|latency|geofeed)-.+\.last$/,
 ];
 
 /** The server makes these again. Beside restored data they would be wrong. */

@@ -23,6 +23,7 @@ import { typeNumber, typeText } from "../../dns/iana.ts";
 import { nameFromText, nameToText } from "../../dns/names.ts";
 import { keyHigh, parseAddress, parsePrefix, v4Octets } from "../../geo/prefix.ts";
 import { reachOf } from "../../resource/chain.ts";
+import { resourceOf } from "../../resource/changes.ts";
 import { momentField, nameField, recordTypeField } from "../../resource/fields.ts";
 import { check } from "../../resource/issues.ts";
 import { parseMoment } from "../../resource/moment.ts";
@@ -187,13 +188,18 @@ function addressesOf(trial: Trial, { policy }: SteeredName, client: string): rea
   const lower = client.toLowerCase();
   const region =
     exact >= 0 ? exact : networks.regions.findIndex((one) => one.toLowerCase() === lower);
-  if (region < 0) return [];
+  // There a country stands for its states too.
+  const { policies, maps } = trial.compiled.core.desired;
+  const isRouted = resourceOf(maps, resourceOf(policies, policy)?.map ?? "")?.isRouted;
+  const isMeant = networks.regions.map(
+    (one, i) => i === region || (isRouted && one.toLowerCase().startsWith(`${lower}/`)),
+  );
   const own: [number, number][] = [];
   networks.leaves.forEach((leaf, i) => {
     const size = 2 ** (32 - ((leaf >>> 16) & 0xff));
-    if ((leaf & 0xffff) === region) own.push([networks.starts[i]!, size]);
+    if (isMeant[leaf & 0xffff]) own.push([networks.starts[i]!, size]);
   });
-  return spread(own);
+  return own.length === 0 ? [] : spread(own);
 }
 
 /** A country without its continent, or an id with a slip of typing; codes are too short for slips. */

@@ -153,7 +153,8 @@ function zoneDigest({ views }: TableImage, { apex, policies, header: place }: Zo
 
 function steeringDigest({ pops, pools, probes, loads = [], maps, policies }: DesiredState): string {
   const anywhere = policies.map(({ site: _site, ...policy }) => policy);
-  return digestOf([pops, pools, probes, loads, maps, anywhere]);
+  const pathless = maps.map(({ listFolder: _folder, feedFiles: _files, ...map }) => map);
+  return digestOf([pops, pools, probes, loads, pathless, anywhere]);
 }
 
 function mapsDigest(core: CoreView, { maps }: DesiredState, image: TableImage): string {

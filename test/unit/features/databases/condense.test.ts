@@ -26,7 +26,14 @@ test("cities become countries and large states, which another reader finds too",
   const placeOf = (address: string) => Object.values(reader.get(address) ?? {}).join(" ");
   assert.deepEqual(
     ["20.0.1.1", "20.0.128.1", "20.1.0.1", "20.2.0.1", "20.3.0.1", "2600::1"].map(placeOf),
-    ["US CA 10.5 20.5", "MX", "RU MOS 10.5 20.5", "US TX 10.5 20.5", "", "RU"],
+    [
+      "US CA California 10.5 20.5",
+      "MX",
+      "RU MOS Moscow Oblast 10.5 20.5",
+      "US TX Texas 10.5 20.5",
+      "",
+      "RU",
+    ],
   );
   assert.equal(reader.metadata.buildEpoch.getTime(), 1000 * value.buildEpochSecs);
 });

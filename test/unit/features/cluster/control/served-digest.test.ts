@@ -30,6 +30,8 @@ test("the digest has what decides answers, and nothing of the machine", (t) => {
   });
   assert.deepEqual(digestOf(desiredState(createFolder(t).folder)), usual, "other paths");
   assert.deepEqual(digestOf(withPolicies({ site: { location: "EU" } })), usual, "another place");
+  const maps = state.maps.map((one) => ({ ...one, listFolder: "/a", feedFiles: ["/a/feed.csv"] }));
+  assert.deepEqual(digestOf({ ...state, maps }), usual, "paths of lists");
 
   const pools = state.pools.map((pool) => ({
     ...pool,
