@@ -4,21 +4,23 @@
  * the conversion would take most of the time, and leave garbage.
  */
 
-/** Keys named `except` are passed over, wherever they stand; a key without a value is none. */
-export function sameValue(a: unknown, b: unknown, except?: string): boolean {
+/** Keys named `except` or `also` are passed over, wherever they stand; a key without a value is none. */
+export function sameValue(a: unknown, b: unknown, except?: string, also?: string): boolean {
   if (a === b) return true;
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
   if (Array.isArray(a) || Array.isArray(b)) {
     if (!Array.isArray(a) || !Array.isArray(b) || a.length !== b.length) return false;
-    for (let i = 0; i < a.length; i += 1) if (!sameValue(a[i], b[i], except)) return false;
+    for (let i = 0; i < a.length; i += 1) if (!sameValue(a[i], b[i], except, also)) return false;
     return true;
   }
   const [left, right] = [a as Record<string, unknown>, b as Record<string, unknown>];
   for (const key in left) {
-    if (key !== except && !sameValue(left[key], right[key], except)) return false;
+    if (key !== except && key !== also && !sameValue(left[key], right[key], except, also))
+      return false;
   }
   for (const key in right) {
-    if (key !== except && right[key] !== undefined && left[key] === undefined) return false;
+    if (key === except || key === also) continue;
+    if (right[key] !== undefined && left[key] === undefined) return false;
   }
   return true;
 }

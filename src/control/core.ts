@@ -40,6 +40,7 @@ import { forcedTable, noteForced } from "./forced.ts";
 import { recallLearned } from "./learned.ts";
 import { ageLoads, createLoadTable, reportLoads, wantLoads } from "./loads.ts";
 import { isFirstRound, judgeAll, noteOverload, planAll, replan, retime } from "./plan.ts";
+import { noteStarts } from "./starts.ts";
 import { NOTHING_DESIRED, type SavedSteering, type SteeringCore, served } from "./state.ts";
 
 /** Beyond a round of probes: spread of first rounds and the way of the message. Milliseconds. */
@@ -76,6 +77,7 @@ export function createSteeringCore(): SteeringCore {
     forced: [],
     unixOffsetMs: 0,
     returns: new Map(),
+    starts: new Map(),
     delays: new Map(),
     ends: new Map(),
     serving: null,
@@ -208,6 +210,7 @@ function takeWanted(
   core.delays = inheritStates(core.delays, core.endpoints);
   core.returns = new Map(inheritStates(core.returns, core.endpoints));
   core.targets = next.plan;
+  noteStarts(core, { desired, endpoints, verdicts }, now);
   return new Map([...replacingDown(core, core.tracks, now), ...beliefs]);
 }
 
@@ -235,7 +238,7 @@ function probe(
 export function isSameSteering(before: DesiredState, state: DesiredState): boolean {
   if (before === NOTHING_DESIRED) return false;
   const parts = ["pops", "pools", "maps", "policies"] as const;
-  return parts.every((part) => sameValue(before[part], state[part], "drain"));
+  return parts.every((part) => sameValue(before[part], state[part], "drain", "phase"));
 }
 
 /** `isOther`: something else is wanted by now, and what serves is judged beside it. */

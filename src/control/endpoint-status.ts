@@ -41,8 +41,10 @@ function orderOf({ region }: DownFor): number {
   return region === ELSEWHERE ? 1 : 0;
 }
 
-/** An endpoint from outside passes its first probes, or its source drains it or ends that. */
+/** An endpoint from outside starts, or its source drains it or ends that. */
 export function isRoutine(before: EndpointVerdict, after: EndpointVerdict): boolean {
   if (before.status === "unknown" && after.status === "up") return true;
+  if (after.phase === "starting" || (before.phase === "starting" && after.status === "up"))
+    return true;
   return [before, after].some(({ forced }) => forced?.source === "discovery");
 }

@@ -121,6 +121,8 @@ export function overlayForced(
     const one = index.endpoints[i]!;
     const forced = forcedFor(table, one);
     if (forced === null) return verdict;
+    const { phase } = one.endpoint;
+    if (phase !== undefined && forced.state === "draining") return inPhase(verdict, forced, phase);
     const leaving = clock === null ? null : leavingNow(table, one, forced, verdict, clock);
     return forceVerdict(verdict, forced, leaving);
   });
@@ -182,6 +184,18 @@ function forceVerdict(
     reason: reasonOf(forced),
     forced,
   };
+}
+
+/** What the source of an endpoint reports goes before a gradual drain. */
+function inPhase(
+  verdict: EndpointVerdict,
+  forced: ForcedState,
+  phase: "leaving" | "failing",
+): EndpointVerdict {
+  const drained = forceVerdict(verdict, forced, null);
+  if (phase === "leaving") return { ...drained, phase };
+  const [v4, v6] = [verdict.v4 && "down", verdict.v6 && "down"] as const;
+  return { ...drained, status: "down", v4, v6, reason: "its source reports that it is not ready" };
 }
 
 function reasonOf(forced: ForcedState): string {

@@ -39,6 +39,7 @@ import { downForOf, isRoutine, regionText } from "./endpoint-status.ts";
 import { agreeWithFollowed } from "./following.ts";
 import { forcedTable, forceVerdicts } from "./forced.ts";
 import { judgePlaces } from "./places.ts";
+import { judgeStarts } from "./starts.ts";
 import {
   type Judged,
   type PlannedWith,
@@ -135,7 +136,8 @@ function judge(
   const common = targetsInOrder(of).map((targets) =>
     targets === undefined ? VERDICT_UNPROBED : judgeEndpoint(targets, tracks),
   );
-  of.byProbes = judgePlaces(of, core.agreed, core.places, common);
+  const placed = judgePlaces(of, core.agreed, core.places, common);
+  of.byProbes = judgeStarts(of.endpoints, core.starts, placed, now);
   const forced = forcedTable(of.desired, core.forced, of.drains);
   const delayed = delayVerdicts(of.endpoints, of.byProbes, of.delays, forced, now);
   of.judged = judgeUnreached(of.endpoints, core.unreached, delayed.judged);
@@ -316,6 +318,7 @@ function sameVerdict(a: EndpointVerdict | undefined, b: EndpointVerdict): boolea
     a.status === b.status &&
     a.v4 === b.v4 &&
     a.v6 === b.v6 &&
+    a.phase === b.phase &&
     a.suspect === b.suspect &&
     a.lingers === b.lingers &&
     a.returnMs === b.returnMs &&

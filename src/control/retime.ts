@@ -15,7 +15,7 @@ export function retimedPolicies(core: SteeringCore, state: DesiredState): readon
   const { desired, policies } = core;
   if (core.serving !== null || core.saved !== null) return null;
   const parts = ["pops", "pools", "maps"] as const;
-  if (!parts.every((part) => sameValue(desired[part], state[part], "drain"))) return null;
+  if (!parts.every((part) => sameValue(desired[part], state[part], "drain", "phase"))) return null;
   const { removed, put } = policyChanges(desired, state);
   const inForce = ({ id }: Policy): Policy | undefined => policies.get(id)?.structure.policy;
   const changed = put.filter((policy) => !sameValue(inForce(policy), policy));

@@ -142,6 +142,8 @@ export interface SteeringCore extends Judged {
   scores: ReadonlyMap<string, number | null>;
   /** Latencies that were measured. Those of the list of a map are with the map. */
   measured: MeasuredLatencies;
+  /** By the id of an endpoint from a source: when its start ends or has ended (starts.ts). */
+  starts: Map<string, number>;
   /** What the browsers of single regions cannot reach. */
   unreached: readonly Unreached[];
   /** Since when the server gets more queries than it can answer; null: it does not. */

@@ -6,12 +6,15 @@ import { WEIGHT_MAX } from "../layout/limits.ts";
 import { resourceOf } from "../resource/changes.ts";
 import type { Endpoint, Pop } from "../resource/types.ts";
 import type { DiscoverySource } from "../resource/types-sources.ts";
+import { hasEndpoint, phaseOf } from "./phases.ts";
 import type { Found, Target } from "./types.ts";
 
 export interface Members {
   readonly endpoints: readonly Endpoint[];
-  /** One line for each target that has no endpoint. */
+  /** One line for each target that has no endpoint because of its labels. */
   readonly leftOut: readonly string[];
+  /** Number of targets that have none because they are starting or gone. */
+  readonly idle: number;
 }
 
 const ID_SIZE_MAX = 100;
@@ -35,14 +38,19 @@ export function membersOf(source: DiscoverySource, found: Found, pops: readonly 
   const popIds = new Set(pops.map(({ id }) => id));
   const endpoints: Endpoint[] = [];
   const leftOut: string[] = [];
+  let idle = 0;
   for (const target of found.targets.values()) {
+    if (!hasEndpoint(target)) {
+      idle += 1;
+      continue;
+    }
     let member = known.get(target);
     if (member === undefined) known.set(target, (member = memberOf(source, target)));
     if (typeof member === "string") leftOut.push(`${memberId(source.id, target.id)}: ${member}`);
     else if (popIds.has(member.pop)) endpoints.push(member);
     else leftOut.push(`${member.id}: there is no POP ${shown(member.pop)}`);
   }
-  return { endpoints, leftOut };
+  return { endpoints, leftOut, idle };
 }
 
 export function hasMember(source: DiscoverySource, target: Target, pops: readonly Pop[]): boolean {
@@ -66,6 +74,7 @@ function memberOf(source: DiscoverySource, target: Target): Endpoint | string {
   if (!(capacity <= CAPACITY_MAX)) {
     return `the capacity ${shown(label(labels.capacity)!)} is no number from 0 to ${CAPACITY_MAX}`;
   }
+  const phase = phaseOf(target);
   return {
     id: memberId(source.id, target.id),
     pop,
@@ -79,7 +88,8 @@ function memberOf(source: DiscoverySource, target: Target): Endpoint | string {
     probeAddress: null,
     probePort: source.probeTargetPort ? (target.port ?? 0) : 0,
     loadPort: 0,
-    drain: target.drain === true,
+    drain: phase !== "ready",
+    ...((phase === "leaving" || phase === "failing") && { phase }),
   };
 }
 

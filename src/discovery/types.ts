@@ -21,6 +21,10 @@ export interface HostLookup {
 /** Plain data. Equal lookups are made once, whoever wants them. */
 export type Lookup = HostLookup | ListLookup;
 
+/** Of the life cycle in phases.ts, the most useful first. */
+export const phases = ["ready", "leaving", "failing", "starting", "gone"] as const;
+export type Phase = (typeof phases)[number];
+
 /** One thing that a source lists. */
 export interface Target {
   /** Unique in its lookup, and the same for as long as the thing lives. */
@@ -30,7 +34,9 @@ export interface Target {
   /** Instead of addresses: a name that has to be looked up in turn. Absolute, in lower case. */
   readonly host?: string;
   readonly port?: number;
-  /** It is about to end, or not ready, and takes no new clients. */
+  /** Not given: ready. */
+  readonly phase?: Exclude<Phase, "ready">;
+  /** Stored with every `phase`, for servers of version 0.3. The server sets it, not the source. */
   readonly drain?: true;
   /** Only those that the lookup asks for. */
   readonly labels?: Readonly<Record<string, string>>;

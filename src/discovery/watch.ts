@@ -13,6 +13,7 @@
 import { sameValue } from "../base/same-value.ts";
 import type { DiscoverySource } from "../resource/types-sources.ts";
 import type { Known, LookupState } from "./lookups.ts";
+import { withHistory } from "./phases.ts";
 import type { LookupFacts, Target } from "./types.ts";
 
 /** What a source has said since its last report. */
@@ -92,7 +93,8 @@ export function takeReport(
   const wasHolding = held.size > 0;
   for (const given of report.put) {
     const { id } = given;
-    const target = { ...given, sinceMs: targets.get(id)?.sinceMs ?? nowMs };
+    const old = targets.get(id);
+    const target = { ...withHistory(given, old), sinceMs: old?.sinceMs ?? nowMs };
     watch.removed.delete(id);
     if (isUsed(watch, id) && guard?.isUsable(target) === false) held.set(id, target);
     else put(watch, id, target);

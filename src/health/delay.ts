@@ -15,7 +15,8 @@
  *   L4  Missing probe results change nothing: an endpoint that was out does not become unknown,
  *       which would be better than out.
  *   L5  While something is forced no failure counts, since a machine in maintenance is switched
- *       off. An endpoint that was out before stays out, unless it is forced up.
+ *       off. An endpoint that was out before stays out, unless it is forced up. The same holds
+ *       while an endpoint is starting.
  */
 import { endpointFlags } from "../layout/table.ts";
 import type { HealthStatus } from "./types.ts";
@@ -54,12 +55,13 @@ export function delayVerdict(
 ): { readonly verdict: EndpointVerdict; readonly delays: EndpointDelays } {
   const delays: { -readonly [way in keyof EndpointDelays]: Delay } = {};
   const judged: Partial<Record<keyof EndpointDelays, EndpointVerdict["v4"]>> = {};
+  const isExcused = forced !== null || verdict.phase === "starting";
   let isSame = true;
   for (const way of delayWays) {
     const status = statusOf(verdict, way);
     if (status === null) continue;
     const old = forced === "up" ? undefined : before[way];
-    const next = nextDelay(old, status, rule, forced !== null, now, verdict.returnedAt);
+    const next = nextDelay(old, status, rule, isExcused, now, verdict.returnedAt);
     if (next !== undefined) delays[way] = next;
     isSame &&= next === before[way];
     judged[way] = delayedStatus(next, status);

@@ -94,6 +94,8 @@ export interface EndpointVerdict {
   readonly lingers?: number;
   /** By place, all of them; not given: it is the same for all regions. */
   readonly downFor?: Readonly<Record<string, PlaceDown>>;
+  /** It is being added or removed by its source, so it is not missed; not given: it is in service. */
+  readonly phase?: "starting" | "leaving";
   /** Why it is not up: the reason of the first target that is not; "" if all are. */
   readonly reason: string;
   /** The forced state that decides instead of the probes; null if they do. */

@@ -114,7 +114,9 @@ export const consulFields = z
     taggedAddress: consulName(
       "Use this tagged address, such as `wan`, with its `_ipv4` and `_ipv6` forms. Instances without it are left out.",
     ).optional(),
-    onlyPassing: flag("Also drain instances with a check in the state `warning`.").default(false),
+    onlyPassing: flag(
+      "Instances with a check in the state `warning` are not ready either.",
+    ).default(false),
     staleMaxSecs: seconds(
       0,
       3600,

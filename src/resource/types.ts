@@ -102,6 +102,8 @@ export interface Endpoint extends ProbeChoice {
   readonly active?: Period;
   /** It takes no new clients. */
   readonly drain?: boolean;
+  /** Why its source drains it (src/discovery/phases.ts). */
+  readonly phase?: "leaving" | "failing";
 }
 
 export interface Pool extends ProbeChoice {

@@ -48,6 +48,8 @@ export interface EndpointFact {
   readonly lingers?: number;
   /** By place: endpointFlags in which it is down there, though it serves others. Not given: nowhere. */
   readonly downFor?: Readonly<Record<string, { readonly families: number }>>;
+  /** It is being added or removed by its source, so it is not missed. */
+  readonly phase?: "starting" | "leaving";
   /** What an operator has decided instead of the probes. */
   readonly forced: { readonly state: string } | null;
 }
@@ -151,7 +153,7 @@ export function strengthOf(
     return { ramp, answers };
   });
   const shares = divideWeights(group.endpoints, index, undivided);
-  const weights = weightsOf(group, index, shares, serves[ways.up]!, relief);
+  const weights = weightsOf(group, index, facts, shares, serves[ways.up]!, relief);
   const totals = { ...weights, nextStepAt, ...outlookOf(group, index, facts, clock) };
   const absent = absentOf(group, index, facts, shares);
   return { shares, serves, partlyDown, steady, ...totals, ...(absent && { absent }) };
@@ -161,6 +163,7 @@ export function strengthOf(
 function weightsOf(
   group: Group,
   index: EndpointIndex,
+  facts: readonly EndpointFact[],
   shares: readonly MemberShare[],
   up: number,
   relief: Uint8Array | null,
@@ -170,8 +173,9 @@ function weightsOf(
     const { endpoint, parent } = index.endpoints[at]!;
     if (parent !== undefined) return;
     const own = Math.max(1, endpoint.weight);
-    allWeight += own;
-    if ((servedFlags(shares[i]!) & up) === 0) return;
+    const isUp = (servedFlags(shares[i]!) & up) !== 0;
+    if (isUp || facts[at]!.phase === undefined) allWeight += own;
+    if (!isUp) return;
     upWeight += own;
     weight += own * shares[i]!.ramp;
     fullWeight += own * (relief?.[at] ?? RAMP_STEPS);
@@ -230,6 +234,7 @@ function outlookOf(
     const { status, returnMs = slowStartMs } = fact;
     // A new endpoint from outside is no trouble, nor is one of a family that this server cannot probe.
     if (status === "unknown" && index.endpoints[endpoint]!.endpoint.from) continue;
+    if (fact.phase === "starting") continue;
     troubled ||= (status !== "up" && status !== "draining" && !isDivided(fact)) || fact.suspect;
     leaving ||= fact.leaving !== undefined;
     recoveredBy = Math.max(recoveredBy, rampEndsAt(fact.recoveredAt, now, returnMs));

@@ -73,7 +73,7 @@ test("a pool follows a service in Consul", { skip: skipWithout("consul") }, asyn
     await seen.has("web.main");
     assert.deepEqual(seen.targets.get("web.main")!.labels, { pop: "iad", weight: "7" });
     await consul.api("PUT", "agent/service/maintenance/web?enable=true");
-    await seen.until(() => seen.targets.get("web.main")!.drain);
+    await seen.until(() => seen.targets.get("web.main")!.phase);
     await consul.api("PUT", "agent/service/deregister/web");
     await seen.has();
     const elsewhere = record(

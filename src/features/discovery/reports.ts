@@ -75,7 +75,7 @@ function sourceStatus(view: View, source: DiscoverySource, pools: string[]): Sou
   const { state } = view;
   const key = lookupKey(source.lookup);
   const found = view.found(key) ?? { targets: new Map() };
-  const { endpoints, leftOut } = membersOf(
+  const { endpoints, leftOut, idle } = membersOf(
     source,
     allowedPart(found, state.allowAddresses),
     state.pops,
@@ -95,8 +95,8 @@ function sourceStatus(view: View, source: DiscoverySource, pools: string[]): Sou
     ],
     targets: size,
     held: view.known(key)?.state.hold?.held ?? 0,
-    draining: endpoints.filter(({ drain }) => drain).length,
-    leftOut: size - endpoints.length + Math.max(0, ...cuts.map(({ count }) => count)),
+    draining: idle + endpoints.filter(({ drain }) => drain).length,
+    leftOut: size - idle - endpoints.length + Math.max(0, ...cuts.map(({ count }) => count)),
   };
 }
 

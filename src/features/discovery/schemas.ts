@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The documents of the API about sources and lookups. */
 import * as z from "zod";
+import { phases } from "../../discovery/types.ts";
 
 const text = z.string();
 const count = z.number().int().nonnegative();
@@ -47,6 +48,7 @@ export const lookupShape = z.looseObject({
         port: count.optional(),
         drain: z.boolean().optional(),
         labels: z.array(z.looseObject({ name: text, value: text })),
+        phase: z.enum(phases).optional().describe("Not given: ready."),
       }),
     )
     .describe("As they were reported, before addresses are filtered."),

@@ -155,16 +155,18 @@ function writtenOf({ isPending: _pending, endpoints, ...pool }: Pool): Pool {
 /** A drain needs no signature: those that a source has dropped get no clients, if others stay. */
 function withDrainsOf(present: Pool, kept: Pool): Pool {
   const listed = new Set(present.endpoints.flatMap(({ id, drain }) => (drain ? [] : id)));
+  const phases = new Map(present.endpoints.map(({ id, phase }) => [id, phase]));
   const isFromSource = ({ from }: Endpoint): boolean => from !== undefined && "source" in from;
   const staying = kept.endpoints.filter(({ id }) => listed.has(id));
   const isReplaced = (one: Endpoint): boolean =>
     staying.length > 0 &&
     (["v4", "v6"] as const).every((family) => !one[family] || staying.some((by) => by[family]));
-  const endpoints = kept.endpoints.map((one) => {
+  const endpoints = kept.endpoints.map((one): Endpoint => {
     const isGone = !listed.has(one.id) && isReplaced(one);
-    if (!isFromSource(one) || isGone === (one.drain === true)) return one;
-    const { drain: _drain, ...rest } = one;
-    return isGone ? { ...rest, drain: true } : rest;
+    const phase = isGone ? (phases.get(one.id) ?? "leaving") : undefined;
+    if (!isFromSource(one) || phase === one.phase) return one;
+    const { drain: _drain, phase: _phase, ...rest } = one;
+    return phase ? { ...rest, drain: true, phase } : rest;
   });
   return { ...kept, endpoints };
 }

@@ -96,7 +96,7 @@ function cleaned(given: Target, wanted: readonly string[]): Target | null {
     ...(v6 && { v6 }),
     ...(name && { host: nameToText(lowerName(name)) }),
     ...(Number.isInteger(port) && port > 0 && port <= 65_535 && { port }),
-    ...(given.drain && { drain: true }),
+    ...(given.phase && { phase: given.phase, drain: true }),
     ...(labels.length > 0 && { labels: Object.fromEntries(labels) }),
   };
 }

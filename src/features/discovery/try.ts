@@ -39,10 +39,11 @@ export async function trySource(config: string, id: string): Promise<Tried | Ref
   if (failure !== null) return { error: `source ${id} fails: ${failure}` };
   const targets = new Map(put.map((one) => [one.id, one]));
   const allowed = allowedPart({ targets }, state.allowAddresses);
-  const { endpoints, leftOut } = membersOf(source, allowed, state.pops);
+  const { endpoints, leftOut, idle } = membersOf(source, allowed, state.pops);
   const refused = (allowed.refusals ?? []).map((one) => `${one}, and not in allowAddresses`);
+  const unready = idle === 0 ? [] : `targets that are starting or gone: ${idle}`;
   return {
     endpoints: endpoints.toSorted((a, b) => byCode(a.id, b.id)),
-    warnings: [facts?.warning ?? [], refused, leftOut].flat(),
+    warnings: [facts?.warning ?? [], refused, leftOut, unready].flat(),
   };
 }

@@ -65,7 +65,7 @@ test("P2: what has not changed stays the same object", () => {
 test("a name is looked up in turn, and a repeated address is one endpoint", () => {
   const [one] = targets(1);
   const list = listOf([
-    { ...one!, id: "old", drain: true },
+    { ...one!, id: "old", phase: "leaving" },
     one!,
     { id: "lb", host: "lb.example." },
   ]);

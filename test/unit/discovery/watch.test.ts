@@ -89,3 +89,16 @@ test("a hold ends by probes or by time, but an empty list keeps what works", () 
   reviewHold(empty, RULES, () => "down", 100_000);
   assert.equal(empty.targets.size, 0);
 });
+
+test("a target that is not ready is failing only if it has been ready at that address", () => {
+  const [ready] = some(1);
+  const unready = { ...ready!, phase: "starting" } as const;
+  const after = (...steps: Target[]) =>
+    steps
+      .reduce((watch, one) => list(createWatch(watch), [one]), createWatch(null))
+      .targets.get("t0")!.phase;
+  assert.equal(after(unready, unready), "starting");
+  assert.equal(after(ready!, unready, unready), "failing");
+  assert.equal(after(ready!, { ...unready, v4: "192.0.2.2" }), "starting");
+  assert.equal(after(ready!, { ...unready, phase: "leaving" }, unready), "starting");
+});

@@ -83,7 +83,7 @@ function placeOf({ Node, Service }: Instance, tag: string) {
 
 function stateOf({ Node, Service, Checks }: Instance, lookup: ConsulLookup, hasWeights: boolean) {
   const troubles = Checks.map((check) => check.Status).filter((status) => status !== "passing");
-  // Maintenance is a critical check.
+  // Maintenance is a critical check. An instance that has been ready becomes `failing` by its history.
   const isOut = troubles.some((status) => lookup.onlyPassing || status !== "warning");
   const { Passing = 1, Warning = 1 } = Service.Weights ?? {};
   const builtIn = {
@@ -98,7 +98,7 @@ function stateOf({ Node, Service, Checks }: Instance, lookup: ConsulLookup, hasW
     labelsOfTags(Service.Tags),
     builtIn,
   );
-  return { ...(isOut && { drain: true as const }), ...labels };
+  return { ...(isOut && { phase: "starting" as const }), ...labels };
 }
 
 /** Tags such as `pop=fra`. */

@@ -4,7 +4,7 @@
  * changed object, not on the number of targets.
  */
 import { sameValue } from "../../../../base/same-value.ts";
-import type { Target } from "../../../../discovery/types.ts";
+import { phases, type Target } from "../../../../discovery/types.ts";
 import type { Mapping } from "../shapes.ts";
 import { joinLocations, pickLabels } from "../targets.ts";
 import { type Mention, type Mentions, OWNERS, type Owner } from "./objects.ts";
@@ -88,7 +88,7 @@ export function createMerger(labelNames: readonly string[]): Merger {
 
 /**
  * Mentions disagree while slices are updated one by one, or when a Pod has taken the name of one that
- * ends. The ready ones count, in an order that does not depend on that of the events.
+ * ends. Those in the most useful phase count, in an order that does not depend on that of the events.
  */
 function targetOf(
   id: string,
@@ -97,14 +97,14 @@ function targetOf(
 ): Target | null {
   if (objects === undefined) return null;
   const all = [...objects.keys()].sort().flatMap((key) => objects.get(key)!);
-  const ready = all.filter((mention) => mention.isReady);
-  const counted = ready.length > 0 ? ready : all;
+  const phase = phases.find((one) => all.some((mention) => mention.phase === one))!;
+  const counted = all.filter((mention) => mention.phase === phase);
   const first = counted[0]!;
   return {
     id,
     ...joinLocations(counted.map((mention) => mention.location)),
     ...(first.port !== undefined && { port: first.port }),
-    ...(ready.length === 0 && { drain: true as const }),
+    ...(phase !== "ready" && { phase }),
     ...labelsOf(first),
   };
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The kinds of objects that are followed in Kubernetes, and what is kept of each. */
 import * as z from "zod";
+import type { Phase } from "../../../../discovery/types.ts";
 import type { KubernetesLookup } from "../../../../resource/listings.ts";
 import { listOf, type Mapping } from "../shapes.ts";
 import {
@@ -24,7 +25,7 @@ export interface Mention {
   readonly id: string;
   readonly location: Location;
   readonly port: number | undefined;
-  readonly isReady: boolean;
+  readonly phase: Phase;
   readonly labels: Mapping | undefined;
   /** By `namespace/name`. */
   readonly owners: Readonly<Partial<Record<Owner, string>>>;
@@ -89,8 +90,7 @@ function mentionsOfSlice(slice: Slice, lookup: KubernetesLookup): Mentions | nul
       id: pod ? idOf(pod, podNamespace, lookup) : locationText(location),
       location,
       port,
-      // `serving` stays true while a Pod ends, and `ready` does with publishNotReadyAddresses.
-      isReady: (conditions?.ready ?? conditions?.serving ?? true) && !conditions?.terminating,
+      phase: phaseOfPod(conditions),
       labels: pickLabels(lookup.labels, known, labels, annotations).labels,
       owners: {
         ...(pod && { pod: `${podNamespace}/${pod}` }),
@@ -101,6 +101,13 @@ function mentionsOfSlice(slice: Slice, lookup: KubernetesLookup): Mentions | nul
   });
   if (mentions.length === slice.endpoints.length) return { mentions };
   return { mentions, warning: `${subject} has endpoints without a valid address` };
+}
+
+/** `serving` stays true while a Pod ends, and `ready` does with publishNotReadyAddresses. */
+function phaseOfPod(conditions: Slice["endpoints"][number]["conditions"]): Phase {
+  const { ready, serving, terminating } = conditions ?? {};
+  if (terminating) return (serving ?? true) ? "leaving" : "gone";
+  return (ready ?? serving ?? true) ? "ready" : "starting";
 }
 
 const serviceFields = z.object({
@@ -143,14 +150,16 @@ function mentionsOfService({ metadata, spec, status }: Service, lookup: Kubernet
   const isDualStack = all.length === 2 && all.some(({ v4 }) => v4) && all.some(({ v6 }) => v6);
   const prefixed = prefixedLabels(lookup.labels, "service:", labels, annotations);
   const known = { namespace, service: name };
-  const mentions = (isDualStack ? [joinLocations(all)!] : all).map((location) => ({
-    id: `${idOf(name, namespace, lookup)}.${locationText(location)}`,
-    location,
-    port,
-    isReady: !deletionTimestamp,
-    labels: pickLabels(lookup.labels, known, prefixed, labels, annotations).labels,
-    owners: {},
-  }));
+  const mentions = (isDualStack ? [joinLocations(all)!] : all).map(
+    (location): Mention => ({
+      id: `${idOf(name, namespace, lookup)}.${locationText(location)}`,
+      location,
+      port,
+      phase: deletionTimestamp ? "leaving" : "ready",
+      labels: pickLabels(lookup.labels, known, prefixed, labels, annotations).labels,
+      owners: {},
+    }),
+  );
   return { mentions };
 }
 

@@ -97,7 +97,7 @@ function createReport(merger: Merger, sink: Sink, wake: () => void) {
         lingering.delete(id);
         if (!sameValue(before, target)) put.push(target);
       } else if (before === undefined || lingering.has(id)) continue;
-      else if (before.drain) removed.push(id);
+      else if (before.phase) removed.push(id);
       else lingering.set(id, nowMs + LINGER_MS);
     }
     clearTimeout(timer);

@@ -19,13 +19,13 @@ const instance = (service: object, statuses: readonly string[] = [], node = {}) 
 });
 const read = (list: unknown, more = {}) => readInstances(list, consulLookup("", more));
 
-test("critical instances are drained, and those with a warning have their other weight", () => {
+test("critical instances are not ready, and those with a warning have their other weight", () => {
   const states = [["passing"], ["passing", "warning"], ["warning", "critical"], ["maintenance"]];
   const list = states.map((checks) => instance({ Weights: { Passing: 10, Warning: 2 } }, checks));
   const shown = (more: object) =>
-    read(list, more).targets.map((one) => one.drain ?? one.labels!["weight"]);
-  assert.deepEqual(shown({}), ["10", "2", true, true]);
-  assert.deepEqual(shown({ onlyPassing: true }), ["10", true, true, true]);
+    read(list, more).targets.map((one) => one.phase ?? one.labels!["weight"]);
+  assert.deepEqual(shown({}), ["10", "2", "starting", "starting"]);
+  assert.deepEqual(shown({ onlyPassing: true }), ["10", "starting", "starting", "starting"]);
 });
 
 test("labels come from meta, tags and the node; the default weight of Consul is none", () => {

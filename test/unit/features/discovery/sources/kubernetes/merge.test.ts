@@ -28,7 +28,7 @@ test("the slices of both families make one target, which goes with the last of t
 test("a Pod that is ready wins over the ending one of the same name", () => {
   const { set } = world();
   const conditions = { ready: false, serving: true, terminating: true };
-  assert.equal(set("s1", { a: { addresses: ["192.0.2.1"], conditions } })["a"]!.drain, true);
+  assert.equal(set("s1", { a: { addresses: ["192.0.2.1"], conditions } })["a"]!.phase, "leaving");
   assert.deepEqual(set("s2", { a: "192.0.2.2" }), { a: { id: "a", v4: "192.0.2.2", port: 8080 } });
 });
 

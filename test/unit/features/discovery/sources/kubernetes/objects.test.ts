@@ -24,12 +24,13 @@ function ofService(ingress: readonly object[], type = "LoadBalancer") {
   return keep(fields.parse({ metadata, spec: { type }, status: { loadBalancer: { ingress } } }))!;
 }
 
-test("an endpoint is ready unless it says otherwise, or ends", () => {
-  const isReady = (conditions: object) =>
-    ofSlice(slice("s", { a: { addresses: ["192.0.2.1"], conditions } })).mentions[0]!.isReady;
-  assert.deepEqual([{}, { ready: true, serving: false }].map(isReady), [true, true]);
-  const out = [{ ready: false }, { serving: false }, { ready: true, terminating: true }];
-  assert.deepEqual(out.map(isReady), [false, false, false]);
+test("the conditions of an endpoint give its phase", () => {
+  const phaseOf = (conditions: object) =>
+    ofSlice(slice("s", { a: { addresses: ["192.0.2.1"], conditions } })).mentions[0]!.phase;
+  assert.deepEqual([{}, { ready: true, serving: false }].map(phaseOf), ["ready", "ready"]);
+  assert.deepEqual([{ ready: false }, { serving: false }].map(phaseOf), ["starting", "starting"]);
+  const ending = [true, false].map((serving) => ({ ready: true, serving, terminating: true }));
+  assert.deepEqual(ending.map(phaseOf), ["leaving", "gone"]);
 });
 
 test("a slice gives ids, names, the named port and labels", () => {

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The life cycle of endpoints from a source, from its list to the plans. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { START_MS } from "../../../src/control/starts.ts";
+import { expandPools } from "../../../src/discovery/pools.ts";
+import type { Phase, Target } from "../../../src/discovery/types.ts";
+import { planStates } from "../../../src/layout/plan.ts";
+import { createCore } from "../../../src/reconcile/core.ts";
+import { createFolder, desiredState, drive } from "../../support/control.ts";
+import { finder, listOf } from "../../support/discovery.ts";
+
+const FAR = "endpoints: { far: { pop: iad, v4: 198.51.100.1 } }";
+const config = (pool: string) => `
+pops:
+  fra: { latitude: 50, longitude: 8 }
+  iad: { latitude: 39, longitude: -77 }
+probes:
+  web: { kind: tcp, port: 80, rise: 1, fall: 1, intervalMs: 60000 }
+sources:
+  eu: { file: eu.json, pop: fra }
+pools:
+  web: { discover: eu, probes: [web], ${pool} }
+  spare: { endpoints: { spare: { pop: iad, v4: 198.51.100.2 } } }
+maps:
+  world: { country: country.mmdb, granularity: country, default: EU }
+policies:
+  www: { map: world, pools: [web, spare], order: nearest }
+zones:
+  example.org: { file: example.org.zone, steer: { www: www } }
+`;
+
+function open(t: TestContext, pool: string) {
+  const written = desiredState(createFolder(t).folder, config(pool));
+  const core = createCore();
+  let now = 0;
+  /** The probes of all but these Pods pass. */
+  const probe = (down: readonly number[] = [], afterMs = 1000): void => {
+    now += afterMs;
+    const outcomes = [...core.probed.values()].map(({ key, address }) => {
+      const passed = !down.some((n) => address === `192.0.2.${n}`);
+      return { key, at: now, passed, rttMs: 1, reason: "" };
+    });
+    drive(core, { kind: "probe-reported", now, outcomes });
+    drive(core, { kind: "tick", now });
+  };
+  const list = (pods: Readonly<Record<number, Phase>>, down: readonly number[] = []): void => {
+    const all = Object.entries(pods).map(
+      ([id, phase]): Target => ({ id, v4: `192.0.2.${id}`, ...(phase !== "ready" && { phase }) }),
+    );
+    const state = expandPools(written, finder({ eu: listOf(all) }));
+    drive(core, { kind: "configured", now, state, tableInForce: false });
+    probe(down);
+  };
+  const row = () => {
+    const { rows, structure } = core.policies.get("www")!;
+    return rows[structure.regions.findIndex(({ name }) => name !== "NA/US")]!;
+  };
+  /** The endpoints that European clients get. */
+  const served = (): string => {
+    const { groups, strengths, endpoints } = core.planned;
+    const all = row().entries.flatMap(({ group }) =>
+      groups[group]!.endpoints.filter((_, i) => strengths[group]!.shares[i]!.answers !== 0),
+    );
+    return all.map((at) => endpoints.endpoints[at]!.endpoint.id.replace("eu:", "")).join(" ");
+  };
+  return { core, list, probe, served, row };
+}
+
+test("start-is-no-outage: a machine that is listed before it listens replaces the last one", (t) => {
+  for (const delay of [0, 600]) {
+    const { list, probe, served, row } = open(t, `${FAR}, failbackDelaySecs: ${delay}`);
+    list({ 1: "ready" });
+    list({ 1: "ready", 2: "ready" }, [2]);
+    assert.deepEqual([served(), row().state], ["1", planStates.NORMAL]);
+    probe();
+    list({ 1: "leaving", 2: "ready" });
+    assert.deepEqual([served(), row().state], ["2", planStates.NORMAL]);
+    probe([2]);
+    probe();
+    assert.match(served(), /far/, "a later failure is an outage");
+  }
+});
+
+test("start-is-bounded: minUpRatio misses neither new nor leaving machines, but failed ones", (t) => {
+  const { list, probe, served } = open(t, "minUpRatio: 0.5");
+  list({ 1: "ready" });
+  list({ 1: "ready", 2: "starting", 3: "starting" }, [2, 3]);
+  assert.equal(served(), "1");
+  list({ 1: "ready", 2: "ready", 3: "ready" }, [2, 3]);
+  assert.equal(served(), "1");
+  probe([2, 3], START_MS);
+  assert.equal(served(), "spare");
+  list({ 1: "ready", 2: "leaving", 3: "leaving" });
+  assert.equal(served(), "1");
+  list({ 1: "ready", 2: "failing", 3: "failing" });
+  assert.equal(served(), "spare");
+});
+
+test("outage-is-no-start: restarts in turn keep the clients, a failed POP gets them back slowly", (t) => {
+  const { list, served } = open(t, FAR);
+  list({ 1: "ready", 2: "ready" });
+  list({ 1: "failing", 2: "ready" }, [1]);
+  list({ 1: "ready", 2: "ready" });
+  list({ 1: "ready", 2: "failing" }, [2]);
+  assert.equal(served(), "1");
+  list({ 1: "failing", 2: "failing" });
+  assert.equal(served(), "far");
+  list({ 1: "ready", 2: "failing" });
+  list({ 1: "ready", 2: "ready" });
+  assert.equal(served(), "1 2 far");
+});
+
+test("starting and gone targets have no endpoint, and a failing one is down", (t) => {
+  const { core, list } = open(t, "minUpRatio: 0");
+  list({ 1: "starting", 2: "ready", 3: "failing", 4: "leaving", 5: "gone" });
+  assert.deepEqual(
+    core.endpoints.endpoints.map(({ id }, i) => `${id} ${core.verdicts[i]!.status}`),
+    ["spare/spare up", "web/eu:2 up", "web/eu:3 down", "web/eu:4 draining"],
+  );
+});
