@@ -4,16 +4,18 @@
  *
  * Invariants
  *   W1  A failure removes no target.
- *   W2  A list that falls below a part of its recent size removes no target. If it got there in
- *       steps, the targets of the earlier steps come back. New targets count meanwhile.
+ *   W2  A list that falls below a part of its recent size removes no target. New targets count
+ *       meanwhile, and targets that were removed before stay removed.
  *   W3  A hold keeps at most as many targets as there were before it.
  *   W4  Only targets that give an endpoint count. A list that has lost its labels, or has private
  *       addresses all at once, is as good as empty.
+ *   W5  A target that was announced as leaving is never held, and the list has not shrunk by it.
+ *   W6  A list of new targets that work is a replacement, and ends the hold. A truncated one has old ones.
  */
 import { sameValue } from "../base/same-value.ts";
 import type { DiscoverySource } from "../resource/types-sources.ts";
 import type { Known, LookupState } from "./lookups.ts";
-import { withHistory } from "./phases.ts";
+import { isInService, withHistory } from "./phases.ts";
 import type { LookupFacts, Target } from "./types.ts";
 
 /** What a source has said since its last report. */
@@ -35,15 +37,13 @@ export interface Watch {
   readonly targets: Map<string, Target>;
   /** In the order in which they went missing: what the source says of each; null: nothing. */
   readonly held: Map<string, Target | null>;
-  /** Ids of the targets that give no endpoint by `guard`. */
+  /** Ids of the targets that are not in service, or give no endpoint by `guard`. */
   readonly useless: Set<string>;
   guard: Guard | null;
   /** Ids that may differ from the store. */
   readonly changed: Set<string>;
   /** Sizes of the list in the window, each larger than all later ones. */
   peaks: { readonly atMs: number; readonly size: number }[];
-  /** Targets that were removed in the window, the latest last. */
-  readonly removed: Map<string, { readonly atMs: number; readonly target: Target }>;
   /** The source has reported. Until then everything is from the store. */
   hasReported: boolean;
 }
@@ -70,7 +70,6 @@ export function createWatch(known: Known | null): Watch {
     guard: null,
     changed: new Set(known?.targets.keys()),
     peaks: [],
-    removed: new Map(),
     hasReported: false,
   };
 }
@@ -86,19 +85,22 @@ export function takeReport(
   if (guard !== watch.guard) {
     watch.guard = guard;
     watch.useless.clear();
-    for (const one of targets.values())
-      if (guard?.isUsable(one) === false) watch.useless.add(one.id);
+    for (const one of targets.values()) if (!counts(watch, one)) watch.useless.add(one.id);
   }
-  const before = state.hold?.before ?? peakOf(watch, nowMs);
+  const peak = state.hold?.before ?? peakOf(watch, nowMs);
+  let announced = 0;
   const wasHolding = held.size > 0;
   for (const given of report.put) {
     const { id } = given;
     const old = targets.get(id);
     const target = { ...withHistory(given, old), sinceMs: old?.sinceMs ?? nowMs };
-    watch.removed.delete(id);
-    if (isUsed(watch, id) && guard?.isUsable(target) === false) held.set(id, target);
+    const wasUsed = isUsed(watch, id);
+    if (wasUsed && !isInService(target)) announced += 1;
+    if (wasUsed && isInService(target) && !counts(watch, target)) held.set(id, target);
     else put(watch, id, target);
   }
+  const before = peak - announced;
+  watch.peaks = watch.peaks.map(({ atMs, size }) => ({ atMs, size: size - announced }));
   const listed = report.isWhole ? new Set(report.put.map(({ id }) => id)) : null;
   for (const id of listed ? targets.keys().filter((one) => !listed.has(one)) : report.removed) {
     if (isUsed(watch, id)) held.set(id, null);
@@ -111,8 +113,10 @@ export function takeReport(
   watch.hasReported = true;
   // Which targets an earlier server has held is known only with the first whole list.
   if (report.isWhole || wasHolding || held.size > 0) judge(watch, before, guard?.ratio ?? 0, nowMs);
-  if (guard === null) watch.removed.clear();
 }
+
+const counts = ({ guard }: Watch, target: Target): boolean =>
+  isInService(target) && guard?.isUsable(target) !== false;
 
 const isUsed = ({ targets, useless }: Watch, id: string): boolean =>
   targets.has(id) && !useless.has(id);
@@ -127,7 +131,7 @@ function put(watch: Watch, id: string, target: Target | null): void {
   watch.changed.add(id);
   if (target === null) targets.delete(id);
   else targets.set(id, target);
-  if (target !== null && watch.guard?.isUsable(target) === false) useless.add(id);
+  if (target !== null && !counts(watch, target)) useless.add(id);
   else useless.delete(id);
 }
 
@@ -144,26 +148,13 @@ function peakOf(watch: Watch, nowMs: number): number {
 }
 
 function judge(watch: Watch, before: number, ratio: number, nowMs: number): void {
-  const { targets, held, removed, state } = watch;
+  const { held, state } = watch;
   const listed = sizeOf(watch) - held.size;
-  for (const [id, { atMs }] of removed) {
-    if (atMs > nowMs - WINDOW_MS && removed.size <= before) break;
-    removed.delete(id);
-  }
   if (held.size === 0 || listed >= ratio * before) {
-    for (const id of held.keys()) removed.set(id, { atMs: nowMs, target: targets.get(id)! });
     release(watch, [...held.keys()]);
     watch.state = { ...state, hold: undefined };
     return;
   }
-  for (const [id, { target }] of [...removed].reverse()) {
-    if (sizeOf(watch) >= before) break;
-    if (watch.guard?.isUsable(target) === false) continue;
-    const present = targets.get(id) ?? null;
-    put(watch, id, target);
-    held.set(id, present);
-  }
-  removed.clear();
   if (sizeOf(watch) > before) release(watch, [...held.keys()].slice(before - sizeOf(watch)));
   const hold = { sinceMs: nowMs, ...state.hold, before, listed, held: held.size };
   watch.state = { ...state, hold };
@@ -184,7 +175,8 @@ export function reviewHold(watch: Watch, rules: HoldRules, probed: Probed, nowMs
   const held = [...watch.held.keys()];
   const isOver = failure === undefined && nowMs >= hold.sinceMs + rules.holdSecs * 1000;
   let gone: readonly string[] = [];
-  if (hold.isAccepted || rules.holdBelowRatio === 0) gone = held;
+  if (hold.isAccepted || rules.holdBelowRatio === 0 || isReplaced(watch, hold.sinceMs, probed))
+    gone = held;
   else if (isOver) gone = held.filter((id) => hold.listed > 0 || probed(id) !== "up");
   else if (watch.targets.keys().some((id) => probed(id) === "up")) {
     gone = held.filter((id) => probed(id) === "down");
@@ -194,4 +186,15 @@ export function reviewHold(watch: Watch, rules: HoldRules, probed: Probed, nowMs
   watch.state = { ...watch.state, hold: size === 0 ? undefined : { ...hold, held: size } };
   if (size === 0) watch.peaks = [];
   return gone.length > 0;
+}
+
+/** W6. `heldSinceMs`: when the hold began. */
+function isReplaced(watch: Watch, heldSinceMs: number, probed: Probed): boolean {
+  const { targets, held } = watch;
+  const sinceOf = (id: string): number => targets.get(id)!.sinceMs ?? 0;
+  const oldUntilMs = held
+    .keys()
+    .reduce((last, id) => Math.max(last, sinceOf(id)), heldSinceMs - WINDOW_MS);
+  const listed = [...targets.keys().filter((id) => isUsed(watch, id) && !held.has(id))];
+  return listed.every((id) => sinceOf(id) > oldUntilMs) && listed.some((id) => probed(id) === "up");
 }

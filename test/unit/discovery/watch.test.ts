@@ -34,7 +34,7 @@ test("W1: a failure removes nothing, and keeps its first time", () => {
   );
 });
 
-test("W2: quick steps are taken back, and slow ones are believed", () => {
+test("W2: quick steps are held without reviving a target, and slow ones are believed", () => {
   const [quick, slow] = [ten(), ten()];
   for (let size = 9; size > 0; size -= 1) {
     list(quick, some(size), 10 - size);
@@ -42,7 +42,7 @@ test("W2: quick steps are taken back, and slow ones are believed", () => {
   }
   assert.deepEqual(
     [quick.targets.size, quick.state.hold],
-    [10, { sinceMs: 8, before: 10, listed: 1, held: 9 }],
+    [3, { sinceMs: 8, before: 10, listed: 1, held: 2 }],
   );
   assert.deepEqual([slow.targets.size, slow.state.hold], [1, undefined]);
   assert.deepEqual([list(quick, some(3), 20).targets.size, quick.state.hold], [3, undefined]);
@@ -101,4 +101,28 @@ test("a target that is not ready is failing only if it has been ready at that ad
   assert.equal(after(ready!, unready, unready), "failing");
   assert.equal(after(ready!, { ...unready, v4: "192.0.2.2" }), "starting");
   assert.equal(after(ready!, { ...unready, phase: "leaving" }, unready), "starting");
+});
+
+test("W5: targets that were announced as leaving go at once", () => {
+  const leaving = some(8, 2).map((one): Target => ({ ...one, phase: "leaving" }));
+  const watch = list(list(ten(), [...some(2), ...leaving]), some(2));
+  assert.deepEqual([watch.targets.size, watch.state.hold], [2, undefined]);
+  assert.equal(list(watch, some(1)).state.hold, undefined);
+  assert.equal(list(watch, []).targets.size, 1);
+});
+
+test("W6: a few new targets replace many old ones as soon as they work", () => {
+  const starting = some(2, 50).map((one): Target => ({ ...one, phase: "starting" }));
+  const watch = list(ten(), starting, 5);
+  assert.equal(
+    reviewHold(watch, RULES, () => "up", 6),
+    false,
+  );
+  list(watch, some(2, 50), 7);
+  assert.equal(
+    reviewHold(watch, RULES, (id) => (watch.held.has(id) ? "up" : "down"), 8),
+    false,
+  );
+  reviewHold(watch, RULES, () => "up", 9);
+  assert.deepEqual([[...watch.targets.keys()], watch.state.hold], [["t50", "t51"], undefined]);
 });
