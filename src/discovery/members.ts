@@ -29,6 +29,16 @@ export function memberId(source: string, target: string): string {
   return `${plainId(source)}:${safe}-${hash.toString(36)}`;
 }
 
+/** A target without the label of `identity` keeps its own id. */
+export function endpointIdOf({ id, identity }: DiscoverySource, target: Target): string {
+  const { v4, v6, host, labels = {} } = target;
+  const own =
+    identity === "address"
+      ? (v4 ?? v6 ?? host?.slice(0, -1))
+      : identity && entryOf(labels, identity);
+  return memberId(id, own || target.id);
+}
+
 const made = new WeakMap<DiscoverySource, WeakMap<Target, Endpoint | string>>();
 
 /** An unchanged target gives the same object. */
@@ -76,7 +86,7 @@ function memberOf(source: DiscoverySource, target: Target): Endpoint | string {
   }
   const phase = phaseOf(target);
   return {
-    id: memberId(source.id, target.id),
+    id: endpointIdOf(source, target),
     pop,
     v4: target.v4 ?? null,
     v6: target.v6 ?? null,

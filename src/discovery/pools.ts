@@ -97,18 +97,21 @@ function withDiscovered(pool: Pool, { pops, sources = [] }: Rules, find: FindLoo
     const records = pool.popRecords?.find(({ pop }) => pop === member.pop)?.records;
     return records === undefined ? member : { ...member, records };
   };
-  const added = withoutRepeats(pool.endpoints, members.sort(byId)).map(withRecords);
+  const added = withoutRepeats(
+    pool.endpoints,
+    members.sort((a, b) => byId(a, b) || byCode(placeOf(a), placeOf(b))),
+  ).map(withRecords);
   return { ...pool, endpoints: [...pool.endpoints, ...added].sort(byId) };
 }
 
 /**
  * A machine that is listed twice, as with two ports, is one endpoint. A written one counts first,
- * then one that takes clients: a new process may have the address of one that is ending.
+ * then one that takes clients: a new process may have the address or the identity of one that is ending.
  */
 function withoutRepeats(written: readonly Endpoint[], members: readonly Endpoint[]): Endpoint[] {
   const taken = new Set<string | null | undefined>();
-  const isFirst = ({ v4, v6, host }: Endpoint): boolean => {
-    const places = [v4, v6, host].filter(Boolean);
+  const isFirst = ({ id, v4, v6, host }: Endpoint): boolean => {
+    const places = [`id ${id}`, v4, v6, host].filter(Boolean);
     if (places.some((place) => taken.has(place))) return false;
     for (const place of places) taken.add(place);
     return true;
@@ -128,5 +131,9 @@ function reusing(before: readonly Endpoint[], next: readonly Endpoint[]): readon
     return sameValue(before[at], one) ? before[at]! : one;
   });
 }
+
+/** Orders targets of one identity alike on all servers. */
+const placeOf = ({ v4, v6, host, probePort }: Endpoint): string =>
+  `${v4} ${v6} ${host} ${probePort}`;
 
 const byId = (a: Endpoint, b: Endpoint): number => byCode(a.id, b.id);

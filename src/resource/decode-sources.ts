@@ -53,13 +53,14 @@ export function decodeSource(
   // Its shape is wrong, which is reported already.
   if (fields[kind] === undefined) return null;
   const { pop = null, weight, capacity, labels, pops, probeTargetPort = kind === "srv" } = fields;
-  const { holdBelowRatio, holdSecs } = fields;
-  const names = [...new Set(Object.values(labels))].sort();
+  const { holdBelowRatio, holdSecs, identity } = fields;
+  const ofIdentity = identity === undefined || identity === "address" ? [] : [identity];
+  const names = [...new Set([...Object.values(labels), ...ofIdentity])].sort();
   const written = canonicalText([kind, valueAt(raw, [...path, kind]), names]);
   const key = `${id} ${(mixHash(hashText(NAME_HASH_ROOT, written)) >>> 0).toString(16)}`;
   const lookup = { ...listingOf(id, fields, names, context), key };
   const rules = { pop, weight, capacity, labels, pops, probeTargetPort, holdBelowRatio, holdSecs };
-  return { id, lookup, ...rules };
+  return { id, lookup, ...rules, ...(identity && { identity }) };
 }
 
 export function readAllowed({

@@ -46,6 +46,10 @@ export const sourceFields = z
       })
       .meta({ description: "Names of the labels that describe a target." })
       .prefault({}),
+    identity: text({
+      max: 317,
+      doc: "What identifies an endpoint, so that it keeps its clients and forced states under a new name: `address`, or a label such as `node`. If not given, the name that the source has for it.",
+    }).optional(),
     pops: z.record(z.string(), reference("POP.")).default({}).meta({
       description: "POPs by the value of the label, such as `eu-central-1a: fra`.",
       "x-type": "ids by text",

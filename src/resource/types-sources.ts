@@ -15,6 +15,8 @@ export interface DiscoverySource {
   readonly capacity: number;
   /** Names of the labels that give these values. */
   readonly labels: Readonly<Record<"pop" | "weight" | "capacity", string>>;
+  /** `address`, or the label that gives the ids of endpoints; not given: they have those of the targets. */
+  readonly identity?: string;
   /** POPs by the value of the label. Other values are ids of POPs themselves. */
   readonly pops: Readonly<Record<string, string>>;
   /** Probes go to the port of each target. */

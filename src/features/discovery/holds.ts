@@ -4,7 +4,7 @@
 import { sameValue } from "../../base/same-value.ts";
 import { isAllowed } from "../../discovery/addresses.ts";
 import { lookupKey } from "../../discovery/lookups.ts";
-import { hasMember, memberId } from "../../discovery/members.ts";
+import { endpointIdOf, hasMember } from "../../discovery/members.ts";
 import type { Target } from "../../discovery/types.ts";
 import { type Guard, type Probed, reviewHold, type Watch } from "../../discovery/watch.ts";
 import type { Host } from "../../host/service.ts";
@@ -55,7 +55,7 @@ export function createHolds({ loop: { core }, now }: Pick<Host, "loop" | "now">)
       const [before, down] = [downs.get(watch), new Map<string, number>()];
       downs.set(watch, down);
       if (watch.state.hold === undefined) return false;
-      const found = probedIn(core, source.id);
+      const found = probedIn(core, source, watch);
       const lasting: Probed = (id) => {
         const status = found(id);
         if (status !== "down") return status;
@@ -68,11 +68,15 @@ export function createHolds({ loop: { core }, now }: Pick<Host, "loop" | "now">)
 }
 
 /** Up in one pool is up. A pool without probes knows nothing against a target, so there it is up too. */
-function probedIn({ desired, endpoints, byProbes }: CoreView, source: string): Probed {
-  const pools = desired.pools.filter(({ discover }) => discover?.includes(source));
+function probedIn(
+  { desired, endpoints, byProbes }: CoreView,
+  source: DiscoverySource,
+  watch: Watch,
+): Probed {
+  const pools = desired.pools.filter(({ discover }) => discover?.includes(source.id));
   return (id) => {
     const statuses = pools.flatMap((pool) => {
-      const at = endpoints.at.get(`${pool.id}/${memberId(source, id)}`);
+      const at = endpoints.at.get(`${pool.id}/${endpointIdOf(source, watch.targets.get(id)!)}`);
       return at === undefined ? [] : [byProbes[at]?.status];
     });
     if (statuses.some((one) => one === "up" || one === "degraded")) return "up";

@@ -109,3 +109,20 @@ test("limits leave out the newest endpoints of the largest source", () => {
   }
   assert.equal(createLimiter()(expanded, { variantsMax: 99 }).state, expanded);
 });
+
+test("an identity gives the ids of endpoints, and belongs to the target that is ready", () => {
+  const found = listOf([
+    { id: "a", v4: "192.0.2.1", labels: { node: "n1" }, phase: "leaving" },
+    { id: "b", v4: "192.0.2.2", labels: { node: "n1" } },
+    { id: "c", v4: "192.0.2.3" },
+  ]);
+  const shown = (identity: string) => {
+    const state = expandPools(
+      stateOf({ sources: { eu: { ...eu, identity } } }),
+      finder({ eu: found }),
+    );
+    return state.pools[0]!.endpoints.map(({ id, v4 }) => `${id} ${v4!.at(-1)}`);
+  };
+  assert.deepEqual(shown("node"), ["eu:c 3", "eu:n1 2"]);
+  assert.deepEqual(shown("address"), ["eu:192.0.2.1 1", "eu:192.0.2.2 2", "eu:192.0.2.3 3"]);
+});
