@@ -26,7 +26,7 @@ export function expandHosts(pool: Pool, find: FindLookup, isSent: IsSent = () =>
   const endpoints = pool.endpoints.flatMap((written) => {
     const name = nameOf(written, pool, isSent);
     if (name === null) return [written];
-    const found = find({ kind: "host", name, steady: true });
+    const found = find({ kind: "host", name, isEndpoint: true });
     const addresses = addressesOf(found);
     if (addresses.length === 0) return [{ ...written, unresolved: whyNone(found) }];
     const whole =

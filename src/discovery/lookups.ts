@@ -7,8 +7,9 @@ const SOURCE = "source ";
 /** Equal on all servers. It has no control characters. */
 export function lookupKey(lookup: Lookup): string {
   if (lookup.kind !== "host") return SOURCE + lookup.key;
-  const { name, subnet, steady } = lookup;
-  return `host ${name}${subnet === undefined ? "" : ` ${subnet}`}${steady ? " steady" : ""}`;
+  const { name, subnet, isEndpoint } = lookup;
+  // Keys are stored, so the last word stays as version 0.3 wrote it.
+  return `host ${name}${subnet === undefined ? "" : ` ${subnet}`}${isEndpoint ? " steady" : ""}`;
 }
 
 /** The id of the source in a key; null for a host name. */

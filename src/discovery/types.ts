@@ -14,8 +14,8 @@ export interface HostLookup {
   readonly name: string;
   /** The client subnet to ask with; not given: none. */
   readonly subnet?: string;
-  /** Addresses of a name that rotates them stay for a while after they were last seen. */
-  readonly steady?: true;
+  /** Of an endpoint, not of an ALIAS. There are few of these, so each change is reported at once. */
+  readonly isEndpoint?: true;
 }
 
 /** Plain data. Equal lookups are made once, whoever wants them. */

@@ -13,7 +13,7 @@ import { deciders, type World } from "./world.ts";
 
 /** With the two that always stay, no change is so large that the servers hold it back. */
 const LISTED_MAX = 5;
-/** Servers follow a name at most twice a minute, and take a `host` that moves again as rotating. */
+/** Servers follow a name only a few times a minute. */
 const MOVES_MAX = { host: 1, alias: 2 };
 /** With their answers: elsewhere, static, steered. */
 const ALIAS_TARGETS = [

@@ -19,7 +19,7 @@ type Kind = keyof typeof NAMES;
 const KINDS = Object.keys(NAMES) as Kind[];
 
 const SHARED_CLIENTS = Array.from({ length: 16 }, (_, i) => `10.1.${i}.0`);
-/** A minute until a failed name is asked again, and one for which it may count as rotating. */
+/** A failed name is asked again after up to a minute. */
 const NAME_PATIENCE_MS = 5 * PATIENCE_MS;
 
 function trueAddresses({ listed, moving }: OutsideModel, kind: Kind): string[] {

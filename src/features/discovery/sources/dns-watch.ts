@@ -84,13 +84,14 @@ export interface Round {
   readonly timing: readonly Records[];
 }
 
-/** Asks by `round` until `signal` ends it, and reports what differs. */
+/** Asks by `round` until `signal` ends it, and reports what differs. Changes are `changeMs` apart. */
 export function watchDns(
   world: DnsWorld,
   { resolvers, last }: SourceContext,
   sink: Sink,
   signal: AbortSignal,
   round: (resolve: Resolve) => Promise<Round>,
+  changeMs = CHANGE_MS,
 ): void {
   let reported = last ? textOf([...last.targets.values()]) : null;
   /** Null: the sink has to be told, also of equal targets. */
@@ -105,7 +106,9 @@ export function watchDns(
     if (targets === null) return 0;
     const [text, factsText] = [textOf(targets), JSON.stringify(facts)];
     if (reported !== null && text !== reported) {
-      if (world.now() < changedAt + CHANGE_MS) return changedAt + CHANGE_MS - world.now();
+      const leftMs = changedAt + changeMs - world.now();
+      // Clients that get nothing do not wait.
+      if (leftMs > 0 && reported !== textOf([])) return leftMs;
       changedAt = world.now();
     }
     const hasRecovered = failure === null && failures > 0;

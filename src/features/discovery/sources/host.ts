@@ -11,7 +11,7 @@ import { addressFromText, addressText } from "../../../base/address.ts";
 import type { HostLookup, LookupFacts, Source, Target } from "../../../discovery/types.ts";
 import { Type } from "../../../dns/iana.ts";
 import type { ClientSubnet } from "../../../dns/message.ts";
-import type { Answered } from "../../../net/resolver.ts";
+import type { Answered, Resolve } from "../../../net/resolver.ts";
 import {
   believe,
   type DnsWorld,
@@ -22,7 +22,6 @@ import {
   recordsFrom,
   watchDns,
 } from "./dns-watch.ts";
-import { createRotation, type Rotation, steady } from "./rotation.ts";
 
 /** Of one family; an answer over TCP can have thousands. */
 export const ADDRESSES_MAX = 64;
@@ -30,8 +29,6 @@ export const ADDRESSES_MAX = 64;
 interface Family {
   readonly key: "v4" | "v6";
   readonly records: Records;
-  /** Null: each answer is followed. */
-  readonly rotation: Rotation | null;
   addresses: readonly string[];
   /** Null: the last question was answered. */
   failure: string | null;
@@ -43,12 +40,11 @@ export function createHostSource(world: DnsWorld): Source<HostLookup> {
     const { last } = context;
     const families = (["v4", "v6"] as const).map((key): Family => {
       const addresses = [...(last?.targets.values() ?? [])].flatMap((one) => one[key] ?? []).sort();
-      const rotation = lookup.steady === true ? createRotation(addresses, world.now()) : null;
-      return { key, records: recordsFrom(last), rotation, addresses, failure: null, scope: 0 };
+      return { key, records: recordsFrom(last), addresses, failure: null, scope: 0 };
     });
     const subnet = subnetOf(lookup.subnet);
     let facts: LookupFacts = last ?? {};
-    watchDns(world, context, sink, signal, async (resolve) => {
+    const ask = async (resolve: Resolve): Promise<Round> => {
       const answers = await Promise.all(
         [Type.A, Type.AAAA].map((type) => resolve({ name: lookup.name, type, subnet, signal })),
       );
@@ -56,7 +52,8 @@ export function createHostSource(world: DnsWorld): Source<HostLookup> {
       const round = roundOf(families, subnet !== undefined, facts);
       facts = round.facts;
       return round;
-    });
+    };
+    watchDns(world, context, sink, signal, ask, lookup.isEndpoint ? 0 : undefined);
   };
 }
 
@@ -66,8 +63,7 @@ function take(family: Family, received: Answered | string, now: number): void {
   const answer = believe(family.records, received, now);
   family.failure = typeof answer === "string" ? answer : null;
   if (typeof answer === "string") return;
-  const all = [...new Set(answer.rdatas.map(addressText))].sort().slice(0, ADDRESSES_MAX);
-  family.addresses = family.rotation === null ? all : steady(family.rotation, all, now);
+  family.addresses = [...new Set(answer.rdatas.map(addressText))].sort().slice(0, ADDRESSES_MAX);
   family.scope = answer.scope;
 }
 

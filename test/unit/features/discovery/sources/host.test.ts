@@ -117,15 +117,22 @@ test("a huge answer is cut, whatever its order", async () => {
   assert.deepEqual([seen.targets!.length, seen.reports], [ADDRESSES_MAX, [0]]);
 });
 
-test("a steady lookup of a rotating name changes far less often than a plain one", async () => {
-  let next = 0;
-  const rotating: Script = ({ type }) =>
-    answered(type === Type.A ? [1, 2].map(() => `198.18.0.${next++ % 250}`) : [], 60);
-  const [plain, steady] = [await watch(rotating), await watch(rotating, null, { steady: true })];
-  await plain.pass(60 * MINUTE);
-  await steady.pass(60 * MINUTE);
-  assert.ok(
-    steady.reports.length * 4 < plain.reports.length,
-    `${steady.reports.length} of ${plain.reports.length}`,
-  );
+test("an endpoint has the addresses of the last answer, however often they change", async () => {
+  let current = V4;
+  const script: Script = ({ type }) => answered(type === Type.A ? [current] : [], 20);
+  const seen = await watch(script, null, { isEndpoint: true });
+  for (current of [OTHER, V4, OTHER, V4]) {
+    await seen.pass(16_000);
+    assert.deepEqual(seen.ids(), [current]);
+  }
+});
+
+test("addresses return at once after an empty answer", async () => {
+  const seen = await watch(by(answered([V4], 1), answered([], 1)));
+  seen.script = () => answered([], 1);
+  await seen.pass(10_000);
+  assert.deepEqual(seen.ids(), []);
+  seen.script = by(answered([V4], 1), answered([], 1));
+  await seen.pass(10_000);
+  assert.deepEqual(seen.ids(), [V4]);
 });
