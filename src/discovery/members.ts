@@ -76,7 +76,8 @@ function memberOf(source: DiscoverySource, target: Target): Endpoint | string {
   const place = label(labels.pop);
   const pop = place === undefined ? source.pop : (entryOf(pops, place) ?? place);
   if (pop === null) return `it has no label ${labels.pop}, and the source has no pop`;
-  const weight = numberOf(label(labels.weight), source.weight);
+  const usual = Math.min(WEIGHT_MAX, source.weight * (target.weightFactor ?? 1));
+  const weight = numberOf(label(labels.weight), usual);
   if (!Number.isInteger(weight) || weight > WEIGHT_MAX) {
     return `the weight ${shown(label(labels.weight)!)} is no integer from 0 to ${WEIGHT_MAX}`;
   }

@@ -34,6 +34,8 @@ export interface Target {
   /** Instead of addresses: a name that has to be looked up in turn. Absolute, in lower case. */
   readonly host?: string;
   readonly port?: number;
+  /** Without a label for its weight, it has this multiple of the weight of its source. */
+  readonly weightFactor?: number;
   /** Not given: ready. */
   readonly phase?: Exclude<Phase, "ready">;
   /** Stored with every `phase`, for servers of version 0.3. The server sets it, not the source. */

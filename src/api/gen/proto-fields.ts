@@ -168,7 +168,7 @@ export const protoFields: Readonly<Record<string, readonly string[]>> = {
   ListZoneSteeredNamesRequest: "zone limit cursor find".split(" "),
   ListZonesRequest: "limit cursor steeredMax".split(" "),
   Lookup: "key kind status since reason changedAt lookedUpBy warnings isAnswered targets".split(" "),
-  LookupTargets: "id v4 v6 host port drain labels phase".split(" "),
+  LookupTargets: "id v4 v6 host port drain labels phase weightFactor".split(" "),
   LookupTargetsLabels: "name value".split(" "),
   NotifyZoneRequest: "zone".split(" "),
   ParseResourceRequest: "yaml".split(" "),

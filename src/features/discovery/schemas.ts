@@ -48,6 +48,7 @@ export const lookupShape = z.looseObject({
         port: count.optional(),
         drain: z.boolean().optional(),
         labels: z.array(z.looseObject({ name: text, value: text })),
+        weightFactor: count.optional().describe("Multiple of the weight of the source."),
         phase: z.enum(phases).optional().describe("Not given: ready."),
       }),
     )

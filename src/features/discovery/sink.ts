@@ -83,7 +83,7 @@ export function createCollector(lookup: Lookup, onChange: () => void): Collector
 
 /** In its canonical form, without anything else that the object has; null if it is of no use. */
 function cleaned(given: Target, wanted: readonly string[]): Target | null {
-  const { id, port = 0 } = given;
+  const { id, port = 0, weightFactor = 1 } = given;
   const [v4, v6] = [canonical(given.v4, 4), canonical(given.v6, 16)];
   const name = given.host === undefined || v4 || v6 ? null : nameFromText(given.host);
   if (id === "" || id.length > ID_SIZE_MAX || !(v4 || v6 || name)) return null;
@@ -96,6 +96,9 @@ function cleaned(given: Target, wanted: readonly string[]): Target | null {
     ...(v6 && { v6 }),
     ...(name && { host: nameToText(lowerName(name)) }),
     ...(Number.isInteger(port) && port > 0 && port <= 65_535 && { port }),
+    ...(Number.isInteger(weightFactor) &&
+      weightFactor >= 0 &&
+      weightFactor !== 1 && { weightFactor }),
     ...(given.phase && { phase: given.phase, drain: true }),
     ...(labels.length > 0 && { labels: Object.fromEntries(labels) }),
   };

@@ -43,22 +43,35 @@ export function readInstances(value: unknown, lookup: ConsulLookup): Instances {
   if (!Array.isArray(value)) throw new Error("the reply is not a list of instances");
   checkCount(value.length);
   const all = shaped(instances, value);
-  // Consul's default of 1 would be next to nothing beside endpoints with ours.
-  const hasWeights = all.some(
-    ({ Service: { Weights } }) => Weights && (Weights.Passing !== 1 || Weights.Warning !== 1),
-  );
+  const scale = scaleOf(all);
   const targets: Target[] = [];
   const left: string[] = [];
   for (const one of all) {
     const id = `${one.Service.ID}.${one.Node.Node}`;
     const place = placeOf(one, lookup.taggedAddress);
     if (place === null) left.push(id);
-    else targets.push({ id, ...place, ...stateOf(one, lookup, hasWeights) });
+    else targets.push({ id, ...place, ...stateOf(one, lookup, scale) });
   }
   if (left.length === 0) return { count: all.length, targets };
   const wanted = lookup.taggedAddress === "" ? "valid" : lookup.taggedAddress;
   const warning = `instances without a ${wanted} address are left out: ${left.length}, such as ${quoted(left[0]!)}`;
   return { count: all.length, targets, warning };
+}
+
+type Scale = "none" | "relative" | "absolute";
+
+/** Weights from this one on are meant on our scale, whatever other instances have. */
+const ABSOLUTE_FROM = 100;
+
+/** Consul's default of 1 would be next to nothing beside endpoints with ours, so it stands for ours. */
+function scaleOf(all: readonly Instance[]): Scale {
+  const set = all.flatMap(({ Service: { Weights } }) =>
+    Weights && (Weights.Passing !== 1 || Weights.Warning !== 1) ? Weights.Passing : [],
+  );
+  if (set.length === 0) return "none";
+  return set.length < all.length && set.every((one) => one < ABSOLUTE_FROM)
+    ? "relative"
+    : "absolute";
 }
 
 function placeOf({ Node, Service }: Instance, tag: string) {
@@ -81,15 +94,16 @@ function placeOf({ Node, Service }: Instance, tag: string) {
   return location && { ...location, ...(port > 0 && port <= 65_535 && { port }) };
 }
 
-function stateOf({ Node, Service, Checks }: Instance, lookup: ConsulLookup, hasWeights: boolean) {
+function stateOf({ Node, Service, Checks }: Instance, lookup: ConsulLookup, scale: Scale) {
   const troubles = Checks.map((check) => check.Status).filter((status) => status !== "passing");
   // Maintenance is a critical check. An instance that has been ready becomes `failing` by its history.
   const isOut = troubles.some((status) => lookup.onlyPassing || status !== "warning");
   const { Passing = 1, Warning = 1 } = Service.Weights ?? {};
+  const weight = troubles.length > 0 && !isOut ? Warning : Passing;
   const builtIn = {
     node: Node.Node,
     datacenter: Node.Datacenter,
-    weight: hasWeights ? (troubles.length > 0 && !isOut ? Warning : Passing) : undefined,
+    weight: scale === "absolute" ? weight : undefined,
   };
   const labels = pickLabels(
     lookup.labels,
@@ -98,7 +112,12 @@ function stateOf({ Node, Service, Checks }: Instance, lookup: ConsulLookup, hasW
     labelsOfTags(Service.Tags),
     builtIn,
   );
-  return { ...(isOut && { phase: "starting" as const }), ...labels };
+  const isRelative = scale === "relative" && lookup.labels.includes("weight");
+  return {
+    ...(isRelative && { weightFactor: weight }),
+    ...(isOut && { phase: "starting" as const }),
+    ...labels,
+  };
 }
 
 /** Tags such as `pop=fra`. */

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { membersOf } from "../../../../../src/discovery/members.ts";
 import { readInstances } from "../../../../../src/features/discovery/sources/consul-instances.ts";
+import { listOf, stateOf } from "../../../../support/discovery.ts";
 import { consulLookup } from "../../../../support/sources.ts";
 
 const NODE = { Node: "n", Address: "10.0.0.1", Datacenter: "eu", Meta: { rack: "r1" } };
@@ -66,4 +68,19 @@ test("a tagged address is that of the service or of its node, and never the usua
 test("a reply of another shape is an error", () => {
   assert.throws(() => read(null), /not a list/);
   assert.throws(() => read([instance({ ID: 5 })]), { message: "[0].Service.ID: expected a text" });
+});
+
+test("beside instances with Consul's default, small weights are multiples of that of the source", () => {
+  const { sources, pops } = stateOf();
+  const weightsOf = (...weights: number[]) => {
+    const list = weights.map((Passing, i) =>
+      instance({ ID: `i${i}`, Weights: { Passing, Warning: 1 } }),
+    );
+    return membersOf(sources![0]!, listOf(read(list).targets), pops).endpoints.map(
+      ({ weight }) => weight,
+    );
+  };
+  assert.deepEqual(weightsOf(1, 1, 2), [100, 100, 200]);
+  assert.deepEqual(weightsOf(10, 20), [10, 20]);
+  assert.deepEqual(weightsOf(1, 100), [1, 100]);
 });
