@@ -55,7 +55,7 @@ discovery:
   enabled: false
   # Empty: that of the release. ["*"]: all.
   namespaces: []
-  # Add pods or nodes for labels that begin with `pod:` or `node:`.
+  # Add pods or nodes for labels that begin with `pod:` or `node:`, and nodes, ingresses or gateways for those roles.
   read: [endpointslices, services]
   serviceAccountAnnotations: {}
 

@@ -110,6 +110,13 @@ export function decodeKubernetes(
   if (service + selector === "") {
     add(context, "CONFIG_KEY_MISSING", [], "service or selector is missing");
   }
+  const { name } = fields;
+  const isNamed = role === "ingress" || role === "gateway";
+  if (isNamed && name === undefined) {
+    add(context, "CONFIG_KEY_MISSING", ["role"], `name is missing: that of the ${role}`);
+  } else if (!isNamed && name !== undefined) {
+    add(context, "CONFIG_KEYS_EXCLUSIVE", ["name"], `name has no use with the role ${role}`);
+  }
   if (fields.context !== undefined && fields.kubeconfig === undefined) {
     add(context, "CONFIG_KEY_MISSING", ["context"], "context is given without kubeconfig");
   }
@@ -119,6 +126,7 @@ export function decodeKubernetes(
     context: fields.context ?? "",
     stateFolder: context.learnedFolder,
     role,
+    ...(name && { name }),
     namespace,
     service,
     selector,

@@ -39,7 +39,9 @@ export interface KubernetesLookup extends Common {
   readonly context: string;
   /** Of this server. A kubeconfig in it may not run a program. */
   readonly stateFolder: string;
-  readonly role: "endpoints" | "loadBalancers";
+  readonly role: "endpoints" | "nodes" | "loadBalancers" | "ingress" | "gateway";
+  /** Of the Ingress or Gateway, with `namespace/` before it if that is another one. */
+  readonly name?: string;
   /** `*`: all. Not given: that of the context or the service account. */
   readonly namespace: string;
   readonly service: string;

@@ -61,9 +61,14 @@ export const kubernetesFields = z
       doc: "Context in `kubeconfig`; its current context if not given.",
     }).optional(),
     role: oneOf(
-      ["endpoints", "loadBalancers"],
-      "`endpoints`: the Pods behind Services, from EndpointSlices. `loadBalancers`: the addresses or host names of Services of the type LoadBalancer.",
+      ["endpoints", "nodes", "loadBalancers", "ingress", "gateway"],
+      "`endpoints`: the Pods behind Services, from EndpointSlices. `nodes`: the external addresses of their Nodes. `loadBalancers`: the addresses or host names of Services of the type LoadBalancer. `ingress`, `gateway`: those of the object `name`, which leads to the Services.",
     ).default("endpoints"),
+    name: word(
+      /^(?:[a-z0-9][a-z0-9-]{0,62}\/)?[a-z0-9][a-z0-9.-]{0,252}$/,
+      "write NAME or NAMESPACE/NAME, in lower case",
+      "Name of the Ingress or Gateway, or `NAMESPACE/NAME`. Only for these roles.",
+    ).optional(),
     namespace: word(
       /^(?:\*|[a-z0-9][a-z0-9-]{0,62})$/,
       `${KUBERNETES_NAME}, or "*" for all`,

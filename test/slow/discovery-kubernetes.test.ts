@@ -6,6 +6,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { parseAllDocuments } from "yaml";
 import { watchKubernetes } from "../../src/features/discovery/sources/kubernetes/source.ts";
+import { until } from "../support/daemon.ts";
 import { skipEtcd, startEtcd } from "../support/etcd.ts";
 import { noHelm, render } from "../support/helm.ts";
 import { skipWithout, startKubernetes, steerTo } from "../support/orchestrators.ts";
@@ -244,11 +245,93 @@ test("pools follow Services in two clusters", { skip }, async (t) => {
     await answers("pods", [1, 4, 51]);
   });
 
+  await t.test("Nodes and balancers follow the Pods behind them", (t) => tryRoles(t, us));
   await t.test("pages, a credential plugin, and a server of another authority", (t) =>
     tryMany(t, us, eu),
   );
   await t.test("the roles of the Helm chart are enough", { skip: noHelm }, (t) => tryChart(t, eu));
 });
+
+/** Gateways are custom resources. */
+async function defineGateways({ api }: Kubernetes): Promise<void> {
+  const group = "gateway.networking.k8s.io";
+  const schema = {
+    openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true },
+  };
+  await api("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
+    metadata: {
+      name: `gateways.${group}`,
+      annotations: { "api-approved.kubernetes.io": "unapproved, a test" },
+    },
+    spec: {
+      ...{ group, scope: "Namespaced", names: { plural: "gateways", kind: "Gateway" } },
+      versions: [{ name: "v1", served: true, storage: true, schema }],
+    },
+  });
+  const gateway = {
+    ...{ apiVersion: `${group}/v1`, kind: "Gateway", metadata: { name: "gw" } },
+    status: { addresses: [{ value: "192.0.2.73" }, { type: "NamedAddress", value: "static" }] },
+  };
+  const path = `/apis/${group}/v1/namespaces/default/gateways`;
+  await until("Gateways are defined", () => api("POST", path, gateway).then(() => true));
+}
+
+async function tryRoles(t: TestContext, cluster: Kubernetes): Promise<void> {
+  const { api } = cluster;
+  const balance = async (path: string, name: string, spec: object, ip: string) => {
+    await api("POST", path, { metadata: { name }, spec });
+    await api("PATCH", `${path}/${name}/status`, {
+      status: { loadBalancer: { ingress: [{ ip }] } },
+    });
+  };
+  await balance(
+    `${CORE}/services`,
+    "cache",
+    { type: "LoadBalancer", ports: [{ port: 80 }] },
+    "192.0.2.71",
+  );
+  const defaultBackend = { service: { name: "cache", port: { number: 80 } } };
+  await balance(
+    "/apis/networking.k8s.io/v1/namespaces/edge/ingresses",
+    "in",
+    { defaultBackend },
+    "192.0.2.72",
+  );
+  await defineGateways(cluster);
+  await api("POST", "/api/v1/nodes", { metadata: { name: "n1" } });
+  const pod = (conditions: object) =>
+    put(cluster, "s1", { a: { addresses: ["192.0.2.51"], nodeName: "n1", conditions } });
+  await pod({ ready: true });
+  const kubeconfig = newFolder(t)("config", kubeconfigText(clusterOf(cluster), { token: "admin" }));
+  const roles = [
+    { role: "nodes" },
+    { role: "loadBalancers" },
+    { role: "ingress", name: "in" },
+    { role: "gateway", name: "default/gw" },
+  ] as const;
+  const all = roles.map((more) =>
+    record(t, watchKubernetes, kubernetesLookup({ kubeconfig, ...more })),
+  );
+  await all[0]!.until(() => all[0]!.warning === "Node n1 has no external address");
+  const addresses = [
+    { type: "InternalIP", address: "10.0.0.1" },
+    { type: "ExternalIP", address: "192.0.2.70" },
+  ];
+  await api("PATCH", "/api/v1/nodes/n1/status", { status: { addresses } });
+  const are = async (...phases: readonly (string | undefined)[]) => {
+    for (const [i, seen] of all.entries()) {
+      const shown = () => [...seen.targets.values()].map(({ v4, phase }) => [v4, phase]).join();
+      await seen.until(() => shown() === [`192.0.2.${70 + i}`, phases[i]].join());
+    }
+  };
+  await are();
+  await pod({ ready: false });
+  await are("starting", "failing", "failing", "failing");
+  await pod({ ready: false, serving: true, terminating: true });
+  await are("leaving", "leaving", "leaving", "leaving");
+  await pod({ ready: true });
+  await are();
+}
 
 async function tryMany(t: TestContext, cluster: Kubernetes, other: Kubernetes): Promise<void> {
   for (let i = 0; i < 260; i += 1)
@@ -275,7 +358,7 @@ async function tryMany(t: TestContext, cluster: Kubernetes, other: Kubernetes): 
 
 async function tryChart(t: TestContext, cluster: Kubernetes): Promise<void> {
   assert.doesNotMatch(render({}).yaml, /kind: (ServiceAccount|Role)|Token: true/);
-  const read = ["endpointslices", "services", "pods", "nodes"];
+  const read = ["endpointslices", "services", "pods", "nodes", "ingresses", "gateways"];
   const file = newFolder(t);
   for (const namespace of ["edge", "*"]) {
     const { yaml } = render({ discovery: { enabled: true, namespaces: [namespace], read } });
@@ -295,6 +378,8 @@ async function tryChart(t: TestContext, cluster: Kubernetes): Promise<void> {
     const labels = ["pod:w", "node:size", "service:x"];
     const seen = record(t, watchKubernetes, kubernetesLookup({ kubeconfig, namespace, labels }));
     await seen.has(...["a", "d"].map((pod) => (namespace === "*" ? `${pod}.edge` : pod)));
+    const ingress = { kubeconfig, namespace, role: "ingress", name: "none" } as const;
+    await record(t, watchKubernetes, kubernetesLookup(ingress)).has();
     for (const path of paths) await cluster.api("DELETE", path);
   }
 }

@@ -3,16 +3,16 @@
 {{- if .enabled }}
 {{- $name := include "azimuth.name" $ }}
 {{- $isGlobal := has "*" .namespaces }}
-{{- $core := without .read "endpointslices" "nodes" }}
+{{- $groups := dict "endpointslices" "discovery.k8s.io" "ingresses" "networking.k8s.io" "gateways" "gateway.networking.k8s.io" }}
 {{- $roles := list }}
 {{- if $isGlobal }}
-{{- $roles = append $roles (dict "slices" (has "endpointslices" .read) "core" (without .read "endpointslices")) }}
+{{- $roles = append $roles (dict "read" .read) }}
 {{- else }}
 {{- range $namespace := .namespaces | default (list $.Release.Namespace) }}
-{{- $roles = append $roles (dict "namespace" $namespace "slices" (has "endpointslices" $.Values.discovery.read) "core" $core) }}
+{{- $roles = append $roles (dict "namespace" $namespace "read" (without $.Values.discovery.read "nodes")) }}
 {{- end }}
 {{- if has "nodes" .read }}
-{{- $roles = append $roles (dict "core" (list "nodes")) }}
+{{- $roles = append $roles (dict "read" (list "nodes")) }}
 {{- end }}
 {{- end }}
 apiVersion: v1
@@ -37,11 +37,8 @@ metadata:
   {{- end }}
   labels: {{- include "azimuth.labels" $ | nindent 4 }}
 rules:
-  {{- if .slices }}
-  - { apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch] }
-  {{- end }}
-  {{- with .core }}
-  - { apiGroups: [""], resources: {{ toJson . }}, verbs: [list, watch] }
+  {{- range .read }}
+  - { apiGroups: [{{ get $groups . | quote }}], resources: [{{ . }}], verbs: [list, watch] }
   {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

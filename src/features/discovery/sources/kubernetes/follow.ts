@@ -47,6 +47,8 @@ export interface Collection<T extends ApiObject, Kept> {
   readonly resource: string;
   readonly group: string;
   readonly hasNamespace: boolean;
+  /** Not given: that of the lookup. */
+  readonly namespace?: string;
   readonly selectors: { readonly labelSelector?: string; readonly fieldSelector?: string };
   readonly onlyMetadata?: true;
   readonly fields: z.ZodType<T>;
@@ -58,8 +60,8 @@ export interface Collection<T extends ApiObject, Kept> {
 export interface Follower<Kept> {
   onList(objects: ReadonlyMap<string, Kept>): void;
   onChange(key: string, object: Kept | null): void;
-  /** Null when a watch has begun. */
-  onProblem(reason: string | null): void;
+  /** Null when a watch has begun. `isForbidden`: a right is missing. */
+  onProblem(reason: string | null, isForbidden?: boolean): void;
 }
 
 export interface Cluster {
@@ -67,6 +69,8 @@ export interface Cluster {
   readonly access: AccessKeeper;
   readonly signal: AbortSignal;
 }
+
+const FORBIDDEN = "Kubernetes refuses (403)";
 
 class ExpiredError extends Error {}
 
@@ -131,7 +135,7 @@ export function follow<T extends ApiObject, Kept>(
   };
   const fail = (reason: string): void => {
     version = "";
-    follower.onProblem(reason);
+    follower.onProblem(reason, reason.startsWith(FORBIDDEN));
   };
   void repeat(step, fail, cluster.signal);
 }
@@ -197,7 +201,7 @@ async function ask<R>(
 ): Promise<R> {
   const { resource, group, hasNamespace, selectors, onlyMetadata } = collection;
   const { server, token, tls, namespace: usual } = await access.get();
-  const namespace = hasNamespace ? lookup.namespace || usual : "*";
+  const namespace = hasNamespace ? collection.namespace || lookup.namespace || usual : "*";
   const url = new URL(server);
   const api = group === "" ? "api/v1" : `apis/${group}/v1`;
   const scope = namespace === "*" ? "" : `namespaces/${encodeURIComponent(namespace)}/`;
@@ -228,7 +232,7 @@ async function ask<R>(
     const message = messageOf(await readRefusal(response));
     if (statusCode === 403) {
       const user = quoted(/User "([^"]+)"/.exec(message)?.[1] ?? "the user");
-      throw new Error(`Kubernetes refuses (403): ${user} needs the right to ${right}`);
+      throw new Error(`${FORBIDDEN}: ${user} needs the right to ${right}`);
     }
     const words = message === "" ? "" : `: ${quoted(message)}`;
     const text = `Kubernetes answered with status ${statusCode} when asked to ${right}${words}`;

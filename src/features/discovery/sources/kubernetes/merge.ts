@@ -109,7 +109,7 @@ function targetOf(
   };
 }
 
-function setOrDelete<T>(map: Map<string, T>, key: string, value: T | undefined): void {
+export function setOrDelete<T>(map: Map<string, T>, key: string, value: T | undefined): void {
   if (value === undefined) map.delete(key);
   else map.set(key, value);
 }

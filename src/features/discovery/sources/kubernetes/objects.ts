@@ -4,17 +4,10 @@ import * as z from "zod";
 import type { Phase } from "../../../../discovery/types.ts";
 import type { KubernetesLookup } from "../../../../resource/listings.ts";
 import { listOf, type Mapping } from "../shapes.ts";
-import {
-  joinLocations,
-  type Location,
-  locationOf,
-  locationText,
-  pickLabels,
-  prefixedLabels,
-} from "../targets.ts";
+import { type Location, locationOf, locationText, pickLabels, prefixedLabels } from "../targets.ts";
 import { type ApiObject, type Collection, metadataFields } from "./follow.ts";
 
-const SERVICE_NAME = "kubernetes.io/service-name";
+export const SERVICE_NAME = "kubernetes.io/service-name";
 
 /** The kinds whose labels and annotations a target can have, as `pod:example.org/weight`. */
 export const OWNERS = ["pod", "node", "service"] as const;
@@ -38,8 +31,8 @@ export interface Mentions {
 }
 
 const flag = z.boolean().nullish();
-const text = z.string().nullish();
-const ports = listOf(z.object({ name: text, port: z.int().min(0).max(65_535).nullish() }));
+export const text = z.string().nullish();
+export const ports = listOf(z.object({ name: text, port: z.int().min(0).max(65_535).nullish() }));
 
 const sliceFields = z.object({
   metadata: metadataFields,
@@ -104,63 +97,14 @@ function mentionsOfSlice(slice: Slice, lookup: KubernetesLookup): Mentions | nul
 }
 
 /** `serving` stays true while a Pod ends, and `ready` does with publishNotReadyAddresses. */
-function phaseOfPod(conditions: Slice["endpoints"][number]["conditions"]): Phase {
+export function phaseOfPod(conditions: Slice["endpoints"][number]["conditions"]): Phase {
   const { ready, serving, terminating } = conditions ?? {};
   if (terminating) return (serving ?? true) ? "leaving" : "gone";
   return (ready ?? serving ?? true) ? "ready" : "starting";
 }
 
-const serviceFields = z.object({
-  metadata: metadataFields,
-  spec: z.object({ type: text, ports }),
-  status: z
-    .object({
-      loadBalancer: z.object({ ingress: listOf(z.object({ ip: text, hostname: text })) }).nullish(),
-    })
-    .nullish(),
-});
-type Service = z.infer<typeof serviceFields>;
-
-function serviceSelectors({ service, selector }: KubernetesLookup) {
+export function serviceSelectors({ service, selector }: KubernetesLookup) {
   return { labelSelector: selector, fieldSelector: service && `metadata.name=${service}` };
-}
-
-export function balancersOf(lookup: KubernetesLookup): Collection<Service, Mentions> {
-  return {
-    resource: "services",
-    group: "",
-    hasNamespace: true,
-    selectors: serviceSelectors(lookup),
-    fields: serviceFields,
-    keep: (service) => mentionsOfService(service, lookup),
-  };
-}
-
-function mentionsOfService({ metadata, spec, status }: Service, lookup: KubernetesLookup) {
-  const { name, namespace, labels, annotations, deletionTimestamp } = metadata;
-  const none = (why: string) => ({ mentions: [], warning: `Service ${namespace}/${name} ${why}` });
-  if (spec.type !== "LoadBalancer") {
-    return lookup.service === "" ? null : none("is not of the type LoadBalancer");
-  }
-  const port = portOf(spec.ports, lookup.port);
-  if (port === null) return none(`has no port ${lookup.port}`);
-  const ingress = status?.loadBalancer?.ingress ?? [];
-  const all = ingress.flatMap(({ ip, hostname }) => locationOf(ip || hostname || "") ?? []);
-  if (all.length === 0) return none("has no address yet");
-  const isDualStack = all.length === 2 && all.some(({ v4 }) => v4) && all.some(({ v6 }) => v6);
-  const prefixed = prefixedLabels(lookup.labels, "service:", labels, annotations);
-  const known = { namespace, service: name };
-  const mentions = (isDualStack ? [joinLocations(all)!] : all).map(
-    (location): Mention => ({
-      id: `${idOf(name, namespace, lookup)}.${locationText(location)}`,
-      location,
-      port,
-      phase: deletionTimestamp ? "leaving" : "ready",
-      labels: pickLabels(lookup.labels, known, prefixed, labels, annotations).labels,
-      owners: {},
-    }),
-  );
-  return { mentions };
 }
 
 /** Null if no wanted label is one of this kind: then the kind is not followed, and needs no rights. */
@@ -169,7 +113,8 @@ export function ownersOf(
   lookup: KubernetesLookup,
 ): Collection<ApiObject, Mapping> | null {
   const prefix = `${owner}:`;
-  if (lookup.role !== "endpoints" || !lookup.labels.some((n) => n.startsWith(prefix))) return null;
+  const hasPods = lookup.role === "endpoints" || lookup.role === "nodes";
+  if (!hasPods || !lookup.labels.some((n) => n.startsWith(prefix))) return null;
   return {
     resource: `${owner}s`,
     group: "",
@@ -185,12 +130,12 @@ export function ownersOf(
   };
 }
 
-function idOf(name: string, namespace: string, lookup: KubernetesLookup): string {
+export function idOf(name: string, namespace: string, lookup: KubernetesLookup): string {
   return lookup.namespace === "*" ? `${name}.${namespace}` : name;
 }
 
 /** Null if there is none of that name. */
-function portOf(all: z.infer<typeof ports>, name: string): number | undefined | null {
+export function portOf(all: z.infer<typeof ports>, name: string): number | undefined | null {
   if (name === "") return (all.length === 1 && all[0]!.port) || undefined;
   const found = all.find((one) => one.name === name);
   return found === undefined ? null : found.port || undefined;

@@ -17,19 +17,28 @@ import type { Sink, Source, Target } from "../../../../discovery/types.ts";
 import { ENDPOINTS_MAX } from "../../../../layout/limits.ts";
 import type { KubernetesLookup } from "../../../../resource/listings.ts";
 import { createAccess } from "./access.ts";
-import { type ApiObject, type Collection, follow } from "./follow.ts";
+import { backendsOf, balancersOf, joinBackends } from "./balancers.ts";
+import { type ApiObject, type Collection, type Follower, follow } from "./follow.ts";
 import { createMerger, type Merger, type Table } from "./merge.ts";
-import { balancersOf, OWNERS, ownersOf, slicesOf } from "./objects.ts";
+import { joinNodes, NODES } from "./nodes.ts";
+import { OWNERS, ownersOf, slicesOf } from "./objects.ts";
 
 /** Events of this time make one report. */
 const GATHER_MS = 10;
 const LINGER_MS = 1000;
 
+/** `isOptional`: without the right to read these objects, the source goes on as if there were none. */
+type Start = <T extends ApiObject, Kept>(
+  collection: Collection<T, Kept>,
+  table: Table<Kept>,
+  isOptional?: boolean,
+) => void;
+
 export const watchKubernetes: Source<KubernetesLookup> = (lookup, sink, signal) => {
   const cluster = { lookup, signal, access: createAccess(lookup, signal) };
   const merger = createMerger(lookup.labels);
-  const unlisted = new Set<string>();
-  const problems = new Map<string, string>();
+  const unlisted = new Set<object>();
+  const problems = new Map<object, string>();
   const report = createReport(merger, sink, () => reportSoon());
   let isDue = false;
 
@@ -45,36 +54,52 @@ export const watchKubernetes: Source<KubernetesLookup> = (lookup, sink, signal) 
     }, GATHER_MS);
   }
 
-  function start<T extends ApiObject, Kept>(collection: Collection<T, Kept>, table: Table<Kept>) {
-    const { resource } = collection;
-    unlisted.add(resource);
+  startRole(lookup, merger, (collection, table, isOptional = false) => {
+    unlisted.add(collection);
+    const onList: Follower<Parameters<typeof table.set>[1]>["onList"] = (objects) => {
+      for (const key of [...table.keys()]) if (!objects.has(key)) table.set(key, null);
+      for (const [key, object] of objects) table.set(key, object);
+      unlisted.delete(collection);
+      reportSoon();
+    };
     follow(cluster, collection, {
-      onList(objects) {
-        for (const key of [...table.keys()]) if (!objects.has(key)) table.set(key, null);
-        for (const [key, object] of objects) table.set(key, object);
-        unlisted.delete(resource);
-        reportSoon();
-      },
+      onList,
       onChange(key, object) {
         table.set(key, object);
         if (merger.size() > ENDPOINTS_MAX) throw new Error(TOO_MANY);
         reportSoon();
       },
-      onProblem(reason) {
-        if (reason === null) problems.delete(resource);
-        else problems.set(resource, reason);
+      onProblem(reason, isForbidden) {
+        const isWaived = isOptional && isForbidden;
+        if (reason === null || isWaived) problems.delete(collection);
+        else problems.set(collection, reason);
+        const warning = `Pods behind the balancers are not checked: ${reason}`;
+        if (isOptional) merger.mentions.set("", isWaived ? { mentions: [], warning } : null);
+        if (isWaived) onList(new Map());
         reportSoon();
       },
     });
-  }
+  });
+};
 
+function startRole(lookup: KubernetesLookup, merger: Merger, start: Start): void {
   for (const owner of OWNERS) {
     const collection = ownersOf(owner, lookup);
     if (collection !== null) start(collection, merger.owner(owner));
   }
-  if (lookup.role === "endpoints") start(slicesOf(lookup), merger.mentions);
-  else start(balancersOf(lookup), merger.mentions);
-};
+  if (lookup.role === "endpoints") {
+    start(slicesOf(lookup), merger.mentions);
+  } else if (lookup.role === "nodes") {
+    const { slices, nodes } = joinNodes(merger.mentions);
+    start(slicesOf(lookup), slices);
+    start(NODES, nodes);
+  } else {
+    const { balancers, backends } = joinBackends(merger.mentions, lookup);
+    start(balancersOf(lookup), balancers);
+    // Up to version 0.3 this role needed no right for slices.
+    start(backendsOf(lookup), backends, lookup.role === "loadBalancers");
+  }
+}
 
 const TOO_MANY = `more than ${ENDPOINTS_MAX} targets`;
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { balancersOf } from "../../../../../../src/features/discovery/sources/kubernetes/balancers.ts";
 import {
-  balancersOf,
   ownersOf,
   slicesOf,
 } from "../../../../../../src/features/discovery/sources/kubernetes/objects.ts";

@@ -114,3 +114,18 @@ describe("Kubernetes", { concurrency: true }, () => {
     assert.deepEqual(seen.targets.get("a")!.labels, { "pod:w": "7" });
   });
 });
+
+test("balancers are served without the right to read slices, with a warning", async (t) => {
+  const status = { loadBalancer: { ingress: [{ ip: "192.0.2.1" }] } };
+  const service = {
+    metadata: { name: "cache", namespace: "edge" },
+    spec: { type: "LoadBalancer" },
+    status,
+  };
+  const list: Handler = ({ pathname }, response) =>
+    response.writeHead(pathname.endsWith("/services") ? 200 : 403).end(page([service]));
+  const { seen } = await run(t, list, { role: "loadBalancers" });
+  await seen.has("cache.192.0.2.1");
+  assert.equal(seen.targets.get("cache.192.0.2.1")!.phase, undefined);
+  assert.match(seen.warning!, /not checked: .* needs the right to list endpointslices/);
+});
