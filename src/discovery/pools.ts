@@ -44,6 +44,30 @@ export function expandPools<S extends DesiredState>(state: S, find: FindLookup):
   return result as S;
 }
 
+const keptPools = new WeakMap<Pool, Pool>();
+const keptLists = new WeakMap<readonly Pool[], readonly Pool[]>();
+
+/**
+ * A pool that has nothing but new sources without an answer keeps the addresses that it had in
+ * `before`. A typo in a source would be an outage otherwise.
+ */
+export function keepUnanswered(state: DesiredState, before: readonly Pool[]): DesiredState {
+  const made = state.pools.map((pool) => {
+    if (!pool.isPending || pool.discover === undefined || pool.endpoints.length > 0) return pool;
+    if (!keptPools.has(pool)) {
+      const old = resourceOf(before, pool.id)?.endpoints ?? [];
+      const endpoints = old.filter(
+        ({ pop, target }) => target === null && resourceOf(state.pops, pop),
+      );
+      keptPools.set(pool, endpoints.length === 0 ? pool : { ...pool, endpoints, isKept: true });
+    }
+    return keptPools.get(pool)!;
+  });
+  if (made.every((pool, i) => pool === state.pools[i])) return state;
+  if (!keptLists.has(state.pools)) keptLists.set(state.pools, made);
+  return { ...state, pools: keptLists.get(state.pools)! };
+}
+
 const pendingPolicies = new WeakMap<Policy, Policy>();
 
 export function markPending({ policies }: DesiredState, pools: readonly Pool[]): readonly Policy[] {

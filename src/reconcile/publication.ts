@@ -114,7 +114,7 @@ function awaitsSources(core: ControlCore, now: number): boolean {
     const before = isPending && resourceOf(served(core).desired.policies, id);
     return Boolean(before && !before.isPending);
   };
-  const waits = pools.some(isUnknownPool) && policies.some(wasKnown);
+  const waits = pools.some((one) => one.isKept || isUnknownPool(one)) && policies.some(wasKnown);
   core.sourcesBy = waits ? (core.sourcesBy ?? now + SOURCES_MS_MAX) : null;
   return core.sourcesBy !== null && now < core.sourcesBy;
 }

@@ -118,6 +118,8 @@ export interface Pool extends ProbeChoice {
   }[];
   /** One of its sources or host names has never had an answer. */
   readonly isPending?: true;
+  /** Meanwhile it has the endpoints of the configuration before. */
+  readonly isKept?: true;
   /** Of a staged revision, instead of those of the state. */
   readonly allowAddresses?: readonly string[];
   /** With a smaller part of its weight up it serves after the next pools of a row; not given: 0. */

@@ -135,6 +135,22 @@ test("a single server follows a source, holds a collapse, and restarts without i
   assert.equal(await rcodeOf(server.v4), 0);
 });
 
+test("a pool keeps its endpoints until its new source has answered", async (t) => {
+  const pools = { own: { endpoints: { a: { pop: "fra", v4: "192.0.2.99" } } } };
+  const site = createSite(t, { node, ...SECTIONS, pools });
+  site.write("example.org.zone", zoneText(1));
+  const server = await startTestDaemon(site);
+  await serves(server.v4, ["192.0.2.99"]);
+  // The new name shows when the new steering is served.
+  const zones = { "example.org": { file: "example.org.zone", steer: { www: "www", new: "new" } } };
+  const policies = { ...SECTIONS.policies, new: SECTIONS.policies.www };
+  site.configure({ node, ...SECTIONS, policies, zones });
+  await until("it is served", async () => (await ask(server.v4, "new.example.org")).length > 0);
+  assert.deepEqual(await answered(server.v4), ["192.0.2.99"]);
+  site.replace("eu.json", targetsText(addresses(2)));
+  await serves(server.v4, addresses(2));
+});
+
 test("an empty pool gives way to the next, and a new endpoint waits for its probe", async (t) => {
   const [well, silent] = [await startWeb(t), await startWeb(t)];
   await silent.become("silent");

@@ -9,7 +9,7 @@ import { sameValue } from "../../base/same-value.ts";
 import { type Cut, createLimiter, type Limits } from "../../control/outside-limits.ts";
 import { onlyAllowed } from "../../discovery/addresses.ts";
 import { foundOf, type Known, lookupKey } from "../../discovery/lookups.ts";
-import { expandPools } from "../../discovery/pools.ts";
+import { expandPools, keepUnanswered } from "../../discovery/pools.ts";
 import type { FindLookup, Found, Lookup } from "../../discovery/types.ts";
 import type { DesiredState } from "../../resource/types.ts";
 
@@ -49,6 +49,7 @@ export function createExpander(
   let cuts: readonly Cut[] = [];
   const limit = createLimiter();
   let last: { readonly from: DesiredState; readonly to: DesiredState } | null = null;
+  let poolsBefore: DesiredState["pools"] = [];
   const found = (key: string): Found | null => {
     if (!founds.has(key)) founds.set(key, answerOf(knownOf(key)));
     return founds.get(key)!;
@@ -64,7 +65,9 @@ export function createExpander(
     };
     excess = 0;
     const allowed = onlyAllowed(find, from.allowAddresses);
-    const to = expansions.reduce((state, one) => one(state, allowed), expandPools(from, find));
+    const expanded = keepUnanswered(expandPools(from, find), poolsBefore);
+    poolsBefore = expanded.pools;
+    const to = expansions.reduce((state, one) => one(state, allowed), expanded);
     for (const key of founds.keys()) if (!asked.has(key)) founds.delete(key);
     const isSame = ([key, lookup]: [string, Lookup]) => sameValue(wanted.get(key), lookup);
     if (asked.size !== wanted.size || !asked.entries().every(isSame)) wanted = asked;
