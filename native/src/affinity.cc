@@ -12,9 +12,6 @@ namespace {
 
 constexpr uint32_t machines_shift = 4;
 
-// Up to so many members are all compared. Names get other machines where draws begin, or their table doubles.
-constexpr uint32_t compared_max = 8 * group_scan_max;
-
 uint32_t share_of(const Kernel& k, uint32_t member) noexcept {
   return k.plans.word(member + offsetof(GroupMember, share) / 4);
 }

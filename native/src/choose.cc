@@ -91,11 +91,11 @@ void choose(Kernel& k, uint32_t number, uint32_t answers, Ref endpoints, uint32_
   const bool all = picker == Picker::All || picker == Picker::Independent;
   const uint32_t wanted = all ? answers_max : std::min(answers, answers_max);
   picked.count = 0;
-  if (has_large(k)) {
+  if (is_drawn(k, picker)) {
     // As good as certain: the scope must not depend on who of thousands lives.
     picked.choices = 2;
     if (picked.groups > 1) pick_group(k, key);
-    if (has_large(k)) {
+    if (is_drawn(k, picker)) {
       draw(k, picker, wanted, endpoints, key, false);
       if (picked.count == 0) draw(k, picker, wanted, endpoints, key, true);
       return;

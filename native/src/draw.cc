@@ -57,12 +57,16 @@ bool compare_all(Kernel& k, const GroupView& group, uint32_t living, Ref endpoin
 
 }  // namespace
 
-// Whether any group in `k.groups` is drawn from.
-bool has_large(const Kernel& k) noexcept {
+// Whether the endpoints of `k.groups` are drawn, and not all compared.
+bool is_drawn(const Kernel& k, Picker picker) noexcept {
+  bool has_slots = false;
+  uint32_t members = 0;
   for (uint32_t g = 0; g < k.picked.groups; g += 1) {
-    if (group_at(k, k.groups[g]).slot_bits != 0) return true;
+    const GroupView group = group_at(k, k.groups[g]);
+    has_slots = has_slots || group.slot_bits != 0;
+    members += (group.slots - group.first) / member_words;
   }
-  return false;
+  return has_slots && (picker != Picker::Rendezvous || members > compared_max);
 }
 
 // Leaves one of several groups, in proportion to what lives of them: a rendezvous, like members.

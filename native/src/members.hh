@@ -45,8 +45,13 @@ inline uint32_t part_of(uint32_t weight, uint32_t part) noexcept {
   return static_cast<uint32_t>((uint64_t{weight} * part + plan_part_all - 1) / plan_part_all);
 }
 
+// Pickers that keep clients on their machines compare up to so many members. Most clients move
+// where draws begin, and half of them when the table of slots doubles.
+constexpr uint32_t compared_max = 8 * group_scan_max;
+static_assert(compared_max <= plan_entries_max * group_scan_max, "they fit into Kernel::members");
+
 // draw.cc
-bool has_large(const Kernel& k) noexcept;
+bool is_drawn(const Kernel& k, Picker picker) noexcept;
 void pick_group(Kernel& k, uint32_t key) noexcept;
 void draw(Kernel& k, Picker picker, uint32_t answers, Ref endpoints, uint32_t key,
           bool dead) noexcept;

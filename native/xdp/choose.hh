@@ -12,6 +12,9 @@ constexpr uint32_t group_salt = 0x67726f75;
 
 constexpr uint32_t member_words = sizeof(GroupMember) / 4;
 
+// A rendezvous compares up to so many members (src/answer/members.ts).
+constexpr uint32_t compared_max = 8 * group_scan_max;
+
 // Slot bits of a group, which has none if its members are compared.
 AZIMUTH_INLINE uint32_t slot_bits_of(uint32_t entry) {
   return plan_word((entry & row_mask) * row_words) >> 16;
@@ -25,6 +28,17 @@ AZIMUTH_INLINE uint32_t has_large(Lane* lane) {
     if (slot_bits_of(lane->groups[i]) != 0) return 1;
   }
   return 0;
+}
+
+AZIMUTH_STEP count_members(Lane* lane) {
+  if (lane == nullptr) return 0;
+  uint32_t members = 0;
+  AZIMUTH_ROLLED
+  for (uint32_t i = 0; i < plan_entries_max; i += 1) {
+    if (i >= lane->group_count) break;
+    members += plan_word((lane->groups[i] & row_mask) * row_words) & 0xffff;
+  }
+  return members;
 }
 
 // Cost and weight of a group for a client's key, into the lane; its weight is 0 if it is empty.
@@ -106,6 +120,60 @@ AZIMUTH_STEP draw_members(Lane* lane, uint32_t in_turn, uint32_t answers, uint32
   return passed_steering;
 }
 
+// Makes a member the first choice, if it answers, is not taken, and beats the first choice.
+AZIMUTH_STEP compare_member(Lane* lane, uint32_t member, uint32_t part, uint32_t key) {
+  if (lane == nullptr) return 0;
+  const uint32_t share = plan_word(member + offsetof(GroupMember, share) / 4);
+  if ((share >> ((answers_shift + lane->kind) & 31) & 1) == 0) return 0;
+  if (lane->picked_count == 0) lane->choices += 1;
+  const uint64_t weight = part_of(share & weight_mask, part);
+  const uint64_t cost = cost_of(member, key);
+  if (lane->weight[0] != 0 && cost * lane->weight[0] >= lane->cost[0] * weight) return 0;
+  if (is_taken(lane, member) != 0) return 0;
+  lane->member[0] = member;
+  lane->weight[0] = static_cast<uint32_t>(weight);
+  lane->cost[0] = static_cast<uint32_t>(cost);
+  return 0;
+}
+
+AZIMUTH_STEP compare_group(Lane* lane, uint32_t entry, uint32_t key) {
+  if (lane == nullptr) return 0;
+  const uint32_t group = (entry & row_mask) * row_words;
+  const uint32_t members = plan_word(group) & 0xffff;
+  const uint32_t first = group + sizeof(Group) / 4;
+  AZIMUTH_ROLLED
+  for (uint32_t i = 0; i < compared_max; i += 1) {
+    if (i >= members) break;
+    compare_member(lane, first + i * member_words, entry >> part_shift, key);
+  }
+  return 0;
+}
+
+// Takes the best member that is not taken; 0 if there is none.
+AZIMUTH_STEP take_winner(Lane* lane, uint32_t key) {
+  if (lane == nullptr) return 0;
+  lane->weight[0] = 0;
+  AZIMUTH_ROLLED
+  for (uint32_t i = 0; i < plan_entries_max; i += 1) {
+    if (i >= lane->group_count) break;
+    compare_group(lane, lane->groups[i], key);
+  }
+  if (lane->weight[0] == 0) return 0;
+  take_member(lane, lane->member[0]);
+  return 1;
+}
+
+// A rendezvous among more members than the lane holds: one pass over them for each answer.
+AZIMUTH_STEP compare_members(Lane* lane, uint32_t answers, uint32_t key) {
+  if (lane == nullptr) return passed_steering;
+  lane->choices = 0;
+  AZIMUTH_ROLLED
+  for (uint32_t n = 0; n < answers_max; n += 1) {
+    if (take_winner(lane, key) == 0 || lane->picked_count >= answers) break;
+  }
+  return lane->picked_count == 0 ? passed_steering : go_on;
+}
+
 AZIMUTH_INLINE uint32_t choose_small(Lane* lane, uint32_t number, uint32_t wanted, uint32_t key) {
   if (lane == nullptr) return 0;
   const auto picker = static_cast<Picker>(number);
@@ -133,8 +201,13 @@ AZIMUTH_INLINE Reason choose(Lane* lane, uint32_t number, uint32_t answers, uint
   lane->picked_count = 0;
   const uint32_t is_large = has_large(lane);
   if (is_large != 0) {
-    if (lane->group_count > 1) pick_group(lane, key);
-    if (slot_bits_of(lane->groups[0]) != 0) {
+    const bool is_rendezvous = picker == Picker::Rendezvous;
+    const bool is_compared = is_rendezvous && count_members(lane) <= compared_max;
+    if (!is_compared && lane->group_count > 1) pick_group(lane, key);
+    if (is_compared || slot_bits_of(lane->groups[0]) != 0) {
+      if (is_rendezvous && count_members(lane) <= compared_max) {
+        return compare_members(lane, wanted, key);
+      }
       lane->choices = 2;
       return draw_members(lane, picker == Picker::Wrr ? 1 : 0, wanted, key);
     }

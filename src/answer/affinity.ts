@@ -21,7 +21,7 @@
 import { mixHash } from "../base/hash.ts";
 import { PICKER_RENDEZVOUS } from "../layout/gen/enums.ts";
 import { ENDPOINT_SIZE, ENDPOINT_WEIGHT } from "../layout/gen/table.ts";
-import { ANSWERS_MAX, GROUP_DRAWS_MAX, GROUP_SCAN_MAX, RAMP_STEPS } from "../layout/limits.ts";
+import { ANSWERS_MAX, GROUP_DRAWS_MAX, RAMP_STEPS } from "../layout/limits.ts";
 import { MACHINES_SHIFT } from "../layout/plan.ts";
 import { PLAN_ROW_WORDS } from "../table/plans.ts";
 import { choose } from "./choose.ts";
@@ -29,6 +29,7 @@ import {
   ACCEPT,
   ACCEPT_MASK,
   ANSWERS_SHIFT,
+  COMPARED_MAX,
   costAt,
   ENDPOINT,
   FIRST_MEMBER,
@@ -42,9 +43,6 @@ import {
   WEIGHT_MASK,
 } from "./members.ts";
 import type { Kernel } from "./scratch.ts";
-
-/** Up to so many members are all compared. Names get other machines where draws begin, or their table doubles. */
-const COMPARED_MAX = 8 * GROUP_SCAN_MAX;
 
 /** As `choose`. `setting` has the number of answers and that of machines; `key` is the client's. */
 export function chooseByName(k: Kernel, setting: number, endpoints: number, key: number): void {

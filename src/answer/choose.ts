@@ -35,7 +35,7 @@ import {
   PICKER_WRR,
 } from "../layout/gen/enums.ts";
 import { ANSWERS_MAX } from "../layout/limits.ts";
-import { draw, hasLarge, pickGroup } from "./draw.ts";
+import { draw, isDrawn, pickGroup } from "./draw.ts";
 import { costAt, GOLDEN, gather, gatherBundle, nextStep, take } from "./members.ts";
 import type { Client, Kernel } from "./scratch.ts";
 
@@ -67,11 +67,11 @@ export function choose(
   const all = picker === PICKER_ALL || picker === PICKER_INDEPENDENT;
   const wanted = all ? ANSWERS_MAX : Math.min(answers, ANSWERS_MAX);
   picked.count = 0;
-  if (hasLarge(k)) {
+  if (isDrawn(k, picker)) {
     // As good as certain: the scope must not depend on who of thousands lives.
     picked.choices = 2;
     if (picked.groups > 1) pickGroup(k, key);
-    if (hasLarge(k)) {
+    if (isDrawn(k, picker)) {
       draw(k, picker, wanted, endpoints, key, 0);
       if (picked.count === 0) draw(k, picker, wanted, endpoints, key, 1);
       return;

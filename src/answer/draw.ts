@@ -17,7 +17,7 @@
  * Chawla, Reed, Juhnke and Syed 2011 (SPOCA). Twin: native/src/draw.cc.
  */
 import { mixHash } from "../base/hash.ts";
-import { PICKER_WRR } from "../layout/gen/enums.ts";
+import { PICKER_RENDEZVOUS, PICKER_WRR } from "../layout/gen/enums.ts";
 import { GROUP_WEIGHT_V4 } from "../layout/gen/plan.ts";
 import { GROUP_DRAWS_MAX, PLAN_PART_ALL } from "../layout/limits.ts";
 import { PLAN_ROW_WORDS } from "../table/plans.ts";
@@ -25,6 +25,7 @@ import {
   ACCEPT,
   ACCEPT_MASK,
   ANSWERS_SHIFT,
+  COMPARED_MAX,
   costAt,
   costOf,
   FIRST_MEMBER,
@@ -47,12 +48,16 @@ const SUM_MASK = 0xffffff;
 /** Keeps the choice of a group apart from that of its first member, whose seed it may borrow. */
 const GROUP_SALT = 0x67726f75;
 
-/** Whether any group in `k.groups` is drawn from. */
-export function hasLarge(k: Kernel): boolean {
+/** Whether the endpoints of `k.groups` are drawn, and not all compared. */
+export function isDrawn(k: Kernel, picker: number): boolean {
+  let slotBits = 0;
+  let members = 0;
   for (let g = 0; g < k.picked.groups; g += 1) {
-    if (k.plans[(k.groups[g]! & ROW_MASK) * PLAN_ROW_WORDS]! >>> 16 !== 0) return true;
+    const size = k.plans[(k.groups[g]! & ROW_MASK) * PLAN_ROW_WORDS]!;
+    slotBits |= size >>> 16;
+    members += size & 0xffff;
   }
-  return false;
+  return slotBits !== 0 && (picker !== PICKER_RENDEZVOUS || members > COMPARED_MAX);
 }
 
 /** Leaves one of several groups, in proportion to what lives of them: a rendezvous, like members. */

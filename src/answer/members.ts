@@ -16,12 +16,17 @@ import {
   GROUP_SIZE,
 } from "../layout/gen/plan.ts";
 import { ENDPOINT_SIZE } from "../layout/gen/table.ts";
-import { ANSWERS_MAX, PLAN_PART_ALL, PLAN_ROW_BITS } from "../layout/limits.ts";
+import { ANSWERS_MAX, GROUP_SCAN_MAX, PLAN_PART_ALL, PLAN_ROW_BITS } from "../layout/limits.ts";
 import { PLAN_ROW_WORDS } from "../table/plans.ts";
 import type { Kernel } from "./scratch.ts";
 
 /** 2^32 divided by the golden ratio, made odd. */
 export const GOLDEN = 0x9e3779b9;
+/**
+ * Pickers that keep clients on their machines compare up to so many members. Most clients move where
+ * draws begin, and half of them when the table of slots doubles.
+ */
+export const COMPARED_MAX = 8 * GROUP_SCAN_MAX;
 export const ROW_MASK = 2 ** PLAN_ROW_BITS - 1;
 /** Where an entry stores the part of the group's weight that counts. */
 export const PART_SHIFT = 25;

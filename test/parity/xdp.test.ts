@@ -86,7 +86,7 @@ function resolverQuery(random: Prng, areFew = false): { client: Uint8Array; mess
   ];
   // Groups that are drawn from.
   const many = ["crowd0", "crowd1", "crowd2", "crowd3", "crowd4", "sites"];
-  const policies = [...few, ...many];
+  const policies = [...few, ...many, "throng-weight", "throng-nearest"];
   const steered = `p-${policies[below(policies.length)]!}.example.org.`;
   const fixed = ["www", "mail", "ns1", "n1", "n2", "n13", "n30", `t${below(40)}`, "c20"];
   // Aliases in the zone and out of it, wildcards, and names with a service.

@@ -187,6 +187,10 @@ const policies = [
       { location: "default", pools: ["web", "crowd"] },
     ],
   },
+  ...(["weight", "nearest"] as const).map((order) => ({
+    ...{ id: `throng-${order}`, picker: "rendezvous" as const, order, spread: 2, answers: 1 },
+    match: [{ location: "default", pools: ["throng", "web"] }],
+  })),
   { id: "names", ...base, picker: "name", machines: 3, answers: 2, slowStartSecs: 60 },
   {
     ...{ id: "names-crowd", picker: "name", order: "nearest", spread: 2, slowStartSecs: 60 },
@@ -269,6 +273,14 @@ const steering: Steering = {
         ...(i >= 100 && { from: { source: "outside" } }),
         // Some have none, which a configuration would not be allowed.
         ...(i % 7 === 0 ? {} : { records: recordsOf(i) }),
+      })),
+    },
+    {
+      // Too many for a rendezvous to compare, though not in one POP.
+      id: "throng",
+      endpoints: Array.from({ length: 260 }, (_, i) => ({
+        ...{ id: `t${i}`, pop: i < 200 ? "fra" : "iad", weight: 1 + (i % 9) },
+        ...{ v4: `198.19.${i >> 8}.${i & 255}`, from: { source: "outside" } },
       })),
     },
     { id: "v4only", endpoints: [{ id: "a", v4: "203.0.113.70", pop: "iad" }] },

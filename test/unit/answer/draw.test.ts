@@ -117,3 +117,21 @@ test("a group whose last member has just died answers as a moment before", () =>
   setShares(drawn.plans, drawn.group, only(40, []));
   assert.equal(picks(drawn, PICKER_RENDEZVOUS, 1, 7).length, 1);
 });
+
+test("a new member takes only its own clients, also where the group gets slots or more of them", () => {
+  const look = (count: number): number[] => {
+    const drawn = drawnWith(new Array(count).fill(100));
+    return Array.from(
+      { length: 1000 },
+      (_, i) => picks(drawn, PICKER_RENDEZVOUS, 1, mixHash(i))[0]!,
+    );
+  };
+  for (const count of [32, 64, 128, 255]) {
+    const [before, after] = [look(count), look(count + 1)];
+    assert.deepEqual(
+      after.filter((one, i) => one !== before[i] && one !== count),
+      [],
+      `${count}`,
+    );
+  }
+});
