@@ -181,6 +181,7 @@ function takeOver(core: SteeringCore, now: number): boolean {
   for (const key of following.unsent ?? []) next.delete(key);
   for (const key of next) wanted.delete(key);
   write(core, wanted, now);
+  markUnprobed(core, keys, beliefs.statuses);
   const { revision } = latest;
   const { digest } = beliefs;
   const regions = regionsOf(beliefs, keys, next);
@@ -227,6 +228,15 @@ function readStatuses(keys: readonly string[], statuses: string): Map<string, Tr
     else if (statuses[i] === "d") found.set(key, "down");
   });
   return found;
+}
+
+/** W1: a status that is known stays. */
+function markUnprobed({ tracks }: SteeringCore, keys: readonly string[], statuses: string): void {
+  keys.forEach((key, i) => {
+    const track = statuses[i] === "a" ? tracks.get(key) : undefined;
+    if (track?.status !== "unknown" || track.abstained) return;
+    tracks.set(key, { ...track, abstained: true, reason: "the cluster cannot probe it" });
+  });
 }
 
 function doubtsOf(

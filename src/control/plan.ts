@@ -36,6 +36,7 @@ import { delayVerdicts } from "./delays.ts";
 import { agreedBefore, forgetEarlierPlaces } from "./earlier.ts";
 import type { GroupChange, RowChange, TransitionNote } from "./effect.ts";
 import { downForOf, isRoutine, regionText } from "./endpoint-status.ts";
+import { followOtherFamily } from "./families.ts";
 import { agreeWithFollowed } from "./following.ts";
 import { forcedTable, forceVerdicts } from "./forced.ts";
 import { judgePlaces } from "./places.ts";
@@ -85,9 +86,11 @@ export function isFirstRound(core: SteeringCore, now: number): boolean {
 /** What steering goes by. */
 function settledVerdicts(
   core: SteeringCore,
-  verdicts: readonly EndpointVerdict[],
+  endpoints: Judged["endpoints"],
+  judged: readonly EndpointVerdict[],
   now: number,
 ): readonly EndpointVerdict[] {
+  const verdicts = followOtherFamily(endpoints, judged);
   if (!isFirstRound(core, now)) return verdicts;
   const settle = <T>(status: T): T | "unknown" => (status === "up" ? "unknown" : status);
   return verdicts.map((one) => {
@@ -233,7 +236,7 @@ export function planAll(
   const table = createGroups(endpoints);
   const structures = structuresOf(desired.policies, regionsOf, table).flatMap(withItsBranches);
   const { groups } = table;
-  const verdicts = settledVerdicts(core, judged, now);
+  const verdicts = settledVerdicts(core, endpoints, judged, now);
   const silent = silentLoads(core, { endpoints, verdicts });
   const relief =
     core.loads.size === 0
@@ -342,7 +345,7 @@ function restrengthen(
   now: number,
 ): { readonly groups: readonly GroupChange[]; readonly changed: Uint8Array } {
   const { endpoints, groups, strengths: before } = core.planned;
-  const verdicts = settledVerdicts(core, plannedVerdicts(core), now);
+  const verdicts = settledVerdicts(core, endpoints, plannedVerdicts(core), now);
   const turned = verdicts.map((verdict, i) => !sameVerdict(core.planned.verdicts[i], verdict));
   const relief = reliefOf(core, now);
   const isRelieved = (i: number): boolean => relief?.[i] !== core.planned.relief?.[i];

@@ -19,7 +19,7 @@ import type { PlacedLatencies, TargetList } from "./types.ts";
 export interface Beliefs {
   /** Of the list of targets (L1). */
   readonly digest: string;
-  /** `u` up, `d` down, `n` without a verdict, `-` not known. */
+  /** `u` up, `d` down, `n` without a verdict, `a` cannot be probed, `-` not known. */
   readonly statuses: string;
   /** Null if no endpoint reports its load. */
   readonly loads: LoadBeliefs | null;
@@ -49,12 +49,16 @@ export interface LoadBeliefs {
 
 export function statusesOf(
   { keys }: TargetList,
-  tracks: ReadonlyMap<string, Pick<Track, "status" | "noVerdict">>,
+  tracks: ReadonlyMap<
+    string,
+    Pick<Track, "status" | "noVerdict"> & Partial<Pick<Track, "abstained">>
+  >,
 ): string {
-  const letters = { up: "u", down: "d", unknown: "-" } as const;
+  const letters = { up: "u", down: "d" } as const;
   const letterOf = (key: string): string => {
-    const { status = "unknown", noVerdict = false } = tracks.get(key) ?? {};
-    return status === "unknown" && noVerdict ? "n" : letters[status];
+    const { status = "unknown", noVerdict, abstained } = tracks.get(key) ?? {};
+    if (status !== "unknown") return letters[status];
+    return noVerdict ? "n" : abstained ? "a" : "-";
   };
   return keys.map(letterOf).join("");
 }

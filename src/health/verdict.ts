@@ -13,8 +13,9 @@
  * Steering looks at each family by itself, so that a problem with IPv6 moves no IPv4 client.
  * `status` combines the families for people and metrics: with one family down an endpoint is
  * `degraded`. An unknown family does not count beside one that is up, since a name server without
- * IPv6 knows nothing of any IPv6 address.
+ * IPv6 knows nothing of any IPv6 address. It is steered like the other one (src/control/families.ts).
  */
+import { endpointFlags } from "../layout/table.ts";
 import type { EndpointTargets } from "./targets.ts";
 import { isSuspect, type Track } from "./track.ts";
 import type { HealthStatus } from "./types.ts";
@@ -92,6 +93,8 @@ export interface EndpointVerdict {
   readonly returnMs?: number;
   /** endpointFlags in which it is down and has clients yet (delay.ts L1); not given: none. */
   readonly lingers?: number;
+  /** endpointFlags that are unknown because they cannot be probed from here; not given: none. */
+  readonly unprobed?: number;
   /** By place, all of them; not given: it is the same for all regions. */
   readonly downFor?: Readonly<Record<string, PlaceDown>>;
   /** It is being added or removed by its source, so it is not missed; not given: it is in service. */
@@ -171,7 +174,19 @@ function judgeAnew(targets: EndpointTargets, tracks: ReadonlyMap<string, Track>)
   // An unknown family does not matter to one that is up.
   if (status === "up") reason = "";
   const [v4, v6] = [ofV4?.status ?? null, ofV6?.status ?? null];
-  return { status, v4, v6, recoveredAt, returnedAt, upSince, suspect, reason, forced: null };
+  const unprobed =
+    (isUnprobed(ofV4, tracks) ? endpointFlags.V4 : 0) |
+    (isUnprobed(ofV6, tracks) ? endpointFlags.V6 : 0);
+  const times = { recoveredAt, returnedAt, upSince };
+  return { status, v4, v6, ...times, suspect, reason, forced: null, ...(unprobed && { unprobed }) };
+}
+
+function isUnprobed(way: Way | null, tracks: ReadonlyMap<string, Track>): boolean {
+  if (way?.status !== "unknown") return false;
+  return way.decisive.some((key) => {
+    const track = tracks.get(key);
+    return track?.status === "unknown" && track.abstained;
+  });
 }
 
 /** One address of an endpoint, or its name. */
