@@ -14,8 +14,8 @@
  *   W3  A new revision may take out any number of endpoints, and forced endpoints count for no pool:
  *       both are decisions of an operator. Targets that have just been added may be down from the start.
  *   W4  Only targets in doubt are probed here, as long as tables arrive that this server can read.
- *   W5  After HEALTH_OLD_MS without one it probes all targets, and an old table replaces nothing that
- *       it knows. The next table ends that.
+ *   W5  After HEALTH_OLD_MS without one it probes all targets and asks for loads, and an old table
+ *       replaces nothing that it knows. The next table ends that.
  *   W6  A firewall may keep this server from all endpoints. So in W5 failures count only after a
  *       probe of the same address family has passed, or if there is no other target to compare with.
  *   W7  Pushed verdicts come by the store, not by the table.
@@ -33,6 +33,7 @@ import type { Outcome, ProbeTarget } from "../health/types.ts";
 import { doubtTargets, type GuardedWay } from "../revision/guard.ts";
 import type { SteeringEffect, TransitionNote } from "./effect.ts";
 import { forcedFor, forcedTable } from "./forced.ts";
+import { forgetAskedLoads } from "./loads.ts";
 import {
   type Followed,
   type FollowedRegions,
@@ -85,10 +86,9 @@ export function agreeWithFollowed(core: SteeringCore): void {
 export function probedHere(core: SteeringCore): readonly ProbeTarget[] {
   const { following, loadTable, probed } = core;
   const targets = [...probed.values()];
-  if (following?.alone) return targets;
-  if (following !== null) return targets.filter(({ key }) => following.doubted.has(key));
+  if (following?.alone === null) return targets.filter(({ key }) => following.doubted.has(key));
   const loads = [...loadTable.plan.targets.values()];
-  const { observed } = served(core).targets;
+  const observed = following === null ? served(core).targets.observed : [];
   return [...targets, ...observed, ...loads.filter(({ load }) => load?.format !== "push")];
 }
 
@@ -131,12 +131,14 @@ const ABOUT = { subject: "table", name: "health of the cluster" } as const;
 function checkAge(core: SteeringCore, now: number): readonly TransitionNote[] {
   const following = core.following!;
   if (following.oldAt === null) {
-    if (core.probed.size > 0) core.following = { ...following, oldAt: now + HEALTH_OLD_MS };
+    const isAsking = core.probed.size + core.loadTable.plan.targets.size > 0;
+    if (isAsking) core.following = { ...following, oldAt: now + HEALTH_OLD_MS };
     return [];
   }
   const isOld = now > following.oldAt;
   if (isOld === (following.alone !== null)) return [];
   core.following = { ...following, alone: isOld ? new Set() : null };
+  forgetAskedLoads(core.loadTable, now);
   return isOld
     ? [{ ...ABOUT, from: "current", to: "old", reason: "this server probes all endpoints itself" }]
     : [{ ...ABOUT, from: "old", to: "current", reason: "this server goes by the cluster again" }];
@@ -158,7 +160,7 @@ function takeOver(core: SteeringCore, now: number): boolean {
   const { latest, takenFor, doubted } = following;
   const { beliefs, own } = latest;
   const isNew = takenFor !== core.probed;
-  if (isNew || now - latest.at > LOADS_FRESH_MS) takeLoads(core, latest, now);
+  if (isNew || now - latest.at > HEALTH_OLD_MS) takeLoads(core, latest, now);
   if (!isNew) return false;
   let { taken } = following;
   const ownKeys = taken === null && own !== null ? keysOf(core, own.digest) : null;
@@ -310,23 +312,28 @@ function reportedTrack(track: Track, status: Track["status"], now: number): Trac
 
 /** W1. */
 function takeLoads(core: SteeringCore, { beliefs, at }: Followed, now: number): void {
-  const { facts, draining, plan } = core.loadTable;
+  const { facts, draining, plan, tracks } = core.loadTable;
   const { loads } = beliefs;
-  const read = loads === null ? null : unpackLoads(plan.endpoints.keys(), loads);
+  const isRead = core.following!.takenFor === core.probed;
+  const read = loads === null || isRead ? null : unpackLoads(plan.endpoints.keys(), loads);
   // While endpoints come and go, many tables are about other endpoints than this server has.
   if (loads === null) core.loadTable.followed = null;
   else if (read !== null) core.loadTable.followed = { facts: read, at };
   const known = core.loadTable.followed;
-  facts.clear();
-  draining.clear();
+  // W5. The loads of endpoints that a firewall hides stay those of the cluster.
+  const isOld = now - at > HEALTH_OLD_MS;
+  const isOwn = (id: string): boolean =>
+    isOld && (tracks.get(plan.endpoints.get(id)?.key ?? "")?.knownAt ?? at) > at;
+  for (const id of facts.keys()) if (!isOwn(id)) facts.delete(id);
+  for (const id of draining) if (!isOwn(id)) draining.delete(id);
   if (known === null) return;
-  for (const id of loads!.draining) if (plan.endpoints.has(id)) draining.add(id);
+  const isTaken = (id: string): boolean => plan.endpoints.has(id) && !isOwn(id);
+  for (const id of loads!.draining) if (isTaken(id)) draining.add(id);
   const weight = Math.min(1, 1 - (now - known.at - LOADS_FRESH_MS) / LOADS_FADE_MS);
   if (weight <= 0) return;
   // A smaller load leaves the weights of the configuration: that is what is wanted in the end.
   const fade = ({ load, capacity }: LoadFact): LoadFact => ({ load: load * weight, capacity });
   for (const [id, fact] of known.facts) {
-    if (plan.endpoints.has(id))
-      facts.set(id, { ...fade(fact), ...byResource(fact.resources, fade) });
+    if (isTaken(id)) facts.set(id, { ...fade(fact), ...byResource(fact.resources, fade) });
   }
 }

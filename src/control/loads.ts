@@ -125,6 +125,15 @@ export function wantLoads(
   }
 }
 
+/** A follower begins or ceases to ask by itself: earlier answers would expire as failures. */
+export function forgetAskedLoads({ plan, tracks, trends, users }: LoadTable, now: number): void {
+  for (const [key, { load }] of plan.targets) {
+    if (load?.format === "push") continue;
+    tracks.set(key, newLoadTrack(now));
+    for (const id of users.get(key)!) trends.delete(id);
+  }
+}
+
 /** The last load of an endpoint, for the next server. */
 export interface LearnedLoad extends LoadFact {
   readonly endpoint: string;

@@ -83,6 +83,8 @@ export interface LoadTrack {
   /** L4: the last value of a counter. */
   readonly counter: { readonly value: number; readonly at: number } | null;
   readonly draining: boolean;
+  /** When a load was last accepted, also if it is forgotten by now; not given: never. */
+  readonly knownAt?: number;
   /** By name: further resources. They do not change the status. */
   readonly resources?: Readonly<Record<string, LoadTrack>>;
 }
@@ -158,6 +160,7 @@ export function observeLoad(track: LoadTrack, reading: LoadReading, rule: LoadRu
     load,
     counter,
     draining,
+    ...(load.seenAt !== null && { knownAt: load.seenAt }),
     capacity: capacityOf(track, figures, at, rule),
     ...byResource(rule.resources, (own, name) => {
       const found = {

@@ -212,7 +212,7 @@ test("W5: own probes decide while the health is old, and the cluster again after
   const core = follower(t);
   tell(core, 1, "duuuuuuuuu");
   assert.equal(probed(tick(core, HEALTH_OLD_MS)), null);
-  assert.equal(probed(tick(core, HEALTH_OLD_MS + 2))?.length, COUNT);
+  assert.equal(probed(tick(core, HEALTH_OLD_MS + 2))?.length, 2 * COUNT);
   probeHere(core, 20_000, "udduuuuuuu");
   assert.equal(statusOf(core), "udduuuuuuu");
   // A cluster thread that starts again announces the table on its disk.
@@ -227,12 +227,12 @@ test("W5: own probes decide while the health is old, and the cluster again after
 });
 
 test("W5: so it is without any table, with tables about other targets, and after a start", (t) => {
-  assert.equal(probed(tick(follower(t), HEALTH_OLD_MS + 1))?.length, COUNT);
+  assert.equal(probed(tick(follower(t), HEALTH_OLD_MS + 1))?.length, 2 * COUNT);
 
   const behind = follower(t);
   tell(behind, 1, "uuuuuuuuuu");
   const beliefs = { digest: "10-0", statuses: "u".repeat(COUNT), loads: null };
-  assert.equal(probed(tell(behind, HEALTH_OLD_MS + 2, "", 2, { beliefs }))?.length, COUNT);
+  assert.equal(probed(tell(behind, HEALTH_OLD_MS + 2, "", 2, { beliefs }))?.length, 2 * COUNT);
 
   const started = follower(t);
   const own = { revision: 1, digest: targetList(started.probed).digest, statuses: "duuuuuuuuu" };
@@ -278,6 +278,39 @@ test("W1: loads are kept for a while, and then fade", (t) => {
   tick(core, LOADS_FRESH_MS + LOADS_FADE_MS);
   assert.equal(load(), undefined);
   assert.ok(core.drains.has("web/e2"), "it is part of the health");
+});
+
+test("W5: without the cluster it asks for loads, and keeps those that it cannot get", (t) => {
+  const core = follower(t);
+  const { plan } = core.loadTable;
+  const facts = new Map(["web/e1", "web/e2"].map((id) => [id, { load: 64, capacity: 128 }]));
+  const loads = packLoads(plan.endpoints.keys(), facts, new Set(["web/e2"]));
+  const beliefs = { digest: targetList(core.probed).digest, statuses: "u".repeat(COUNT), loads };
+  tell(core, 0, "", 1, { beliefs });
+  let now = HEALTH_OLD_MS + 1;
+  const [first, second] = [...facts.keys()].map((id) => plan.endpoints.get(id)!.key!);
+  assert.ok(probed(tick(core, now))!.includes(first!));
+  const figures = { load: 200, capacity: 128, ageMs: null, draining: true };
+  const readings = [
+    { key: first!, at: now, figures, reason: "" },
+    { key: second!, at: now, figures: null, reason: "timeout" },
+  ];
+  drive(core, { kind: "load-reported", now, readings });
+  const seen = () => [
+    [...facts.keys()].map((id) => core.loads.get(id)?.load),
+    [...core.drains].sort(),
+  ];
+  tick(core, now);
+  assert.deepEqual(seen(), [
+    [200, 64],
+    ["web/e1", "web/e2"],
+  ]);
+  now += 60_000;
+  tick(core, now);
+  tick(core, now);
+  assert.deepEqual(seen()[0], [undefined, 64], "an older load does not return");
+  assert.deepEqual(probed(tell(core, now, "", 1, { beliefs })), []);
+  assert.deepEqual(seen(), [[64, 64], ["web/e2"]]);
 });
 
 /** Takes away the endpoints from `count` on, as discovery does: without a revision. */
