@@ -983,6 +983,11 @@ export const faults = {
     text: "the database has no IPv6 networks; all IPv6 clients get the default location",
   },
   // failover
+  STEER_FAMILY: {
+    severity: "warning",
+    text: "shares and the order of pools should hold for both address families",
+    see: "docs/failover.md",
+  },
   STEER_ONE_POP: {
     severity: "warning",
     text: "clients should have endpoints at more than one POP, so that they can be moved when one fails",

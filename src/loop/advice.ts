@@ -14,6 +14,7 @@ import { checkPlanRows } from "../resource/check.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import type { DesiredState } from "../resource/types.ts";
 import { failoverFaults } from "../steer/failover.ts";
+import { familyFaults } from "../steer/families.ts";
 import { unusedRowFaults } from "../steer/unused-rows.ts";
 
 /** All warnings about `state`. */
@@ -31,6 +32,7 @@ export function adviceOn(
     ...checkPlanRows(state.policies, counts, placeOf),
     ...failoverFaults({ state, regions, placeOf }),
     ...unusedRowFaults(state.policies, regions, placeOf),
+    ...familyFaults(state, placeOf),
   ];
 }
 
