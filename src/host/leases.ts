@@ -8,6 +8,8 @@
  *       row is read, so setting the system clock changes nothing.
  *   L2  Whatever the clocks show, a row ends at most its duration after it was read.
  *   L3  A row is deleted only by L2, so a server with a wrong clock deletes none too early.
+ *   L4  While the owner pauses the rows, none ends: they could not be renewed. Afterwards each lasts at
+ *       least as long as the pause did, or its duration if that is less.
  */
 import { reasonOf } from "../base/reason.ts";
 import type { Row, Write } from "../store/transaction.ts";
@@ -29,6 +31,8 @@ export interface Leases<T> extends Required<Pick<Service, "onStore" | "onCommand
   size(): number;
   put(key: string, lease: Lease<T>): Write;
   remove(key: string): Write;
+  /** L4. */
+  pause(isPaused: boolean): void;
 }
 
 export type LeaseHost = Pick<Host, "store" | "log" | "now"> & { readonly isFollower: boolean };
@@ -47,6 +51,8 @@ interface Held<T> extends Lease<T> {
   readonly version: number;
   endsAt: number;
   hasEnded: boolean;
+  /** L4: it ends no earlier. */
+  keptUntil?: number;
 }
 
 interface State<T> extends LeaseOptions<T> {
@@ -56,6 +62,8 @@ interface State<T> extends LeaseOptions<T> {
   offsetMs: number;
   /** No row ends earlier. */
   nextEndAt: number;
+  /** L4; not given: they are not paused. */
+  pausedAt?: number | undefined;
 }
 
 /** Between two deletions of rows that have ended. Milliseconds. */
@@ -89,6 +97,7 @@ export function createLeases<T>(host: LeaseHost, options: LeaseOptions<T>): Leas
       return { kind: "put", scope, key, value: new TextEncoder().encode(text) };
     },
     remove,
+    pause: (isPaused) => pause(state, isPaused),
     onStore: (changes) => announce(changes === null ? readAll(state) : take(state, changes)),
     onCommand(command) {
       if (command.kind !== "cluster-clock") return;
@@ -97,6 +106,7 @@ export function createLeases<T>(host: LeaseHost, options: LeaseOptions<T>): Leas
       announce(checkEnds(state));
     },
     tick() {
+      if (state.pausedAt !== undefined) return;
       if (host.now() >= state.nextEndAt) announce(checkEnds(state));
       if (host.now() < sweepAt || host.isFollower) return;
       sweepAt = host.now() + SWEEP_MS;
@@ -109,10 +119,26 @@ export function createLeases<T>(host: LeaseHost, options: LeaseOptions<T>): Leas
   };
 }
 
+/** L4. */
+function pause<T>(state: State<T>, isPaused: boolean): void {
+  const { pausedAt, rows } = state;
+  const now = state.host.now();
+  state.pausedAt = isPaused ? (pausedAt ?? now) : undefined;
+  if (isPaused || pausedAt === undefined) return;
+  for (const row of rows.values()) {
+    if (row.hasEnded) continue;
+    row.keptUntil = Math.max(row.keptUntil ?? now, now + Math.min(row.forMs, now - pausedAt));
+  }
+}
+
 /** L3. */
 function outlived<T>({ rows, host }: State<T>): readonly string[] {
   const now = host.now();
-  const old = rows.entries().filter(([, { readAt, forMs }]) => now > readAt + forMs);
+  const old = rows
+    .entries()
+    .filter(
+      ([, { readAt, forMs, keptUntil = readAt }]) => now > Math.max(readAt + forMs, keptUntil),
+    );
   return Array.from(old.take(SWEPT_MAX), ([key]) => key);
 }
 
@@ -130,10 +156,11 @@ function checkEnds<T>(state: State<T>): readonly string[] {
   const turned: string[] = [];
   state.nextEndAt = Number.POSITIVE_INFINITY;
   for (const [key, row] of state.rows) {
-    const hasEnded = row.endsAt <= now;
+    const endsAt = Math.max(row.endsAt, row.keptUntil ?? row.endsAt);
+    const hasEnded = endsAt <= now && (row.hasEnded || state.pausedAt === undefined);
     if (hasEnded !== row.hasEnded) turned.push(key);
     row.hasEnded = hasEnded;
-    if (!hasEnded) state.nextEndAt = Math.min(state.nextEndAt, row.endsAt);
+    if (!hasEnded) state.nextEndAt = Math.min(state.nextEndAt, endsAt);
   }
   return turned;
 }

@@ -14,6 +14,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
 import { credentials, loadPackageDefinition } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
@@ -256,8 +257,19 @@ test("in a cluster with wrong clocks a verdict counts everywhere, and ends", asy
   for (const name of all) await untilAnswer(cluster.port(name), IAD);
 
   assert.equal((await send("ns2", "down", "4s")).status, 200);
+  await untilStatus(all, "unknown");
+
+  // Without a majority no lease ends, and each server goes by what it is sent.
+  const secs = 30;
+  assert.equal((await send("ns2", "down", `${secs}s`)).status, 200);
+  await untilStatus(all, "down");
   for (const name of ["ns1", "ns2"]) await cluster.end(name);
-  await untilStatus(["ns3", "edge"], "unknown");
+  await pause(1000 * (secs + 1));
+  for (const name of ["ns3", "edge"]) {
+    assert.equal((await api(name, "endpoints")).body[0].status, "down", name);
+    assert.equal((await send(name, "none", "5m")).status, 503);
+    await untilStatus([name], "unknown");
+  }
 });
 
 const GDNSD = findDaemon("gdnsd");

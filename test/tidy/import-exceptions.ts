@@ -20,6 +20,8 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   "features/alias": ["features/discovery"],
   // One server of a cluster looks up for all. Forced states end with their discovered endpoints.
   "features/discovery": ["features/cluster", "features/drain"],
+  // Leases do not end while the cluster could not renew them.
+  "features/verdicts": ["features/cluster"],
   // A backup has the revisions of a cluster, and a recovery is ordered over its socket.
   "features/recovery": ["features/cluster"],
   // Signers exchange keys by way of the cluster thread. A rollover waits for all servers, and for secondaries.

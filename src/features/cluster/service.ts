@@ -23,6 +23,7 @@ import { openSignedZones } from "./signed/control.ts";
 
 export interface ClusterAccess extends Service {
   standing(): Standing;
+  role(): Standing;
   /** Asks the thread of the cluster; "unreachable" without a cluster. */
   ask(question: ClusterQuestion | VaultQuestion): Promise<ClusterReply>;
   /** What a revision with these changes would do; the answer is a `PreviewDocument`. */
@@ -120,6 +121,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     ],
     reportPart: () => ownZones(host),
     standing: cluster.standing,
+    role: cluster.role,
     ask: cluster.ask,
     preview: async (changes) =>
       (await import("./control/preview.ts")).preview({ ...host, ask: cluster.ask }, changes),

@@ -3,7 +3,8 @@
  * Verdicts by API: probes of the kind `push`.
  *
  * A verdict is a lease in the store. Each server and follower turns it into an outcome by itself, so it
- * counts everywhere, whichever server got it, and it ends also on a server that is cut off.
+ * counts everywhere, whichever server got it. A server that is cut off ends no lease, since it would get no
+ * renewal: otherwise a lost majority would take out all endpoints that send heartbeats.
  */
 import { plainId } from "../../base/staged-id.ts";
 import { served } from "../../control/state.ts";
@@ -13,6 +14,8 @@ import type { Outcome, ProbeTarget } from "../../health/types.ts";
 import { createLeases, type Leases, leaseHost } from "../../host/leases.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
 import type { Family } from "../../telemetry/metrics.ts";
+import { service as clusterService } from "../cluster/service.ts";
+import { createUnshared, type UnsharedVerdicts } from "./unshared.ts";
 import type { StoredVerdict, Writer, Written } from "./writer.ts";
 
 export const VERDICT_SCOPE = "verdicts";
@@ -51,6 +54,7 @@ interface Index {
   readonly concerned: ReadonlyMap<string, readonly ProbeTarget[]>;
 }
 
+const isPush = ({ kind }: { kind: string }): boolean => kind === "push";
 const keyOf = (probe: string, subject: string): string => `${probe} ${subject}`;
 
 export const service = defineService("verdicts", (host): VerdictService => {
@@ -59,14 +63,16 @@ export const service = defineService("verdicts", (host): VerdictService => {
   const leases: Leases<StoredVerdict> = createLeases(leaseHost(host), {
     scope: VERDICT_SCOPE,
     isValue: isVerdict,
-    onChange: (keys) =>
-      report(host, leases, new Set(keys.flatMap((key) => index.concerned.get(key) ?? []))),
+    onChange: (keys) => changed(keys),
   });
+  const present = createUnshared(leases, host.now);
+  const changed = (keys: readonly string[]): void =>
+    report(host, present, new Set(keys.flatMap((key) => index.concerned.get(key) ?? [])));
+  const isCutOff = (): boolean => host.services.get(clusterService).role() === "alone";
   let opened: Promise<Writer> | undefined;
   let writer: Writer | undefined;
   const openWriter = async (): Promise<Writer> =>
     (writer = (await import("./writer.ts")).createWriter(leaseHost(host), leases));
-  const isPush = ({ kind }: { kind: string }): boolean => kind === "push";
   const findTargets = (): void => {
     const plans = [...new Set([core.targets, served(core).targets])];
     if (plans.length === index.plans.length && plans.every((one, i) => one === index.plans[i]))
@@ -78,47 +84,63 @@ export const service = defineService("verdicts", (host): VerdictService => {
     );
     // Observers have results only for the configuration that serves, which may be another one now.
     const isNew = ({ key, probe }: ProbeTarget): boolean => probe.observe || !known.has(key);
-    report(host, leases, index.targets.filter(isNew));
+    report(host, present, index.targets.filter(isNew));
   };
   return {
-    onStore: leases.onStore,
+    onStore(changes) {
+      present.written(
+        (changes ?? []).flatMap((row) => (row.scope === VERDICT_SCOPE ? row.key : [])),
+      );
+      leases.onStore(changes);
+    },
     onCommand: leases.onCommand,
     configured: findTargets,
     tick() {
       findTargets();
+      leases.pause(isCutOff());
       leases.tick();
+      changed(present.tick(isCutOff()));
       writer?.tick();
     },
-    metrics: () => (core.desired.probes.some(isPush) ? [familyOf(leases)] : []),
+    metrics: () => (core.desired.probes.some(isPush) ? [familyOf(present)] : []),
     async close() {
       if (writer === undefined) return;
       const limit = new Promise((resolve) => setTimeout(resolve, FLUSH_MS).unref());
       await Promise.race([writer.flush(), limit]);
     },
     hasProbe: (id) => core.desired.probes.some((one) => isPush(one) && plainId(one.id) === id),
-    list: () =>
-      Array.from(leases.entries(), ([key, { value, endsAt }]) => {
-        const [probe = "", subject = ""] = key.split(" ");
-        return { probe, subject, ...value, until: host.timeText(writer?.endOf(key) ?? endsAt) };
-      }),
-    async send({ probe, verdicts, forMs, by }) {
-      const endsAt = host.now() + forMs;
-      const rows = Array.from(verdicts, ([subject, verdict]) => {
-        const lease = verdict && { value: { ...verdict, by }, forMs, endsAt };
-        return [keyOf(probe, subject), lease] as const;
-      });
+    list: () => listOf(host, present, writer),
+    async send(request) {
+      const { probe, verdicts } = request;
+      const rows = rowsOf(request, host.now());
       const unmatched = [...verdicts.keys()].filter(
         (one) => !index.concerned.has(keyOf(probe, one)),
       );
-      const added = rows.filter(([key, lease]) => lease && leases.get(key) === undefined).length;
-      if (added > 0 && leases.size() + added > VERDICTS_MAX) {
+      const added = rows.filter(([key, lease]) => lease && present.get(key) === undefined).length;
+      if (added > 0 && Math.max(leases.size(), present.size()) + added > VERDICTS_MAX) {
         return { refusal: `there would be more than ${VERDICTS_MAX} verdicts`, unmatched };
       }
+      if (isCutOff()) changed(present.take(keyOf(probe, ""), new Map(rows)));
       opened ??= openWriter();
       return { ...(await (await opened).write(new Map(rows))), unmatched };
     },
   };
 });
+
+function rowsOf({ probe, verdicts, forMs, by }: VerdictRequest, now: number) {
+  return Array.from(verdicts, ([subject, verdict]) => {
+    const lease = verdict && { value: { ...verdict, by }, forMs, endsAt: now + forMs };
+    return [keyOf(probe, subject), lease] as const;
+  });
+}
+
+function listOf(host: Host, leases: UnsharedVerdicts, writer?: Writer): readonly VerdictStatus[] {
+  return Array.from(leases.entries(), ([key, { value, endsAt }]) => {
+    const [probe = "", subject = ""] = key.split(" ");
+    const until = host.timeText(Math.max(endsAt, writer?.endOf(key) ?? endsAt));
+    return { probe, subject, ...value, until };
+  });
+}
 
 function isVerdict(value: unknown): value is StoredVerdict {
   const { state, reason, by } = (value ?? {}) as Record<string, unknown>;
@@ -142,7 +164,7 @@ function indexOf(plans: readonly TargetPlan[], isUsed: boolean): Index {
   return { plans, targets, concerned };
 }
 
-function report(host: Host, leases: Leases<StoredVerdict>, targets: Iterable<ProbeTarget>): void {
+function report(host: Host, leases: UnsharedVerdicts, targets: Iterable<ProbeTarget>): void {
   const at = host.now();
   const outcomes = Array.from(targets, (target): Outcome => {
     const probe = probeIdOf(target.probe);
@@ -159,7 +181,7 @@ function reasonOf({ state, reason, by }: StoredVerdict): string {
   return `reported ${state}${by === "" ? "" : ` by ${by}`}${reason === "" ? "" : `: ${reason}`}`;
 }
 
-function familyOf(leases: Leases<StoredVerdict>): Family {
+function familyOf(leases: UnsharedVerdicts): Family {
   const counts = new Map<string, number>();
   for (const [key, { value }] of leases.entries()) {
     const labels = keyOf(key.slice(0, key.indexOf(" ")), value.state);

@@ -61,3 +61,22 @@ test("L3: a server with a fast clock deletes nothing early, and learns the right
   await turn();
   assert.deepEqual(world.keys(), []);
 });
+
+test("L4: no row ends during a pause, and there is time to renew it afterwards", async (t) => {
+  const { world, leases } = await open(t, 1000);
+  const after = async (ms: number) => {
+    world.pass(ms);
+    leases.tick();
+    await turn();
+    return [leases.get("a")?.value, world.keys()];
+  };
+  leases.pause(true);
+  assert.deepEqual(await after(HOUR_MS), ["x", ["a"]]);
+  leases.pause(false);
+  assert.deepEqual(await after(999), ["x", ["a"]]);
+  assert.equal((await after(1))[0], undefined);
+  leases.pause(true);
+  world.pass(500);
+  leases.pause(false);
+  assert.equal((await after(1))[0], undefined, "a pause revives nothing");
+});

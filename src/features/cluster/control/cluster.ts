@@ -45,6 +45,8 @@ export type Standing = "leader" | "member" | "follower" | "alone";
 
 export interface ClusterService {
   standing(): Standing;
+  /** The same without regard to a store that lags, so it may be asked at any rate. */
+  role(): Standing;
   ask(question: ClusterQuestion | VaultQuestion): Promise<ClusterReply>;
   force(request: ForcedRequest): ForcedReply | Promise<ForcedReply>;
   /** False for a command that is about something else. */
@@ -94,6 +96,7 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
   return {
     ask,
     standing: createStanding(cluster, () => figures),
+    role: () => roleOf(cluster, figures),
     latestRevision: () => (figures === null ? 0 : figureOf(figures, "revision")),
     force: shared.order,
     clockOffsetMs: shared.clockOffsetMs,
@@ -126,14 +129,20 @@ function createStanding(
   let lastVersion = 0;
   return () => {
     const shared = figures();
-    if (!cluster || shared === null) return cluster ? "alone" : "leader";
-    const figure = (name: keyof Figures): number => figureOf(shared, name);
-    const isStuck = figure("storeMissing") > 0 && figure("storeVersion") === lastVersion;
-    lastVersion = figure("storeVersion");
-    if (isStuck || !figure("hasLeader") || !figure("storeShared")) return "alone";
-    if ("follow" in cluster) return "follower";
-    return figure("actsForAll") ? "leader" : "member";
+    if (shared === null) return roleOf(cluster, shared);
+    const version = figureOf(shared, "storeVersion");
+    const isStuck = figureOf(shared, "storeMissing") > 0 && version === lastVersion;
+    lastVersion = version;
+    return isStuck ? "alone" : roleOf(cluster, shared);
   };
+}
+
+function roleOf(cluster: NodeConfig["cluster"], shared: SharedArrayBuffer | null): Standing {
+  if (!cluster || shared === null) return cluster ? "alone" : "leader";
+  const figure = (name: keyof Figures): number => figureOf(shared, name);
+  if (!figure("hasLeader") || !figure("storeShared")) return "alone";
+  if ("follow" in cluster) return "follower";
+  return figure("actsForAll") ? "leader" : "member";
 }
 
 /** Reports what the guards of a rollout compare, now and then. */
