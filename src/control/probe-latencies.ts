@@ -3,6 +3,7 @@
  * Latencies that the probes of name servers measure. A server that knows its place measures them for the
  * clients of its region, as long as no client has: its probes take the same way to a POP.
  */
+import { isHidden } from "../base/alias-id.ts";
 import type { PlacedLatencies } from "../health/types.ts";
 import type { LatencyDocument } from "./documents.ts";
 import type { SteeringCore } from "./state.ts";
@@ -67,7 +68,8 @@ export function probeDocuments(
 ): readonly LatencyDocument[] {
   const all = allProbeLatencies(core);
   const places = new Set(all.map(({ location }) => location));
-  return core.desired.maps.flatMap(({ id: map }) =>
+  const maps = core.desired.maps.filter(({ id }) => !isHidden(id));
+  return maps.flatMap(({ id: map }) =>
     [...places].flatMap((region) =>
       core.desired.pops.flatMap(({ id: pop }): LatencyDocument[] => {
         const own = all.filter(({ location }) => location === region);

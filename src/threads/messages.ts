@@ -288,6 +288,7 @@ export interface LoadUpdate {
   /** Its answers in the last step. */
   readonly counted?: GatheredAnswers;
   readonly pushed?: readonly PushedLoad[];
+  readonly reports?: readonly LocatedReport[];
   /** A `SharedEstimate`, as compressed JSON. */
   readonly estimate?: Uint8Array;
 }
@@ -296,6 +297,17 @@ export interface LoadUpdate {
 export interface PushedLoad {
   readonly endpoint: string;
   readonly figures: LoadFigures;
+}
+
+/** The report of a browser, without its address (src/features/latency/users.ts). */
+export interface LocatedReport {
+  /** It is what an agent has pushed about one network. */
+  readonly isOfAgent?: true;
+  readonly tag: number;
+  readonly regions: readonly { readonly map: string; readonly region: string }[];
+  readonly latencies: readonly { readonly pop: string; readonly ms: number }[];
+  /** Not given if it does not report failures, or a server of the cluster has counted them. */
+  readonly failed?: readonly string[];
 }
 
 /** The same of the other servers. */

@@ -157,13 +157,13 @@ test("servers add up their reports, and all decide alike until the reports cease
       (one) => one === wanted,
     );
   await until("all serve", () => allAnswer(`${FRA},${FRA}`));
-  /** Each server gets too few networks to decide alone. */
+  /** Each server gets too few networks to decide alone; ns1 gets those of its follower. */
   const report = async (failed: readonly string[]): Promise<void> => {
     const latencies = ["fra", "iad"].flatMap((pop) =>
       failed.includes(pop) ? [] : { pop, ms: 90 },
     );
     for (let i = 0; i < 38; i += 1) {
-      const socket = join(stateFolder(cluster, names[i % 2]!), "control.sock");
+      const socket = join(stateFolder(cluster, ["ns2", "edge"][i % 2]!), "control.sock");
       const url = `http://localhost/api/v1/latencies?client=11.0.${i}.7`;
       await httpRequest(url, "POST", socket, { latencies, reachability: { failed } });
     }

@@ -20,6 +20,8 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   "features/alias": ["features/discovery"],
   // One server of a cluster looks up for all. Forced states end with their discovered endpoints.
   "features/discovery": ["features/cluster", "features/drain"],
+  // One server of a cluster writes the latencies for all.
+  "features/latency": ["features/cluster"],
   // Leases do not end while the cluster could not renew them.
   "features/verdicts": ["features/cluster"],
   // A backup has the revisions of a cluster, and a recovery is ordered over its socket.

@@ -52,8 +52,13 @@ export interface ReachabilityStatus extends Figures {
 type Hooks = "onStore" | "onCommand" | "configured" | "tick" | "metrics" | "warnings";
 
 export interface ReachabilityService extends Required<Pick<Service, Hooks>> {
-  /** False if the report does not count. */
-  reported(user: User, reached: readonly string[], failed: readonly string[]): boolean;
+  /** False if the report does not count. `isPassedOn`: another server counts it. */
+  reported(
+    user: Omit<User, "tag">,
+    reached: readonly string[],
+    failed: readonly string[],
+    isPassedOn?: boolean,
+  ): boolean;
   list(): readonly ReachabilityStatus[];
 }
 
@@ -102,13 +107,13 @@ export function createReachability(host: ReachabilityHost): ReachabilityService 
       leases.tick();
       if (now() >= state.nextRoundAt && state.rules.size > 0) void runRound(state);
     },
-    reported({ network, slot, regions }, reached, failed) {
+    reported({ network, slot, regions }, reached, failed, isPassedOn = false) {
       if (state.rules.size === 0) return false;
       const known = indexDestinations(loop.core.endpoints);
       const all = [...new Set([...reached, ...failed])].filter((one) => known.has(one));
       // Without a success the fault may be the browser's. With one destination a failure is never sent.
       if (all.length < 2 || all.every((one) => failed.includes(one))) return false;
-      for (const { map, region } of regions) {
+      for (const { map, region } of isPassedOn ? [] : regions) {
         const windowMs = windowMsOf(state, map);
         // Clients that the map does not know can be anywhere.
         if (windowMs === 0 || region === "default") continue;
@@ -182,7 +187,7 @@ async function runRound(state: State): Promise<void> {
   const own = ownSummaries(state);
   let trouble = "";
   if (isFollower) {
-    if (own.length > 0) trouble = "this server only follows the cluster";
+    if (own.length > 0) trouble = "this server only follows the cluster, and did not pass them on";
   } else if ("transaction" in prepare(state, own)) {
     state.nextRoundAt = Number.POSITIVE_INFINITY;
     const result = await store.commit(() => prepare(state, own));

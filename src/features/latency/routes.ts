@@ -5,14 +5,13 @@ import { parseAddress } from "../../geo/prefix.ts";
 import { pageQuery, pageReply } from "../../http/paging.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
 import { list, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { MS_MAX } from "./passing.ts";
 import { service } from "./service.ts";
 
 const route = routeOf(service);
 
 /** POPs in one report. */
 const POPS_MAX = 16;
-/** What takes longer was no measurement of a network. */
-const MS_MAX = 10_000;
 const PATH = "/api/v1/latencies";
 const REACHABILITY_PATH = "/api/v1/reachability";
 

@@ -6,12 +6,14 @@
  */
 
 import { addressText } from "../../base/address.ts";
+import { isHidden } from "../../base/alias-id.ts";
 import { serverPlace } from "../../config/site.ts";
 import type { LatencyDocument } from "../../control/documents.ts";
 import {
   createLatencies,
   isImpossible,
   knownLatencies,
+  type LatencyTable,
   latencyMatrices,
   measuredPairs,
   measureLatency,
@@ -20,6 +22,7 @@ import {
 } from "../../control/latencies.ts";
 import { probeDocuments, probeLatencies } from "../../control/probe-latencies.ts";
 import { warned } from "../../control/symptom.ts";
+import { healthRole } from "../../failover/cluster-health.ts";
 import { parsePrefix } from "../../geo/prefix.ts";
 import type { LoadReading, PlacedLatencies } from "../../health/types.ts";
 import { leaseHost } from "../../host/leases.ts";
@@ -29,10 +32,14 @@ import type { DesiredState } from "../../resource/types.ts";
 import { logProblem } from "../../state/state-file.ts";
 import { scheduleWrites } from "../../state/write-schedule.ts";
 import type { Log } from "../../telemetry/log.ts";
+import type { LocatedReport } from "../../threads/messages.ts";
+import { service as clusterService } from "../cluster/service.ts";
 import { LATENCIES_FILE_NAME, readLatencies, writeLatencies } from "./file.ts";
+import { checkedReport, createOutbox } from "./passing.ts";
 import { createReachability } from "./reachability.ts";
 import { createResolverService } from "./resolvers.ts";
-import { createUserLocator, type User } from "./users.ts";
+import { createSharedLatencies, type SharedLatencies } from "./shared.ts";
+import { createUserLocator, type User, type UserLocator } from "./users.ts";
 
 /** Between two checks for new measurements. Milliseconds. */
 const SETTLE_MS = 5000;
@@ -62,6 +69,10 @@ export interface BrowserReport {
 export interface LatencyService {
   /** `client` is a valid address. */
   measured(client: string, list: readonly Measurement[]): ReportOutcome;
+  /** The same for a user that is located already. */
+  measuredBy(user: User, list: readonly Measurement[], isOfAgent?: boolean): ReportOutcome;
+  /** Passes the figures on to the plans. */
+  publish(): void;
   /** Agents have sent their load, and what they know of clients. */
   reported(readings: readonly LoadReading[]): void;
   latencies(): readonly LatencyDocument[];
@@ -77,16 +88,50 @@ export interface LatencyServiceOptions {
   readonly log: Log;
   /** Milliseconds of the monotonic clock. */
   readonly now: () => number;
+  readonly userAt?: UserLocator;
+  /** Not given: this server goes by its own figures. */
+  readonly cluster?: LatencyCluster | undefined;
+}
+
+interface LatencyCluster {
+  readonly shared: SharedLatencies;
+  isLeader(): boolean;
+  passOn(report: LocatedReport): void;
 }
 
 export const service = defineService("latency", (host) => {
-  const latencies = createLatencyService(host);
+  const userAt = createUserLocator(host.loop.publisher);
+  const judging = healthRole(host.data.node);
+  const role = () => host.services.get(clusterService).role();
+  const shared =
+    judging === "alone" ? null : createSharedLatencies(leaseHost(host), () => latencies.publish());
+  const outbox = createOutbox(host.post);
+  const isLeader = (): boolean => role() === "leader";
+  const cluster = shared ? { shared, isLeader, passOn: outbox.add } : undefined;
+  const latencies: LatencyService = createLatencyService({ ...host, userAt, cluster });
   const resolvers = createResolverService(host);
   const reachability = createReachability({ ...leaseHost(host), loop: host.loop });
-  const userAt = createUserLocator(host.loop.publisher);
+  const take = ({ latencies: list, failed, ...located }: LocatedReport): ReportOutcome => {
+    const user = userAt.of(located);
+    const outcome = latencies.measuredBy(user, list, located.isOfAgent);
+    // A report without `failed` has successes only, whatever has happened.
+    if (outcome === "impossible" || failed === undefined) return outcome;
+    const reached = list.map(({ pop }) => pop);
+    const isPassedOn = shared !== null && role() === "follower";
+    return reachability.reported(user, reached, failed, isPassedOn) ? "taken" : outcome;
+  };
   const hooks: Service = {
-    onStore: reachability.onStore,
-    onCommand: reachability.onCommand,
+    onStore(changes) {
+      reachability.onStore(changes);
+      shared?.onStore(changes);
+    },
+    onCommand(command) {
+      reachability.onCommand(command);
+      shared?.onCommand(command);
+      if (command.kind !== "load-news" || shared === null) return;
+      const reports = command.reports?.flatMap((one) => checkedReport(host.loop.core, one) ?? []);
+      for (const report of reports ?? []) take(report);
+    },
     metrics: reachability.metrics,
     warnings: reachability.warnings,
     symptoms: () => warned("browsers", reachability.warnings()),
@@ -104,6 +149,8 @@ export const service = defineService("latency", (host) => {
       resolvers.tick();
       latencies.tick();
       reachability.tick();
+      shared?.tick();
+      outbox.tick();
     },
     stopping: latencies.close,
   };
@@ -115,11 +162,11 @@ export const service = defineService("latency", (host) => {
     measured(client: string, { latencies: list, name, failed }: BrowserReport): ReportOutcome {
       if (name !== undefined) resolvers.reported(name, client);
       if (name !== undefined && list.length === 0) return "taken";
-      const outcome = latencies.measured(client, list);
-      // A report without `failed` has successes only, whatever has happened.
-      if (outcome === "impossible" || failed === undefined) return outcome;
-      const reached = list.map(({ pop }) => pop);
-      return reachability.reported(userAt(client), reached, failed) ? "taken" : outcome;
+      const { tag, regions } = userAt(client);
+      const report = { tag, regions, latencies: list, ...(failed && { failed }) };
+      const outcome = take(report);
+      if (outcome === "taken" && shared !== null) outbox.add(report);
+      return outcome;
     },
   };
 });
@@ -129,18 +176,20 @@ export function createLatencyService({
   stateFolder,
   log,
   now,
+  userAt = createUserLocator(loop.publisher),
+  cluster,
 }: LatencyServiceOptions): LatencyService {
   const offsetMs = (): number => Date.now() - now();
   const saved = readLatencies(stateFolder, offsetMs(), now());
   logProblem(log, LATENCIES_FILE_NAME, saved);
-  const table = createLatencies(saved.latencies);
-  const userAt = createUserLocator(loop.publisher);
+  const table = createLatencies(saved.latencies.filter(({ map }) => !isHidden(map)));
   let settledAt = now();
   let unwritten = false;
   const probes = createOwnProbes(loop, now());
 
   const publish = (): void => {
-    const latencies = { ...latencyMatrices(table, loop.core), probes: probes.last() };
+    const own = latencyMatrices(table, loop.core);
+    const latencies = { ...(cluster?.shared.over(own) ?? own), probes: probes.last() };
     loop.feed({ kind: "latencies-measured", now: now(), latencies });
   };
   const writes = scheduleWrites({
@@ -164,39 +213,56 @@ export function createLatencyService({
     unwritten ||= isOther;
     if (probes.check(settledAt) || isOther) publish();
   };
-  if (saved.latencies.length > 0) publish();
-
-  const note = (
-    { network, regions }: User,
-    list: readonly Measurement[],
-    source: "browsers" | "agents",
-  ): void => {
-    for (const place of regions) {
-      for (const { pop, ms } of list)
-        measureLatency(table, { ...place, pop, source }, network || 1, ms, now());
-    }
+  const listed = () => {
+    const own = measuredPairs(table, now());
+    return cluster?.shared.listed(own) ?? own;
   };
+  if (listed().length > 0) publish();
+  const measuredBy = createIntake(table, loop, now);
   return {
-    measured(address, list) {
-      const pops = new Set(loop.core.desired.pops.map(({ id }) => id));
-      const known = list.filter(({ pop }) => pops.has(pop));
-      if (known.length === 0) return "unknown";
+    publish,
+    measuredBy,
+    measured: (address, list) => measuredBy(userAt(address), list),
+    reported: takeReports(loop, (address, one, isPushed) => {
       const user = userAt(address);
-      if (user.regions.some((place) => isImpossible(loop.core, place, known))) return "impossible";
-      note(user, known, "browsers");
-      return "taken";
-    },
-    reported: takeReports(loop, (address, one) => note(userAt(address), [one], "agents")),
+      measuredBy(user, [one], true);
+      // The other servers ask the other agents themselves.
+      if (!isPushed) return;
+      cluster?.passOn({ isOfAgent: true, tag: user.tag, regions: user.regions, latencies: [one] });
+    }),
     configured: probes.configured,
-    latencies: () => [...measuredPairs(table, now()), ...probeDocuments(loop.core)],
+    latencies: () => [...listed(), ...probeDocuments(loop.core)],
     tick() {
-      if (now() >= settledAt + SETTLE_MS) settle();
+      if (now() >= settledAt + SETTLE_MS) {
+        settle();
+        if (cluster?.isLeader()) void cluster.shared.write(latencyMatrices(table, loop.core));
+      }
       writes.tick();
     },
     close() {
       settle();
       void writes.close();
     },
+  };
+}
+
+/** Puts measurements into the table. */
+function createIntake(
+  table: LatencyTable,
+  { core }: Pick<Loop, "core">,
+  now: () => number,
+): LatencyService["measuredBy"] {
+  return ({ network, regions }, list, isOfAgent = false) => {
+    const known = list.filter(({ pop }) => core.desired.pops.some(({ id }) => id === pop));
+    if (known.length === 0) return "unknown";
+    if (!isOfAgent && regions.some((place) => isImpossible(core, place, known)))
+      return "impossible";
+    const source = isOfAgent ? "agents" : "browsers";
+    for (const place of regions) {
+      for (const { pop, ms } of known)
+        measureLatency(table, { ...place, pop, source }, network || 1, ms, now());
+    }
+    return "taken";
   };
 }
 
@@ -229,7 +295,7 @@ function createOwnProbes({ core }: Pick<Loop, "core">, startedAt: number) {
 /** Passes on each list of an agent once. */
 function takeReports(
   loop: Pick<Loop, "core" | "publisher">,
-  note: (address: string, one: Measurement) => void,
+  note: (address: string, one: Measurement, isPushed: boolean) => void,
 ): LatencyService["reported"] {
   const popOf = createPopFinder(loop);
   /** When the last list of each was made. */
@@ -243,9 +309,10 @@ function takeReports(
       const pop = popOf(key);
       if (pop === null) continue;
       seen.set(key, at);
+      const isPushed = loop.core.loadTable.plan.targets.get(key)?.load?.format === "push";
       for (const [text, ms] of networks.slice(0, NETWORKS_MAX)) {
         const prefix = parsePrefix(text);
-        if (typeof prefix !== "string") note(addressText(prefix.octets), { pop, ms });
+        if (typeof prefix !== "string") note(addressText(prefix.octets), { pop, ms }, isPushed);
       }
     }
   };

@@ -6,35 +6,49 @@
 import { randomInt } from "node:crypto";
 import { locate, setClient } from "../../answer/locate.ts";
 import { addressFromText } from "../../base/address.ts";
+import { isHidden } from "../../base/alias-id.ts";
 import { mixHash } from "../../base/hash.ts";
 import { SLOTS } from "../../control/reachability.ts";
 import type { Publisher } from "../../dataplane/publisher.ts";
 import { regionName } from "../../table/map-regions.ts";
 
+/** Thousands of networks have the same tag, so it may be sent to other servers. */
+export const TAGS = 4096;
+
 export interface User {
   readonly network: number;
+  readonly tag: number;
   /** Of the network, the same on all servers. It is too short to identify one. */
   readonly slot: number;
   readonly regions: readonly { readonly map: string; readonly region: string }[];
 }
 
-/** The function that it returns gets a valid address. */
-export function createUserLocator(publisher: Pick<Publisher, "image">): (address: string) => User {
-  /** Of this process alone, so that a checksum does not reveal its network. */
+export interface UserLocator {
+  /** It gets a valid address. */
+  (address: string): User;
+  /** A user that another server has located. */
+  of(located: Pick<User, "tag" | "regions">): User;
+}
+
+export function createUserLocator(publisher: Pick<Publisher, "image">): UserLocator {
+  /** Of this process alone, so that nobody can choose the slot of a network. */
   const key = randomInt(2 ** 32);
   const client = { family: 0, high: 0, low: 0, scopeBase: 0 };
-  return (address) => {
+  const of: UserLocator["of"] = ({ tag, regions }) => {
+    return { network: mixHash(tag ^ key), tag, slot: tag % SLOTS, regions };
+  };
+  const at = (address: string): User => {
     const { maps, views } = publisher.image;
     const octets = addressFromText(address)!;
     setClient(client, octets, 0, octets.length === 4 ? 4 : 6, octets.length * 8);
     // A /24, or for IPv6 a /32: a customer with less of that space than a provider counts once.
     const network = client.family === 4 ? client.high >>> 8 : ~client.high;
-    return {
-      network: mixHash(network ^ key),
-      slot: (mixHash(network) >>> 0) % SLOTS,
-      regions: maps.map(({ id, ref }) => {
+    const regions = maps
+      .filter(({ id }) => !isHidden(id))
+      .map(({ id, ref }) => {
         return { map: id, region: regionName(views, ref, locate(views, ref, client) & 0xffff) };
-      }),
-    };
+      });
+    return of({ tag: (mixHash(network) >>> 0) % TAGS, regions });
   };
+  return Object.assign(at, { of });
 }

@@ -57,8 +57,12 @@ export function createLoadBoard(options: LoadBoardOptions): LoadBoard {
   const send = (estimate?: LoadNote["estimate"]): void => {
     const behind = followers.takePushed();
     if (behind.length > 0) notify({ kind: "load-news", pushed: behind });
+    const passed = followers.takeReports();
+    if (passed.length > 0) notify({ kind: "load-news", reports: passed });
+    // Failures are added up in the store, so one server counts them.
+    const reports = [...own.takeReports(), ...passed].map(({ failed: _, ...rest }) => rest);
     const counted = isCounted ? sumAnswers([...own.counted(), ...followers.counted()]) : null;
-    const note = writeNote(counted, [...own.takePushed(), ...behind], estimate);
+    const note = writeNote(counted, [...own.takePushed(), ...behind], estimate, reports);
     isCounted = false;
     if (note !== null) options.sendAll(note);
   };
@@ -73,9 +77,10 @@ export function createLoadBoard(options: LoadBoardOptions): LoadBoard {
       options.publish(octets);
     },
     take(from, sent) {
-      const { counted, pushed = [], estimate } = readNote(sent);
+      const { counted, pushed = [], reports, estimate } = readNote(sent);
       if (counted !== undefined) servers.take(from, { counted });
       if (pushed.length > 0) notify({ kind: "load-news", pushed });
+      if (reports !== undefined) notify({ kind: "load-news", reports });
       if (estimate === undefined || !role.accepts(from, estimate.term)) return;
       notify({ kind: "load-news", estimate: estimate.octets });
       options.publish(estimate.octets);

@@ -15,7 +15,8 @@ export function createLoadRelay(send: (note: LoadNote) => void): LoadRelay {
   const all = createCollector(() => performance.now());
   let isCounted = false;
   const poll = (): void => {
-    const note = writeNote(isCounted ? sumAnswers(all.counted()) : null, all.takePushed());
+    const counted = isCounted ? sumAnswers(all.counted()) : null;
+    const note = writeNote(counted, all.takePushed(), undefined, all.takeReports());
     isCounted = false;
     if (note !== null) send(note);
   };

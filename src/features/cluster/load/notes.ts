@@ -5,7 +5,7 @@
  */
 import type { GatheredAnswers } from "../../../control/state.ts";
 import type { LoadFigures } from "../../../health/types.ts";
-import type { LoadUpdate, PushedLoad } from "../../../threads/messages.ts";
+import type { LoadUpdate, LocatedReport, PushedLoad } from "../../../threads/messages.ts";
 
 /** Each part is sent when it is new. Earlier versions ignore notes. */
 export interface LoadNote {
@@ -15,6 +15,7 @@ export interface LoadNote {
     readonly answers: readonly (readonly [policy: string, counts: Uint8Array])[];
   };
   readonly pushed?: readonly PushedLoad[];
+  readonly reports?: readonly LocatedReport[];
   /** Of the server that estimates, with the term in which it does. */
   readonly estimate?: { readonly term: number; readonly octets: Uint8Array };
 }
@@ -24,6 +25,9 @@ export const NOTE_LEASE_MS = 12_000;
 /** In one note: counts, as many as a server tells apart (src/dataplane/tallies.ts), and pushed loads. */
 const COUNTS_MAX = 32_768;
 const PUSHED_MAX = 4096;
+/** Reports on latency in one note, and the items of each list in one. They are samples: more are dropped. */
+const REPORTS_MAX = 1024;
+const ITEMS_MAX = 16;
 /** Of one pushed load; more than a source may name. */
 const RESOURCES_MAX = 8;
 const NAME_MAX = 512;
@@ -34,17 +38,21 @@ const COUNT_MAX = 1e10;
 /** The latest counts of several senders, and the loads that they have passed on. */
 export interface Collector {
   /** Null: the sender is gone. */
-  take(from: string, update: Pick<LoadUpdate, "counted" | "pushed"> | null): void;
+  take(from: string, update: Omit<LoadUpdate, "estimate"> | null): void;
   counted(): readonly GatheredAnswers[];
   /** Gives each of them once. */
   takePushed(): readonly PushedLoad[];
+  takeReports(): readonly LocatedReport[];
 }
 
 export function createCollector(now: () => number): Collector {
   const senders = new Map<string, { readonly counted: GatheredAnswers; readonly at: number }>();
   const pushed = new Map<string, PushedLoad>();
+  const reports: LocatedReport[] = [];
   return {
+    takeReports: () => reports.splice(0),
     take(from, update) {
+      reports.push(...(update?.reports ?? []).slice(0, REPORTS_MAX - reports.length));
       if (update === null) senders.delete(from);
       if (update?.counted) senders.set(from, { counted: update.counted, at: now() });
       for (const one of update?.pushed ?? []) {
@@ -84,8 +92,9 @@ export function writeNote(
   counted: GatheredAnswers | null,
   pushed: readonly PushedLoad[],
   estimate?: LoadNote["estimate"],
+  reports: readonly LocatedReport[] = [],
 ): LoadNote | null {
-  if (counted === null && pushed.length === 0 && estimate === undefined) return null;
+  if (counted === null && pushed.length + reports.length === 0 && !estimate) return null;
   const answers = [...(counted?.answers ?? [])].map(([policy, counts]) => {
     const view = new DataView(new ArrayBuffer(4 * counts.length));
     counts.forEach((count, i) => void view.setFloat32(4 * i, count, true));
@@ -94,6 +103,7 @@ export function writeNote(
   return {
     ...(counted && { counted: { servers: counted.servers, answers } }),
     ...(pushed.length > 0 && { pushed: pushed.slice(0, PUSHED_MAX) }),
+    ...(reports.length > 0 && { reports: reports.slice(0, REPORTS_MAX) }),
     ...(estimate && { estimate }),
   };
 }
@@ -104,15 +114,14 @@ const isName = (value: unknown): value is string =>
   typeof value === "string" && value.length <= NAME_MAX;
 
 /** Of a sender that may be of another version, or wrong: leaves out what cannot be used. */
-export function readNote(
-  sent: unknown,
-): Pick<LoadUpdate, "counted" | "pushed"> & Pick<LoadNote, "estimate"> {
-  const { counted, pushed, estimate } = fieldsOf(sent);
+export function readNote(sent: unknown): Omit<LoadUpdate, "estimate"> & Pick<LoadNote, "estimate"> {
+  const { counted, pushed, reports, estimate } = fieldsOf(sent);
   const { term, octets } = fieldsOf(estimate);
   const hasEstimate = Number.isSafeInteger(term) && octets instanceof Uint8Array;
   return {
     ...(counted !== undefined && { counted: readCounted(counted) }),
     pushed: listOf(pushed).slice(0, PUSHED_MAX).flatMap(readPushed),
+    ...(Array.isArray(reports) && { reports: reports.slice(0, REPORTS_MAX).flatMap(readReport) }),
     ...(hasEstimate && { estimate: { term: Number(term), octets } }),
   };
 }
@@ -149,6 +158,24 @@ function readPushed(sent: unknown): readonly PushedLoad[] {
       figures: { ...own, ...(further.length > 0 && { resources: Object.fromEntries(further) }) },
     },
   ];
+}
+
+/** Whether regions, POPs and figures can be right is decided by the receiver (src/features/latency). */
+function readReport(sent: unknown): readonly LocatedReport[] {
+  const { tag, regions, latencies, failed, isOfAgent } = fieldsOf(sent);
+  if (typeof tag !== "number") return [];
+  const items = (list: unknown) => listOf(list).slice(0, ITEMS_MAX);
+  const report: LocatedReport = {
+    tag,
+    ...(isOfAgent === true && { isOfAgent }),
+    regions: items(regions)
+      .map(fieldsOf)
+      .flatMap(({ map, region }) => (isName(map) && isName(region) ? { map, region } : [])),
+    latencies: items(latencies)
+      .map(fieldsOf)
+      .flatMap(({ pop, ms }) => (isName(pop) && typeof ms === "number" ? { pop, ms } : [])),
+  };
+  return [Array.isArray(failed) ? { ...report, failed: items(failed).filter(isName) } : report];
 }
 
 function readAmounts(sent: unknown): Pick<LoadFigures, "load" | "capacity"> {

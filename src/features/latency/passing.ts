@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Passes the reports of browsers and pushing agents between the servers of a cluster, and from followers to it. They travel
+ * with the notes on load, like the other reports that need the role `report`.
+ */
+import type { Host } from "../../host/service.ts";
+import type { Loop } from "../../loop/loop.ts";
+import type { LocatedReport } from "../../threads/messages.ts";
+import { TAGS } from "./users.ts";
+
+/** What takes longer was no measurement of a network. */
+export const MS_MAX = 10_000;
+
+/** Gathers reports, and hands them to the cluster thread with each tick. */
+export function createOutbox(post: Host["post"]) {
+  const reports: LocatedReport[] = [];
+  return {
+    add: (report: LocatedReport): void => void reports.push(report),
+    tick(): void {
+      if (reports.length > 0) post({ kind: "load-update", reports: reports.splice(0) });
+    },
+  };
+}
+
+/** What the API of this server would have accepted of a report of another one; null for nothing. */
+export function checkedReport(core: Loop["core"], report: LocatedReport): LocatedReport | null {
+  const { tag, latencies } = report;
+  if (!Number.isInteger(tag) || tag < 0 || tag >= TAGS) return null;
+  if (!latencies.every(({ ms }) => ms > 0 && ms <= MS_MAX)) return null;
+  const regions = report.regions.filter(({ map, region }) =>
+    core.maps.get(map)?.regions.some(({ name }) => name === region),
+  );
+  return { ...report, regions };
+}

@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The latencies of a cluster. Each of its servers gets all measurements. The leader writes its figures to
+ * the store, a row for each source, map and POP, and all servers and followers steer by these rows.
+ *
+ * Invariants
+ *   S1  As soon as there is a row of a source, the own figures of that source count for nothing.
+ *   S2  Rows are leases, so a server that is cut off for long goes by what it measures itself, and a new
+ *       leader that has measured less takes nothing away at once.
+ *   S3  Figures never rest, so a row is written only for a change of more than TOLERANCE.
+ */
+import type { LatencyDocument } from "../../control/documents.ts";
+import type { MeasuredLatencies } from "../../control/state.ts";
+import { clientSources } from "../../geo/latency.ts";
+import { createLeases, type LeaseHost } from "../../host/leases.ts";
+import type { Service } from "../../host/service.ts";
+
+const SCOPE = "latencies";
+export const LEASE_MS = 3_600_000;
+/** Part of a figure, and milliseconds beside it. */
+const TOLERANCE = { ratio: 0.03, ms: 0.5 } as const;
+
+export type Matrices = Omit<MeasuredLatencies, "probes">;
+type Source = (typeof clientSources)[number];
+/** Milliseconds by region. */
+type Row = Readonly<Record<string, number>>;
+
+export interface SharedLatencies extends Required<Pick<Service, "onStore" | "onCommand" | "tick">> {
+  /** S1. */
+  over(own: Matrices): Matrices;
+  /** The same for people. */
+  listed(own: readonly LatencyDocument[]): readonly LatencyDocument[];
+  /** A failure is made up for by the next call. */
+  write(own: Matrices): Promise<void>;
+}
+
+export function createSharedLatencies(host: LeaseHost, onChange: () => void): SharedLatencies {
+  const leases = createLeases(host, { scope: SCOPE, isValue: isRow, onChange });
+  const figures = () =>
+    [...leases.entries()].flatMap(([key, { value }]) => {
+      const [source, map, pop] = key.split(" ") as [Source, string, string];
+      if (!clientSources.includes(source)) return [];
+      return Object.entries(value).map(([region, ms]) => ({ map, region, pop, source, ms }));
+    });
+  let isWriting = false;
+  return {
+    onStore: leases.onStore,
+    onCommand: leases.onCommand,
+    tick: leases.tick,
+    over(own) {
+      const found: Partial<Record<Source, Map<string, Map<string, number>>>> = {};
+      for (const { map, region, pop, source, ms } of figures()) {
+        found[source] ??= new Map();
+        const maps = found[source];
+        maps.set(map, (maps.get(map) ?? new Map()).set(`${region} ${pop}`, ms));
+      }
+      return { ...own, ...found };
+    },
+    listed(own) {
+      const keyOf = ({ source, map, pop, region }: Omit<LatencyDocument, "networks">): string =>
+        `${source} ${map} ${pop} ${region}`;
+      const shared = figures();
+      const sources = new Set<string>(shared.map(({ source }) => source));
+      const all = new Map(
+        own.map((one) => [keyOf(one), sources.has(one.source) ? { ...one, ms: null } : one]),
+      );
+      for (const one of shared) {
+        all.set(keyOf(one), { ...one, networks: all.get(keyOf(one))?.networks ?? 0 });
+      }
+      return [...all.values()];
+    },
+    async write(own) {
+      if (isWriting) return;
+      const now = host.now();
+      const writes = [...rowsOf(own)].flatMap(([key, value]) => {
+        const stored = leases.get(key);
+        const stays = stored && stored.endsAt > now + LEASE_MS / 2 && isAlike(stored.value, value);
+        return stays ? [] : leases.put(key, { value, forMs: LEASE_MS, endsAt: now + LEASE_MS });
+      });
+      if (writes.length === 0) return;
+      isWriting = true;
+      await host.store
+        .commit(() => ({ transaction: { reads: [], writes } }))
+        .finally(() => {
+          isWriting = false;
+        });
+    },
+  };
+}
+
+function isRow(value: unknown): value is Row {
+  return typeof value === "object" && value !== null && Object.values(value).every(Number.isFinite);
+}
+
+function rowsOf(matrices: Matrices): ReadonlyMap<string, Row> {
+  const rows = new Map<string, Record<string, number>>();
+  for (const source of clientSources) {
+    for (const [map, pairs] of matrices[source]) {
+      for (const [pair, ms] of pairs) {
+        // The name of a city may have spaces.
+        const at = pair.lastIndexOf(" ");
+        const key = `${source} ${map} ${pair.slice(at + 1)}`;
+        const row = rows.get(key) ?? {};
+        row[pair.slice(0, at)] = Math.round(10 * ms) / 10;
+        rows.set(key, row);
+      }
+    }
+  }
+  return rows;
+}
+
+/** S3. */
+function isAlike(stored: Row, next: Row): boolean {
+  const isNear = ([region, ms]: [string, number]): boolean =>
+    Math.abs(ms - (stored[region] ?? Number.NaN)) <= TOLERANCE.ms + TOLERANCE.ratio * ms;
+  const entries = Object.entries(next);
+  return entries.length === Object.keys(stored).length && entries.every(isNear);
+}
