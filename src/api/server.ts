@@ -20,7 +20,7 @@ import { reasonOf, TRANSIENT_RETRY_MS } from "../base/reason.ts";
 import type { AuditDocument } from "../control/documents.ts";
 import { freeSocketPath } from "../http/socket.ts";
 import type { ControlView } from "../http/view.ts";
-import { type Access, createApp } from "./app.ts";
+import { type Access, type AppOptions, createApp } from "./app.ts";
 import type { ApiLog } from "./carry-out.ts";
 import type { Refusal } from "./gate.ts";
 import { isLoopbackAddress } from "./guard.ts";
@@ -36,6 +36,7 @@ export interface ApiOptions {
   readonly access?: Access | null;
   readonly onRefused?: (why: Refusal) => void;
   readonly onChange?: (entry: AuditDocument) => void;
+  readonly passOn?: NonNullable<AppOptions["passOn"]>;
   /** Gets why a listener could not be opened; the others are kept then. */
   readonly onMissing?: MissingListener;
   /** Gets a breach of a route after its request was answered; throws it to the thread unless given. */

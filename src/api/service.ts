@@ -19,6 +19,7 @@ import { finishInSlices } from "../http/work-queue.ts";
 import type { ConfigurationState } from "../reload/configuration.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { Family } from "../telemetry/metrics.ts";
+import type { AppOptions } from "./app.ts";
 import { openAuditFile } from "./audit-file.ts";
 import { createAuditQueue } from "./audit-queue.ts";
 import type { ApiCredentials } from "./credentials.ts";
@@ -38,7 +39,7 @@ export interface ApiService extends Service {
 
 export interface ApiServiceOptions {
   /** As the process was started with it. */
-  readonly node: Pick<NodeConfig, "api" | "name" | "stateFolder">;
+  readonly node: Pick<NodeConfig, "api" | "name" | "stateFolder" | "cluster">;
   readonly configuration: { readonly state: Pick<ConfigurationState, "loaded"> };
   readonly log: Log;
 }
@@ -91,14 +92,18 @@ export function createApiService({ node, configuration, log }: ApiServiceOptions
         credentials = createApiCredentials({ ...node, log });
         credentials.read(access());
       }
-      const api = await startApi({
+      const options: Omit<AppOptions, "address"> = {
         view: { ...view, audit: (limit, query) => finishInSlices(audit.last(limit, query)) },
-        listen: node.api === null ? null : { host: node.api.address, port: node.api.port },
-        socketPath: join(stateFolder, CONTROL_SOCKET_NAME),
         log,
         onChange,
         access: credentials,
         onRefused: (why) => refused.set(why, (refused.get(why) ?? 0) + 1),
+      };
+      const api = await startApi({
+        ...options,
+        ...(await passingOf(node, options)),
+        listen: node.api === null ? null : { host: node.api.address, port: node.api.port },
+        socketPath: join(stateFolder, CONTROL_SOCKET_NAME),
         ...(mayMiss ? { onMissing } : {}),
       });
       addresses = api.addresses;
@@ -124,6 +129,15 @@ export function createApiService({ node, configuration, log }: ApiServiceOptions
       },
     ],
   };
+}
+
+async function passingOf(
+  { cluster, stateFolder }: ApiServiceOptions["node"],
+  options: Omit<AppOptions, "address">,
+): Promise<Pick<AppOptions, "passOn">> {
+  if (!cluster) return {};
+  const passOn = (await import("./passed-on.ts")).openPassedOn(stateFolder, options);
+  return "follow" in cluster ? { passOn } : {};
 }
 
 function deniedUpdate(report: Extract<TransferReport, { kind: "update-denied" }>): AuditDocument {

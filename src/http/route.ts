@@ -69,6 +69,8 @@ export interface RouteRow {
   readonly rights?: "read" | "manage" | "own" | undefined;
   /** It needs the agreement of the cluster, so a follower refuses it, and does not offer it. */
   readonly needsMember?: true;
+  /** A follower passes it on if it has a token, which the cluster checks (src/api/passed-on.ts). */
+  readonly isPassedOn?: true;
   readonly openAs?: OpenKind;
   /** A sentence with an alternative, for a caller without that role. */
   readonly otherwise?: () => string;

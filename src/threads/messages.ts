@@ -365,6 +365,7 @@ export interface TransferData {
   /** Of this server. */
   readonly name: string;
   readonly hasCluster: boolean;
+  readonly isFollower?: boolean;
 }
 
 /** Main → transfer. */

@@ -25,7 +25,7 @@ const EDITED = "edited.dynamic.example";
 const anyName = (dice: Dice): string => `r${dice.below(4)}.dynamic.example`;
 const anyValue = (dice: Dice): string => `${dice.pick(INITIALS)}x${dice.seed()}`.padEnd(43, "A");
 
-/** A writer on one server: now and then on a follower, which must refuse. */
+/** A writer on one server: now and then on a follower, which must refuse all but an UPDATE. */
 function writer(run: (world: World, server: Server, dice: Dice) => Promise<unknown>): Row["run"] {
   return async (world, dice) => {
     const server = dice.pick(dice.chance(0.15) ? running(world) : deciders(world));

@@ -17,6 +17,8 @@ export interface Write {
   readonly result: Result;
   /** Servers that the reply names as not reached; not given if it cannot name any. */
   readonly absent?: readonly string[];
+  /** An UPDATE, which a follower passes on. */
+  readonly isSigned?: true;
 }
 
 /** What the reply to a request of the API says about its change. */
@@ -52,7 +54,7 @@ export async function update(
   const line = ["nsupdate", "-v", "-t", "60", "-y", `hmac-sha256:update:${TSIG_SECRET}`];
   const { code, text: output } = await run(line, { input, timeoutMs: 90_000 });
   world.note(`${server.name}: nsupdate ${name} ${text} → ${code}: ${output}`);
-  return { server, text, result: code === 0 ? "done" : "failed" };
+  return { server, text, result: code === 0 ? "done" : "failed", isSigned: true };
 }
 
 /** `args` are those after `azimuth acme`. */
@@ -97,10 +99,14 @@ const isFollower = ({ kind }: Server): boolean => kind === "relay" || kind === "
 
 /** What is acknowledged must be served at once by these: all that could be reached. */
 export function serversBoundBy(world: World, writes: readonly Write[]): Server[] {
-  const writers = writes.filter(({ result }) => result === "done").map(({ server }) => server);
-  if (writers.length === 0) return [];
+  const done = writes.filter(({ result }) => result === "done");
+  if (done.length === 0) return [];
+  const writers = done.flatMap(({ server, isSigned }) =>
+    isSigned && isFollower(server) ? [] : server,
+  );
   const follower = writers.find(isFollower);
-  if (follower) throw new Broken("D2", "a follower refuses changes", `${follower.name} took one`);
+  if (follower)
+    throw new Broken("D2", "a follower refuses unsigned changes", `${follower.name} took one`);
   // On a busy machine a slow server counts as not reached, and its followers are not known.
   const isAwaited = (one: Server) =>
     writes.every(({ absent }) => {

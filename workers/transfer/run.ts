@@ -13,6 +13,7 @@ import { reasonOf } from "../../src/base/reason.ts";
 import type { ChangeResult } from "../../src/control/documents.ts";
 import { counterBlock, mapMemory } from "../../src/dataplane/memory.ts";
 import type { TransferAction, TransferOrder } from "../../src/dataplane/transfer-link.ts";
+import { openPassedUpdates } from "../../src/features/cluster/follow/passed-updates.ts";
 import { createClusterBackend } from "../../src/features/cluster/store-backend.ts";
 import { openStoreReader } from "../../src/store/reader.ts";
 import { createLog, type Log } from "../../src/telemetry/log.ts";
@@ -88,7 +89,9 @@ function createThread(data: TransferData): Thread {
   const backend = data.hasCluster
     ? createClusterBackend(data.stateFolder)
     : createLocalBackend(data.stateFolder, () => context.report({ kind: "store-changed" }));
+  const passUpdate = data.hasCluster && openPassedUpdates(data.stateFolder, (job) => handle(job));
   const context: TransferContext = {
+    ...(passUpdate && data.isFollower && { passUpdate }),
     memory,
     log,
     store: openStoreReader(data.stateFolder),

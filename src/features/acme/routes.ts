@@ -89,6 +89,7 @@ export const routes: readonly RouteRow[] = [
   route({
     id: "presentChallenge",
     needsMember: true,
+    isPassedOn: true,
     tagOf: challengesTag,
     method: "POST",
     role: "operate",
@@ -106,6 +107,7 @@ export const routes: readonly RouteRow[] = [
   route({
     id: "cleanupChallenge",
     needsMember: true,
+    isPassedOn: true,
     tagOf: challengesTag,
     method: "POST",
     role: "operate",

@@ -89,6 +89,7 @@ export const routes: readonly RouteRow[] = [
   route({
     id: "sendVerdicts",
     needsMember: true,
+    isPassedOn: true,
     method: "POST",
     role: "verdicts",
     path: `${PATH}/:probe`,

@@ -68,6 +68,9 @@ function createUpdateHandler(context: TransferContext, { commit }: Commits): Han
       await refuse(Rcode.REFUSED, PROHIBITED);
       return;
     }
+    // RFC 2136 §6. The reply of the cluster is signed for the client already.
+    const passed = context.passUpdate && (await context.passUpdate(asked.job.request.octets));
+    if (passed) return void (await asked.job.send(passed, true));
     const { guard, reportDenial } = guardOf(context, asked, apex);
     const { rcode } = await commit(apex, { ...requestOf(context, asked), guard });
     const denial = reportDenial();

@@ -78,6 +78,7 @@ export function createTransferThread(
         listen: node.listen,
         name: node.name,
         hasCluster: Boolean(node.cluster),
+        isFollower: "follow" in (node.cluster ?? {}),
       };
       const create = (): Worker => {
         const worker = createWorker(entry, data);

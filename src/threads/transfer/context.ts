@@ -28,6 +28,8 @@ export interface TransferContext extends Asked {
   readonly udpSizeMax: number;
   /** Where this server answers. */
   readonly listen: readonly ListenAddress[];
+  /** Of a follower: has the cluster handle a signed UPDATE, and gives its reply; null if there is none. */
+  readonly passUpdate?: (octets: Uint8Array) => Promise<Uint8Array | null>;
   wanted(): TransferWanted;
   /** What is wanted of a zone, by its apex as text in lower case. */
   zoneOf(apex: string): WantedZone | undefined;

@@ -49,6 +49,7 @@ import { forgetRevisions, openStore, type Store, StoreDamaged } from "../thread/
 import type { PieceQuestion } from "./frames.ts";
 import { installSigned } from "./install.ts";
 import type { FollowLink } from "./link.ts";
+import { openPassing, type Passed } from "./passed.ts";
 import {
   createReceiver,
   isOfSystem,
@@ -160,7 +161,9 @@ async function assemble(
   const zones = openFollowerPost(data, link);
   const load = createLoadRelay((note) => link()?.load(note));
   const relaying = { ...rows.relaying, zones: zones.answer, onReport: gathered(report) };
-  const board = createFollowerBoard(data.name, store, { ...relaying, onLoad: load.followed });
+  const { passOn, passing } = openUpward(data.stateFolder, link);
+  const onLoad = load.followed;
+  const board = createFollowerBoard(data.name, store, { ...relaying, onLoad, passOn });
   const offer = createRelayOffer(board, saved, () => currentNumber(store.state));
   let [trouble, doubted] = ["", 0];
   let served: Served = { revision: 0, sinceMs: Date.now(), reasons: [] };
@@ -205,10 +208,18 @@ async function assemble(
     async close() {
       sources.close();
       zones.close();
+      passing.close();
       await closeRelay();
       await rows.close();
     },
   };
+}
+
+/** For the changes of its own clients, and for those of its followers. */
+function openUpward(stateFolder: string, link: () => FollowLink | null) {
+  const passOn = (change: Passed): Promise<unknown> =>
+    link()?.ask(change) ?? Promise.reject(new Error("the cluster cannot be reached"));
+  return { passOn, passing: openPassing(stateFolder, passOn) };
 }
 
 function connect(

@@ -10,6 +10,7 @@
  *   B2  The latest revision goes before a table, which may be about its endpoints. The rows go first of
  *       all, so that a new follower does not serve its first revision without them.
  */
+import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { sameValue } from "../../../base/same-value.ts";
 import { LOCAL_FORCED_MAX } from "../../../control/forced.ts";
@@ -29,6 +30,7 @@ import type {
   PublisherFrame,
   Signed,
 } from "../follow/frames.ts";
+import { isPassed, type PassOn } from "../follow/passed.ts";
 import { PIECE_SIZE } from "../raft/install.ts";
 import { type AskZones, isZonesQuestion } from "../signed/messages.ts";
 import type { Store } from "../thread/store.ts";
@@ -102,6 +104,7 @@ export interface BoardOptions {
   readonly onLoad?: (name: string, note: unknown) => void;
   readonly page?: (question: PageQuestion) => Promise<Signed>;
   readonly zones?: AskZones;
+  readonly passOn?: PassOn;
   /** After this time a follower that does not serve a change is not waited for. Milliseconds. */
   readonly lateMs?: number;
 }
@@ -190,7 +193,7 @@ function takeStatuses(server: string, options: BoardOptions, one: Follower, sent
 
 async function answer(
   store: Pick<Store, "has" | "piece">,
-  { page, zones }: BoardOptions,
+  { page, zones, passOn }: BoardOptions,
   one: Follower,
   { id, question }: Extract<FollowerFrame, { kind: "ask" }>,
 ): Promise<void> {
@@ -202,6 +205,10 @@ async function answer(
       return page?.(question) ?? Promise.reject(new Error("there is no store"));
     if (isZonesQuestion(question))
       return zones?.(question) ?? Promise.reject(new Error("there are no signed zones"));
+    if (isPassed(question)) {
+      const from = (socket as Socket).remoteAddress ?? "";
+      return passOn?.({ ...question, from }) ?? Promise.reject(new Error("it takes no changes"));
+    }
     if (!store.has(question.digest)) throw new Error(UNKNOWN_FILE);
     return store.piece(question.digest, question.at, PIECE_SIZE);
   };

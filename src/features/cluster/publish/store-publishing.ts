@@ -3,6 +3,7 @@
 import { sameValue } from "../../../base/same-value.ts";
 import type { FollowerStatus } from "../../../revision/followers.ts";
 import type { Log } from "../../../telemetry/log.ts";
+import type { PassOn } from "../follow/passed.ts";
 import type { AskZones } from "../signed/messages.ts";
 import type { Store } from "../thread/store.ts";
 import { createDepartures } from "./departures.ts";
@@ -22,6 +23,7 @@ export interface StorePublishingOptions {
   /** Followers of the other servers that can be reached. */
   readonly others: () => Promise<readonly FollowerLists[]>;
   readonly zones?: AskZones;
+  readonly passOn?: PassOn;
   readonly onFollowerLoad?: (name: string, note: unknown) => void;
   /** The progress of the followers has changed. */
   readonly onFollowersProgress: (progress: FollowersProgress) => void;
@@ -37,6 +39,7 @@ export function createStorePublishing(
     others,
     onFollowersProgress,
     zones,
+    passOn,
     onFollowerLoad,
   }: StorePublishingOptions,
   onGone: (statuses: readonly FollowerStatus[]) => void,
@@ -61,6 +64,7 @@ export function createStorePublishing(
     },
     page: (question) => feed.page(question),
     ...(zones && { zones }),
+    ...(passOn && { passOn }),
     ...(onFollowerLoad && { onLoad: onFollowerLoad }),
   });
   const sign = createSigner(name, files, "page");

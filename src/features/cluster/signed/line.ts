@@ -21,12 +21,13 @@ export interface Line<Question> {
   close(): void;
 }
 
-/** The two ends find each other by the state folder. */
+/** The two ends find each other by the state folder and the subject. */
 export function openLine<Own, Other>(
   stateFolder: string,
   answer: (question: Other) => Promise<unknown>,
+  subject = "signed zones",
 ): Line<Own> {
-  const channel = new BroadcastChannel(`signed zones of ${stateFolder}`);
+  const channel = new BroadcastChannel(`${subject} of ${stateFolder}`);
   const pending = createPending({
     timeout: { ms: ANSWER_MS, error: "there is no answer" },
     // A late answer to the thread before this one must not fit.

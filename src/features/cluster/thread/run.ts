@@ -16,6 +16,7 @@ import type {
 import { CLUSTER_SOCKET_NAME } from "../../../revision/revision.ts";
 import { createLog, type Log } from "../../../telemetry/log.ts";
 import type { RaftCommand, RaftData, RaftReport } from "../../../threads/messages.ts";
+import { openPassing, type PassOn } from "../follow/passed.ts";
 import { answerVault, type Vault, type VaultQuestion } from "../keys/vault.ts";
 import { createLoadBoard, type LoadBoard } from "../load/board.ts";
 import type { LoadNote } from "../load/notes.ts";
@@ -65,6 +66,8 @@ export interface ThreadContext {
   readonly onFollowerLoad: LoadBoard["followed"];
   /** Answers servers without keys. */
   readonly zones: AskZones;
+  /** Handles the changes that followers pass on. */
+  readonly passOn: PassOn;
   readonly log: Log;
   readonly board: ReturnType<typeof createFigureBoard>;
   readonly post: Post;
@@ -127,7 +130,8 @@ export async function runBackend(
   const zones: AskZones = (question) => opened.promise.then(() => zonesPost.answer(question));
   const { load, ...onLoad } = openLoad(data.name, opened.promise, post);
   const context = { store, storeFile, onFollowersProgress, zones, log, board, post };
-  const backend = await open({ ...context, ...onLoad });
+  const passing = openPassing(stateFolder);
+  const backend = await open({ ...context, ...onLoad, passOn: passing.handle });
   const zonesPost = openMemberPost(data, backend.signers);
   opened.resolve(backend);
   const ended = Promise.withResolvers<Recovery | null>();
@@ -169,6 +173,7 @@ export async function runBackend(
   stopTimer();
   publishing?.close();
   zonesPost.close();
+  passing.close();
   await closeOperators();
   await backend.close(recovery !== null);
   await storeFile.close();
