@@ -22,6 +22,11 @@ const report = z
         steering: text.describe("POPs, pools, endpoints, probes, maps and policies."),
         maps: text.describe("The regions of clients, as compiled from the databases."),
         drains: text.describe("Forced states of the whole cluster."),
+        signals: text
+          .optional()
+          .describe(
+            "Failed endpoints, drains of agents, and latencies. Not given while they change.",
+          ),
         storeVersion: count.optional().describe("Of the store that the digests are of."),
       })
       .nullable()

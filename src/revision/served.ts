@@ -19,8 +19,8 @@ import type { LocalForced } from "./changes.ts";
 /** What decides an answer and is the same on all servers. Health and load are not among these. */
 export const servedParts = ["zones", "steering", "maps", "drains"] as const;
 export type ServedPart = (typeof servedParts)[number];
-/** The store is compared as it is on disk. */
-export const comparedParts = [...servedParts, "store"] as const;
+/** The store is compared as it is on disk, and health and latencies while they rest. */
+export const comparedParts = [...servedParts, "store", "signals"] as const;
 export type ComparedPart = (typeof comparedParts)[number];
 
 /** A digest of each part. */
@@ -31,6 +31,8 @@ export interface ServedDigest extends Readonly<Record<ServedPart, string>> {
   readonly version: string;
   /** Of the store that the digests are of; not given for an empty one. */
   readonly storeVersion?: number | undefined;
+  /** Of failed endpoints and latencies; not given while they change. */
+  readonly signals?: string | undefined;
 }
 
 /** What each server reports of itself, whether it belongs to the cluster or follows it. */
@@ -109,6 +111,10 @@ function digestsOf({ report, store }: Standing) {
     const { revision, version, storeVersion = 0, [part]: digest } = served!;
     const key = `${revision} ${version} ${part} ${part === "drains" ? "" : storeVersion}`;
     all.push({ part, key, digest });
+  }
+  if (served?.signals !== undefined) {
+    const key = `${served.revision} ${served.version} signals`;
+    all.push({ part: "signals", key, digest: served.signals });
   }
   if (store?.isShared) all.push({ part: "store", key: `${store.version}`, digest: store.digest });
   return all;

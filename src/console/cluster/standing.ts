@@ -46,6 +46,7 @@ const PARTS: Readonly<Record<ComparedPart, string>> = {
     "Has other pools, endpoints, policies or strategies than the rest. Compare the clocks, and the files of strategies.",
   maps: "Has other maps than the rest. Compare `azimuth database list`, and lists of latencies or resolvers.",
   drains: "Has other common drains than the rest. Compare `azimuth status`.",
+  signals: "Steers by other health or latencies than the rest. Compare `azimuth endpoints`.",
   store:
     "Has other changes in its store than the rest. Remove `store.db` in its state folder to have it copied again.",
 };

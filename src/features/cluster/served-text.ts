@@ -18,6 +18,7 @@ const PARTS: Readonly<Record<ComparedPart, string>> = {
     "other pools, endpoints, policies or strategies (compare `azimuth rollout`, the clocks, and the files of strategies)",
   maps: "other maps (compare `azimuth database list`, and lists of latencies or resolvers)",
   drains: "other common drains (compare `azimuth status`)",
+  signals: "other health or latencies (compare `azimuth endpoints` and /api/v1/latencies)",
   store:
     "other changes in the store (remove store.db in the state folder, to have it copied again)",
 };

@@ -17,6 +17,7 @@ import { isStagedId } from "../../../base/staged-id.ts";
 import { sharedCredentialFiles } from "../../../config/load.ts";
 import { localForcedOf } from "../../../control/forced.ts";
 import { faultLine, keylessLines } from "../../../desired/unserved-text.ts";
+import { healthRole } from "../../../failover/cluster-health.ts";
 import type { Loop } from "../../../loop/loop.ts";
 import { lackOf } from "../../../reconcile/serving.ts";
 import type { CoreView, ZoneRecord } from "../../../reconcile/state.ts";
@@ -30,6 +31,7 @@ import type { Strategies } from "../../strategies/service.ts";
 import type { SignedZones } from "../signed/control.ts";
 import type { ClusterService } from "./cluster.ts";
 import { createServedDigester } from "./served-digest.ts";
+import { watchSignals } from "./signals.ts";
 
 /** Servers send each other their reports every second, so these must be short. */
 const REASONS_MAX = 10;
@@ -77,6 +79,7 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
   let seen: readonly unknown[] = [];
   let nextCheckAt = 0;
   const lag = watchLag(parts);
+  const signals = signalsPart(parts);
 
   const check = (): void => {
     const { loaded } = state;
@@ -90,7 +93,7 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     const unreceived = parts.signedZones?.warnings() ?? [];
     const awaitsKeys = loop.serving.awaitsKeys();
     const keyless = keylessLines(loop.signing.keys);
-    const texts = JSON.stringify([added, unreceived, awaitsKeys, keyless]);
+    const texts = JSON.stringify([added, unreceived, awaitsKeys, keyless, signals()]);
     const ofServices = [storeVersion, offsetMs, expiring, strategies, texts, isReceived];
     const present = [wanted, ...ofServices, ...inputsOf(state, loop)];
     if (present.every((one, i) => one === seen[i])) return;
@@ -113,7 +116,8 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     const digests = isCompared && isStill ? digester(loaded.state, strategies) : null;
     const ofMachine = [...linesOf(machineFaults(state, wanted)), ...clockLines(offsetMs)];
     const warnings = [...expiring, ...unreceived, ...(added?.warnings ?? []), ...ofMachine];
-    const digest = digests && { revision, version, ...digests, ...storePart(storeVersion) };
+    const all = digests && { ...digests, ...signals(), ...storePart(storeVersion) };
+    const digest = all && { revision, version, ...all };
     post({ kind: "serving", report: { ...added, digest, warnings, ...forcedPart(core) } });
     if (!isCompared || digests !== null) seen = present;
     nextCheckAt = startedAt + (performance.now() - startedAt) / POLL_SHARE_MAX;
@@ -154,6 +158,16 @@ function watchLag({ configuration: { state }, cluster }: RevisionsParts) {
       isBehind() && performance.now() > currentAt + ARRIVAL_MS
         ? [`revision ${own()} is served, not ${cluster.latestRevision()}: see azimuth fleet`]
         : [],
+  };
+}
+
+/** A server with `verdicts: own` is meant to decide by itself. */
+function signalsPart({ configuration: { state }, loop }: RevisionsParts) {
+  const watch = watchSignals(loop.core);
+  return (): { readonly signals?: string } => {
+    const isCompared = state.isConfigured && healthRole(state.loaded.node) !== "alone";
+    const signals = isCompared ? watch(performance.now()) : undefined;
+    return signals === undefined ? {} : { signals };
   };
 }
 

@@ -110,6 +110,7 @@ const PARTS = {
   steering: "pools, endpoints, policies or strategies",
   maps: "maps or geographic databases",
   drains: "drains",
+  signals: "health or latencies",
   store: "changes in its store",
 } as const;
 

@@ -281,7 +281,8 @@ function readLocalForced(sent: unknown): LocalForced {
 }
 
 function readDigest(sent: unknown): ServerReport["digest"] {
-  const { revision, version, zones, steering, maps, drains, storeVersion } = fieldsOf(sent);
+  const { revision, version, zones, steering, maps, drains, storeVersion, signals } =
+    fieldsOf(sent);
   return {
     revision: number(revision),
     version: text(version),
@@ -289,6 +290,7 @@ function readDigest(sent: unknown): ServerReport["digest"] {
     steering: text(steering),
     maps: text(maps),
     drains: text(drains),
+    ...(signals !== undefined && { signals: text(signals) }),
     ...(storeVersion !== undefined && { storeVersion: number(storeVersion) }),
   };
 }
