@@ -9,8 +9,11 @@ import { writeFileSync } from "node:fs";
 import { createServer, type Server as HttpServer } from "node:http";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { withoutNode } from "../src/config/shared.ts";
 import { composeQuery } from "../src/dns/compose.ts";
+import { changeFiles, createCluster, isWhole } from "../test/support/cluster.ts";
 import { parse } from "../test/support/daemon-client.ts";
+import { makeSubscriber } from "../test/support/follow.ts";
 import {
   addressOf,
   type LoopCase,
@@ -18,6 +21,7 @@ import {
   loopFiles,
   type Machines,
   popsOf,
+  type Resolver,
 } from "../test/support/load-loop.ts";
 import { freePort } from "../test/support/ports.ts";
 import { type Server, startProcess } from "./server.ts";
@@ -66,18 +70,69 @@ export async function openLoopServer(
       lateMs = Math.max(lateMs, performance.now() - zeroMs - secs * 1000);
       return pause(Math.max(0, zeroMs + secs * 1000 - performance.now()));
     },
-    async ask({ policy, subnet }) {
-      const query = { name: `${policy}.example.org`, type: "A", ecs: subnet };
-      const reply = await client.ask((id) => composeQuery({ ...query, id }));
-      const record = reply === null ? undefined : parse(reply).answers[0];
-      const pop = popsOf(one).findIndex((_, i) => addressOf(i) === record?.rdata.join("."));
-      return record === undefined || pop < 0 ? null : { pop, ttlSecs: record.ttl };
-    },
+    ask: (resolver) => askFor(one, client, resolver),
     close() {
       client.close();
       for (const pop of pops) pop.close().closeAllConnections();
     },
   };
+}
+
+const VOTERS = ["ns1", "ns2", "ns3"];
+const FOLLOWERS = ["edge1", "edge2", "edge3"];
+const MAJORITY_SECS = 20;
+
+/** The same with a cluster, whose followers answer all queries. It cannot be started again. */
+export async function openLoopCluster(
+  one: LoopCase,
+  folder: string,
+  machines: Machines,
+  root: string,
+  losesMajority: boolean,
+): ReturnType<typeof openLoopServer> {
+  const popPort = await freePort();
+  const pops = await openPops(one, machines, popPort);
+  const program = join(root, "bin/azimuth.mjs");
+  const options = { folder: join(folder, "servers"), names: VOTERS, program };
+  const cluster = await createCluster({ ...options, profile: "wan" }, FOLLOWERS);
+  for (const name of FOLLOWERS) makeSubscriber(cluster, name, { follow: VOTERS });
+  for (const name of [...VOTERS, ...FOLLOWERS]) cluster.start(name);
+  await cluster.until("ns1", isWhole);
+  const files = loopFiles(one, popPort);
+  const shared = withoutNode(files["azimuth.yaml"]);
+  await changeFiles(cluster, "ns1", 0, { ...files, "azimuth.yaml": shared });
+  for (const name of FOLLOWERS) await cluster.until(name, (all) => all.following?.inForce === 1);
+  const clients = FOLLOWERS.map((name) => openClient(cluster.port(name)));
+  const zeroMs = performance.now();
+  let lateMs = 0;
+  return {
+    start: () => Promise.reject(new Error("a cluster is not restarted")),
+    stop: cluster.endAll,
+    lateSecs: () => Math.floor(lateMs / 1000),
+    async reach(secs) {
+      if (losesMajority && secs === MAJORITY_SECS)
+        await Promise.all(VOTERS.slice(1).map((name) => cluster.end(name)));
+      lateMs = Math.max(lateMs, performance.now() - zeroMs - secs * 1000);
+      await pause(Math.max(0, zeroMs + secs * 1000 - performance.now()));
+    },
+    ask: (resolver) => askFor(one, clients[(resolver.key >>> 0) % clients.length]!, resolver),
+    close() {
+      for (const client of clients) client.close();
+      for (const pop of pops) pop.close().closeAllConnections();
+    },
+  };
+}
+
+async function askFor(
+  one: LoopCase,
+  client: ReturnType<typeof openClient>,
+  { policy, subnet }: Resolver,
+): ReturnType<LoopServer["ask"]> {
+  const query = { name: `${policy}.example.org`, type: "A", ecs: subnet };
+  const reply = await client.ask((id) => composeQuery({ ...query, id }));
+  const record = reply === null ? undefined : parse(reply).answers[0];
+  const pop = popsOf(one).findIndex((_, i) => addressOf(i) === record?.rdata.join("."));
+  return record === undefined || pop < 0 ? null : { pop, ttlSecs: record.ttl };
 }
 
 /** One socket for all resolvers of a run, so that many runs can share a processor. */

@@ -5,6 +5,8 @@
  *
  *   --real          real servers side by side, with shorter phases: six minutes. Otherwise, and for the
  *                   default TTLs, the control core in simulated time
+ *   --cluster HOW   with --real: three followers of three servers answer all queries. `whole`, or
+ *                   `minority`: two of the servers are killed early on. No case may have a restart
  *   --only TEXT     only the cases with this text in their name
  *   --tree FOLDER   another version of Azimuth, with its sources
  *   --seed N        other resolvers
@@ -21,11 +23,12 @@ import {
 } from "../test/support/load-loop.ts";
 import { type LoopProgram, openLoopCore } from "../test/support/load-loop-core.ts";
 import { inFolder, ROOT, storeResults, tableText } from "./kit.ts";
-import { openLoopServer } from "./load-loop-server.ts";
+import { openLoopCluster, openLoopServer } from "./load-loop-server.ts";
 
 const { values: options } = parseArgs({
   options: {
     real: { type: "boolean", default: false },
+    cluster: { type: "string", default: "" },
     only: { type: "string", default: "" },
     tree: { type: "string", default: ROOT },
     seed: { type: "string", default: "1" },
@@ -61,7 +64,9 @@ async function run(one: LoopCase, folder: string): Promise<Course> {
   let lateSecs = (): number => 0;
   try {
     const course = await runLoop(one, async (machines) => {
-      const server = await openLoopServer(one, folder, machines, tree);
+      const server = await (options.cluster === ""
+        ? openLoopServer(one, folder, machines, tree)
+        : openLoopCluster(one, folder, machines, tree, options.cluster === "minority"));
       ({ close, lateSecs } = server);
       return server;
     });

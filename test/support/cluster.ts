@@ -159,7 +159,7 @@ export async function changeFiles(
   cluster: Pick<Cluster, "ask">,
   name: string,
   base: number,
-  texts: Readonly<Record<string, string>>,
+  texts: Readonly<Record<string, string | Uint8Array>>,
 ): Promise<void> {
   const contents = Object.values(texts).map((text) => Buffer.from(text));
   const files = Object.keys(texts).map((path, i) => [path, hash("sha256", contents[i]!)] as const);
