@@ -56,7 +56,11 @@ export function dynamicZone(server: BoundAddress, name: string): Dynamic {
 }
 
 /** The same of any zone, with any key. */
-export function updatedZone(server: BoundAddress, apex: string, key: TsigKey): Dynamic {
+export function updatedZone(
+  server: BoundAddress & { readonly from?: string },
+  apex: string,
+  key: TsigKey,
+): Dynamic {
   const full = (owner: string): string => (owner === "@" ? apex : `${owner}.${apex}`);
   const zone: Dynamic = {
     update(...lines) {
@@ -65,7 +69,9 @@ export function updatedZone(server: BoundAddress, apex: string, key: TsigKey): D
       const message = composeMessage({ ...parse(empty), authorities });
       const { octets } = signRequest(message, key, Math.floor(Date.now() / 1000), tsigCrypto);
       return new Promise((resolve) => {
-        const socket = connect(server.port, server.host, () => socket.write(framed(octets)));
+        const { port, host, from } = server;
+        const to = { port, host, ...(from && { localAddress: from }) };
+        const socket = connect(to, () => socket.write(framed(octets)));
         socket.on("data", (chunk) => {
           resolve(parse(new Uint8Array(chunk.subarray(2))).rcode);
           socket.destroy();
