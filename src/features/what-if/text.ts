@@ -51,7 +51,7 @@ function tripsText({ roundTrips }: WhatIfCase): string {
       : `Networks that get a POP which they have not measured: ${unmeasured}.\n`;
   if (networks === 0) return left;
   const [trip, lost] = [ms, lostMs].map((pair) => pair.map((one) => one.toFixed(1)).join(" → "));
-  return `Mean round trip of ${networks} networks: ${trip} ms. More than to the best POP: ${lost} ms.\n${left}`;
+  return `Mean round trip of ${networks} ${networks === 1 ? "network" : "networks"}: ${trip} ms. More than to the best POP: ${lost} ms.\n${left}`;
 }
 
 function siteText({ site }: WhatIfCase): string {
