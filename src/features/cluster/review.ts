@@ -67,13 +67,14 @@ async function compareHere(context: ClusterContext, revisions: Revisions) {
   };
   const lookups = await get("lookups");
   const endpoints = readers.endpoints(await get("endpoints"));
-  if (endpoints === null)
+  const status = readers.status(await get("status"));
+  if (endpoints === null && status !== null)
     context.terminal.err(
       "azimuth: the server reports no health, so all endpoints count as healthy\n",
     );
   return context.actions.localLosses(revisions, {
     endpoints: endpoints ?? [],
-    forced: readers.status(await get("status"))?.forced ?? [],
+    forced: status?.forced ?? [],
     lookups: Array.isArray(lookups) ? lookups : [],
   });
 }

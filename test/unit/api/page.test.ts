@@ -52,8 +52,8 @@ test("text that somebody typed cannot become a part of the page", () => {
 });
 
 test("nothing comes from another server", () => {
-  // Namespaces of XML, and examples in empty fields.
-  const harmless = /https?:\/\/(?:www\.w3\.org|[\w.]*example\.)/g;
+  // Namespaces of XML, examples in empty fields, and the link that the licence of the map asks for.
+  const harmless = /https?:\/\/(?:www\.w3\.org|[\w.]*example\.)|href:"https:\/\/db-ip\.com"/g;
   for (const text of [html, css, script, apiHtml, apiScript])
     assert.doesNotMatch(text.replaceAll(harmless, ""), /https?:\/\/\w|url\((?!#)|@import/);
 });
