@@ -12,7 +12,7 @@ const LINE = /^# azimuth export (\d{1,9}):.*\r?\n?/m;
 /** The number and its colon. Octets. */
 const NUMBER_SIZE_MAX = 10;
 
-export type ExportMark = Pick<DesiredState, "exportNumber">;
+export type ExportMark = Pick<DesiredState, "exportNumber" | "isRollback">;
 
 export function exportMarkOf(octets: Uint8Array): ExportMark {
   const text = Buffer.from(octets.buffer, octets.byteOffset, octets.length);

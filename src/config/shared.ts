@@ -23,6 +23,7 @@ import { textOf } from "../base/text.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import {
   FILES_FOLDER,
+  isLoadedRollback,
   JOINED_FILE,
   loadedTree,
   SHARED_CONFIG_NAME,
@@ -111,7 +112,7 @@ export function sharedSections(
     raw: (value ?? {}) as Sections["raw"],
     placeOf: placesOf(own.placeOf, placeOf),
     blocks,
-    mark: exportMarkOf(octets),
+    mark: { ...exportMarkOf(octets), ...(isLoadedRollback(stamp) && { isRollback: true }) },
     resolvePath(path) {
       const shared = join(folder, path);
       return !isAbsolute(path) && existsSync(shared) ? shared : own.resolvePath(path);

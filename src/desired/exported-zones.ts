@@ -17,6 +17,8 @@ export interface ZoneHome {
   /** Null for a zone of the files or of a catalog. */
   readonly settings: ZoneSettings | null;
   readonly exported?: Exported | undefined;
+  /** Later files have removed the exported zone. It returns with a rollback past the export. */
+  readonly removed?: Exported | undefined;
   /** The API has deleted the zone that the files have, up to the export of this number. */
   readonly deletedUntil?: number | undefined;
 }
@@ -96,7 +98,7 @@ export function zoneOfFiles(
 /** A row as it is to be beside these files; the same object if it is so. */
 export function settleHome<T extends ZoneHome>(files: DesiredState, apex: string, row: T): T {
   const { exportNumber = 0 } = files;
-  const { settings, exported } = row;
+  const { settings, exported, removed } = row;
   if (isDeleted(files, row) && zoneAt(files, apex) === undefined) {
     return settleHome(files, apex, { ...row, deletedUntil: undefined });
   }
@@ -107,10 +109,15 @@ export function settleHome<T extends ZoneHome>(files: DesiredState, apex: string
     const taken = exportNumber === 0 ? undefined : { exportNumber, settings, changes: [] };
     return { ...row, settings: null, exported: taken };
   }
+  if (removed !== undefined && (zone !== undefined || exportNumber < removed.exportNumber)) {
+    const back = files.isRollback ? removed : undefined;
+    return settleHome(files, apex, { ...row, exported: back, removed: undefined });
+  }
   if (exported === undefined) return row;
   if (zone === undefined) {
     const isUnseen = exportNumber < exported.exportNumber;
-    return { ...row, settings: isUnseen ? exported.settings : null, exported: undefined };
+    const rest = isUnseen ? { settings: exported.settings } : { removed: exported };
+    return { ...row, exported: undefined, ...rest };
   }
   const next = {
     ...exported,

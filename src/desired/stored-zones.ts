@@ -62,9 +62,10 @@ export const encodeStoredZone = (row: StoredZone): Uint8Array =>
 
 /** Deletes a row that says nothing. */
 export function putStoredZone(apex: string, row: StoredZone): Write {
-  const { settings, exported, deletedUntil, attributes } = row;
+  const { settings, exported, removed, deletedUntil, attributes } = row;
   const isEmpty =
-    (settings ?? exported ?? deletedUntil) === undefined && Object.keys(attributes).length === 0;
+    (settings ?? exported ?? removed ?? deletedUntil) === undefined &&
+    Object.keys(attributes).length === 0;
   return {
     kind: "put",
     scope: ZONES_SCOPE,

@@ -557,6 +557,8 @@ export interface DesiredState {
   readonly written?: readonly WrittenRow[];
   /** Of the export that the files come from. Not given: of none. */
   readonly exportNumber?: number;
+  /** The cluster has returned to the files of an earlier revision. */
+  readonly isRollback?: boolean;
   /** Not given: none. */
   readonly catalogs?: readonly ProducedCatalog[];
   /** The fields of this section, for zones that are made by API. Not given: none. */

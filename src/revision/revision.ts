@@ -21,6 +21,9 @@ export interface Revision {
   readonly rollout?: Rollout;
 }
 
+export const wasInForce = ({ rollout }: { readonly rollout?: Pick<Rollout, "percent"> }): boolean =>
+  (rollout?.percent ?? 100) === 100;
+
 /** Files by their paths below the folder of the configuration, which is itself one of them. */
 export type Tree = ReadonlyMap<string, FileDigest>;
 
@@ -48,10 +51,18 @@ export const STAGE_FILE = "cluster/stage";
 /** Marks that a revision was served. It is outside of `cluster`, which operators may remove. */
 export const JOINED_FILE = "cluster.joined";
 
-/** The number of a revision, and its list of files. */
-export function loadedText(revision: number, tree: string): string {
-  return `${revision}\n${tree}`;
+const ROLLBACK_MARK = " rollback\n";
+
+/** The number of a revision, whether it returns to earlier files, and its list of files. */
+export function loadedText(revision: number, tree: string, isRollback = false): string {
+  return `${revision}${isRollback ? ROLLBACK_MARK : "\n"}${tree}`;
 }
+
+export function isLoadedRollback(text: string): boolean {
+  return text.slice(0, text.indexOf("\n") + 1).endsWith(ROLLBACK_MARK);
+}
+
+export const rollbackReason = (revision: number): string => `return to revision ${revision}`;
 
 /** The list of files in such a text; empty if there is none. */
 export function loadedTree(text: string): Tree {

@@ -25,6 +25,10 @@ export interface Taken {
   /** As it is written in the first file that had the change. */
   readonly serial: number;
   readonly row: RRsetRow;
+  /** The serial of the file before that one; null if there was none. Not given: unknown. */
+  readonly replaced?: number | null | undefined;
+  /** A later file has taken the change back. */
+  readonly isUndone?: boolean;
 }
 
 export interface ZonePast {
@@ -34,10 +38,11 @@ export interface ZonePast {
   readonly later: ReadonlySet<string>;
   /** By the key of the RRset, the oldest first. */
   readonly taken: ReadonlyMap<string, readonly Taken[]>;
-  /** Of the rows of `taken`. Octets. */
+  /** Of the rows of `taken`, without those that are undone. Octets. */
   readonly takenSize: number;
-  /** So far the zone has had no file. */
-  readonly isOfApi: boolean;
+  readonly undoneSize: number;
+  /** The serial in the file that the rows belong to. Null: so far the zone has had no file. */
+  readonly fileSerial: number | null | undefined;
 }
 
 export const NO_PAST: ZonePast = {
@@ -45,7 +50,8 @@ export const NO_PAST: ZonePast = {
   later: new Set(),
   taken: new Map(),
   takenSize: 0,
-  isOfApi: false,
+  undoneSize: 0,
+  fileSerial: undefined,
 };
 
 /** `digest`: that of the changed file. Throws if a row is damaged. */
@@ -54,29 +60,36 @@ export function readZonePast(reader: StoreReader, scope: string, digest?: string
     reader.list(scope, prefix).map(({ key, value }) => {
       return { key: key.slice(prefix.length), text: Buffer.from(value).toString() };
     });
-  const taken = list(TAKEN_KEYS);
+  const taken = list(TAKEN_KEYS).map(({ key, text }) => {
+    return { key, size: key.length + text.length, changes: decodeTaken(key, text) };
+  });
+  const sizeOf = (isUndone: boolean): number =>
+    taken.reduce((sum, one) => sum + (areUndone(one.changes) === isUndone ? one.size : 0), 0);
+  const { file } = readZoneHead(reader, scope);
   return {
     ttls: [...list(TTL_KEYS).map(({ key }) => Number(key)), ...COMMON_TTLS],
     later: new Set(list(STAGED_KEYS).flatMap(({ key, text }) => (text === digest ? key : []))),
-    taken: new Map(taken.map(({ key, text }) => [key, decodeTaken(key, text)])),
-    takenSize: taken.reduce((sum, { key, text }) => sum + key.length + text.length, 0),
-    isOfApi: readZoneHead(reader, scope).file?.digest === NO_FILE,
+    taken: new Map(taken.map(({ key, changes }) => [key, changes])),
+    takenSize: sizeOf(false),
+    undoneSize: sizeOf(true),
+    fileSerial: file?.digest === NO_FILE ? null : file?.serial,
   };
 }
 
+export const areUndone = (taken: readonly Taken[]): boolean => taken.every((one) => one.isUndone);
+
 function decodeTaken(key: string, text: string): Taken[] {
-  return (JSON.parse(text) as [number, string][]).map(([serial, digits]) => {
-    return {
-      serial,
-      row: decodeRRset({ key, value: new Uint8Array(Buffer.from(digits, "base64")) }),
-    };
+  return (JSON.parse(text) as [number, string, Partial<Taken>?][]).map(([serial, digits, more]) => {
+    const value = new Uint8Array(Buffer.from(digits, "base64"));
+    return { ...more, serial, row: decodeRRset({ key, value }) };
   });
 }
 
 export function putTaken(scope: string, key: string, taken: readonly Taken[]): Put {
-  const list = taken.map(({ serial, row }) => [
+  const list = taken.map(({ serial, row, ...more }) => [
     serial,
     Buffer.from(encodeRRset(row)).toString("base64"),
+    more,
   ]);
   return putText(scope, TAKEN_KEYS + key, taken.length === 0 ? null : JSON.stringify(list));
 }

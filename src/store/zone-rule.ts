@@ -6,7 +6,8 @@
  *   file-wins-conflicts  Also if a row cannot stand beside a CNAME of the file, or is a CNAME beside its
  *       records. Only a row that was written during the rollout of that file wins its own RRset.
  *   unseen-stays  A change that a file has taken up, as an export does, returns with a file whose serial is
- *       lower: the author of that one has not seen it, and so has not removed it.
+ *       lower: the author of that one has not seen it, and so has not removed it. If a later file has taken it
+ *       back, it returns only with a serial from before the export, since a serial may also fall by accident.
  */
 import { Type, typeText } from "../dns/iana.ts";
 import { equalName, nameToText } from "../dns/names.ts";
@@ -17,7 +18,7 @@ import { serialNewer, soaSerial } from "../zone/serial.ts";
 import type { ZoneValue } from "../zone/value.ts";
 import { nextCount } from "./transaction.ts";
 import { mergeRRset, squashRows } from "./zone-merge.ts";
-import { NO_PAST, type Taken, type ZonePast } from "./zone-past.ts";
+import { areUndone, NO_PAST, type Taken, type ZonePast } from "./zone-past.ts";
 import { baseOf, nameOfKey, ownerKeys, type RRsetRow, rowKey, type ZoneHead } from "./zone-rows.ts";
 
 export interface ScannedFile {
@@ -47,6 +48,8 @@ interface Judging extends ZonePast {
 
 /** Changes of one RRset that are remembered apart. The oldest ones become one. */
 const TAKEN_MAX = 8;
+/** Above this, changes that files have taken back are forgotten with the next file. Octets. */
+const UNDONE_SIZE_MAX = 1024 * 1024;
 
 /** What becomes of each change beside a changed file. Rows of one owner come next to each other. */
 export function* judgeRows(
@@ -111,14 +114,10 @@ function judgeRRset(j: Judging, key: string, stored: RRsetRow | undefined, inFil
   const { serial, ttls } = j;
   const before = j.taken.get(key) ?? [];
   const said = baseOf(inFile);
-  const unseen = before.filter((one) => serial === null || serialNewer(one.serial, serial));
+  const unseen = before.filter((one) => isUnseen(one, serial));
   const changes = [...unseen.map(({ row }) => row), ...(stored ? [stored] : [])];
   if (changes.length === 0) {
-    // What a later file has removed on purpose must not return with a serial that falls by accident.
-    const { row } = before.at(-1)!;
-    const isUndone =
-      said !== baseOf(row) && (said === "" || before.some((one) => one.row.base === said));
-    return { row, fate: "absorbed", taken: isUndone ? [] : undefined };
+    return { row: before.at(-1)!.row, fate: "absorbed", taken: withUndone(j, before, said) };
   }
   const change = stored?.base === said ? stored : squashRows(changes, ttls);
   const verdict = judgeChange(
@@ -129,14 +128,29 @@ function judgeRRset(j: Judging, key: string, stored: RRsetRow | undefined, inFil
   );
   const taken = before.filter((one) => !unseen.includes(one));
   // A zone of the API has to return whole, whatever its first file says.
-  const isTaken = verdict.fate === "absorbed" || (j.isOfApi && said !== "");
+  const isTaken = verdict.fate === "absorbed" || (j.fileSerial === null && said !== "");
   if (isTaken && serial !== null && baseOf(change) !== change.base)
-    taken.push({ serial, row: change });
+    taken.push({ serial, row: change, replaced: j.fileSerial });
   else if (unseen.length === 0) return { ...verdict, stored };
   if (taken.length > TAKEN_MAX) {
     taken.splice(0, 2, { ...taken[0]!, row: squashRows([taken[0]!.row, taken[1]!.row], ttls) });
   }
   return { ...verdict, stored, taken };
+}
+
+function isUnseen({ serial, replaced, isUndone }: Taken, inFile: number | null): boolean {
+  if (inFile === null) return true;
+  const isFromBefore = typeof replaced === "number" && !serialNewer(inFile, replaced);
+  return serialNewer(serial, inFile) && (!isUndone || isFromBefore);
+}
+
+/** What is remembered beside a file that has seen all these changes, and says `said`. Undefined: the same. */
+function withUndone(j: Judging, taken: readonly Taken[], said: string): Taken[] | undefined {
+  if (areUndone(taken)) return j.undoneSize > UNDONE_SIZE_MAX ? [] : undefined;
+  const isUndone =
+    said !== baseOf(taken.at(-1)!.row) &&
+    (said === "" || taken.some(({ row }) => row.base === said));
+  return isUndone ? taken.map((one) => ({ ...one, isUndone })) : undefined;
 }
 
 function judgeChange(

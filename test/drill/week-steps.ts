@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The work of an ordinary week. Each step says which answers it is meant to change. */
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { parse } from "yaml";
+import { parse, parseDocument } from "yaml";
 import { sh } from "./system.ts";
 import { type Done, NEW_SERVER, type Week, type Work, warningsOf } from "./week.ts";
 import { type Files, writeTexts, zoneText } from "./week-files.ts";
@@ -163,8 +164,17 @@ export const WEEK_STEPS: Work = {
     const folder = join(week.world.folder, `export${week.dice.seed()}`);
     await week.expect({}, () => week.run(`export ${folder}`));
     await week.change({}, `apply ${folder}/azimuth.yaml --yes`);
-    if (week.dice.chance(0.5) && week.answers[CUSTOMER] !== "REFUSED") await removeCustomer(week);
-    await week.change({}, `rollback ${revision} --yes`);
+    const hasCustomer = week.answers[CUSTOMER] !== "REFUSED";
+    let done: Done = null;
+    if (hasCustomer && week.dice.chance(0.5)) await removeCustomer(week);
+    else if (hasCustomer) {
+      const file = `${folder}/azimuth.yaml`;
+      const config = parseDocument(readFileSync(file, "utf8"));
+      config.deleteIn(["zones", "customer.example"]);
+      writeFileSync(file, String(config));
+      done = await week.change({ [CUSTOMER]: "REFUSED" }, `apply ${file} --yes --force`);
+    }
+    await week.change(done?.before ?? {}, `rollback ${revision} --yes`);
   },
   async "roll out beside other changes"(week) {
     const [www, mail, later] = [anyAddress(week), anyAddress(week), anyAddress(week)];

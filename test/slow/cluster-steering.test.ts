@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Steering by API in a cluster: on every server, beside `apply`, a rollout and a rollback. */
 import assert from "node:assert/strict";
-import { mkdtempSync } from "node:fs";
+import { mkdtempSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseDocument } from "yaml";
 import { createCluster, isWhole } from "../support/cluster.ts";
 import { createSite, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
@@ -104,5 +106,35 @@ test("steering by API in a cluster", async (t) => {
     await succeed("ns2", "apply out/azimuth.yaml --yes");
     assert.deepEqual([await answers(), await answers("video")], ["192.0.2.5", "192.0.2.50"]);
     assert.equal(await succeed("ns3", "resource changes"), "There are none.\n");
+  });
+
+  await t.test("a rollback past an export brings back what later files have removed", async () => {
+    const before = Number.parseInt(await succeed("ns1", "revision"), 10);
+    site.write("new.zone", "$TTL 60\nwww A 192.0.2.80\n");
+    await succeed("ns1", "zone add shop.example.org --file new.zone --nameservers ns.invalid");
+    await succeed("ns1", "record set example.org app A 192.0.2.81");
+    await succeed("ns1", "pool add img endpoints.one.pop=fra endpoints.one.v4=192.0.2.82");
+    await succeed("ns1", "policy add img pool=img");
+    await succeed("ns1", "steer add img.example.org policy=img");
+    const served = async () => String(await Promise.all(["www.shop", "app", "img"].map(answers)));
+    const all = "192.0.2.80,192.0.2.81,192.0.2.82";
+    await succeed("ns2", "export second");
+    await succeed("ns2", "apply second/azimuth.yaml --yes");
+    assert.equal(await served(), all);
+
+    const text = (name: string) => readFileSync(site.path(`second/${name}`), "utf8");
+    const config = parseDocument(text("azimuth.yaml"));
+    for (const path of ["pools img", "policies img", "zones example.org steer img"])
+      assert.ok(config.deleteIn(path.split(" ")), path);
+    assert.ok(config.deleteIn(["zones", "shop.example.org"]));
+    site.write("second/azimuth.yaml", `${text("azimuth.yaml").split("\n")[0]}\n${config}`);
+    site.write("second/zone", text("zone").replace(/^app\b.*\n/m, ""));
+    await succeed("ns2", "apply second/azimuth.yaml --yes --force");
+    assert.doesNotMatch(await served(), /192/);
+    // Time for the rows to follow the files: without it the rollback has less to do.
+    await sleep(3000);
+
+    await succeed("ns3", `rollback ${before} --yes`);
+    assert.equal(await served(), all);
   });
 });

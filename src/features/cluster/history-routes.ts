@@ -7,6 +7,7 @@ import { noQuery, one, type RouteRequest, type RouteRow, route } from "../../htt
 import type { ControlView } from "../../http/view.ts";
 import { currentRevision, revisionBefore } from "../../revision/changes.ts";
 import type { HistoryRow, PreviewDocument, RollbackDocument } from "../../revision/documents.ts";
+import { rollbackReason } from "../../revision/revision.ts";
 import { changesShape, rollbackShape } from "../../revision/schemas.ts";
 import {
   answer,
@@ -205,7 +206,7 @@ async function rollBack(
   if (broken.length > 0 && !body.force) return breaksReply(broken);
   const who = {
     author: authorOf(body.author, caller),
-    reason: body.reason || `return to revision ${revision}`,
+    reason: body.reason || rollbackReason(revision),
   };
   if (withdraws !== null) {
     const move = { kind: "move", percent: 0, revision: withdraws.revision, ...who } as const;

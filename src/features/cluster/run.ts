@@ -12,13 +12,12 @@ import { revisionBefore } from "../../revision/changes.ts";
 import type {
   ClusterDocument,
   ClusterMember,
-  HistoryRow,
   RevisionFiles,
   RolloutDocument,
   StagesRequest,
 } from "../../revision/documents.ts";
 import { conditionOf, progressOf } from "../../revision/progress.ts";
-import { type FileDigest, treeText } from "../../revision/revision.ts";
+import { type FileDigest, rollbackReason, treeText, wasInForce } from "../../revision/revision.ts";
 import { busyText } from "../../revision/rollout.ts";
 import { jsonText, printDocument, printFaults, refuse } from "../../terminal/context.ts";
 import { printable } from "../../terminal/table.ts";
@@ -80,7 +79,7 @@ export function runRollback(
   return endWith(async () => {
     const earlier = await earlierFiles(context, revision);
     if ("error" in earlier) return refuse(context, earlier);
-    const reason = `return to revision ${revision}`;
+    const reason = rollbackReason(revision);
     const rollout = await ask(context, { kind: "rollout" });
     const ends = rollout.percent > 0 && rollout.percent < 100 ? rollout : null;
     if (ends?.revision === revision) {
@@ -135,8 +134,6 @@ export function runRevision(context: ClusterContext, config: string | null): Pro
     return exitCodes.NEGATIVE;
   });
 }
-
-const wasInForce = ({ rollout }: HistoryRow): boolean => (rollout?.percent ?? 100) === 100;
 
 export function runHistory(context: ClusterContext): Promise<number> {
   return endWith(async () => {

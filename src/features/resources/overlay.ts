@@ -66,6 +66,7 @@ function isAlike(before: DesiredState, state: DesiredState, apexes: ReadonlySet<
   const parts = [
     "written",
     "exportNumber",
+    "isRollback",
     "pops",
     "probes",
     "loads",

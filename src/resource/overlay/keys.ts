@@ -47,6 +47,8 @@ export interface Change {
 export interface TakenChange extends Change {
   /** Of the first files that had it. */
   readonly exportNumber: number;
+  /** Later files have taken the change back. */
+  readonly isUndone?: boolean;
 }
 
 /** False for a row that says what the files say, and is kept for its note or for a rollback. */

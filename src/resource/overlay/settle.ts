@@ -123,7 +123,9 @@ const isSeenBy = ({ state }: View, { taken }: Override): boolean =>
   (taken?.at(-1)?.exportNumber ?? 0) <= (state.exportNumber ?? 0);
 
 function outcomeOf({ files, key, revision }: Setting, before: Override, rebased: Rebased): Outcome {
-  const { value, wanted, taken, conflicts } = rebased;
+  const { value, wanted, conflicts } = rebased;
+  // Only a cluster has rollbacks.
+  const taken = rebased.taken.filter(({ isUndone }) => !isUndone || revision !== undefined);
   const former = revision !== undefined && { base: before.base!, from: 0, until: revision };
   const note = value !== null && isSame(value, before.value) ? before.note : undefined;
   const row: Override = {

@@ -4,7 +4,8 @@
  *
  * Invariant
  *   unseen-stays  A change that an export has taken up returns with files from before that export: their
- *       author has not seen it, and so has not removed it.
+ *       author has not seen it, and so has not removed it. If later files have taken it back, it returns only
+ *       with a rollback, since files may also lose their number by accident.
  */
 import { valueAt } from "../place.ts";
 import { canonicalText, isMapping } from "../written.ts";
@@ -57,26 +58,29 @@ const TAKEN_MAX = 8;
 
 /** A row on top of other files, which win conflicts. */
 export function rebase(files: View, key: ResourceKey, row: Override & Change): Rebased {
-  const { exportNumber = 0 } = files.state;
-  const { taken: before = [] } = row;
+  const { exportNumber = 0, isRollback = false } = files.state;
+  const before = (row.taken ?? []).filter(
+    (one) => !one.isUndone || isRollback || one.exportNumber <= exportNumber,
+  );
   const seen = before.filter((one) => one.exportNumber <= exportNumber);
-  const isAsBefore = row.base === baseOf(files, key, row.value);
-  const change = isAsBefore ? row : squash([...before.slice(seen.length), row]);
+  const unseen = before.slice(seen.length);
+  const isAsBefore =
+    row.base === baseOf(files, key, row.value) && !(isRollback && unseen.length > 0);
+  const change = isAsBefore ? row : squash([...unseen, row]);
   const theirs = rowValueIn(files, key);
   const merged = mergeChange(files, key, change);
   const result = { ...merged, wanted: change.value };
   if (exportNumber === 0) return { ...result, taken: [] };
   if (isAsBefore) {
-    const lowered = before.slice(seen.length).map((one) => ({ ...one, exportNumber }));
+    const lowered = unseen.map((one) => ({ ...one, exportNumber }));
     return { ...result, taken: [...seen, ...lowered] };
   }
   const value = takenPart(change, theirs, merged);
   if (value === undefined) {
-    // What later files have removed on purpose must not return if they lose their number.
     const isUndone =
-      seen.length === before.length &&
+      unseen.length === 0 &&
       (theirs === null || seen.some(({ base }) => base === canonicalText(theirs)));
-    return { ...result, taken: isUndone ? [] : seen };
+    return { ...result, taken: isUndone ? seen.map((one) => ({ ...one, isUndone })) : seen };
   }
   const taken = [...seen, { exportNumber, base: change.base, value }];
   if (taken.length > TAKEN_MAX) taken.splice(0, 2, { ...taken[0]!, ...squash(taken.slice(0, 2)) });

@@ -58,7 +58,10 @@ test("unseen-stays: a rollback of exports takes back only what the files have ch
   const third = [a("app", 2), a("new", 5), a("www", 5)];
   assert.deepEqual(await edit(server, 30, ...third), third);
   await server.put(a("app", 3));
-  assert.deepEqual(await edit(server, 1, ...first), [a("app", 3), a("new", 1), a("www", 1)]);
+  // A serial that falls, but not to that of a file before the export, brings nothing back.
+  assert.ok(!(await edit(server, 5, ...first)).includes(a("gone", 1)));
+  const all = [a("app", 3), a("gone", 1), a("new", 1), a("www", 1)];
+  assert.deepEqual(await edit(server, 1, ...first), all);
   assert.deepEqual(server.logged, []);
 });
 

@@ -26,10 +26,16 @@ const taken = settleHome<ZoneHome>(first, APEX, { settings: { strict: true } });
 
 test("an exported zone returns with earlier files, and ends with an edit of the export", () => {
   assert.deepEqual(settleHome(files(0, null), APEX, taken).settings, { strict: true });
-  assert.deepEqual(settleHome(files(1, null), APEX, taken), {
-    settings: null,
-    exported: undefined,
-  });
+  const removed = settleHome(files(1, null), APEX, taken);
+  assert.deepEqual([removed.settings, removed.exported], [null, undefined]);
+  const rollBack = (to: ReturnType<typeof files>) =>
+    settleHome({ ...to, isRollback: true }, APEX, removed);
+  assert.deepEqual(rollBack(files(0, null)).settings, { strict: true });
+  assert.deepEqual(rollBack(first).exported, taken.exported);
+  assert.equal(rollBack(files(1, null)), removed);
+  // Files that have only lost their number, and a new zone of that name.
+  assert.equal(settleHome(files(0, null), APEX, removed).settings, null);
+  assert.equal(settleHome(first, APEX, removed).exported, undefined);
 });
 
 test("its settings are merged by field", () => {

@@ -143,3 +143,15 @@ for (const revision of [undefined, 1]) {
     assert.deepEqual(edit({}, 0), [a(6), d, null, null]);
   });
 }
+
+test("a rollback past an export brings back what later files have taken back", () => {
+  const world = createWorld({}, 1);
+  const [D, SPARE] = ["endpoints edge d", "pools  spare"];
+  const d = { pop: "fra", v4: "192.0.2.4" };
+  world.change(changeOf(D, { value: d }), changeOf(SPARE, { value: null }));
+  world.edit({ pools: { edge: { endpoints: { d } }, spare: null } }, 1);
+  world.edit({}, 1);
+  assert.deepEqual([world.value(D), world.value(SPARE) === null], [null, false]);
+  world.edit({}, 0, true);
+  assert.deepEqual([D, SPARE].map(world.value), [d, null]);
+});

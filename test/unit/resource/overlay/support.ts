@@ -71,8 +71,8 @@ export function createWorld(patch: object = {}, revision?: number) {
       return prepared;
     },
     /** Brings other files into force, and writes what a server writes then. */
-    edit(next: object, exportNumber = 0) {
-      world.files = viewOfFiles({ ...loadFiles(next).state, exportNumber });
+    edit(next: object, exportNumber = 0, isRollback = false) {
+      world.files = viewOfFiles({ ...loadFiles(next).state, exportNumber, isRollback });
       if (world.revision !== undefined) world.revision += 1;
       const merged = world.merged();
       const writes = steeringWrites(world.overrides, merged.updates, wantedCopies(merged));
