@@ -32,10 +32,9 @@ import {
   type Credentials,
   DEFAULT_RULES,
   SOCKET_OWNER,
-  tokenIn,
 } from "./access.ts";
 import { auditEntry } from "./audit.ts";
-import { type Ask, carryOut, type Recorder } from "./carry-out.ts";
+import { type Passer, passOnOrCarryOut } from "./carry-out.ts";
 import { boundConnections } from "./connections.ts";
 import {
   BODY_MAX,
@@ -66,7 +65,7 @@ export interface Access extends Credentials {
   rules(): AccessRules;
 }
 
-export interface AppOptions extends Recorder {
+export interface AppOptions extends Passer {
   /** The address listened on, for the check of hosts; null on a Unix socket, which has none. */
   readonly address: string | null;
   /** The control socket of this server, by which a client may name it. */
@@ -74,8 +73,6 @@ export interface AppOptions extends Recorder {
   /** Without it, only plain HTTP on a loopback address is served. */
   readonly access?: Access | null;
   readonly onRefused?: (why: Refusal) => void;
-  /** Of a follower: gives the reply of its cluster; null if there is none. */
-  readonly passOn?: (row: RouteRow, ask: Ask, token: string) => Promise<Reply | null>;
   /** Gets a breach after its request was answered; throws it to the thread unless given. */
   readonly onBreach?: (error: Breach) => void;
 }
@@ -331,7 +328,7 @@ function handleErrors(app: FastifyInstance, { log, onBreach = throwLater }: AppO
 function addRoute(
   app: FastifyInstance,
   row: RouteRow,
-  { address, passOn, ...recorder }: AppOptions,
+  { address, ...recorder }: AppOptions,
   callers: WeakMap<FastifyRequest, Caller>,
 ): void {
   const { body, upload } = row;
@@ -362,10 +359,7 @@ function addRoute(
     const hasProxy = Boolean(recorder.access?.rules().publicOrigin);
     const answer = (outcome: Reply): void =>
       void send(reply, hasProxy ? withRelativeLink(outcome, row.path) : outcome, broken);
-    const here = (): void => carryOut(row, recorder, ask, answer, failed);
-    const token = row.isPassedOn && passOn && tokenOfRequest(request, recorder.access ?? NOBODY);
-    if (!token) here();
-    else void passOn(row, ask, token).then((passed) => (passed ? answer(passed) : here()));
+    passOnOrCarryOut(row, recorder, ask, request.headers, answer, failed);
   };
   app.route({
     method: row.method,
@@ -381,13 +375,6 @@ function addRoute(
       if (!isTaken) send(reply, BUSY);
     },
   });
-}
-
-function tokenOfRequest({ headers }: FastifyRequest, credentials: Credentials): string | undefined {
-  const proof = { authorization: headers.authorization, apiKey: headers["x-api-key"]?.toString() };
-  const token = tokenIn({ ...proof, tls: null }, credentials);
-  // Anything else may be the password of a proxy.
-  return token !== undefined && credentials.ofToken(token) !== null ? token : undefined;
 }
 
 /** Connections on which a file comes, which takes longer than other requests may. */

@@ -6,7 +6,7 @@ import { problemReply, type Reply } from "../http/problem.ts";
 import { refuseManage, refuseRead } from "../http/rights.ts";
 import { REPORTS, type RouteRequest, type RouteRow } from "../http/route.ts";
 import type { ControlView } from "../http/view.ts";
-import type { Caller } from "./access.ts";
+import { type Caller, type Credentials, tokenIn } from "./access.ts";
 import { auditEntry } from "./audit.ts";
 import { whyTooComplex } from "./body.ts";
 
@@ -47,6 +47,40 @@ export function carryOut(
   } catch (error) {
     failed(error);
   }
+}
+
+export interface Passer extends Recorder {
+  readonly access?: Credentials | null;
+  /** Of a follower: gives the reply of its cluster; null if there is none. */
+  readonly passOn?: (row: RouteRow, ask: Ask, token: string) => Promise<Reply | null>;
+}
+
+/** As `carryOut`, unless a follower can pass the request on with the token in its `headers`. */
+export function passOnOrCarryOut(
+  row: RouteRow,
+  passer: Passer,
+  ask: Ask,
+  headers: Readonly<Record<string, unknown>>,
+  then: (reply: Reply) => void,
+  failed: (error: unknown) => void,
+): void {
+  const { access, passOn } = passer;
+  const here = (): void => carryOut(row, passer, ask, then, failed);
+  const token = row.isPassedOn && passOn && access && knownToken(headers, access);
+  if (!token) here();
+  else
+    passOn(row, ask, token)
+      .then((passed) => (passed ? then(passed) : here()))
+      .catch(failed);
+}
+
+/** Anything else may be the password of a proxy. */
+function knownToken(headers: Readonly<Record<string, unknown>>, access: Credentials) {
+  const [authorization, apiKey] = ["authorization", "x-api-key"].map((one) =>
+    headers[one]?.toString(),
+  );
+  const token = tokenIn({ authorization, apiKey, tls: null }, access);
+  return token !== undefined && access.ofToken(token) !== null ? token : undefined;
 }
 
 function handle(row: RouteRow, { view }: Recorder, ask: Ask): Reply | Promise<Reply> {

@@ -49,7 +49,9 @@ export function openPassedOn(
     if (options.view.get(clusterService).role() === "alone") return null;
     const text = JSON.stringify({ params, body, ifMatch } satisfies Parts);
     const reply = await line.ask({ kind: "request", operation, token, text }).catch(() => null);
-    return reply as Reply | null;
+    const passed = reply as Reply | null;
+    // gRPC makes its message from the document. These routes reply with JSON alone.
+    return passed && { ...passed, document: JSON.parse(passed.body) };
   };
 }
 

@@ -5,7 +5,10 @@ import { hash, randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { join } from "node:path";
 import { test } from "node:test";
+import { credentials, loadPackageDefinition, Metadata } from "@grpc/grpc-js";
+import { loadSync } from "@grpc/proto-loader";
 import { stringify } from "yaml";
 import { Rcode } from "../../src/dns/iana.ts";
 import { nameFromText } from "../../src/dns/names.ts";
@@ -137,6 +140,27 @@ test("a follower steers alike, passes changes on, and goes on alone", async (t) 
     await untilAnswer(ALL, "11.0.0.0/24", FRA);
     await untilReply(/^200/, "verdicts/monitor", verdict("none"), SHARED);
     await untilAnswer(ALL, "11.0.0.0/24", LHR);
+  });
+
+  await t.test("also over gRPC", async () => {
+    const proto = loadSync(join(import.meta.dirname, "../../docs/reference/gen/azimuth.proto"));
+    // biome-ignore lint/suspicious/noExplicitAny: made of the file at run time.
+    const { Azimuth } = (loadPackageDefinition(proto) as any).azimuth.v1;
+    const client = new Azimuth(apis.get("edge"), credentials.createInsecure());
+    t.after(() => client.close());
+    const present = (token: string) => {
+      const metadata = new Metadata();
+      metadata.set("authorization", `Bearer ${token}`);
+      const challenge = { fqdn: "_acme-challenge.grpc.example.org", value: "b".repeat(43) };
+      return new Promise<string>((resolve) =>
+        client.presentChallenge(challenge, metadata, (error: Error, reply: object) =>
+          resolve(error?.message ?? JSON.stringify(reply)),
+        ),
+      );
+    };
+    await until("it is taken", async () => /^\{.*grpc\.example/.test(await present(SHARED)));
+    assert.equal((await ask(dns("ns1"), "_acme-challenge.grpc.example.org.", "TXT")).length, 1);
+    await until("it is refused", async () => /ns2, which does not/.test(await present(LOCAL)));
   });
 
   await t.test("and the signature of an UPDATE, with the address of the connection", async () => {

@@ -5,10 +5,10 @@ import type { Metadata } from "@grpc/grpc-js";
 import type { Problem, Reply } from "../../http/problem.ts";
 import type { RouteRow } from "../../http/route.ts";
 import type { Caller } from "../access.ts";
-import type { Recorder } from "../carry-out.ts";
+import type { Passer } from "../carry-out.ts";
 import type { Knock, Refused } from "../gate.ts";
 
-export interface GrpcOptions extends Recorder {
+export interface GrpcOptions extends Passer {
   /** The gate of REST. */
   admit(
     request: Pick<Knock, "headers" | "method" | "peer" | "tls">,

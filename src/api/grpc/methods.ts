@@ -2,7 +2,7 @@
 /** The methods of gRPC: one for each route, Watch, health and reflection. */
 import { PROBLEM_MEDIA, problemReply, type Reply } from "../../http/problem.ts";
 import type { RouteRow } from "../../http/route.ts";
-import { carryOut } from "../carry-out.ts";
+import { passOnOrCarryOut } from "../carry-out.ts";
 import type { Call, GrpcMethod, GrpcOptions } from "./call.ts";
 import {
   PROTO_PACKAGE,
@@ -86,7 +86,14 @@ function run(options: GrpcOptions, method: ProtoMethod, call: Call, octets: Buff
     ifNoneMatch: metadata.get("if-none-match")[0]?.toString(),
     prefer: metadata.get("prefer").join(),
   };
-  carryOut(row, options, ask, (reply) => answer(call, method, reply), call.fail);
+  passOnOrCarryOut(
+    row,
+    options,
+    ask,
+    metadata.getMap(),
+    (reply) => answer(call, method, reply),
+    call.fail,
+  );
 }
 
 /** Which fields of a request REST has in its path, its query and its body. */
