@@ -711,6 +711,7 @@ enum class PolicyFlag : uint32_t {
   BundledV4 = 4u,
   BundledV6 = 8u,
   BundledOther = 16u,
+  TargetHash = 32u,
 };
 
 enum class EndpointFlag : uint32_t {
@@ -811,7 +812,7 @@ enum class ForwardFlag : uint32_t {
   Rules = 4u,
 };
 
-constexpr uint32_t layout_fingerprint = 0xf364ebccu;
+constexpr uint32_t layout_fingerprint = 0x533104d1u;
 constexpr uint32_t table_fingerprint = 0xffdb3e38u;
 
 }  // namespace azimuth

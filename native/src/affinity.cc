@@ -82,11 +82,10 @@ uint32_t find_member(const Kernel& k, Ref endpoints, uint32_t key, uint32_t take
 
 // Takes the client's place and those behind it; nothing if that place has no machine.
 void take_places(Kernel& k, uint32_t machines, uint32_t answers, Ref endpoints,
-                 uint32_t key) noexcept {
+                 uint32_t key, uint32_t name) noexcept {
   // The homes, and behind them their substitutes; 0 is none.
   auto& members = k.members;
   Picked& picked = k.picked;
-  const uint32_t name = mix_hash(k.hints.active ? k.hints.name : k.name->hash[0]);
   for (uint32_t place = 0; place < machines; place += 1) {
     members[place] = find_member(k, endpoints, place_key(name, place), place, own_shift);
   }
@@ -115,8 +114,9 @@ void take_places(Kernel& k, uint32_t machines, uint32_t answers, Ref endpoints,
 
 }  // namespace
 
-// As `choose`. `setting` has the number of answers and that of machines; `key` is the client's.
-void choose_by_name(Kernel& k, uint32_t setting, Ref endpoints, uint32_t key,
+// As `choose`. `setting` has the number of answers and that of machines; `key` is the client's,
+// `hash` the name's.
+void choose_by_name(Kernel& k, uint32_t setting, Ref endpoints, uint32_t key, uint32_t hash,
                     bool bundled) noexcept {
   constexpr auto by_client = static_cast<uint32_t>(Picker::Rendezvous);
   Picked& picked = k.picked;
@@ -132,7 +132,7 @@ void choose_by_name(Kernel& k, uint32_t setting, Ref endpoints, uint32_t key,
   picked.count = 0;
   const GroupView group = group_at(k, k.groups[0]);
   if ((group.slots - group.first) / member_words > machines) {
-    take_places(k, machines, answers, endpoints, key);
+    take_places(k, machines, answers, endpoints, key, mix_hash(hash));
   }
   // The name has all machines that work.
   if (picked.count == 0) choose(k, by_client, answers, endpoints, key);

@@ -31,10 +31,13 @@ bool is_policy(std::span<const uint8_t> table, const Part& directory, const Part
                size_t at) noexcept {
   if (!holds_text(part, word(part, at + offsetof(Policy, name)))) return false;
   constexpr auto site = static_cast<uint32_t>(PolicyFlag::Site);
-  constexpr auto bundled = static_cast<uint32_t>(PolicyFlag::BundledV4) |
-                           static_cast<uint32_t>(PolicyFlag::BundledV6) |
-                           static_cast<uint32_t>(PolicyFlag::BundledOther);
-  const uint32_t flags = half(part, at + offsetof(Policy, flags)) & ~bundled;
+  constexpr auto free = static_cast<uint32_t>(PolicyFlag::BundledV4) |
+                        static_cast<uint32_t>(PolicyFlag::BundledV6) |
+                        static_cast<uint32_t>(PolicyFlag::BundledOther) |
+                        static_cast<uint32_t>(PolicyFlag::TargetHash);
+  // The word before the Text may be read.
+  if (word(part, at + offsetof(Policy, name)) < segment_size) return false;
+  const uint32_t flags = half(part, at + offsetof(Policy, flags)) & ~free;
   if (flags > site) return false;
   if (octet(part, at + offsetof(Policy, sticky_v4_bits)) > ecs_v4_bits_max) return false;
   if (octet(part, at + offsetof(Policy, sticky_v6_bits)) > ecs_v6_bits_max) return false;

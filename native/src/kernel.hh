@@ -494,7 +494,8 @@ void choose_bundled(Kernel& k, uint32_t picker, uint32_t answers, Ref endpoints,
                     uint32_t key) noexcept;
 
 // affinity.cc
-void choose_by_name(Kernel& k, uint32_t setting, Ref endpoints, uint32_t key, bool bundled) noexcept;
+void choose_by_name(Kernel& k, uint32_t setting, Ref endpoints, uint32_t key, uint32_t hash,
+                    bool bundled) noexcept;
 
 // respond.cc
 enum class Synthesis : uint32_t { ok, full, too_long };

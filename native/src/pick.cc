@@ -190,6 +190,15 @@ bool keep_answering(Kernel& k, Ref steering, uint32_t type) noexcept {
   return count != 0;
 }
 
+// The hash of the name whose machines answer (affinity.ts N4).
+uint32_t name_of(const Kernel& k, Ref steering, uint32_t number) noexcept {
+  const Policy& policy = policy_at(k.table, steering, number);
+  if (has(policy.flags, PolicyFlag::TargetHash)) {
+    return k.table.at<uint32_t>(steering + policy.name - 4);
+  }
+  return k.hints.active ? k.hints.name : k.name->hash[0];
+}
+
 // Only where variants are signed. A CNAME, and a hint in such a zone, has one endpoint in any case.
 bool is_bundled(const Kernel& k, const Policy& policy, uint32_t type) noexcept {
   const uint32_t bundled = static_cast<uint32_t>(PolicyFlag::BundledV4) << k.picked.kind;
@@ -215,7 +224,9 @@ Pick pick(Kernel& k, uint32_t local, uint32_t type) noexcept {
   const auto& directory = table.segment<Directory>(k.root);
   const Ref steering = directory.steering;
   const auto& head = table.segment<Steering>(steering);
-  picked.policy = table.word(k.found.zone + table.segment<Zone>(k.found.zone).policies, local);
+  const uint32_t asked =
+      table.word(k.found.zone + table.segment<Zone>(k.found.zone).policies, local);
+  picked.policy = asked;
   Way way = find_plan(k, steering);
   const uint32_t stage = way.is_row ? state_of(k) >> 8 : 0;
   if (stage != 0) way = take_stage(k, steering, stage, way);
@@ -251,7 +262,7 @@ Pick pick(Kernel& k, uint32_t local, uint32_t type) noexcept {
   const uint32_t answers = settings >> 8 & 0xff;
   const Ref endpoints = steering + head.endpoints;
   const bool bundled = is_bundled(k, policy, type);
-  if (by_name) choose_by_name(k, answers, endpoints, key, bundled);
+  if (by_name) choose_by_name(k, answers, endpoints, key, name_of(k, steering, asked), bundled);
   else if (bundled) choose_bundled(k, picker, answers, endpoints, key);
   else choose(k, picker, answers, endpoints, key);
   if (way.tailored && sticks && picked.choices > 1) {

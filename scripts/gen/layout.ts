@@ -23,6 +23,7 @@ import {
   verdicts,
 } from "../../src/layout/slab.ts";
 import {
+  addedPolicyFlags,
   endpointFlags,
   leafLayers,
   nodeFlags,
@@ -43,7 +44,7 @@ const enums: Record<string, Record<string, number>> = {
   NodeFlag: nodeFlags,
   RRsetFlag: rrsetFlags,
   LeafLayer: leafLayers,
-  PolicyFlag: policyFlags,
+  PolicyFlag: { ...policyFlags, ...addedPolicyFlags },
   EndpointFlag: endpointFlags,
   Picker: pickers,
   AllDown: allDownRules,

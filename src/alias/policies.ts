@@ -113,20 +113,19 @@ function hiddenOf(id: string, resolved: Resolved, state: DesiredState): Hidden |
   if (map !== undefined && !resourceOf(state.maps, map)) return null;
   const known = made.get(resolved);
   if (known !== undefined && known.original === original) return known;
-  const hidden = original
-    ? copiedPolicy(id, original, resolved.ttlSecs)
-    : fixedPolicy(id, resolved);
+  const hidden = original ? copiedPolicy(id, original, resolved) : fixedPolicy(id, resolved);
   made.set(resolved, { ...hidden, original });
   return hidden;
 }
 
 /** It has the pools of the original, and so its health and its share of the load. */
-function copiedPolicy(id: string, original: Policy, most: number): Hidden {
+function copiedPolicy(id: string, original: Policy, { name, ttlSecs: most }: Resolved): Hidden {
   const { ttlSecs, ttlDegradedSecs, ttlMinSecs, ttlMaxSecs } = original;
   const policy = {
     ...original,
     id,
     copyOf: original.id,
+    target: name,
     ttlSecs: Math.min(ttlSecs, most),
     ttlDegradedSecs: Math.min(ttlDegradedSecs, most),
     ...(ttlMinSecs !== undefined && { ttlMinSecs: Math.min(ttlMinSecs, most) }),

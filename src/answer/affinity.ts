@@ -13,7 +13,7 @@
  *   N3  A home with a part of its weight (slow start, relief) keeps that part of its clients,
  *       compared with the part that its substitute has.
  *   N4  The name is the owner of the records in the answer, since resolvers cache them under it: the
- *       name that was asked under a wildcard, the target after a CNAME.
+ *       name that was asked under a wildcard, the target after a CNAME. An ALIAS has the machines of its target.
  *   N5  Where answers must stay within a bundle (choose.ts R5), they have one endpoint.
  *
  * Twin: native/src/affinity.cc.
@@ -44,8 +44,14 @@ import {
 } from "./members.ts";
 import type { Kernel } from "./scratch.ts";
 
-/** As `choose`. `setting` has the number of answers and that of machines; `key` is the client's. */
-export function chooseByName(k: Kernel, setting: number, endpoints: number, key: number): void {
+/** As `choose`. `setting` has the number of answers and that of machines; `key` is the client's, `hash` the name's. */
+export function chooseByName(
+  k: Kernel,
+  setting: number,
+  endpoints: number,
+  key: number,
+  hash: number,
+): void {
   const { picked, plans } = k;
   const machines = Math.min(setting >> MACHINES_SHIFT, ANSWERS_MAX);
   const most = picked.bundled !== 0 ? 1 : Math.max(1, machines);
@@ -58,7 +64,7 @@ export function chooseByName(k: Kernel, setting: number, endpoints: number, key:
   }
   picked.count = 0;
   const size = plans[(k.groups[0]! & ROW_MASK) * PLAN_ROW_WORDS]! & 0xffff;
-  if (size > machines) takePlaces(k, machines, answers, endpoints, key);
+  if (size > machines) takePlaces(k, machines, answers, endpoints, key, mixHash(hash) | 0);
   // The name has all machines that work.
   if (picked.count === 0) choose(k, PICKER_RENDEZVOUS, answers, endpoints, key);
   if (hasGroups) picked.choices = 2;
@@ -71,10 +77,10 @@ function takePlaces(
   answers: number,
   endpoints: number,
   key: number,
+  name: number,
 ): void {
   // The homes, and behind them their substitutes; 0 is none.
-  const { members, picked, hints } = k;
-  const name = mixHash(hints.active !== 0 ? hints.name : k.name.hash[0]!) | 0;
+  const { members, picked } = k;
   for (let place = 0; place < machines; place += 1) {
     members[place] = findMember(k, endpoints, placeKey(name, place), place, OWN_SHIFT);
   }

@@ -39,6 +39,7 @@ import {
   POLICY_FLAG_BUNDLED_V4,
   POLICY_FLAG_IGNORE_ECS,
   POLICY_FLAG_SITE,
+  POLICY_FLAG_TARGET_HASH,
   RRSET_FLAG_STEERED,
   RRSET_FLAG_VARIANTS,
 } from "../layout/gen/enums.ts";
@@ -52,6 +53,7 @@ import {
   POLICY_FLAGS,
   POLICY_HASH_SEED,
   POLICY_MAP,
+  POLICY_NAME,
   POLICY_REGION_COUNT,
   POLICY_SIZE,
   POLICY_STICKY_V4_BITS,
@@ -108,7 +110,8 @@ export function pick(
   const { table, picked } = k;
   const zone = k.found.zone;
   const policies = zone + table.u32[(zone + SEGMENT_SIZE + ZONE_POLICIES) >> 2]!;
-  picked.policy = table.u32[(policies + local * 4) >> 2]!;
+  const asked = table.u32[(policies + local * 4) >> 2]!;
+  picked.policy = asked;
   const steering = table.u32[(k.root + SEGMENT_SIZE + DIRECTORY_STEERING) >> 2]!;
   let tailored = findPlan(k, steering, address, addressAt, family);
   const stage = k.plans[picked.planAt + (PLAN_STATE >> 2)]! >>> 8;
@@ -144,7 +147,7 @@ export function pick(
   const sticks = picker === PICKER_RENDEZVOUS || picker === PICKER_NAME;
   const key = sticks ? clientKey(k.client, sticky, seed) : random;
   const answers = (settings >> 8) & 0xff;
-  if (picker === PICKER_NAME) chooseByName(k, answers, endpoints, key);
+  if (picker === PICKER_NAME) chooseByName(k, answers, endpoints, key, nameOf(k, steering, asked));
   else if (picked.bundled !== 0) chooseBundled(k, picker, answers, endpoints, key);
   else choose(k, picker, answers, endpoints, key);
   if (tailored && sticks && picked.choices > 1) {
@@ -153,6 +156,14 @@ export function pick(
     if (keyed > picked.scope) picked.scope = keyed;
   }
   return picked.kind < KIND_OTHER || keepAnswering(k, steering, type) ? PICK_OK : PICK_NONE;
+}
+
+/** The hash of the name whose machines answer (affinity.ts N4). */
+function nameOf({ table, hints, name }: Kernel, steering: number, number: number): number {
+  const policy = policyAt(table, steering, number);
+  if ((table.u16[(policy + POLICY_FLAGS) >> 1]! & POLICY_FLAG_TARGET_HASH) !== 0)
+    return table.i32[((steering + table.u32[(policy + POLICY_NAME) >> 2]!) >> 2) - 1]!;
+  return hints.active !== 0 ? hints.name : name.hash[0]!;
 }
 
 /** Only where variants are signed. A CNAME, and a hint in such a zone, has one endpoint in any case. */

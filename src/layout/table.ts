@@ -363,6 +363,12 @@ export const policyFlags = {
   BUNDLED_OTHER: 16,
 } as const;
 
+/** Outside the fingerprint: a table without them is as it was, and earlier verifiers refuse one that has them. */
+export const addedPolicyFlags = {
+  /** Of an ALIAS: the word before its Text is the hash of the target, by which the picker NAME goes. */
+  TARGET_HASH: 32,
+} as const;
+
 export const policy = struct({
   name: "Policy",
   doc: "A steering policy as the kernel needs it; all thought is in its plans.",

@@ -330,6 +330,8 @@ export interface Policy {
   readonly negativeTtlSecs: number;
   /** Of the hidden policy of an ALIAS: the policy of its target. Not given there: an answer is a whole pool. */
   readonly copyOf?: string;
+  /** With `copyOf`: the steered name at which the ALIAS ends. */
+  readonly target?: string;
 }
 
 export interface SteeredName {

@@ -15,6 +15,7 @@
 
 import { addressFromText } from "../base/address.ts";
 import { type Fault, type FaultKey, fault } from "../base/faults.ts";
+import { nameHash } from "../base/hash.ts";
 import { bad, good, type Result } from "../base/result.ts";
 import { plainId } from "../base/staged-id.ts";
 import { typeNumber } from "../dns/iana.ts";
@@ -28,6 +29,7 @@ import {
   POLICY_FLAG_BUNDLED_V4,
   POLICY_FLAG_IGNORE_ECS,
   POLICY_FLAG_SITE,
+  POLICY_FLAG_TARGET_HASH,
   SEGMENT_KIND_STEERING,
 } from "../layout/gen/enums.ts";
 import * as layout from "../layout/gen/table.ts";
@@ -110,11 +112,16 @@ export function buildSteering(
   const listAt = (field: number): number => w.view.getUint32(head + field, true);
   const records: RecordWriter = { w, known: new Map() };
   const bundledOf = bundledFamilies(state);
+  // Earlier versions refuse the flag, so it is set only where it can matter.
+  const picksByName = policies.some(({ picker }) => picker === "name");
   policies.forEach((one, i) => {
     const at = listAt(layout.STEERING_POLICIES) + i * layout.POLICY_SIZE;
+    const target = picksByName && one.target !== undefined ? nameFromText(one.target) : null;
+    if (target !== null) put32(w, skip(w, 4), nameHash(target, 0, target.length) >>> 0);
     putPolicy(w, at, one, mapIndex.get(one.map)!, policyRows[i]!, digest);
     const bundled = bundledOf(one) * POLICY_FLAG_BUNDLED_V4;
-    put16(w, at + layout.POLICY_FLAGS, CLIENT_FLAGS[one.client] | bundled);
+    const named = target === null ? 0 : POLICY_FLAG_TARGET_HASH;
+    put16(w, at + layout.POLICY_FLAGS, CLIENT_FLAGS[one.client] | bundled | named);
   });
   const weightOf = ownWeights(endpoints);
   endpoints.forEach((one, i) => {

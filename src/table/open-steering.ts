@@ -18,8 +18,12 @@ import { checkRRset } from "./open-zone.ts";
 import { field, found, half, holds, holdsName, holdsText, octet, type Part, word } from "./part.ts";
 import { textBefore } from "./reader.ts";
 
-const POLICY_FLAGS_BUNDLED =
-  enums.POLICY_FLAG_BUNDLED_V4 | enums.POLICY_FLAG_BUNDLED_V6 | enums.POLICY_FLAG_BUNDLED_OTHER;
+/** Any of these may be set. */
+const POLICY_FLAGS_FREE =
+  enums.POLICY_FLAG_BUNDLED_V4 |
+  enums.POLICY_FLAG_BUNDLED_V6 |
+  enums.POLICY_FLAG_BUNDLED_OTHER |
+  enums.POLICY_FLAG_TARGET_HASH;
 const ENDPOINT_FLAGS_ALL =
   enums.ENDPOINT_FLAG_V4 |
   enums.ENDPOINT_FLAG_V6 |
@@ -70,7 +74,9 @@ export function checkSteering(part: Part, regionCounts: readonly number[] | null
 
 function isPolicy(part: Part, at: number, regionCounts: readonly number[] | null): boolean {
   if (!holdsText(part, word(part, at + layout.POLICY_NAME))) return false;
-  const flags = half(part, at + layout.POLICY_FLAGS) & ~POLICY_FLAGS_BUNDLED;
+  // The word before the Text may be read.
+  if (word(part, at + layout.POLICY_NAME) < layout.SEGMENT_SIZE) return false;
+  const flags = half(part, at + layout.POLICY_FLAGS) & ~POLICY_FLAGS_FREE;
   if (flags > enums.POLICY_FLAG_SITE) return false;
   if (octet(part, at + layout.POLICY_STICKY_V4_BITS) > ECS_V4_BITS_MAX) return false;
   if (octet(part, at + layout.POLICY_STICKY_V6_BITS) > ECS_V6_BITS_MAX) return false;

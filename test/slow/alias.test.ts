@@ -13,6 +13,7 @@ import { startAliasResolver } from "../support/alias-resolver.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask, askUdp, rdataOf, startLoad } from "../support/daemon-client.ts";
 import { SECTIONS, targetsText } from "../support/discovery.ts";
+import { nativeForTests } from "../support/native.ts";
 import { findDaemon } from "../support/peers.ts";
 import { freePort } from "../support/ports.ts";
 import { startSecondary } from "../support/secondaries.ts";
@@ -359,3 +360,28 @@ test("a secondary follows the endpoints of a source in a flattened zone", { skip
     );
   }
 });
+
+for (const kernel of ["ts", "native"]) {
+  test(`an ALIAS has the machines of its target: ${kernel}`, {
+    skip: kernel === "native" && nativeForTests().reason,
+  }, async (t) => {
+    const endpoints = Object.fromEntries(
+      Array.from({ length: 12 }, (_, n) => [`e${n}`, { pop: "fra", v4: `192.0.2.${n + 1}` }]),
+    );
+    const site = createSite(t, {
+      node: { kernel },
+      ...STEERING,
+      pools: { web: { endpoints } },
+      policies: { web: { pool: "web", picker: "name", machines: 2 } },
+      zones: { "a.test": { file: "zone", steer: { "*.cdn": "web" } } },
+    });
+    const shops = Array.from({ length: 20 }, (_, n) => `shop${n}`);
+    site.write("zone", zoneText(1, ...shops.map((shop) => `${shop} ALIAS ${shop}.cdn`)));
+    const { v4 } = await startTestDaemon(site);
+    const answers = (below: string) =>
+      Promise.all(shops.map((shop, n) => ask(v4, `${shop}.${below}`, "A", `70.0.${n}.0/24`)));
+    const wanted = await answers("cdn.a.test");
+    assert.ok(new Set(wanted.flat()).size > 4);
+    assert.deepEqual(await answers("a.test"), wanted);
+  });
+}

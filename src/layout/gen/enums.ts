@@ -44,6 +44,7 @@ export const POLICY_FLAG_SITE = 2;
 export const POLICY_FLAG_BUNDLED_V4 = 4;
 export const POLICY_FLAG_BUNDLED_V6 = 8;
 export const POLICY_FLAG_BUNDLED_OTHER = 16;
+export const POLICY_FLAG_TARGET_HASH = 32;
 
 export const ENDPOINT_FLAG_V4 = 1;
 export const ENDPOINT_FLAG_V6 = 2;
@@ -116,6 +117,6 @@ export const FORWARD_FLAG_CHECKING_DISABLED = 2;
 export const FORWARD_FLAG_RULES = 4;
 
 /** Hash of the whole layout. Equal on both sides, or they do not share memory. */
-export const FINGERPRINT = 0xf364ebcc;
+export const FINGERPRINT = 0x533104d1;
 /** The same of the saved table alone: segments and plan memory. */
 export const TABLE_FINGERPRINT = 0xffdb3e38;
