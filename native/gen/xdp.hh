@@ -6,7 +6,7 @@
 namespace azimuth::xdp {
 // The compiler, and the layout that it was compiled for.
 constexpr char program_compiler[] = "clang 14.0.6";
-constexpr uint32_t program_fingerprint = 0xf364ebccu;
+constexpr uint32_t program_fingerprint = 0x533104d1u;
 
 // Instructions; the first is that of `serve`.
 constexpr uint64_t program_instructions[] = {
