@@ -113,6 +113,29 @@ struct Expansion {
   uint16_t encloser;  // Label where its closest encloser begins.
 };
 
+// SVCB or HTTPS records while their hints are filled in (xdp/hints.hh).
+struct Hints {
+  uint32_t left;    // Records that are not begun.
+  uint32_t from;    // Absolute ref of what is read next,
+  uint32_t end;     // and of the end of its record.
+  uint32_t record;  // Where that record stands in the message.
+  uint32_t looked;  // Hints so far.
+  uint32_t key;     // Of the hint at hand,
+  uint32_t policy;  // and the zone's number of the policy that gives it.
+  uint32_t is_known;  // 1 if the target of the record was looked for:
+  uint32_t node;      // what was found, or 0,
+  uint32_t shard;
+  uint32_t name;      // and the hash of its name.
+  uint32_t ttl;       // Of all hints together, as the next three.
+  uint32_t scope;
+  uint32_t picks;
+  uint32_t all_down;
+  uint32_t steered_node;  // In a signed RRset: the one target with steered hints,
+  uint32_t endpoint;      // its one endpoint,
+  uint32_t asked;         // a bit for each family that was picked for,
+  uint32_t given;         // and for each in which that endpoint answers.
+};
+
 // What one processor works with. Steps tell each other all here and not in registers: so paths of
 // the program meet again, and each step is proved once.
 struct Lane {
@@ -224,8 +247,14 @@ struct Lane {
   uint32_t has_cap;  // 1 if the policy caps the TTL of a negative answer.
   uint32_t scope;
   uint32_t policy;  // Absolute ref.
+  uint32_t region;
+  uint32_t is_tailored;  // 1 if the client's subnet has decided the region.
   uint32_t row;
-  uint32_t stepped;  // Steps that the cursor of the row took for this answer.
+  uint32_t settings;     // Of the row, as it was read once,
+  uint32_t ttl;          // and its TTL in wire order.
+  uint32_t stepped;      // Steps that a cursor took for this answer,
+  uint32_t stepped_row;  // its row,
+  uint32_t step;         // and the last of them.
   uint32_t group_count;
   uint32_t groups[plan_entries_max];  // Entries that serve the family asked for.
   uint32_t kind;
@@ -236,9 +265,16 @@ struct Lane {
   uint32_t picked_count;
   uint32_t picked[16];
   uint32_t last_member;  // Of the endpoint that was picked last, in words of plan memory.
+  uint32_t homes[2 * answers_max];  // Members at the places of a name, then their substitutes.
   uint32_t member[choices_max];
   uint32_t weight[choices_max];
   uint64_t cost[choices_max];
+
+  Hints hints;
+
+  // Delegations (xdp/referral.hh).
+  uint32_t server_at;    // Where the name of a server
+  uint32_t question_at;  // and that of the question are compared.
 
   // Rate limits.
   uint32_t now_micros;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Who answers, of the groups that serve: src/answer/choose.ts and draw.ts. A group that is too large to
-// compare its members is drawn from; where the draws find too few, the others compare all of them.
+// compare its members is drawn from; where the draws find too few, all are compared, up to a limit.
 #pragma once
 #include "xdp/pick.hh"
 
@@ -73,8 +73,7 @@ AZIMUTH_STEP pick_group(Lane* lane, uint32_t key) {
   return 0;
 }
 
-AZIMUTH_STEP is_taken(Lane* lane, uint32_t member) {
-  if (lane == nullptr) return 1;
+AZIMUTH_INLINE uint32_t is_taken(Lane* lane, uint32_t member) {
   const uint32_t index = plan_word(member + offsetof(GroupMember, endpoint) / 4);
   const uint32_t endpoint = lane->endpoints + index * uint32_t{sizeof(Endpoint)};
   AZIMUTH_ROLLED
@@ -108,16 +107,15 @@ AZIMUTH_STEP draw_at(Lane* lane, uint32_t point) {
 }
 
 AZIMUTH_STEP draw_members(Lane* lane, uint32_t in_turn, uint32_t answers, uint32_t key) {
-  if (lane == nullptr) return passed_steering;
-  uint32_t step = in_turn != 0 ? next_step(lane) : 0;
+  if (lane == nullptr) return 0;
+  uint32_t step = in_turn != 0 ? first_step(lane) : 0;
   AZIMUTH_ROLLED
   for (uint32_t n = 0; n < group_draws_max; n += 1) {
     draw_at(lane, in_turn != 0 ? step * golden : mix_hash(key ^ (n + 1) * golden));
-    if (lane->picked_count >= answers) return go_on;
+    if (lane->picked_count >= answers) break;
     if (in_turn != 0) step = next_step(lane);
   }
-  step_back(lane);
-  return passed_steering;
+  return 0;
 }
 
 // Makes a member the first choice, if it answers, is not taken, and beats the first choice.
@@ -164,12 +162,10 @@ AZIMUTH_STEP take_winner(Lane* lane, uint32_t key) {
 }
 
 // A rendezvous among more members than the lane holds: one pass over them for each answer.
-AZIMUTH_STEP compare_members(Lane* lane, uint32_t answers, uint32_t key) {
-  if (lane == nullptr) return passed_steering;
-  lane->choices = 0;
+AZIMUTH_INLINE Reason compare_members(Lane* lane, uint32_t answers, uint32_t key) {
   AZIMUTH_ROLLED
   for (uint32_t n = 0; n < answers_max; n += 1) {
-    if (take_winner(lane, key) == 0 || lane->picked_count >= answers) break;
+    if (lane->picked_count >= answers || take_winner(lane, key) == 0) break;
   }
   return lane->picked_count == 0 ? passed_steering : go_on;
 }
@@ -183,7 +179,7 @@ AZIMUTH_INLINE uint32_t choose_small(Lane* lane, uint32_t number, uint32_t wante
     return 0;
   }
   if (picker == Picker::Rendezvous) return rendezvous(lane, wanted, key);
-  if (picker == Picker::Wrr) return by_share(lane, wanted, next_step(lane) * golden);
+  if (picker == Picker::Wrr) return by_share(lane, wanted, first_step(lane) * golden);
   if (picker == Picker::All && count <= answers_max) return take_all(lane);
   if (picker == Picker::Independent) return independent(lane, key);
   return by_share(lane, wanted, key);
@@ -194,7 +190,7 @@ AZIMUTH_INLINE bool takes_all(Picker picker) {
 }
 
 // Picks endpoints, and says in `choices` how many there were to choose from; 2 for many.
-AZIMUTH_INLINE Reason choose(Lane* lane, uint32_t number, uint32_t answers, uint32_t key) {
+AZIMUTH_STEP choose(Lane* lane, uint32_t number, uint32_t answers, uint32_t key) {
   if (lane == nullptr) return passed_answer;
   const auto picker = static_cast<Picker>(number);
   const uint32_t wanted = takes_all(picker) || answers > answers_max ? answers_max : answers;
@@ -206,10 +202,15 @@ AZIMUTH_INLINE Reason choose(Lane* lane, uint32_t number, uint32_t answers, uint
     if (!is_compared && lane->group_count > 1) pick_group(lane, key);
     if (is_compared || slot_bits_of(lane->groups[0]) != 0) {
       if (is_rendezvous && count_members(lane) <= compared_max) {
-        return compare_members(lane, wanted, key);
+        lane->choices = 0;
+      } else {
+        lane->choices = 2;
+        draw_members(lane, picker == Picker::Wrr ? 1 : 0, wanted, key);
+        if (lane->picked_count < wanted && count_members(lane) > compared_max) return passed_steering;
+        // What is missing is compared by whole weights (V3 of src/answer/draw.ts).
+        lane->groups[0] |= plan_part_all << part_shift;
       }
-      lane->choices = 2;
-      return draw_members(lane, picker == Picker::Wrr ? 1 : 0, wanted, key);
+      return compare_members(lane, wanted, key);
     }
   }
   const Reason living = gather(lane, 0);
@@ -224,16 +225,19 @@ AZIMUTH_INLINE Reason choose(Lane* lane, uint32_t number, uint32_t answers, uint
   return go_on;
 }
 
-// The first member of the group that has this member; 0 for none.
-AZIMUTH_STEP find_group_start(Lane* lane, uint32_t member) {
+// Makes the group of the member that was picked last the only one that serves.
+AZIMUTH_STEP keep_group(Lane* lane) {
   if (lane == nullptr) return 0;
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < plan_entries_max; i += 1) {
     if (i >= lane->group_count) break;
     const uint32_t group = (lane->groups[i] & row_mask) * row_words;
     const uint32_t first = group + sizeof(Group) / 4;
-    if (member - first < (plan_word(group) & 0xffff) * member_words) return first;
+    if (lane->last_member - first >= (plan_word(group) & 0xffff) * member_words) continue;
+    lane->groups[0] = lane->groups[i];
+    break;
   }
+  lane->group_count = 1;
   return 0;
 }
 
@@ -251,7 +255,8 @@ AZIMUTH_STEP gather_member(Lane* lane, uint32_t member) {
 // Adds the others of a member's bundle to the choices. They form a ring.
 AZIMUTH_STEP gather_bundle(Lane* lane, uint32_t start) {
   if (lane == nullptr) return 0;
-  const uint32_t first = find_group_start(lane, start);
+  keep_group(lane);
+  const uint32_t first = (lane->groups[0] & row_mask) * row_words + sizeof(Group) / 4;
   uint32_t member = start;
   AZIMUTH_ROLLED
   for (uint32_t n = 1; n < answers_max; n += 1) {

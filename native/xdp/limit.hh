@@ -20,6 +20,7 @@ constexpr auto mode_on = static_cast<uint32_t>(LimitMode::On);
 constexpr uint32_t class_positive = 1;
 constexpr uint32_t class_wildcard = 2;
 constexpr uint32_t class_denial = 3;
+constexpr uint32_t class_referral = 4;
 constexpr uint32_t class_error = 5;
 constexpr uint32_t class_address = 6;
 constexpr uint32_t class_network = 7;
@@ -218,7 +219,8 @@ AZIMUTH_INLINE uint32_t class_of(Lane* lane) {
   if (lane->rcode == rcode_nxdomain) return class_denial;
   if (lane->rcode != rcode_noerror) return class_error;
   if (lane->answers != 0 || (lane->flags & flag_truncated) != 0) return lane->about_kind;
-  return lane->authorities == 0 ? class_error : class_denial;
+  if (lane->authorities == 0) return class_error;
+  return (lane->flags & flag_authoritative) == 0 ? class_referral : class_denial;
 }
 
 AZIMUTH_STEP throttle(Lane* lane) {

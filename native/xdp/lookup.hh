@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Zone, node and RRset of a name: src/answer/lookup.ts. Cuts and DNAMEs are passed.
+// Zone, node and RRset of a name: src/answer/lookup.ts. DNAMEs are passed.
 //
 // A name that is not there is looked for from the name upwards, and not from the apex down: whatever
 // lies below a cut or a DNAME is marked, so the closest encloser knows what is above it.
@@ -142,22 +142,44 @@ AZIMUTH_STEP find_encloser(Lane* lane) {
   return 0;
 }
 
+AZIMUTH_INLINE bool is_below_cut(uint32_t node) {
+  const uint32_t flags = table_at<Node>(node).flags;
+  return has(flags, NodeFlag::Cut) || has(flags, NodeFlag::Occluded);
+}
+
+// No reason to pass: the name is at or below a cut, which is `lane->node` at the label `lane->encloser`.
+constexpr Reason is_delegated = 6;
+
+// From the apex towards the name: the first cut or DNAME decides.
+AZIMUTH_STEP find_cut(Lane* lane) {
+  if (lane == nullptr) return passed_name;
+  const uint32_t apex = lane->apex_label;
+  AZIMUTH_ROLLED
+  for (uint32_t i = 0; i <= labels_known; i += 1) {
+    if (i > apex) break;
+    lane->encloser = apex - i;
+    lane->node = probe_node(lane, apex - i, 0);
+    lane->home = lane->shard;
+    if (lane->node == 0) break;
+    const uint32_t flags = table_at<Node>(lane->node).flags;
+    if (has(flags, NodeFlag::Cut)) return is_delegated;
+    if (has(flags, NodeFlag::Dname)) break;
+  }
+  return passed_name;
+}
+
 // What answers for the name: its node, or that of a wildcard, in `lane->node`; 0 if it does not exist.
 AZIMUTH_INLINE uint32_t find_source(Lane* lane) {
-  if (lane == nullptr) return passed_name;
   lane->encloser = 0;
   lane->is_made = 0;
-  constexpr uint32_t below_cut =
-      static_cast<uint32_t>(NodeFlag::Cut) | static_cast<uint32_t>(NodeFlag::Occluded);
   lane->node = probe_node(lane, 0, 0);
   lane->home = lane->shard;
-  if (lane->node != 0) {
-    return (table_at<Node>(lane->node).flags & below_cut) != 0 ? passed_name : go_on;
-  }
+  if (lane->node != 0) return is_below_cut(lane->node) ? find_cut(lane) : go_on;
   const uint32_t node = find_encloser(lane);
   if (node == 0) return passed_name;
+  if (is_below_cut(node)) return find_cut(lane);
   const uint32_t flags = table_at<Node>(node).flags;
-  if ((flags & (below_cut | static_cast<uint32_t>(NodeFlag::Dname))) != 0) return passed_name;
+  if (has(flags, NodeFlag::Dname)) return passed_name;
   if (!has(flags, NodeFlag::WildcardChild)) return go_on;
   lane->node = probe_node(lane, lane->encloser, 1);
   lane->home = lane->shard;

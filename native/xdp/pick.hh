@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Steered names: client → region → plan → groups → endpoints, as src/answer/pick.ts, members.ts and
-// choose.ts. The rule SERVFAIL is passed.
+// The endpoints of the groups that serve a client, and the pickers: src/answer/members.ts and choose.ts.
 #pragma once
 #include "src/codes.hh"
 #include "src/mix.hh"
-#include "xdp/locate.hh"
+#include "xdp/bpf.hh"
 
 namespace azimuth::xdp {
 
@@ -236,71 +235,20 @@ AZIMUTH_STEP take_all(Lane* lane) {
 // The cursor of the plan row, one further than before.
 AZIMUTH_INLINE uint32_t next_step(Lane* lane) {
   lane->stepped += 1;
-  return __sync_fetch_and_add(&cursor_of(lane->row), 1) + 1;
+  lane->stepped_row = lane->row;
+  lane->step = __sync_fetch_and_add(&cursor_of(lane->row), 1) + 1;
+  return lane->step;
+}
+
+// All hints of one answer share a step (H3 of src/answer/hints.ts).
+AZIMUTH_INLINE uint32_t first_step(Lane* lane) {
+  return lane->stepped != 0 ? lane->step : next_step(lane);
 }
 
 // Takes back the steps of an answer that nobody will see.
 AZIMUTH_INLINE void step_back(Lane* lane) {
-  if (lane->stepped != 0) __sync_fetch_and_add(&cursor_of(lane->row), 0 - lane->stepped);
+  if (lane->stepped != 0) __sync_fetch_and_add(&cursor_of(lane->stepped_row), 0 - lane->stepped);
   lane->stepped = 0;
-}
-
-// Region of the client, and the scope of the answer; bit 31 if its subnet decided.
-constexpr uint32_t is_tailored = 1u << 31;
-AZIMUTH_INLINE uint32_t find_region(Lane* lane, uint32_t map) {
-  if (lane == nullptr) return 0;
-  lane->scope = 0;
-  const Policy& policy = table_at<Policy>(lane->policy);
-  const uint32_t flags = policy.flags;
-  if (lane->ecs_family != 0 && lane->ecs_source != 0 && !has(flags, PolicyFlag::IgnoreEcs)) {
-    const uint32_t leaf = locate_subnet(lane, map);
-    lane->scope = (leaf >> 16 & 0xff) + lane->scope_base;
-    if (leaf >> 24 != static_cast<uint32_t>(LeafLayer::Private)) return (leaf & 0xffff) | is_tailored;
-  }
-  const uint32_t leaf = locate_asker(lane, map);
-  // Of a list of resolvers, an AS number or a network of the operator: that goes before the site.
-  const uint32_t layer = leaf >> 24;
-  const bool is_placed = layer > static_cast<uint32_t>(LeafLayer::City) &&
-                         layer != static_cast<uint32_t>(LeafLayer::Private);
-  if (!has(flags, PolicyFlag::Site) || is_placed) return leaf & 0xffff;
-  return (policy.region_count - 1) & 0xffff;
-}
-
-// Notes the groups of the row in `lane->row`; there are none if it has nothing for this client.
-AZIMUTH_INLINE Reason read_plan(Lane* lane) {
-  if (lane == nullptr) return passed_steering;
-  lane->group_count = 0;
-  lane->all_down = 0;
-  const uint32_t plan = lane->row * row_words;
-  const uint32_t list = plan + sizeof(Plan) / 4;
-  const uint32_t kind = lane->kind;
-  const uint32_t settings = plan_word(plan + offsetof(Plan, settings) / 4);
-  const uint32_t state = plan_word(plan + offsetof(Plan, state) / 4);
-  const uint32_t first = plan_word(list + kind);
-  // Another policy answers some of the clients: the kernels behind the sockets know which.
-  if (state >> 8 != 0) return passed_steering;
-  // Shares, and the picker by name, would need more calls than the verifier allows.
-  if ((settings & 0xff) > static_cast<uint32_t>(Picker::All)) return passed_steering;
-  const bool is_all_down = state == static_cast<uint32_t>(PlanState::AllDown);
-  const auto rule = static_cast<AllDown>(settings >> 16 & 0xff);
-  if (is_all_down && rule == AllDown::Servfail) return passed_steering;
-  if (first == 0) return go_on;
-  if (is_all_down) {
-    lane->all_down = 1;
-    if (rule == AllDown::None) return go_on;
-  }
-  lane->groups[0] = first;
-  lane->group_count = 1;
-  AZIMUTH_ROLLED
-  for (uint32_t i = plan_families; i < plan_entries_max; i += 1) {
-    if (i >= settings >> 24) break;
-    const uint32_t entry = plan_word(list + i);
-    if ((entry >> ((plan_row_bits + kind) & 31) & 1) == 0) continue;
-    const uint32_t count = lane->group_count;
-    lane->groups[below<plan_entries_max>(count)] = entry;
-    lane->group_count = count + 1;
-  }
-  return go_on;
 }
 
 }  // namespace azimuth::xdp

@@ -2,15 +2,15 @@
 //
 // From the question to the whole answer, in the lane: src/answer/answer.ts and respond.ts.
 //
-//   resolve ► find_answer, then steer or answer_static ► write_soa and proofs, or add_addresses
-//      ▲ load_name ◄──┘ once more for each alias
+//   resolve ► find_answer, then steer or answer_static ► answer_hinted, write_servers or write_soa
+//      ▲ load_name ◄──┘ once more for each alias             ► proofs ► add_addresses
 //
-// Eight functions may call one another, and steer needs six of them: so steps stand side by side in
+// Eight functions may call one another, and `pick` needs five of them: so steps stand side by side in
 // resolve, and tell each other in the lane what is to be done.
 #pragma once
-#include "xdp/denial.hh"
+#include "xdp/hints.hh"
 #include "xdp/limit.hh"
-#include "xdp/steer.hh"
+#include "xdp/referral.hh"
 #include "xdp/variants.hh"
 
 namespace azimuth::xdp {
@@ -22,8 +22,16 @@ static_assert(aliases_max + 3 <= proofs_max);
 // What is to be written for a name.
 constexpr uint32_t task_none = 0;
 constexpr uint32_t task_deny = 1;
-constexpr uint32_t task_copy = 2;
-constexpr uint32_t task_steer = 3;
+constexpr uint32_t task_refer = 2;
+constexpr uint32_t task_hints = 3;
+// These may give an alias.
+constexpr uint32_t task_copy = 4;
+constexpr uint32_t task_steer = 5;
+
+// Which targets get addresses: all; those at or below the cut; those that are not.
+constexpr uint32_t targets_all = 2;
+constexpr uint32_t targets_glue = 1;
+constexpr uint32_t targets_siblings = 0;
 
 // The SOA of the zone, its TTL capped by the policy if the name is steered.
 AZIMUTH_STEP write_soa(Lane* lane) {
@@ -68,7 +76,7 @@ AZIMUTH_INLINE bool names_owner(Lane* lane, uint32_t at) {
 
 // Adds the addresses of the name at `pos`, which the RR at `at` has, if it is in the zone. `owner` is
 // where the name stands that was answered.
-AZIMUTH_STEP add_target(Lane* lane, uint32_t at, uint32_t pos, uint32_t owner) {
+AZIMUTH_STEP add_target(Lane* lane, uint32_t at, uint32_t pos, uint32_t owner, uint32_t which) {
   if (lane == nullptr) return passed_answer;
   const Reason loaded = load_name(lane, pos);
   if (loaded != go_on) return loaded;
@@ -77,20 +85,21 @@ AZIMUTH_STEP add_target(Lane* lane, uint32_t at, uint32_t pos, uint32_t owner) {
   if (own) {
     lane->shard = lane->home;
   } else {
-    if (is_in_zone(lane) == 0) return go_on;
+    if (is_in_zone(lane) == 0 || (which != targets_all && is_glue(lane) != which)) return go_on;
     node = probe_node(lane, 0, 0);
   }
   if (node == 0 || is_seen(lane, node) != 0) return go_on;
   lane->seen[below<additional_names_max>(lane->seen_count)] = node;
   lane->seen_count += 1;
   const uint32_t name = own ? owner : pos;
-  const Reason added = add_family(lane, node, type_a, name);
-  return added != go_on ? added : add_family(lane, node, type_aaaa, name);
+  Reason added = add_family(lane, node, type_a, name);
+  if (added == go_on) added = add_family(lane, node, type_aaaa, name);
+  // Only glue must not be left out (RFC 9471 §3.1).
+  return added == is_full && which != targets_glue ? go_on : added;
 }
 
 // Addresses of the names in the RRset found, which was copied to `from` and whose owner stands at `owner`.
-// Those that do not fit are left out.
-AZIMUTH_STEP add_addresses(Lane* lane, uint32_t from, uint32_t owner) {
+AZIMUTH_STEP add_addresses(Lane* lane, uint32_t from, uint32_t owner, uint32_t which) {
   if (lane == nullptr) return passed_answer;
   const auto& head = table_at<RRset>(lane->home + table_at<RRsetRef>(lane->found).data);
   const uint32_t count = head.count;
@@ -100,9 +109,9 @@ AZIMUTH_STEP add_addresses(Lane* lane, uint32_t from, uint32_t owner) {
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < records_max; i += 1) {
     if (i >= count || lane->seen_count >= additional_names_max) break;
-    const Reason added = add_target(lane, at, at + target_at, owner);
-    if (added != go_on && added != is_full) return added;
-    at += rr_head_size + message_u16(lane, at + 10);
+    const Reason added = add_target(lane, at, at + target_at, owner, which);
+    if (added != go_on) return added;
+    at = next_record(lane, at);
   }
   return go_on;
 }
@@ -136,11 +145,20 @@ AZIMUTH_INLINE Reason take_answer(Lane* lane, uint32_t found, uint32_t is_alias)
   if (is_alias == 0 || !is_left) lane->made += lane->is_made;
   lane->task = task_none;
   if (is_left) return go_on;
-  if (has(flags, RRsetFlag::Hints)) return passed_answer;
   lane->aliases += is_alias;
   lane->is_alias = is_alias;
   lane->found = found;
-  lane->task = has(flags, RRsetFlag::Steered) ? task_steer : task_copy;
+  lane->task = has(flags, RRsetFlag::Steered) ? task_steer : tailored ? task_hints : task_copy;
+  return go_on;
+}
+
+// The name at hand is delegated. Behind an alias that is passed.
+AZIMUTH_INLINE Reason take_referral(Lane* lane) {
+  if (lane->depth != 0) return passed_name;
+  lane->task = task_refer;
+  lane->flags = 0;
+  lane->result = offsetof(Counters, referral);
+  lane->about_kind = class_referral;
   return go_on;
 }
 
@@ -154,11 +172,12 @@ AZIMUTH_STEP find_answer(Lane* lane) {
   if (known == passed_zone && lane->zone == 0 && lane->depth != 0) return go_on;
   if (known != go_on) return known;
   const Reason looked = find_source(lane);
-  if (looked != go_on) return looked;
+  if (looked != go_on && looked != is_delegated) return looked;
   if (lane->depth == 0) {
     note_subject(lane);
     lane->zone_tally = segment_at<Zone>(lane->zone).tally;
   }
+  if (looked == is_delegated) return take_referral(lane);
   const uint32_t node = lane->node;
   lane->task = task_deny;
   if (node == 0) {
@@ -184,7 +203,7 @@ AZIMUTH_STEP secure_answer(Lane* lane, uint32_t from) {
   if (lane == nullptr) return passed_signed;
   if (lane->task == task_deny) return note_nodata(lane);
   if (lane->is_made != 0) note_wildcard(lane);
-  return lane->task == task_steer ? sign_steered(lane, from) : go_on;
+  return lane->task != task_copy ? sign_steered(lane, from) : go_on;
 }
 
 // Writes what was found into the answer section; `lane->next` says where the name stands that goes on
@@ -222,9 +241,24 @@ AZIMUTH_INLINE Reason follow(Lane* lane) {
   return passed_name;
 }
 
-// The sections behind the answer section.
+AZIMUTH_INLINE Reason refer(Lane* lane) {
+  Reason reason = write_servers(lane);
+  if (reason == go_on && lane->dnssec_ok != 0) reason = secure_referral(lane);
+  // What the asker cannot do without goes first, so that no sibling takes its room.
+  if (reason == go_on) reason = add_addresses(lane, lane->targets_at, 0, targets_glue);
+  return reason == go_on ? add_addresses(lane, lane->targets_at, 0, targets_siblings) : reason;
+}
+
+// The end of the chain, and the sections behind the answer section.
 AZIMUTH_INLINE Reason complete(Lane* lane) {
+  if (lane->task == task_refer) return refer(lane);
   const uint32_t owner = label_pos(lane, 0);
+  if (lane->task == task_hints) {
+    lane->targets_at = lane->at;
+    Reason hinted = answer_hinted(lane);
+    if (hinted == go_on && lane->is_secure != 0) hinted = secure_answer(lane, lane->targets_at);
+    if (hinted != go_on) return hinted;
+  }
   if (lane->task == task_deny) {
     Reason denied = write_soa(lane);
     if (denied == go_on && lane->is_secure != 0) denied = prove_negative(lane);
@@ -234,7 +268,7 @@ AZIMUTH_INLINE Reason complete(Lane* lane) {
     const Reason proved = prove_wildcards(lane);
     if (proved != go_on) return proved;
   }
-  return lane->targets_at == 0 ? go_on : add_addresses(lane, lane->targets_at, owner);
+  return lane->targets_at == 0 ? go_on : add_addresses(lane, lane->targets_at, owner, targets_all);
 }
 
 // TC, and nothing but the question: the asker comes back over TCP (RFC 2181 §9).

@@ -2,7 +2,8 @@
 //
 // The records of a steered name: its policy's plan for the client, and the endpoints picked by it.
 #pragma once
-#include "xdp/choose.hh"
+#include "xdp/affinity.hh"
+#include "xdp/plan.hh"
 #include "xdp/writer.hh"
 
 namespace azimuth::xdp {
@@ -121,72 +122,79 @@ AZIMUTH_STEP write_picked(Lane* lane, uint32_t ttl) {
 }
 
 // The word that counts answers of this policy and POP; 0 for none.
-AZIMUTH_INLINE uint32_t find_tally(Lane* lane, uint32_t plan) {
-  const uint32_t tally = plan_word(plan + offsetof(Plan, tally) / 4);
+AZIMUTH_INLINE uint32_t find_tally(Lane* lane) {
+  const uint32_t tally = row_word(lane, offsetof(Plan, tally));
   const uint32_t word = tally + table_at<Endpoint>(lane->picked[0]).pop;
   if (tally < policy_tallies_at || word >= policy_tallies_at + tallies_max) return 0;
   return word - policy_tallies_at + 1;
 }
 
-// Only where variants are signed. A CNAME has one endpoint in any case.
+// Only where variants are signed. A CNAME, and a hint in such a zone, has one endpoint in any case.
 AZIMUTH_INLINE bool is_bundled(Lane* lane) {
   const uint32_t bundled = static_cast<uint32_t>(PolicyFlag::BundledV4) << (lane->kind & 31);
   if ((table_at<Policy>(lane->policy).flags & bundled) == 0 || lane->kind == kind_cname) return false;
-  return has(table_at<RRsetRef>(lane->found).flags, RRsetFlag::Variants);
+  const uint32_t flags = table_at<RRsetRef>(lane->found).flags;
+  return has(flags, RRsetFlag::Steered) && has(flags, RRsetFlag::Variants);
 }
 
-AZIMUTH_INLINE Reason pick(Lane* lane, uint32_t picker, uint32_t answers, uint32_t key) {
+// The hash of the name whose machines answer (N4 of src/answer/affinity.ts).
+AZIMUTH_INLINE uint32_t name_of(Lane* lane, uint32_t number, uint32_t hash) {
+  const auto& policy = table_at<Policy>(policy_ref(lane, number));
+  if (!has(policy.flags, PolicyFlag::TargetHash)) return hash;
+  return table_at<uint32_t>(segment_at<Directory>(lane->root).steering + policy.name - 4);
+}
+
+AZIMUTH_INLINE Reason choose_by_client(Lane* lane, uint32_t picker, uint32_t key, bool bundled) {
+  const uint32_t answers = lane->settings >> 8 & 0xff;
+  if (!bundled) return choose(lane, picker, answers, key);
+  const bool by_chance = takes_all(static_cast<Picker>(picker));
+  const Reason chosen = choose(lane, by_chance ? static_cast<uint32_t>(Picker::Random) : picker, 1, key);
+  if (chosen == go_on) choose_in_bundle(lane, picker, answers, key);
+  return chosen;
+}
+
+// Picks endpoints of `lane->kind` by the zone's policy number `local`, for the name with this hash; none if
+// the policy has nothing for this client.
+AZIMUTH_STEP pick(Lane* lane, uint32_t local, uint32_t hash) {
+  if (lane == nullptr) return passed_steering;
+  const uint32_t steering = segment_at<Directory>(lane->root).steering;
+  const uint32_t number = table_word(lane->zone + segment_at<Zone>(lane->zone).policies, local);
+  lane->endpoints = steering + segment_at<Steering>(steering).endpoints;
+  lane->picked_count = 0;
+  const Reason planned = find_plan(lane, number);
+  if (planned != go_on || lane->group_count == 0) return planned;
+  const auto picker = static_cast<Picker>(lane->settings & 0xff);
+  // Only the steps of one row can be taken back.
+  if (picker == Picker::Wrr && lane->stepped != 0 && lane->stepped_row != lane->row) return passed_steering;
+  const bool sticks = picker == Picker::Rendezvous || picker == Picker::Name;
+  const uint32_t key = sticks ? sticky_key(lane) : lane->random;
   const bool bundled = is_bundled(lane);
-  const bool by_chance = bundled && takes_all(static_cast<Picker>(picker));
-  const uint32_t first = by_chance ? static_cast<uint32_t>(Picker::Random) : picker;
-  const Reason chosen = choose(lane, first, bundled ? 1 : answers, key);
-  if (chosen == go_on && bundled) choose_in_bundle(lane, picker, answers, key);
+  const Reason chosen = picker == Picker::Name
+                            ? choose_by_name(lane, key, name_of(lane, number, hash), bundled)
+                            : choose_by_client(lane, static_cast<uint32_t>(picker), key, bundled);
+  if (sticks && lane->choices > 1) narrow_scope(lane, keyed_scope(lane));
   return chosen;
 }
 
 // Answers from the zone's policy number `local`. One policy for an answer: what the lane keeps of it is
 // counted at the end. If it has nothing for this client, nothing is written and `lane->has_cap` is set.
-AZIMUTH_STEP steer(Lane* lane, uint32_t local) {
-  if (lane == nullptr || lane->steered != 0) return passed_steering;
+AZIMUTH_INLINE Reason steer(Lane* lane, uint32_t local) {
+  if (lane->steered != 0) return passed_steering;
   const uint32_t type = lane->is_alias != 0 ? type_cname : lane->type;
-  const uint32_t kind = type == type_a ? 0 : type == type_aaaa ? 1 : kind_cname;
   // Records of other types have any size.
-  if (kind == kind_cname && type != type_cname) return passed_steering;
-  const auto& directory = segment_at<Directory>(lane->root);
-  const uint32_t steering = directory.steering;
-  const auto& head = segment_at<Steering>(steering);
-  const uint32_t number = table_word(lane->zone + segment_at<Zone>(lane->zone).policies, local);
-  const uint32_t at = steering + head.policies + number * uint32_t{sizeof(Policy)};
+  if (type != type_a && type != type_aaaa && type != type_cname) return passed_steering;
+  lane->kind = type == type_a ? 0 : type == type_aaaa ? 1 : kind_cname;
   lane->steered = 1;
-  lane->policy = at;
-  lane->endpoints = steering + head.endpoints;
-  lane->kind = kind;
-  const auto& policy = table_at<Policy>(at);
-  const uint32_t found = find_region(lane, table_word(lane->root + directory.maps, policy.map));
-  lane->row = table_word(lane->root + directory.plan_rows, number) + (found & 0xffff);
-  const Reason planned = read_plan(lane);
-  if (planned != go_on) return planned;
-  if (lane->group_count == 0) {
+  const Reason picked = pick(lane, local, lane->hash[0]);
+  if (picked != go_on) return picked;
+  if (lane->picked_count == 0) {
     lane->scope = 0;
     lane->result = offsetof(Counters, nodata);
     lane->has_cap = 1;
     return go_on;
   }
-  const uint32_t plan = lane->row * row_words;
-  const uint32_t settings = plan_word(plan + offsetof(Plan, settings) / 4);
-  const bool sticks = (settings & 0xff) == static_cast<uint32_t>(Picker::Rendezvous);
-  const uint32_t sticky = lane->client_family == 4 ? policy.sticky_v4_bits : policy.sticky_v6_bits;
-  const uint32_t key = sticks ? client_key(lane, sticky, policy.hash_seed) : lane->random;
-  const Reason chosen = pick(lane, settings & 0xff, settings >> 8 & 0xff, key);
-  if (chosen != go_on) return chosen;
-  if ((found & is_tailored) != 0 && sticks && lane->choices > 1) {
-    const uint32_t used = sticky + lane->scope_base;
-    if (used > lane->scope) lane->scope = used;
-  }
-  lane->tally = find_tally(lane, plan);
-  lane->result = offsetof(Counters, hit);
-  const uint32_t ttl = plan_word(plan + offsetof(Plan, ttl) / 4);
-  return kind == kind_cname ? write_target(lane, ttl) : write_picked(lane, ttl);
+  lane->tally = find_tally(lane);
+  return lane->kind == kind_cname ? write_target(lane, lane->ttl) : write_picked(lane, lane->ttl);
 }
 
 }  // namespace azimuth::xdp

@@ -20,14 +20,14 @@ AZIMUTH_INLINE uint32_t find_variants(Lane* lane) {
   return lane->node + table_word(list, (lane->found - refs) / sizeof(RRsetRef));
 }
 
-// Adds the RR at `at`, an address or a name, to the hash in the lane; gives where the next one stands.
+// Adds the RR at `at` to the hash in the lane; gives where the next one stands.
 AZIMUTH_STEP hash_record(Lane* lane, uint32_t at, uint32_t seed) {
   if (lane == nullptr) return 0;
   const uint32_t size = message_u16(lane, at + 10);
   const uint32_t from = at + rr_head_size;
   VariantHash hash = begin_record(seed, size);
   AZIMUTH_ROLLED
-  for (uint32_t i = 0; i < 256; i += 4) {
+  for (uint32_t i = 0; i < 512; i += 4) {
     if (i >= size) break;
     hash = hash_word(hash, load<uint32_t>(message_at(lane, from + i)) & first_octets(size - i));
   }

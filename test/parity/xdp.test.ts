@@ -25,6 +25,7 @@ import {
   richWorld,
 } from "../support/parity-worlds.ts";
 import { createPrng, nextRandom, type Prng } from "../support/prng.ts";
+import { one } from "../support/random-zone.ts";
 import { serverCookie } from "../support/server-cookie.ts";
 import { askXdp, compareXdpCounters, NOW, openXdpWorld, xdpReason } from "../support/xdp.ts";
 
@@ -70,7 +71,11 @@ function cookieOf(random: Prng, client: Uint8Array): readonly { code: number; da
 }
 
 /** What resolvers ask a steered zone: mostly names that are there, most of them with EDNS. */
-function resolverQuery(random: Prng, areFew = false): { client: Uint8Array; message: Uint8Array } {
+function resolverQuery(
+  random: Prng,
+  areFew = false,
+  question?: { name: string; type: string },
+): { client: Uint8Array; message: Uint8Array } {
   const below = (n: number): number => nextRandom(random) % n;
   const few = [
     "sticky",
@@ -101,6 +106,7 @@ function resolverQuery(random: Prng, areFew = false): { client: Uint8Array; mess
     "to-sticky",
     "p-target",
     "svc",
+    "x.sub",
   ];
   const kind = below(100);
   const name =
@@ -129,7 +135,7 @@ function resolverQuery(random: Prng, areFew = false): { client: Uint8Array; mess
   const id = below(0x10000);
   return {
     client,
-    message: composeQuery({ id, ...typed(random, name), ...options }),
+    message: composeQuery({ id, ...(question ?? typed(random, name)), ...options }),
   };
 }
 
@@ -161,6 +167,58 @@ test("what resolvers ask: most of it is answered", { skip }, () => {
   assert.ok(share >= 0.8, `${xdp.answered} of ${xdp.asked} were answered`);
   xdp.close();
 });
+
+const POLICIES = [
+  "sticky3",
+  "turn",
+  "turn2",
+  "crowd1",
+  "every",
+  "names",
+  "shares",
+  "staged",
+  "near",
+];
+/** Names and types. While all endpoints work, none of these is passed on. */
+const KINDS: Readonly<Record<string, readonly [names: string[], types: string[]]>> = {
+  "picker name": [
+    ["p-names", "p-names-crowd", "any.p-names"],
+    ["A", "AAAA"],
+  ],
+  shares: [
+    ["p-shares", "p-shares-dice"],
+    ["A", "AAAA"],
+  ],
+  "a rollout": [
+    ["p-staged", "p-unseen"],
+    ["A", "AAAA"],
+  ],
+  hints: [POLICIES.flatMap((id) => [`s-${id}`, `p-${id}`, `x.p-${id}`, `to-s-${id}`]), ["HTTPS"]],
+  "static hints": [["auto"], ["HTTPS"]],
+  delegations: [
+    ["sub", "x.sub", "NS.sub", "y.ns.SUB", "lame", "a.b.lame"],
+    ["A", "NS"],
+  ],
+};
+
+for (const [kind, [names, types]] of Object.entries(KINDS)) {
+  test(`it answers with ${kind}`, { skip }, (t) => {
+    const random = createPrng(SEED + 4);
+    const { xdp, world, rows } = open(random);
+    for (let i = 0; i < QUESTIONS / 4; i += 1) {
+      const isHealthy = i < QUESTIONS / 20;
+      if (!isHealthy && i % 64 === 63) changePlans(random, world);
+      const question = { name: `${one(random, names)}.example.org.`, type: one(random, types) };
+      const { client, message } = resolverQuery(random, false, question);
+      const isAnswered = askXdp(xdp, client, message, nextRandom(random));
+      assert.ok(isAnswered || !isHealthy, JSON.stringify(question));
+    }
+    compareXdpCounters(xdp, rows);
+    t.diagnostic(`${xdp.answered} of ${xdp.asked}`);
+    assert.ok(xdp.answered >= xdp.asked * 0.8, `${xdp.answered} of ${xdp.asked} were answered`);
+    xdp.close();
+  });
+}
 
 /** Limits that chance alone does not always reach: of answers, then of addresses. */
 const surely: readonly object[] = [

@@ -61,6 +61,8 @@ function kindOf({ tc, rcode, answers, authorities, additionals }: Message): stri
   if (tc) return "truncated";
   const isProved = has(authorities, Type.NSEC);
   if (has(authorities, Type.SOA)) return !isProved ? "plain" : rcode === 0 ? "nodata" : "nxdomain";
+  if (has(authorities, Type.NS))
+    return has(authorities, Type.RRSIG) ? "signed referral" : "referral";
   if (isProved) return "wildcard";
   if (has(additionals, Type.RRSIG)) return "additional";
   return has(answers, Type.RRSIG) ? "signed" : "plain";
@@ -93,7 +95,7 @@ test("random zones that are signed elsewhere", { skip }, (t) => {
     createWorld({ zones: Object.fromEntries(texts), memory }),
   );
   const kinds = ["signed", "additional", "wildcard", "nodata", "nxdomain", "truncated", "plain"];
-  askMany(t, kinds, () => {
+  askMany(t, [...kinds, "referral", "signed referral"], () => {
     const { apex, owners } = one(random, zones);
     const owner = `${one(random, owners)}.`;
     const parent = owner.replace(/^(\\.|[^.])*\./, "");
@@ -174,29 +176,25 @@ test("steered names of every picker, behind aliases and wildcards", { skip }, (t
     return signWorld(rich.world, { [APEX]: { denial: "nsec" } });
   });
   const names = rich!.names.map((name) => nameToText(name));
-  const steered = names.filter((name) => /^(any\.p|p|to)-/.test(name));
+  const steered = names.filter((name) => /^(any\.p|p|s|to)-/.test(name));
   askMany(t, ["signed", "wildcard", "nodata", "truncated", "plain"], (i) => {
     if (i % 64 === 63) changePlans(random, rich);
     const name = one(random, i % 4 === 0 ? names : steered);
-    const type = one(random, ["A", "A", "AAAA", "CNAME", "MX"]);
+    const type = one(random, ["A", "A", "AAAA", "CNAME", "MX", "HTTPS", "HTTPS"]);
     return ask({ name, type, ...ednsOf(random) }, nextRandom(random));
   });
   compareXdpCounters(xdp, rich!.rows);
 });
 
-/**
- * Policies of chance without stages, shares and the picker `name`, which are passed on;
- * one of their names is a wildcard.
- */
+const HINTS = ["www", "*.any"]
+  .map((owner) => `${owner} HTTPS 1 . ipv4hint=auto ipv6hint=auto\n`)
+  .join("");
+
+/** Policies of chance; one of their names is a wildcard. */
 function steeredWorld(random: Prng, memory: Memory, signing: Signing | null): World {
   const steering = randomSteering(random);
   const world = createWorld({
-    ...{ ...steering, memory, zones: { [APEX]: `${HEAD}*.to CNAME x.any` } },
-    policies: steering.policies!.map(({ staged: _, ...policy }) => ({
-      ...policy,
-      ...(policy.picker === "name" && { picker: "rendezvous" as const }),
-      match: policy.match?.map(({ shares: _, ...row }) => row),
-    })),
+    ...{ ...steering, memory, zones: { [APEX]: `${HEAD}*.to CNAME x.any\n${HINTS}` } },
     names: [
       ...steering.names!,
       { zone: APEX, owner: `*.any.${APEX}`, types: ["A", "AAAA"], policy: "inner" },
@@ -223,7 +221,7 @@ test("random policies: shared addresses, two keys, and types that are down", {
       for (let i = 0; i < 1500; i += 1) {
         if (i % 50 === 49) shakePlans(random, world);
         const name = `${one(random, ["www", "www", "alias", "x.any", "x.to"])}.${APEX}`;
-        const type = one(random, ["A", "AAAA"]);
+        const type = one(random, ["A", "AAAA", "HTTPS"]);
         ask({ name, type, ...ednsOf(random) }, nextRandom(random));
       }
       compareXdpCounters(xdp, []);
@@ -266,4 +264,28 @@ test("bundles of every picker, in groups that are compared and drawn from", { sk
   }
   compareXdpCounters(xdp, []);
   assert.equal(xdp.counters[PASSED_SIGNED], 0);
+});
+
+test("the servers of a delegation are compressed against the question", { skip }, (t) => {
+  const random = createPrng(SEED + 4);
+  const ends = ["org.", "example.org.", "net.", "a.org.", "b.a.org."];
+  const labels = () => one(random, ["", "ns.", "a.", "NS.a.", "b.a.", "www.ns."]);
+  const lines = Array.from({ length: 60 }, (_, i) => {
+    const targets = Array.from({ length: 1 + (i % 6) }, () => {
+      return labels() + one(random, [...ends, `c${i}.${APEX}`, `c${i}.${APEX}`, `c0.${APEX}`]);
+    });
+    const unique = [...new Set(targets.map((name) => name.toLowerCase()))];
+    return [
+      ...unique.map((name) => `c${i} NS ${name}`),
+      `ns.c${i} A 192.0.2.${i}`,
+      `a.c${i} AAAA ::${i + 1}`,
+    ];
+  });
+  const zones = { [APEX]: signUnsoundly(APEX, HEAD + lines.flat().join("\n"), {}) };
+  const { xdp, ask } = open(t, (memory) => createWorld({ zones, memory }));
+  for (let i = 0; i < 5000; i += 1) {
+    const name = `${labels()}c${i % lines.length}.${APEX}`;
+    assert.match(kindOf(ask({ name, type: "A", ...ednsOf(random) })!), /referral/);
+  }
+  compareXdpCounters(xdp, []);
 });

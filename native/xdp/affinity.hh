@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The picker `name`: src/answer/affinity.ts. Groups that are too large to compare their members are passed.
+#pragma once
+#include "xdp/choose.hh"
+
+namespace azimuth::xdp {
+
+constexpr uint32_t machines_shift = 4;
+
+AZIMUTH_INLINE uint32_t share_of(uint32_t member) {
+  return plan_word(member + offsetof(GroupMember, share) / 4);
+}
+
+AZIMUTH_INLINE uint32_t& home_at(Lane* lane, uint32_t place) {
+  return lane->homes[below<2 * answers_max>(place)];
+}
+
+// The weight of a member in the configuration.
+AZIMUTH_INLINE uint32_t full_weight_of(Lane* lane, uint32_t member) {
+  const uint32_t index = plan_word(member + offsetof(GroupMember, endpoint) / 4);
+  const uint32_t weight = table_at<Endpoint>(lane->endpoints + index * uint32_t{sizeof(Endpoint)}).weight;
+  return weight == 0 ? 1 : weight;
+}
+
+// Steps of its weight that a member takes; 0 if it does not answer, or there is none.
+AZIMUTH_STEP ramp_of(Lane* lane, uint32_t member) {
+  if (lane == nullptr || member == 0) return 0;
+  const uint32_t share = share_of(member);
+  if ((share >> ((answers_shift + lane->kind) & 31) & 1) == 0) return 0;
+  const uint32_t full = full_weight_of(lane, member);
+  const uint32_t steps = ((share & weight_mask) + full - 1) / full;
+  return steps == 0 || steps > ramp_steps ? ramp_steps : steps;
+}
+
+// Gives a place to a member, if it beats the one that has it and has no earlier place.
+AZIMUTH_STEP compare_home(Lane* lane, uint32_t member, uint32_t key, uint32_t place, uint32_t shift) {
+  if (lane == nullptr) return 0;
+  const uint32_t share = share_of(member);
+  if ((share >> ((shift + lane->kind) & 31) & 1) == 0) return 0;
+  const uint64_t weight = shift == own_shift ? full_weight_of(lane, member) : share & weight_mask;
+  const uint64_t cost = cost_of(member, key);
+  if (home_at(lane, place) != 0 && cost * lane->weight[0] >= lane->cost[0] * weight) return 0;
+  AZIMUTH_ROLLED
+  for (uint32_t i = 0; i < 2 * answers_max; i += 1) {
+    if (i >= place) break;
+    if (lane->homes[i] == member) return 0;
+  }
+  home_at(lane, place) = member;
+  lane->weight[0] = static_cast<uint32_t>(weight);
+  lane->cost[0] = cost;
+  return 0;
+}
+
+// Fills a place: with own_shift from all members by their full weights, with answers_shift from those
+// that work.
+AZIMUTH_STEP find_home(Lane* lane, uint32_t key, uint32_t place, uint32_t shift) {
+  if (lane == nullptr) return 0;
+  const uint32_t group = (lane->groups[0] & row_mask) * row_words;
+  const uint32_t members = plan_word(group) & 0xffff;
+  const uint32_t first = group + sizeof(Group) / 4;
+  home_at(lane, place) = 0;
+  AZIMUTH_ROLLED
+  for (uint32_t i = 0; i < compared_max; i += 1) {
+    if (i >= members) break;
+    compare_home(lane, first + i * member_words, key, place, shift);
+  }
+  return 0;
+}
+
+AZIMUTH_INLINE uint32_t place_key(uint32_t name, uint32_t place) {
+  return mix_hash(name ^ (place + 1) * golden);
+}
+
+// A home that cannot take all its clients gets a substitute.
+AZIMUTH_STEP find_substitute(Lane* lane, uint32_t name, uint32_t place, uint32_t machines) {
+  if (lane == nullptr) return 0;
+  const uint32_t ramp = ramp_of(lane, home_at(lane, place));
+  home_at(lane, machines + place) = 0;
+  if (ramp == ramp_steps) return 0;
+  if (ramp != 0) lane->choices = 2;
+  return find_home(lane, place_key(name, place), machines + place, answers_shift);
+}
+
+// Takes the home of a place or its substitute; 0 if it has neither.
+AZIMUTH_STEP take_place(Lane* lane, uint32_t place, uint32_t machines, uint32_t client) {
+  if (lane == nullptr) return 0;
+  const uint32_t home = home_at(lane, place);
+  const uint32_t substitute = home_at(lane, machines + place);
+  const bool stays = (client & 0xffff) * ramp_of(lane, substitute) < ramp_of(lane, home) << 16;
+  const uint32_t member = stays ? home : substitute;
+  if (member != 0) take_member(lane, member);
+  return member;
+}
+
+// Takes the client's place and those behind it; nothing if that place has no machine.
+AZIMUTH_STEP take_places(Lane* lane, uint32_t machines, uint32_t answers, uint32_t key, uint32_t name) {
+  if (lane == nullptr || machines == 0) return 0;
+  AZIMUTH_ROLLED
+  for (uint32_t place = 0; place < answers_max; place += 1) {
+    if (place >= machines) break;
+    find_home(lane, place_key(name, place), place, own_shift);
+  }
+  lane->choices = machines;
+  AZIMUTH_ROLLED
+  for (uint32_t place = 0; place < answers_max; place += 1) {
+    if (place >= machines) break;
+    find_substitute(lane, name, place, machines);
+  }
+  const uint32_t client = mix_hash(key ^ name);
+  const uint32_t first = (client >> 16) * machines >> 16;
+  if (take_place(lane, first, machines, client) == 0) return 0;
+  AZIMUTH_ROLLED
+  for (uint32_t n = 1; n < answers_max; n += 1) {
+    if (n >= machines || lane->picked_count >= answers) break;
+    take_place(lane, (first + n) % machines, machines, client);
+  }
+  return 0;
+}
+
+// As `choose`. `key` is the client's, `hash` the name's.
+AZIMUTH_INLINE Reason choose_by_name(Lane* lane, uint32_t key, uint32_t hash, bool bundled) {
+  constexpr auto by_client = static_cast<uint32_t>(Picker::Rendezvous);
+  const uint32_t setting = lane->settings >> 8 & 0xff;
+  const uint32_t machines = setting >> machines_shift < answers_max ? setting >> machines_shift : answers_max;
+  const uint32_t most = bundled || machines == 0 ? 1 : machines;
+  const uint32_t wanted = setting & ((1u << machines_shift) - 1);
+  const uint32_t answers = wanted < most ? wanted : most;
+  const bool has_groups = lane->group_count > 1;
+  if (has_groups) {
+    if (choose(lane, by_client, 1, key) != go_on) return passed_steering;
+    keep_group(lane);
+  }
+  lane->picked_count = 0;
+  const uint32_t members = plan_word((lane->groups[0] & row_mask) * row_words) & 0xffff;
+  if (members > compared_max) return passed_steering;
+  if (members > machines) take_places(lane, machines, answers, key, mix_hash(hash));
+  // The name has all machines that work.
+  if (lane->picked_count == 0 && choose(lane, by_client, answers, key) != go_on) return passed_steering;
+  if (has_groups) lane->choices = 2;
+  return go_on;
+}
+
+}  // namespace azimuth::xdp

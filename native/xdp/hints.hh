@@ -1,0 +1,242 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// SVCB and HTTPS whose hints are filled in: src/answer/hints.ts. An RRset that does not fit is passed.
+//
+// Writing stops wherever a hint needs a pick, and goes on behind it. So `pick` is called from as near
+// the top as for an address, and has as many calls left.
+#pragma once
+#include "xdp/lookup.hh"
+#include "xdp/steer.hh"
+
+namespace azimuth::xdp {
+
+// Octets of a parameter in front of its value, and of RDATA in front of the target.
+constexpr uint32_t param_head_size = 4;
+constexpr uint32_t service_target_at = 2;
+// Of one RRset: heads of records and parameters, and picks.
+constexpr uint32_t pieces_max = 64;
+constexpr uint32_t hint_picks_max = 8;
+// No reasons to pass: the hint at hand needs a pick; all records are written.
+constexpr Reason wants_pick = 4;
+constexpr Reason is_written = 5;
+
+AZIMUTH_INLINE uint32_t table_u16(uint32_t ref) { return swap16(table_at<uint16_t>(ref)); }
+AZIMUTH_INLINE uint32_t hint_kind(Lane* lane) { return lane->hints.key == key_ipv4hint ? 0 : 1; }
+AZIMUTH_INLINE uint32_t hint_width(Lane* lane) { return lane->hints.key == key_ipv4hint ? 4 : 16; }
+
+AZIMUTH_INLINE void lower_hint_ttl(Lane* lane, uint32_t wire) {
+  if (swap32(wire) < lane->hints.ttl) lane->hints.ttl = swap32(wire);
+}
+
+AZIMUTH_INLINE bool has_variants(Lane* lane) {
+  return has(table_at<RRsetRef>(lane->found).flags, RRsetFlag::Variants);
+}
+
+// Key and size of the hint at hand; false if it does not fit with `count` addresses.
+AZIMUTH_INLINE bool put_hint_head(Lane* lane, uint32_t count) {
+  const uint32_t size = count * hint_width(lane);
+  if (!fits(lane, param_head_size + size)) return false;
+  write_u16(lane, lane->at, lane->hints.key);
+  write_u16(lane, lane->at + 2, size);
+  lane->at += param_head_size;
+  return true;
+}
+
+// Writes the addresses of the picked endpoints as the hint at hand.
+AZIMUTH_STEP put_endpoints(Lane* lane) {
+  if (lane == nullptr || !put_hint_head(lane, lane->picked_count)) return passed_answer;
+  const uint32_t field = hint_kind(lane) == 0 ? offsetof(Endpoint, v4) : offsetof(Endpoint, v6);
+  const uint32_t width = hint_width(lane);
+  AZIMUTH_ROLLED
+  for (uint32_t i = 0; i < answers_max; i += 1) {
+    if (i >= lane->picked_count) break;
+    append(lane, lane->picked[i] + field, width);
+  }
+  return go_on;
+}
+
+// H4: the one endpoint of a signed RRset, if it was picked for this family too.
+AZIMUTH_INLINE Reason put_single(Lane* lane) {
+  if ((lane->hints.given >> hint_kind(lane) & 1) == 0) return go_on;
+  lane->picked[0] = lane->hints.endpoint;
+  lane->picked_count = 1;
+  return put_endpoints(lane);
+}
+
+// Writes the addresses of the RRset at absolute ref `rrset` as the hint at hand.
+AZIMUTH_STEP put_static_hint(Lane* lane, uint32_t rrset) {
+  if (lane == nullptr) return passed_answer;
+  const uint32_t count = table_at<RRset>(rrset).count;
+  const uint32_t width = hint_width(lane);
+  uint32_t record = rrset + sizeof(RRset);
+  lower_hint_ttl(lane, table_at<uint32_t>(record + 6));
+  if (count > records_max || !put_hint_head(lane, count)) return passed_answer;
+  AZIMUTH_ROLLED
+  for (uint32_t i = 0; i < records_max; i += 1, record += rr_head_size + width) {
+    if (i >= count) break;
+    append(lane, record + rr_head_size, width);
+  }
+  return go_on;
+}
+
+// The node of the target of the record at hand; `.` is the owner (RFC 9460 §2.5.2).
+AZIMUTH_INLINE Reason find_target(Lane* lane) {
+  Hints& hints = lane->hints;
+  hints.is_known = 1;
+  hints.node = lane->node;
+  hints.shard = lane->home;
+  hints.name = lane->hash[0];
+  const uint32_t pos = hints.record + rr_head_size + service_target_at;
+  if (message_u8(lane, pos) == 0) return go_on;
+  const uint32_t owner = label_pos(lane, 0);
+  if (load_name(lane, pos) != go_on) return passed_name;
+  hints.name = lane->hash[0];
+  hints.node = is_in_zone(lane) != 0 ? probe_node(lane, 0, 0) : 0;
+  hints.shard = lane->shard;
+  if (hints.node != 0 && is_below_cut(hints.node)) hints.node = 0;
+  return load_name(lane, owner);
+}
+
+// Writes the hint at hand, if there is one to give without a pick.
+AZIMUTH_INLINE Reason put_hint(Lane* lane) {
+  Hints& hints = lane->hints;
+  if (hints.looked == hints_max) return go_on;
+  hints.looked += 1;
+  if (hints.is_known == 0 && find_target(lane) != go_on) return passed_name;
+  // AliasMode has no parameters (RFC 9460 §2.4.2).
+  if (hints.node == 0 || message_u16(lane, hints.record + rr_head_size) == 0) return go_on;
+  if (table_at<Node>(hints.node).rrset_count > rrsets_max) return passed_answer;
+  const uint32_t found = find_rrset(hints.node, hint_kind(lane) == 0 ? type_a : type_aaaa);
+  if (found == 0) return go_on;
+  const auto& ref = table_at<RRsetRef>(found);
+  if (!has(ref.flags, RRsetFlag::Steered)) return put_static_hint(lane, hints.shard + ref.data);
+  hints.policy = ref.data;
+  lane->kind = hint_kind(lane);
+  if (!has_variants(lane)) return wants_pick;
+  if (hints.steered_node == 0) hints.steered_node = hints.node;
+  if (hints.node != hints.steered_node) return go_on;
+  return (hints.asked >> hint_kind(lane) & 1) == 0 ? wants_pick : put_single(lane);
+}
+
+AZIMUTH_INLINE Reason copy_piece(Lane* lane, uint32_t size) {
+  if (!fits(lane, size)) return passed_answer;
+  append(lane, lane->hints.from, size);
+  lane->hints.from += size;
+  return go_on;
+}
+
+// Copies the next record up to its parameters.
+AZIMUTH_STEP begin_service(Lane* lane) {
+  if (lane == nullptr) return passed_answer;
+  Hints& hints = lane->hints;
+  hints.left -= 1;
+  hints.record = lane->at;
+  hints.is_known = 0;
+  hints.end = hints.from + rr_head_size + table_u16(hints.from + 10);
+  uint32_t size = rr_head_size + service_target_at;
+  AZIMUTH_ROLLED
+  for (uint32_t i = 0; i <= labels_known; i += 1) {
+    const uint32_t length = table_at<uint8_t>(hints.from + size);
+    size += 1 + length;
+    if (length == 0) return copy_piece(lane, size);
+  }
+  return passed_name;
+}
+
+// Writes the next parameter, or ends the record at hand and begins the next one.
+AZIMUTH_STEP put_piece(Lane* lane) {
+  if (lane == nullptr) return passed_answer;
+  Hints& hints = lane->hints;
+  if (hints.from >= hints.end) {
+    if (hints.record != 0) {
+      write_u16(lane, hints.record, pointer | label_pos(lane, 0));
+      write_u16(lane, hints.record + 10, lane->at - hints.record - rr_head_size);
+    }
+    return hints.left == 0 ? is_written : begin_service(lane);
+  }
+  hints.key = table_u16(hints.from);
+  const uint32_t size = table_u16(hints.from + 2);
+  if (size != 0 || (hints.key != key_ipv4hint && hints.key != key_ipv6hint)) {
+    return copy_piece(lane, param_head_size + size);
+  }
+  hints.from += param_head_size;
+  return put_hint(lane);
+}
+
+// Writes until a hint needs a pick, or to the end.
+AZIMUTH_STEP put_pieces(Lane* lane) {
+  if (lane == nullptr) return passed_answer;
+  AZIMUTH_ROLLED
+  for (uint32_t i = 0; i < pieces_max; i += 1) {
+    const Reason put = put_piece(lane);
+    if (put != go_on) return put;
+  }
+  return passed_answer;
+}
+
+// Writes what was picked as the hint at hand, and notes what that means for the answer (H2).
+AZIMUTH_STEP put_picked_hint(Lane* lane) {
+  if (lane == nullptr) return passed_answer;
+  Hints& hints = lane->hints;
+  hints.picks += 1;
+  hints.all_down |= lane->all_down;
+  if (lane->scope > hints.scope) hints.scope = lane->scope;
+  lower_hint_ttl(lane, lane->ttl);
+  if (!has_variants(lane)) {
+    if (lane->picked_count > 1) drop_repeated(lane);
+    return lane->picked_count == 0 ? go_on : put_endpoints(lane);
+  }
+  const uint32_t family = 1u << hint_kind(lane);
+  hints.asked |= family;
+  if (hints.endpoint == 0 && lane->picked_count != 0) hints.endpoint = lane->picked[0];
+  AZIMUTH_ROLLED
+  for (uint32_t i = 0; i < answers_max; i += 1) {
+    if (i >= lane->picked_count) break;
+    if (lane->picked[i] != hints.endpoint) continue;
+    hints.given |= family;
+    break;
+  }
+  return put_single(lane);
+}
+
+AZIMUTH_STEP begin_hints(Lane* lane) {
+  if (lane == nullptr) return 0;
+  const uint32_t rrset = lane->home + table_at<RRsetRef>(lane->found).data;
+  lane->hints = {};
+  lane->hints.left = table_at<RRset>(rrset).count;
+  lane->hints.from = rrset + sizeof(RRset);
+  lane->hints.ttl = swap32(table_at<uint32_t>(lane->hints.from + 6));
+  lane->answers += lane->hints.left;
+  return 0;
+}
+
+// The RRset was written from `from` on.
+AZIMUTH_STEP end_hints(Lane* lane, uint32_t from) {
+  if (lane == nullptr) return passed_answer;
+  const Hints& hints = lane->hints;
+  cap_ttls(lane, from, hints.ttl);
+  if (hints.picks == 0) return go_on;
+  // One policy for an answer, as in `steer`.
+  if (lane->steered != 0) return passed_steering;
+  lane->steered = 1;
+  lane->scope = hints.scope;
+  lane->all_down = hints.all_down;
+  return go_on;
+}
+
+// Writes the RRset found with its hints into the answer section.
+AZIMUTH_INLINE Reason answer_hinted(Lane* lane) {
+  const uint32_t from = lane->at;
+  begin_hints(lane);
+  AZIMUTH_ROLLED
+  for (uint32_t i = 0; i <= hint_picks_max; i += 1) {
+    Reason reason = put_pieces(lane);
+    if (reason != wants_pick) return reason == is_written ? end_hints(lane, from) : reason;
+    reason = pick(lane, lane->hints.policy, lane->hints.name);
+    if (reason == go_on) reason = put_picked_hint(lane);
+    if (reason != go_on) return reason;
+  }
+  return passed_answer;
+}
+
+}  // namespace azimuth::xdp

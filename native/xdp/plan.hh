@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Steered names: client → region → stage → branch → plan → groups, as src/answer/pick.ts. The rule
+// SERVFAIL is passed.
+#pragma once
+#include "xdp/locate.hh"
+#include "xdp/pick.hh"
+
+namespace azimuth::xdp {
+
+// As src/pick.cc has them.
+constexpr uint32_t stage_salt = 0x57a6ed00;
+constexpr uint32_t branch_salt = 0x6272616e;
+constexpr uint32_t branch_families_shift = 13;
+constexpr uint32_t branch_policy_shift = 16;
+constexpr uint32_t branch_weight_max = (1u << branch_families_shift) - 1;
+
+AZIMUTH_INLINE uint32_t policy_ref(Lane* lane, uint32_t number) {
+  const uint32_t steering = segment_at<Directory>(lane->root).steering;
+  return steering + segment_at<Steering>(steering).policies + number * uint32_t{sizeof(Policy)};
+}
+
+AZIMUTH_INLINE uint32_t first_row(Lane* lane, uint32_t number) {
+  return table_word(lane->root + segment_at<Directory>(lane->root).plan_rows, number);
+}
+
+AZIMUTH_INLINE uint32_t row_word(Lane* lane, uint32_t offset) {
+  return plan_word(lane->row * row_words + offset / 4);
+}
+
+AZIMUTH_INLINE uint32_t sticky_bits(Lane* lane) {
+  const auto& policy = table_at<Policy>(lane->policy);
+  return lane->client_family == 4 ? policy.sticky_v4_bits : policy.sticky_v6_bits;
+}
+
+AZIMUTH_INLINE uint32_t sticky_key(Lane* lane) {
+  return client_key(lane, sticky_bits(lane), table_at<Policy>(lane->policy).hash_seed);
+}
+
+// The scope that an answer needs if the sticky key has a part in it.
+AZIMUTH_INLINE uint32_t keyed_scope(Lane* lane) {
+  return lane->is_tailored != 0 ? sticky_bits(lane) + lane->scope_base : 0;
+}
+
+AZIMUTH_INLINE void narrow_scope(Lane* lane, uint32_t bits) {
+  if (bits > lane->scope) lane->scope = bits;
+}
+
+// Region of the client, and the scope of the answer.
+AZIMUTH_INLINE uint32_t find_region(Lane* lane, const Policy& policy) {
+  const uint32_t map = table_word(lane->root + segment_at<Directory>(lane->root).maps, policy.map);
+  const uint32_t flags = policy.flags;
+  lane->scope = 0;
+  lane->is_tailored = 1;
+  if (lane->ecs_family != 0 && lane->ecs_source != 0 && !has(flags, PolicyFlag::IgnoreEcs)) {
+    const uint32_t leaf = locate_subnet(lane, map);
+    lane->scope = (leaf >> 16 & 0xff) + lane->scope_base;
+    if (leaf >> 24 != static_cast<uint32_t>(LeafLayer::Private)) return leaf & 0xffff;
+  }
+  lane->is_tailored = 0;
+  const uint32_t leaf = locate_asker(lane, map);
+  // Of a list of resolvers, an AS number or a network of the operator: that goes before the site.
+  const uint32_t layer = leaf >> 24;
+  const bool is_placed = layer > static_cast<uint32_t>(LeafLayer::City) &&
+                         layer != static_cast<uint32_t>(LeafLayer::Private);
+  if (!has(flags, PolicyFlag::Site) || is_placed) return leaf & 0xffff;
+  return (policy.region_count - 1) & 0xffff;
+}
+
+// Finds region and row of the client for a policy.
+AZIMUTH_STEP enter_policy(Lane* lane, uint32_t number) {
+  if (lane == nullptr) return 0;
+  lane->policy = policy_ref(lane, number);
+  lane->region = find_region(lane, table_at<Policy>(lane->policy));
+  lane->row = first_row(lane, number) + lane->region;
+  return 0;
+}
+
+// D5: `stage` is the share and the policy of the row that was found.
+AZIMUTH_STEP take_stage(Lane* lane, uint32_t stage) {
+  if (lane == nullptr) return 0;
+  const uint32_t keyed = keyed_scope(lane);
+  if (mix_hash(sticky_key(lane) ^ stage_salt) >> 24 < (stage & 0xff)) enter_policy(lane, stage >> 8);
+  narrow_scope(lane, keyed);
+  return 0;
+}
+
+// Makes the entry of a row with shares the first choice, if it beats the one before. If no branch has the
+// family, the first one that serves any answers that it has nothing.
+AZIMUTH_STEP compare_branch(Lane* lane, uint32_t entry, uint32_t key) {
+  if (lane == nullptr) return 0;
+  const uint32_t steering = segment_at<Directory>(lane->root).steering;
+  if (entry >> branch_policy_shift >= segment_at<Steering>(steering).policy_count) return 0;
+  const bool serves_any = (lane->member[0] >> branch_families_shift & ((1u << plan_families) - 1)) != 0;
+  if (!serves_any && entry != 0) lane->member[0] = entry;
+  if ((entry >> ((branch_families_shift + lane->kind) & 31) & 1) == 0) return 0;
+  const uint32_t seed = table_at<Policy>(policy_ref(lane, entry >> branch_policy_shift)).hash_seed;
+  const uint64_t cost = negative_log2(mix_hash(key ^ branch_salt ^ seed * golden));
+  const uint64_t ours = cost * (lane->member[0] & branch_weight_max);
+  lane->choices += 1;
+  if (lane->choices > 1 && ours >= lane->cost[0] * (entry & branch_weight_max)) return 0;
+  lane->member[0] = entry;
+  lane->cost[0] = cost;
+  return 0;
+}
+
+// D6: goes on to the row of a branch.
+AZIMUTH_STEP take_branch(Lane* lane) {
+  if (lane == nullptr) return passed_steering;
+  const uint32_t sticks = (lane->settings & 0xff) == static_cast<uint32_t>(Picker::Shares);
+  const uint32_t key = sticks != 0 ? sticky_key(lane) : lane->random;
+  const uint32_t keyed = sticks * keyed_scope(lane);
+  lane->member[0] = 0;
+  lane->choices = 0;
+  AZIMUTH_ROLLED
+  for (uint32_t i = 0; i < plan_entries_max; i += 1) {
+    if (i >= lane->settings >> 24) break;
+    compare_branch(lane, row_word(lane, sizeof(Plan) + i * 4), key);
+  }
+  if (lane->member[0] == 0) return passed_steering;
+  if (lane->choices > 1) narrow_scope(lane, keyed);
+  lane->row = first_row(lane, lane->member[0] >> branch_policy_shift) + lane->region;
+  lane->settings = row_word(lane, offsetof(Plan, settings));
+  return go_on;
+}
+
+// Notes the groups of the row; there are none if it has nothing for this client.
+AZIMUTH_INLINE Reason read_groups(Lane* lane) {
+  lane->group_count = 0;
+  lane->all_down = 0;
+  const uint32_t kind = lane->kind;
+  const uint32_t first = row_word(lane, sizeof(Plan) + kind * 4);
+  const uint32_t state = row_word(lane, offsetof(Plan, state)) & 0xff;
+  const bool is_all_down = state == static_cast<uint32_t>(PlanState::AllDown);
+  const auto rule = static_cast<AllDown>(lane->settings >> 16 & 0xff);
+  if (is_all_down && rule == AllDown::Servfail) return passed_steering;
+  if (first == 0) return go_on;
+  if (is_all_down) {
+    lane->all_down = 1;
+    if (rule == AllDown::None) return go_on;
+  }
+  lane->groups[0] = first;
+  lane->group_count = 1;
+  AZIMUTH_ROLLED
+  for (uint32_t i = plan_families; i < plan_entries_max; i += 1) {
+    if (i >= lane->settings >> 24) break;
+    const uint32_t entry = row_word(lane, sizeof(Plan) + i * 4);
+    const uint32_t count = lane->group_count;
+    lane->groups[below<plan_entries_max>(count)] = entry;
+    lane->group_count = count + (entry >> ((plan_row_bits + kind) & 31) & 1);
+  }
+  return go_on;
+}
+
+// The plan of a policy for this client and `lane->kind`: its row, settings, TTL and groups.
+AZIMUTH_INLINE Reason find_plan(Lane* lane, uint32_t number) {
+  enter_policy(lane, number);
+  const uint32_t stage = row_word(lane, offsetof(Plan, state)) >> 8;
+  if (stage != 0) take_stage(lane, stage);
+  lane->settings = row_word(lane, offsetof(Plan, settings));
+  AZIMUTH_ROLLED
+  for (uint32_t depth = 0; (lane->settings & 0xff) >= static_cast<uint32_t>(Picker::Shares); depth += 1) {
+    if (depth == shares_depth_max || take_branch(lane) != go_on) return passed_steering;
+  }
+  lane->ttl = row_word(lane, offsetof(Plan, ttl));
+  return read_groups(lane);
+}
+
+}  // namespace azimuth::xdp

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The authority section of a delegation: authority_referral of src/respond.cc, and shorten_servers of
+// src/writer.cc. Its glue is added like other addresses (respond.hh).
+#pragma once
+#include "xdp/denial.hh"
+
+namespace azimuth::xdp {
+
+constexpr uint32_t servers_max = 16;
+
+AZIMUTH_INLINE uint32_t next_record(Lane* lane, uint32_t at) {
+  return at + rr_head_size + message_u16(lane, at + 10);
+}
+
+// Where the name in the RR at `record` has its pointer or root label; 0 if that does not end the RR.
+AZIMUTH_STEP end_of_labels(Lane* lane, uint32_t record) {
+  if (lane == nullptr) return 0;
+  const uint32_t next = next_record(lane, record);
+  uint32_t at = record + rr_head_size;
+  AZIMUTH_ROLLED
+  for (uint32_t i = 0; i <= name_size_max / 2; i += 1) {
+    const uint32_t length = message_u8(lane, at);
+    if (length - 1 >= label_size_max) return at + (length == 0 ? 1 : 2) == next ? at : 0;
+    at += 1 + length;
+  }
+  return 0;
+}
+
+AZIMUTH_STEP same_labels(Lane* lane, uint32_t a, uint32_t b, uint32_t size) {
+  if (lane == nullptr) return 0;
+  AZIMUTH_ROLLED
+  for (uint32_t i = 0; i < 256; i += 8) {
+    if (i >= size) break;
+    const uint64_t ours = lower_eight(load<uint64_t>(message_at(lane, a + i)));
+    const uint64_t theirs = lower_eight(load<uint64_t>(message_at(lane, b + i)));
+    if (((ours ^ theirs) & first_octets(size - i)) != 0) return 0;
+  }
+  return 1;
+}
+
+// Corrects the pointer of the RR at `later` for what replace_end does to the RR that ends at `next`.
+AZIMUTH_STEP move_pointer(Lane* lane, uint32_t later, uint32_t next) {
+  if (lane == nullptr) return 0;
+  const uint32_t end = end_of_labels(lane, later);
+  if (end == 0 || message_u8(lane, end) == 0) return 0;
+  const uint32_t at = lane->server_at;
+  const uint32_t to = message_u16(lane, end) & pointer_max;
+  if (to < at) return 0;
+  write_u16(lane, end, pointer | (to < next ? lane->question_at + to - at : to - (next - at - 2)));
+  return 0;
+}
+
+// Ends the name in the RR at `record` at `server_at`, with a pointer to `question_at`; later RRs move up.
+AZIMUTH_STEP replace_end(Lane* lane, uint32_t record) {
+  if (lane == nullptr) return 0;
+  const uint32_t next = next_record(lane, record);
+  uint32_t later = next;
+  AZIMUTH_ROLLED
+  for (uint32_t i = 0; i < servers_max; i += 1, later = next_record(lane, later)) {
+    if (later >= lane->at) break;
+    move_pointer(lane, later, next);
+  }
+  const uint32_t to = lane->server_at + 2;
+  const uint32_t size = lane->at - next;
+  write_u16(lane, lane->server_at, pointer | lane->question_at);
+  write_u16(lane, record + 10, to - record - rr_head_size);
+  AZIMUTH_ROLLED
+  for (uint32_t i = 0; i < answer_size_max; i += 8) {
+    if (i >= size) break;
+    load<uint64_t>(message_at(lane, to + i)) = load<uint64_t>(message_at(lane, next + i));
+  }
+  lane->at = to + size;
+  return 0;
+}
+
+// 1 if the labels of a server up to `end` are those of the question up to `rest`. Else the longer side
+// drops its first label.
+AZIMUTH_STEP compare_ends(Lane* lane, uint32_t end, uint32_t rest) {
+  if (lane == nullptr) return 0;
+  const uint32_t own = end - lane->server_at;
+  const uint32_t asked = rest - lane->question_at;
+  if (own == asked && same_labels(lane, lane->server_at, lane->question_at, own) != 0) return 1;
+  if (own >= asked) lane->server_at += 1 + message_u8(lane, lane->server_at);
+  if (own <= asked) lane->question_at += 1 + message_u8(lane, lane->question_at);
+  return 0;
+}
+
+// Compresses the name in the RR at `record` against the question.
+AZIMUTH_STEP shorten_server(Lane* lane, uint32_t record) {
+  if (lane == nullptr) return passed_answer;
+  const uint32_t end = end_of_labels(lane, record);
+  if (end == 0) return go_on;
+  const uint32_t root = header_size + lane->name_size - 1;
+  const uint32_t rest = message_u8(lane, end) == 0 ? root : message_u16(lane, end) & pointer_max;
+  if (rest > root) return go_on;
+  lane->server_at = record + rr_head_size;
+  lane->question_at = header_size;
+  AZIMUTH_ROLLED
+  for (uint32_t i = 0; i < 2 * labels_known; i += 1) {
+    if (lane->server_at >= end || lane->question_at >= rest) return go_on;
+    if (compare_ends(lane, end, rest) != 0) return replace_end(lane, record);
+  }
+  return passed_name;
+}
+
+// Writes the NS records of the cut that was found, which are then the RRset found.
+AZIMUTH_STEP write_servers(Lane* lane) {
+  if (lane == nullptr || table_at<Node>(lane->node).rrset_count > rrsets_max) return passed_answer;
+  lane->found = find_rrset(lane->node, type_ns);
+  if (lane->found == 0) return passed_name;
+  const uint32_t rrset = lane->home + table_at<RRsetRef>(lane->found).data;
+  const uint32_t count = table_at<RRset>(rrset).count;
+  if (count > servers_max) return passed_answer;
+  uint32_t record = lane->at;
+  lane->targets_at = record;
+  const Reason copied =
+      copy_rrset(lane, rrset, label_pos(lane, lane->encloser), label_pos(lane, lane->apex_label));
+  if (copied != go_on) return copied;
+  lane->authorities = count;
+  AZIMUTH_ROLLED
+  for (uint32_t i = 0; i < servers_max; i += 1, record = next_record(lane, record)) {
+    if (record >= lane->at) break;
+    if (shorten_server(lane, record) != go_on) return passed_name;
+  }
+  return go_on;
+}
+
+// The signed DS of the cut, or the proof that it has none (RFC 4035 §3.1.4).
+AZIMUTH_STEP secure_referral(Lane* lane) {
+  if (lane == nullptr) return passed_signed;
+  const uint32_t owner = label_pos(lane, lane->encloser);
+  const uint32_t found = find_rrset(lane->node, type_ds);
+  if (found == 0) {
+    if (lane->is_secure == 0) return go_on;
+    if (!has_nsec_chain(lane->zone)) return passed_signed;
+    const Reason proved = write_nsec(lane, lane->node, owner);
+    return proved == is_missing ? go_on : proved;
+  }
+  const auto& ref = table_at<RRsetRef>(found);
+  if (!has(ref.flags, RRsetFlag::Signed)) return go_on;
+  const uint32_t apex = label_pos(lane, lane->apex_label);
+  const Reason copied = copy_records(lane, lane->home + ref.data, ref.flags, owner, apex);
+  if (copied == go_on) lane->authorities += lane->copied;
+  return copied;
+}
+
+// Whether the name at hand, which is in the zone, lies at or below the cut.
+AZIMUTH_STEP is_glue(Lane* lane) {
+  if (lane == nullptr) return 0;
+  const auto& cut = table_at<Node>(lane->node);
+  const uint32_t size = lane->name_size - segment_at<Zone>(lane->zone).apex_size;
+  if (size < cut.owner_size) return 0;
+  const uint32_t owner = lane->node + sizeof(Node) + cut.rrset_count * uint32_t{sizeof(RRsetRef)};
+  return is_equal(lane, owner, size - cut.owner_size, cut.owner_size);
+}
+
+}  // namespace azimuth::xdp
