@@ -60,6 +60,8 @@ if [ "${1:-}" = "--clients" ]; then
       tar -xzf ./*.tgz --strip-components=1 package/bin/node && rm ./*.tgz)
   fi
 fi
+timeout 600 apt-get install -y -qq --no-install-recommends valgrind >/dev/null ||
+  echo "install-peers: there is no valgrind here; the count of instructions will skip" >&2
 # Compiles the program at XDP as it was compiled for the repository. Other releases of Debian lack this version.
 timeout 600 apt-get install -y -qq --no-install-recommends clang-14 >/dev/null ||
   echo "install-peers: there is no clang-14 here; a test of the program at XDP will skip" >&2

@@ -74,3 +74,8 @@ export function compareRounds({ name, unit, isRate, base, head }: Rounds): Ratio
 export function failuresOf(ratios: readonly Ratio[], limit: number): readonly Ratio[] {
   return ratios.filter(({ ratio, verdict }) => ratio < limit && verdict === "slower");
 }
+
+/** `1.08, 1.05–1.11` */
+export function intervalText({ ratio, low, high }: Pick<Ratio, "ratio" | "low" | "high">): string {
+  return `${ratio.toFixed(2)}, ${low.toFixed(2)}–${high.toFixed(2)}`;
+}

@@ -39,12 +39,15 @@ export interface QuestionSpec {
   readonly payload?: number;
   /** The DO bit; needs `payload`. */
   readonly dnssecOk?: boolean;
+  /** A client cookie of 8 octets; needs `payload`. */
+  readonly cookie?: Uint8Array;
   /** RCODE of the right answer; any unless given. */
   readonly rcode?: number;
   /** Least number of records of its answer section; 0 unless given. */
   readonly answers?: number;
 }
 
+const OPTION_COOKIE = 10;
 const MAGIC = [0x41, 0x5a, 0x51, 0x31];
 const FILE_HEAD_SIZE = 8;
 const RECORD_HEAD_SIZE = 4;
@@ -91,11 +94,12 @@ function writeWhole(fd: number, octets: Uint8Array): void {
 
 /** The octets of the query, with an identifier of zero and without RD: authorities are asked. */
 export function queryOf(question: QuestionSpec): Uint8Array {
-  const { name, type, ecs, payload, dnssecOk = false } = question;
+  const { name, type, ecs, payload, dnssecOk = false, cookie } = question;
+  const options = cookie === undefined ? [] : [{ code: OPTION_COOKIE, data: cookie }];
   return composeQuery({
     name,
     type,
-    ...(payload === undefined ? {} : { edns: { payload, dnssecOk } }),
+    ...(payload === undefined ? {} : { edns: { payload, dnssecOk, options } }),
     ...(ecs === undefined
       ? {}
       : { ecs: { family: ecs.family, source: ecs.prefix, scope: 0, address: ecs.address } }),

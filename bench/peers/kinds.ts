@@ -66,6 +66,8 @@ export interface Site extends Place {
   readonly zoneFile: string;
   /** Null where the zone is static. */
   readonly steering: Steering | null;
+  /** In its place, steering in the server's own terms: text for gdnsd and Knot, the rest for Azimuth. */
+  readonly own?: { readonly text?: string; readonly sections?: object; readonly steer?: object };
   /**
    * All zones to serve, for Azimuth, NSD, Knot and gdnsd. `apex` and `zoneFile` are then those of the
    * zone that is reloaded.

@@ -54,6 +54,11 @@ export interface Ready {
   readonly sample: readonly QuestionSpec[];
 }
 
+/** As much of that as configuring a server and loading it needs. */
+export interface Prepares extends Pick<Ready, "zoneFile" | "questionsFile"> {
+  readonly workload: Pick<Workload, "apex" | "steering" | "questions">;
+}
+
 /** Writes a workload's zone and questions into `folder`. */
 export function makeReady(folder: string, name: WorkloadName, sizes: Sizes): Ready {
   const workload = createWorkload(name, sizes);
@@ -77,12 +82,12 @@ export interface Instance {
 }
 
 /** Gives a server its folder, its zone, a place and its configuration. */
-export async function configure(
+export async function configure<R extends Prepares>(
   server: PeerServer,
-  ready: Ready,
+  ready: R,
   folder: string,
   place?: Place,
-): Promise<Instance> {
+): Promise<Omit<Instance, "ready"> & { readonly ready: R }> {
   const { apex, steering } = ready.workload;
   const zoneFile = join(folder, server.zonePath?.(apex) ?? `${apex}.zone`);
   mkdirSync(dirname(zoneFile), { recursive: true });

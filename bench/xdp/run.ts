@@ -19,12 +19,13 @@ import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { prepareCdn, servingCdn } from "../cdn/servers.ts";
+import { compareRounds, intervalText } from "../compare/ratio.ts";
 import { interleave, logLine, median, round, storeResults, tableText } from "../kit.ts";
 import { buildLoad, type LoadReport, runLoad } from "../load/load.ts";
 import { writeQuestions } from "../load/questions.ts";
 import { machine, versionOf } from "../peers/environment.ts";
-import type { WorkloadName } from "../peers/kinds.ts";
-import { configure, makeReady, type Ready } from "../peers/life.ts";
+import { configure, makeReady, type Prepares } from "../peers/life.ts";
 import { quiet, savedTable } from "../peers/measure.ts";
 import { bindTo, endAll, type Running, startServer, treeOf } from "../peers/process.ts";
 import { whyNot } from "../peers/servers/all.ts";
@@ -37,12 +38,14 @@ const CPU = availableParallelism() - 1;
 const PORT = 53;
 const OUTSTANDING = 128;
 const START_WAIT_MS = 120_000;
-const WORKLOADS = { W1: "static", W2: "steered, client subnet" } as const;
+const WORKLOADS = { W1: "static", W2: "steered, client subnet", cdn: "CDN" } as const;
+type WorkloadName = keyof typeof WORKLOADS;
 
 const { values } = parseArgs({
   options: {
-    rounds: { type: "string", default: "5" },
-    seconds: { type: "string", default: "1" },
+    rounds: { type: "string", default: "25" },
+    seconds: { type: "string", default: "0.2" },
+    workloads: { type: "string", default: "W1,W2,cdn" },
     sides: { type: "string" },
     print: { type: "boolean", default: false },
     card: { type: "boolean", default: false },
@@ -62,16 +65,20 @@ interface Open {
 }
 
 /** The questions of a workload with DO; a right answer has a signature. */
-const signedFile = (ready: Ready): string => `${ready.questionsFile}-signed`;
+const signedFile = (ready: Prepares): string => `${ready.questionsFile}-signed`;
 
-function writeSigned(ready: Ready): void {
+function writeSigned(ready: Prepares): void {
   const questions = [...ready.workload.questions()];
-  const signed = questions.map((one) => ({ ...one, dnssecOk: true, answers: 2 }));
+  const signed = questions.map((one) => ({
+    ...one,
+    dnssecOk: true,
+    answers: 2 * (one.answers ?? 0),
+  }));
   writeQuestions(signedFile(ready), signed);
 }
 
 /** Loads a side once. Throws if nothing is answered. */
-function load(open: Open, ready: Ready, seconds: number, quiet = false): Promise<LoadReport> {
+function load(open: Open, ready: Prepares, seconds: number, quiet = false): Promise<LoadReport> {
   const { net, receiver } = open.bench;
   const [program, args] = net.inside(net.client);
   return runLoad({
@@ -94,7 +101,7 @@ function load(open: Open, ready: Ready, seconds: number, quiet = false): Promise
 /** Starts a side, and waits until it answers correctly; returns the reason if it does not. */
 async function start(
   side: XdpSide,
-  ready: Ready,
+  ready: Prepares,
   folder: string,
   object: string,
 ): Promise<Open | string> {
@@ -133,7 +140,7 @@ async function start(
   }
 }
 
-async function answers(open: Open, ready: Ready): Promise<void> {
+async function answers(open: Open, ready: Prepares): Promise<void> {
   const { running, bench, side } = open;
   const deadline = performance.now() + START_WAIT_MS;
   for (;;) {
@@ -169,6 +176,8 @@ interface Row {
   readonly most: number;
   /** Part of it that the receiving thread took: all, if nothing reached a socket. */
   readonly receivingPart: number;
+  /** Its time ÷ that of Azimuth at XDP, with the 95 % interval. */
+  readonly ratio?: { readonly ratio: number; readonly low: number; readonly high: number };
   readonly lost: number;
   readonly wrong: number;
 }
@@ -187,8 +196,10 @@ function costOf(reports: readonly LoadReport[]): number {
   );
 }
 
-function rowOf(side: XdpSide, reports: readonly LoadReport[]): Row {
+function rowOf(side: XdpSide, reports: readonly LoadReport[], ours?: readonly LoadReport[]): Row {
   const costs = reports.map((one) => one.cpuMicrosPerQuery!);
+  const head = ours?.map((one) => one.cpuMicrosPerQuery!);
+  const found = head && compareRounds({ name: side.name, unit: "µs", base: costs, head });
   const sum = (of: (one: LoadReport) => number): number =>
     reports.reduce((before, one) => before + of(one), 0);
   const all = sum(({ threads }) => threads.reduce((before, { micros }) => before + micros, 0));
@@ -202,6 +213,9 @@ function rowOf(side: XdpSide, reports: readonly LoadReport[]): Row {
     receivingPart: round(receiving / all, 2),
     least: round(Math.min(...costs), 3),
     most: round(Math.max(...costs), 3),
+    ...(found && {
+      ratio: { ratio: round(found.ratio, 3), low: round(found.low, 3), high: round(found.high, 3) },
+    }),
     lost: sum(({ lost }) => lost),
     wrong: sum(({ wrong }) => wrong),
   };
@@ -212,13 +226,32 @@ interface Measured {
   readonly leftOut: Readonly<Record<string, string>>;
 }
 
+/** The files of a workload, and the sides that can serve it. */
+function prepare(
+  name: WorkloadName,
+  all: readonly XdpSide[],
+  folder: string,
+): [Prepares, XdpSide[]] {
+  if (name !== "cdn") {
+    const isAble = ({ server, signs }: XdpSide): boolean =>
+      signs === true ? name === "W2" : (server?.workloads.includes(name) ?? true);
+    return [makeReady(folder, name, QUICK), all.filter(isAble)];
+  }
+  const cdn = prepareCdn(folder);
+  const sides = all.flatMap((side) => {
+    const server = side.server && servingCdn(side.server, cdn);
+    return side.server !== null && server === null ? [] : { ...side, server };
+  });
+  return [cdn.ready, sides];
+}
+
 async function measure(
   name: WorkloadName,
-  sides: readonly XdpSide[],
+  all: readonly XdpSide[],
   folder: string,
   object: string,
 ): Promise<Measured> {
-  const ready = makeReady(folder, name, QUICK);
+  const [ready, sides] = prepare(name, all, folder);
   if (sides.some(({ signs }) => signs)) writeSigned(ready);
   const leftOut: Record<string, string> = {};
   const opened: Open[] = [];
@@ -235,7 +268,10 @@ async function measure(
       opened.map((open) => [open.side.name, () => load(open, ready, SECONDS)]),
     );
     const got = await interleave(turns, ROUNDS);
-    return { rows: opened.map(({ side }) => rowOf(side, got[side.name]!)), leftOut };
+    return {
+      rows: opened.map(({ side }) => rowOf(side, got[side.name]!, got["azimuth-xdp"])),
+      leftOut,
+    };
   } finally {
     for (const open of opened) await open.close();
   }
@@ -243,15 +279,15 @@ async function measure(
 
 /** How many times as much as Azimuth at XDP each takes. */
 function tableOf(name: WorkloadName, { rows }: Measured): string {
-  const ours = rows.find((row) => row.name === "azimuth-xdp")?.microsPerAnswer ?? Number.NaN;
   return tableText({
-    title: `Processor time of an answer, ${WORKLOADS[name as keyof typeof WORKLOADS]}`,
-    head: ["server", "µs", "least–most", "÷ Azimuth at XDP"],
-    rows: rows.map(({ doc, microsPerAnswer, least, most }) => [
+    title: `Processor time of an answer, ${WORKLOADS[name]}`,
+    head: ["server", "µs", "least–most", "÷ Azimuth at XDP", "part in the receiving thread"],
+    rows: rows.map(({ doc, microsPerAnswer, least, most, ratio, receivingPart }) => [
       doc,
       microsPerAnswer.toFixed(2),
       `${least.toFixed(2)}–${most.toFixed(2)}`,
-      (microsPerAnswer / ours).toFixed(2),
+      ratio ? intervalText(ratio) : "",
+      receivingPart,
     ]),
   });
 }
@@ -274,11 +310,8 @@ async function main(): Promise<void> {
     sides.flatMap(({ server }) => (server === null ? [] : [[server.name, versionOf(server)]])),
   );
   const results: Record<string, unknown> = {};
-  for (const name of ["W1", "W2"] as const) {
-    const able = sides.filter(({ server, signs }) =>
-      signs === true ? name === "W2" : (server?.workloads.includes(name) ?? true),
-    );
-    const measured = await measure(name, able, folder, object);
+  for (const name of values.workloads.split(",") as WorkloadName[]) {
+    const measured = await measure(name, sides, folder, object);
     results[WORKLOADS[name]] = measured;
     process.stdout.write(`${tableOf(name, measured)}\n`);
   }

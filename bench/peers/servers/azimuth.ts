@@ -51,6 +51,7 @@ function configure(site: Site, launcher: string, choice: Choice): Prepared {
   const zone = {
     file: zoneFile,
     ...(steering === null ? {} : { steer: steerOf(steering) }),
+    ...(site.own && { steer: site.own.steer }),
     ...(site.signs === true ? { dnssec: "on" } : {}),
   };
   const sections = {
@@ -65,7 +66,7 @@ function configure(site: Site, launcher: string, choice: Choice): Prepared {
       api: "off",
       log: { level: "info" },
     },
-    ...(steering === null ? {} : resourcesOf(steering)),
+    ...(steering === null ? site.own?.sections : resourcesOf(steering)),
     ...(site.zones ? { zoneFolders: [site.zones.path] } : { zones: { [apex]: zone } }),
   };
   writeFileSync(config, stringify(sections));

@@ -41,7 +41,7 @@ export const gdnsd: PeerServer = {
   run_dir => "${folder}/run"
   state_dir => "${folder}/state"
 }
-${steering === null ? "" : plugin(site, steering)}`,
+${steering === null ? (site.own?.text ?? "") : plugin(site, steering)}`,
     );
     return {
       command: ["gdnsd", "-c", folder, "start"],

@@ -26,6 +26,7 @@ export const knot: PeerServer = {
     const { folder, host, port, xdp, apex, zoneFile, steering } = site;
     mkdirSync(join(folder, "db"), { recursive: true });
     const config = join(folder, "knot.conf");
+    const module = steering === null ? (site.own?.text ?? "") : geoModule(site, steering);
     writeFileSync(
       config,
       `server:
@@ -34,7 +35,7 @@ export const knot: PeerServer = {
   udp-workers: 1
   tcp-workers: 1
   background-workers: 1
-  edns-client-subnet: ${steering === null ? "off" : "on"}
+  edns-client-subnet: ${module === "" ? "off" : "on"}
 ${xdp === null ? "" : `xdp:\n  listen: ${xdp.interfaceName}@${port}\n`}control:
   listen: "${folder}/knot.sock"
 log:
@@ -42,7 +43,7 @@ log:
     any: error
 database:
   storage: "${folder}/db"
-${steering === null ? "" : geoModule(site, steering)}template:
+${module}template:
   - id: default
     storage: "${folder}"
     file: "${site.zones ? join(site.zones.path, "%s") : zoneFile}"
@@ -51,7 +52,7 @@ ${steering === null ? "" : geoModule(site, steering)}template:
     journal-content: none
     semantic-checks: off
 zone:
-${(site.zones?.apexes ?? [apex]).map((one) => `  - domain: ${one}\n`).join("")}${steering === null ? "" : "    module: mod-geoip/steer\n"}`,
+${(site.zones?.apexes ?? [apex]).map((one) => `  - domain: ${one}\n`).join("")}${module === "" ? "" : "    module: mod-geoip/steer\n"}`,
     );
     const control = ["knotc", "-s", `${folder}/knot.sock`];
     return {
