@@ -4,8 +4,12 @@ import { hash } from "node:crypto";
 import { relative } from "node:path";
 import type { Fault } from "../base/faults.ts";
 import { rdataToText } from "../dns/rdata.ts";
+import { isSecondary } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
+import type { SignedZone } from "../review/signed-zones.ts";
+import { servedSource, signingFindings } from "../review/signing.ts";
 import type { FileDigest, TreeChanges } from "../revision/revision.ts";
+import { openSource, type Source } from "../sign/source.ts";
 import { openStoreReader, type StoreReader } from "../store/reader.ts";
 import { readZonePast } from "../store/zone-past.ts";
 import { type RRsetRow, readRRsetRows, readZoneHead, zoneScope } from "../store/zone-rows.ts";
@@ -13,7 +17,7 @@ import { isOverride, judgeRows, overrideText, rrsetText } from "../store/zone-ru
 import { readRegular } from "../system/file.ts";
 import { reviewNextZone, type ServedTable } from "./next-zone.ts";
 import { fetchZone, nextRevision } from "./revision-files.ts";
-import { type FileStamp, readZone, stampOf } from "./zone.ts";
+import { compileZone, type FileStamp, readZone, stampOf, type ZoneJob } from "./zone.ts";
 
 export interface NextZone extends Pick<Zone, "apex" | "steered" | "aliases"> {
   /** Of its file in that revision. */
@@ -24,11 +28,19 @@ export interface NextZone extends Pick<Zone, "apex" | "steered" | "aliases"> {
   readonly owners: readonly string[];
 }
 
+export interface NextSignedZone extends SignedZone {
+  /** Of its file in that revision; "" without one. */
+  readonly path: string;
+  /** The file in force, if the zone gets other steered names: then the table does not show its hints. */
+  readonly resteered: string | null;
+}
+
 export interface RevisionZonesJob {
   readonly stateFolder: string;
   readonly changes: TreeChanges;
   readonly served: ServedTable;
   readonly zones: readonly NextZone[];
+  readonly signed: readonly NextSignedZone[];
 }
 
 export interface RevisionZones {
@@ -67,10 +79,13 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
     const zones = job.zones.filter((zone) => !isServedFrom(zone, source.tree.get(zone.path)));
     for (const { path } of zones) await fetchZone(source, path);
     if (missing.size > 0) return { ...found, missing: [...missing] };
+    const storeOf = (apex: string) =>
+      readZoneHead(reader, zoneScope(apex)).version === 0 ? undefined : { stateFolder };
+    const files = new Map<string, string>();
     for (const { path, owners, ...zone } of zones) {
       const file = await fetchZone(source, path);
-      const hasRows = readZoneHead(reader, zoneScope(zone.apex)).version !== 0;
-      const store = hasRows ? { stateFolder } : undefined;
+      files.set(zone.apex, file);
+      const store = storeOf(zone.apex);
       const { harms, faults, types } = reviewNextZone(served, { ...zone, file, store }, owners);
       found.harms.push(...harms);
       found.edited.add(zone.apex);
@@ -80,14 +95,43 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
         const name = inRevision.startsWith("..") ? place.file : inRevision;
         found.faults.push({ ...rest, place: { ...place, file: name } });
       }
-      if (hasRows)
+      if (store)
         for (const line of overriddenBy(reader, zone.apex, file)) found.overridden.push(line);
+    }
+    for (const signed of job.signed) {
+      const { apex } = signed.zone;
+      const records = nextSource(
+        served,
+        signed.zone,
+        files.get(apex) ?? signed.resteered,
+        storeOf(apex),
+      );
+      const place = { file: signed.path, line: 0, column: 0 };
+      found.faults.push(...signingFindings(signed, records, place).slice(0, FAULTS_MAX));
     }
     return found;
   } finally {
     reader.close();
     source.scratch.remove();
   }
+}
+
+/** Without `file` the zone stays as it is served. Null if it has errors, or no records. */
+function nextSource(
+  { views, root }: ServedTable,
+  zone: Zone,
+  file: string | null,
+  store: ZoneJob["store"],
+): Source | null {
+  if (file === null) return servedSource(views, root, zone.apex);
+  const { built } = compileZone({
+    ...zone,
+    file,
+    store,
+    known: null,
+    isSecondary: isSecondary(zone),
+  });
+  return built && openSource(built, null);
 }
 
 /** The first revision mostly has the files that a server has already. They need not be sent. */

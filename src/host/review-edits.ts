@@ -86,11 +86,12 @@ export function createEditReview(parts: Surroundings, loop: () => Loop): EditRev
     if (unreported.lines.size < LINES_MAX) unreported.lines.set(line, apex);
     else unreported.more += 1;
   };
-  /** The log has these already. */
-  const holdFindings = (before: readonly Fault[], after: readonly Fault[], apex?: string): void => {
+  /** Returns the warnings that are new. */
+  const holdFindings = (before: readonly Fault[], after: readonly Fault[], apex?: string) => {
     const known = new Set(before.map(({ detail }) => detail));
-    for (const one of after)
-      if (severityOf(one) === "warning" && !known.has(one.detail)) hold(faultLine(one), apex);
+    const fresh = after.filter((one) => severityOf(one) === "warning" && !known.has(one.detail));
+    for (const one of fresh) hold(faultLine(one), apex);
+    return fresh;
   };
   const keep = (harms: readonly string[], apex?: string): void => {
     for (const harm of harms) {
@@ -123,10 +124,10 @@ export function createEditReview(parts: Surroundings, loop: () => Loop): EditRev
     isJoining = false;
   };
   const settleSigning = (): void => {
-    const found = signing.take().then((faults) => {
-      logFaults(log, "signing", faults);
-      for (const one of faults) hold(faultLine(one));
-    }, fail);
+    // The log gets all other findings from the code that makes them.
+    const found = signing
+      .take()
+      .then(({ before, after }) => logFaults(log, "signing", holdFindings(before, after)), fail);
     running = running.then(() => found);
   };
   const compare = (before: DesiredState, state: DesiredState, changes: ListChanges<Zone>): void => {
@@ -155,7 +156,7 @@ export function createEditReview(parts: Surroundings, loop: () => Loop): EditRev
         const changes = zoneChanges(before, state);
         // Zone folders bring other zones with the same text.
         const isSameText = previous?.digest === loaded.digest;
-        if (loaded.revision === undefined) signing.configured(before, state, changes.put);
+        if (loaded.revision === undefined) signing.configured(before, state, changes);
         if (
           isSameText &&
           changes.removed.length === 0 &&

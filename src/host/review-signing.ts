@@ -1,44 +1,50 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Gives edited zones the findings of `check` about signing, which need the compiled zone and its settings. */
-import { type Fault, fault } from "../base/faults.ts";
+import type { Fault } from "../base/faults.ts";
+import type { ListChanges } from "../base/sorted-list.ts";
 import type { Loop } from "../loop/loop.ts";
-import { parentOf, zoneAbove, zoneAt } from "../resource/changes.ts";
+import { zoneAt } from "../resource/changes.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
+import { concernedZones, isSigned, withChildren } from "../review/signed-zones.ts";
+import { createZoneTree } from "../review/zone-tree.ts";
 
-/** Findings that are remembered, so that each is reported once. */
-const REPORTED_MAX = 10_000;
-
-const isSigned = (zone: Zone | undefined): boolean => typeof zone?.dnssec === "object";
+/** One tree for all reviews of this thread. */
+export const childZones = createZoneTree();
 
 export function createSigningReview(loop: () => Loop) {
-  let due = new Set<string>();
-  const reported = new Set<string>();
+  const due = new Set<string>();
+  /** By apex, of the zones that had any at their last check. */
+  const findings = new Map<string, readonly Fault[]>();
   return {
-    configured(before: DesiredState, state: DesiredState, put: readonly Zone[]): void {
-      for (const zone of put) {
-        const isNew = zoneAt(before, zone.apex) === undefined;
-        if (isSigned(zone) || (isNew && isSigned(zoneAbove(state, parentOf(zone.apex)))))
-          due.add(zone.apex);
-      }
+    configured(before: DesiredState, state: DesiredState, changes: ListChanges<Zone>): void {
+      for (const apex of concernedZones(before, state, changes)) due.add(apex);
     },
     edited(apex: string): void {
       if (isSigned(zoneAt(loop().core.desired, apex))) due.add(apex);
     },
     isDue: (): boolean => due.size > 0,
     /** To be called when these zones are served. */
-    async take(): Promise<Fault[]> {
-      const wanted = due;
-      if (wanted.size === 0) return [];
-      due = new Set();
-      const { signingFindings } = await import("../review/signing.ts");
+    async take(): Promise<Record<"before" | "after", readonly Fault[]>> {
+      const apexes = [...due];
+      if (apexes.length === 0) return { before: [], after: [] };
+      due.clear();
+      const { servedSource, signingFindings } = await import("../review/signing.ts");
       const { core, publisher } = loop();
-      const found = signingFindings(publisher.image, core.desired, (apex) => wanted.has(apex));
-      const fresh = [...found.filter(([, , detail]) => !reported.has(detail))];
-      if (reported.size > REPORTED_MAX) reported.clear();
-      for (const [, , detail] of fresh) reported.add(detail);
-      return fresh.map(([{ file }, key, detail]) =>
-        fault(key, { file, line: 0, column: 0 }, detail),
-      );
+      const { views, directory } = publisher.image;
+      const before = apexes.flatMap((apex) => findings.get(apex) ?? []);
+      const after = apexes.flatMap((apex) => {
+        findings.delete(apex);
+        const zone = zoneAt(core.desired, apex);
+        if (!isSigned(zone)) return [];
+        const found = signingFindings(
+          withChildren(core.desired, zone, childZones),
+          servedSource(views, directory?.ref ?? 0, apex),
+          { file: zone.file, line: 0, column: 0 },
+        );
+        if (found.length > 0) findings.set(apex, found);
+        return found;
+      });
+      return { before, after };
     },
   };
 }

@@ -11,7 +11,9 @@ import { nameFromText } from "../dns/names.ts";
 import { generateKey } from "../keys/key-pair.ts";
 import { createSigner } from "../keys/signer.ts";
 import type { SigningPolicy, Zone } from "../resource/types.ts";
-import { signingFindings } from "../review/signing.ts";
+import { isSigned, withChildren } from "../review/signed-zones.ts";
+import { servedSource, signingFindings } from "../review/signing.ts";
+import { createZoneTree } from "../review/zone-tree.ts";
 import { type BudgetTerm, isBundledPolicy, termsOf } from "../sign/budget.ts";
 import { signingCost } from "../sign/effort.ts";
 import { FLAGS_KSK } from "../sign/key-records.ts";
@@ -96,8 +98,12 @@ export function checkSigning(
       bundledPolicies: policies.filter((policy) => isBundledPolicy(state, policy)),
     };
   });
-  for (const [zone, key, detail] of signingFindings(image, state, () => true))
-    faults.push(fault(key, placeOfZone(zone), detail));
+  const childZones = createZoneTree();
+  for (const zone of state.zones.filter(isSigned)) {
+    const source = servedSource(image.views, image.directory?.ref ?? 0, zone.apex);
+    const signed = withChildren(state, zone, childZones);
+    for (const one of signingFindings(signed, source, placeOfZone(zone))) faults.push(one);
+  }
   faults.push(...roomFaults(compiled, budgets));
   return { report: { variantsMax, zones: budgets }, faults };
 }

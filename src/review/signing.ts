@@ -1,56 +1,44 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What is wrong with zones because they, or their parents, are signed. For `check` and for a reload. */
-import type { FaultKey } from "../base/faults.ts";
+/** What is wrong with signed zones, and with their delegations. For `check`, a reload and a revision. */
+import { type Fault, type FaultKey, fault } from "../base/faults.ts";
 import { Type, typeText } from "../dns/iana.ts";
 import { equalName, nameFromText, nameToText, parentName } from "../dns/names.ts";
 import { get32 } from "../dns/sink.ts";
-import { parentOf, zoneAbove } from "../resource/changes.ts";
-import type { DesiredState, SigningPolicy, Zone } from "../resource/types.ts";
+import type { SigningPolicy, Zone } from "../resource/types.ts";
 import { steeredHints } from "../sign/hint-variants.ts";
-import { openSource, shardCount, tailoredNodes, type ZoneInTable } from "../sign/source.ts";
+import { openSource, type Source, shardCount, sourceNode, tailoredNodes } from "../sign/source.ts";
 import { hasHints, hintSourceOf } from "../sign/steered.ts";
-import { findZone, readZoneHeader, sourceOf, type TableImage } from "../table/table-image.ts";
-import { zoneNode, zoneSoa } from "../table/zone-records.ts";
+import { policyIds } from "../table/alias-nodes.ts";
+import type { TableViews } from "../table/reader.ts";
+import { servedZone } from "../table/zone-records.ts";
+import type { SignedZone } from "./signed-zones.ts";
 
-/** The zone is the signed one, whose file has to be changed. */
-type Finding = readonly [zone: Zone, key: FaultKey, detail: string];
+type Finding = readonly [key: FaultKey, detail: string];
 
-/** Only of the zones that `isWanted` picks, and of their children. */
-export function* signingFindings(
-  image: TableImage,
-  state: Pick<DesiredState, "zones">,
-  isWanted: (apex: string) => boolean,
-): Generator<Finding> {
-  const signed = [...state.zones].filter(({ dnssec }) => typeof dnssec === "object");
-  for (const zone of signed) {
-    const data = isWanted(zone.apex) ? dataOf(image, zone) : null;
-    if (data !== null) yield* [...hintFindings(zone, data), ...expireFindings(zone, data)];
-  }
-  const known = new Set(signed.map(({ apex }) => apex));
-  for (const child of signed.length === 0 ? [] : state.zones) {
-    // No resolver asks for a catalog.
-    if (child.apex === "." || child.transfer.catalog || child.transfer.isProduced) continue;
-    const above = nearest(known, parentOf(child.apex));
-    if (above === null || !(isWanted(above) || isWanted(child.apex))) continue;
-    const parent = zoneAbove(state, parentOf(child.apex))!;
-    if (parent.apex === above) yield* delegationFindings(parent, dataOf(image, parent), child.apex);
-  }
+/** `source`: its records, null if it has none yet. `place`: of its file. */
+export function signingFindings(
+  { zone, children }: SignedZone,
+  source: Source | null,
+  place: Fault["place"],
+): Fault[] {
+  if (source === null) return [];
+  const found = [
+    ...hintFindings(source),
+    ...expireFindings(zone, source),
+    ...children.flatMap((child) => delegationFindings(zone, source, child)),
+  ];
+  return found.map(([key, detail]) => fault(key, place, detail));
 }
 
-function nearest(apexes: ReadonlySet<string>, name: string): string | null {
-  return apexes.has(name) ? name : name === "." ? null : nearest(apexes, parentOf(name));
+/** The records of a zone in the table of `root`. */
+export function servedSource(views: TableViews, root: number, apex: string): Source | null {
+  const header = servedZone(views, root, nameFromText(apex)!);
+  if (header === null) return null;
+  return openSource(null, { views, header, policies: policyIds(views, root, header.policies) });
 }
 
-function dataOf(image: TableImage, { apex }: Zone): ZoneInTable | null {
-  const entry = findZone(image, nameFromText(apex)!);
-  const header = entry && sourceOf(readZoneHeader(image.views, entry.header.ref));
-  if (entry === null || header === null || header.negativeSoa.length === 0) return null;
-  return { views: image.views, header, policies: entry.policies };
-}
-
-function hintFindings(zone: Zone, data: ZoneInTable): Finding[] {
-  if (!data.header.hinted || data.policies.length === 0) return [];
-  const source = openSource(null, data);
+function hintFindings(source: Source): Finding[] {
+  if (!source.built.hinted || source.built.policies.length === 0) return [];
   const shards = Array.from({ length: shardCount(source) }, (_, i) => tailoredNodes(source, i));
   const rrsets = shards.flat().flatMap(({ rrsets }) => [...rrsets.values()].filter(hasHints));
   return rrsets.flatMap((rrset): Finding[] => {
@@ -61,27 +49,26 @@ function hintFindings(zone: Zone, data: ZoneInTable): Finding[] {
     if (other === undefined) return [];
     const what = `${nameToText(rrset.owner)} ${typeText(rrset.type)}`;
     const detail = `${what} gets hints for ${nameToText(first!)}, but none for ${nameToText(other)}`;
-    return [[zone, "DNSSEC_HINT_TARGETS", detail]];
+    return [["DNSSEC_HINT_TARGETS", detail]];
   });
 }
 
 /** A secondary that is cut off just before a renewal has signatures for the rest of their validity. */
-function expireFindings(zone: Zone, { views, header }: ZoneInTable): Finding[] {
+function expireFindings(zone: Zone, source: Source): Finding[] {
   if (zone.transfer.allowTransfer.length === 0) return [];
   const { validitySecs, renewSecs } = zone.dnssec as SigningPolicy;
-  const rdata = zoneSoa(views, header).rdatas[0]!;
+  const rdata = sourceNode(source, source.built.apex)!.rrsets.get(Type.SOA)!.rdatas[0]!;
   const [expireSecs, leftSecs] = [get32(rdata, rdata.length - 8), validitySecs - renewSecs];
   if (expireSecs <= leftSecs) return [];
   const what = `the SOA of ${zone.apex} expires after ${expireSecs} seconds, but its signatures may last only ${leftSecs}`;
-  return [[zone, "DNSSEC_SOA_EXPIRE", `${what}; lower the expire time, or raise validityDays`]];
+  return [["DNSSEC_SOA_EXPIRE", `${what}; lower the expire time, or raise validityDays`]];
 }
 
 /** Unsigned, a zone needs no delegation in a parent on the same servers. A signed parent proves it absent. */
-function delegationFindings(parent: Zone, data: ZoneInTable | null, child: string): Finding[] {
-  if (data === null) return [];
-  const { views, header } = data;
-  for (let name = nameFromText(child)!; name.length > header.apex.length; name = parentName(name)!)
-    if (zoneNode(views, header, name)?.rrsets.has(Type.NS)) return [];
+function delegationFindings(parent: Zone, source: Source, child: string): Finding[] {
+  const { apex } = source.built;
+  for (let name = nameFromText(child)!; name.length > apex.length; name = parentName(name)!)
+    if (sourceNode(source, name)?.rrsets.has(Type.NS)) return [];
   const detail = `${parent.apex} is signed and has no NS records for ${child}, so validating resolvers reject that zone`;
-  return [[parent, "DNSSEC_NO_DELEGATION", detail]];
+  return [["DNSSEC_NO_DELEGATION", detail]];
 }

@@ -227,7 +227,7 @@ export const previewShape = z.looseObject({
   losses: texts
     .optional()
     .describe("Steered names that would lose addresses, with the present health."),
-  findings: texts.optional().describe("What `azimuth check` finds in the zone files that change."),
+  findings: texts.optional().describe("What `azimuth check` finds in the zones that change."),
   missing: texts.describe(
     "Digests of files that the server needs first. Send them, and ask again; until then the other lists are empty.",
   ),

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The review of one server against its real answers, and the questions of a terminal. */
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import fc from "fast-check";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
@@ -257,6 +258,11 @@ test("a reload has the findings of check about signing, each once", async (t) =>
   for (const verb of ["check", "reload"])
     assert.deepEqual(await codes(verb), ["DNSSEC_NO_DELEGATION", "DNSSEC_SOA_EXPIRE"], verb);
   assert.equal(await codes("reload"), undefined);
+  const text = readFileSync(site.path("zone"), "utf8");
+  site.write("zone", `${text}kid NS ns.invalid.\n`);
+  assert.equal(await codes("reload"), undefined);
+  site.write("zone", text);
+  assert.deepEqual(await codes("reload"), ["DNSSEC_NO_DELEGATION"], "a mistake that comes back");
 });
 
 test("a harm of the watcher's load is marked after another edit of that zone", async (t) => {

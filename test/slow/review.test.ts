@@ -321,6 +321,75 @@ test("signing: a rollback that ends it, and new zones that validators would reje
   );
 });
 
+/** A cluster of one server, and a function that makes a revision by API and returns its warnings. */
+async function openRevisions(t) {
+  const { site, run } = open(t);
+  const more = () => ["signing: { secretFile: ../secret }"];
+  const cluster = await createCluster({ folder: site.path("servers"), names: ["ns1"], more });
+  site.atEnd(cluster.endAll);
+  writeFileSync(site.path("servers/secret"), UPDATE_SECRET, { mode: 0o600 });
+  cluster.start("ns1");
+  await cluster.until("ns1", isWhole);
+  const socket = join(stateFolder(cluster, "ns1"), "control.sock");
+  const api = (method: string, path: string, body?: object) =>
+    httpRequest(`http://localhost/api/v1/${path}`, method, socket, body);
+  const send = async (texts: Record<string, string>): Promise<string[]> => {
+    const files = Object.entries(texts).map(([path, text]) => ({
+      path,
+      digest: hash("sha256", text),
+    }));
+    for (const { path, digest } of files) {
+      const part = { size: texts[path].length, offset: 0, data: btoa(texts[path]) };
+      await api("PUT", `revisions/files/${digest}`, part);
+    }
+    const made = await api("POST", "revisions", { files });
+    assert.ok(made.status < 300, made.text);
+    await until("it is served", async () => (await api("POST", "reload")).body.ok);
+    return made.body.warnings ?? [];
+  };
+  return { send, on: (words: string) => run(`${words} -c ${cluster.config("ns1")}`) };
+}
+
+test("a revision by API has the findings of check about signing", async (t) => {
+  const { send, on } = await openRevisions(t);
+  const hints = ["@ HTTPS 1 one ipv4hint=auto", "@ HTTPS 2 two ipv4hint=auto"];
+  const codes = async (settings: object, expireSecs: number, lines = hints, more = {}) => {
+    const all = { ...sections(), signing: { own: { parents: ["127.0.0.1:9"], validityDays: 7 } } };
+    const zones = {
+      "a.example": {
+        file: "a.zone",
+        allowTransfer: ["127.0.0.1"],
+        transferSteered: "flatten",
+        ...settings,
+      },
+      ...more,
+    };
+    const head = ["$TTL 60", `@ SOA ns.invalid. host 1 60 60 ${expireSecs} 60`, "@ NS ns.invalid."];
+    const warnings = await send({
+      "azimuth.yaml": stringify({ ...all, zones }),
+      "a.zone": [...head, ...lines, ""].join("\n"),
+      "b.zone": zoneText(1),
+    });
+    return warnings.flatMap((line) => /^a\.zone.* DNSSEC_(\w+)/.exec(line)?.[1] ?? []).sort();
+  };
+  const signed = { dnssec: "own", steer: { one: "web" } };
+  const kid = { "kid.a.example": { file: "b.zone" } };
+  const delegated = [...hints, "kid NS ns.invalid."];
+  assert.deepEqual(await codes({ steer: signed.steer }, 1209600), []);
+  assert.deepEqual(await codes(signed, 1209600), ["SOA_EXPIRE"], "settings alone");
+  assert.deepEqual(await codes(signed, 3600), [], "the file alone");
+  assert.deepEqual(await codes(signed, 3600, hints, kid), ["NO_DELEGATION"], "a new child");
+  assert.deepEqual(await codes(signed, 3600, delegated, kid), []);
+  const both = { ...signed, steer: { one: "web", two: "web" } };
+  assert.deepEqual(await codes(both, 3600, delegated, kid), ["HINT_TARGETS"], "steering alone");
+  await on("zone add api.a.example --nameservers ns.invalid");
+  assert.deepEqual(
+    await codes(signed, 3601, delegated, kid),
+    ["NO_DELEGATION"],
+    "a child of the API",
+  );
+});
+
 test("--keep-addresses and --staged work with a server of 0.3.0", {
   skip: lacksCommit(RELEASES["0.3.0"]),
 }, async (t) => {

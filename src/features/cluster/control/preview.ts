@@ -5,19 +5,29 @@
  */
 import { setImmediate as turn } from "node:timers/promises";
 import { reasonOf } from "../../../base/reason.ts";
+import { withChanges } from "../../../base/sorted-list.ts";
 import { createPool } from "../../../compile/pool.ts";
 import { presentTree } from "../../../compile/revision-files.ts";
-import { type NextZone, noZones, type RevisionZones } from "../../../compile/revision-zones.ts";
+import {
+  type NextSignedZone,
+  type NextZone,
+  noZones,
+  type RevisionZones,
+  type RevisionZonesJob,
+} from "../../../compile/revision-zones.ts";
 import { presentHealth } from "../../../control/lost-addresses.ts";
 import { releaseHold, takeHold } from "../../../dataplane/publisher.ts";
 import { settleHome, zoneOfFiles } from "../../../desired/exported-zones.ts";
 import { faultLine } from "../../../desired/unserved-text.ts";
 import { resentZones } from "../../../desired/wanted-transfers.ts";
+import { childZones } from "../../../host/review-signing.ts";
 import type { Host, NextRevision } from "../../../host/service.ts";
-import { zoneAbove, zoneAt, zoneChanges } from "../../../resource/changes.ts";
+import { apexOf, zoneAbove, zoneAt, zoneChanges } from "../../../resource/changes.ts";
+import { sameNames } from "../../../resource/steered-names.ts";
 import type { DesiredState } from "../../../resource/types.ts";
 import { ownersToKnow, reviewAddresses } from "../../../review/addresses.ts";
 import { servedNames } from "../../../review/served-names.ts";
+import { concernedZones, isSigned, withChildren } from "../../../review/signed-zones.ts";
 import { endedZones, reviewZones, staleSecondaries } from "../../../review/zones.ts";
 import type {
   ClusterDocument,
@@ -77,14 +87,19 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
   const effects = next && (await services.previewRevision(next));
   const steering: States | null = next && (effects?.steering ?? [loaded.state, next.state]);
   const changed = changedZones(host, changes, next);
-  const zones = await inThread(host, changes, nextZones(host, changed, next, steering));
+  // An exported zone that the files lack returns to the API, and keeps its names.
+  const withApi = next && host.storedZones.preview(next.state).state;
+  const after = withApi ? allZones(host, withApi, effects?.steering?.[1]) : host.loop.core.desired;
+  const zones = await inThread(host, {
+    changes,
+    zones: nextZones(host, changed, next, steering),
+    signed: signedZones(host, changed, after, next?.paths),
+  });
   if (zones.missing.length > 0) return { ...NOTHING, missing: zones.missing };
   const { preview } = host.composer;
   const served: States | null = steering && [preview(steering[0]), preview(steering[1])];
   const stale = served ? staleHarms(host, served, zones.edited) : [];
   const harms = [...(next ? await zoneHarms(host, next) : []), ...stale, ...zones.harms];
-  // An exported zone that the files lack returns to the API, and keeps its names.
-  const withApi = next && host.storedZones.preview(next.state).state;
   const losses = served && withApi ? lossesOf(host, served, withApi, zones) : [];
   const refused = loaded.node.requireForce ? [...harms, ...losses] : [];
   const overridden = [...lostRows(host, changed, withApi), ...(effects?.overridden ?? [])];
@@ -96,6 +111,13 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
     ...(zones.faults.length > 0 && { findings: firstOf(zones.faults.map(faultLine)) }),
     missing: [],
   };
+}
+
+/** With the zones that no file names, and with the steered names of the API. */
+function allZones(host: Host, files: DesiredState, steered?: DesiredState): DesiredState {
+  const { removed } = zoneChanges(host.configuration.state.loaded.state, files);
+  const put = [...files.zones, ...(steered?.zones ?? [])];
+  return { ...files, zones: withChanges(host.loop.core.desired.zones, { removed, put }, apexOf) };
 }
 
 function nextZones(
@@ -123,20 +145,42 @@ function nextZones(
   });
 }
 
+/** Those with another file, other settings or other children. */
+function signedZones(
+  host: Host,
+  changed: readonly ChangedZone[],
+  after: DesiredState,
+  paths: ReadonlyMap<string, string | null> = new Map(
+    changed.map(({ apex, path }) => [apex, path]),
+  ),
+): NextSignedZone[] {
+  const before = host.loop.core.desired;
+  const apexes = new Set([
+    ...changed.map(({ apex }) => apex),
+    ...concernedZones(before, after, zoneChanges(before, after)),
+  ]);
+  const zones = Array.from(apexes, (apex) => zoneAt(after, apex)).filter(isSigned);
+  return zones.map((zone) => {
+    const old = zoneAt(before, zone.apex);
+    return {
+      ...withChildren(after, zone, childZones),
+      path: paths.get(zone.apex) ?? "",
+      resteered: old && !sameNames(old.steered, zone.steered) ? old.file : null,
+    };
+  });
+}
+
 async function inThread(
   { entries, loop, memory, stateFolder }: Host,
-  changes: TreeChanges,
-  zones: readonly NextZone[],
+  job: Omit<RevisionZonesJob, "stateFolder" | "served">,
 ): Promise<RevisionZones> {
-  if (zones.length === 0) return noZones();
+  if (job.zones.length + job.signed.length === 0) return noZones();
   const [pool, hold] = [createPool(entries.compiler), takeHold(loop.publisher)];
   const served = { views: memory.table, root: currentRoot(memory.control) };
-  return pool
-    .run({ stateFolder, changes, served, zones }, { name: "revisionZones" })
-    .finally(() => {
-      releaseHold(loop.publisher, hold);
-      void pool.destroy();
-    });
+  return pool.run({ ...job, stateFolder, served }, { name: "revisionZones" }).finally(() => {
+    releaseHold(loop.publisher, hold);
+    void pool.destroy();
+  });
 }
 
 /** Before the first revision each server has files of its own, and all of them are replaced. */
