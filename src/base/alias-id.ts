@@ -32,6 +32,14 @@ export interface Alias {
   readonly by?: AliasRegions | undefined;
 }
 
+/** What a change of records means for ALIAS records. Names are absolute, in text form and lower case. */
+export interface AliasEffects {
+  /** Names that had addresses, and give none afterwards. */
+  readonly ended: Set<string>;
+  /** By owner: the new target of an ALIAS. Null if the record is gone, or its target is known to be missing. */
+  readonly targets: Map<string, string | null>;
+}
+
 /** Whether a policy, pool, endpoint, POP or map exists only for ALIAS records. */
 export function isHidden(id: string): boolean {
   return id.startsWith(HIDDEN_ID);

@@ -5,8 +5,9 @@ import { Type } from "../dns/iana.ts";
 import { nameFromText, nameToText } from "../dns/names.ts";
 import { digest } from "../keys/key-pair.ts";
 import { steeredTypes } from "../review/addresses.ts";
+import { noEffects } from "../review/aliases.ts";
 import { childrenOf } from "../review/children.ts";
-import { isDelegated, isPointer } from "../review/records.ts";
+import { isDelegated, isPointer, type RecordHarms } from "../review/records.ts";
 import { reviewVersion } from "../review/versions.ts";
 import { rrsetsAt } from "../store/zone-rule.ts";
 import type { TableViews } from "../table/reader.ts";
@@ -20,8 +21,7 @@ export interface ServedTable {
   readonly root: number;
 }
 
-export interface NextZoneReview {
-  readonly harms: readonly string[];
+export interface NextZoneReview extends RecordHarms {
   readonly faults: readonly Fault[];
   /** Of the records of `owners`. A zone with errors is not loaded, and has no harms and none of these. */
   readonly types: ReadonlyMap<string, readonly number[]>;
@@ -33,12 +33,12 @@ export function reviewNextZone(
   owners: readonly string[],
 ): NextZoneReview {
   const { zone, faults } = readChangedZone(job);
-  if (zone === null) return { harms: [], faults, types: new Map() };
+  if (zone === null) return { harms: [], aliases: noEffects(), faults, types: new Map() };
   const { value } = zone;
   const recordsAt = (name: Uint8Array) => typesAt(zone, name);
   const types = new Map(owners.map((one) => [one, recordsAt(nameFromText(one)!)]));
   const served = root === 0 ? null : sourceZone(views, root, value.apex);
-  if (served === null) return { harms: [], faults, types };
+  if (served === null) return { harms: [], aliases: noEffects(), faults, types };
   const shards = Array.from(served.shardRefs, (ref) => ({ views, ref }));
   const work = reviewVersion(
     { apex: served.apex, shards, policies: served.aliases },
@@ -57,6 +57,6 @@ export function reviewNextZone(
     childrenOf(views, () => root, value.apex, digest),
   );
   for (let step = work.next(); ; step = work.next()) {
-    if (step.done) return { harms: step.value, faults, types };
+    if (step.done) return { ...step.value, faults, types };
   }
 }

@@ -2,10 +2,12 @@
 /** What the zone files of a next revision would end, and which RRsets of the store would give way to them. */
 import { hash } from "node:crypto";
 import { relative } from "node:path";
+import type { AliasEffects } from "../base/alias-id.ts";
 import type { Fault } from "../base/faults.ts";
 import { rdataToText } from "../dns/rdata.ts";
 import { isSecondary } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
+import { addEffects, noEffects } from "../review/aliases.ts";
 import type { SignedZone } from "../review/signed-zones.ts";
 import { servedSource, signingFindings } from "../review/signing.ts";
 import type { FileDigest, TreeChanges } from "../revision/revision.ts";
@@ -46,6 +48,7 @@ export interface RevisionZonesJob {
 export interface RevisionZones {
   readonly overridden: string[];
   readonly harms: string[];
+  readonly aliases: AliasEffects;
   readonly faults: Fault[];
   readonly types: Map<string, readonly number[]>;
   /** The zones that get other records. */
@@ -58,6 +61,7 @@ export const noZones = (): RevisionZones => {
   return {
     overridden: [],
     harms: [],
+    aliases: noEffects(),
     faults: [],
     types: new Map(),
     edited: new Set(),
@@ -86,8 +90,13 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
       const file = await fetchZone(source, path);
       files.set(zone.apex, file);
       const store = storeOf(zone.apex);
-      const { harms, faults, types } = reviewNextZone(served, { ...zone, file, store }, owners);
+      const { harms, aliases, faults, types } = reviewNextZone(
+        served,
+        { ...zone, file, store },
+        owners,
+      );
       found.harms.push(...harms);
+      addEffects(found.aliases, aliases);
       found.edited.add(zone.apex);
       for (const [owner, own] of types) found.types.set(owner, own);
       for (const { place, ...rest } of found.faults.length < FAULTS_MAX ? faults : []) {

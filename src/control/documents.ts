@@ -12,6 +12,7 @@
  */
 
 import type * as z from "zod";
+import type { AliasEffects } from "../base/alias-id.ts";
 import type { Plain } from "../base/plain.ts";
 import type { ZoneDiff } from "../zone/diff.ts";
 import type { RRset } from "../zone/records.ts";
@@ -190,6 +191,8 @@ export interface ChangeResult {
   readonly diff?: ZoneDiff;
   /** It is probably a mistake. With "refused": the harms that need force. */
   readonly warnings?: readonly string[];
+  /** Given if names end that an ALIAS in any zone may point at. */
+  readonly aliases?: AliasEffects;
   /** Servers and followers that do not serve it. If it was done, all of them are absent. */
   readonly unserved?: readonly {
     readonly name: string;

@@ -12,6 +12,7 @@
  * answer.
  */
 
+import type { AliasEffects } from "../base/alias-id.ts";
 import type { Fault } from "../base/faults.ts";
 import type { ListChanges, SortedList } from "../base/sorted-list.ts";
 import type { ChangeResult } from "../control/documents.ts";
@@ -190,6 +191,8 @@ export type TransferReport =
       readonly from: string;
       readonly reason: string;
     }
+  /** A change has ended names. Only the control thread knows the ALIAS records of all zones. */
+  | { readonly kind: "names-ended"; readonly apex: string; readonly aliases: AliasEffects }
   /** This thread has written the file of the store. */
   | { readonly kind: "store-changed" }
   /** The result of a call; `error` is "" unless it has failed. */

@@ -8,12 +8,14 @@
  */
 import { statSync } from "node:fs";
 import { join } from "node:path";
+import type { AliasEffects } from "../base/alias-id.ts";
 import { type Fault, severityOf } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import { sameValue } from "../base/same-value.ts";
 import { type ListChanges, withChanges } from "../base/sorted-list.ts";
 import type { Loaded } from "../config/load.ts";
 import { isSameSteering } from "../control/core.ts";
+import type { ZoneStatus } from "../control/documents.ts";
 import { presentHealth } from "../control/lost-addresses.ts";
 import type { Memory } from "../dataplane/memory.ts";
 import { faultLine } from "../desired/unserved-text.ts";
@@ -29,6 +31,7 @@ import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
 import { placeNowhere } from "../resource/place.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
 import { ownersToKnow, reviewAddresses } from "../review/addresses.ts";
+import { addEffects, failingAliases, noEffects } from "../review/aliases.ts";
 import { childrenOf } from "../review/children.ts";
 import { servedNames } from "../review/served-names.ts";
 import { reviewBuilt, typesInTable } from "../review/versions.ts";
@@ -38,6 +41,7 @@ import { currentRoot } from "../table/publish.ts";
 import { sourceZone } from "../table/zone-records.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { LastGood } from "../threads/messages.ts";
+import { type AliasSources, reviewAliases } from "./review-aliases.ts";
 import { createSigningReview } from "./review-signing.ts";
 import { findingsOf, type Steering, steeringOf } from "./review-steering.ts";
 
@@ -60,6 +64,7 @@ const HARM = "the edited configuration does harm";
 
 interface Surroundings {
   readonly memory: Memory;
+  readonly services: AliasSources["services"] & { zonePart(apex: string): Partial<ZoneStatus> };
   readonly log: Log;
   readonly data: { readonly configFile: string };
   readonly stateFolder: string;
@@ -79,6 +84,8 @@ export function createEditReview(parts: Surroundings, loop: () => Loop): EditRev
   const resent = new Map<string, number | null>();
   /** Before the first edit that no reload has reported. */
   let steering: Steering | null = null;
+  /** By apex. A new target is looked up before its zone is served. */
+  const aliases = new Map<string, AliasEffects>();
   const signing = createSigningReview(loop);
   let lastFaults: readonly Fault[] = [];
   const hold = (line: string, apex?: string): void => {
@@ -129,6 +136,17 @@ export function createEditReview(parts: Surroundings, loop: () => Loop): EditRev
       .take()
       .then(({ before, after }) => logFaults(log, "signing", holdFindings(before, after)), fail);
     running = running.then(() => found);
+  };
+  const settleAliases = (): void => {
+    try {
+      for (const [apex, effects] of aliases) {
+        keep(reviewAliases(parts, effects), apex);
+        keep(failingAliases(effects.targets, parts.services.zonePart(apex).aliases), apex);
+      }
+    } catch (error) {
+      fail(error);
+    }
+    aliases.clear();
   };
   const compare = (before: DesiredState, state: DesiredState, changes: ListChanges<Zone>): void => {
     const served = servedNames(memory);
@@ -184,14 +202,18 @@ export function createEditReview(parts: Surroundings, loop: () => Loop): EditRev
         typesInTable(views, sourceZone(views, root(), next.apex), owner);
       const children = childrenOf(views, root, next.apex, digest);
       const work = finishInSlices(reviewBuilt(views, header, policies, next, inTable, children));
-      const harms = work.catch((error) => void fail(error));
+      const reviewed = work.catch((error) => void fail(error));
       const findings = isJoining ? null : faults;
       // In the order of the edits, since each may have mended what those before it have found.
       running = running.then(async () => {
         for (const [line, of] of unreported.lines)
           if (of === apex && unreported.lines.delete(line)) hold(`after an earlier edit: ${line}`);
         if (findings !== null) holdFindings(findings.before, findings.after, apex);
-        keep((await harms) ?? [], apex);
+        const { harms = [], aliases: effects = noEffects() } = (await reviewed) ?? {};
+        keep(harms, apex);
+        if (effects.ended.size + effects.targets.size === 0) return;
+        if (aliases.has(apex)) addEffects(aliases.get(apex)!, effects);
+        else aliases.set(apex, effects);
       });
     },
     tick() {
@@ -199,6 +221,7 @@ export function createEditReview(parts: Surroundings, loop: () => Loop): EditRev
         settle();
         settleSigning();
       }
+      if (aliases.size > 0 && loop().serving.awaited() !== "job") settleAliases();
       if ((unreported.lines.size > 0 || steering) && performance.now() > unreported.at + KEPT_MS)
         forget();
     },
@@ -206,6 +229,7 @@ export function createEditReview(parts: Surroundings, loop: () => Loop): EditRev
       settle();
       settleSigning();
       await running;
+      settleAliases();
       if (steering !== null) {
         const placeOf = (last as Partial<Loaded>).placeOf ?? placeNowhere(parts.data.configFile);
         holdFindings(findingsOf(steering, placeOf), findingsOf(steeringOf(loop().core), placeOf));

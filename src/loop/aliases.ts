@@ -30,6 +30,8 @@ import { type SignedTable, signedTable } from "./table-zones.ts";
 export interface Aliases {
   /** The ids of hidden policies by apex, of the zones that have any. */
   readonly zones: ReadonlyMap<string, readonly string[]>;
+  /** The apexes of the zones that have an ALIAS with this target. */
+  zonesWith(target: string): readonly string[];
   /** By id, as of the last `expand`. */
   resolved(): ReadonlyMap<string, Resolved>;
   /** Why there is no room for a new version of a zone with these policies; null if there is. */
@@ -60,6 +62,8 @@ interface State {
   readonly holdMs: number;
   readonly table: SignedTable;
   readonly zones: Map<string, readonly string[]>;
+  /** The reverse of `zones`: apexes by target. */
+  readonly byTarget: Map<string, Set<string>>;
   readonly entries: Map<string, Entry>;
   readonly room: Room;
   readonly touched: Set<string>;
@@ -95,6 +99,7 @@ export function createAliases(
     image,
     table: signedTable(image),
     zones: new Map(),
+    byTarget: new Map(),
     entries: new Map(),
     room: createRoom(),
     touched: new Set(),
@@ -112,6 +117,7 @@ export function createAliases(
   }
   return {
     zones: s.zones,
+    zonesWith: (target) => [...(s.byTarget.get(target) ?? [])],
     resolved: () => s.last?.resolved ?? NOTHING,
     admit(apex, policies) {
       const detail = policies.some(isHidden) ? s.room.take(apex, policies.filter(isHidden)) : null;
@@ -164,10 +170,17 @@ function setIds(s: State, apex: string, ids: readonly string[], mayWait: boolean
   }
   for (const id of s.zones.get(apex) ?? []) {
     const entry = s.entries.get(id)!;
+    const { target } = entry.alias;
+    s.byTarget.get(target)?.delete(apex);
+    if (s.byTarget.get(target)?.size === 0) s.byTarget.delete(target);
     entry.users -= 1;
     if (entry.users > 0) continue;
     s.entries.delete(id);
     s.isChanged = true;
+  }
+  for (const id of ids) {
+    const { target } = s.entries.get(id)!.alias;
+    s.byTarget.set(target, (s.byTarget.get(target) ?? new Set<string>()).add(apex));
   }
   if (ids.length > 0) s.zones.set(apex, ids);
   else s.zones.delete(apex);

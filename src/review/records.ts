@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The harms of a change of records: names, address families and chains of trust that end. */
+import type { AliasEffects } from "../base/alias-id.ts";
 import { Type } from "../dns/iana.ts";
 import { isSubdomain, lowerName, nameToText, parentName } from "../dns/names.ts";
 import type { ZoneDiff } from "../zone/diff.ts";
 import { rrsetKey } from "../zone/records.ts";
+import { noEffects } from "./aliases.ts";
 import type { Children } from "./children.ts";
 
 /** Names in one line. */
@@ -19,24 +21,39 @@ export type TypesAt = (owner: Uint8Array) => readonly number[];
 export const HIDDEN = "hidden by a new delegation";
 export const DANGLING = "all clients get no address, because the new target does not exist";
 
+export interface RecordHarms {
+  /** The same in whatever order the names came. */
+  readonly harms: readonly string[];
+  readonly aliases: AliasEffects;
+}
+
 export interface RecordReview {
   /** `gone`: types that the name has no more. `left`: those of its records and policies afterwards. */
   add(owner: Uint8Array, gone: readonly number[], left: readonly number[]): void;
   note(owner: Uint8Array, harm: string): void;
   /** The DS records of a name. */
   compareDs(owner: Uint8Array, before: readonly Uint8Array[], after: readonly Uint8Array[]): void;
-  /** The same in whatever order the names came. */
-  lines(): string[];
+  /** The name had an address, and is now a CNAME or ALIAS with another target. */
+  point(owner: Uint8Array, type: number, target: Uint8Array): void;
+  result(): RecordHarms;
 }
 
 /** Names such as `_acme-challenge` come and go all the time, so their end is no harm. */
-export function createRecordReview(children: Children): RecordReview {
+export function createRecordReview({
+  apex,
+  typesAfter,
+  children,
+}: Omit<ChangedZone, "below">): RecordReview {
+  const aliases = noEffects();
   const found = new Map<string, { first: string[]; count: number }>();
   const note = (owner: Uint8Array, harm: string): void => {
     const { first = [], count = 0 } = found.get(harm) ?? {};
     const names = [...first, nameToText(owner)].sort().slice(0, NAMED_MAX);
     found.set(harm, { first: names, count: count + 1 });
   };
+  // A wildcard may answer for a name without records.
+  const isEnded = (owner: Uint8Array, left: readonly number[]): boolean =>
+    left.length === 0 ? isMissing(owner, apex, typesAfter) : !left.some(givesAddress);
   return {
     note(owner, harm) {
       if (!children.has(owner)) note(owner, harm);
@@ -47,15 +64,26 @@ export function createRecordReview(children: Children): RecordReview {
     },
     add(owner, types, left) {
       const gone = children.has(owner) ? types.filter((type) => !isAnswer(type)) : types;
+      if (gone.includes(Type.ALIAS)) aliases.targets.set(nameToText(owner), null);
+      if (gone.some(givesAddress) && isEnded(owner, left)) aliases.ended.add(nameToText(owner));
       if (owner[1] === UNDERSCORE && !gone.includes(Type.DS)) return;
       for (const harm of new Set(gone.flatMap((type) => harmOf(type, left) ?? [])))
         note(owner, harm);
     },
-    lines: () =>
-      Array.from(found, ([harm, { first, count }]) => {
+    point(owner, type, target) {
+      if (children.has(owner)) return;
+      const isDangling = isMissing(target, apex, typesAfter);
+      if (isDangling) note(owner, DANGLING);
+      if (type === Type.ALIAS)
+        aliases.targets.set(nameToText(owner), isDangling ? null : nameToText(lowerName(target)));
+    },
+    result() {
+      const harms = Array.from(found, ([harm, { first, count }]) => {
         const more = count > NAMED_MAX ? ` and ${count - NAMED_MAX} more` : "";
         return `${first.join(", ")}${more}: ${harm}`;
-      }).sort(),
+      });
+      return { harms: harms.sort(), aliases };
+    },
   };
 }
 
@@ -67,12 +95,12 @@ export interface ChangedZone {
   below(cut: Uint8Array): Iterable<Uint8Array> | null;
 }
 
-export function reviewRecords({ removed, added }: ZoneDiff, zone: ChangedZone): string[] {
+export function reviewRecords({ removed, added }: ZoneDiff, zone: ChangedZone): RecordHarms {
   const { apex, typesAfter } = zone;
   const old = new Map(removed.map((set) => [rrsetKey(set), set.rdatas]));
   const replaced = new Set(added.map(rrsetKey));
   const gone = removed.filter((set) => !replaced.has(rrsetKey(set)));
-  const review = createRecordReview(zone.children);
+  const review = createRecordReview(zone);
   for (const sets of Map.groupBy(gone, ({ owner }) => nameToText(owner)).values()) {
     const { owner } = sets[0]!;
     review.add(
@@ -83,17 +111,18 @@ export function reviewRecords({ removed, added }: ZoneDiff, zone: ChangedZone): 
   }
   for (const { owner, type, rdatas } of added) {
     const had = (one: number): boolean => old.has(rrsetKey({ owner, type: one }));
-    if (isPointer(type) && WITH_ADDRESS.some(had) && isMissing(rdatas[0]!, apex, typesAfter))
-      review.note(owner, DANGLING);
+    if (isPointer(type) && WITH_ADDRESS.some(had)) review.point(owner, type, rdatas[0]!);
     if (type === Type.DS) review.compareDs(owner, old.get(rrsetKey({ owner, type })) ?? [], rdatas);
     const below = type === Type.NS && !had(type) && owner.length > apex.length && zone.below(owner);
     for (const name of below ? [owner, ...below] : [])
       if (typesAfter(name).some(isAnswer)) review.note(name, HIDDEN);
   }
-  return review.lines();
+  return review.result();
 }
 
-export const WITH_ADDRESS: readonly number[] = [Type.A, Type.AAAA, Type.CNAME, Type.ALIAS];
+const WITH_ADDRESS: readonly number[] = [Type.A, Type.AAAA, Type.CNAME, Type.ALIAS];
+
+export const givesAddress = (type: number): boolean => WITH_ADDRESS.includes(type);
 
 /** No part of a delegation. */
 export const isAnswer = (type: number): boolean =>
@@ -107,7 +136,7 @@ export function isDelegated(owner: Uint8Array, apex: Uint8Array, typesAt: TypesA
 }
 
 /** Whether the zone is sure to have no answer for a name. */
-export function isMissing(target: Uint8Array, apex: Uint8Array, typesAt: TypesAt): boolean {
+function isMissing(target: Uint8Array, apex: Uint8Array, typesAt: TypesAt): boolean {
   let name = lowerName(target);
   if (!isSubdomain(name, apex) || typesAt(name).length > 0 || isDelegated(name, apex, typesAt))
     return false;

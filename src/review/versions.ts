@@ -16,14 +16,7 @@ import { findNode, readNames, readRRset } from "../table/shard-nodes.ts";
 import type { ZoneHeader } from "../table/table-image.ts";
 import { ownerShard, type ZonePlace } from "../table/zone-records.ts";
 import type { Children } from "./children.ts";
-import {
-  createRecordReview,
-  DANGLING,
-  HIDDEN,
-  isAnswer,
-  isMissing,
-  WITH_ADDRESS,
-} from "./records.ts";
+import { createRecordReview, givesAddress, HIDDEN, isAnswer, type RecordHarms } from "./records.ts";
 
 export interface NameTypes {
   /** Of its records, with ALIAS. */
@@ -54,10 +47,10 @@ export function* reviewVersion(
   before: ZonePart,
   after: (owner: Uint8Array) => NameTypes,
   children: Children,
-): Generator<void, string[]> {
+): Generator<void, RecordHarms> {
   const { apex } = before;
-  const review = createRecordReview(children);
   const typesAfter = (owner: Uint8Array) => allOf(after(owner));
+  const review = createRecordReview({ apex, typesAfter, children });
   for (const shard of before.shards) {
     for (const labels of readNames(shard.views, shard.ref)) {
       const owner = new Uint8Array(labels.length + apex.length);
@@ -76,12 +69,12 @@ export function* reviewVersion(
       )
         review.note(owner, HIDDEN);
       if (is.target === null || (was.target !== null && equalName(was.target, is.target))) continue;
-      const hadAddress = allOf(was).some((type) => WITH_ADDRESS.includes(type));
-      if (hadAddress && isMissing(is.target, apex, typesAfter)) review.note(owner, DANGLING);
+      const type = is.records.includes(Type.ALIAS) ? Type.ALIAS : Type.CNAME;
+      if (allOf(was).some(givesAddress)) review.point(owner, type, is.target);
     }
     yield;
   }
-  return review.lines();
+  return review.result();
 }
 
 const allOf = ({ records, steered }: NameTypes): readonly number[] => [...records, ...steered];
@@ -97,7 +90,7 @@ export function reviewBuilt(
   built: BuiltZone,
   inTable: (owner: Uint8Array) => NameTypes,
   children: Children,
-): Generator<void, string[]> {
+): Generator<void, RecordHarms> {
   const [old, next] = [header.shardDigests, built.shards.digests];
   const isSame = (at: number): boolean =>
     old.length === next.length && compareOctets(old, at, DIGEST_SIZE, next, at, DIGEST_SIZE) === 0;

@@ -4,8 +4,11 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import fc from "fast-check";
+import { Rcode } from "../../src/dns/iana.ts";
+import { startAliasResolver } from "../support/alias-resolver.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
+import { requesterOf, tokensOf } from "../support/limited.ts";
 import { freePort } from "../support/ports.ts";
 import { runVerb, runVerbAt } from "../support/verbs.ts";
 
@@ -274,4 +277,83 @@ test("a harm of the watcher's load is marked after another edit of that zone", a
     await until("it is served", async () => (await ask(server.v4, nameOf("www"))).length === i);
   }
   assert.match((await runVerb(site, "reload")).out, /after an earlier edit: www.example.org/);
+});
+
+test("ALIAS records that a change leaves without addresses", async (t) => {
+  const resolver = await startAliasResolver(t, {
+    "one.cdn.": ["198.51.100.1"],
+    "two.cdn.": ["198.51.100.2"],
+    "gone.cdn.": Rcode.NXDOMAIN,
+  });
+  const site = createSite(t, {
+    ...sections(),
+    node: {
+      watch: false,
+      resolvers: [resolver.address],
+      apiAccess: { tokens: tokensOf({ org: [{ zones: ["example.org"] }] }) },
+    },
+  });
+  const whole = ["lb A 192.0.2.1", "own ALIAS lb", "out ALIAS one.cdn."];
+  site.write("zone", zoneText(1, ...whole));
+  site.write("api", zoneText(1, "app ALIAS lb.example.org."));
+  const server = await startTestDaemon(site);
+  let serial = 1;
+  const reload = async (...lines: string[]): Promise<string[]> => {
+    serial += 1;
+    site.write("zone", zoneText(serial, ...lines));
+    return (await server.api("/api/v1/reload", "POST")).body.warnings;
+  };
+  const edit = async (...lines: string[]): Promise<string[]> => {
+    await reload(...whole);
+    return reload(...lines);
+  };
+  const stranded = (warnings: string[]) =>
+    warnings
+      .filter((one) => one.includes("ALIAS target lb.example.org."))
+      .map((one) => one.split(":")[0]);
+
+  await t.test(
+    "a reload names them in all zones, unless they go too or a wildcard answers",
+    async () => {
+      for (const [lines, named] of [
+        [["own ALIAS lb"], ["app.api.example., own.example.org."]],
+        [["own ALIAS lb", "lb TXT x"], ["app.api.example., own.example.org."]],
+        [["own ALIAS one.cdn."], ["app.api.example."]],
+        [[], ["app.api.example."]],
+        [["own ALIAS lb", "* A 192.0.2.2"], []],
+        [["own ALIAS lb", "lb CNAME one.cdn."], []],
+      ])
+        assert.deepEqual(stranded(await edit(...lines)), named, lines.join());
+    },
+  );
+
+  await t.test("a reload names a new target that does not exist, once", async () => {
+    const [lb, own] = whole;
+    assert.deepEqual(await edit(lb, own, "out ALIAS two.cdn."), []);
+    assert.match(
+      (await edit(lb, own, "out ALIAS gone.cdn.")).join(),
+      /^out.example.org.: all clients get no address: gone.cdn. .*does not exist/,
+    );
+    assert.deepEqual(await reload(lb, own, "out ALIAS gone.cdn."), []);
+    assert.equal((await edit(lb, own, "out ALIAS none")).length, 1);
+  });
+
+  await t.test("a token with rights learns no names of other zones", async () => {
+    await reload(...whole);
+    const path = "/api/v1/zones/example.org/records/lb.example.org/A?dryRun=true";
+    const { body } = await requesterOf(server, "org")("DELETE", path);
+    assert.deepEqual(stranded(body.warnings), ["own.example.org."]);
+  });
+
+  await t.test("a dry run leaves out those that it removes", async () => {
+    await reload(...whole);
+    const changes = [
+      { name: "lb.example.org.", type: "A", ttl: 60, data: [] },
+      { name: "own.example.org.", type: "ALIAS", ttl: 60, data: [] },
+    ];
+    const { body } = await server.api("/api/v1/zones/example.org/records?dryRun=true", "POST", {
+      changes,
+    });
+    assert.deepEqual(stranded(body.warnings), ["app.api.example."]);
+  });
 });

@@ -23,6 +23,7 @@ const LINES = [
   `sub DS 1 13 2 ${"ab".repeat(32)}`,
   "ftp CNAME www",
   "kid NS ns.invalid.",
+  "lb A 192.0.2.2",
 ];
 const ACCESS = {
   allowTransfer: ["192.0.2.0/24"],
@@ -39,6 +40,7 @@ const sections = () => ({
     "a.example": { file: "a.zone", steer: { cdn: "web" }, ...ACCESS },
     "kid.a.example": { file: "b.zone" },
     "b.example": { file: "b.zone", allowTransfer: ["192.0.2.0/24"] },
+    "c.example": { file: "c.zone" },
   },
 });
 
@@ -74,6 +76,12 @@ const HARMS = [
     finding: "kid.a.example.: validators reject the zone, because no DS fits its keys",
     more: `kid DS 1 13 2 ${"ab".repeat(32)}`,
     command: `record set a.example kid DS 1\t13\t2\t${"ab".repeat(32)}`,
+  },
+  {
+    finding:
+      "app.c.example.: all clients get no address, because the ALIAS target lb.a.example. has none left",
+    line: 7,
+    command: "record remove a.example lb A",
   },
   {
     finding: "cdn.a.example.: all clients get no IPv6 address",
@@ -114,6 +122,7 @@ function filesOf(
   return {
     "a.zone": zoneText(serial, ...LINES.filter((_, i) => i !== line), more),
     "b.zone": zoneText(1),
+    "c.zone": zoneText(1, "app ALIAS lb.a.example."),
     "azimuth.yaml": stringify({ node, ...all }),
   };
 }
@@ -231,7 +240,7 @@ test("a cluster: apply, rollout, REST, rollback, joining, and the way back from 
   site.replace("azimuth.yaml", "zones: {}\n");
   names(
     await on("apply azimuth.yaml --yes"),
-    "a.example., b.example., kid.a.example.: these zones are no longer served",
+    "a.example., b.example., c.example., kid.a.example.: these zones are no longer served",
     "apply",
   );
   assert.deepEqual(await www(), []);
@@ -277,7 +286,7 @@ test("a cluster: apply, rollout, REST, rollback, joining, and the way back from 
     names(await on("audit --json"), harm.finding, "audit");
   }
 
-  const [records, ...others] = [HARMS[0], HARMS[6], HARMS[8]];
+  const [records, ...others] = [HARMS[0], HARMS[7], HARMS[9]];
   write(filesOf({ line: records.line, edit: (all) => others.map(({ edit }) => edit(all)) }));
   await on("apply azimuth.yaml --yes");
   cluster.start("ns2");

@@ -18,10 +18,11 @@ import { SAVED_TABLE_NAME } from "../../dataplane/saved/saved-name.ts";
 import { withLookups } from "../../desired/stored-lookups.ts";
 import { withStored } from "../../desired/stored-steering.ts";
 import { readLastGood } from "../../reload/last-good.ts";
-import { zoneAbove, zoneAt, zoneChanges } from "../../resource/changes.ts";
+import { apexOf, zoneAbove, zoneAt, zoneChanges } from "../../resource/changes.ts";
 import { isPrimary } from "../../resource/roles.ts";
 import type { DesiredState, Zone } from "../../resource/types.ts";
 import { ownersToKnow, reviewAddresses } from "../../review/addresses.ts";
+import { addEffects, noEffects, strandedAliases } from "../../review/aliases.ts";
 import { namesAtRoot } from "../../review/served-names.ts";
 import { reviewZones } from "../../review/zones.ts";
 import { STORE_FILE } from "../../store/database.ts";
@@ -93,14 +94,17 @@ function compare(
   const harms = reviewZones(before, zoneChanges(before, after), served);
   const owners = Map.groupBy(ownersToKnow(before, after), (one) => zoneAbove(after, one)?.apex);
   const types = new Map<string, readonly number[]>();
+  const aliases = noEffects();
   for (const zone of changedZones(before, after, sources)) {
     const copy = sources.copyOf(zone.file);
     const file = statSync(copy, { throwIfNoEntry: false })?.isFile() ? copy : zone.file;
     const job = { ...zone, file, store: { stateFolder: sources.folders[1] } };
     const found = reviewNextZone(table, job, owners.get(zone.apex) ?? []);
     harms.push(...found.harms);
+    addEffects(aliases, found.aliases);
     for (const [owner, own] of found.types) types.set(owner, own);
   }
+  harms.push(...strandedAliases(table, Array.from(after.zones, apexOf), aliases));
   const recordTypes = (owner: string) =>
     types.get(owner) ?? (zoneAbove(after, owner) ? served.recordTypes(owner) : []);
   const old = { state: before, recordTypes: served.recordTypes };

@@ -110,12 +110,14 @@ export function evaluateChange(
   // Without a node there is nothing below, and the zone need not be searched.
   const below = (cut: Uint8Array) =>
     setting.children.isZone(cut) || !stored.hasNode(cut) ? null : view.below(cut);
-  const harms =
+  const review =
     request.author && !isPlain(changed)
       ? reviewRecords(changed, { apex: view.apex, typesAfter, below, children: setting.children })
-      : [];
+      : null;
+  const harms = review?.harms ?? [];
+  const ending = review !== null && review.aliases.ended.size > 0 && { aliases: review.aliases };
   if (harms.length > 0 && request.refusesHarm && !request.dryRun)
-    return { ...refuse(Rcode.REFUSED, NEEDS_FORCE), warnings: harms };
+    return { ...refuse(Rcode.REFUSED, NEEDS_FORCE), warnings: harms, ...ending };
   // An UPDATE has no room for them in its reply.
   const isChecked = request.isStrict && request.author && hidden === null && !isPlain(changed);
   const near = (owners: readonly Uint8Array[]) => steeredNear(steering, owners, after);
@@ -128,6 +130,7 @@ export function evaluateChange(
     reason: "",
     diff: changed,
     ...warned,
+    ...ending,
   } as const;
   if (soa === undefined) return { ...done, serial, isChange: false };
   const wrong = findError(setting, { stored, after, diff, steering });

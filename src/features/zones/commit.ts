@@ -119,6 +119,7 @@ async function commitAll(context: TransferContext, apex: string, all: Waiting[])
         { zone: apex, serial: result.serial, ...request.by, warnings: result.warnings },
         "zone updated",
       );
+      if (result.aliases) context.report({ kind: "names-ended", apex, aliases: result.aliases });
     }
     const isPin = request.pin === true && !result.isChange;
     if (made === null || result.outcome !== "done" || request.dryRun || isPin) resolve(result);

@@ -21,7 +21,7 @@ import {
   problemReply,
   type Reply,
 } from "../../http/problem.ts";
-import { refuseWrite } from "../../http/rights.ts";
+import { createReadTest, refuseWrite } from "../../http/rights.ts";
 import {
   ERRORS_MAX,
   errorsReply,
@@ -297,17 +297,21 @@ function change(
       one.ifTag === undefined ? [] : { ...keyOf(one), tag: one.ifTag },
     );
     const dryRun = query.dryRun === "true";
-    const done = await zones.changeRecords(apex, {
-      ...(singly === undefined ? { sets: read.sets } : recordsOf(read.sets, singly)),
-      serial: serial ?? null,
-      expected,
-      anySerial: expected.some(({ type }) => type === Type.SOA),
-      onlyNew: request.ifNoneMatch !== undefined,
-      by: request.caller,
-      dryRun,
-      allowsHidden: isLenient,
-      refusesHarm: zones.refusesHarm(query.force === "true", request.prefer),
-    });
+    const done = await zones.changeRecords(
+      apex,
+      {
+        ...(singly === undefined ? { sets: read.sets } : recordsOf(read.sets, singly)),
+        serial: serial ?? null,
+        expected,
+        anySerial: expected.some(({ type }) => type === Type.SOA),
+        onlyNew: request.ifNoneMatch !== undefined,
+        by: request.caller,
+        dryRun,
+        allowsHidden: isLenient,
+        refusesHarm: zones.refusesHarm(query.force === "true", request.prefer),
+      },
+      createReadTest(request),
+    );
     if (done === null) return problemReply(404, `There is no zone ${request.params["zone"]}.`);
     const hasTags = expected.length > 0 && (done.outcome === "done" || done.isSaved);
     const tags = hasTags ? await tagsOf(changes, read.sets) : undefined;

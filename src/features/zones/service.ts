@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Zones in the control thread: their list, their settings, their records, actions on one zone, and catalogs. */
 
+import type { AliasEffects } from "../../base/alias-id.ts";
 import { rowsAfter } from "../../base/sorted-list.ts";
 import type {
   ChangeResult,
@@ -13,6 +14,7 @@ import type {
 import type { SecondaryStatus, ZoneChange } from "../../dataplane/transfer-link.ts";
 import { Type } from "../../dns/iana.ts";
 import { lowerName, nameToText } from "../../dns/names.ts";
+import { reviewAliases } from "../../host/review-aliases.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
 import { apexOf } from "../../resource/changes.ts";
@@ -20,6 +22,7 @@ import { isSecondary } from "../../resource/roles.ts";
 import { namesIn } from "../../resource/steered-names.ts";
 import type { SteeredName } from "../../resource/types.ts";
 import { TEMPLATE_TTL_SECS } from "../../resource/zone-settings.ts";
+import { failingAliases } from "../../review/aliases.ts";
 import { DANGLING } from "../../review/records.ts";
 import type { Lag } from "../../store/progress.ts";
 import { zoneScope } from "../../store/zone-rows.ts";
@@ -83,8 +86,12 @@ export interface ZoneService extends Service {
   /** Work for `finishInSlices`; its result is null if the zone has no data. */
   searchRecords(search: Search): Promise<Generator<void, Found | null>>;
   recordState(zone: string): RecordState | null;
-  /** Resolves when the change is served, or refused; null if there is no such zone. */
-  changeRecords(zone: string, change: RecordsChange): Promise<ChangeResult | null>;
+  /** Resolves when the change is served, or refused; null if there is no such zone. Warnings name only zones that pass `isShown`. */
+  changeRecords(
+    zone: string,
+    change: RecordsChange,
+    isShown?: (zone: string) => boolean,
+  ): Promise<ChangeResult | null>;
   /** What a signed zone serves for this serial of its records; undefined for other zones. */
   servedSerial(zone: string, serial: number): number | undefined;
   /** The zone in force as a master file, in pieces that are made as they are read; null without data. */
@@ -129,6 +136,7 @@ export const service = defineService("zones", (host): ZoneService => {
     onTransfer(report) {
       if (report.kind === "flushed") actions.flushed(report.apex, report.reason);
       if (report.kind === "exchange") exchanges.reported(report.apex, report.exchange);
+      if (report.kind === "names-ended") logStranded(host, report.apex, report.aliases);
       if (report.kind !== "secondaries") return;
       for (const apex of report.removed) secondaries.delete(apex);
       for (const one of report.list) secondaries.set(one.apex, one);
@@ -166,20 +174,18 @@ export const service = defineService("zones", (host): ZoneService => {
       !force && (configuration.state.loaded.node.requireForce === true || REFUSE.test(prefer)),
     zoneAction: actions.order,
     ...recordReaders(host),
-    async changeRecords(zone, change) {
+    async changeRecords(zone, change, isShown) {
       if (!loop.core.zones.has(zone)) return null;
       const done = await transfer.change(zone, {
         records: [],
         author: { by: change.by },
         ...change,
       });
-      const failing =
-        done.outcome === "done" && !done.warnings?.some((one) => one.endsWith(DANGLING))
-          ? failingAliases(host, zone, change)
-          : [];
-      return failing.length === 0
-        ? done
-        : { ...done, warnings: [...(done.warnings ?? []), ...failing] };
+      const more = [
+        ...(done.aliases ? reviewAliases(host, done.aliases, isShown) : []),
+        ...failingTargets(host, zone, change, done),
+      ];
+      return more.length === 0 ? done : { ...done, warnings: [...(done.warnings ?? []), ...more] };
     },
     servedSerial(zone, serial) {
       const offset = loop.signing.factsOf(zone)?.serialOffset;
@@ -189,22 +195,22 @@ export const service = defineService("zones", (host): ZoneService => {
   };
 });
 
-/** A zone is served with a new ALIAS only after the first lookup of its target. */
-function failingAliases({ services }: Host, zone: string, { sets }: RecordsChange): string[] {
-  const aliases = sets.filter(({ type, rdatas }) => type === Type.ALIAS && rdatas.length > 0);
-  const known = aliases.length === 0 ? [] : (services.zonePart(zone).aliases ?? []);
-  const byTarget = Map.groupBy(known, ({ target }) => target);
-  return aliases.flatMap(({ owner, rdatas }) => {
-    const families = byTarget.get(nameToText(lowerName(rdatas[0]!))) ?? [];
-    const isAnswered = families.some(
-      ({ policy, regions }) =>
-        policy !== null || regions.some(({ addresses }) => addresses.length > 0),
-    );
-    const [why] = families.flatMap(({ notes }) => notes);
-    return isAnswered || why === undefined
-      ? []
-      : `${nameToText(owner)}: all clients get no address: ${why}`;
-  });
+function failingTargets(
+  { services }: Host,
+  zone: string,
+  { sets }: RecordsChange,
+  { outcome, warnings }: ChangeResult,
+): string[] {
+  if (outcome !== "done" || warnings?.some((one) => one.endsWith(DANGLING))) return [];
+  const targets = sets
+    .filter(({ type, rdatas }) => type === Type.ALIAS && rdatas.length > 0)
+    .map(({ owner, rdatas }) => [nameToText(owner), nameToText(lowerName(rdatas[0]!))] as const);
+  return targets.length === 0 ? [] : failingAliases(targets, services.zonePart(zone).aliases);
+}
+
+function logStranded(host: Host, zone: string, effects: AliasEffects): void {
+  for (const harm of reviewAliases(host, effects))
+    host.log.warn({ zone, harm }, "a change has ended the target of an ALIAS");
 }
 
 function recordReaders({ memory, loop, configuration, data }: Host) {

@@ -20,6 +20,7 @@ import { releaseHold, takeHold } from "../../../dataplane/publisher.ts";
 import { settleHome, zoneOfFiles } from "../../../desired/exported-zones.ts";
 import { faultLine } from "../../../desired/unserved-text.ts";
 import { resentZones } from "../../../desired/wanted-transfers.ts";
+import { reviewAliases } from "../../../host/review-aliases.ts";
 import { childZones } from "../../../host/review-signing.ts";
 import type { Host, NextRevision } from "../../../host/service.ts";
 import { apexOf, zoneAbove, zoneAt, zoneChanges } from "../../../resource/changes.ts";
@@ -102,11 +103,13 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
   const harms = [...(next ? await zoneHarms(host, next) : []), ...stale, ...zones.harms];
   const losses = served && withApi ? lossesOf(host, served, withApi, zones) : [];
   const refused = loaded.node.requireForce ? [...harms, ...losses] : [];
+  const stranded = reviewAliases(host, zones.aliases, (apex) => zoneAt(after, apex) !== undefined);
+  const warned = [...(refused.length === 0 ? harms : []), ...stranded];
   const overridden = [...lostRows(host, changed, withApi), ...(effects?.overridden ?? [])];
   return {
     overridden: firstOf([...overridden, ...zones.overridden]),
     broken: firstOf([...refused, ...(effects?.broken ?? [])]),
-    ...(harms.length > 0 && refused.length === 0 && { harms: firstOf(harms) }),
+    ...(warned.length > 0 && { harms: firstOf(warned) }),
     losses: firstOf(losses),
     ...(zones.faults.length > 0 && { findings: firstOf(zones.faults.map(faultLine)) }),
     missing: [],

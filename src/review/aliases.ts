@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * ALIAS records that a change leaves without addresses. They may be in any zone, so the review of one zone only
+ * collects its `AliasEffects`. The lines are warnings and refuse nothing: the end of the target is the harm.
+ */
+import { type AliasEffects, aliasOf } from "../base/alias-id.ts";
+import { listText } from "../base/list-text.ts";
+import type { ZoneStatus } from "../control/documents.ts";
+import { nameFromText } from "../dns/names.ts";
+import { aliasOwners } from "../table/alias-nodes.ts";
+import type { TableViews } from "../table/reader.ts";
+import { sourceZone } from "../table/zone-records.ts";
+
+/** Owners in one line. */
+const NAMED_MAX = 5;
+
+export const noEffects = (): AliasEffects => ({ ended: new Set(), targets: new Map() });
+
+export function addEffects(all: AliasEffects, { ended, targets }: AliasEffects): void {
+  for (const name of ended) all.ended.add(name);
+  for (const [owner, target] of targets) all.targets.set(owner, target);
+}
+
+/** Those whose target ends. Only the zones `apexes` are read, from the table before or after the change. */
+export function strandedAliases(
+  { views, root }: { readonly views: TableViews; readonly root: number },
+  apexes: Iterable<string>,
+  { ended, targets }: AliasEffects,
+): string[] {
+  const owners = new Map<string, Set<string>>();
+  for (const apex of ended.size === 0 ? [] : apexes) {
+    const zone = sourceZone(views, root, nameFromText(apex)!);
+    if (!zone?.aliases?.some((id) => ended.has(aliasOf(id)?.target ?? ""))) continue;
+    for (const { owner, policy } of aliasOwners(views, zone, zone.aliases)) {
+      const { target } = aliasOf(policy)!;
+      if (ended.has(target) && !targets.has(owner))
+        owners.set(target, (owners.get(target) ?? new Set<string>()).add(owner));
+    }
+  }
+  return Array.from(owners, ([target, names]) => {
+    const why = `the ALIAS target ${target} has none left`;
+    return `${listText([...names].sort(), NAMED_MAX)}: all clients get no address, because ${why}`;
+  }).sort();
+}
+
+/** Those whose new target gives nothing. `known`: of their zone, which is served only after the first lookups. */
+export function failingAliases(
+  targets: Iterable<readonly [owner: string, target: string | null]>,
+  known: ZoneStatus["aliases"] = [],
+): string[] {
+  const byTarget = Map.groupBy(known, ({ target }) => target);
+  return [...targets].flatMap(([owner, target]) => {
+    const families = byTarget.get(target ?? "") ?? [];
+    const isAnswered = families.some(
+      ({ policy, regions }) =>
+        policy !== null || regions.some(({ addresses }) => addresses.length > 0),
+    );
+    const [why] = families.flatMap(({ notes }) => notes);
+    return isAnswered || why === undefined ? [] : `${owner}: all clients get no address: ${why}`;
+  });
+}
