@@ -54,6 +54,8 @@ export interface ZoneJob extends AliasJob {
   readonly file: string;
   /** Where the text of `file` lies for now: what was received, before it is put in its place. */
   readonly text?: string;
+  /** By absolute path: files that are read in the place of `file`, or of files that it includes. */
+  readonly copies?: ReadonlyMap<string, string>;
   /** The text itself, if it is in no file. */
   readonly octets?: Uint8Array;
   /** The records of the text, from the transfer that wrote it. */
@@ -349,7 +351,7 @@ function openReading(
   // What is left of FILE_SIZE_MAX, which bounds a zone with all that it includes.
   let sizeLeft = FILE_SIZE_MAX;
   const read = (file: string, onOpen?: (found: BigIntStats) => void): Uint8Array | Fault => {
-    const octets = readRegular(file, sizeLeft, refuseForm, onOpen);
+    const octets = readRegular(copyOf(job, file), sizeLeft, refuseForm, onOpen);
     if (typeof octets === "string") return unreadable(file, octets);
     sizeLeft -= octets.length;
     if (digested) digests.push(sha256(octets));
@@ -388,6 +390,8 @@ function openReading(
   return { ...opened, text, isSlow };
 }
 
+const copyOf = ({ copies }: ZoneJob, file: string): string => copies?.get(resolve(file)) ?? file;
+
 /** So that the watcher need not open the file. */
 function noteEnd(files: FileStamp[], file: string, octets: Uint8Array): void {
   const at = files.findLastIndex((one) => one.file === file);
@@ -406,7 +410,7 @@ function estimateDirectives(
   const sizes = new Map<string, number>();
   const { records, octets } = lookAhead(text, (path) => {
     const file = resolve(dirname(job.file), path);
-    const size = sizes.get(file) ?? sizeOf(file);
+    const size = sizes.get(file) ?? sizeOf(copyOf(job, file));
     sizes.set(file, size);
     return size;
   });

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The review of one server against its real answers, and the questions of a terminal. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { test } from "node:test";
 import fc from "fast-check";
 import { Rcode } from "../../src/dns/iana.ts";
@@ -356,4 +356,30 @@ test("ALIAS records that a change leaves without addresses", async (t) => {
     });
     assert.deepEqual(stranded(body.warnings), ["app.api.example."]);
   });
+});
+
+test("a restore is reviewed with the included files of the backup", async (t) => {
+  const site = createSite(t, sections());
+  site.write("zone", zoneText(1, `$INCLUDE ${site.path("hosts")}`));
+  site.write("api", zoneText(1));
+  site.write("hosts", "old A 192.0.2.1\n");
+  const server = await startTestDaemon(site);
+  assert.equal((await runVerb(site, "backup", site.path("b.tar"))).code, 0);
+  site.write("hosts", "old A 192.0.2.1\nnew A 192.0.2.2\n");
+  await runVerb(site, "reload");
+  await server.stop();
+  const harms = async () => {
+    const { code, out, err } = await runVerb(
+      site,
+      "restore",
+      site.path("b.tar"),
+      "--force",
+      "--dry-run",
+    );
+    assert.equal(code, 0, out + err);
+    return (out + err).match(/\S+: no records are left/g);
+  };
+  assert.deepEqual(await harms(), ["new.example.org.: no records are left"]);
+  rmSync(site.path("hosts"));
+  assert.deepEqual(await harms(), ["new.example.org.: no records are left"]);
 });

@@ -54,10 +54,12 @@ export async function reviewRestore(
   try {
     const folders = { config: dirname(config), outside: "/" };
     const copyOf = (file: string): string => scratch.pathOf(join("files", file));
+    const copies = new Map<string, string>();
     const manifest = await readArchive(archive, async ({ area, path }, content) => {
       const isWanted = area !== "state" || path === STORE_FILE;
       const name = area === "state" ? path : join("files", folders[area], path);
       if (isWanted) scratch.write(name, new Uint8Array());
+      if (area !== "state") copies.set(join(folders[area], path), scratch.pathOf(name));
       for await (const part of content) if (isWanted) await appendFile(scratch.pathOf(name), part);
     });
     const text = readFileSync(copyOf(join(dirname(config), basename(manifest.config))));
@@ -68,7 +70,7 @@ export async function reviewRestore(
     const backup = scratch.pathOf("");
     const states = [stateOf(present, stateFolder), stateOf(restored, backup)] as const;
     const written = new Set(targets.values());
-    const sources = { folders: [stateFolder, backup], written, copyOf } as const;
+    const sources = { folders: [stateFolder, backup], written, copies } as const;
     const harms = compare({ views: memory.table, root }, states, sources);
     const more = harms.length - LINES_MAX;
     return more > 0 ? [...harms.slice(0, LINES_MAX), `and ${more} more`] : harms;
@@ -82,7 +84,8 @@ interface Sources {
   readonly folders: readonly [present: string, backup: string];
   /** The files that the restore writes. */
   readonly written: ReadonlySet<string>;
-  copyOf(file: string): string;
+  /** By the path that it is restored to: each file of the backup. */
+  readonly copies: ReadonlyMap<string, string>;
 }
 
 function compare(
@@ -96,9 +99,7 @@ function compare(
   const types = new Map<string, readonly number[]>();
   const aliases = noEffects();
   for (const zone of changedZones(before, after, sources)) {
-    const copy = sources.copyOf(zone.file);
-    const file = statSync(copy, { throwIfNoEntry: false })?.isFile() ? copy : zone.file;
-    const job = { ...zone, file, store: { stateFolder: sources.folders[1] } };
+    const job = { ...zone, copies: sources.copies, store: { stateFolder: sources.folders[1] } };
     const found = reviewNextZone(table, job, owners.get(zone.apex) ?? []);
     harms.push(...found.harms);
     addEffects(aliases, found.aliases);
