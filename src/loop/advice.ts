@@ -17,12 +17,28 @@ import { failoverFaults } from "../steer/failover.ts";
 import { familyFaults } from "../steer/families.ts";
 import { unusedRowFaults } from "../steer/unused-rows.ts";
 
-/** All warnings about `state`. */
-export function adviceOn(
-  whole: DesiredState,
-  maps: ReadonlyMap<string, Pick<MapRecord, "regions">>,
-  placeOf: PlaceOf,
-): readonly Fault[] {
+type Maps = ReadonlyMap<string, Pick<MapRecord, "regions">>;
+
+const given = new WeakMap<
+  DesiredState,
+  { readonly maps: Maps; readonly faults: readonly Fault[] }
+>();
+
+/** All warnings about `state`. The log and the reloads before and after a change ask for the same, so they are kept. */
+export function adviceOn(state: DesiredState, maps: Maps, placeOf: PlaceOf): readonly Fault[] {
+  const known = given.get(state);
+  const isSame =
+    known?.maps.size === maps.size &&
+    maps.entries().every(([id, { regions }]) => known.maps.get(id)?.regions === regions);
+  if (isSame) return known.faults;
+  const faults = findAdvice(state, maps, placeOf);
+  // The records of maps change in place.
+  const copies = new Map(maps.entries().map(([id, { regions }]) => [id, { regions }]));
+  given.set(state, { maps: copies, faults });
+  return faults;
+}
+
+function findAdvice(whole: DesiredState, maps: Maps, placeOf: PlaceOf): readonly Fault[] {
   const isShown = ({ id }: { readonly id: string }): boolean => !isHidden(id);
   const [pops, pools] = [whole.pops.filter(isShown), whole.pools.filter(isShown)];
   const state = { ...whole, pops, pools, policies: whole.policies.filter(isShown) };

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Fault } from "../../../src/base/faults.ts";
-import { createAdviser } from "../../../src/loop/advice.ts";
+import { adviceOn, createAdviser } from "../../../src/loop/advice.ts";
 import { createCore } from "../../../src/reconcile/core.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
 import { until } from "../../support/daemon.ts";
@@ -35,4 +35,16 @@ test("a server says once what cannot fail over, and again only what is new", asy
   await until("it has spoken again", () => said.length === 2);
   assert.deepEqual(said, [["policy nearest"], ["policy other"]]);
   assert.deepEqual(places, [place, place], "with its place in the configuration");
+});
+
+test("advice on a state is made once, and again when a map has other regions", (t) => {
+  const core = createCore();
+  const state = desiredState(createFolder(t).folder, CONFIG);
+  drive(core, { kind: "configured", now: 0, state, tableInForce: false });
+  const placeOf = () => ({ file: "azimuth.yaml", line: 1, column: 1 });
+  const first = adviceOn(state, core.maps, placeOf);
+  assert.equal(adviceOn(state, new Map(core.maps), placeOf), first);
+  const world = core.maps.get("world")!;
+  Object.assign(world, { regions: world.regions.slice(1) });
+  assert.notEqual(adviceOn(state, core.maps, placeOf), first);
 });
