@@ -23,6 +23,7 @@ const LINES = [
   `sub DS 1 13 2 ${"ab".repeat(32)}`,
   "ftp CNAME www",
   "kid NS ns.invalid.",
+  "lb A 192.0.2.2",
 ];
 const ACCESS = {
   allowTransfer: ["192.0.2.0/24"],
@@ -39,6 +40,7 @@ const sections = () => ({
     "a.example": { file: "a.zone", steer: { cdn: "web" }, ...ACCESS },
     "kid.a.example": { file: "b.zone" },
     "b.example": { file: "b.zone", allowTransfer: ["192.0.2.0/24"] },
+    "c.example": { file: "c.zone" },
   },
 });
 
@@ -74,6 +76,12 @@ const HARMS = [
     finding: "kid.a.example.: validators reject the zone, because no DS fits its keys",
     more: `kid DS 1 13 2 ${"ab".repeat(32)}`,
     command: `record set a.example kid DS 1\t13\t2\t${"ab".repeat(32)}`,
+  },
+  {
+    finding:
+      "app.c.example.: all clients get no address, because the ALIAS target lb.a.example. has none left",
+    line: 7,
+    command: "record remove a.example lb A",
   },
   {
     finding: "cdn.a.example.: all clients get no IPv6 address",
@@ -114,6 +122,7 @@ function filesOf(
   return {
     "a.zone": zoneText(serial, ...LINES.filter((_, i) => i !== line), more),
     "b.zone": zoneText(1),
+    "c.zone": zoneText(1, "app ALIAS lb.a.example."),
     "azimuth.yaml": stringify({ node, ...all }),
   };
 }
@@ -231,7 +240,7 @@ test("a cluster: apply, rollout, REST, rollback, joining, and the way back from 
   site.replace("azimuth.yaml", "zones: {}\n");
   names(
     await on("apply azimuth.yaml --yes"),
-    "a.example., b.example., kid.a.example.: these zones are no longer served",
+    "a.example., b.example., c.example., kid.a.example.: these zones are no longer served",
     "apply",
   );
   assert.deepEqual(await www(), []);
@@ -277,7 +286,7 @@ test("a cluster: apply, rollout, REST, rollback, joining, and the way back from 
     names(await on("audit --json"), harm.finding, "audit");
   }
 
-  const [records, ...others] = [HARMS[0], HARMS[6], HARMS[8]];
+  const [records, ...others] = [HARMS[0], HARMS[7], HARMS[9]];
   write(filesOf({ line: records.line, edit: (all) => others.map(({ edit }) => edit(all)) }));
   await on("apply azimuth.yaml --yes");
   cluster.start("ns2");
@@ -318,6 +327,75 @@ test("signing: a rollback that ends it, and new zones that validators would reje
   assert.match(
     await on("zone add sub.a.example --file b.zone --dnssec on --dry-run"),
     /unless it gets the key of its parent's DS/,
+  );
+});
+
+/** A cluster of one server, and a function that makes a revision by API and returns its warnings. */
+async function openRevisions(t) {
+  const { site, run } = open(t);
+  const more = () => ["signing: { secretFile: ../secret }"];
+  const cluster = await createCluster({ folder: site.path("servers"), names: ["ns1"], more });
+  site.atEnd(cluster.endAll);
+  writeFileSync(site.path("servers/secret"), UPDATE_SECRET, { mode: 0o600 });
+  cluster.start("ns1");
+  await cluster.until("ns1", isWhole);
+  const socket = join(stateFolder(cluster, "ns1"), "control.sock");
+  const api = (method: string, path: string, body?: object) =>
+    httpRequest(`http://localhost/api/v1/${path}`, method, socket, body);
+  const send = async (texts: Record<string, string>): Promise<string[]> => {
+    const files = Object.entries(texts).map(([path, text]) => ({
+      path,
+      digest: hash("sha256", text),
+    }));
+    for (const { path, digest } of files) {
+      const part = { size: texts[path].length, offset: 0, data: btoa(texts[path]) };
+      await api("PUT", `revisions/files/${digest}`, part);
+    }
+    const made = await api("POST", "revisions", { files });
+    assert.ok(made.status < 300, made.text);
+    await until("it is served", async () => (await api("POST", "reload")).body.ok);
+    return made.body.warnings ?? [];
+  };
+  return { send, on: (words: string) => run(`${words} -c ${cluster.config("ns1")}`) };
+}
+
+test("a revision by API has the findings of check about signing", async (t) => {
+  const { send, on } = await openRevisions(t);
+  const hints = ["@ HTTPS 1 one ipv4hint=auto", "@ HTTPS 2 two ipv4hint=auto"];
+  const codes = async (settings: object, expireSecs: number, lines = hints, more = {}) => {
+    const all = { ...sections(), signing: { own: { parents: ["127.0.0.1:9"], validityDays: 7 } } };
+    const zones = {
+      "a.example": {
+        file: "a.zone",
+        allowTransfer: ["127.0.0.1"],
+        transferSteered: "flatten",
+        ...settings,
+      },
+      ...more,
+    };
+    const head = ["$TTL 60", `@ SOA ns.invalid. host 1 60 60 ${expireSecs} 60`, "@ NS ns.invalid."];
+    const warnings = await send({
+      "azimuth.yaml": stringify({ ...all, zones }),
+      "a.zone": [...head, ...lines, ""].join("\n"),
+      "b.zone": zoneText(1),
+    });
+    return warnings.flatMap((line) => /^a\.zone.* DNSSEC_(\w+)/.exec(line)?.[1] ?? []).sort();
+  };
+  const signed = { dnssec: "own", steer: { one: "web" } };
+  const kid = { "kid.a.example": { file: "b.zone" } };
+  const delegated = [...hints, "kid NS ns.invalid."];
+  assert.deepEqual(await codes({ steer: signed.steer }, 1209600), []);
+  assert.deepEqual(await codes(signed, 1209600), ["SOA_EXPIRE"], "settings alone");
+  assert.deepEqual(await codes(signed, 3600), [], "the file alone");
+  assert.deepEqual(await codes(signed, 3600, hints, kid), ["NO_DELEGATION"], "a new child");
+  assert.deepEqual(await codes(signed, 3600, delegated, kid), []);
+  const both = { ...signed, steer: { one: "web", two: "web" } };
+  assert.deepEqual(await codes(both, 3600, delegated, kid), ["HINT_TARGETS"], "steering alone");
+  await on("zone add api.a.example --nameservers ns.invalid");
+  assert.deepEqual(
+    await codes(signed, 3601, delegated, kid),
+    ["NO_DELEGATION"],
+    "a child of the API",
   );
 });
 
