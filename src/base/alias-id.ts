@@ -36,6 +36,8 @@ export interface Alias {
 export interface AliasEffects {
   /** Names that had addresses, and give none afterwards. */
   readonly ended: Set<string>;
+  /** Names whose zone leaves this server. They may be served elsewhere. */
+  readonly unserved: Set<string>;
   /** By owner: the new target of an ALIAS. Null if the record is gone, or its target is known to be missing. */
   readonly targets: Map<string, string | null>;
 }

@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds the ALIAS records of a running server whose targets a change ends. */
 import type { AliasEffects } from "../base/alias-id.ts";
+import type { ListChanges } from "../base/sorted-list.ts";
 import type { Memory } from "../dataplane/memory.ts";
+import type { DesiredState, Zone } from "../resource/types.ts";
+import { lostTargets } from "../review/addresses.ts";
 import { strandedAliases } from "../review/aliases.ts";
+import { servedNames } from "../review/served-names.ts";
 import { currentRoot } from "../table/publish.ts";
 
 export interface AliasSources {
   readonly memory: Memory;
-  readonly services: { zonesWithAlias(target: string): readonly string[] };
+  readonly services: { aliasTargets(): ReadonlyMap<string, ReadonlySet<string>> };
 }
 
 /** `counts` leaves out zones, such as those that the caller may not read. */
@@ -16,7 +20,21 @@ export function reviewAliases(
   effects: AliasEffects,
   counts: (apex: string) => boolean = () => true,
 ): string[] {
-  const apexes = new Set(effects.ended.values().flatMap(services.zonesWithAlias));
+  const byTarget = services.aliasTargets();
+  const lost = [...effects.ended, ...effects.unserved];
+  const apexes = new Set(lost.values().flatMap((target) => byTarget.get(target) ?? []));
   const table = { views: memory.table, root: currentRoot(memory.control) };
   return strandedAliases(table, apexes.values().filter(counts), effects);
+}
+
+/** The same for a change of zones or steered names that leaves all records as they are served. */
+export function reviewAliasesOfZones(
+  sources: AliasSources,
+  before: Pick<DesiredState, "zones">,
+  changes: ListChanges<Zone>,
+  counts: (apex: string) => boolean = () => true,
+): string[] {
+  const lost = lostTargets(before, changes, () => sources.services.aliasTargets().keys());
+  const effects = lost.effects(servedNames(sources.memory).recordTypes);
+  return reviewAliases(sources, effects, (apex) => !changes.removed.includes(apex) && counts(apex));
 }

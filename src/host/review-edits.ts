@@ -30,7 +30,7 @@ import { hadLargeFolders, LAST_GOOD_NAME, readLastGood } from "../reload/last-go
 import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
 import { placeNowhere } from "../resource/place.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
-import { ownersToKnow, reviewAddresses } from "../review/addresses.ts";
+import { lostTargets, ownersToKnow, reviewAddresses } from "../review/addresses.ts";
 import { addEffects, failingAliases, noEffects } from "../review/aliases.ts";
 import { childrenOf } from "../review/children.ts";
 import { servedNames } from "../review/served-names.ts";
@@ -154,13 +154,15 @@ export function createEditReview(parts: Surroundings, loop: () => Loop): EditRev
     const had = new Map(ownersToKnow(before, state).map((one) => [one, served.recordTypes(one)]));
     for (const apex of resentZones(before, state))
       resent.set(apex, loop().signing.sourceSerial(apex));
-    addresses = () =>
-      reviewAddresses(
-        { state: before, recordTypes: (owner) => had.get(owner) ?? null },
-        { state, recordTypes: servedNames(memory).recordTypes },
-        presentHealth(loop().core),
-        Date.now(),
-      );
+    const lost = lostTargets(before, changes, () => parts.services.aliasTargets().keys());
+    addresses = () => {
+      const { recordTypes } = servedNames(memory);
+      const old = { state: before, recordTypes: (owner: string) => had.get(owner) ?? null };
+      return [
+        ...reviewAddresses(old, { state, recordTypes }, presentHealth(loop().core), Date.now()),
+        ...reviewAliases(parts, lost.effects(recordTypes)),
+      ];
+    };
   };
   return {
     configured(loaded, state, faults) {

@@ -86,8 +86,8 @@ export interface Reporter {
   zonePart?(apex: string): Partial<ZoneStatus>;
   /** What it finds wrong with a zone. A search asks this for every zone, so it must be quick. */
   zoneTrouble?(apex: string): ZoneTrouble | null;
-  /** For the review: the apexes of the zones that have an ALIAS with this target. */
-  zonesWithAlias?(target: string): readonly string[];
+  /** For the review, by target: the apexes of the zones that have an ALIAS with it. */
+  aliasTargets?(): ReadonlyMap<string, ReadonlySet<string>>;
   /** Its fields of what this server reports to its cluster, for `azimuth fleet`. */
   reportPart?(): Partial<ServerReport>;
 }
@@ -230,7 +230,7 @@ export function createServices(): Services {
         (worst, one) => (worst?.severity === "error" ? worst : (one.zoneTrouble!(apex) ?? worst)),
         null,
       ),
-    zonesWithAlias: (target) => all.flatMap((one) => one.zonesWithAlias?.(target) ?? []),
+    aliasTargets: () => all.find((one) => one.aliasTargets)?.aliasTargets?.() ?? new Map(),
     reportPart() {
       const parts = all.map((one) => one.reportPart?.());
       return Object.assign({}, ...parts, { warnings: parts.flatMap((one) => one?.warnings ?? []) });

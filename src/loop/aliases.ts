@@ -30,8 +30,8 @@ import { type SignedTable, signedTable } from "./table-zones.ts";
 export interface Aliases {
   /** The ids of hidden policies by apex, of the zones that have any. */
   readonly zones: ReadonlyMap<string, readonly string[]>;
-  /** The apexes of the zones that have an ALIAS with this target. */
-  zonesWith(target: string): readonly string[];
+  /** By target: the apexes of the zones that have an ALIAS with it. */
+  readonly byTarget: ReadonlyMap<string, ReadonlySet<string>>;
   /** By id, as of the last `expand`. */
   resolved(): ReadonlyMap<string, Resolved>;
   /** Why there is no room for a new version of a zone with these policies; null if there is. */
@@ -117,7 +117,7 @@ export function createAliases(
   }
   return {
     zones: s.zones,
-    zonesWith: (target) => [...(s.byTarget.get(target) ?? [])],
+    byTarget: s.byTarget,
     resolved: () => s.last?.resolved ?? NOTHING,
     admit(apex, policies) {
       const detail = policies.some(isHidden) ? s.room.take(apex, policies.filter(isHidden)) : null;

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The names that lose addresses by their policies, or because they begin or cease to be steered. */
+import type { AliasEffects } from "../base/alias-id.ts";
+import type { ListChanges } from "../base/sorted-list.ts";
 import {
   lostAddresses,
   type PresentHealth,
@@ -7,11 +9,12 @@ import {
   type Version,
 } from "../control/lost-addresses.ts";
 import { Type, typeNumber } from "../dns/iana.ts";
-import { parentOf, zoneAbove } from "../resource/changes.ts";
+import { parentOf, zoneAbove, zoneAt } from "../resource/changes.ts";
 import { applyPeriods } from "../resource/periods.ts";
 import { namesAt } from "../resource/steered-names.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
-import { isPointer } from "./records.ts";
+import { noEffects } from "./aliases.ts";
+import { givesAddress, isPointer } from "./records.ts";
 
 /** The types of the records of a name; null if they are not known. */
 export type RecordTypes = (owner: string) => readonly number[] | null;
@@ -37,17 +40,65 @@ export function reviewAddresses(
   return lostAddresses(old, next, health).map(({ text }) => text);
 }
 
-function versionOf({ state, recordTypes }: Answering, assumed: boolean, nowMs: number): Version {
-  const typesOf = (owner: string): readonly number[] => [
+export interface LostTargets {
+  /** The names whose records `effects` asks for. */
+  readonly owners: readonly string[];
+  effects(recordTypes: RecordTypes): AliasEffects;
+}
+
+/** Of the `targets` of ALIAS records: those that lose their zone, or their steering without getting records. */
+export function lostTargets(
+  before: Pick<DesiredState, "zones">,
+  { removed, put }: ListChanges<Zone>,
+  targets: () => Iterable<string>,
+): LostTargets {
+  const gone = new Set(removed);
+  const resteered = new Map<string, Zone>();
+  for (const zone of put) {
+    const { steered = [] } = zoneAt(before, zone.apex) ?? {};
+    if (steered.length > 0 && steered !== zone.steered) resteered.set(zone.apex, zone);
+  }
+  const [unserved, unsteered] = [new Set<string>(), new Map<string, Zone>()];
+  for (const target of gone.size + resteered.size === 0 ? [] : targets()) {
+    const old = zoneAbove(before, target);
+    if (old !== undefined && gone.has(old.apex)) unserved.add(target);
+    const next = old && resteered.get(old.apex);
+    const isSteered = (zone?: Zone): boolean => steeredTypes(zone, target).some(givesAddress);
+    if (next && isSteered(old) && !isSteered(next)) unsteered.set(target, next);
+  }
+  return {
+    owners: [...unsteered.keys()].flatMap((one) => [one, wildcardOf(one)]),
+    effects(recordTypes) {
+      const effects = { ...noEffects(), unserved };
+      for (const [target, zone] of unsteered) {
+        if (!answeringTypes(target, recordTypes, () => zone).some(givesAddress))
+          effects.ended.add(target);
+      }
+      return effects;
+    },
+  };
+}
+
+/** Of the records and policies of a name, or else of its wildcard. */
+function answeringTypes(
+  name: string,
+  recordTypes: RecordTypes,
+  zoneOf: (owner: string) => Zone | undefined,
+): readonly number[] {
+  const typesOf = (owner: string) => [
     ...(recordTypes(owner) ?? []),
-    ...steeredTypes(zoneAbove(state, owner), owner),
+    ...steeredTypes(zoneOf(owner), owner),
   ];
+  const own = typesOf(name);
+  return own.length > 0 ? own : typesOf(wildcardOf(name));
+}
+
+function versionOf({ state, recordTypes }: Answering, assumed: boolean, nowMs: number): Version {
   return {
     state: applyPeriods(state, nowMs).state,
     hasRecords(owner, family) {
       if (recordTypes(owner) === null) return assumed;
-      const own = typesOf(owner);
-      const types = own.length > 0 ? own : typesOf(wildcardOf(owner));
+      const types = answeringTypes(owner, recordTypes, (name) => zoneAbove(state, name));
       return types.some((type) => type === Type[family] || isPointer(type));
     },
   };

@@ -14,33 +14,53 @@ import { sourceZone } from "../table/zone-records.ts";
 /** Owners in one line. */
 const NAMED_MAX = 5;
 
-export const noEffects = (): AliasEffects => ({ ended: new Set(), targets: new Map() });
+interface Table {
+  readonly views: TableViews;
+  readonly root: number;
+}
 
-export function addEffects(all: AliasEffects, { ended, targets }: AliasEffects): void {
+export const noEffects = (): AliasEffects => {
+  return { ended: new Set(), unserved: new Set(), targets: new Map() };
+};
+
+export function addEffects(all: AliasEffects, { ended, unserved, targets }: AliasEffects): void {
+  for (const name of unserved) all.unserved.add(name);
   for (const name of ended) all.ended.add(name);
   for (const [owner, target] of targets) all.targets.set(owner, target);
 }
 
 /** Those whose target ends. Only the zones `apexes` are read, from the table before or after the change. */
 export function strandedAliases(
-  { views, root }: { readonly views: TableViews; readonly root: number },
+  { views, root }: Table,
   apexes: Iterable<string>,
-  { ended, targets }: AliasEffects,
+  { ended, unserved, targets }: AliasEffects,
 ): string[] {
+  const isLost = (target = ""): boolean => ended.has(target) || unserved.has(target);
   const owners = new Map<string, Set<string>>();
-  for (const apex of ended.size === 0 ? [] : apexes) {
+  for (const apex of ended.size + unserved.size === 0 ? [] : apexes) {
     const zone = sourceZone(views, root, nameFromText(apex)!);
-    if (!zone?.aliases?.some((id) => ended.has(aliasOf(id)?.target ?? ""))) continue;
+    if (!zone?.aliases?.some((id) => isLost(aliasOf(id)?.target))) continue;
     for (const { owner, policy } of aliasOwners(views, zone, zone.aliases)) {
       const { target } = aliasOf(policy)!;
-      if (ended.has(target) && !targets.has(owner))
+      if (isLost(target) && !targets.has(owner))
         owners.set(target, (owners.get(target) ?? new Set<string>()).add(owner));
     }
   }
   return Array.from(owners, ([target, names]) => {
-    const why = `the ALIAS target ${target} has none left`;
-    return `${listText([...names].sort(), NAMED_MAX)}: all clients get no address, because ${why}`;
+    const harm = unserved.has(target)
+      ? `the ALIAS target ${target} is in a zone that is no longer served`
+      : `all clients get no address, because the ALIAS target ${target} has none left`;
+    return `${listText([...names].sort(), NAMED_MAX)}: ${harm}`;
   }).sort();
+}
+
+/** The targets of these zones, where no server runs that has an index of them. */
+export function* targetsIn({ views, root }: Table, apexes: Iterable<string>): Generator<string> {
+  for (const apex of apexes)
+    for (const id of sourceZone(views, root, nameFromText(apex)!)?.aliases ?? []) {
+      const alias = aliasOf(id);
+      if (alias !== null) yield alias.target;
+    }
 }
 
 /** Those whose new target gives nothing. `known`: of their zone, which is served only after the first lookups. */

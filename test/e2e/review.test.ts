@@ -290,7 +290,12 @@ test("ALIAS records that a change leaves without addresses", async (t) => {
     node: {
       watch: false,
       resolvers: [resolver.address],
-      apiAccess: { tokens: tokensOf({ org: [{ zones: ["example.org"] }] }) },
+      apiAccess: {
+        tokens: tokensOf({
+          org: [{ zones: ["example.org"] }],
+          new: [{ zones: ["new.example"], manage: true }],
+        }),
+      },
     },
   });
   const whole = ["lb A 192.0.2.1", "own ALIAS lb", "out ALIAS one.cdn."];
@@ -344,6 +349,22 @@ test("ALIAS records that a change leaves without addresses", async (t) => {
     const { body } = await requesterOf(server, "org")("DELETE", path);
     assert.deepEqual(stranded(body.warnings), ["own.example.org."]);
   });
+
+  await t.test(
+    "the deletion of a zone names those of other zones that the caller may read",
+    async () => {
+      site.write("new.zone", zoneText(1, "own ALIAS ns1"));
+      assert.equal((await runVerb(site, "zone", "add", "new.example", "--file", "new.zone")).code, 0);
+      await reload(...whole, "far ALIAS ns1.new.example.");
+      const path = "/api/v1/zones/new.example?dryRun=true";
+      const ended = "new.example.: the zone is no longer served";
+      assert.deepEqual((await server.api(path, "DELETE")).body.warnings, [
+        ended,
+        "far.example.org.: the ALIAS target ns1.new.example. is in a zone that is no longer served",
+      ]);
+      assert.deepEqual((await requesterOf(server, "new")("DELETE", path)).body.warnings, [ended]);
+    },
+  );
 
   await t.test("a dry run leaves out those that it removes", async () => {
     await reload(...whole);

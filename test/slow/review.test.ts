@@ -6,6 +6,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { stringify } from "yaml";
+import { startAliasResolver } from "../support/alias-resolver.ts";
 import { createCluster, isWhole } from "../support/cluster.ts";
 import { createSite, httpRequest, runAzimuth, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
@@ -108,6 +109,16 @@ const HARMS = [
     edit: (all) => (all.zones["b.example"].allowTransfer = ["198.51.100.0/24"]),
     command: "zone set api.example --allow-transfer 198.51.100.0/24",
   },
+  {
+    finding: "img.c.example.: all clients get no address, because the ALIAS target cdn.a.example.",
+    edit: (all) => delete all.zones["a.example"].steer,
+    command: "steer remove cdn.a.example",
+  },
+  {
+    finding:
+      "far.c.example.: the ALIAS target ns1.b.example. is in a zone that is no longer served",
+    edit: (all) => delete all.zones["b.example"],
+  },
 ];
 
 let serial = 1;
@@ -122,7 +133,12 @@ function filesOf(
   return {
     "a.zone": zoneText(serial, ...LINES.filter((_, i) => i !== line), more),
     "b.zone": zoneText(1),
-    "c.zone": zoneText(1, "app ALIAS lb.a.example."),
+    "c.zone": zoneText(
+      1,
+      "app ALIAS lb.a.example.",
+      "img ALIAS cdn.a.example.",
+      "far ALIAS ns1.b.example.",
+    ),
     "azimuth.yaml": stringify({ node, ...all }),
   };
 }
@@ -161,6 +177,7 @@ test("one server: commands, UPDATE, the API of PowerDNS, edited files and restor
     watch: false,
     state: "state",
     api: "off",
+    resolvers: [(await startAliasResolver(t, {})).address],
   };
   write(filesOf({}, node));
   const server = runAzimuth(site, ["serve", "azimuth.yaml"]);
@@ -176,7 +193,7 @@ test("one server: commands, UPDATE, the API of PowerDNS, edited files and restor
   };
   for (const [i, harm] of HARMS.entries()) {
     const { finding, command, line } = harm;
-    names(await run(`${command} --dry-run`), finding.replace(/^b\./, "api."), command);
+    if (command) names(await run(`${command} --dry-run`), finding.replace(/^b\./, "api."), command);
     if (line !== undefined && harm.more === undefined) {
       const [label, type] = LINES[line].split(" ");
       await logged(finding, () => dynamicZone(at, "a").update(`${label} 0 ANY ${type}`));
@@ -213,7 +230,8 @@ test("one server: commands, UPDATE, the API of PowerDNS, edited files and restor
 test("a cluster: apply, rollout, REST, rollback, joining, and the way back from the first revision", async (t) => {
   const { site, write, run } = open(t);
   const folder = site.path("servers");
-  const more = (name: string) => (name === "ns2" ? ["requireForce: true"] : []);
+  const { address } = await startAliasResolver(t, {});
+  const more = (name: string) => [`resolvers: ["${address}"]`, `requireForce: ${name === "ns2"}`];
   const cluster = await createCluster({ folder, names: ["ns1"], profile: "wan", more }, ["ns2"]);
   site.atEnd(cluster.endAll);
   for (const name of ["ns1", "ns2"]) {
@@ -257,7 +275,7 @@ test("a cluster: apply, rollout, REST, rollback, joining, and the way back from 
   for (const harm of HARMS) {
     const files = filesOf(harm);
     write(files);
-    const isLoss = harm.finding.startsWith("cdn.");
+    const isLoss = /^(cdn|img)\./.test(harm.finding);
     names(await on("apply azimuth.yaml --dry-run"), harm.finding, "apply");
     names(await on("apply azimuth.yaml --dry-run --staged", +isLoss), harm.finding, "rollout");
     await on("apply azimuth.yaml --dry-run --keep-addresses", +isLoss);

@@ -56,7 +56,7 @@ export const service = defineService("alias", (host: Host): Service & Pick<Repor
     warnings: report.warnings,
     symptoms: report.symptoms,
     zonePart: report.zonePart,
-    zonesWithAlias: aliases.zonesWith,
+    aliasTargets: () => aliases.byTarget,
     zoneTrouble: report.zoneTrouble,
     rowsOfDeletion: async (apex) => serials.rowsOfDeletion(apex),
   };

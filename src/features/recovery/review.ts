@@ -21,8 +21,8 @@ import { readLastGood } from "../../reload/last-good.ts";
 import { apexOf, zoneAbove, zoneAt, zoneChanges } from "../../resource/changes.ts";
 import { isPrimary } from "../../resource/roles.ts";
 import type { DesiredState, Zone } from "../../resource/types.ts";
-import { ownersToKnow, reviewAddresses } from "../../review/addresses.ts";
-import { addEffects, noEffects, strandedAliases } from "../../review/aliases.ts";
+import { lostTargets, ownersToKnow, reviewAddresses } from "../../review/addresses.ts";
+import { addEffects, noEffects, strandedAliases, targetsIn } from "../../review/aliases.ts";
 import { namesAtRoot } from "../../review/served-names.ts";
 import { reviewZones } from "../../review/zones.ts";
 import { STORE_FILE } from "../../store/database.ts";
@@ -94,8 +94,12 @@ function compare(
   sources: Sources,
 ): readonly string[] {
   const served = namesAtRoot(table.views, table.root);
-  const harms = reviewZones(before, zoneChanges(before, after), served);
-  const owners = Map.groupBy(ownersToKnow(before, after), (one) => zoneAbove(after, one)?.apex);
+  const changes = zoneChanges(before, after);
+  const harms = reviewZones(before, changes, served);
+  const apexes = Array.from(after.zones, apexOf);
+  const lost = lostTargets(before, changes, () => targetsIn(table, apexes));
+  const asked = [...ownersToKnow(before, after), ...lost.owners];
+  const owners = Map.groupBy(asked, (one) => zoneAbove(after, one)?.apex);
   const types = new Map<string, readonly number[]>();
   const aliases = noEffects();
   for (const zone of changedZones(before, after, sources)) {
@@ -105,9 +109,10 @@ function compare(
     addEffects(aliases, found.aliases);
     for (const [owner, own] of found.types) types.set(owner, own);
   }
-  harms.push(...strandedAliases(table, Array.from(after.zones, apexOf), aliases));
   const recordTypes = (owner: string) =>
     types.get(owner) ?? (zoneAbove(after, owner) ? served.recordTypes(owner) : []);
+  addEffects(aliases, lost.effects(recordTypes));
+  harms.push(...strandedAliases(table, apexes, aliases));
   const old = { state: before, recordTypes: served.recordTypes };
   return [...harms, ...reviewAddresses(old, { state: after, recordTypes }, ALL_UP, Date.now())];
 }

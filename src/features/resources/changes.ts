@@ -3,8 +3,10 @@
 
 import { listText } from "../../base/list-text.ts";
 import { reflattenedZones } from "../../desired/wanted-transfers.ts";
+import { reviewAliasesOfZones } from "../../host/review-aliases.ts";
 import type { Host } from "../../host/service.ts";
 import { createTurns } from "../../http/turns.ts";
+import { zoneAt } from "../../resource/changes.ts";
 import { namesAt } from "../../resource/steered-names.ts";
 import { type FormerResource, pendingEntry, withHistory } from "../../store/history-rows.ts";
 import { rrsetText } from "../../store/zone-rule.ts";
@@ -68,6 +70,8 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
     const history = isKept ? [pendingEntry(entry)] : [];
     return {
       ...checked,
+      // With `replacesRecords` the same transaction may give a name records.
+      warnings: [...checked.warnings, ...(options.replacesRecords ? [] : stranded(host, checked))],
       writes: [...checked.writes, ...history],
       base: store.head().version,
       ...revision,
@@ -106,6 +110,14 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
         return tryChange(host, { ...prepared, warnings }, stop);
       }),
   };
+}
+
+function stranded(host: Host, { states: [before], steered: changed }: Checked): string[] {
+  const put = [...changed].flatMap(([apex, steered]) => {
+    const zone = zoneAt(before, apex);
+    return zone ? { ...zone, steered } : [];
+  });
+  return reviewAliasesOfZones(host, before, { removed: [], put });
 }
 
 function formerResources({ merged }: Present, { resources }: Checked): FormerResource[] {

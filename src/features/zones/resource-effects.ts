@@ -5,8 +5,9 @@ import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { Type } from "../../dns/iana.ts";
 import { nameFromText, nameToText } from "../../dns/names.ts";
+import { reviewAliasesOfZones } from "../../host/review-aliases.ts";
 import type { Host } from "../../host/service.ts";
-import { refuseWrite } from "../../http/rights.ts";
+import { createReadTest, refuseWrite } from "../../http/rights.ts";
 import { keyText, NO_OVERRIDES } from "../../resource/overlay/keys.ts";
 import { writtenName } from "../../resource/overlay/view.ts";
 import { isPrimary } from "../../resource/roles.ts";
@@ -47,10 +48,11 @@ export interface ZoneTurn {
 
 /** Its harms, or its refusal. */
 export function reviewTurn(
-  { memory, loop, catalogs }: Host,
+  host: Host,
   { before, after, resource: { zone: apex } }: ZoneTurn,
   { holder, refusesHarm, dryRun, sets }: ZoneOptions,
 ): readonly string[] | ZoneFailure {
+  const { memory, loop, catalogs, configuration } = host;
   const served = servedNames(memory);
   const hidden = before === undefined && holder?.rights ? served.hiddenBy(apex) : null;
   // The caller may not be allowed to know these names.
@@ -76,6 +78,10 @@ export function reviewTurn(
   const isNewPrimary = before === undefined && after !== undefined && isPrimary(after);
   const hasKeys = sets?.some(({ type }) => type === Type.DNSKEY) === true;
   const warnings = isNewPrimary ? trustWarnings(after, hasKeys, served) : [];
+  if (after === undefined) {
+    const isShown = holder && createReadTest(holder);
+    warnings.push(...reviewAliasesOfZones(host, configuration.desired(), changes, isShown));
+  }
   if (harms.length === 0 || !refusesHarm || dryRun) return [...harms, ...warnings];
   return refused(
     NEEDS_FORCE,

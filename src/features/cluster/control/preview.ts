@@ -26,7 +26,13 @@ import type { Host, NextRevision } from "../../../host/service.ts";
 import { apexOf, zoneAbove, zoneAt, zoneChanges } from "../../../resource/changes.ts";
 import { sameNames } from "../../../resource/steered-names.ts";
 import type { DesiredState } from "../../../resource/types.ts";
-import { ownersToKnow, reviewAddresses } from "../../../review/addresses.ts";
+import {
+  lostTargets,
+  ownersToKnow,
+  type RecordTypes,
+  reviewAddresses,
+} from "../../../review/addresses.ts";
+import { addEffects } from "../../../review/aliases.ts";
 import { servedNames } from "../../../review/served-names.ts";
 import { concernedZones, isSigned, withChildren } from "../../../review/signed-zones.ts";
 import { endedZones, reviewZones, staleSecondaries } from "../../../review/zones.ts";
@@ -90,10 +96,14 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
   const changed = changedZones(host, changes, next);
   // An exported zone that the files lack returns to the API, and keeps its names.
   const withApi = next && host.storedZones.preview(next.state).state;
-  const after = withApi ? allZones(host, withApi, effects?.steering?.[1]) : host.loop.core.desired;
+  const before = host.loop.core.desired;
+  const after = withApi ? allZones(host, withApi, effects?.steering?.[1]) : before;
+  const lost = lostTargets(before, zoneChanges(before, after), () =>
+    services.aliasTargets().keys(),
+  );
   const zones = await inThread(host, {
     changes,
-    zones: nextZones(host, changed, next, steering),
+    zones: nextZones(host, changed, next, steering, lost.owners),
     signed: signedZones(host, changed, after, next?.paths),
   });
   if (zones.missing.length > 0) return { ...NOTHING, missing: zones.missing };
@@ -101,7 +111,9 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
   const served: States | null = steering && [preview(steering[0]), preview(steering[1])];
   const stale = served ? staleHarms(host, served, zones.edited) : [];
   const harms = [...(next ? await zoneHarms(host, next) : []), ...stale, ...zones.harms];
-  const losses = served && withApi ? lossesOf(host, served, withApi, zones) : [];
+  const types = typesAfter(host, withApi ?? before, zones);
+  const losses = served ? lossesOf(host, served, types) : [];
+  addEffects(zones.aliases, lost.effects(types));
   const refused = loaded.node.requireForce ? [...harms, ...losses] : [];
   const stranded = reviewAliases(host, zones.aliases, (apex) => zoneAt(after, apex) !== undefined);
   const warned = [...(refused.length === 0 ? harms : []), ...stranded];
@@ -128,9 +140,10 @@ function nextZones(
   changed: readonly ChangedZone[],
   next: NextRevision | null,
   steering: States | null,
+  targets: readonly string[],
 ): NextZone[] {
   const state = next?.state ?? loop.core.desired;
-  const asked = steering ? ownersToKnow(...steering) : [];
+  const asked = steering ? [...ownersToKnow(...steering), ...targets] : [];
   const owners = Map.groupBy(asked, (owner) => zoneAbove(state, owner)?.apex);
   return changed.flatMap(({ apex, path }) => {
     const zone = (steering && zoneAt(steering[1], apex)) ?? zoneAt(state, apex);
@@ -214,14 +227,15 @@ function staleHarms(host: Host, steering: States, edited: ReadonlySet<string>): 
   return staleSecondaries(resent.filter((apex) => !edited.has(apex) && !isSigned(apex)));
 }
 
-function lossesOf(host: Host, steering: States, state: DesiredState, { types }: RevisionZones) {
-  const [before, after] = steering;
+function typesAfter(host: Host, state: DesiredState, { types }: RevisionZones): RecordTypes {
   const { recordTypes } = servedNames(host.memory);
-  const typesAfter = (owner: string) =>
-    types.get(owner) ?? (zoneAbove(state, owner) ? recordTypes(owner) : []);
+  return (owner) => types.get(owner) ?? (zoneAbove(state, owner) ? recordTypes(owner) : []);
+}
+
+function lossesOf(host: Host, [before, after]: States, recordTypes: RecordTypes) {
   return reviewAddresses(
-    { state: before, recordTypes },
-    { state: after, recordTypes: typesAfter },
+    { state: before, recordTypes: servedNames(host.memory).recordTypes },
+    { state: after, recordTypes },
     presentHealth(host.loop.core),
     Date.now(),
   );
