@@ -168,7 +168,8 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
 function preview(s: State, next: DesiredState): ReturnType<StoredZones["preview"]> {
   const trial: State = { ...s, decoded: new Map(), unsettled: new Map(), broken: new Map() };
   const rows = [...s.rows].filter(
-    ([apex, row]) => row.exported || row.deletedUntil !== undefined || s.unsettled.has(apex),
+    ([apex, row]) =>
+      row.exported || row.removed || row.deletedUntil !== undefined || s.unsettled.has(apex),
   );
   const overridden = rows.flatMap(([apex, row]) => {
     const wasDeleted =

@@ -19,6 +19,8 @@ export interface Revision {
   readonly tree: FileDigest;
   /** Only of a revision that is or was rolled out in stages. */
   readonly rollout?: Rollout;
+  /** Only for followers, which do not get the earlier revisions. */
+  readonly isRollback?: boolean;
 }
 
 export const wasInForce = ({ rollout }: { readonly rollout?: Pick<Rollout, "percent"> }): boolean =>
@@ -62,7 +64,29 @@ export function isLoadedRollback(text: string): boolean {
   return text.slice(0, text.indexOf("\n") + 1).endsWith(ROLLBACK_MARK);
 }
 
-export const rollbackReason = (revision: number): string => `return to revision ${revision}`;
+const ROLLBACK_REASON = "return to revision ";
+
+/** `given`: by the operator. Revision 0 is in no list, so only the reason shows a return to it. */
+export function rollbackReason(revision: number, given = ""): string {
+  const own = `${ROLLBACK_REASON}${revision}`;
+  if (given === "") return own;
+  return revision === 0 ? `${own}: ${given}` : given;
+}
+
+/** Whether one of these revisions has had these files in force. */
+export function hadFiles(
+  revisions: readonly (Pick<Revision, "tree"> & Parameters<typeof wasInForce>[0])[],
+  tree: FileDigest,
+): boolean {
+  return revisions.some((one) => one.tree === tree && wasInForce(one));
+}
+
+/** Whether one revision of a list returns to earlier files. */
+export function isRollbackIn(revisions: readonly Revision[], revision: Revision): boolean {
+  if (revision.isRollback || revision.reason.startsWith(ROLLBACK_REASON)) return true;
+  const earlier = revisions.filter(({ number }) => number < revision.number);
+  return hadFiles(earlier, revision.tree);
+}
 
 /** The list of files in such a text; empty if there is none. */
 export function loadedTree(text: string): Tree {

@@ -206,7 +206,7 @@ async function rollBack(
   if (broken.length > 0 && !body.force) return breaksReply(broken);
   const who = {
     author: authorOf(body.author, caller),
-    reason: body.reason || rollbackReason(revision),
+    reason: rollbackReason(revision, body.reason),
   };
   if (withdraws !== null) {
     const move = { kind: "move", percent: 0, revision: withdraws.revision, ...who } as const;

@@ -67,7 +67,7 @@ export function runApply(
       terminal.err(`azimuth: ${printable(shared.error)}\n`);
       return exitCodes.NEGATIVE;
     }
-    return propose(context, { ...proposed(shared), reason: "", staged, ends: null }, options);
+    return propose(context, { ...proposed(shared), staged, ends: null }, options);
   });
 }
 
@@ -79,7 +79,7 @@ export function runRollback(
   return endWith(async () => {
     const earlier = await earlierFiles(context, revision);
     if ("error" in earlier) return refuse(context, earlier);
-    const reason = rollbackReason(revision);
+    const reason = rollbackReason(revision, options.reason);
     const rollout = await ask(context, { kind: "rollout" });
     const ends = rollout.percent > 0 && rollout.percent < 100 ? rollout : null;
     if (ends?.revision === revision) {
@@ -88,7 +88,7 @@ export function runRollback(
       );
       return exitCodes.NEGATIVE;
     }
-    return propose(context, { ...earlier, reason, ends }, options);
+    return propose(context, { ...earlier, ends }, { ...options, reason });
   });
 }
 
@@ -230,7 +230,6 @@ type Files = RevisionFiles["files"];
 interface Proposal {
   readonly files: Files;
   readonly contents: ReadonlyMap<FileDigest, Uint8Array>;
-  readonly reason: string;
   readonly staged?: StagesRequest | undefined;
   /** A rollout that has to end before. */
   readonly ends: RolloutDocument | null;
@@ -240,7 +239,7 @@ interface Proposal {
 async function propose(
   context: ClusterContext,
   next: Proposal,
-  { yes, dryRun, reason = next.reason, base: expected, ...care }: ChangeOptions,
+  { yes, dryRun, reason = "", base: expected, ...care }: ChangeOptions,
 ): Promise<number> {
   const { terminal } = context;
   const before = await ask(context, { kind: "files", revision: null });

@@ -7,7 +7,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { reasonOf } from "../../../base/reason.ts";
 import { withChanges } from "../../../base/sorted-list.ts";
 import { createPool } from "../../../compile/pool.ts";
-import { presentTree } from "../../../compile/revision-files.ts";
+import { type NextConfig, presentTree } from "../../../compile/revision-files.ts";
 import {
   type NextSignedZone,
   type NextZone,
@@ -40,16 +40,21 @@ import type {
   ClusterDocument,
   ClusterQuestion,
   ClusterReply,
+  HistoryRow,
   PreviewDocument,
 } from "../../../revision/documents.ts";
 import {
+  changedTree,
+  hadFiles,
   SHARED_CONFIG_NAME,
   type Tree,
   type TreeChanges,
   treeChanges,
+  treeText,
 } from "../../../revision/revision.ts";
 import { RRSET_KEYS, zoneScope } from "../../../store/zone-rows.ts";
 import { currentRoot } from "../../../table/publish.ts";
+import { digestOf } from "../thread/files.ts";
 import { type ChangedZone, changedZones, nextConfigOf } from "./changed-zones.ts";
 
 interface Previewer extends Host {
@@ -89,7 +94,7 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
     : null;
   if (read?.missing.length) return { ...NOTHING, missing: read.missing };
   if (read?.next === null) throw new Error("the new configuration has errors");
-  const next = read?.next ?? null;
+  const next = read && (await asRollback(host, read.next, changedTree(present, changes)));
   await turn();
   const effects = next && (await services.previewRevision(next));
   const steering: States | null = next && (effects?.steering ?? [loaded.state, next.state]);
@@ -126,6 +131,16 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
     ...(zones.faults.length > 0 && { findings: firstOf(zones.faults.map(faultLine)) }),
     missing: [],
   };
+}
+
+/** A rollback past an export brings back more than other files do. */
+async function asRollback(host: Previewer, next: NextConfig, tree: Tree): Promise<NextConfig> {
+  const { exportNumber = 0 } = host.configuration.state.loaded.state;
+  if ((next.state.exportNumber ?? 0) >= exportNumber) return next;
+  const history = await host.ask({ kind: "history" });
+  const revisions = history.kind === "answer" ? (history.value as readonly HistoryRow[]) : [];
+  const isRollback = hadFiles(revisions, digestOf(Buffer.from(treeText(tree))));
+  return { ...next, state: { ...next.state, isRollback } };
 }
 
 /** With the zones that no file names, and with the steered names of the API. */

@@ -48,12 +48,12 @@ import {
 import {
   FILES_FOLDER,
   type FileDigest,
+  isRollbackIn,
   JOINED_FILE,
   loadedText,
   loadedTree,
   parseTree,
   type Revision,
-  rollbackReason,
   SHARED_CONFIG_NAME,
   SHARED_FOLDER,
   SHARED_INCOMPLETE,
@@ -62,7 +62,6 @@ import {
   STAGED_LOADED,
   type Tree,
   treeText,
-  wasInForce,
 } from "../../../revision/revision.ts";
 import { syncFolder, writePieces } from "../../../state/write-file.ts";
 import { makeFolder } from "../../../system/folder.ts";
@@ -235,13 +234,7 @@ async function showInForce(
   const latest = currentRevision(revisions);
   // Of a server that has lost its list the files go on serving.
   if (latest === undefined) return false;
-  // Revision 0 is in no list.
-  const isRollback =
-    latest.reason === rollbackReason(0) ||
-    revisions.some(
-      (one) => one.number < latest.number && one.tree === latest.tree && wasInForce(one),
-    );
-  const wanted = loadedText(latest.number, treeText(tree), isRollback);
+  const wanted = loadedText(latest.number, treeText(tree), isRollbackIn(revisions, latest));
   const at = join(stateFolder, SHARED_LOADED);
   const present = textIn(at);
   const marker = join(stateFolder, SHARED_INCOMPLETE);
