@@ -7,6 +7,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
+import { promisify } from "node:util";
 import { credentials, loadPackageDefinition, Metadata } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
 import { stringify } from "yaml";
@@ -148,12 +149,15 @@ test("a follower steers alike, passes changes on, and goes on alone", async (t) 
     const { Azimuth } = (loadPackageDefinition(proto) as any).azimuth.v1;
     const client = new Azimuth(apis.get("edge"), credentials.createInsecure());
     t.after(() => client.close());
-    const present = (token: string) => {
+    const metadataOf = (token: string): Metadata => {
       const metadata = new Metadata();
       metadata.set("authorization", `Bearer ${token}`);
+      return metadata;
+    };
+    const present = (token: string) => {
       const challenge = { fqdn: "_acme-challenge.grpc.example.org", value: "b".repeat(43) };
       return new Promise<string>((resolve) =>
-        client.presentChallenge(challenge, metadata, (error: Error, reply: object) =>
+        client.presentChallenge(challenge, metadataOf(token), (error: Error, reply: object) =>
           resolve(error?.message ?? JSON.stringify(reply)),
         ),
       );
@@ -161,6 +165,16 @@ test("a follower steers alike, passes changes on, and goes on alone", async (t) 
     await until("it is taken", async () => /^\{.*grpc\.example/.test(await present(SHARED)));
     assert.equal((await ask(dns("ns1"), "_acme-challenge.grpc.example.org.", "TXT")).length, 1);
     await until("it is refused", async () => /ns2, which does not/.test(await present(LOCAL)));
+    for (const [state, address] of [
+      ["down", FRA],
+      ["none", LHR],
+    ]) {
+      const verdicts = { probe: "monitor", verdicts: [{ subject: "www/l", state }] };
+      await until("the verdict is taken", () =>
+        promisify(client.sendVerdicts.bind(client))(verdicts, metadataOf(SHARED)),
+      );
+      await untilAnswer(ALL, "11.0.0.0/24", address);
+    }
   });
 
   await t.test("and the signature of an UPDATE, with the address of the connection", async () => {
