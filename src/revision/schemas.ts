@@ -279,6 +279,7 @@ export const rollbackShape = z.looseObject({
   overridden: previewShape.shape.overridden,
   broken: previewShape.shape.broken,
   harms: previewShape.shape.harms,
+  findings: previewShape.shape.findings,
   losses: texts.describe("Names that would lose addresses, with the present health."),
   doubts: texts.describe("Checks that could not be made, with the reason."),
 });

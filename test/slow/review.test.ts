@@ -374,7 +374,7 @@ async function openRevisions(t) {
     await until("it is served", async () => (await api("POST", "reload")).body.ok);
     return made.body.warnings ?? [];
   };
-  return { send, on: (words: string) => run(`${words} -c ${cluster.config("ns1")}`) };
+  return { site, api, send, on: (words: string) => run(`${words} -c ${cluster.config("ns1")}`) };
 }
 
 test("a revision by API has the findings of check about signing", async (t) => {
@@ -415,6 +415,24 @@ test("a revision by API has the findings of check about signing", async (t) => {
     ["NO_DELEGATION"],
     "a child of the API",
   );
+});
+
+test("apply and rollback show each finding of check once", async (t) => {
+  const { site, api, on } = await openRevisions(t);
+  const signing = { own: { parents: ["127.0.0.1:9"], validityDays: 7 } };
+  const zones = { "a.example": { file: "a.zone", dnssec: "own", allowTransfer: ["127.0.0.1"] } };
+  site.replace("azimuth.yaml", stringify({ signing, zones }));
+  const apply = (serial: number, ...lines: string[]): Promise<string> => {
+    site.replace("a.zone", zoneText(serial, ...lines));
+    return on("apply azimuth.yaml --yes");
+  };
+  const count = (text: string, key: string): number => text.split(`warning ${key} `).length - 1;
+  assert.equal(count(await apply(1), "DNSSEC_SOA_EXPIRE"), 1);
+  await until("it takes changes", () => on("zone add api.a.example --nameservers ns.invalid"));
+  // Only the server knows that child.
+  assert.equal(count(await apply(2, "mail A 192.0.2.2"), "DNSSEC_NO_DELEGATION"), 1);
+  assert.equal(count(await on("rollback 1 --dry-run"), "DNSSEC_SOA_EXPIRE"), 1);
+  assert.match(`${(await api("GET", "revisions/1/rollback")).body.findings}`, /DNSSEC_SOA_EXPIRE/);
 });
 
 test("--keep-addresses and --staged work with a server of 0.3.0", {

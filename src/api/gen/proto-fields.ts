@@ -249,7 +249,7 @@ export const protoFields: Readonly<Record<string, readonly string[]>> = {
   RollBackRequest: "revision author reason withdraws force".split(" "),
   RollKeyRequest: "zone key".split(" "),
   RollbackDatabaseRequest: "database".split(" "),
-  RollbackPreview: "revision inForce changedFiles withdraws overridden broken losses doubts harms".split(" "),
+  RollbackPreview: "revision inForce changedFiles withdraws overridden broken losses doubts harms findings".split(" "),
   RollbackPreviewWithdraws: "revision percent".split(" "),
   Rollout: "revision author reason at percent since movedBy why stages stageSecs next obstacles servers policies".split(" "),
   RolloutNext: "percent inSecs".split(" "),

@@ -110,6 +110,7 @@ function Effects({ plan }: { plan: RollbackDocument }) {
         title="Changes made at run time that the files override"
         lines={plan.overridden}
       />
+      <Findings tone="warn" title="Findings in the zones that change" lines={plan.findings ?? []} />
       <Findings tone="warn" title="Not checked" lines={plan.doubts} />
       {changedFiles > 0 && <Diff key={inForce} from={inForce} to={revision} />}
     </>

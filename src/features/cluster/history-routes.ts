@@ -185,6 +185,7 @@ async function planRollback(
     overridden: effects?.overridden ?? [],
     broken: effects?.broken ?? [],
     ...(effects?.harms && { harms: effects.harms }),
+    ...(effects?.findings && { findings: effects.findings }),
     losses: effects?.losses ?? [],
     doubts,
   };

@@ -5,6 +5,7 @@
  * To remove a name is an ordinary change, and scripts do it with `--yes`. So a loss of addresses stops the command
  * only where the operator has asked for care: with `--keep-addresses`, or in a staged rollout.
  */
+import type { Fault } from "../../base/faults.ts";
 import type { PreviewDocument } from "../../revision/documents.ts";
 import { SHARED_CONFIG_NAME, treeChanges } from "../../revision/revision.ts";
 import { request } from "../../terminal/request.ts";
@@ -21,11 +22,12 @@ export interface ReviewOptions {
 /** Each round may find files that those of the last one include. */
 const ROUNDS_MAX = 20;
 
-/** Null if the change must not be made, or else what its request has to say. */
+/** Null if the change must not be made, or else what its request has to say. `printed`: by the command's own check. */
 export async function showReview(
   context: ClusterContext,
   revisions: Revisions,
   { force, keepAddresses, staged }: ReviewOptions,
+  printed: readonly Fault[],
 ): Promise<{ readonly force?: true } | null> {
   const { terminal, json } = context;
   const warn = (line: string): void => terminal.err(`azimuth: ${printable(line)}\n`);
@@ -40,6 +42,7 @@ export async function showReview(
   const { overridden = [], broken = [], harms = [] } = known ?? {};
   const found = known?.losses ?? (await compareHere(context, revisions));
   const losses = typeof found === "string" ? [] : found;
+  for (const line of unprinted(known?.findings ?? [], printed)) warn(line);
   if (overridden.length > 0) {
     const lines = overridden.map((line) => `  ${printable(line)}\n`).join("");
     (json ? terminal.err : terminal.out)(`The files override changes made at run time:\n${lines}`);
@@ -53,6 +56,16 @@ export async function showReview(
   if (losses.length > 0 && (keepAddresses || staged))
     return refuse(", because names would lose addresses. If this is intended, use --force");
   return broken.length > 0 ? refuse(". If this is intended, use --force") : {};
+}
+
+/** The server also knows the zones and records of the API. It has other paths, so places are not compared. */
+function unprinted(findings: readonly string[], printed: readonly Fault[]): readonly string[] {
+  const known = new Set(printed.map(({ key, detail }) => `${key} ${detail}`.trim()));
+  return findings.filter((line) => {
+    const finding = /\b(?:warning|error) ([A-Z].*)/s.exec(line)?.[1];
+    // A long list ends with the number of the rest, which the check has printed in full.
+    return finding === undefined ? known.size === 0 : !known.has(finding);
+  });
 }
 
 async function compareHere(context: ClusterContext, revisions: Revisions) {

@@ -7,7 +7,7 @@
  */
 import { dirname } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { hasError } from "../../base/faults.ts";
+import { type Fault, hasError } from "../../base/faults.ts";
 import { revisionBefore } from "../../revision/changes.ts";
 import type {
   ClusterDocument,
@@ -67,7 +67,7 @@ export function runApply(
       terminal.err(`azimuth: ${printable(shared.error)}\n`);
       return exitCodes.NEGATIVE;
     }
-    return propose(context, { ...proposed(shared), staged, ends: null }, options);
+    return propose(context, { ...proposed(shared), staged, ends: null, printed: faults }, options);
   });
 }
 
@@ -233,6 +233,8 @@ interface Proposal {
   readonly staged?: StagesRequest | undefined;
   /** A rollout that has to end before. */
   readonly ends: RolloutDocument | null;
+  /** The findings of `check` that the operator has seen. */
+  readonly printed?: readonly Fault[];
 }
 
 /** Shows what would change, asks, and changes it. */
@@ -260,7 +262,7 @@ async function propose(
   const read = async (digest: FileDigest): Promise<Uint8Array> =>
     contents.get(digest) ?? (await ask(context, { kind: "content", digests: [digest] }))[0]!;
   const revisions = { before: before.files, after: files, read };
-  const forced = await showReview(context, revisions, care);
+  const forced = await showReview(context, revisions, care, next.printed ?? []);
   if (forced === null) return exitCodes.NEGATIVE;
   if (dryRun) return exitCodes.GOOD;
   const question = staged ? "Give this to some of the clients now?" : "Apply this to all servers?";
