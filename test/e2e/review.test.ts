@@ -354,7 +354,10 @@ test("ALIAS records that a change leaves without addresses", async (t) => {
     "the deletion of a zone names those of other zones that the caller may read",
     async () => {
       site.write("new.zone", zoneText(1, "own ALIAS ns1"));
-      assert.equal((await runVerb(site, "zone", "add", "new.example", "--file", "new.zone")).code, 0);
+      assert.equal(
+        (await runVerb(site, "zone", "add", "new.example", "--file", "new.zone")).code,
+        0,
+      );
       await reload(...whole, "far ALIAS ns1.new.example.");
       const path = "/api/v1/zones/new.example?dryRun=true";
       const ended = "new.example.: the zone is no longer served";
