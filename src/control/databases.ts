@@ -94,3 +94,22 @@ export type DatabaseReply = DatabaseOutcome | { readonly result: "unknown" | "bu
 
 /** An outcome as the API sends it. Parts are of all clients, 0..1. */
 export type DatabaseChange = Plain<z.infer<typeof schemas.databaseChangeShape>>;
+
+/** Of the rows in the store that name the versions of a cluster. */
+export const DATABASE_SCOPE = "databases";
+/** The subject of the line between the control thread, which has the files, and the cluster thread. */
+export const DATABASE_LINE = "databases";
+
+/** Asks another server for a piece of a database. */
+export interface DatabaseQuestion {
+  readonly kind: "database";
+  /** SHA-256 of the file, in hexadecimal. */
+  readonly digest: string;
+  /** Octets that have come before. */
+  readonly at: number;
+  /** The server is not to ask others. */
+  readonly isLast?: true;
+}
+
+/** Null if the server lacks that version. */
+export type DatabasePiece = Uint8Array | null;

@@ -40,8 +40,8 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   "features/import": ["features/powerdns"],
   // An undo is an ordinary change of these.
   "features/undo": ["features/resources", "features/zones"],
-  // A new database is refused if it moves too many clients.
-  "features/databases": ["features/what-if"],
+  // A new database is refused if it moves too many clients. Servers of a cluster fetch it from each other.
+  "features/databases": ["features/cluster", "features/what-if"],
   // The zones and challenges of a server that joins a cluster are made again there.
   "features/takeover": [
     "features/acme",

@@ -3,8 +3,10 @@
 import { parentPort, workerData } from "node:worker_threads";
 import type { DatabaseOutcome } from "../../src/control/databases.ts";
 import {
+  examineDatabase,
   putDatabase,
   rollbackDatabase,
+  takeDatabase,
   updateDatabase,
 } from "../../src/features/databases/install.ts";
 import type { DatabaseJob } from "../../src/features/databases/thread.ts";
@@ -20,6 +22,8 @@ parentPort!.postMessage(await carryOut(job));
 
 async function carryOut({ config, database, order }: DatabaseJob): Promise<DatabaseOutcome> {
   if (order.kind === "rollback") return rollbackDatabase(database);
+  if (order.kind === "examine") return examineDatabase(database);
+  if (order.kind === "take") return takeDatabase(database, order);
   const { force, dryRun } = order;
   if (order.kind === "update") return updateDatabase(database, { config, force, dryRun });
   const octets = readRegular(order.file);

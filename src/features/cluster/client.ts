@@ -87,9 +87,10 @@ export function sharedFiles(config: string): SharedFiles | Refusal {
   const queue = loaded.value.state.zones
     .filter(({ transfer, forward }) => transfer.primaries.length === 0 && forward === undefined)
     .map((zone) => zone.file);
-  // A feed elsewhere is a file of each machine, as databases are.
+  // A feed elsewhere is a file of each machine. A copy of one that the servers update would hide its new versions.
+  const updated = new Set(loaded.value.node.databases?.map((one) => one.file));
   const feeds = loaded.value.state.maps.flatMap(({ feedFiles = [] }) => feedFiles);
-  queue.push(...feeds.filter((one) => isInside(relative(folder, one))));
+  queue.push(...feeds.filter((one) => isInside(relative(folder, one)) && !updated.has(one)));
   // It grows by the files that these include.
   for (const one of queue) {
     const path = relative(folder, one);

@@ -4,8 +4,10 @@
  *
  *   city.mmdb.previous   the version before, for `azimuth database rollback`
  *   city.mmdb.json       the result of the last update check
+ *   city.mmdb.cluster    the version of the cluster that this server last agreed with
  *   city.mmdb.1234.new   a new version, until the process with that number accepts it
  *   city.mmdb.1234.new.sent   the same as a client has sent it to that process
+ *   city.mmdb.1234.new.fetched   the same as another server has sent it
  *
  * Invariants
  *   B1  At each moment `city.mmdb` is a whole version: it is replaced by rename only.
@@ -46,6 +48,8 @@ export interface DatabaseNote {
   /** SHA-256 of the last version that was checked, as it was offered, in hexadecimal; "" for none. */
   readonly seen: string;
   readonly version: Version;
+  /** The server of the cluster on which `state` came about; not given for this one. */
+  readonly by?: string | undefined;
 }
 
 export const NOTHING_NOTED: DatabaseNote = {
@@ -59,26 +63,31 @@ export const NOTHING_NOTED: DatabaseNote = {
   version: { etag: "", lastModified: "" },
 };
 
-const previousOf = (file: string): string => `${file}.previous`;
+export const previousOf = (file: string): string => `${file}.previous`;
 export const hasPrevious = (file: string): boolean => existsSync(previousOf(file));
+export const agreementOf = (file: string): string => `${file}.cluster`;
 const noteOf = (file: string): string => `${file}.json`;
 
 /** NOTHING_NOTED before the first check, and for a file that cannot be read (B2). */
 export function readNote(file: string): DatabaseNote {
   try {
-    const found = JSON.parse(readFileSync(noteOf(file), "utf8"));
-    const { state, detail, since, lookedAt, error, failures, seen, version } = found;
-    const { etag, lastModified } = version;
-    const isSound =
-      databaseStates.includes(state) &&
-      [detail, error, seen, etag, lastModified].every((one) => typeof one === "string") &&
-      [since, lookedAt, failures].every((one) => Number.isSafeInteger(one) && one >= 0);
-    if (!isSound) return NOTHING_NOTED;
-    const times = { since, lookedAt, failures };
-    return { ...times, state, detail, error, seen, version: { etag, lastModified } };
+    return noteIn(JSON.parse(readFileSync(noteOf(file), "utf8"))) ?? NOTHING_NOTED;
   } catch {
     return NOTHING_NOTED;
   }
+}
+
+/** Null if the value is no note. */
+export function noteIn(value: unknown): DatabaseNote | null {
+  const { state, detail, since, lookedAt, error, failures, seen, version, by } = Object(value);
+  const { etag, lastModified } = Object(version);
+  const isSound =
+    databaseStates.includes(state) &&
+    [detail, error, seen, etag, lastModified].every((one) => typeof one === "string") &&
+    [since, lookedAt, failures].every((one) => Number.isSafeInteger(one) && one >= 0);
+  if (!isSound) return null;
+  const origin = { since, lookedAt, failures, ...(typeof by === "string" && { by }) };
+  return { ...origin, state, detail, error, seen, version: { etag, lastModified } };
 }
 
 /** Notes an update without a result, if the note can be written. */
@@ -113,14 +122,17 @@ export function candidateOf(file: string): string {
 /** Where the server writes what a client sends. */
 export const offeredTo = (file: string): string => `${candidateOf(file)}.sent`;
 
+/** Where it writes what it fetches from another server. */
+export const fetchedTo = (file: string): string => `${candidateOf(file)}.fetched`;
+
 /** The document on one database. */
 export function databaseStatus({ id, file }: { readonly id: string; readonly file: string }) {
-  const { state, detail, lookedAt, error } = readNote(file);
+  const { state, detail, lookedAt, error, by } = readNote(file);
   return {
     id,
     file,
     state,
-    detail,
+    detail: by === undefined || detail === "" ? detail : `${detail} (on ${by})`,
     error,
     hasPrevious: hasPrevious(file),
     builtAt: timeText(buildTime(file)),

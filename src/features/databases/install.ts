@@ -12,10 +12,20 @@
  *       unless an operator forces it.
  *   G3  A new version replaces only the version that it was compared with, so a command and the
  *       server may work at the same time.
+ *   same-again  A version that is in use already does not become the previous one. A job may send it to each
+ *       server of a cluster, which may have it from another one by then.
  *   G4  No message contains a part of a URL or of a secret.
  */
 import { createHash } from "node:crypto";
-import { existsSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  fchmodSync,
+  fsyncSync,
+  openSync,
+  renameSync,
+  statSync,
+} from "node:fs";
 import { dirname } from "node:path";
 import { hasError, severityOf } from "../../base/faults.ts";
 import { reasonOf } from "../../base/reason.ts";
@@ -35,7 +45,7 @@ import {
   type Version,
 } from "../../net/download.ts";
 import { readToken } from "../../net/token-file.ts";
-import { beginFile } from "../../state/write-file.ts";
+import { beginFile, syncFolder } from "../../state/write-file.ts";
 import { FILE_SIZE_MAX, readRegular } from "../../system/file.ts";
 import { whatIf } from "../what-if/what-if.ts";
 import { databaseIn } from "./archive.ts";
@@ -51,6 +61,7 @@ import {
   restorePrevious,
   writeNote,
 } from "./files.ts";
+import type { TakeOrder } from "./thread.ts";
 
 export interface DatabaseRequest {
   readonly action: "update" | "put" | "rollback";
@@ -70,6 +81,12 @@ const CHECKSUM_SIZE_MAX = 64 * 1024;
 /** The loss of a POP with fewer clients than this is ignored. */
 const POP_PART_MIN = 0.001;
 
+const REPLACED: DatabaseOutcome = {
+  result: "failed",
+  detail: "it was replaced by somebody else meanwhile",
+  report: null,
+};
+
 export interface UpdateOptions {
   /** The configuration whose clients are compared. */
   readonly config: string;
@@ -87,9 +104,11 @@ export async function updateDatabase(
   const { force = false, dryRun = false } = options;
   // Nothing to note: the server itself never polls for one.
   if (database.url === "") return { result: "failed", detail: "it has no url", report: null };
+  // The version of a cluster may arrive during the download.
+  const last = (): DatabaseNote =>
+    force || dryRun || !existsSync(database.file) ? NOTHING_NOTED : readNote(database.file);
+  const found = await fetchNew(database, last);
   const before = readNote(database.file);
-  const isAsked = force || dryRun || !existsSync(database.file);
-  const found = await fetchNew(database, isAsked ? NOTHING_NOTED : before);
   if (found.kind === "failed") return fail(database, found.reason, dryRun);
   if (found.kind === "unchanged") {
     if (!dryRun) note(database, { ...before, lookedAt: Date.now(), error: "", failures: 0 });
@@ -113,21 +132,56 @@ export function putDatabase(
 
 /** Puts the version before in use; once more brings back the one that was in use. */
 export function rollbackDatabase(database: DatabaseConfig): DatabaseOutcome {
+  const last = readNote(database.file);
+  // A job that rolls back on each server of a cluster must not undo its own work.
+  if (last.state === "restored" && last.by !== undefined) {
+    const detail = `${last.by} has done that for all servers, and a rollback there undoes it`;
+    return { result: "restored", detail, report: null };
+  }
   try {
     if (!restorePrevious(database.file)) {
       return { result: "failed", detail: "there is no previous version", report: null };
     }
     const detail = "the previous version is used";
-    const now = Date.now();
-    const last = readNote(database.file);
-    note(database, { ...last, state: "restored", detail, since: now });
+    note(database, { ...last, state: "restored", detail, since: Date.now(), by: undefined });
     return { result: "restored", detail, report: null };
   } catch (error) {
     return { result: "failed", detail: reasonOf(error), report: null };
   }
 }
 
-async function fetchNew(database: DatabaseConfig, last: DatabaseNote): Promise<Downloaded> {
+/** `refused` if the version in use is damaged. */
+export function examineDatabase({ file }: DatabaseConfig): DatabaseOutcome {
+  const found = examine(file, file);
+  return "error" in found
+    ? { result: "refused", detail: found.error, report: null }
+    : { result: "current", detail: "", report: null };
+}
+
+/** Puts the version of the cluster in use. The server that brought it has compared it. */
+export function takeDatabase(
+  { file }: DatabaseConfig,
+  { file: fetched, stamp, keepsPrevious }: TakeOrder,
+): DatabaseOutcome {
+  try {
+    const fd = openSync(fetched, "r");
+    try {
+      fchmodSync(fd, 0o644);
+      fsyncSync(fd);
+    } finally {
+      closeSync(fd);
+    }
+    if (databaseStamp(file) !== stamp) return REPLACED;
+    if (keepsPrevious) keepPrevious(file);
+    renameSync(fetched, file);
+    syncFolder(dirname(file));
+    return { result: "updated", detail: "it is the version of the cluster", report: null };
+  } catch (error) {
+    return { result: "failed", detail: reasonOf(error), report: null };
+  }
+}
+
+async function fetchNew(database: DatabaseConfig, last: () => DatabaseNote): Promise<Downloaded> {
   const { checksumUrl, secretFile, user, ca } = database;
   const secret = secretFile === "" ? "" : readToken(secretFile);
   if (secret instanceof Error) return { kind: "failed", reason: `secretFile: ${secret.message}` };
@@ -147,16 +201,16 @@ async function fetchNew(database: DatabaseConfig, last: DatabaseNote): Promise<D
     if (found.kind === "failed") return { ...found, reason: `checksum: ${found.reason}` };
     wanted = /(?<![\da-f])[\da-f]{64}(?![\da-f])/i.exec(text)?.[0].toLowerCase() ?? "";
     if (wanted === "") return { kind: "failed", reason: "checksum: the document has no SHA-256" };
-    if (wanted === last.seen) return { kind: "unchanged" };
+    if (wanted === last().seen) return { kind: "unchanged" };
   }
-  const known = wanted === "" ? last.version : undefined;
+  const known = wanted === "" ? last().version : undefined;
   const found = await download({ ...requestOf(database.url, FILE_SIZE_MAX, DOWNLOAD_MS), known });
   if (found.kind !== "document") return found;
   const sum = sha256Of(found.octets);
   if (wanted !== "" && sum !== wanted) {
     return { kind: "failed", reason: "the download does not have the checksum of its vendor" };
   }
-  return sum === last.seen ? { kind: "unchanged" } : found;
+  return sum === last().seen ? { kind: "unchanged" } : found;
 }
 
 /** `version`: of a download; null for what somebody has brought. */
@@ -167,7 +221,6 @@ async function consider(
   { config, force = false, dryRun = false }: UpdateOptions,
 ): Promise<DatabaseOutcome> {
   const { file } = database;
-  const before = readNote(file);
   const isSilent = dryRun || version === null;
   const stamp = databaseStamp(file);
   const whole = isFeed(file) ? offered : await databaseIn(offered);
@@ -179,10 +232,8 @@ async function consider(
       writer.write(octets);
       const candidate = writer.finish();
       const compared = await compare(database, config, candidate);
-      if (databaseStamp(file) !== stamp) {
-        const detail = "it was replaced by somebody else meanwhile";
-        return { result: "failed", detail, report: null };
-      }
+      const isInUse = hasOctets(file, octets);
+      if (databaseStamp(file) !== stamp && !isInUse) return REPLACED;
       if ("error" in compared && !(force && compared.isReadable)) {
         return fail(database, compared.error, isSilent);
       }
@@ -190,14 +241,14 @@ async function consider(
       const isRefused = refusal !== null && !force;
       const detail = isRefused ? refusal : moves;
       if (dryRun) return { result: isRefused ? "refused" : "new", detail, report };
-      if (!isRefused) {
+      if (!isRefused && !isInUse) {
         keepPrevious(file);
         writer.commit();
       }
       const now = Date.now();
       const state = isRefused ? "refused" : "updated";
       const looked = { lookedAt: now, error: "", failures: 0, seen: sha256Of(offered) };
-      const last = version === null ? before : { ...looked, version };
+      const last = version === null ? { ...readNote(file), by: undefined } : { ...looked, version };
       if (!isRefused || version !== null) note(database, { ...last, state, detail, since: now });
       return { result: state, detail, report };
     } finally {
@@ -206,6 +257,12 @@ async function consider(
   } catch (error) {
     return fail(database, reasonOf(error), isSilent);
   }
+}
+
+function hasOctets(file: string, octets: Uint8Array): boolean {
+  if (statSync(file, { throwIfNoEntry: false })?.size !== octets.length) return false;
+  const found = readRegular(file);
+  return typeof found !== "string" && Buffer.compare(found, octets) === 0;
 }
 
 const isFeed = (file: string): boolean => file.toLowerCase().endsWith(".csv");

@@ -9,22 +9,23 @@
  *   D2  After a failure the next attempt is after RETRY_MS, then twice as long each time, and never
  *       later than without a failure. The times are in files beside the databases, so they survive
  *       a restart.
- *   D3  Servers poll at different times: a bad version that passes all checks reaches a few of them
- *       first.
+ *   D3  Servers poll at different times. In a cluster the first one does so for all (sharing.ts).
  */
 
 import { rm } from "node:fs/promises";
 import { hashLabel, mixHash, NAME_HASH_ROOT } from "../../base/hash.ts";
 import { builtinFile, packagedFile } from "../../compile/builtin-map.ts";
 import type { DatabaseConfig } from "../../config/node/databases.ts";
-import type {
-  DatabaseOffer,
-  DatabaseOutcome,
-  DatabaseReply,
-  DatabaseRequest,
-  DatabaseStatus,
+import {
+  DATABASE_SCOPE,
+  type DatabaseOffer,
+  type DatabaseOutcome,
+  type DatabaseReply,
+  type DatabaseRequest,
+  type DatabaseStatus,
 } from "../../control/databases.ts";
 import { type Symptom, warned } from "../../control/symptom.ts";
+import type { StoreChanges } from "../../desired/store.ts";
 import { defineService } from "../../host/service.ts";
 import { buildTime } from "../../mmdb/build-time.ts";
 import type { GeoMap } from "../../resource/types.ts";
@@ -34,7 +35,9 @@ import type { Log } from "../../telemetry/log.ts";
 import type { Family } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
 import type { LastGood } from "../../threads/messages.ts";
+import { service as clusterService } from "../cluster/service.ts";
 import { type DatabaseNote, databaseStamp, databaseStatus, offeredTo, readNote } from "./files.ts";
+import { type ClusterPlace, createSharing, type Sharing } from "./sharing.ts";
 import { type DatabaseOrder, type DatabaseThread, startDatabaseThread } from "./thread.ts";
 
 const RETRY_MS = 300_000;
@@ -49,6 +52,7 @@ export interface Databases {
   configured(loaded: Pick<LastGood, "node" | "state">): void;
   /** To be called often; does something every few seconds. */
   tick(): void;
+  onStore(changes: StoreChanges): void;
   /** The databases that are kept fresh. */
   list(): readonly DatabaseStatus[];
   /** Receives a new version and puts it in use, unless it is refused. */
@@ -69,6 +73,8 @@ export interface DatabasesOptions {
   readonly transitions: Pick<TransitionRing, "record">;
   /** UNIX time in milliseconds. */
   readonly now: () => number;
+  /** Not given for a single server. */
+  readonly cluster?: ClusterPlace | undefined;
 }
 
 /** When the next poll is due; `part` is this server's own, 0..1. */
@@ -82,21 +88,27 @@ export function nextPollAt(
   return lookedAt + (failures === 0 ? usual : Math.min(usual, RETRY_MS * 2 ** (failures - 1)));
 }
 
-export const service = defineService("databases", ({ data, entries, log, transitions }) =>
-  createDatabases({
+export const service = defineService("databases", (host) => {
+  const { data, entries, log, transitions, stateFolder, store } = host;
+  const { role } = host.services.get(clusterService);
+  const canPublish = (): boolean => role() === "leader" || role() === "member";
+  return createDatabases({
     configFile: data.configFile,
     entry: entries.database,
     name: data.node.name,
     log,
     transitions,
     now: Date.now,
-  }),
-);
+    cluster: data.node.cluster ? { stateFolder, store, canPublish } : undefined,
+  });
+});
 
 export function createDatabases(options: DatabasesOptions): Databases {
   const { name, now } = options;
   const ages = createAges();
   const work = createWork(options);
+  const sharing =
+    options.cluster && createSharing({ ...options.cluster, name, now, run: work.run });
   let wanted: readonly DatabaseConfig[] = [];
   let notes = new Map<string, DatabaseNote>();
   let files = (): readonly string[] => [];
@@ -122,15 +134,17 @@ export function createDatabases(options: DatabasesOptions): Databases {
       steppedAt = Number.NEGATIVE_INFINITY;
     },
     tick() {
-      if (wanted.length === 0 || now() < steppedAt + STEP_MS) return;
+      if (now() < steppedAt + STEP_MS) return;
       steppedAt = now();
       notes = new Map(wanted.map(({ id, file }) => [id, readNote(file)]));
+      sharing?.step(wanted);
       if (work.isBusy()) return;
-      const due = wanted.find((one) => {
-        const part = hashPart(`${name} ${one.id}`);
-        return one.url !== "" && now() >= nextPollAt(one, notes.get(one.id)!, part);
-      });
+      const due = wanted.find((one) => isDue(options, sharing, one, notes.get(one.id)!));
       if (due !== undefined) void within(due.id, (one) => work.update(one, POLL));
+    },
+    onStore(changes) {
+      if (changes?.some(({ scope }) => scope === DATABASE_SCOPE) ?? true)
+        steppedAt = Number.NEGATIVE_INFINITY;
     },
     list: () => wanted.map(databaseStatus),
     put: (offer) => within(offer.id, (database) => work.put(database, offer)),
@@ -138,13 +152,30 @@ export function createDatabases(options: DatabasesOptions): Databases {
       within(id, (database) =>
         action === "update" ? work.update(database, options) : work.rollback(database),
       ),
-    warnings: () => [...notes].flatMap(([id, note]) => warningOf(id, note)),
+    warnings: () => [
+      ...[...notes].flatMap(([id, note]) => warningOf(id, note)),
+      ...(sharing?.warnings() ?? []),
+    ],
     symptoms() {
       return warned("databases", [...this.warnings(), ...oldOnes(ages(files(), now()))]);
     },
     metrics: () => [ages(files(), now()), ...familiesOf(notes)],
-    close: work.close,
+    close() {
+      sharing?.close();
+      return work.close();
+    },
   };
+}
+
+function isDue(
+  { name, now }: DatabasesOptions,
+  sharing: Sharing | undefined,
+  database: DatabaseConfig,
+  note: DatabaseNote,
+): boolean {
+  const polls = database.url === "" ? "never" : (sharing?.polls(database) ?? "usual");
+  if (polls !== "usual") return polls === "now";
+  return now() >= nextPollAt(database, note, hashPart(`${name} ${database.id}`));
 }
 
 /** Runs the threads, and reports their outcomes in the log and as transitions. */
@@ -167,7 +198,8 @@ function createWork({ configFile: config, entry, log, transitions, now }: Databa
     const outcome = await thread.outcome;
     threads.delete(thread);
     if (outcome === null) return { result: "failed", detail: "the server stops", report: null };
-    if (order.kind === "rollback" || !order.dryRun) announce(database.id, outcome);
+    if (order.kind !== "examine" && !("dryRun" in order && order.dryRun))
+      announce(database.id, outcome);
     return outcome;
   };
   /** D1 */
@@ -181,6 +213,7 @@ function createWork({ configFile: config, entry, log, transitions, now }: Databa
     }
   };
   return {
+    run,
     isBusy: () => isBusy,
     update: (database: DatabaseConfig, options: typeof POLL) =>
       alone(() => run(database, { kind: "update", ...options })),

@@ -20,6 +20,9 @@ export type DatabaseOrder =
   | { readonly kind: "update"; readonly force: boolean; readonly dryRun: boolean }
   /** Return to the version before. */
   | { readonly kind: "rollback" }
+  /** Read the version in use: `refused` if it is damaged. */
+  | { readonly kind: "examine" }
+  | TakeOrder
   /** Use the new version in `file`. */
   | {
       readonly kind: "put";
@@ -27,6 +30,15 @@ export type DatabaseOrder =
       readonly force: boolean;
       readonly dryRun: boolean;
     };
+
+/** Use the version of the cluster in `file`, if the one in use still has this stamp. */
+export interface TakeOrder {
+  readonly kind: "take";
+  readonly file: string;
+  readonly stamp: string;
+  /** False if the one in use is damaged, and so no version to return to. */
+  readonly keepsPrevious: boolean;
+}
 
 export interface DatabaseThread {
   /** Resolves when the thread has ended or its time is over; null if it was stopped. */

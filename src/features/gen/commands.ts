@@ -4,9 +4,9 @@ import { commands as acme_commands } from "../acme/commands.ts";
 import { commands as anycast_commands } from "../anycast/commands.ts";
 import { commands as verdicts_commands } from "../verdicts/commands.ts";
 import { commands as what_if_commands } from "../what-if/commands.ts";
-import { commands as databases_commands } from "../databases/commands.ts";
 import { commands as resources_commands } from "../resources/commands.ts";
 import { commands as cluster_commands } from "../cluster/commands.ts";
+import { commands as databases_commands } from "../databases/commands.ts";
 import { commands as discovery_commands } from "../discovery/commands.ts";
 import { commands as zones_commands } from "../zones/commands.ts";
 import { commands as undo_commands } from "../undo/commands.ts";
@@ -25,9 +25,9 @@ export const commands = [
   anycast_commands,
   verdicts_commands,
   what_if_commands,
-  databases_commands,
   resources_commands,
   cluster_commands,
+  databases_commands,
   discovery_commands,
   zones_commands,
   undo_commands,

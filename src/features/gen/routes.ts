@@ -6,10 +6,10 @@ import { routes as acme_routes } from "../acme/routes.ts";
 import { routes as anycast_routes } from "../anycast/routes.ts";
 import { routes as probes_routes } from "../probes/routes.ts";
 import { routes as verdicts_routes } from "../verdicts/routes.ts";
-import { routes as databases_routes } from "../databases/routes.ts";
 import { routes as latency_routes } from "../latency/routes.ts";
 import { routes as resources_routes } from "../resources/routes.ts";
 import { routes as cluster_routes } from "../cluster/routes.ts";
+import { routes as databases_routes } from "../databases/routes.ts";
 import { routes as discovery_routes } from "../discovery/routes.ts";
 import { routes as alias_routes } from "../alias/routes.ts";
 import { routes as zones_routes } from "../zones/routes.ts";
@@ -30,10 +30,10 @@ export const routes = [
   anycast_routes,
   probes_routes,
   verdicts_routes,
-  databases_routes,
   latency_routes,
   resources_routes,
   cluster_routes,
+  databases_routes,
   discovery_routes,
   alias_routes,
   zones_routes,

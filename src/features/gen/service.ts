@@ -9,11 +9,11 @@ import { service as acme_service } from "../acme/service.ts";
 import { service as anycast_service } from "../anycast/service.ts";
 import { service as probes_service } from "../probes/service.ts";
 import { service as verdicts_service } from "../verdicts/service.ts";
-import { service as databases_service } from "../databases/service.ts";
 import { service as strategies_service } from "../strategies/service.ts";
 import { service as latency_service } from "../latency/service.ts";
 import { service as resources_service } from "../resources/service.ts";
 import { service as cluster_service } from "../cluster/service.ts";
+import { service as databases_service } from "../databases/service.ts";
 import { service as discovery_service } from "../discovery/service.ts";
 import { service as alias_service } from "../alias/service.ts";
 import { service as zones_service } from "../zones/service.ts";
@@ -42,11 +42,11 @@ export const services = [
   anycast_service,
   probes_service,
   verdicts_service,
-  databases_service,
   strategies_service,
   latency_service,
   resources_service,
   cluster_service,
+  databases_service,
   discovery_service,
   alias_service,
   zones_service,

@@ -10,6 +10,7 @@ import { rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { setTimeout as pause, setImmediate as turn } from "node:timers/promises";
 import { loadConfig } from "../../config/load.ts";
+import { DATABASE_SCOPE } from "../../control/databases.ts";
 import { TSIG_SCOPE } from "../../desired/stored-keys.ts";
 import { combineContext, readStored } from "../../desired/stored-steering.ts";
 import { ZONES_SCOPE } from "../../desired/stored-zones.ts";
@@ -81,13 +82,14 @@ async function takeAll(m: Merge): Promise<void> {
   await takeSteering(m, merged?.files.state ?? state);
   if (!isFollower) await takeCatalogs(m, state);
   // The last serials are of deleted zones: nobody has written them, and nothing is served by them.
-  // Lookups are no changes of an operator, and the cluster makes its own.
+  // Lookups and versions of databases are no changes of an operator, and the cluster makes its own.
   const done = [
     ZONES_SCOPE,
     STEERING_SCOPE,
     CATALOGS_SCOPE,
     LAST_SERIALS_SCOPE,
     LOOKUP_SCOPE,
+    DATABASE_SCOPE,
     HISTORY_SCOPE,
     PIECES_SCOPE,
     TSIG_SCOPE,

@@ -7,7 +7,7 @@ import type { RaftData } from "../../../threads/messages.ts";
 import { type EtcdVault, openEtcdVault } from "../keys/etcd-vault.ts";
 import type { FollowerLists } from "../publish/followers.ts";
 import { createFollowersForEtcd, publishByEtcd } from "../publish/publishing.ts";
-import { asZonesPort, createEtcdSigners } from "../signed/etcd.ts";
+import { asBulkPort, createEtcdSigners } from "../signed/etcd.ts";
 import { createEtcdReplica, type EtcdReplica } from "../store/etcd-replica.ts";
 import { storeStanding } from "../store/replica.ts";
 import type { ChangeService } from "../thread/changes.ts";
@@ -99,7 +99,7 @@ async function assemble(data: Data, context: ThreadContext) {
   const others = async (): Promise<readonly FollowerLists[]> =>
     [...session.statuses.values()].flatMap(({ subscribers }) => subscribers ?? []);
   const publishingParts = { ...context, name, clock, others };
-  const servers = asZonesPort(context.zones, (one) => session.statuses.has(one));
+  const servers = asBulkPort(context.bulk, (one) => session.statuses.has(one));
   const publishing =
     publish && (await publishByEtcd(publishingParts, publish, isConnected, servers));
   const followers = publishing && createFollowersForEtcd(publishing);

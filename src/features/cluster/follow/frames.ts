@@ -10,7 +10,7 @@ import type { Progress } from "../../../store/progress.ts";
 import type { Cursor } from "../../../store/reader.ts";
 import type { LoadNote } from "../load/notes.ts";
 import type { FollowersProgress } from "../publish/follower-progress.ts";
-import type { ZonesQuestion } from "../signed/messages.ts";
+import type { BulkQuestion } from "../thread/bulk.ts";
 import type { Passed } from "./passed.ts";
 
 /** The first frame of a follower: what it has already. */
@@ -34,7 +34,7 @@ export type FollowerFrame =
   | ({ readonly kind: "progress" } & ProgressReport)
   | { readonly kind: "ask"; readonly id: number; readonly question: FollowerQuestion };
 
-export type FollowerQuestion = PieceQuestion | PageQuestion | ZonesQuestion | Passed;
+export type FollowerQuestion = PieceQuestion | PageQuestion | BulkQuestion | Passed;
 
 /** How much of the store a follower serves. */
 export interface ProgressReport {

@@ -23,12 +23,18 @@ import type {
 } from "../../../threads/messages.ts";
 import { createLoadRelay, type LoadRelay } from "../load/follower.ts";
 import { createIdentity, listenToFollowers } from "../publish/follower-port.ts";
-import { createFollowerBoard, type FollowerBoard, followerDocument } from "../publish/followers.ts";
+import {
+  createFollowerBoard,
+  type FollowerBoard,
+  followerDocument,
+  UNKNOWN_FILE,
+} from "../publish/followers.ts";
 import { createVerifier, identityTrouble } from "../publish/signatures.ts";
 import { openFollowerPost } from "../signed/thread.ts";
 import { openStoreFile } from "../store/file.ts";
 import type { ReplicaQuestion } from "../store/replica.ts";
 import type { Agreement } from "../thread/agreement.ts";
+import { openBulkPost } from "../thread/bulk.ts";
 import { announceUrgent } from "../thread/catch-up.ts";
 import { createChangeService } from "../thread/changes.ts";
 import { followClock } from "../thread/clock.ts";
@@ -49,7 +55,7 @@ import { forgetRevisions, openStore, type Store, StoreDamaged } from "../thread/
 import type { PieceQuestion } from "./frames.ts";
 import { installSigned } from "./install.ts";
 import type { FollowLink } from "./link.ts";
-import { openPassing, type Passed } from "./passed.ts";
+import { openPassing } from "./passed.ts";
 import {
   createReceiver,
   isOfSystem,
@@ -158,10 +164,9 @@ async function assemble(
   const link = (): FollowLink | null => sources.link();
   const onRefused = (reason: string): void => receiver.refusePage(reason);
   const rows: Rows = openRows(data, { post, log }, { saved, link, onRefused, board: () => board });
-  const zones = openFollowerPost(data, link);
+  const { bulk, passOn, passing } = openUpward(data, link);
   const load = createLoadRelay((note) => link()?.load(note));
-  const relaying = { ...rows.relaying, zones: zones.answer, onReport: gathered(report) };
-  const { passOn, passing } = openUpward(data.stateFolder, link);
+  const relaying = { ...rows.relaying, bulk: bulk.answer, onReport: gathered(report) };
   const onLoad = load.followed;
   const board = createFollowerBoard(data.name, store, { ...relaying, onLoad, passOn });
   const offer = createRelayOffer(board, saved, () => currentNumber(store.state));
@@ -207,7 +212,7 @@ async function assemble(
     },
     async close() {
       sources.close();
-      zones.close();
+      bulk.close();
       passing.close();
       await closeRelay();
       await rows.close();
@@ -215,11 +220,18 @@ async function assemble(
   };
 }
 
-/** For the changes of its own clients, and for those of its followers. */
-function openUpward(stateFolder: string, link: () => FollowLink | null) {
-  const passOn = (change: Passed): Promise<unknown> =>
-    link()?.ask(change) ?? Promise.reject(new Error("the cluster cannot be reached"));
-  return { passOn, passing: openPassing(stateFolder, passOn) };
+/** For its own questions and the changes of its clients, and for those of its followers. */
+function openUpward(data: Parameters<typeof runFollow>[0], link: () => FollowLink | null) {
+  const { stateFolder } = data;
+  const ask: FollowLink["ask"] = (question) =>
+    link()?.ask(question) ?? Promise.reject(new Error("the cluster cannot be reached"));
+  const bulk = openBulkPost(stateFolder, openFollowerPost(data, link), (question) =>
+    ask(question).catch((error: Error) => {
+      const isEarlier = error.message === UNKNOWN_FILE;
+      throw isEarlier ? new Error("the server that it follows runs an earlier version") : error;
+    }),
+  );
+  return { bulk, passOn: ask, passing: openPassing(stateFolder, ask) };
 }
 
 function connect(

@@ -15,7 +15,7 @@ export interface ServerFiles {
   readonly ca: string;
 }
 
-/** Those of the same etcd, which ask for signed zones. */
+/** Those of the same etcd, which ask for signed zones and databases. */
 export interface OtherServers {
   has(name: string): boolean;
   answer(question: unknown): Promise<unknown>;

@@ -32,7 +32,7 @@ import type {
 } from "../follow/frames.ts";
 import { isPassed, type PassOn } from "../follow/passed.ts";
 import { PIECE_SIZE } from "../raft/install.ts";
-import { type AskZones, isZonesQuestion } from "../signed/messages.ts";
+import { type AskBulk, isBulkQuestion } from "../thread/bulk.ts";
 import type { Store } from "../thread/store.ts";
 import {
   type Exception,
@@ -103,7 +103,7 @@ export interface BoardOptions {
   /** A note on load; null: that follower is gone. */
   readonly onLoad?: (name: string, note: unknown) => void;
   readonly page?: (question: PageQuestion) => Promise<Signed>;
-  readonly zones?: AskZones;
+  readonly bulk?: AskBulk;
   readonly passOn?: PassOn;
   /** After this time a follower that does not serve a change is not waited for. Milliseconds. */
   readonly lateMs?: number;
@@ -193,7 +193,7 @@ function takeStatuses(server: string, options: BoardOptions, one: Follower, sent
 
 async function answer(
   store: Pick<Store, "has" | "piece">,
-  { page, zones, passOn }: BoardOptions,
+  { page, bulk, passOn }: BoardOptions,
   one: Follower,
   { id, question }: Extract<FollowerFrame, { kind: "ask" }>,
 ): Promise<void> {
@@ -203,8 +203,10 @@ async function answer(
       throw new Error("too many questions at once");
     if (question.kind === "page")
       return page?.(question) ?? Promise.reject(new Error("there is no store"));
-    if (isZonesQuestion(question))
-      return zones?.(question) ?? Promise.reject(new Error("there are no signed zones"));
+    if (isBulkQuestion(question))
+      return (
+        bulk?.(question) ?? Promise.reject(new Error("there are no signed zones or databases"))
+      );
     if (isPassed(question)) {
       const from = (socket as Socket).remoteAddress ?? "";
       return passOn?.({ ...question, from }) ?? Promise.reject(new Error("it takes no changes"));

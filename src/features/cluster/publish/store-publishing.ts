@@ -4,7 +4,7 @@ import { sameValue } from "../../../base/same-value.ts";
 import type { FollowerStatus } from "../../../revision/followers.ts";
 import type { Log } from "../../../telemetry/log.ts";
 import type { PassOn } from "../follow/passed.ts";
-import type { AskZones } from "../signed/messages.ts";
+import type { AskBulk } from "../thread/bulk.ts";
 import type { Store } from "../thread/store.ts";
 import { createDepartures } from "./departures.ts";
 import type { ServerFiles } from "./follower-port.ts";
@@ -22,7 +22,7 @@ export interface StorePublishingOptions {
   readonly log: Pick<Log, "warn">;
   /** Followers of the other servers that can be reached. */
   readonly others: () => Promise<readonly FollowerLists[]>;
-  readonly zones?: AskZones;
+  readonly bulk?: AskBulk;
   readonly passOn?: PassOn;
   readonly onFollowerLoad?: (name: string, note: unknown) => void;
   /** The progress of the followers has changed. */
@@ -38,7 +38,7 @@ export function createStorePublishing(
     log,
     others,
     onFollowersProgress,
-    zones,
+    bulk,
     passOn,
     onFollowerLoad,
   }: StorePublishingOptions,
@@ -63,7 +63,7 @@ export function createStorePublishing(
       departures.left(statuses);
     },
     page: (question) => feed.page(question),
-    ...(zones && { zones }),
+    ...(bulk && { bulk }),
     ...(passOn && { passOn }),
     ...(onFollowerLoad && { onLoad: onFollowerLoad }),
   });

@@ -10,8 +10,8 @@ import type { StateTable } from "../follow/frames.ts";
 import type { RaftVault } from "../keys/raft-vault.ts";
 import type { VaultQuestion } from "../keys/vault.ts";
 import type { LoadNote } from "../load/notes.ts";
-import type { AskZones, ZonesQuestion } from "../signed/messages.ts";
 import type { StoreQuestion } from "../store/raft-seeker.ts";
+import type { AskBulk, BulkQuestion } from "../thread/bulk.ts";
 import { type ClusterView, type DatedVantage, isOutsider, troubleOf } from "../thread/status.ts";
 import type { Store } from "../thread/store.ts";
 import type { VantageBoard } from "../thread/vantages.ts";
@@ -26,7 +26,7 @@ const CATCH_UP_MS = 5000;
 export type PeerQuestion =
   | StoreQuestion
   | VaultQuestion
-  | ZonesQuestion
+  | BulkQuestion
   | { readonly kind: "status" }
   /** `base`: see `propose`. Earlier versions ignore it. */
   | {
@@ -61,7 +61,7 @@ export interface Answering {
   readonly view: () => ClusterView;
   readonly own: () => ClusterView["own"];
   readonly replica: { answer(from: string, question: StoreQuestion): Promise<unknown> };
-  readonly zones: AskZones;
+  readonly bulk: AskBulk;
   readonly onLoadNote: (from: string, note: unknown) => void;
   readonly publishing: {
     take(table: StateTable): void;
@@ -139,7 +139,7 @@ export async function answerPeer(
     publishing,
     replica,
     vault,
-    zones,
+    bulk,
     onLoadNote,
   }: Answering,
 ): Promise<unknown> {
@@ -156,7 +156,8 @@ export async function answerPeer(
     case "zone-offers":
     case "zone-pieces":
     case "zone-basis":
-      return zones(question);
+    case "database":
+      return bulk(question);
     case "subscribers":
       return publishing.followers();
     case "absent-subscribers":

@@ -164,7 +164,7 @@ async function applyRest({ log }: Raft, store: Store, replica: RaftReplica): Pro
 /** Creates all parts; from then on the server takes part in the cluster. */
 async function assemble(data: Data, context: ThreadContext) {
   const { name, cluster } = data;
-  const { store, storeFile, log, board, post, zones } = context;
+  const { store, storeFile, log, board, post, bulk } = context;
   const { state } = store;
   const disk = createDisk(log);
   const { file, origin, raft } = await openRaft(data, state.index, board.synced, disk);
@@ -220,7 +220,7 @@ async function assemble(data: Data, context: ThreadContext) {
   };
   // A cluster of one elects itself without a message.
   resumeIfLost(driver, view(), state.index, log);
-  const parts = { driver, gather, store, vantages, view, own, publishing, replica, zones };
+  const parts = { driver, gather, store, vantages, view, own, publishing, replica, bulk };
   const answering = { ...context, ...parts, vault: openRaftVault(data.stateFolder, view, ask) };
   const connecting = { knowledge, publishing, install, log, catchUp, disk, notifier };
   peers = await connect(data, answering, connecting);

@@ -54,10 +54,6 @@ export interface BasisQuestion {
 
 export type ZonesQuestion = OffersQuestion | PiecesQuestion | BasisQuestion;
 
-export function isZonesQuestion(question: { readonly kind: string }): question is ZonesQuestion {
-  return ["zone-offers", "zone-pieces", "zone-basis"].includes(question.kind);
-}
-
 export type AskZones = (question: ZonesQuestion) => Promise<unknown>;
 
 /** Control thread → cluster thread. `turn`: another server is to be asked from now on. */

@@ -6,14 +6,15 @@
 import { hash } from "node:crypto";
 import { encode } from "@msgpack/msgpack";
 import { createTurns } from "../thread/notifier.ts";
-import type { AskZones } from "./messages.ts";
 
 /** Of about 256 KiB each. */
 const ANSWERS_MAX = 64;
 /** Less than a sender keeps the pieces of an offer. Milliseconds. */
 const KEPT_MS = 1000;
 
-export function shareAnswers(ask: AskZones): AskZones {
+export function shareAnswers<Question extends { readonly kind: string }>(
+  ask: (question: Question) => Promise<unknown>,
+): typeof ask {
   const open = new Map<string, Promise<unknown>>();
   const kept = new Map<string, Promise<unknown>>();
   const inTurn = createTurns();

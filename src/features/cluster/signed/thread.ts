@@ -10,6 +10,7 @@ import type { Signed } from "../follow/frames.ts";
 import type { FollowLink } from "../follow/link.ts";
 import { UNKNOWN_FILE } from "../publish/followers.ts";
 import { createSigner, createVerifier } from "../publish/signatures.ts";
+import type { BulkQuestion } from "../thread/bulk.ts";
 import type { ServerStatus } from "../thread/status.ts";
 import { openLine } from "./line.ts";
 import type { AskZones, OfferPage, OwnQuestion, ZonesQuestion } from "./messages.ts";
@@ -25,7 +26,7 @@ export interface ZonesPost {
 export interface Signers {
   /** Of those that can be reached. */
   statuses(): ReadonlyMap<string, Pick<ServerStatus, "report">>;
-  ask(server: string, question: ZonesQuestion): Promise<unknown>;
+  ask(server: string, question: BulkQuestion): Promise<unknown>;
 }
 
 const NO_SIGNER = "no server with node.signing.secretFile can be reached";
@@ -52,7 +53,7 @@ export function openMemberPost(
     return question.kind === "zone-offers" ? decode((answer as Signed).payload) : answer;
   });
   const sign = files && createSigner(name, files, "offer");
-  const answer = shareAnswers(async (question) => {
+  const answer = shareAnswers(async (question: ZonesQuestion) => {
     const value = await line.ask(question);
     return question.kind === "zone-offers" ? sign!(value as OfferPage) : value;
   });
@@ -66,7 +67,7 @@ export function openFollowerPost(
 ): ZonesPost {
   const authors = cluster.follow.map((one) => one.name);
   const verify = createVerifier({ authors, ca: cluster.files.ca }, "offer");
-  const answer = shareAnswers(async (question) => {
+  const answer = shareAnswers(async (question: ZonesQuestion) => {
     const server = link();
     if (server === null) throw new Error("the cluster cannot be reached");
     return server.ask(question).catch((error: Error) => {

@@ -23,11 +23,11 @@ import type { LoadNote } from "../load/notes.ts";
 import type { FollowersProgress } from "../publish/follower-progress.ts";
 import type { Publishing } from "../publish/publishing.ts";
 import type { RecoverQuestion, Recovery, RecoveryPlan } from "../raft/recover.ts";
-import type { AskZones } from "../signed/messages.ts";
 import { openMemberPost, type Signers } from "../signed/thread.ts";
 import { openStoreFile, type StoreFile } from "../store/file.ts";
 import { answerCall, type Replica, type ReplicaQuestion, storeFigures } from "../store/replica.ts";
 import type { Agreement } from "./agreement.ts";
+import { type AskBulk, askInTurn, openBulkPost } from "./bulk.ts";
 import { type ChangeService, createChangeService } from "./changes.ts";
 import { createFigureBoard, type Figures } from "./figures.ts";
 import { watchFollowerSerials } from "./follower-serials.ts";
@@ -64,8 +64,8 @@ export interface ThreadContext {
   /** Notes on load: of another server, and of a follower. */
   readonly onLoadNote: LoadBoard["take"];
   readonly onFollowerLoad: LoadBoard["followed"];
-  /** Answers servers without keys. */
-  readonly zones: AskZones;
+  /** Answers servers that lack signed zones or databases. */
+  readonly bulk: AskBulk;
   /** Handles the changes that followers pass on. */
   readonly passOn: PassOn;
   readonly log: Log;
@@ -127,12 +127,13 @@ export async function runBackend(
   const opened = Promise.withResolvers<Backend>();
   const onFollowersProgress = (followers: FollowersProgress): void =>
     void opened.promise.then((one) => one.replica.serving.followed(followers));
-  const zones: AskZones = (question) => opened.promise.then(() => zonesPost.answer(question));
+  const bulk: AskBulk = (question) => opened.promise.then(() => bulkPost.answer(question));
   const { load, ...onLoad } = openLoad(data.name, opened.promise, post);
-  const context = { store, storeFile, onFollowersProgress, zones, log, board, post };
+  const context = { store, storeFile, onFollowersProgress, bulk, log, board, post };
   const passing = openPassing(stateFolder);
   const backend = await open({ ...context, ...onLoad, passOn: passing.handle });
-  const zonesPost = openMemberPost(data, backend.signers);
+  const zones = openMemberPost(data, backend.signers);
+  const bulkPost = openBulkPost(stateFolder, zones, askInTurn(backend.signers));
   opened.resolve(backend);
   const ended = Promise.withResolvers<Recovery | null>();
   const { replica, vantages, publishing, forced, rollout } = backend;
@@ -172,7 +173,7 @@ export async function runBackend(
   const recovery = await ended.promise;
   stopTimer();
   publishing?.close();
-  zonesPost.close();
+  bulkPost.close();
   passing.close();
   await closeOperators();
   await backend.close(recovery !== null);
