@@ -15,6 +15,7 @@ import { sha256 } from "../system/digest.ts";
 import { type BuiltMap, buildMap } from "../table/build-map.ts";
 import { builtinFile, downloadedFile } from "./builtin-map.ts";
 import { type Found, type ListKind, readList, savedListFile } from "./lists.ts";
+import { stateCodesOf } from "./state-codes.ts";
 import { type FileStamp, stampOf } from "./zone.ts";
 
 export interface MapJob {
@@ -75,6 +76,7 @@ export function compileMap(job: MapJob): MapResult {
     ...job,
     geo,
     asn,
+    stateCodes: stateCodesOf(geo),
     feeds: readFeeds(job, found),
     ...(resolvers && { resolvers }),
   });

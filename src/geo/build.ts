@@ -43,6 +43,7 @@ import {
   readNetworkRules,
   stepsOfPrefixes,
 } from "./rules.ts";
+import type { StateCodes } from "./states.ts";
 import type { FoldedMap, GeoRecord, MapRules, PlacedPop, Region, WalkedDatabase } from "./types.ts";
 
 export interface FoldInput {
@@ -55,6 +56,8 @@ export interface FoldInput {
   readonly resolvers?: Pick<ResolverList, "rows" | "uses">;
   /** The strongest last. */
   readonly feeds?: readonly Pick<Geofeed, "rows">[];
+  /** Not given: those of the large countries. */
+  readonly stateCodes?: StateCodes;
   /** Where the map stands in the configuration, for faults. */
   readonly place?: Place;
 }
@@ -96,7 +99,7 @@ export function foldMap(input: FoldInput): Result<FoldedMap> {
   const nets = readNetworkRules(map.networks, netValues, findings);
   const asnSlots = slotsOfAsns(input, byAsn, findings);
   const resolvers = slotsOfResolvers(input, slots);
-  const [means, aliases] = [meansOf(geo), aliasesOf(geo, map.granularity)];
+  const [means, aliases] = [meansOf(geo), aliasesOf(geo, map.granularity, input.stateCodes)];
   const lists = { feeds: slotsOfFeeds(input, means, aliases, slots), resolvers, nets };
 
   const v4 = foldFamily(input, 4, geoSlots, asnSlots, lists);

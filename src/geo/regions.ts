@@ -15,7 +15,7 @@
 import { continentOf, continents, countries } from "./countries.ts";
 import { type GeoLayer, geoLayers } from "./layers.ts";
 import { ancestors, cleanPart, NO_SUBDIVISION } from "./location.ts";
-import { stateCode } from "./states.ts";
+import { type StateCodes, stateCode } from "./states.ts";
 import type { GeoRecord, MapRules, WalkedDatabase } from "./types.ts";
 
 export interface Point {
@@ -71,13 +71,14 @@ export function pathAt(path: string, granularity: Granularity): string {
 export function aliasesOf(
   database: WalkedDatabase | null,
   granularity: Granularity,
+  codeOf: StateCodes = stateCode,
 ): ReadonlyMap<string, string> {
   const aliases = new Map<string, string>();
   if (depths[granularity] < 3) return aliases;
   const codes = new Map<string, string | null>();
   for (const record of database?.records ?? []) {
     const name = `${record.country} ${record.subdivision}`;
-    if (!codes.has(name)) codes.set(name, stateCode(record.country, record.subdivision));
+    if (!codes.has(name)) codes.set(name, codeOf(record.country, record.subdivision));
     const subdivision = record.subdivisionName ?? codes.get(name)!;
     if (subdivision === null || subdivision === record.subdivision) continue;
     const path = pathOfRecord(record, granularity);

@@ -64,9 +64,14 @@ function readCodes(): Map<string, string> {
   return found;
 }
 
+/** The code of a state by its name in a database; null if it is not known. */
+export type StateCodes = (country: string, name: string) => string | null;
+
+export const hasStateCodes = (country: string): boolean => Object.hasOwn(ROWS, country);
+
 /** Null for other countries, and for a name that is not known. */
 export function stateCode(country: string, name: string): string | null {
-  if (!Object.hasOwn(ROWS, country)) return null;
+  if (!hasStateCodes(country)) return null;
   codes ??= readCodes();
   const text = plain(name);
   return (
@@ -75,6 +80,6 @@ export function stateCode(country: string, name: string): string | null {
 }
 
 export function stateName(country: string, code: string): string {
-  const rows = Object.hasOwn(ROWS, country) ? ROWS[country as keyof typeof ROWS] : "";
+  const rows = hasStateCodes(country) ? ROWS[country as keyof typeof ROWS] : "";
   return new RegExp(`(?:^|,\\s+)${code} ([^,/]+)`).exec(rows)?.[1] ?? code;
 }

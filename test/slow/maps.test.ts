@@ -111,6 +111,34 @@ test("the built-in map", async (t) => {
     },
   );
 
+  await t.test("so do the codes of other countries, or check names the remedy", async () => {
+    const states = [
+      ["DE", "Bavaria"],
+      ["KR", "Gyeonggi-do"],
+      ["FR", "New Aquitaine"],
+      ["UA", "Kyiv"],
+      ["UA", "Kyiv City"],
+    ];
+    const networks = states.map(([country_code, state1], i) => ({
+      prefix: `44.0.${i}.0/24`,
+      data: { country_code, state1, latitude: 50, longitude: 5 },
+    }));
+    site.write("other.mmdb", writeMmdb({ networks }));
+    const all = sections({ maps: { world: { database: "other.mmdb" } } });
+    all.pools.far = { endpoints: { bom: { pop: "bom", v4: "192.0.2.3" } } };
+    const rows = ["EU/DE/BY", "AS/KR/41", "EU/FR/NAQ", "EU/UA/30", "EU/PL/14"];
+    all.policies.web = {
+      match: { ...Object.fromEntries(rows.map((row) => [row, "far"])), default: "web" },
+    };
+    site.configure(all);
+    const warnings = await run("reload");
+    const pops = await Promise.all(networks.map(({ prefix }) => popOf(prefix)));
+    assert.deepEqual(pops, ["bom", "bom", "lhr", "lhr", "lhr"]);
+    assert.match(warnings, /is in EU\/FR\/NAQ; .* write its name: New Aquitaine/);
+    assert.match(warnings, /is in EU\/UA\/30; .* write its name: Kyiv, Kyiv City/);
+    assert.match(warnings, /is in EU\/PL\/14; .* no states in PL: write EU\/PL/);
+  });
+
   await t.test(
     "a geofeed is downloaded, unless it is none or moves too many clients",
     async (t) => {
