@@ -40,6 +40,20 @@ export function diffTexts(before: string, after: string): Iterable<DiffLine> {
   return hunksOf(runs.filter(({ lines }) => lines.length > 0));
 }
 
+/** A line with a network and a comma. No zone file or configuration has one at its start. */
+const FEED_LINE = /^"?[\da-f.:]+\/\d+"?\s*[,;]/im;
+const FEED_LINES_MAX = 20;
+
+/** The same, but the changes of a geofeed are only counted if they are many. */
+export function briefDiff(before: string, after: string): Iterable<DiffLine> {
+  if (!FEED_LINE.test(after || before)) return diffTexts(before, after);
+  const lines = [...diffTexts(before, after)];
+  if (lines.length <= FEED_LINES_MAX) return lines;
+  const [a, b] = [new Set(linesOf(before)), new Set(linesOf(after))];
+  const text = `geofeed: ${b.difference(a).size} lines added, ${a.difference(b).size} removed`;
+  return [{ sign: "@", text, before: 0, after: 0 }];
+}
+
 function linesOf(text: string): readonly string[] {
   if (text === "") return [];
   return text.replace(/\n$/, "").split("\n");

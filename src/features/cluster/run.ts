@@ -247,7 +247,7 @@ async function propose(
   const base = before.revision?.number ?? 0;
   const { files, contents, staged, ends } = next;
   if (isOutdated(context, before, files, expected)) return exitCodes.NEGATIVE;
-  const isChange = await showChanges(context, before.files, files, contents);
+  const isChange = await showChanges(context, before.files, files, contents, true);
   if (ends !== null && !context.json) {
     const { revision, percent } = ends;
     terminal.out(`Revision ${revision}, which ${percent} % of the clients have, is withdrawn.\n`);
@@ -412,12 +412,16 @@ export function isAwaited(rollout: RolloutDocument, revision: number): boolean {
   return percent === 0 ? obstacles.length > 0 : servers.some((one) => one.percent !== percent);
 }
 
-/** Prints the difference of each file; false if there is none. `contents`: what is not on the servers. */
+/**
+ * Prints the difference of each file; false if there is none. `contents`: what is not on the servers.
+ * `isBrief`: long differences of geofeeds are only counted, or they would hide all others.
+ */
 async function showChanges(
   context: ClusterContext,
   before: Files,
   after: Files,
   contents: ReadonlyMap<FileDigest, Uint8Array>,
+  isBrief = false,
 ): Promise<boolean> {
   const [old, next] = [new Map(before), new Map(after)];
   const paths = [...new Set([...old.keys(), ...next.keys()])]
@@ -433,9 +437,12 @@ async function showChanges(
   };
   if (context.json) return paths.length > 0;
   const colour = isColoured(context.terminal, "out", context.color);
-  const { diffTexts } = await import("./line-diff.ts");
+  const { briefDiff, diffTexts } = await import("./line-diff.ts");
   for (const path of paths) {
-    const lines = diffTexts(await textOf(old.get(path)), await textOf(next.get(path)));
+    const lines = (isBrief ? briefDiff : diffTexts)(
+      await textOf(old.get(path)),
+      await textOf(next.get(path)),
+    );
     context.terminal.out(diffText(path, [...lines], colour));
   }
   return paths.length > 0;

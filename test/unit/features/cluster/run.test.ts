@@ -32,6 +32,15 @@ test("apply shows the change, asks, and prints where it is in force", async () =
   assert.match((await run(`${words} --yes`, cluster.actions)).out, /^Nothing changes: revision 2/);
 });
 
+test("apply counts the changes of a geofeed, and diff shows them", async () => {
+  const feed = (from: number) =>
+    Array.from({ length: 100 }, (_, i) => `44.0.${from + i}.0/24,DE\n`).join("");
+  const { actions } = clusterOf([feed(0)], feed(30));
+  const { out } = await run("apply --socket s --yes", actions);
+  assert.match(out, /^azimuth.yaml\n@geofeed: 30 lines added, 30 removed\nRevision 2/);
+  assert.match((await run("diff 1 2 --socket s", actions)).out, /^\+44\.0\.129\.0/m);
+});
+
 test("a script that cannot be asked needs --yes, and --dry-run changes nothing", async () => {
   const cluster = clusterOf(["a"], "b");
   const { code, err } = await run("apply --socket s", cluster.actions);
