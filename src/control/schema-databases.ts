@@ -9,7 +9,9 @@ const time = z.string().nullable().describe("ISO 8601 in UTC.");
 export const databaseShape = z.looseObject({
   id: text,
   file: text,
-  builtAt: time.describe("When the vendor built the version in use."),
+  builtAt: time.describe(
+    "When the vendor built the version in use; of a geofeed, when it was saved.",
+  ),
   state: z
     .enum(["none", "updated", "refused", "restored"])
     .describe("What became of the last version."),

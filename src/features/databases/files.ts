@@ -25,6 +25,8 @@ import {
   statSync,
 } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import { builtinFile } from "../../compile/builtin-map.ts";
+import type { DatabaseConfig } from "../../config/node/databases.ts";
 import type { DatabaseStatus } from "../../control/databases.ts";
 import { buildTime } from "../../mmdb/build-time.ts";
 import type { Version } from "../../net/download.ts";
@@ -63,6 +65,7 @@ export const NOTHING_NOTED: DatabaseNote = {
   version: { etag: "", lastModified: "" },
 };
 
+export const isFeed = (file: string): boolean => file.toLowerCase().endsWith(".csv");
 export const previousOf = (file: string): string => `${file}.previous`;
 export const hasPrevious = (file: string): boolean => existsSync(previousOf(file));
 export const agreementOf = (file: string): string => `${file}.cluster`;
@@ -126,7 +129,8 @@ export const offeredTo = (file: string): string => `${candidateOf(file)}.sent`;
 export const fetchedTo = (file: string): string => `${candidateOf(file)}.fetched`;
 
 /** The document on one database. */
-export function databaseStatus({ id, file }: { readonly id: string; readonly file: string }) {
+export function databaseStatus(database: Pick<DatabaseConfig, "id" | "file" | "isBuiltin">) {
+  const { id, file } = database;
   const { state, detail, lookedAt, error, by } = readNote(file);
   return {
     id,
@@ -135,9 +139,15 @@ export function databaseStatus({ id, file }: { readonly id: string; readonly fil
     detail: by === undefined || detail === "" ? detail : `${detail} (on ${by})`,
     error,
     hasPrevious: hasPrevious(file),
-    builtAt: timeText(buildTime(file)),
+    builtAt: timeText(builtAt(database)),
     lookedAt: timeText(lookedAt),
   } satisfies DatabaseStatus;
+}
+
+/** Of the version in use. A feed does not say when it was made. */
+function builtAt({ file, isBuiltin }: Pick<DatabaseConfig, "file" | "isBuiltin">): number | null {
+  if (isFeed(file)) return statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? null;
+  return buildTime(isBuiltin ? builtinFile({ listFolder: dirname(file) }) : file);
 }
 
 function timeText(ms: number | null): string | null {

@@ -54,6 +54,7 @@ import {
   candidateOf,
   type DatabaseNote,
   databaseStamp,
+  isFeed,
   keepPrevious,
   NOTHING_NOTED,
   noteFailure,
@@ -264,8 +265,6 @@ function hasOctets(file: string, octets: Uint8Array): boolean {
   const found = readRegular(file);
   return typeof found !== "string" && Buffer.compare(found, octets) === 0;
 }
-
-const isFeed = (file: string): boolean => file.toLowerCase().endsWith(".csv");
 
 /** The error, if the file cannot be used. */
 function examine(

@@ -28,3 +28,15 @@ test("the verbs know what the configuration keeps fresh", async (t) => {
   assert.match("detail" in put ? put.detail : "", /^it is not a MaxMind database/);
   assert.ok("error" in (await listDatabases(write("broken.yaml", "zones: ["))));
 });
+
+test("neither a geofeed nor the built-in database before its first download is missing", async (t) => {
+  const { write } = createFolder(t);
+  write("cloud.csv", "44.0.0.0/24,DE\n");
+  const rows = "builtin: {}, cloud: { file: cloud.csv }, gone: { file: gone.csv }";
+  const text = `zones: {}\nnode: { state: state, databases: { ${rows} } }\n`;
+  const found = await listDatabases(write("azimuth.yaml", text));
+  assert.deepEqual(
+    found.map(({ builtAt }) => builtAt !== null),
+    [true, true, false],
+  );
+});
