@@ -32,8 +32,8 @@ export interface ListKind<T> {
   readonly read: (text: string) => T;
   /** Why a list must not replace the one before it; null if nothing speaks against it. */
   readonly problem: (list: T) => string | null;
-  /** It is mostly downloaded, so its end may be missing. */
-  readonly mayBeCut?: true;
+  /** It is mostly downloaded from others. So its end may be missing, and none is better than one with a problem. */
+  readonly isForeign?: true;
 }
 
 /** Where the last good version is. */
@@ -78,7 +78,7 @@ export function readList<T extends Skipped>(
   const problem =
     typeof octets === "string"
       ? octets
-      : (problemIn(text, list!, kind) ?? (kind.mayBeCut ? cutIn(text, saved.file) : null));
+      : (problemIn(text, list!, kind) ?? (kind.isForeign ? cutIn(text, saved.file) : null));
   if (problem === null) {
     const failure = saved.writes ? keep(saved.file, octets as Uint8Array) : null;
     if (failure !== null) {
@@ -96,7 +96,7 @@ export function readList<T extends Skipped>(
     faults.push(fault(key, place, problem));
   }
   faults.push(...skippedFaults(file, kind, list));
-  return list;
+  return problem !== null && kind.isForeign ? null : list;
 }
 
 /** Why a list must not replace the one before it; null if nothing speaks against it. */

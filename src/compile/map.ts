@@ -114,7 +114,7 @@ export function compileMap(job: MapJob): MapResult {
 }
 
 /** Ten million measurements. */
-const LATENCY_SIZE_MAX = 384 * 1024 * 1024;
+export const LATENCY_SIZE_MAX = 384 * 1024 * 1024;
 /** A million networks. */
 const RESOLVERS_SIZE_MAX = 32 * 1024 * 1024;
 
@@ -132,7 +132,7 @@ const GEOFEED: ListKind<Geofeed> = {
   sizeMax: FEED_SIZE_MAX,
   read: readGeofeed,
   problem: feedProblem,
-  mayBeCut: true,
+  isForeign: true,
 };
 
 function readFeeds({ map, keeps = false }: MapJob, found: Found): Geofeed[] {
@@ -141,7 +141,7 @@ function readFeeds({ map, keeps = false }: MapJob, found: Found): Geofeed[] {
     // By its name, since the folder differs from one revision of a cluster to the next.
     const saved = listFolder && savedListFile(listFolder, "geofeed", `${id}-${basename(file)}`);
     const feed = readList(file, GEOFEED, { file: saved, writes: keeps }, found);
-    return feed === null || feedProblem(feed) !== null ? [] : feed;
+    return feed ?? [];
   });
 }
 

@@ -30,7 +30,7 @@ import { decodeState } from "../resource/decode.ts";
 import { describe, keysOf } from "../resource/issues.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import { suggestionText } from "../resource/suggest.ts";
-import type { PlainState } from "../resource/types.ts";
+import type { GeoMap, PlainState } from "../resource/types.ts";
 import { isMapping, writtenRows } from "../resource/written.ts";
 import { budgetFaults } from "../sign/budget.ts";
 import { exportMarkOf } from "./export-mark.ts";
@@ -229,6 +229,20 @@ function unknownSections(raw: object, placeOf: PlaceOf): Fault[] {
     });
 }
 
+/** The databases and lists that an operator has named in a map. A list that is learned is announced by its writer. */
+export function mapFiles(map: GeoMap): readonly string[] {
+  const {
+    cityFile,
+    countryFile,
+    asnFile,
+    latencyFile = "",
+    resolverFile = "",
+    feedFiles = [],
+  } = map;
+  const lists = [latencyFile, map.learnsResolvers ? "" : resolverFile, ...feedFiles];
+  return [cityFile, countryFile, asnFile, ...lists].filter((file) => file !== "");
+}
+
 /** Files of certificates and secrets that a configuration names. Absolute, each once. */
 export function credentialFiles({
   node,
@@ -289,21 +303,7 @@ function filesOf(
   folders: readonly string[],
 ): string[] {
   const all = new Set([file, ...folders, ...credentialFiles({ node, state })]);
-  for (const map of state.maps) {
-    const { cityFile, countryFile, asnFile, latencyFile = "" } = map;
-    // What is learned is announced by who writes it.
-    const resolverFile = map.learnsResolvers ? "" : (map.resolverFile ?? "");
-    for (const one of [
-      cityFile,
-      countryFile,
-      asnFile,
-      latencyFile,
-      resolverFile,
-      ...(map.feedFiles ?? []),
-    ]) {
-      if (one !== "") all.add(one);
-    }
-  }
+  for (const one of state.maps.flatMap(mapFiles)) all.add(one);
   return [...all].sort();
 }
 

@@ -4,11 +4,12 @@
  *
  * Nothing in a feed shows whose networks these are. So no line and no feed may claim more than the largest operators have.
  */
+
+import { fieldsOf, shorten } from "./columns.ts";
 import { continentOf } from "./countries.ts";
 import { ancestors } from "./location.ts";
-import { type Prefix, parseLogged, parsePrefix, printPrefix } from "./prefix.ts";
+import { cut, type Prefix, parseLogged, parsePrefix, printPrefix } from "./prefix.ts";
 import { pathOfRecord } from "./regions.ts";
-import { cut, fieldsOf, shorten } from "./resolvers.ts";
 import { stateCode } from "./states.ts";
 import type { GeoRecord, MapRules } from "./types.ts";
 

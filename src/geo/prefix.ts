@@ -118,3 +118,12 @@ function isZeroBeyond(octets: Uint8Array, length: number): boolean {
   }
   return true;
 }
+
+/** The network of this length that has the address. */
+export function cut({ family, octets }: Address, length: number): Prefix {
+  const whole = Math.ceil(length / 8);
+  const rest = whole * 8 - length;
+  const network = octets.slice().fill(0, whole);
+  if (rest > 0) network[whole - 1] = network[whole - 1]! & (0xff << rest);
+  return { family, octets: network, length };
+}

@@ -13,9 +13,11 @@
  *       have used it, and more than half of them are in one country. Otherwise the location of its
  *       own address is used.
  */
+import { fieldsOf, shorten } from "./columns.ts";
 import { ancestors, parseLocation } from "./location.ts";
 import {
   type Address,
+  cut,
   keyHigh,
   keyLow,
   type Prefix,
@@ -92,25 +94,6 @@ export function readResolvers(text: string): ResolverList {
   return { rows, uses, ...seen, order };
 }
 
-/** Characters of a line that are read: far more than its columns need. */
-const LINE_SIZE_MAX = 4096;
-
-/** Names of cities have spaces, and in quotes commas. A comment may follow. */
-export function fieldsOf(line: string): readonly string[] {
-  const fields: string[] = [];
-  // With a stray quote, the pattern below would try every way to divide long runs of blanks.
-  const short = line.replace(/\s{2,}/g, (run) => (run.includes("\t") ? "\t" : " "));
-  for (const [, quoted, plain = "", end] of short
-    .slice(0, LINE_SIZE_MAX)
-    .matchAll(/\s*(?:"([^"]*)"|([^,;\t"#]*))\s*([,;\t#]|$)/g)) {
-    fields.push((quoted ?? plain).trim());
-    if (end !== "," && end !== ";" && end !== "\t") break;
-  }
-  // Columns may be separated by spaces alone.
-  const [, address, rest] = /^([\da-f/]*[.:]\S*)\s+(.+)$/i.exec(fields[0] ?? "") ?? [];
-  return address === undefined ? fields : [address, rest!, ...fields.slice(1)];
-}
-
 /** Parses a title such as `resolver,user` or `client;DNS server`. Null if it does not name both. */
 function columnsOf(fields: readonly string[]): Columns | null {
   const resolver = fields.findIndex((field) => /resolver|dns/i.test(field));
@@ -160,11 +143,6 @@ function locationOf(text: string): string | null {
     )
     .join("/");
   return parseLocation(path) === null ? null : path;
-}
-
-/** A file of another kind may be one long line. */
-export function shorten(text: string): string {
-  return text.length <= 40 ? text : `${text.slice(0, 40)}…`;
 }
 
 /** Why a list must not replace the one before it; null if nothing speaks against it. */
@@ -297,12 +275,4 @@ function networkOf(text: string): Prefix | PrefixRefusal {
 /** Addresses that one site or one provider has side by side. */
 export function networkAround(address: Address): Prefix {
   return cut(address, address.family === 4 ? 24 : 48);
-}
-
-export function cut({ family, octets }: Address, length: number): Prefix {
-  const whole = Math.ceil(length / 8);
-  const rest = whole * 8 - length;
-  const network = octets.slice().fill(0, whole);
-  if (rest > 0) network[whole - 1] = network[whole - 1]! & (0xff << rest);
-  return { family, octets: network, length };
 }

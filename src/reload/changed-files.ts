@@ -12,11 +12,11 @@ import type { Fault } from "../base/faults.ts";
 import { isTransient, TRANSIENT_RETRY_MS } from "../base/reason.ts";
 import { sameValue } from "../base/same-value.ts";
 import { type FileStamp, hasGrown, stampOf } from "../compile/zone.ts";
-import { credentialFiles } from "../config/load.ts";
+import { credentialFiles, mapFiles } from "../config/load.ts";
 import type { Loop } from "../loop/loop.ts";
 import { zoneChanges } from "../resource/changes.ts";
 import { hasOwnFile, isSecondary } from "../resource/roles.ts";
-import type { GeoMap, Zone } from "../resource/types.ts";
+import type { Zone } from "../resource/types.ts";
 import { SHARED_FOLDER, SHARED_INCOMPLETE, SHARED_LOADED } from "../revision/revision.ts";
 import { readRegular } from "../system/file.ts";
 import type { LastGood } from "../threads/messages.ts";
@@ -228,7 +228,7 @@ function onChange(
     .filter(({ zone }) => changed.has(zone.file))
     .map(({ zone }) => zone.apex);
   const ownMaps = state.loaded.state.maps
-    .filter((map) => filesOf(map).some((one) => changed.has(one)))
+    .filter((map) => mapFiles(map).some((one) => changed.has(one)))
     .map(({ id }) => id);
   const readers = new Set([...ownZones, ...loop.filesRead.zones.readersOf(changed)]);
   const zones = [...readers].filter((apex) => !isAnnounced(loop, apex));
@@ -250,9 +250,4 @@ function isAnnounced({ core, filesRead }: Loop, apex: string): boolean {
 /** Files that jobs will read. The transfer thread announces the files that it writes. */
 function awaitedFiles(zones: readonly Zone[]): readonly FileStamp[] {
   return zones.filter(hasOwnFile).map(({ file }) => ({ file, stamp: AWAITED }));
-}
-
-function filesOf(map: GeoMap): readonly string[] {
-  const { cityFile, countryFile, asnFile, latencyFile = "", resolverFile = "" } = map;
-  return [cityFile, countryFile, asnFile, latencyFile, resolverFile, ...(map.feedFiles ?? [])];
 }

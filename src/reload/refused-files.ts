@@ -7,7 +7,7 @@
  * repaired file from one that is not used any more.
  */
 import { severityOf } from "../base/faults.ts";
-import { credentialFiles } from "../config/load.ts";
+import { credentialFiles, mapFiles } from "../config/load.ts";
 import type { CoreView } from "../reconcile/state.ts";
 import type { Family } from "../telemetry/metrics.ts";
 import type { ConfigurationState } from "./configuration.ts";
@@ -19,17 +19,8 @@ export function refusedFiles(
   { loaded, credentialFaults }: Pick<ConfigurationState, "loaded" | "credentialFaults">,
   { maps }: Pick<CoreView, "maps">,
 ): RefusedFiles {
-  const databases = loaded.state.maps.flatMap((map) => [
-    map.cityFile,
-    map.countryFile,
-    map.asnFile,
-    map.latencyFile ?? "",
-    ...(map.feedFiles ?? []),
-    map.learnsResolvers ? "" : (map.resolverFile ?? ""),
-  ]);
-  const files = new Map<string, readonly string[]>();
-  for (const file of [...credentialFiles(loaded), ...databases])
-    if (file !== "") files.set(file, []);
+  const all = [...credentialFiles(loaded), ...loaded.state.maps.flatMap(mapFiles)];
+  const files = new Map<string, readonly string[]>(all.map((file) => [file, []]));
   const ofMaps = [...maps.values()].flatMap(({ faults }) => faults);
   for (const fault of [...credentialFaults, ...ofMaps]) {
     if (severityOf(fault) !== "error") continue;

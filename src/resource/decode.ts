@@ -229,7 +229,8 @@ function readSection<T>(
     const path = [name, id];
     const keyFaults = name === "zones" || name === "catalogs" ? [] : idFaults(id, path, placeOf);
     const result = check(sections[name], row, path, placeOf);
-    append(faults, [...keyFaults, ...specific(name, result.faults, path, row)]);
+    const found = name === "pops" ? withCountryFaults(result.faults, id, row) : result.faults;
+    append(faults, [...keyFaults, ...found]);
     if (result.value === null || keyFaults.length > 0) broken.add(id);
     const value = result.value ?? salvage(sections[name], row, result.issues);
     if (value !== null && keyFaults.length === 0) rows.set(id, value as T);
@@ -260,23 +261,16 @@ function idFaults(id: string, path: readonly string[], placeOf: PlaceOf): Fault[
 }
 
 /** A POP whose country is no code at all deserves a finding of its own. */
-function specific(
-  name: SectionName,
-  found: readonly Fault[],
-  path: readonly string[],
-  row: unknown,
-): readonly Fault[] {
-  if (typeof row !== "object" || row === null) return found;
-  if (name === "pops") {
-    // Coordinates that are no numbers only lead to no suggestion.
-    const { country, ...hint } = row as CountryHint & { readonly country?: unknown };
-    const at = `${pathText([...path, "country"])} is `;
-    return found.map((f) => {
-      if (typeof country !== "string" || !f.detail.startsWith(at)) return f;
-      return fault("CONFIG_COUNTRY", f.place, countryRefusal(path[1]!, country, hint));
-    });
-  }
-  return found;
+function withCountryFaults(found: readonly Fault[], id: string, row: unknown): readonly Fault[] {
+  // Coordinates that are no numbers only lead to no suggestion.
+  const { country, ...hint } = Object(row) as CountryHint & { readonly country?: unknown };
+  if (typeof country !== "string") return found;
+  const at = `${pathText(["pops", id, "country"])} is `;
+  return found.map((one) =>
+    one.detail.startsWith(at)
+      ? fault("CONFIG_COUNTRY", one.place, countryRefusal(id, country, hint))
+      : one,
+  );
 }
 
 /** The id of the only map, which policies then need not name; "" if there are none or several. */

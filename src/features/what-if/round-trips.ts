@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Judges the choice of POPs by round trips that the operator has measured. */
 import { textOf } from "../../base/text.ts";
+import { LATENCY_SIZE_MAX } from "../../compile/map.ts";
 import type { RoundTrips } from "../../control/databases.ts";
 import { percentileOf, readMeasurements } from "../../geo/latency.ts";
 import { networkAround } from "../../geo/resolvers.ts";
@@ -14,11 +15,8 @@ export interface MeasuredNetwork {
   readonly ms: ReadonlyMap<string, number>;
 }
 
-/** Ten million measurements. */
-const SIZE_MAX = 384 * 1024 * 1024;
-
 export function readRoundTrips(file: string, pops: ReadonlySet<string>) {
-  const octets = readRegular(file, SIZE_MAX);
+  const octets = readRegular(file, LATENCY_SIZE_MAX);
   if (typeof octets === "string") return { error: `${file}: ${octets}` } satisfies Refusal;
   const all = new Map<string, { address: Uint8Array; byPop: Map<string, number[]> }>();
   const { skipped, firstSkipped, why } = readMeasurements(
