@@ -66,7 +66,7 @@ pools:
 
 maps:
   world:
-    country: default
+    database: builtin
     # Clients whose country is not known.
     default: EU
     networks:

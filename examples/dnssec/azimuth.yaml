@@ -15,7 +15,7 @@ pools:
       fra1: { pop: fra, v4: 192.0.2.1, v6: "2001:db8:1::1" }
       iad1: { pop: iad, v4: 198.51.100.1, v6: "2001:db8:2::1" }
 maps:
-  world: { country: default, default: EU }
+  world: { database: builtin, default: EU }
 policies:
   nearest: { pool: web, ttlSecs: 5, ttlDegradedSecs: 5 }
 

@@ -37,7 +37,7 @@ pools:
       iad3: { pop: iad, v4: 198.51.100.13, capacity: 1000, probeAddress: 127.0.2.43 }
 
 maps:
-  world: { country: default, default: EU }
+  world: { database: builtin, default: EU }
 
 policies:
   # A short TTL, so that one need not wait to see clients move.

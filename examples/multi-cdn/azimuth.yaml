@@ -41,7 +41,7 @@ pools:
       blue: { pop: cdn, host: example.blue.test }
 
 maps:
-  world: { country: default, default: EU }
+  world: { database: builtin, default: EU }
 
 policies:
   www:

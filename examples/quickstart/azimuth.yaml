@@ -29,8 +29,7 @@ pools:
 
 maps:
   world:
-    country: default
-    granularity: country
+    database: builtin
     default: EU
 
 policies:

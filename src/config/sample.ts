@@ -53,8 +53,8 @@ pools:
 
 maps:
   world:
-    # The country database that comes along, or the path of another one.
-    country: default
+    # The database that comes along, or the path of another one.
+    database: builtin
     networks:
       office: { prefixes: [203.0.113.0/24], location: EU/DE }
     default: EU

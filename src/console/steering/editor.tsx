@@ -131,7 +131,7 @@ function idRows(kind: Kind): readonly FieldRow[] {
 
 const EXAMPLES: Readonly<Partial<Record<Kind, string>>> = {
   probes: "kind: http\nport: 80\npath: /health",
-  maps: "country: default\ndefault: EU",
+  maps: "database: builtin\ndefault: EU",
 };
 
 function TextField(props: {
