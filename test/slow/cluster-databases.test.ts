@@ -95,7 +95,10 @@ async function setUp(
     },
     async put(name: string, content: string | Uint8Array) {
       writeFileSync(join(folder, "new"), content);
-      assert.match(await run(name, "database", "put", "geo", join(folder, "new")), /^0 /);
+      assert.match(
+        await run(name, "database", "put", "geo", "--force", join(folder, "new")),
+        /^0 /,
+      );
     },
     warns: (name: string, pattern: RegExp) =>
       until(`${name} warns`, async () => pattern.test(await run(name, "status"))),
@@ -175,7 +178,8 @@ test("a geofeed is the same on voters, relays and followers", async (t) => {
     await cluster.until("one", ({ leader }) => leader === "");
     await put("one", feedOf("US"));
     await world.warns("one", /geo was changed on this server alone/);
-    assert.deepEqual(await Promise.all(["one", "edge"].map(world.countryOn)), ["US", "JP"]);
+    await serve("US", ["one"]);
+    assert.equal(await world.countryOn("edge"), "JP");
     for (const name of ["two", "three"]) cluster.start(name);
     await serve("US", all);
   });
@@ -210,7 +214,7 @@ test("over etcd, and beside servers with other URLs or files", { skip: skipEtcd 
   await serve("US", VOTERS);
 });
 
-test("a follower of release 0.3.0 asks the vendor", {
+test("a follower behind release 0.3.0 asks the vendor", {
   skip: lacksCommit(RELEASES["0.3.0"]),
 }, async (t) => {
   const vendor = await startVendor(t, databaseOf("US"));
@@ -226,7 +230,7 @@ test("a follower of release 0.3.0 asks the vendor", {
   await apply({ country: "geo.mmdb" });
   await serve("US", [...names, "edge"]);
   vendor.content = databaseOf("JP");
-  assert.match(await run("one", "database", "update", "geo"), /^0 /);
+  assert.match(await run("one", "database", "update", "geo", "--force"), /^0 /);
   await serve("JP", ["one", "edge"]);
   await serve("US", ["two"]);
 });
