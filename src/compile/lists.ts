@@ -75,10 +75,7 @@ export function readList<T extends Skipped>(
   const octets = readRegular(file, kind.sizeMax);
   const text = typeof octets === "string" ? "" : textOf(octets);
   const list = typeof octets === "string" ? null : kind.read(text);
-  const problem =
-    typeof octets === "string"
-      ? octets
-      : (problemIn(text, list!, kind) ?? (kind.isForeign ? cutIn(text, saved.file) : null));
+  const problem = typeof octets === "string" ? octets : problemIn(text, list!, kind, saved.file);
   if (problem === null) {
     const failure = saved.writes ? keep(saved.file, octets as Uint8Array) : null;
     if (failure !== null) {
@@ -100,10 +97,11 @@ export function readList<T extends Skipped>(
 }
 
 /** Why a list must not replace the one before it; null if nothing speaks against it. */
-function problemIn<T extends Skipped>(
+export function problemIn<T extends Skipped>(
   text: string,
   list: T,
-  { problem }: ListKind<T>,
+  { problem, isForeign }: ListKind<T>,
+  fileBefore: string,
 ): string | null {
   const { skipped, firstSkipped, why = "" } = list;
   let lines = text.endsWith("\n") ? 0 : 1;
@@ -111,7 +109,7 @@ function problemIn<T extends Skipped>(
   if (2 * skipped > lines) {
     return `most of its lines cannot be used; line ${firstSkipped}${why === "" ? "" : `: ${why}`}`;
   }
-  return problem(list);
+  return problem(list) ?? (isForeign ? cutIn(text, fileBefore) : null);
 }
 
 /** The last line needs no line end, unless the version before had one and was longer. */

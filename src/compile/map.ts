@@ -126,7 +126,7 @@ const RESOLVERS: ListKind<ResolverList> = {
   problem: problemOf,
 };
 
-const GEOFEED: ListKind<Geofeed> = {
+export const GEOFEED: ListKind<Geofeed> = {
   key: "MAP_GEOFEED",
   lack: "network or country",
   sizeMax: FEED_SIZE_MAX,

@@ -31,9 +31,10 @@ import { hasError, severityOf } from "../../base/faults.ts";
 import { reasonOf } from "../../base/reason.ts";
 import { textOf } from "../../base/text.ts";
 import { builtinFile, packagedFile } from "../../compile/builtin-map.ts";
+import { problemIn } from "../../compile/lists.ts";
+import { GEOFEED } from "../../compile/map.ts";
 import type { DatabaseConfig } from "../../config/node/databases.ts";
 import type { DatabaseOutcome, WhatIfReport } from "../../control/databases.ts";
-import { FEED_SIZE_MAX, feedProblem, readGeofeed } from "../../geo/geofeed.ts";
 import { stateCode } from "../../geo/states.ts";
 import { buildTime } from "../../mmdb/build-time.ts";
 import { readMmdb, walkMmdb } from "../../mmdb/mmdb.ts";
@@ -272,8 +273,10 @@ function examine(
   candidate: string,
 ): { readonly error: string } | { readonly hasV6: boolean } {
   if (isFeed(file)) {
-    const octets = readRegular(candidate, FEED_SIZE_MAX);
-    const error = typeof octets === "string" ? octets : feedProblem(readGeofeed(textOf(octets)));
+    const octets = readRegular(candidate, GEOFEED.sizeMax);
+    const text = typeof octets === "string" ? "" : textOf(octets);
+    const error =
+      typeof octets === "string" ? octets : problemIn(text, GEOFEED.read(text), GEOFEED, file);
     return error === null ? { hasV6: true } : { error: `it is no usable geofeed: ${error}` };
   }
   const { value, faults } = readMmdb(candidate);

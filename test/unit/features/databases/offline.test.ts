@@ -40,3 +40,19 @@ test("neither a geofeed nor the built-in database before its first download is m
     [true, true, false],
   );
 });
+
+test("a geofeed that a map would refuse does not replace the one in use", async (t) => {
+  const { write } = createFolder(t);
+  const feed = "44.0.0.0/24,DE\n44.0.1.0/24,FR\n44.0.2.0/24,US\n";
+  write("cloud.csv", feed);
+  const config = write(
+    "azimuth.yaml",
+    "zones: {}\nnode: { databases: { cloud: { file: cloud.csv } } }",
+  );
+  const put = async (text: string) => {
+    const request = { action: "put", id: "cloud", force: true, dryRun: false } as const;
+    return (await changeDatabase(config, { ...request, file: write("new", text) })).detail;
+  };
+  assert.match(await put(feed.slice(0, 20)), /seems to be cut/);
+  assert.match(await put(feed + "<p>Not found</p>\n".repeat(5)), /most of its lines/);
+});
