@@ -50,7 +50,8 @@ export function briefDiff(before: string, after: string): Iterable<DiffLine> {
   const lines = [...diffTexts(before, after)];
   if (lines.length <= FEED_LINES_MAX) return lines;
   const [a, b] = [new Set(linesOf(before)), new Set(linesOf(after))];
-  const text = `geofeed: ${b.difference(a).size} lines added, ${a.difference(b).size} removed`;
+  const common = [...a].filter((line) => b.has(line)).length;
+  const text = `geofeed: ${b.size - common} lines added, ${a.size - common} removed`;
   return [{ sign: "@", text, before: 0, after: 0 }];
 }
 
