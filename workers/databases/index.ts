@@ -24,9 +24,8 @@ async function carryOut({ config, database, order }: DatabaseJob): Promise<Datab
   if (order.kind === "rollback") return rollbackDatabase(database);
   if (order.kind === "examine") return examineDatabase(database);
   if (order.kind === "take") return takeDatabase(database, order);
-  const { force, dryRun } = order;
-  if (order.kind === "update") return updateDatabase(database, { config, force, dryRun });
+  if (order.kind === "update") return updateDatabase(database, { config, ...order });
   const octets = readRegular(order.file);
   if (typeof octets === "string") return { result: "failed", detail: octets, report: null };
-  return putDatabase(database, octets, { config, force, dryRun });
+  return putDatabase(database, octets, { config, ...order });
 }

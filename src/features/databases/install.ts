@@ -96,6 +96,8 @@ export interface UpdateOptions {
   readonly force?: boolean;
   /** Only shows what would happen. */
   readonly dryRun?: boolean;
+  /** Digest of the version of the cluster. Another server has accepted it, whatever it moves. */
+  readonly accepted?: string | undefined;
 }
 
 /** Looks for a new version, and puts it in use if it is sound and moves few clients. Never rejects. */
@@ -220,7 +222,7 @@ async function consider(
   database: DatabaseConfig,
   offered: Uint8Array,
   version: Version | null,
-  { config, force = false, dryRun = false }: UpdateOptions,
+  { config, force = false, dryRun = false, accepted }: UpdateOptions,
 ): Promise<DatabaseOutcome> {
   const { file } = database;
   const isSilent = dryRun || version === null;
@@ -240,7 +242,7 @@ async function consider(
         return fail(database, compared.error, isSilent);
       }
       const { report = null, moves = "it was not compared", refusal = null } = compared;
-      const isRefused = refusal !== null && !force;
+      const isRefused = refusal !== null && !force && sha256Of(octets) !== accepted;
       const detail = isRefused ? refusal : moves;
       if (dryRun) return { result: isRefused ? "refused" : "new", detail, report };
       if (!isRefused && !isInUse) {

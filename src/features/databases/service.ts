@@ -140,7 +140,10 @@ export function createDatabases(options: DatabasesOptions): Databases {
       sharing?.step(wanted);
       if (work.isBusy()) return;
       const due = wanted.find((one) => isDue(options, sharing, one, notes.get(one.id)!));
-      if (due !== undefined) void within(due.id, (one) => work.update(one, POLL));
+      if (due !== undefined)
+        void within(due.id, (one) =>
+          work.update(one, { ...POLL, accepted: sharing?.digestOf(one) }),
+        );
     },
     onStore(changes) {
       if (changes?.some(({ scope }) => scope === DATABASE_SCOPE) ?? true)
@@ -215,8 +218,10 @@ function createWork({ configFile: config, entry, log, transitions, now }: Databa
   return {
     run,
     isBusy: () => isBusy,
-    update: (database: DatabaseConfig, options: typeof POLL) =>
-      alone(() => run(database, { kind: "update", ...options })),
+    update: (
+      database: DatabaseConfig,
+      options: typeof POLL & { readonly accepted?: string | undefined },
+    ) => alone(() => run(database, { kind: "update", ...options })),
     rollback: (database: DatabaseConfig) => run(database, { kind: "rollback" }),
     put: (database: DatabaseConfig, { content, sha256, force, dryRun }: DatabaseOffer) =>
       alone(async () => {

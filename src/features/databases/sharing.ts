@@ -57,6 +57,8 @@ export interface Sharing {
   step(wanted: readonly DatabaseConfig[]): void;
   /** `never`: other servers look for new versions. `now`, once: the vendor is the only way to the cluster's version. */
   polls(database: DatabaseConfig): "never" | "usual" | "now";
+  /** Of the version of the cluster. */
+  digestOf(database: DatabaseConfig): string | undefined;
   warnings(): readonly string[];
   close(): void;
 }
@@ -129,6 +131,7 @@ export function createSharing(options: SharingOptions): Sharing {
       track.polledFor = row.digest;
       return "now";
     },
+    digestOf: ({ file }) => tracks.get(file)?.row?.digest,
     warnings: () => wanted.flatMap(({ id, file }) => warningOf(id, tracks.get(file)!)),
     close: line.close,
   };

@@ -16,8 +16,13 @@ export interface DatabaseJob {
 }
 
 export type DatabaseOrder =
-  /** Look for a new version. */
-  | { readonly kind: "update"; readonly force: boolean; readonly dryRun: boolean }
+  /** Look for a new version. `accepted`: the digest of the cluster's. */
+  | {
+      readonly kind: "update";
+      readonly force: boolean;
+      readonly dryRun: boolean;
+      readonly accepted?: string | undefined;
+    }
   /** Return to the version before. */
   | { readonly kind: "rollback" }
   /** Read the version in use: `refused` if it is damaged. */

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { NOTHING_NOTED } from "../../../../src/features/databases/files.ts";
+import {
+  decodeVersion,
+  encodeVersion,
+  nextStep,
+  rowKey,
+  successorOf,
+} from "../../../../src/features/databases/shared-version.ts";
+
+const [DOWNLOADED, SENT] = [
+  { url: "https://vendor.example/", everyMs: 100 },
+  { url: "", everyMs: 100 },
+];
+const noteAt = (since: number) =>
+  ({ ...NOTHING_NOTED, state: "updated", since, lookedAt: since }) as const;
+const first = successorOf(null, { digest: "a", size: 1, note: noteAt(10) });
+const second = successorOf(first, { digest: "b", size: 1, note: noteAt(20) });
+const own = (digest: string, since: number, agreed: typeof first | null) => ({
+  digest,
+  note: noteAt(since),
+  agreed,
+});
+
+test("same-entry: the folder may differ, but not the URL or the name of the file", () => {
+  const entry = { id: "city", url: "https://vendor.example/?key=secret", file: "/a/city.mmdb" };
+  const others = [{ file: "/b/city.mmdb" }, { file: "/a/lite.mmdb" }, { url: "" }, { id: "town" }];
+  const isSame = others.map((other) => rowKey({ ...entry, ...other }).key === rowKey(entry).key);
+  assert.deepEqual(isSame, [true, false, false, false]);
+  assert.doesNotMatch(rowKey(entry).key, /secret/);
+});
+
+test("the side that has changed wins whatever the clocks say, and of two the later one", () => {
+  assert.equal(nextStep(SENT, first, own("c", 5, first)), "publish");
+  const ahead = { ...first, note: noteAt(99) };
+  assert.equal(nextStep(SENT, second, own("a", 99, ahead)), "take");
+  assert.equal(nextStep(SENT, second, own("c", 15, first)), "take");
+  assert.equal(nextStep(SENT, second, own("c", 25, first)), "publish");
+});
+
+test("newcomer-adopts, own-file-stays", () => {
+  assert.equal(nextStep(DOWNLOADED, second, own("c", 25, null)), "take");
+  assert.equal(nextStep(SENT, second, own("c", 25, null)), "keep");
+  assert.equal(nextStep(SENT, second, own("a", 25, null)), "take");
+});
+
+test("unattended-row-ends", () => {
+  assert.equal(nextStep(DOWNLOADED, second, own("c", 400, null)), "publish");
+  assert.equal(nextStep(SENT, second, own("c", 400, null)), "keep");
+});
+
+test("a row is read as it was written, and anything else is none", () => {
+  assert.deepEqual(decodeVersion(encodeVersion(second)), second);
+  for (const text of ["", "null", '{"digest":"a","size":1,"past":[]}'])
+    assert.equal(decodeVersion(Buffer.from(text)), null);
+});
