@@ -234,6 +234,9 @@ function zones(world: World, config: Config): object {
   ]);
 }
 
+/** In the state folder, whose disk has the troubles. */
+export const databaseFile = ({ state }: Server): string => join(state, "country.mmdb");
+
 export function nodeSection(world: World, server: Server): string {
   const { shape, folder } = world;
   const { name, host } = server;
@@ -272,6 +275,7 @@ export function nodeSection(world: World, server: Server): string {
       shape.isSigned && server.kind === "member"
         ? { secretFile: join(folder, "signing-secret") }
         : undefined,
+    databases: server.kind === "single" ? undefined : { country: { file: databaseFile(server) } },
     anycast: isAnnounced ? anycast : undefined,
     cluster:
       server.kind === "single"

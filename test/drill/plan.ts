@@ -8,6 +8,7 @@
  */
 import { catalogActions } from "./actions-catalog.ts";
 import { configActions, TTLS } from "./actions-config.ts";
+import { databaseActions } from "./actions-databases.ts";
 import { forwardActions } from "./actions-forward.ts";
 import { madeZoneActions } from "./actions-made-zones.ts";
 import { outsideActions } from "./actions-outside.ts";
@@ -45,6 +46,7 @@ export const ACTIONS: readonly Row[] = [
   ...keyActions,
   ...outsideActions,
   ...secondaryActions,
+  ...databaseActions,
 ];
 export const TROUBLES: readonly Row[] = [
   ...processTroubles,
