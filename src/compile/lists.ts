@@ -32,8 +32,8 @@ export interface ListKind<T> {
   readonly read: (text: string) => T;
   /** Why a list must not replace the one before it; null if nothing speaks against it. */
   readonly problem: (list: T) => string | null;
-  /** It is mostly downloaded, so its end may be missing. */
-  readonly mayBeCut?: true;
+  /** It is mostly downloaded from others. So its end may be missing, and none is better than one with a problem. */
+  readonly isForeign?: true;
 }
 
 /** Where the last good version is. */
@@ -75,10 +75,7 @@ export function readList<T extends Skipped>(
   const octets = readRegular(file, kind.sizeMax);
   const text = typeof octets === "string" ? "" : textOf(octets);
   const list = typeof octets === "string" ? null : kind.read(text);
-  const problem =
-    typeof octets === "string"
-      ? octets
-      : (problemIn(text, list!, kind) ?? (kind.mayBeCut ? cutIn(text, saved.file) : null));
+  const problem = typeof octets === "string" ? octets : problemIn(text, list!, kind, saved.file);
   if (problem === null) {
     const failure = saved.writes ? keep(saved.file, octets as Uint8Array) : null;
     if (failure !== null) {
@@ -96,14 +93,15 @@ export function readList<T extends Skipped>(
     faults.push(fault(key, place, problem));
   }
   faults.push(...skippedFaults(file, kind, list));
-  return list;
+  return problem !== null && kind.isForeign ? null : list;
 }
 
 /** Why a list must not replace the one before it; null if nothing speaks against it. */
-function problemIn<T extends Skipped>(
+export function problemIn<T extends Skipped>(
   text: string,
   list: T,
-  { problem }: ListKind<T>,
+  { problem, isForeign }: ListKind<T>,
+  fileBefore: string,
 ): string | null {
   const { skipped, firstSkipped, why = "" } = list;
   let lines = text.endsWith("\n") ? 0 : 1;
@@ -111,7 +109,7 @@ function problemIn<T extends Skipped>(
   if (2 * skipped > lines) {
     return `most of its lines cannot be used; line ${firstSkipped}${why === "" ? "" : `: ${why}`}`;
   }
-  return problem(list);
+  return problem(list) ?? (isForeign ? cutIn(text, fileBefore) : null);
 }
 
 /** The last line needs no line end, unless the version before had one and was longer. */
