@@ -39,6 +39,7 @@ import { downForOf, isRoutine, regionText } from "./endpoint-status.ts";
 import { followOtherFamily } from "./families.ts";
 import { agreeWithFollowed } from "./following.ts";
 import { forcedTable, forceVerdicts } from "./forced.ts";
+import { handOver } from "./handover.ts";
 import { judgePlaces } from "./places.ts";
 import { judgeStarts } from "./starts.ts";
 import {
@@ -146,7 +147,7 @@ function judge(
   of.judged = judgeUnreached(of.endpoints, core.unreached, delayed.judged);
   of.delays = delayed.delays;
   const clock = { now, unixOffsetMs: core.unixOffsetMs };
-  const after = withEnds(of, forceVerdicts(of, core.forced, clock));
+  const after = withEnds(of, handOver(of, forceVerdicts(of, core.forced, clock)));
   of.verdicts = after;
   const notes: TransitionNote[] = [];
   if (before.length !== after.length) return notes;

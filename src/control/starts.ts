@@ -20,7 +20,8 @@ export const START_MS = 300_000;
 
 type Before = Pick<Judged, "desired" | "endpoints" | "verdicts">;
 
-const siteOf = ({ pool, pop }: IndexedEndpoint): string => `${pool} ${pop.id}`;
+/** A pool at one POP. */
+export const siteOf = ({ pool, pop }: IndexedEndpoint): string => `${pool} ${pop.id}`;
 
 /** Finds the endpoints that sources have brought into service since `before`. */
 export function noteStarts(core: SteeringCore, before: Before, now: number): void {

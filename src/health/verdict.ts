@@ -91,7 +91,7 @@ export interface EndpointVerdict {
   readonly leaving?: Leaving;
   /** They came back, or are coming, over this time instead of the slow start of the policy. */
   readonly returnMs?: number;
-  /** endpointFlags in which it is down and has clients yet (delay.ts L1); not given: none. */
+  /** endpointFlags in which it is down (delay.ts L1) or leaving, and has clients yet; not given: none. */
   readonly lingers?: number;
   /** endpointFlags that are unknown because they cannot be probed from here; not given: none. */
   readonly unprobed?: number;

@@ -79,6 +79,7 @@ export function createCore(): ControlCore {
     removed: new Set(),
     settleBy: null,
     sourcesBy: null,
+    handoverBy: null,
     policiesInForce: new Set(),
     publishing: null,
     publishedAt: Number.NEGATIVE_INFINITY,
@@ -242,6 +243,7 @@ function onPublicationDone(core: ControlCore, event: PublicationDone): readonly 
     core.steeringDirty = false;
     core.hasStarted = true;
     core.sourcesBy = null;
+    core.handoverBy = null;
   }
   if (core.zonesDirty || ofSteering) core.mayHaveUnwanted = false;
   core.zonesDirty = false;

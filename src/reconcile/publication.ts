@@ -2,6 +2,7 @@
 /** Decides when to publish, and what, by the invariants of core.ts. */
 import { isHidden } from "../base/alias-id.ts";
 import { type Fault, fault } from "../base/faults.ts";
+import { HANDOVER_MS_MAX, isHandingOver } from "../control/handover.ts";
 import { isAwaitingOutcomes } from "../control/plan.ts";
 import { plansOf } from "../control/plan-contents.ts";
 import { served } from "../control/state.ts";
@@ -81,8 +82,8 @@ export function publishIfReady(core: ControlCore, now: number, steer: Steer): Co
   const unsigned = unsignedSteering(core);
   const ready = waiting.filter((record) => hasAliases(core, record));
   const isEarly = unsigned === "signing" || (ready.length < waiting.length && dropsPolicy(core));
-  if (awaitsSources(core, now) || !settled(core, now) || !mapsComplete(core) || isEarly)
-    return publishUnsteered(core, now);
+  const isAwaiting = awaitsSources(core, now) || !settled(core, now) || awaitsHandover(core, now);
+  if (isAwaiting || !mapsComplete(core) || isEarly) return publishUnsteered(core, now);
   const refusal = refusePlans(core) ?? unsigned;
   const isLeftOut = ({ waiting, zone, isWithSteering }: ZoneRecord): boolean =>
     core.unfit.has(waiting!) &&
@@ -117,6 +118,12 @@ function awaitsSources(core: ControlCore, now: number): boolean {
   const waits = pools.some((one) => one.isKept || isUnknownPool(one)) && policies.some(wasKnown);
   core.sourcesBy = waits ? (core.sourcesBy ?? now + SOURCES_MS_MAX) : null;
   return core.sourcesBy !== null && now < core.sourcesBy;
+}
+
+/** make-before-break of src/control/handover.ts */
+function awaitsHandover(core: ControlCore, now: number): boolean {
+  core.handoverBy = isHandingOver(core) ? (core.handoverBy ?? now + HANDOVER_MS_MAX) : null;
+  return core.handoverBy !== null && now < core.handoverBy;
 }
 
 /** alias-needs-policy */

@@ -113,6 +113,8 @@ export interface ControlCore extends SteeringCore {
   settleBy: number | null;
   /** sources-first: the end of the wait; null without one. */
   sourcesBy: number | null;
+  /** The same for the verdicts on endpoints that replace others (src/control/handover.ts). */
+  handoverBy: number | null;
   /** Policies that a zone may name without new steering. */
   policiesInForce: ReadonlySet<string>;
   /** By apex: the versions of policies that the signed zones in the table cover (signed-zones.ts). */

@@ -44,7 +44,7 @@ export interface EndpointFact {
   readonly leaving?: { readonly from: number; readonly ms: number };
   /** How long its slow start takes; not given: that of the policy. */
   readonly returnMs?: number;
-  /** endpointFlags in which it is down and has clients yet, as long as its POP has no one better. */
+  /** endpointFlags in which it is down or leaving and has clients yet, as long as its POP has no one better. */
   readonly lingers?: number;
   /** By place: endpointFlags in which it is down there, though it serves others. Not given: nowhere. */
   readonly downFor?: Readonly<Record<string, { readonly families: number }>>;

@@ -2,6 +2,7 @@
 /** The life cycle of endpoints from a source, from its list to the plans. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { HANDOVER_MS_MAX } from "../../../src/control/handover.ts";
 import { START_MS } from "../../../src/control/starts.ts";
 import { expandPools } from "../../../src/discovery/pools.ts";
 import type { Phase, Target } from "../../../src/discovery/types.ts";
@@ -44,14 +45,20 @@ function open(t: TestContext, pool: string) {
     drive(core, { kind: "probe-reported", now, outcomes });
     drive(core, { kind: "tick", now });
   };
-  const list = (pods: Readonly<Record<number, Phase>>, down: readonly number[] = []): void => {
+  /** The list changes, and no probe has run yet. */
+  const announce = (pods: Readonly<Record<number, Phase>>): void => {
     const all = Object.entries(pods).map(
       ([id, phase]): Target => ({ id, v4: `192.0.2.${id}`, ...(phase !== "ready" && { phase }) }),
     );
     const state = expandPools(written, finder({ eu: listOf(all) }));
     drive(core, { kind: "configured", now, state, tableInForce: false });
+    drive(core, { kind: "tick", now });
+  };
+  const list = (pods: Readonly<Record<number, Phase>>, down: readonly number[] = []): void => {
+    announce(pods);
     probe(down);
   };
+  const wait = (ms: number): void => void drive(core, { kind: "tick", now: (now += ms) });
   const row = () => {
     const { rows, structure } = core.policies.get("www")!;
     return rows[structure.regions.findIndex(({ name }) => name !== "NA/US")]!;
@@ -64,7 +71,7 @@ function open(t: TestContext, pool: string) {
     );
     return all.map((at) => endpoints.endpoints[at]!.endpoint.id.replace("eu:", "")).join(" ");
   };
-  return { core, list, probe, served, row };
+  return { core, announce, wait, list, probe, served, row };
 }
 
 test("start-is-no-outage: a machine that is listed before it listens replaces the last one", (t) => {
@@ -118,4 +125,43 @@ test("starting and gone targets have no endpoint, and a failing one is down", (t
     core.endpoints.endpoints.map(({ id }, i) => `${id} ${core.verdicts[i]!.status}`),
     ["spare/spare up", "web/eu:2 up", "web/eu:3 down", "web/eu:4 draining"],
   );
+});
+
+test("make-before-break: the old machines serve until the new ones have a verdict", (t) => {
+  for (const old of [{}, { 1: "leaving", 2: "leaving" }] as const) {
+    const { announce, list, probe, served } = open(t, FAR);
+    list({ 1: "ready", 2: "ready" });
+    announce({ ...old, 3: "ready", 4: "ready" });
+    assert.equal(served(), "1 2");
+    probe([4]);
+    assert.equal(served(), "3");
+  }
+});
+
+test("make-before-break: the wait is bounded, and a machine among several leaves at once", (t) => {
+  const { announce, list, wait, served } = open(t, FAR);
+  list({ 1: "ready", 2: "ready" });
+  announce({ 2: "ready", 3: "ready" });
+  assert.equal(served(), "2");
+  announce({ 3: "ready" });
+  assert.equal(served(), "2");
+  wait(HANDOVER_MS_MAX);
+  assert.equal(served(), "far");
+});
+
+test("leaving-hands-over: the last machine keeps its clients until its successor has a verdict", (t) => {
+  for (const [down, next] of [
+    [[], "2"],
+    [[2], "far"],
+  ] as const) {
+    const { announce, list, probe, served } = open(t, FAR);
+    list({ 1: "ready" });
+    announce({ 1: "ready", 2: "ready" });
+    announce({ 1: "leaving", 2: "ready" });
+    assert.equal(served(), "1");
+    announce({ 2: "ready" });
+    assert.equal(served(), "1");
+    probe(down);
+    assert.equal(served(), next);
+  }
 });
