@@ -11,6 +11,7 @@
  *       No target is up because of this list. Only a recent status is taken over, by learned.ts.
  *   E2  What regions believed before the start keeps no target out of service that passes the probes of a
  *       server that hears too few others: it might do so for as long as they are gone.
+ *   E3  A failure during the start of an endpoint is no outage after a restart either.
  */
 import type { AgreedTrack } from "../health/agree.ts";
 import type { PlaceStatuses } from "../health/speakers.ts";
@@ -25,6 +26,8 @@ export interface EarlierTarget {
   /** On the clock of events; null: not lately. */
   readonly recoveredAt: number | null;
   readonly places?: PlaceStatuses;
+  /** When the start of its endpoint ends or has ended (starts.ts), on the same clock. */
+  readonly startEndsAt?: number;
 }
 
 /** The longest gradual return. Milliseconds. */
@@ -34,6 +37,9 @@ const RETURN_MS_MAX = 86_400_000;
 export function targetsToRemember(core: SteeringCore, now: number): readonly EarlierTarget[] {
   const { tracks, agreed, following, earlierPlaces } = core;
   const rows: EarlierTarget[] = [];
+  const starts = new Map(
+    core.starts.entries().flatMap(([id, at]) => keysOf(core, id).map((key) => [key, at] as const)),
+  );
   for (const [target, own] of tracks) {
     // What was agreed on last stays while the thread of the cluster is restarted, or has ended.
     const common = following === null ? agreed.get(target) : undefined;
@@ -41,11 +47,29 @@ export function targetsToRemember(core: SteeringCore, now: number): readonly Ear
     const down = wasDown(track);
     const isRecent = !down && now - (track.recoveredAt ?? Number.NEGATIVE_INFINITY) < RETURN_MS_MAX;
     const places = earlierPlaces.get(target) ?? common?.places;
-    if (!down && !isRecent && places === undefined) continue;
+    const startEndsAt = starts.get(target);
+    const isStarting = startEndsAt !== undefined && now < startEndsAt;
+    if (!down && !isRecent && !isStarting && places === undefined) continue;
     const recoveredAt = isRecent ? track.recoveredAt : null;
-    rows.push({ target, down, recoveredAt, ...(places && { places }) });
+    const start = startEndsAt !== undefined && { startEndsAt };
+    rows.push({ target, down, recoveredAt, ...(places && { places }), ...start });
   }
   return rows;
+}
+
+function keysOf({ targets }: SteeringCore, endpoint: string): readonly string[] {
+  const { v4, v6, whole = [], addresses = [] } = targets.endpoints.get(endpoint) ?? {};
+  return [...(v4 ?? []), ...(v6 ?? []), ...whole, ...addresses.flatMap(({ keys }) => keys)];
+}
+
+/** E3. */
+function recallStarts(core: SteeringCore, earlier: readonly EarlierTarget[]): void {
+  const ends = new Map(earlier.map(({ target, startEndsAt }) => [target, startEndsAt]));
+  for (const { id, endpoint } of core.endpoints.endpoints) {
+    if (endpoint.from === undefined || !("source" in endpoint.from)) continue;
+    const [endsAt] = keysOf(core, id).flatMap((key) => ends.get(key) ?? []);
+    if (endsAt !== undefined) core.starts.set(id, endsAt);
+  }
 }
 
 function wasDown({ status, fallen }: Track): boolean {
@@ -61,6 +85,7 @@ export function recallTargets(
   core.earlierPlaces = new Map(
     earlier.flatMap(({ target, places }) => (places === undefined ? [] : [[target, places]])),
   );
+  recallStarts(core, earlier);
   const reason = "down before the server started";
   const tracks = new Map<string, Track>();
   for (const { target, down, recoveredAt } of earlier) {

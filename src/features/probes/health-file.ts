@@ -6,6 +6,7 @@
  * A file that cannot be read does not prevent a start: then clients return to endpoints at once.
  */
 import type { EarlierTarget } from "../../control/earlier.ts";
+import { START_MS } from "../../control/starts.ts";
 import type { PlaceStatuses } from "../../health/speakers.ts";
 import { parseRows, type ReadStatus, stateFile } from "../../state/state-file.ts";
 
@@ -26,10 +27,11 @@ export function writeHealth(
   rows: readonly EarlierTarget[],
   offsetMs: number,
 ): void {
-  const targets = rows.map(({ recoveredAt, ...row }) => ({
+  const timeText = (at: number): string => new Date(Math.round(at + offsetMs)).toISOString();
+  const targets = rows.map(({ recoveredAt, startEndsAt, ...row }) => ({
     ...row,
-    recoveredAt:
-      recoveredAt === null ? null : new Date(Math.round(recoveredAt + offsetMs)).toISOString(),
+    recoveredAt: recoveredAt === null ? null : timeText(recoveredAt),
+    ...(startEndsAt !== undefined && { startEndsAt: timeText(startEndsAt) }),
   }));
   file.write(stateFolder, { version: VERSION, targets });
 }
@@ -44,23 +46,28 @@ export interface HealthRead extends ReadStatus {
 export function readHealth(stateFolder: string, offsetMs: number, now: number): HealthRead {
   const { value, ...status } = file.read(stateFolder);
   let isAhead = false;
-  const targets = (value ?? []).map((row) => {
-    if (row.recoveredAt === null) return row;
-    const at = row.recoveredAt - offsetMs;
-    isAhead ||= at > now;
-    return { ...row, recoveredAt: Math.min(at, now) };
-  });
+  const atMost = (unixMs: number, latest: number): number => {
+    isAhead ||= unixMs - offsetMs > latest;
+    return Math.min(unixMs - offsetMs, latest);
+  };
+  const targets = (value ?? []).map(({ recoveredAt, startEndsAt, ...row }) => ({
+    ...row,
+    recoveredAt: recoveredAt === null ? null : atMost(recoveredAt, now),
+    ...(startEndsAt !== undefined && { startEndsAt: atMost(startEndsAt, now + START_MS) }),
+  }));
   return { targets, isAhead, ...status };
 }
 
-/** `recoveredAt` is in UNIX time. */
+/** Times are in UNIX time. */
 function parseRow(row: Readonly<Record<string, unknown>>): EarlierTarget | null {
   const { target, down, places } = row;
   const recoveredAt =
     typeof row["recoveredAt"] === "string" ? Date.parse(row["recoveredAt"]) : null;
   if (typeof target !== "string" || typeof down !== "boolean") return null;
   if (Number.isNaN(recoveredAt) || !isPlaces(places)) return null;
-  return { target, down, recoveredAt, ...(places && { places }) };
+  const startEndsAt = Date.parse(String(row["startEndsAt"]));
+  const start = !Number.isNaN(startEndsAt) && { startEndsAt };
+  return { target, down, recoveredAt, ...(places && { places }), ...start };
 }
 
 function isPlaces(value: unknown): value is PlaceStatuses | undefined {

@@ -2,10 +2,12 @@
 /** The life cycle of endpoints from a source, from its list to the plans. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { type EarlierTarget, targetsToRemember } from "../../../src/control/earlier.ts";
 import { HANDOVER_MS_MAX } from "../../../src/control/handover.ts";
 import { START_MS } from "../../../src/control/starts.ts";
 import { expandPools } from "../../../src/discovery/pools.ts";
 import type { Phase, Target } from "../../../src/discovery/types.ts";
+import { readHealth, writeHealth } from "../../../src/features/probes/health-file.ts";
 import { planStates } from "../../../src/layout/plan.ts";
 import { createCore } from "../../../src/reconcile/core.ts";
 import { createFolder, desiredState, drive } from "../../support/control.ts";
@@ -31,8 +33,9 @@ zones:
   example.org: { file: example.org.zone, steer: { www: www } }
 `;
 
-function open(t: TestContext, pool: string) {
-  const written = desiredState(createFolder(t).folder, config(pool));
+function open(t: TestContext, pool: string, earlier: readonly EarlierTarget[] = []) {
+  const { folder } = createFolder(t);
+  const written = desiredState(folder, config(pool));
   const core = createCore();
   let now = 0;
   /** The probes of all but these Pods pass. */
@@ -51,7 +54,7 @@ function open(t: TestContext, pool: string) {
       ([id, phase]): Target => ({ id, v4: `192.0.2.${id}`, ...(phase !== "ready" && { phase }) }),
     );
     const state = expandPools(written, finder({ eu: listOf(all) }));
-    drive(core, { kind: "configured", now, state, tableInForce: false });
+    drive(core, { kind: "configured", now, state, tableInForce: false, earlier });
     drive(core, { kind: "tick", now });
   };
   const list = (pods: Readonly<Record<number, Phase>>, down: readonly number[] = []): void => {
@@ -71,7 +74,12 @@ function open(t: TestContext, pool: string) {
     );
     return all.map((at) => endpoints.endpoints[at]!.endpoint.id.replace("eu:", "")).join(" ");
   };
-  return { core, announce, wait, list, probe, served, row };
+  /** The next server, whose clock begins at 0. */
+  const restart = () => {
+    writeHealth(folder, targetsToRemember(core, now), -now);
+    return open(t, pool, readHealth(folder, 0, 0).targets);
+  };
+  return { core, restart, announce, wait, list, probe, served, row };
 }
 
 test("start-is-no-outage: a machine that is listed before it listens replaces the last one", (t) => {
@@ -164,4 +172,28 @@ test("leaving-hands-over: the last machine keeps its clients until its successor
     probe(down);
     assert.equal(served(), next);
   }
+});
+
+test("a start goes on over a restart of the server, and still ends in time", (t) => {
+  const first = open(t, "minUpRatio: 0.5");
+  const pods = { 1: "ready", 2: "ready", 3: "ready" } as const;
+  first.list({ 1: "ready" });
+  first.list(pods, [2, 3]);
+  first.probe([2, 3], START_MS / 2);
+  const { list, probe, served, row } = first.restart();
+  list(pods, [2, 3]);
+  assert.deepEqual([served(), row().state], ["1", planStates.NORMAL]);
+  probe([2, 3], START_MS / 2);
+  assert.equal(served(), "spare");
+});
+
+test("machines that have started do not recover slowly after a restart of the server", (t) => {
+  const first = open(t, FAR);
+  first.list({ 1: "ready" });
+  first.list({ 1: "ready", 2: "ready" }, [2]);
+  first.probe();
+  first.list({ 2: "ready" });
+  const { list, served, row } = first.restart();
+  list({ 2: "ready" });
+  assert.deepEqual([served(), row().state], ["2", planStates.NORMAL]);
 });
