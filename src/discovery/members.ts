@@ -100,6 +100,7 @@ function memberOf(source: DiscoverySource, target: Target): Endpoint | string {
     probePort: source.probeTargetPort ? (target.port ?? 0) : 0,
     loadPort: 0,
     drain: phase !== "ready",
+    ...(target.isHeld && { isHeld: true }),
     ...((phase === "leaving" || phase === "failing") && { phase }),
   };
 }

@@ -40,6 +40,8 @@ export interface Target {
   readonly phase?: Exclude<Phase, "ready">;
   /** Stored with every `phase`, for servers of version 0.3. The server sets it, not the source. */
   readonly drain?: true;
+  /** The source lists others, but not this one any more (W7 of watch.ts). */
+  readonly isHeld?: true;
   /** Only those that the lookup asks for. */
   readonly labels?: Readonly<Record<string, string>>;
   /** UNIX time in milliseconds at which it was first listed. The server sets it, not the source. */

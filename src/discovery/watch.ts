@@ -11,6 +11,7 @@
  *       addresses all at once, is as good as empty.
  *   W5  A target that was announced as leaving is never held, and the list has not shrunk by it.
  *   W6  A list of new targets that work is a replacement, and ends the hold. A truncated one has old ones.
+ *   W7  Held targets are marked while the source lists others. If they fail then, they were scaled down.
  */
 import { sameValue } from "../base/same-value.ts";
 import type { DiscoverySource } from "../resource/types-sources.ts";
@@ -156,8 +157,19 @@ function judge(watch: Watch, before: number, ratio: number, nowMs: number): void
     return;
   }
   if (sizeOf(watch) > before) release(watch, [...held.keys()].slice(before - sizeOf(watch)));
+  markHeld(watch, listed > 0);
   const hold = { sinceMs: nowMs, ...state.hold, before, listed, held: held.size };
   watch.state = { ...state, hold };
+}
+
+/** W7. */
+function markHeld({ held, targets, changed }: Watch, isMarked: boolean): void {
+  for (const id of held.keys()) {
+    const { isHeld = false, ...target } = targets.get(id)!;
+    if (isHeld === isMarked) continue;
+    targets.set(id, isMarked ? { ...target, isHeld: true } : target);
+    changed.add(id);
+  }
 }
 
 /** What the probes of this server find of a target; `down`: for some time. */

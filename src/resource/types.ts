@@ -104,6 +104,8 @@ export interface Endpoint extends ProbeChoice {
   readonly drain?: boolean;
   /** Why its source drains it (src/discovery/phases.ts). */
   readonly phase?: "leaving" | "failing";
+  /** Its source no longer lists it, so `minUpRatio` does not miss it. */
+  readonly isHeld?: true;
 }
 
 export interface Pool extends ProbeChoice {

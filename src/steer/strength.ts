@@ -174,7 +174,7 @@ function weightsOf(
     if (parent !== undefined) return;
     const own = Math.max(1, endpoint.weight);
     const isUp = (servedFlags(shares[i]!) & up) !== 0;
-    if (isUp || facts[at]!.phase === undefined) allWeight += own;
+    if (isUp || (facts[at]!.phase === undefined && !endpoint.isHeld)) allWeight += own;
     if (!isUp) return;
     upWeight += own;
     weight += own * shares[i]!.ramp;

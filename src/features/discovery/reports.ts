@@ -62,7 +62,7 @@ function conditionOf(view: View, key: string) {
 
 export function lookupStatus(view: View, key: string): LookupStatus {
   const targets = [...(view.found(key)?.targets.values() ?? [])].map(
-    ({ sinceMs: _sinceMs, labels = {}, ...target }) => ({
+    ({ sinceMs: _sinceMs, isHeld: _isHeld, labels = {}, ...target }) => ({
       ...target,
       labels: Object.entries(labels).map(([name, value]) => ({ name, value })),
     }),

@@ -8,6 +8,7 @@ import { START_MS } from "../../../src/control/starts.ts";
 import { expandPools } from "../../../src/discovery/pools.ts";
 import type { Phase, Target } from "../../../src/discovery/types.ts";
 import { readHealth, writeHealth } from "../../../src/features/probes/health-file.ts";
+import { createWatch, takeReport } from "../../../src/discovery/watch.ts";
 import { planStates } from "../../../src/layout/plan.ts";
 import { createCore } from "../../../src/reconcile/core.ts";
 import { createFolder, desiredState, drive } from "../../support/control.ts";
@@ -33,10 +34,16 @@ zones:
   example.org: { file: example.org.zone, steer: { www: www } }
 `;
 
-function open(t: TestContext, pool: string, earlier: readonly EarlierTarget[] = []) {
+interface Options {
+  readonly earlier?: readonly EarlierTarget[];
+  readonly holdRatio?: number;
+}
+
+function open(t: TestContext, pool: string, { earlier = [], holdRatio = 0 }: Options = {}) {
   const { folder } = createFolder(t);
   const written = desiredState(folder, config(pool));
   const core = createCore();
+  const watch = createWatch(null);
   let now = 0;
   /** The probes of all but these Pods pass. */
   const probe = (down: readonly number[] = [], afterMs = 1000): void => {
@@ -53,7 +60,9 @@ function open(t: TestContext, pool: string, earlier: readonly EarlierTarget[] = 
     const all = Object.entries(pods).map(
       ([id, phase]): Target => ({ id, v4: `192.0.2.${id}`, ...(phase !== "ready" && { phase }) }),
     );
-    const state = expandPools(written, finder({ eu: listOf(all) }));
+    const report = { key: "", isWhole: true, put: all, removed: [], failure: null };
+    takeReport(watch, report, { ratio: holdRatio, isUsable: () => true }, now);
+    const state = expandPools(written, finder({ eu: listOf([...watch.targets.values()]) }));
     drive(core, { kind: "configured", now, state, tableInForce: false, earlier });
     drive(core, { kind: "tick", now });
   };
@@ -77,7 +86,7 @@ function open(t: TestContext, pool: string, earlier: readonly EarlierTarget[] = 
   /** The next server, whose clock begins at 0. */
   const restart = () => {
     writeHealth(folder, targetsToRemember(core, now), -now);
-    return open(t, pool, readHealth(folder, 0, 0).targets);
+    return open(t, pool, { earlier: readHealth(folder, 0, 0).targets });
   };
   return { core, restart, announce, wait, list, probe, served, row };
 }
@@ -196,4 +205,18 @@ test("machines that have started do not recover slowly after a restart of the se
   const { list, served, row } = first.restart();
   list({ 2: "ready" });
   assert.deepEqual([served(), row().state], ["2", planStates.NORMAL]);
+});
+
+test("minUpRatio does not miss held machines after a scale-down, but does while the list is empty", (t) => {
+  const { list, served } = open(t, "minUpRatio: 0.5", { holdRatio: 0.3 });
+  const all = { 1: "ready", 2: "ready", 3: "ready", 4: "ready" } as const;
+  list(all);
+  list({ 1: "ready" });
+  assert.equal(served(), "1 2 3 4");
+  list({ 1: "ready" }, [2, 3, 4]);
+  assert.equal(served(), "1");
+  for (const pods of [{}, all]) {
+    list(pods, [2, 3, 4]);
+    assert.equal(served(), "spare");
+  }
 });
