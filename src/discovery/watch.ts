@@ -12,6 +12,7 @@
  *   W5  A target that was announced as leaving is never held, and the list has not shrunk by it.
  *   W6  A list of new targets that work is a replacement, and ends the hold. A truncated one has old ones.
  *   W7  Held targets are marked while the source lists others. If they fail then, they were scaled down.
+ *   W8  After a rollback the stored targets may be an hour old. They are held only if the list is empty.
  */
 import { sameValue } from "../base/same-value.ts";
 import type { DiscoverySource } from "../resource/types-sources.ts";
@@ -47,6 +48,8 @@ export interface Watch {
   peaks: { readonly atMs: number; readonly size: number }[];
   /** The source has reported. Until then everything is from the store. */
   hasReported: boolean;
+  /** Another form of the source has been served since the targets were stored, and no list has come yet. */
+  isOutdated: boolean;
 }
 
 export interface Guard {
@@ -72,6 +75,7 @@ export function createWatch(known: Known | null): Watch {
     changed: new Set(known?.targets.keys()),
     peaks: [],
     hasReported: false,
+    isOutdated: false,
   };
 }
 
@@ -88,7 +92,7 @@ export function takeReport(
     watch.useless.clear();
     for (const one of targets.values()) if (!counts(watch, one)) watch.useless.add(one.id);
   }
-  const peak = state.hold?.before ?? peakOf(watch, nowMs);
+  const peak = sizeBefore(watch, report, nowMs);
   let announced = 0;
   const wasHolding = held.size > 0;
   for (const given of report.put) {
@@ -139,6 +143,13 @@ function put(watch: Watch, id: string, target: Target | null): void {
 /** These held targets become what the source says of them. */
 function release(watch: Watch, ids: readonly string[]): void {
   for (const id of ids) put(watch, id, watch.held.get(id) ?? null);
+}
+
+/** What the list of this report is compared with. */
+function sizeBefore(watch: Watch, { isWhole, put }: SourceReport, nowMs: number): number {
+  if (!watch.isOutdated) return watch.state.hold?.before ?? peakOf(watch, nowMs);
+  watch.isOutdated = !isWhole;
+  return put.some((one) => counts(watch, one)) ? 0 : sizeOf(watch);
 }
 
 function peakOf(watch: Watch, nowMs: number): number {

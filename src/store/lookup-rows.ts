@@ -46,6 +46,8 @@ export interface LookupBook {
   take(rows: Iterable<Omit<Row, "version">>): Map<string, string[]>;
   /** The lookup if it has an answer. A source that was edited has the targets of its earlier form until then. */
   answered(key: string): Readonly<StoredLookup> | null;
+  /** Another form of its source has been written after it, as before a rollback. */
+  isOutdated(key: string): boolean;
   readonly find: FindLookup;
 }
 
@@ -71,15 +73,18 @@ export function createLookupBook(): LookupBook {
   };
   const isUsable = (one?: StoredLookup): one is StoredLookup =>
     one?.state.isAnswered === true && !one.isForeign;
+  const latestForm = (key: string): StoredLookup | null => {
+    const forms = [...(bySource.get(sourceOfKey(key)) ?? [])].sort().map((k) => lookups.get(k));
+    return forms.filter(isUsable).sort((a, b) => b.writer.atMs - a.writer.atMs)[0] ?? null;
+  };
   const answered = (key: string): StoredLookup | null => {
     const own = lookups.get(key);
-    if (isUsable(own)) return own;
-    const others = [...(bySource.get(sourceOfKey(key)) ?? [])].sort().map((k) => lookups.get(k));
-    return others.filter(isUsable).sort((a, b) => b.writer.atMs - a.writer.atMs)[0] ?? null;
+    return isUsable(own) ? own : latestForm(key);
   };
   return {
     lookups,
     answered,
+    isOutdated: (key) => sourceOfKey(key) !== null && answered(key) !== latestForm(key),
     take(rows) {
       const changed = new Map<string, string[]>();
       for (const row of rows) {

@@ -147,6 +147,7 @@ function choose(s: State, again = false): void {
 function fromRows({ book }: State, key: string): Watch {
   const stored = book().lookups.get(key);
   const watch = createWatch(book().answered(key) ?? (stored?.isForeign ? null : (stored ?? null)));
+  watch.isOutdated = book().isOutdated(key);
   for (const id of stored?.targets.keys() ?? []) watch.changed.add(id);
   return watch;
 }

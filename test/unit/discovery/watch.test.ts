@@ -48,6 +48,14 @@ test("W2: quick steps are held without reviving a target, and slow ones are beli
   assert.deepEqual([list(quick, some(3), 20).targets.size, quick.state.hold], [3, undefined]);
 });
 
+test("W8: the first list after outdated targets is believed, unless it is empty", () => {
+  const outdated = (): Watch => ({ ...createWatch(ten()), isOutdated: true });
+  assert.equal(list(outdated(), some(2)).targets.size, 2);
+  assert.equal(list(list(outdated(), some(2)), some(1)).targets.size, 1);
+  assert.equal(list(list(outdated(), some(10)), some(2)).targets.size, 10);
+  assert.equal(list(outdated(), []).targets.size, 10);
+});
+
 test("W3: new targets count during a hold, and it does not grow", () => {
   const watch = ten();
   for (let i = 0; i < 20; i += 1) list(watch, some(1, 100 + i));
