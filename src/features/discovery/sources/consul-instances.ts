@@ -65,13 +65,11 @@ const ABSOLUTE_FROM = 100;
 
 /** Consul's default of 1 would be next to nothing beside endpoints with ours, so it stands for ours. */
 function scaleOf(all: readonly Instance[]): Scale {
-  const set = all.flatMap(({ Service: { Weights } }) =>
-    Weights && (Weights.Passing !== 1 || Weights.Warning !== 1) ? Weights.Passing : [],
-  );
-  if (set.length === 0) return "none";
-  return set.length < all.length && set.every((one) => one < ABSOLUTE_FROM)
-    ? "relative"
-    : "absolute";
+  const weights = all.map(({ Service }) => Service.Weights ?? { Passing: 1, Warning: 1 });
+  if (weights.every(({ Passing, Warning }) => Passing === 1 && Warning === 1)) return "none";
+  const passing = weights.map(({ Passing }) => Passing);
+  const isRelative = passing.includes(1) && passing.every((one) => one < ABSOLUTE_FROM);
+  return isRelative ? "relative" : "absolute";
 }
 
 function placeOf({ Node, Service }: Instance, tag: string) {

@@ -72,15 +72,16 @@ test("a reply of another shape is an error", () => {
 
 test("beside instances with Consul's default, small weights are multiples of that of the source", () => {
   const { sources, pops } = stateOf();
-  const weightsOf = (...weights: number[]) => {
+  const weightsOf = (weights: readonly number[], Warning = 1) => {
     const list = weights.map((Passing, i) =>
-      instance({ ID: `i${i}`, Weights: { Passing, Warning: 1 } }),
+      instance({ ID: `i${i}`, Weights: { Passing, Warning } }),
     );
     return membersOf(sources![0]!, listOf(read(list).targets), pops).endpoints.map(
       ({ weight }) => weight,
     );
   };
-  assert.deepEqual(weightsOf(1, 1, 2), [100, 100, 200]);
-  assert.deepEqual(weightsOf(10, 20), [10, 20]);
-  assert.deepEqual(weightsOf(1, 100), [1, 100]);
+  assert.deepEqual(weightsOf([1, 1, 2]), [100, 100, 200]);
+  assert.deepEqual(weightsOf([1, 1], 0), [100, 100]);
+  assert.deepEqual(weightsOf([10, 20]), [10, 20]);
+  assert.deepEqual(weightsOf([1, 100]), [1, 100]);
 });
