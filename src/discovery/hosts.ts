@@ -33,7 +33,9 @@ export function expandHosts(pool: Pool, find: FindLookup, isSent: IsSent = () =>
       written.probeAddress === null ? { ...written, probeAddresses: addresses } : written;
     if (written.host === undefined) return [whole];
     const seats = seatsOf(addresses);
-    return [whole, ...addresses.map((address) => memberOf(written, address, seats.get(address)!))];
+    const { ttlSecs } = found!;
+    const common = ttlSecs === undefined ? written : { ...written, ttlSecs };
+    return [whole, ...addresses.map((address) => memberOf(common, address, seats.get(address)!))];
   });
   return { ...pool, endpoints: endpoints.sort((a, b) => (a.id < b.id ? -1 : 1)) };
 }

@@ -429,7 +429,7 @@ export const policyFields = z
     ttlSecs: ttl("TTL in normal operation.").default(300),
     ttlDegradedSecs: ttl("TTL after the failure of an endpoint at a POP in use.").default(60),
     ttlMinSecs: ttl(
-      "The TTL falls before an endpoint goes out of service by its `active`, but not below this; `ttlDegradedSecs` if not given.",
+      "The TTL falls before an endpoint goes out of service by its `active`, and to that of a `host`, but not below this; `ttlDegradedSecs` if not given.",
     ).optional(),
     ttlMaxSecs: ttl(
       "Highest TTL while no endpoint fails. The TTL doubles with each hour in which all probes pass, and with each minute in which the server gets more queries than it can answer. `ttlSecs` if not given.",

@@ -81,6 +81,8 @@ export interface Endpoint extends ProbeChoice {
   readonly from?:
     | { readonly endpoint: string; readonly seat: number }
     | { readonly source: string; readonly sinceMs?: number };
+  /** Of a member of a host: the TTL that the owner of the name gives its address. */
+  readonly ttlSecs?: number;
   /** Why its name has given no address (src/discovery/hosts.ts); not given: it has some, or needs none. */
   readonly unresolved?: "pending" | "missing" | "empty" | "refused";
   /** Of other types, sorted by type; those of its POP included. Not given: none. */

@@ -236,8 +236,10 @@ function summaryOf(
   const plans = branches.map(({ plan }) => plan);
   const unsteady = wholes.filter((whole) => strengths[whole]!.steady === 0);
   const { left } = serving[0]!.plan;
+  const limits = serving.flatMap(({ plan }) => plan.ttlLimitSecs ?? []);
   return {
     ttlSecs: Math.min(...serving.map(({ plan }) => plan.ttlSecs)),
+    ...(limits.length > 0 && { ttlLimitSecs: Math.min(...limits) }),
     state,
     entries,
     branches,

@@ -10,6 +10,7 @@
  * With `ttlMaxSecs` the TTL grows beyond `ttlSecs` while nothing changes. It grows quickly while
  * the server gets more queries than it can answer, to reduce their number. Before a scheduled end
  * of service of an endpoint the TTL falls, down to `ttlMinSecs`, so that clients have left by then.
+ * It falls likewise to the TTL of a host name in the answers, whose owner may withdraw an address after it.
  */
 import { planStates } from "../layout/plan.ts";
 import type { Policy } from "../resource/types.ts";
@@ -24,6 +25,8 @@ const OVERLOAD_STEP_MS = 60_000;
 
 export interface Lease {
   readonly ttlSecs: number;
+  /** What the host names in the answers allow; not given: there are none. */
+  readonly ttlLimitSecs?: number;
   /** One of planStates. */
   readonly state: number;
   /** Infinity: forever. */
@@ -74,7 +77,9 @@ export function leaseOfPlan(
   }
   let steadySince = Number.NEGATIVE_INFINITY;
   let endsAt = NEVER;
+  let hostTtlSecs = Number.POSITIVE_INFINITY;
   for (const { group } of entries) {
+    hostTtlSecs = Math.min(hostTtlSecs, strengths[group]!.ttlSecs ?? hostTtlSecs);
     steadySince = Math.max(steadySince, strengths[group]!.steadySince);
     endsAt = Math.min(endsAt, strengths[group]!.endsAt);
   }
@@ -82,8 +87,10 @@ export function leaseOfPlan(
   const leases = policies.map((policy) =>
     leaseOf(policy, troubled, recoveredBy, Math.floor(now), prospect),
   );
+  const ttlLimitSecs = Math.max(hostTtlSecs, Math.min(...policies.map(leastTtl)));
   return {
-    ttlSecs: Math.min(...leases.map(({ ttlSecs }) => ttlSecs)),
+    ttlSecs: Math.min(...leases.map(({ ttlSecs }) => ttlSecs), ttlLimitSecs),
+    ...(Number.isFinite(ttlLimitSecs) && { ttlLimitSecs }),
     // They differ only while one policy holds its degraded TTL for longer, and RECOVERING is the greater.
     state: Math.max(...leases.map(({ state }) => state)),
     nextChangeAt: Math.min(nextStepAt, ...leases.map(({ nextChangeAt }) => nextChangeAt)),
@@ -155,7 +162,7 @@ function growLease(policy: Policy, lease: Lease, a: Growth, b: Growth): Lease {
 /** No answer should outlast what is in it: the TTL is halved until it ends before `endsAt`. */
 function shortenLease(policy: Policy, lease: Lease, endsAt: number, now: number): Lease {
   if (endsAt === NEVER) return lease;
-  const least = Math.min(lease.ttlSecs, policy.ttlMinSecs ?? degradedTtl(policy));
+  const least = Math.min(lease.ttlSecs, leastTtl(policy));
   let { ttlSecs } = lease;
   while (ttlSecs > least && now + ttlSecs * 1000 > endsAt) {
     ttlSecs = Math.max(least, Math.floor(ttlSecs / 2));
@@ -163,6 +170,8 @@ function shortenLease(policy: Policy, lease: Lease, endsAt: number, now: number)
   const shorterAt = ttlSecs > least ? Math.floor(endsAt - ttlSecs * 1000) + 1 : NEVER;
   return { ...lease, ttlSecs, nextChangeAt: Math.min(lease.nextChangeAt, shorterAt) };
 }
+
+const leastTtl = (policy: Policy): number => policy.ttlMinSecs ?? degradedTtl(policy);
 
 export function degradedTtl(policy: Policy): number {
   return Math.min(policy.ttlDegradedSecs, policy.ttlSecs);

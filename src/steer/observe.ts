@@ -37,7 +37,8 @@ export function observe(
     const { policy } = at.structure;
     const plan = input.policies[at.policy]!.plans[at.region]!;
     // Answers from before a failure have the normal TTL, and a TTL may have grown beyond it.
-    const normalSecs = Math.min(...(plan.asked ?? [policy]).map(({ ttlSecs }) => ttlSecs));
+    const ttls = (plan.asked ?? [policy]).map(({ ttlSecs }) => ttlSecs);
+    const normalSecs = Math.min(...ttls, plan.ttlLimitSecs ?? Number.POSITIVE_INFINITY);
     const ms = 1000 * Math.max(1, normalSecs, plan.ttlSecs);
     ttlMs[row] = ms;
     guess[row] = input.asked?.(policy.id, at.region) ?? 0;

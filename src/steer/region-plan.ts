@@ -29,6 +29,8 @@ export interface RegionBranch {
 
 export interface RegionPlan {
   readonly ttlSecs: number;
+  /** The TTL is at most this without any trouble (lease.ts); not given: the policy alone decides. */
+  readonly ttlLimitSecs?: number;
   /** One of planStates. */
   readonly state: number;
   /** The preferred first. */

@@ -97,6 +97,8 @@ export interface Strength {
   readonly steadySince: number;
   /** When the first of them will be out of service by its schedule; infinity: never. */
   readonly endsAt: number;
+  /** The lowest TTL of the host names whose addresses it answers with; not given: there are none. */
+  readonly ttlSecs?: number;
   /** Until then the same facts give the same; infinity: forever. */
   readonly nextStepAt: number;
   /** By place: endpointFlags in which it does not serve there (absent.ts). Not given: nowhere. */
@@ -156,7 +158,19 @@ export function strengthOf(
   const weights = weightsOf(group, index, facts, shares, serves[ways.up]!, relief);
   const totals = { ...weights, nextStepAt, ...outlookOf(group, index, facts, clock) };
   const absent = absentOf(group, index, facts, shares);
-  return { shares, serves, partlyDown, steady, ...totals, ...(absent && { absent }) };
+  const ttl = hostTtlOf(group, index, shares);
+  return { shares, serves, partlyDown, steady, ...totals, ...ttl, ...(absent && { absent }) };
+}
+
+function hostTtlOf(
+  group: Group,
+  index: EndpointIndex,
+  shares: readonly MemberShare[],
+): Pick<Strength, "ttlSecs"> {
+  const ttls = group.endpoints.flatMap((at, i) =>
+    shares[i]!.answers === 0 ? [] : (index.endpoints[at]!.endpoint.ttlSecs ?? []),
+  );
+  return ttls.length === 0 ? {} : { ttlSecs: ttls.reduce((a, b) => Math.min(a, b)) };
 }
 
 /** `up`: endpointFlags that are answered by members that are up. A host endpoint counts once. */

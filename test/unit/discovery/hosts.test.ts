@@ -27,7 +27,8 @@ test("a host gets a member for each address, and keeps what belongs to the whole
     ...written.endpoints[0],
     probeAddresses: ["192.0.2.7", "2001:db8::7"],
   });
-  const shared = { host: "lb.test.", from: { endpoint: "cloud", seat: 0 }, probePort: 81 };
+  const from = { endpoint: "cloud", seat: 0 };
+  const shared = { host: "lb.test.", from, probePort: 81, ttlSecs: 60 };
   assert.deepEqual(members, [
     endpoint("cloud@192.0.2.7", "x", { ...shared, v4: "192.0.2.7" }),
     endpoint("cloud@2001:db8::7", "x", { ...shared, v4: null, v6: "2001:db8::7" }),

@@ -5,6 +5,7 @@ import { resumeEndpoints, waitingOf } from "../../../src/control/delays.ts";
 import { forcedFor, forcedTable } from "../../../src/control/forced.ts";
 import { decideForced } from "../../../src/control/forced-order.ts";
 import { expandHosts } from "../../../src/discovery/hosts.ts";
+import { expandPools } from "../../../src/discovery/pools.ts";
 import { RAMP_STEPS } from "../../../src/layout/limits.ts";
 import { endpointFlags } from "../../../src/layout/table.ts";
 import { createCore, step } from "../../../src/reconcile/core.ts";
@@ -110,4 +111,31 @@ test("commands and delays of the written endpoint cover addresses that come late
       subject,
     );
   }
+});
+
+test("answers with the addresses of a host have its TTL, within the bounds of the policy", (t) => {
+  const { folder } = createFolder(t);
+  const ttlOf = (ttlSecs: number, policy: string): number => {
+    const written = desiredState(
+      folder,
+      `pops: { fra: { latitude: 50, longitude: 8 } }
+pools:
+  cdn: { endpoints: { c: { pop: fra, host: lb.test } } }
+  own: { endpoints: { o: { pop: fra, v4: 192.0.2.2 } } }
+maps: { world: { default: EU } }
+policies: { www: { map: world, ${policy} } }
+zones: { plain.example: { file: plain.example.zone } }
+`,
+    );
+    const state = expandPools(written, () => foundOf(addresses(2), { ttlSecs }));
+    const core = createCore();
+    drive(core, { kind: "configured", now: 0, state, tableInForce: false });
+    return core.policies.get("www")!.rows[0]!.ttlSecs;
+  };
+  assert.deepEqual(
+    [20, 90, 3600].map((ttlSecs) => ttlOf(ttlSecs, "pool: cdn")),
+    [60, 90, 300],
+  );
+  assert.equal(ttlOf(20, "pool: cdn, ttlMinSecs: 0"), 20);
+  assert.equal(ttlOf(20, "pools: [own, cdn]"), 300);
 });
