@@ -35,7 +35,7 @@ import type {
   SteeringEvent,
   Wanted,
 } from "./event.ts";
-import { admitOutcome, follow, probedHere, takeFollowed } from "./following.ts";
+import { admitOutcome, awaitsCluster, follow, probedHere, takeFollowed } from "./following.ts";
 import { forcedTable, noteForced } from "./forced.ts";
 import { recallLearned } from "./learned.ts";
 import { ageLoads, createLoadTable, reportLoads, wantLoads } from "./loads.ts";
@@ -329,9 +329,8 @@ function onTick(core: SteeringCore, now: number): readonly SteeringEffect[] {
 
 /** saved-table-follows. Gives all groups and rows, once. */
 function planSaved(core: SteeringCore, now: number): ReturnType<typeof replan> | null {
-  const { saved, following } = core;
-  const awaitsCluster = following !== null && following.latest === null && following.alone === null;
-  if (saved === null || isFirstRound(core, now) || awaitsCluster) return null;
+  const { saved } = core;
+  if (saved === null || isFirstRound(core, now) || awaitsCluster(core)) return null;
   const { policies, planned } = planAll(core, now, served(core), (map) => saved.regions.get(map)!);
   core.saved = null;
   core.policies = new Map(policies);

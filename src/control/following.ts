@@ -67,6 +67,11 @@ export function takeFollowed(core: SteeringCore, latest: Followed | null): void 
   core.following = { ...(core.following ?? NOTHING_FOLLOWED), latest, takenFor: null };
 }
 
+/** A follower that has neither read its saved table nor got one. W5 ends that. */
+export function awaitsCluster({ following }: Pick<SteeringCore, "following">): boolean {
+  return following !== null && following.latest === null && following.alone === null;
+}
+
 /** Lets the regions of the cluster count as if this server had agreed on them with others. */
 export function agreeWithFollowed(core: SteeringCore): void {
   const { following } = core;

@@ -2,6 +2,7 @@
 /** Decides when to publish, and what, by the invariants of core.ts. */
 import { isHidden } from "../base/alias-id.ts";
 import { type Fault, fault } from "../base/faults.ts";
+import { awaitsCluster } from "../control/following.ts";
 import { HANDOVER_MS_MAX, isHandingOver } from "../control/handover.ts";
 import { isAwaitingOutcomes } from "../control/plan.ts";
 import { plansOf } from "../control/plan-contents.ts";
@@ -262,7 +263,8 @@ function zonesToKeep(core: ControlCore): string[] {
 
 /** outcomes-first */
 function settled(core: ControlCore, now: number): boolean {
-  if (core.settleBy !== null && now < core.settleBy && isAwaitingOutcomes(core)) return false;
+  const mayWait = core.settleBy !== null && (now < core.settleBy || awaitsCluster(core));
+  if (mayWait && isAwaitingOutcomes(core)) return false;
   core.settleBy = null;
   return true;
 }

@@ -267,6 +267,12 @@ test("outcomes-first: with a table in force, new plans wait for the first outcom
   // Three tries of 2.9 s are longer than anybody should wait for a changed policy.
   assert.equal(withSteering(drive(late, { kind: "tick", now: 4999 })), 0);
   assert.equal(withSteering(drive(late, { kind: "tick", now: 5000 })), 1);
+  // On a busy machine a follower reads its saved table of health later than that.
+  const follower = createCore();
+  drive(follower, { kind: "followed", now: 0, followed: null });
+  drive(follower, configured(slow, 0, { tableInForce: true }));
+  assert.equal(withSteering(drive(follower, { kind: "tick", now: 5000 })), 0);
+  assert.equal(withSteering(drive(follower, { kind: "tick", now: 10_001 })), 1);
   // A prober that cannot ask will not say more by waiting.
   const mute = createCore();
   drive(mute, configured(slow, 0, { tableInForce: true }));
