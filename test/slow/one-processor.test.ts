@@ -30,7 +30,9 @@ const skip =
 const steering = (port: number): string => `
 pops: { fra: { latitude: 50, longitude: 8 } }
 probes: { web: { kind: http, port: ${port}, path: / } }
+sources: { more: { file: more.json, pop: fra } }
 pools:
+  more: { discover: more }
   web: { probes: [web], endpoints: { a: { pop: fra, v4: 192.0.2.1, probeAddress: 127.0.0.1 } } }
   backup: { endpoints: { b: { pop: fra, v4: 192.0.2.2 } } }
 maps: { world: { default: EU } }
@@ -55,7 +57,7 @@ function nicenessOf(pid: number): ReadonlyMap<string, number> {
 
 async function checkPriorities(pid: number): Promise<void> {
   await until("all its threads run", () =>
-    ["pacer", "prober", "failover", "raft"].every((one) => nicenessOf(pid).has(one)),
+    ["pacer", "prober", "failover", "raft", "discovery"].every((one) => nicenessOf(pid).has(one)),
   );
   const niceness = nicenessOf(pid);
   const lowered = (more: number): number => Math.min(more, 19 - getPriority());
@@ -64,6 +66,7 @@ async function checkPriorities(pid: number): Promise<void> {
   }
   assert.equal(getPriority(pid), getPriority());
   assert.equal(niceness.get("control"), lowered(NICE_CONTROL));
+  assert.equal(niceness.get("discovery"), lowered(NICE_CONTROL));
   assert.equal(niceness.get("libuv-worker"), lowered(NICE_CONTROL));
   assert.equal(niceness.get("V8Worker") ?? niceness.get("node-V8Worker"), lowered(NICE_COMPILE));
 }

@@ -3,12 +3,13 @@
 import { parentPort } from "node:worker_threads";
 import { sources } from "../../src/features/discovery/sources/index.ts";
 import { createWatcher } from "../../src/features/discovery/thread.ts";
-import { giveWay, NICE_COMPILE } from "../../src/system/priority.ts";
+import { giveWay, NICE_CONTROL } from "../../src/system/priority.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
 
 guardThread("discovery");
 
-giveWay(NICE_COMPILE);
+// Clients get withdrawn addresses for as long as this thread waits, so it goes before the compilers.
+giveWay(NICE_CONTROL);
 const port = parentPort!;
 const watcher = createWatcher(sources, (reports) => port.postMessage(reports));
 port.on("message", watcher.order);
