@@ -4,6 +4,8 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { stringify } from "yaml";
 import { PRODUCED_CATALOG } from "./files.ts";
+import { OUTSIDE } from "./network.ts";
+import { SOURCE_PORT } from "./outside.ts";
 import { hasKnot, KNOT, SIGNED } from "./week-peers.ts";
 import type { World } from "./world.ts";
 
@@ -22,7 +24,17 @@ export const FIRST_FILES = {
 };
 export type Files = typeof FIRST_FILES;
 
+/** A name whose machines come from Consul. `far` is in their pool at another POP, and `spare` in the next pool. */
+export const EDGE = {
+  name: "www.edge.example",
+  port: 8080,
+  first: ["198.51.100.130", "198.51.100.131"],
+  far: "198.51.100.120",
+  spare: "198.51.100.121",
+};
+
 export const FIRST: Answers = {
+  [`${EDGE.name} A`]: EDGE.first.join(", "),
   "www.cdn.example A": FIRST_FILES.www,
   "www.cdn.example AAAA": "2001:db8:e::1",
   "img.cdn.example A": "198.51.100.11",
@@ -57,18 +69,36 @@ export function writeCheckout(world: World, files: Files, serial: number): strin
   return writeTexts(join(world.folder, "checkout"), {
     "cdn.zone": zone(...records, "pay 1 NS ns.invalid."),
     "shops.zone": zone("www A 192.0.2.104", "www AAAA 2001:db8::104"),
+    "edge.zone": zone(),
     // The DS is ready after the largest TTL.
     "pay.zone": zoneText(1, 1, "www A 192.0.2.105"),
     "azimuth.yaml": stringify({
-      pops: { fra: { latitude: 50, longitude: 8 } },
+      pops: { fra: { latitude: 50, longitude: 8 }, iad: { latitude: 39, longitude: -77 } },
+      probes: {
+        edge: { kind: "tcp", port: EDGE.port, intervalMs: 1000, timeoutMs: 1000, fall: 5 },
+      },
+      sources: {
+        edge: {
+          consul: { address: `http://${OUTSIDE}:${SOURCE_PORT}`, service: "web" },
+          pop: "fra",
+        },
+      },
       maps: { world: { default: "EU" } },
       pools: {
         web: pool({ v4: files.www, v6: "2001:db8:e::1" }),
         img: pool({ v4: "198.51.100.11" }),
         four: pool({ v4: "198.51.100.250" }),
         both: pool({ v4: "198.51.100.250", v6: "2001:db8::104" }),
+        edge: {
+          ...pool({ pop: "iad", v4: EDGE.far }),
+          discover: "edge",
+          probes: ["edge"],
+          minUpRatio: 0.6,
+        },
+        spare: pool({ pop: "iad", v4: EDGE.spare }),
       },
       policies: {
+        edge: { pools: ["edge", "spare"], order: "nearest", picker: "all", answers: 8 },
         web: { pool: "web" },
         img: { pool: "img", picker: "all", slowStartSecs: 0 },
         four: { pool: "four" },
@@ -84,6 +114,7 @@ export function writeCheckout(world: World, files: Files, serial: number): strin
           steer: { www: "web", img: "img" },
           transferSteered: "flatten",
         },
+        "edge.example": { file: "edge.zone", steer: { www: "edge" }, transferSteered: "flatten" },
         "shops.example": { file: "shops.zone" },
         [SIGNED]: { file: "pay.zone", dnssec: files.dnssec },
         ...files.imported.zones,

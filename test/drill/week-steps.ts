@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { parse, parseDocument } from "yaml";
 import { sh } from "./system.ts";
 import { type Done, NEW_SERVER, type Week, type Work, warningsOf } from "./week.ts";
+import { DEPLOYMENTS } from "./week-deployments.ts";
 import { type Files, writeTexts, zoneText } from "./week-files.ts";
 import { KNOT, SIGNED } from "./week-peers.ts";
 import { joinCluster, upgrade } from "./week-servers.ts";
@@ -98,6 +99,7 @@ zone "imported.example" { type primary; file "imported.zone"; };\n`,
 }
 
 export const WEEK_STEPS: Work = {
+  ...DEPLOYMENTS,
   deploy(week) {
     const www = anyAddress(week);
     return edit(week, { www }, { [WWW]: www });

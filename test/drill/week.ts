@@ -10,7 +10,8 @@ import { Broken, eventually, forAll, type Objection } from "./patience.ts";
 import type { Step } from "./plan.ts";
 import { command, start } from "./server.ts";
 import type { Outcome } from "./system.ts";
-import { type Answers, FIRST, FIRST_FILES, type Files, writeCheckout } from "./week-files.ts";
+import { type Fleet, startFleet } from "./week-deployments.ts";
+import { type Answers, EDGE, FIRST, FIRST_FILES, type Files, writeCheckout } from "./week-files.ts";
 import { hasDelv, hasKnot, KNOT, SIGNED, startKnot, trust, validates } from "./week-peers.ts";
 import { certify, deciders, type World } from "./world.ts";
 
@@ -23,6 +24,7 @@ export interface Week {
   /** What the operator's checkout says. */
   files: Files;
   readonly answers: Answers;
+  readonly fleet: Fleet;
   /** Questions that the secondary has failed. Nobody waits for them again. */
   readonly stale: Set<string>;
   /** On any member. */
@@ -63,6 +65,7 @@ export async function playWeek(
     dice: createDice(0),
     files: FIRST_FILES,
     answers: { ...FIRST },
+    fleet: await startFleet(world),
     stale: new Set(),
     run: (words) => command(world, week.dice.pick(deciders(world)), words.split(" ")),
     apply: (files = week.files) => `apply ${writeCheckout(world, files, (serial += 1))} --yes`,
@@ -166,7 +169,9 @@ async function judgePeers(week: Week): Promise<void> {
   const { world, answers, stale } = week;
   const isSent = (question: string) =>
     answers["shops.example AXFR"] === "sent" || !question.includes(".shops.example ");
-  const asked = QUESTIONS.filter((one) => hasKnot && isSent(one) && !stale.has(one));
+  // A secondary gets the machines of all POPs for that name.
+  const alike = QUESTIONS.filter((one) => !one.startsWith(EDGE.name));
+  const asked = alike.filter((one) => hasKnot && isSent(one) && !stale.has(one));
   let wrong: string[] = [];
   const follows = async () => {
     const seen = await Promise.all(asked.map((one) => answerOf(KNOT, one)));
