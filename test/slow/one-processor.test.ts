@@ -57,7 +57,7 @@ function nicenessOf(pid: number): ReadonlyMap<string, number> {
 
 async function checkPriorities(pid: number): Promise<void> {
   await until("all its threads run", () =>
-    ["pacer", "prober", "failover", "raft", "discovery"].every((one) => nicenessOf(pid).has(one)),
+    ["pacer", "prober", "failover", "raft"].every((one) => nicenessOf(pid).has(one)),
   );
   const niceness = nicenessOf(pid);
   const lowered = (more: number): number => Math.min(more, 19 - getPriority());
@@ -66,7 +66,6 @@ async function checkPriorities(pid: number): Promise<void> {
   }
   assert.equal(getPriority(pid), getPriority());
   assert.equal(niceness.get("control"), lowered(NICE_CONTROL));
-  assert.equal(niceness.get("discovery"), lowered(NICE_CONTROL));
   assert.equal(niceness.get("libuv-worker"), lowered(NICE_CONTROL));
   assert.equal(niceness.get("V8Worker") ?? niceness.get("node-V8Worker"), lowered(NICE_COMPILE));
 }
@@ -105,6 +104,10 @@ test("failover, Raft and an upgrade on a saturated processor", { skip }, async (
   const flood = spawn(LOAD_PROGRAM, loadArguments({ ...load, mode: "closed", outstanding: 256 }));
   site.atEnd(async () => flood.kill("SIGKILL"));
   await checkPriorities(cluster.pid(leader));
+  // Only the leader has this thread.
+  const threads = () => nicenessOf(cluster.pid(leader));
+  await until("it looks up", () => threads().has("discovery"));
+  assert.equal(threads().get("discovery"), threads().get("control"));
 
   const since = performance.now();
   await web.become("gone");
