@@ -2,9 +2,13 @@
 /** The life cycle of endpoints from a source, from its list to the plans. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { type EarlierTarget, targetsToRemember } from "../../../src/control/earlier.ts";
+import { HANDOVER_MS_MAX } from "../../../src/control/handover.ts";
 import { START_MS } from "../../../src/control/starts.ts";
 import { expandPools } from "../../../src/discovery/pools.ts";
 import type { Phase, Target } from "../../../src/discovery/types.ts";
+import { createWatch, takeReport } from "../../../src/discovery/watch.ts";
+import { readHealth, writeHealth } from "../../../src/features/probes/health-file.ts";
 import { planStates } from "../../../src/layout/plan.ts";
 import { createCore } from "../../../src/reconcile/core.ts";
 import { createFolder, desiredState, drive } from "../../support/control.ts";
@@ -30,9 +34,16 @@ zones:
   example.org: { file: example.org.zone, steer: { www: www } }
 `;
 
-function open(t: TestContext, pool: string) {
-  const written = desiredState(createFolder(t).folder, config(pool));
+interface Options {
+  readonly earlier?: readonly EarlierTarget[];
+  readonly holdRatio?: number;
+}
+
+function open(t: TestContext, pool: string, { earlier = [], holdRatio = 0 }: Options = {}) {
+  const { folder } = createFolder(t);
+  const written = desiredState(folder, config(pool));
   const core = createCore();
+  const watch = createWatch(null);
   let now = 0;
   /** The probes of all but these Pods pass. */
   const probe = (down: readonly number[] = [], afterMs = 1000): void => {
@@ -44,14 +55,22 @@ function open(t: TestContext, pool: string) {
     drive(core, { kind: "probe-reported", now, outcomes });
     drive(core, { kind: "tick", now });
   };
-  const list = (pods: Readonly<Record<number, Phase>>, down: readonly number[] = []): void => {
+  /** The list changes, and no probe has run yet. */
+  const announce = (pods: Readonly<Record<number, Phase>>): void => {
     const all = Object.entries(pods).map(
       ([id, phase]): Target => ({ id, v4: `192.0.2.${id}`, ...(phase !== "ready" && { phase }) }),
     );
-    const state = expandPools(written, finder({ eu: listOf(all) }));
-    drive(core, { kind: "configured", now, state, tableInForce: false });
+    const report = { key: "", isWhole: true, put: all, removed: [], failure: null };
+    takeReport(watch, report, { ratio: holdRatio, isUsable: () => true }, now);
+    const state = expandPools(written, finder({ eu: listOf([...watch.targets.values()]) }));
+    drive(core, { kind: "configured", now, state, tableInForce: false, earlier });
+    drive(core, { kind: "tick", now });
+  };
+  const list = (pods: Readonly<Record<number, Phase>>, down: readonly number[] = []): void => {
+    announce(pods);
     probe(down);
   };
+  const wait = (ms: number): void => void drive(core, { kind: "tick", now: (now += ms) });
   const row = () => {
     const { rows, structure } = core.policies.get("www")!;
     return rows[structure.regions.findIndex(({ name }) => name !== "NA/US")]!;
@@ -64,7 +83,12 @@ function open(t: TestContext, pool: string) {
     );
     return all.map((at) => endpoints.endpoints[at]!.endpoint.id.replace("eu:", "")).join(" ");
   };
-  return { core, list, probe, served, row };
+  /** The next server, whose clock begins at 0. */
+  const restart = () => {
+    writeHealth(folder, targetsToRemember(core, now), -now);
+    return open(t, pool, { earlier: readHealth(folder, 0, 0).targets });
+  };
+  return { core, restart, announce, wait, list, probe, served, row };
 }
 
 test("start-is-no-outage: a machine that is listed before it listens replaces the last one", (t) => {
@@ -118,4 +142,81 @@ test("starting and gone targets have no endpoint, and a failing one is down", (t
     core.endpoints.endpoints.map(({ id }, i) => `${id} ${core.verdicts[i]!.status}`),
     ["spare/spare up", "web/eu:2 up", "web/eu:3 down", "web/eu:4 draining"],
   );
+});
+
+test("make-before-break: the old machines serve until the new ones have a verdict", (t) => {
+  for (const old of [{}, { 1: "leaving", 2: "leaving" }] as const) {
+    const { announce, list, probe, served } = open(t, FAR);
+    list({ 1: "ready", 2: "ready" });
+    announce({ ...old, 3: "ready", 4: "ready" });
+    assert.equal(served(), "1 2");
+    probe([4]);
+    assert.equal(served(), "3");
+  }
+});
+
+test("make-before-break: the wait is bounded, and a machine among several leaves at once", (t) => {
+  const { announce, list, wait, served } = open(t, FAR);
+  list({ 1: "ready", 2: "ready" });
+  announce({ 2: "ready", 3: "ready" });
+  assert.equal(served(), "2");
+  announce({ 3: "ready" });
+  assert.equal(served(), "2");
+  wait(HANDOVER_MS_MAX);
+  assert.equal(served(), "far");
+});
+
+test("leaving-hands-over: the last machine keeps its clients until its successor has a verdict", (t) => {
+  for (const [down, next] of [
+    [[], "2"],
+    [[2], "far"],
+  ] as const) {
+    const { announce, list, probe, served } = open(t, FAR);
+    list({ 1: "ready" });
+    announce({ 1: "ready", 2: "ready" });
+    announce({ 1: "leaving", 2: "ready" });
+    assert.equal(served(), "1");
+    announce({ 2: "ready" });
+    assert.equal(served(), "1");
+    probe(down);
+    assert.equal(served(), next);
+  }
+});
+
+test("a start goes on over a restart of the server, and still ends in time", (t) => {
+  const first = open(t, "minUpRatio: 0.5");
+  const pods = { 1: "ready", 2: "ready", 3: "ready" } as const;
+  first.list({ 1: "ready" });
+  first.list(pods, [2, 3]);
+  first.probe([2, 3], START_MS / 2);
+  const { list, probe, served, row } = first.restart();
+  list(pods, [2, 3]);
+  assert.deepEqual([served(), row().state], ["1", planStates.NORMAL]);
+  probe([2, 3], START_MS / 2);
+  assert.equal(served(), "spare");
+});
+
+test("machines that have started do not recover slowly after a restart of the server", (t) => {
+  const first = open(t, FAR);
+  first.list({ 1: "ready" });
+  first.list({ 1: "ready", 2: "ready" }, [2]);
+  first.probe();
+  first.list({ 2: "ready" });
+  const { list, served, row } = first.restart();
+  list({ 2: "ready" });
+  assert.deepEqual([served(), row().state], ["2", planStates.NORMAL]);
+});
+
+test("minUpRatio does not miss held machines after a scale-down, but does while the list is empty", (t) => {
+  const { list, served } = open(t, "minUpRatio: 0.5", { holdRatio: 0.3 });
+  const all = { 1: "ready", 2: "ready", 3: "ready", 4: "ready" } as const;
+  list(all);
+  list({ 1: "ready" });
+  assert.equal(served(), "1 2 3 4");
+  list({ 1: "ready" }, [2, 3, 4]);
+  assert.equal(served(), "1");
+  for (const pods of [{}, all]) {
+    list(pods, [2, 3, 4]);
+    assert.equal(served(), "spare");
+  }
 });
