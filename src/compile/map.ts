@@ -15,6 +15,7 @@ import { sha256 } from "../system/digest.ts";
 import { type BuiltMap, buildMap } from "../table/build-map.ts";
 import { builtinFile, downloadedFile } from "./builtin-map.ts";
 import { type Found, type ListKind, readList, savedListFile } from "./lists.ts";
+import { stateCodesOf } from "./state-codes.ts";
 import { type FileStamp, stampOf } from "./zone.ts";
 
 export interface MapJob {
@@ -75,6 +76,7 @@ export function compileMap(job: MapJob): MapResult {
     ...job,
     geo,
     asn,
+    stateCodes: stateCodesOf(geo),
     feeds: readFeeds(job, found),
     ...(resolvers && { resolvers }),
   });
@@ -112,7 +114,7 @@ export function compileMap(job: MapJob): MapResult {
 }
 
 /** Ten million measurements. */
-const LATENCY_SIZE_MAX = 384 * 1024 * 1024;
+export const LATENCY_SIZE_MAX = 384 * 1024 * 1024;
 /** A million networks. */
 const RESOLVERS_SIZE_MAX = 32 * 1024 * 1024;
 
@@ -124,13 +126,13 @@ const RESOLVERS: ListKind<ResolverList> = {
   problem: problemOf,
 };
 
-const GEOFEED: ListKind<Geofeed> = {
+export const GEOFEED: ListKind<Geofeed> = {
   key: "MAP_GEOFEED",
   lack: "network or country",
   sizeMax: FEED_SIZE_MAX,
   read: readGeofeed,
   problem: feedProblem,
-  mayBeCut: true,
+  isForeign: true,
 };
 
 function readFeeds({ map, keeps = false }: MapJob, found: Found): Geofeed[] {
@@ -139,7 +141,7 @@ function readFeeds({ map, keeps = false }: MapJob, found: Found): Geofeed[] {
     // By its name, since the folder differs from one revision of a cluster to the next.
     const saved = listFolder && savedListFile(listFolder, "geofeed", `${id}-${basename(file)}`);
     const feed = readList(file, GEOFEED, { file: saved, writes: keeps }, found);
-    return feed === null || feedProblem(feed) !== null ? [] : feed;
+    return feed ?? [];
   });
 }
 

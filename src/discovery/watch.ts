@@ -11,6 +11,8 @@
  *       addresses all at once, is as good as empty.
  *   W5  A target that was announced as leaving is never held, and the list has not shrunk by it.
  *   W6  A list of new targets that work is a replacement, and ends the hold. A truncated one has old ones.
+ *   W7  Held targets are marked while the source lists others. If they fail then, they were scaled down.
+ *   W8  After a rollback the stored targets may be an hour old. They are held only if the list is empty.
  */
 import { sameValue } from "../base/same-value.ts";
 import type { DiscoverySource } from "../resource/types-sources.ts";
@@ -46,6 +48,8 @@ export interface Watch {
   peaks: { readonly atMs: number; readonly size: number }[];
   /** The source has reported. Until then everything is from the store. */
   hasReported: boolean;
+  /** Another form of the source has been served since the targets were stored, and no list has come yet. */
+  isOutdated: boolean;
 }
 
 export interface Guard {
@@ -71,6 +75,7 @@ export function createWatch(known: Known | null): Watch {
     changed: new Set(known?.targets.keys()),
     peaks: [],
     hasReported: false,
+    isOutdated: false,
   };
 }
 
@@ -87,7 +92,7 @@ export function takeReport(
     watch.useless.clear();
     for (const one of targets.values()) if (!counts(watch, one)) watch.useless.add(one.id);
   }
-  const peak = state.hold?.before ?? peakOf(watch, nowMs);
+  const peak = sizeBefore(watch, report, nowMs);
   let announced = 0;
   const wasHolding = held.size > 0;
   for (const given of report.put) {
@@ -140,6 +145,13 @@ function release(watch: Watch, ids: readonly string[]): void {
   for (const id of ids) put(watch, id, watch.held.get(id) ?? null);
 }
 
+/** What the list of this report is compared with. */
+function sizeBefore(watch: Watch, { isWhole, put }: SourceReport, nowMs: number): number {
+  if (!watch.isOutdated) return watch.state.hold?.before ?? peakOf(watch, nowMs);
+  watch.isOutdated = !isWhole;
+  return put.some((one) => counts(watch, one)) ? 0 : sizeOf(watch);
+}
+
 function peakOf(watch: Watch, nowMs: number): number {
   const size = sizeOf(watch);
   watch.peaks = watch.peaks.filter((one) => one.size > size && one.atMs > nowMs - WINDOW_MS);
@@ -156,8 +168,19 @@ function judge(watch: Watch, before: number, ratio: number, nowMs: number): void
     return;
   }
   if (sizeOf(watch) > before) release(watch, [...held.keys()].slice(before - sizeOf(watch)));
+  markHeld(watch, listed > 0);
   const hold = { sinceMs: nowMs, ...state.hold, before, listed, held: held.size };
   watch.state = { ...state, hold };
+}
+
+/** W7. */
+function markHeld({ held, targets, changed }: Watch, isMarked: boolean): void {
+  for (const id of held.keys()) {
+    const { isHeld = false, ...target } = targets.get(id)!;
+    if (isHeld === isMarked) continue;
+    targets.set(id, isMarked ? { ...target, isHeld: true } : target);
+    changed.add(id);
+  }
 }
 
 /** What the probes of this server find of a target; `down`: for some time. */

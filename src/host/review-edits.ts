@@ -8,12 +8,14 @@
  */
 import { statSync } from "node:fs";
 import { join } from "node:path";
+import type { AliasEffects } from "../base/alias-id.ts";
 import { type Fault, severityOf } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import { sameValue } from "../base/same-value.ts";
 import { type ListChanges, withChanges } from "../base/sorted-list.ts";
 import type { Loaded } from "../config/load.ts";
 import { isSameSteering } from "../control/core.ts";
+import type { ZoneStatus } from "../control/documents.ts";
 import { presentHealth } from "../control/lost-addresses.ts";
 import type { Memory } from "../dataplane/memory.ts";
 import { faultLine } from "../desired/unserved-text.ts";
@@ -28,7 +30,8 @@ import { hadLargeFolders, LAST_GOOD_NAME, readLastGood } from "../reload/last-go
 import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
 import { placeNowhere } from "../resource/place.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
-import { ownersToKnow, reviewAddresses } from "../review/addresses.ts";
+import { lostTargets, ownersToKnow, reviewAddresses } from "../review/addresses.ts";
+import { addEffects, failingAliases, noEffects } from "../review/aliases.ts";
 import { childrenOf } from "../review/children.ts";
 import { servedNames } from "../review/served-names.ts";
 import { reviewBuilt, typesInTable } from "../review/versions.ts";
@@ -38,6 +41,7 @@ import { currentRoot } from "../table/publish.ts";
 import { sourceZone } from "../table/zone-records.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { LastGood } from "../threads/messages.ts";
+import { type AliasSources, reviewAliases } from "./review-aliases.ts";
 import { createSigningReview } from "./review-signing.ts";
 import { findingsOf, type Steering, steeringOf } from "./review-steering.ts";
 
@@ -60,6 +64,7 @@ const HARM = "the edited configuration does harm";
 
 interface Surroundings {
   readonly memory: Memory;
+  readonly services: AliasSources["services"] & { zonePart(apex: string): Partial<ZoneStatus> };
   readonly log: Log;
   readonly data: { readonly configFile: string };
   readonly stateFolder: string;
@@ -79,6 +84,8 @@ export function createEditReview(parts: Surroundings, loop: () => Loop): EditRev
   const resent = new Map<string, number | null>();
   /** Before the first edit that no reload has reported. */
   let steering: Steering | null = null;
+  /** By apex. A new target is looked up before its zone is served. */
+  const aliases = new Map<string, AliasEffects>();
   const signing = createSigningReview(loop);
   let lastFaults: readonly Fault[] = [];
   const hold = (line: string, apex?: string): void => {
@@ -86,11 +93,12 @@ export function createEditReview(parts: Surroundings, loop: () => Loop): EditRev
     if (unreported.lines.size < LINES_MAX) unreported.lines.set(line, apex);
     else unreported.more += 1;
   };
-  /** The log has these already. */
-  const holdFindings = (before: readonly Fault[], after: readonly Fault[], apex?: string): void => {
+  /** Returns the warnings that are new. */
+  const holdFindings = (before: readonly Fault[], after: readonly Fault[], apex?: string) => {
     const known = new Set(before.map(({ detail }) => detail));
-    for (const one of after)
-      if (severityOf(one) === "warning" && !known.has(one.detail)) hold(faultLine(one), apex);
+    const fresh = after.filter((one) => severityOf(one) === "warning" && !known.has(one.detail));
+    for (const one of fresh) hold(faultLine(one), apex);
+    return fresh;
   };
   const keep = (harms: readonly string[], apex?: string): void => {
     for (const harm of harms) {
@@ -123,11 +131,22 @@ export function createEditReview(parts: Surroundings, loop: () => Loop): EditRev
     isJoining = false;
   };
   const settleSigning = (): void => {
-    const found = signing.take().then((faults) => {
-      logFaults(log, "signing", faults);
-      for (const one of faults) hold(faultLine(one));
-    }, fail);
+    // The log gets all other findings from the code that makes them.
+    const found = signing
+      .take()
+      .then(({ before, after }) => logFaults(log, "signing", holdFindings(before, after)), fail);
     running = running.then(() => found);
+  };
+  const settleAliases = (): void => {
+    try {
+      for (const [apex, effects] of aliases) {
+        keep(reviewAliases(parts, effects), apex);
+        keep(failingAliases(effects.targets, parts.services.zonePart(apex).aliases), apex);
+      }
+    } catch (error) {
+      fail(error);
+    }
+    aliases.clear();
   };
   const compare = (before: DesiredState, state: DesiredState, changes: ListChanges<Zone>): void => {
     const served = servedNames(memory);
@@ -135,13 +154,15 @@ export function createEditReview(parts: Surroundings, loop: () => Loop): EditRev
     const had = new Map(ownersToKnow(before, state).map((one) => [one, served.recordTypes(one)]));
     for (const apex of resentZones(before, state))
       resent.set(apex, loop().signing.sourceSerial(apex));
-    addresses = () =>
-      reviewAddresses(
-        { state: before, recordTypes: (owner) => had.get(owner) ?? null },
-        { state, recordTypes: servedNames(memory).recordTypes },
-        presentHealth(loop().core),
-        Date.now(),
-      );
+    const lost = lostTargets(before, changes, () => parts.services.aliasTargets().keys());
+    addresses = () => {
+      const { recordTypes } = servedNames(memory);
+      const old = { state: before, recordTypes: (owner: string) => had.get(owner) ?? null };
+      return [
+        ...reviewAddresses(old, { state, recordTypes }, presentHealth(loop().core), Date.now()),
+        ...reviewAliases(parts, lost.effects(recordTypes)),
+      ];
+    };
   };
   return {
     configured(loaded, state, faults) {
@@ -155,7 +176,7 @@ export function createEditReview(parts: Surroundings, loop: () => Loop): EditRev
         const changes = zoneChanges(before, state);
         // Zone folders bring other zones with the same text.
         const isSameText = previous?.digest === loaded.digest;
-        if (loaded.revision === undefined) signing.configured(before, state, changes.put);
+        if (loaded.revision === undefined) signing.configured(before, state, changes);
         if (
           isSameText &&
           changes.removed.length === 0 &&
@@ -183,14 +204,18 @@ export function createEditReview(parts: Surroundings, loop: () => Loop): EditRev
         typesInTable(views, sourceZone(views, root(), next.apex), owner);
       const children = childrenOf(views, root, next.apex, digest);
       const work = finishInSlices(reviewBuilt(views, header, policies, next, inTable, children));
-      const harms = work.catch((error) => void fail(error));
+      const reviewed = work.catch((error) => void fail(error));
       const findings = isJoining ? null : faults;
       // In the order of the edits, since each may have mended what those before it have found.
       running = running.then(async () => {
         for (const [line, of] of unreported.lines)
           if (of === apex && unreported.lines.delete(line)) hold(`after an earlier edit: ${line}`);
         if (findings !== null) holdFindings(findings.before, findings.after, apex);
-        keep((await harms) ?? [], apex);
+        const { harms = [], aliases: effects = noEffects() } = (await reviewed) ?? {};
+        keep(harms, apex);
+        if (effects.ended.size + effects.targets.size === 0) return;
+        if (aliases.has(apex)) addEffects(aliases.get(apex)!, effects);
+        else aliases.set(apex, effects);
       });
     },
     tick() {
@@ -198,6 +223,7 @@ export function createEditReview(parts: Surroundings, loop: () => Loop): EditRev
         settle();
         settleSigning();
       }
+      if (aliases.size > 0 && loop().serving.awaited() !== "job") settleAliases();
       if ((unreported.lines.size > 0 || steering) && performance.now() > unreported.at + KEPT_MS)
         forget();
     },
@@ -205,6 +231,7 @@ export function createEditReview(parts: Surroundings, loop: () => Loop): EditRev
       settle();
       settleSigning();
       await running;
+      settleAliases();
       if (steering !== null) {
         const placeOf = (last as Partial<Loaded>).placeOf ?? placeNowhere(parts.data.configFile);
         holdFindings(findingsOf(steering, placeOf), findingsOf(steeringOf(loop().core), placeOf));

@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The review of one server against its real answers, and the questions of a terminal. */
 import assert from "node:assert/strict";
+import { readFileSync, rmSync } from "node:fs";
 import { test } from "node:test";
 import fc from "fast-check";
+import { Rcode } from "../../src/dns/iana.ts";
+import { startAliasResolver } from "../support/alias-resolver.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
+import { requesterOf, tokensOf } from "../support/limited.ts";
 import { freePort } from "../support/ports.ts";
 import { runVerb, runVerbAt } from "../support/verbs.ts";
 
@@ -257,6 +261,11 @@ test("a reload has the findings of check about signing, each once", async (t) =>
   for (const verb of ["check", "reload"])
     assert.deepEqual(await codes(verb), ["DNSSEC_NO_DELEGATION", "DNSSEC_SOA_EXPIRE"], verb);
   assert.equal(await codes("reload"), undefined);
+  const text = readFileSync(site.path("zone"), "utf8");
+  site.write("zone", `${text}kid NS ns.invalid.\n`);
+  assert.equal(await codes("reload"), undefined);
+  site.write("zone", text);
+  assert.deepEqual(await codes("reload"), ["DNSSEC_NO_DELEGATION"], "a mistake that comes back");
 });
 
 test("a harm of the watcher's load is marked after another edit of that zone", async (t) => {
@@ -268,4 +277,133 @@ test("a harm of the watcher's load is marked after another edit of that zone", a
     await until("it is served", async () => (await ask(server.v4, nameOf("www"))).length === i);
   }
   assert.match((await runVerb(site, "reload")).out, /after an earlier edit: www.example.org/);
+});
+
+test("ALIAS records that a change leaves without addresses", async (t) => {
+  const resolver = await startAliasResolver(t, {
+    "one.cdn.": ["198.51.100.1"],
+    "two.cdn.": ["198.51.100.2"],
+    "gone.cdn.": Rcode.NXDOMAIN,
+  });
+  const site = createSite(t, {
+    ...sections(),
+    node: {
+      watch: false,
+      resolvers: [resolver.address],
+      apiAccess: {
+        tokens: tokensOf({
+          org: [{ zones: ["example.org"] }],
+          new: [{ zones: ["new.example"], manage: true }],
+        }),
+      },
+    },
+  });
+  const whole = ["lb A 192.0.2.1", "own ALIAS lb", "out ALIAS one.cdn."];
+  site.write("zone", zoneText(1, ...whole));
+  site.write("api", zoneText(1, "app ALIAS lb.example.org."));
+  const server = await startTestDaemon(site);
+  let serial = 1;
+  const reload = async (...lines: string[]): Promise<string[]> => {
+    serial += 1;
+    site.write("zone", zoneText(serial, ...lines));
+    return (await server.api("/api/v1/reload", "POST")).body.warnings;
+  };
+  const edit = async (...lines: string[]): Promise<string[]> => {
+    await reload(...whole);
+    return reload(...lines);
+  };
+  const stranded = (warnings: string[]) =>
+    warnings
+      .filter((one) => one.includes("ALIAS target lb.example.org."))
+      .map((one) => one.split(":")[0]);
+
+  await t.test(
+    "a reload names them in all zones, unless they go too or a wildcard answers",
+    async () => {
+      for (const [lines, named] of [
+        [["own ALIAS lb"], ["app.api.example., own.example.org."]],
+        [["own ALIAS lb", "lb TXT x"], ["app.api.example., own.example.org."]],
+        [["own ALIAS one.cdn."], ["app.api.example."]],
+        [[], ["app.api.example."]],
+        [["own ALIAS lb", "* A 192.0.2.2"], []],
+        [["own ALIAS lb", "lb CNAME one.cdn."], []],
+      ])
+        assert.deepEqual(stranded(await edit(...lines)), named, lines.join());
+    },
+  );
+
+  await t.test("a reload names a new target that does not exist, once", async () => {
+    const [lb, own] = whole;
+    assert.deepEqual(await edit(lb, own, "out ALIAS two.cdn."), []);
+    assert.match(
+      (await edit(lb, own, "out ALIAS gone.cdn.")).join(),
+      /^out.example.org.: all clients get no address: gone.cdn. .*does not exist/,
+    );
+    assert.deepEqual(await reload(lb, own, "out ALIAS gone.cdn."), []);
+    assert.equal((await edit(lb, own, "out ALIAS none")).length, 1);
+  });
+
+  await t.test("a token with rights learns no names of other zones", async () => {
+    await reload(...whole);
+    const path = "/api/v1/zones/example.org/records/lb.example.org/A?dryRun=true";
+    const { body } = await requesterOf(server, "org")("DELETE", path);
+    assert.deepEqual(stranded(body.warnings), ["own.example.org."]);
+  });
+
+  await t.test(
+    "the deletion of a zone names those of other zones that the caller may read",
+    async () => {
+      site.write("new.zone", zoneText(1, "own ALIAS ns1"));
+      assert.equal(
+        (await runVerb(site, "zone", "add", "new.example", "--file", "new.zone")).code,
+        0,
+      );
+      await reload(...whole, "far ALIAS ns1.new.example.");
+      const path = "/api/v1/zones/new.example?dryRun=true";
+      const ended = "new.example.: the zone is no longer served";
+      assert.deepEqual((await server.api(path, "DELETE")).body.warnings, [
+        ended,
+        "far.example.org.: the ALIAS target ns1.new.example. is in a zone that is no longer served",
+      ]);
+      assert.deepEqual((await requesterOf(server, "new")("DELETE", path)).body.warnings, [ended]);
+    },
+  );
+
+  await t.test("a dry run leaves out those that it removes", async () => {
+    await reload(...whole);
+    const changes = [
+      { name: "lb.example.org.", type: "A", ttl: 60, data: [] },
+      { name: "own.example.org.", type: "ALIAS", ttl: 60, data: [] },
+    ];
+    const { body } = await server.api("/api/v1/zones/example.org/records?dryRun=true", "POST", {
+      changes,
+    });
+    assert.deepEqual(stranded(body.warnings), ["app.api.example."]);
+  });
+});
+
+test("a restore is reviewed with the included files of the backup", async (t) => {
+  const site = createSite(t, sections());
+  site.write("zone", zoneText(1, `$INCLUDE ${site.path("hosts")}`));
+  site.write("api", zoneText(1));
+  site.write("hosts", "old A 192.0.2.1\n");
+  const server = await startTestDaemon(site);
+  assert.equal((await runVerb(site, "backup", site.path("b.tar"))).code, 0);
+  site.write("hosts", "old A 192.0.2.1\nnew A 192.0.2.2\n");
+  await runVerb(site, "reload");
+  await server.stop();
+  const harms = async () => {
+    const { code, out, err } = await runVerb(
+      site,
+      "restore",
+      site.path("b.tar"),
+      "--force",
+      "--dry-run",
+    );
+    assert.equal(code, 0, out + err);
+    return (out + err).match(/\S+: no records are left/g);
+  };
+  assert.deepEqual(await harms(), ["new.example.org.: no records are left"]);
+  rmSync(site.path("hosts"));
+  assert.deepEqual(await harms(), ["new.example.org.: no records are left"]);
 });

@@ -30,7 +30,9 @@ const skip =
 const steering = (port: number): string => `
 pops: { fra: { latitude: 50, longitude: 8 } }
 probes: { web: { kind: http, port: ${port}, path: / } }
+sources: { more: { file: more.json, pop: fra } }
 pools:
+  more: { discover: more }
   web: { probes: [web], endpoints: { a: { pop: fra, v4: 192.0.2.1, probeAddress: 127.0.0.1 } } }
   backup: { endpoints: { b: { pop: fra, v4: 192.0.2.2 } } }
 maps: { world: { default: EU } }
@@ -102,6 +104,10 @@ test("failover, Raft and an upgrade on a saturated processor", { skip }, async (
   const flood = spawn(LOAD_PROGRAM, loadArguments({ ...load, mode: "closed", outstanding: 256 }));
   site.atEnd(async () => flood.kill("SIGKILL"));
   await checkPriorities(cluster.pid(leader));
+  // Only the leader has this thread.
+  const threads = () => nicenessOf(cluster.pid(leader));
+  await until("it looks up", () => threads().has("discovery"));
+  assert.equal(threads().get("discovery"), threads().get("control"));
 
   const since = performance.now();
   await web.become("gone");

@@ -6,6 +6,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { stringify } from "yaml";
+import { startAliasResolver } from "../support/alias-resolver.ts";
 import { createCluster, isWhole } from "../support/cluster.ts";
 import { createSite, httpRequest, runAzimuth, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
@@ -23,6 +24,7 @@ const LINES = [
   `sub DS 1 13 2 ${"ab".repeat(32)}`,
   "ftp CNAME www",
   "kid NS ns.invalid.",
+  "lb A 192.0.2.2",
 ];
 const ACCESS = {
   allowTransfer: ["192.0.2.0/24"],
@@ -39,6 +41,7 @@ const sections = () => ({
     "a.example": { file: "a.zone", steer: { cdn: "web" }, ...ACCESS },
     "kid.a.example": { file: "b.zone" },
     "b.example": { file: "b.zone", allowTransfer: ["192.0.2.0/24"] },
+    "c.example": { file: "c.zone" },
   },
 });
 
@@ -76,6 +79,12 @@ const HARMS = [
     command: `record set a.example kid DS 1\t13\t2\t${"ab".repeat(32)}`,
   },
   {
+    finding:
+      "app.c.example.: all clients get no address, because the ALIAS target lb.a.example. has none left",
+    line: 7,
+    command: "record remove a.example lb A",
+  },
+  {
     finding: "cdn.a.example.: all clients get no IPv6 address",
     edit: (all) => delete all.pools.web.endpoints.f1.v6,
     command: "endpoint set web/f1 v6=null --force",
@@ -100,6 +109,16 @@ const HARMS = [
     edit: (all) => (all.zones["b.example"].allowTransfer = ["198.51.100.0/24"]),
     command: "zone set api.example --allow-transfer 198.51.100.0/24",
   },
+  {
+    finding: "img.c.example.: all clients get no address, because the ALIAS target cdn.a.example.",
+    edit: (all) => delete all.zones["a.example"].steer,
+    command: "steer remove cdn.a.example",
+  },
+  {
+    finding:
+      "far.c.example.: the ALIAS target ns1.b.example. is in a zone that is no longer served",
+    edit: (all) => delete all.zones["b.example"],
+  },
 ];
 
 let serial = 1;
@@ -114,6 +133,12 @@ function filesOf(
   return {
     "a.zone": zoneText(serial, ...LINES.filter((_, i) => i !== line), more),
     "b.zone": zoneText(1),
+    "c.zone": zoneText(
+      1,
+      "app ALIAS lb.a.example.",
+      "img ALIAS cdn.a.example.",
+      "far ALIAS ns1.b.example.",
+    ),
     "azimuth.yaml": stringify({ node, ...all }),
   };
 }
@@ -152,6 +177,7 @@ test("one server: commands, UPDATE, the API of PowerDNS, edited files and restor
     watch: false,
     state: "state",
     api: "off",
+    resolvers: [(await startAliasResolver(t, {})).address],
   };
   write(filesOf({}, node));
   const server = runAzimuth(site, ["serve", "azimuth.yaml"]);
@@ -167,7 +193,7 @@ test("one server: commands, UPDATE, the API of PowerDNS, edited files and restor
   };
   for (const [i, harm] of HARMS.entries()) {
     const { finding, command, line } = harm;
-    names(await run(`${command} --dry-run`), finding.replace(/^b\./, "api."), command);
+    if (command) names(await run(`${command} --dry-run`), finding.replace(/^b\./, "api."), command);
     if (line !== undefined && harm.more === undefined) {
       const [label, type] = LINES[line].split(" ");
       await logged(finding, () => dynamicZone(at, "a").update(`${label} 0 ANY ${type}`));
@@ -204,7 +230,8 @@ test("one server: commands, UPDATE, the API of PowerDNS, edited files and restor
 test("a cluster: apply, rollout, REST, rollback, joining, and the way back from the first revision", async (t) => {
   const { site, write, run } = open(t);
   const folder = site.path("servers");
-  const more = (name: string) => (name === "ns2" ? ["requireForce: true"] : []);
+  const { address } = await startAliasResolver(t, {});
+  const more = (name: string) => [`resolvers: ["${address}"]`, `requireForce: ${name === "ns2"}`];
   const cluster = await createCluster({ folder, names: ["ns1"], profile: "wan", more }, ["ns2"]);
   site.atEnd(cluster.endAll);
   for (const name of ["ns1", "ns2"]) {
@@ -231,7 +258,7 @@ test("a cluster: apply, rollout, REST, rollback, joining, and the way back from 
   site.replace("azimuth.yaml", "zones: {}\n");
   names(
     await on("apply azimuth.yaml --yes"),
-    "a.example., b.example., kid.a.example.: these zones are no longer served",
+    "a.example., b.example., c.example., kid.a.example.: these zones are no longer served",
     "apply",
   );
   assert.deepEqual(await www(), []);
@@ -248,7 +275,7 @@ test("a cluster: apply, rollout, REST, rollback, joining, and the way back from 
   for (const harm of HARMS) {
     const files = filesOf(harm);
     write(files);
-    const isLoss = harm.finding.startsWith("cdn.");
+    const isLoss = /^(cdn|img)\./.test(harm.finding);
     names(await on("apply azimuth.yaml --dry-run"), harm.finding, "apply");
     names(await on("apply azimuth.yaml --dry-run --staged", +isLoss), harm.finding, "rollout");
     await on("apply azimuth.yaml --dry-run --keep-addresses", +isLoss);
@@ -277,7 +304,7 @@ test("a cluster: apply, rollout, REST, rollback, joining, and the way back from 
     names(await on("audit --json"), harm.finding, "audit");
   }
 
-  const [records, ...others] = [HARMS[0], HARMS[6], HARMS[8]];
+  const [records, ...others] = [HARMS[0], HARMS[7], HARMS[9]];
   write(filesOf({ line: records.line, edit: (all) => others.map(({ edit }) => edit(all)) }));
   await on("apply azimuth.yaml --yes");
   cluster.start("ns2");
@@ -319,6 +346,93 @@ test("signing: a rollback that ends it, and new zones that validators would reje
     await on("zone add sub.a.example --file b.zone --dnssec on --dry-run"),
     /unless it gets the key of its parent's DS/,
   );
+});
+
+/** A cluster of one server, and a function that makes a revision by API and returns its warnings. */
+async function openRevisions(t) {
+  const { site, run } = open(t);
+  const more = () => ["signing: { secretFile: ../secret }"];
+  const cluster = await createCluster({ folder: site.path("servers"), names: ["ns1"], more });
+  site.atEnd(cluster.endAll);
+  writeFileSync(site.path("servers/secret"), UPDATE_SECRET, { mode: 0o600 });
+  cluster.start("ns1");
+  await cluster.until("ns1", isWhole);
+  const socket = join(stateFolder(cluster, "ns1"), "control.sock");
+  const api = (method: string, path: string, body?: object) =>
+    httpRequest(`http://localhost/api/v1/${path}`, method, socket, body);
+  const send = async (texts: Record<string, string>): Promise<string[]> => {
+    const files = Object.entries(texts).map(([path, text]) => ({
+      path,
+      digest: hash("sha256", text),
+    }));
+    for (const { path, digest } of files) {
+      const part = { size: texts[path].length, offset: 0, data: btoa(texts[path]) };
+      await api("PUT", `revisions/files/${digest}`, part);
+    }
+    const made = await api("POST", "revisions", { files });
+    assert.ok(made.status < 300, made.text);
+    await until("it is served", async () => (await api("POST", "reload")).body.ok);
+    return made.body.warnings ?? [];
+  };
+  return { site, api, send, on: (words: string) => run(`${words} -c ${cluster.config("ns1")}`) };
+}
+
+test("a revision by API has the findings of check about signing", async (t) => {
+  const { send, on } = await openRevisions(t);
+  const hints = ["@ HTTPS 1 one ipv4hint=auto", "@ HTTPS 2 two ipv4hint=auto"];
+  const codes = async (settings: object, expireSecs: number, lines = hints, more = {}) => {
+    const all = { ...sections(), signing: { own: { parents: ["127.0.0.1:9"], validityDays: 7 } } };
+    const zones = {
+      "a.example": {
+        file: "a.zone",
+        allowTransfer: ["127.0.0.1"],
+        transferSteered: "flatten",
+        ...settings,
+      },
+      ...more,
+    };
+    const head = ["$TTL 60", `@ SOA ns.invalid. host 1 60 60 ${expireSecs} 60`, "@ NS ns.invalid."];
+    const warnings = await send({
+      "azimuth.yaml": stringify({ ...all, zones }),
+      "a.zone": [...head, ...lines, ""].join("\n"),
+      "b.zone": zoneText(1),
+    });
+    return warnings.flatMap((line) => /^a\.zone.* DNSSEC_(\w+)/.exec(line)?.[1] ?? []).sort();
+  };
+  const signed = { dnssec: "own", steer: { one: "web" } };
+  const kid = { "kid.a.example": { file: "b.zone" } };
+  const delegated = [...hints, "kid NS ns.invalid."];
+  assert.deepEqual(await codes({ steer: signed.steer }, 1209600), []);
+  assert.deepEqual(await codes(signed, 1209600), ["SOA_EXPIRE"], "settings alone");
+  assert.deepEqual(await codes(signed, 3600), [], "the file alone");
+  assert.deepEqual(await codes(signed, 3600, hints, kid), ["NO_DELEGATION"], "a new child");
+  assert.deepEqual(await codes(signed, 3600, delegated, kid), []);
+  const both = { ...signed, steer: { one: "web", two: "web" } };
+  assert.deepEqual(await codes(both, 3600, delegated, kid), ["HINT_TARGETS"], "steering alone");
+  await on("zone add api.a.example --nameservers ns.invalid");
+  assert.deepEqual(
+    await codes(signed, 3601, delegated, kid),
+    ["NO_DELEGATION"],
+    "a child of the API",
+  );
+});
+
+test("apply and rollback show each finding of check once", async (t) => {
+  const { site, api, on } = await openRevisions(t);
+  const signing = { own: { parents: ["127.0.0.1:9"], validityDays: 7 } };
+  const zones = { "a.example": { file: "a.zone", dnssec: "own", allowTransfer: ["127.0.0.1"] } };
+  site.replace("azimuth.yaml", stringify({ signing, zones }));
+  const apply = (serial: number, ...lines: string[]): Promise<string> => {
+    site.replace("a.zone", zoneText(serial, ...lines));
+    return on("apply azimuth.yaml --yes");
+  };
+  const count = (text: string, key: string): number => text.split(`warning ${key} `).length - 1;
+  assert.equal(count(await apply(1), "DNSSEC_SOA_EXPIRE"), 1);
+  await until("it takes changes", () => on("zone add api.a.example --nameservers ns.invalid"));
+  // Only the server knows that child.
+  assert.equal(count(await apply(2, "mail A 192.0.2.2"), "DNSSEC_NO_DELEGATION"), 1);
+  assert.equal(count(await on("rollback 1 --dry-run"), "DNSSEC_SOA_EXPIRE"), 1);
+  assert.match(`${(await api("GET", "revisions/1/rollback")).body.findings}`, /DNSSEC_SOA_EXPIRE/);
 });
 
 test("--keep-addresses and --staged work with a server of 0.3.0", {

@@ -3,8 +3,10 @@
 import { parentPort, workerData } from "node:worker_threads";
 import type { DatabaseOutcome } from "../../src/control/databases.ts";
 import {
+  examineDatabase,
   putDatabase,
   rollbackDatabase,
+  takeDatabase,
   updateDatabase,
 } from "../../src/features/databases/install.ts";
 import type { DatabaseJob } from "../../src/features/databases/thread.ts";
@@ -20,9 +22,10 @@ parentPort!.postMessage(await carryOut(job));
 
 async function carryOut({ config, database, order }: DatabaseJob): Promise<DatabaseOutcome> {
   if (order.kind === "rollback") return rollbackDatabase(database);
-  const { force, dryRun } = order;
-  if (order.kind === "update") return updateDatabase(database, { config, force, dryRun });
+  if (order.kind === "examine") return examineDatabase(database);
+  if (order.kind === "take") return takeDatabase(database, order);
+  if (order.kind === "update") return updateDatabase(database, { config, ...order });
   const octets = readRegular(order.file);
   if (typeof octets === "string") return { result: "failed", detail: octets, report: null };
-  return putDatabase(database, octets, { config, force, dryRun });
+  return putDatabase(database, octets, { config, ...order });
 }

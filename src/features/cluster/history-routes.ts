@@ -185,6 +185,7 @@ async function planRollback(
     overridden: effects?.overridden ?? [],
     broken: effects?.broken ?? [],
     ...(effects?.harms && { harms: effects.harms }),
+    ...(effects?.findings && { findings: effects.findings }),
     losses: effects?.losses ?? [],
     doubts,
   };
@@ -206,7 +207,7 @@ async function rollBack(
   if (broken.length > 0 && !body.force) return breaksReply(broken);
   const who = {
     author: authorOf(body.author, caller),
-    reason: body.reason || rollbackReason(revision),
+    reason: rollbackReason(revision, body.reason),
   };
   if (withdraws !== null) {
     const move = { kind: "move", percent: 0, revision: withdraws.revision, ...who } as const;

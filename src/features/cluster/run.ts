@@ -7,7 +7,7 @@
  */
 import { dirname } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { hasError } from "../../base/faults.ts";
+import { type Fault, hasError } from "../../base/faults.ts";
 import { revisionBefore } from "../../revision/changes.ts";
 import type {
   ClusterDocument,
@@ -67,7 +67,7 @@ export function runApply(
       terminal.err(`azimuth: ${printable(shared.error)}\n`);
       return exitCodes.NEGATIVE;
     }
-    return propose(context, { ...proposed(shared), reason: "", staged, ends: null }, options);
+    return propose(context, { ...proposed(shared), staged, ends: null, printed: faults }, options);
   });
 }
 
@@ -79,7 +79,7 @@ export function runRollback(
   return endWith(async () => {
     const earlier = await earlierFiles(context, revision);
     if ("error" in earlier) return refuse(context, earlier);
-    const reason = rollbackReason(revision);
+    const reason = rollbackReason(revision, options.reason);
     const rollout = await ask(context, { kind: "rollout" });
     const ends = rollout.percent > 0 && rollout.percent < 100 ? rollout : null;
     if (ends?.revision === revision) {
@@ -88,7 +88,7 @@ export function runRollback(
       );
       return exitCodes.NEGATIVE;
     }
-    return propose(context, { ...earlier, reason, ends }, options);
+    return propose(context, { ...earlier, ends }, { ...options, reason });
   });
 }
 
@@ -230,24 +230,25 @@ type Files = RevisionFiles["files"];
 interface Proposal {
   readonly files: Files;
   readonly contents: ReadonlyMap<FileDigest, Uint8Array>;
-  readonly reason: string;
   readonly staged?: StagesRequest | undefined;
   /** A rollout that has to end before. */
   readonly ends: RolloutDocument | null;
+  /** The findings of `check` that the operator has seen. */
+  readonly printed?: readonly Fault[];
 }
 
 /** Shows what would change, asks, and changes it. */
 async function propose(
   context: ClusterContext,
   next: Proposal,
-  { yes, dryRun, reason = next.reason, base: expected, ...care }: ChangeOptions,
+  { yes, dryRun, reason = "", base: expected, ...care }: ChangeOptions,
 ): Promise<number> {
   const { terminal } = context;
   const before = await ask(context, { kind: "files", revision: null });
   const base = before.revision?.number ?? 0;
   const { files, contents, staged, ends } = next;
   if (isOutdated(context, before, files, expected)) return exitCodes.NEGATIVE;
-  const isChange = await showChanges(context, before.files, files, contents);
+  const isChange = await showChanges(context, before.files, files, contents, true);
   if (ends !== null && !context.json) {
     const { revision, percent } = ends;
     terminal.out(`Revision ${revision}, which ${percent} % of the clients have, is withdrawn.\n`);
@@ -261,7 +262,7 @@ async function propose(
   const read = async (digest: FileDigest): Promise<Uint8Array> =>
     contents.get(digest) ?? (await ask(context, { kind: "content", digests: [digest] }))[0]!;
   const revisions = { before: before.files, after: files, read };
-  const forced = await showReview(context, revisions, care);
+  const forced = await showReview(context, revisions, care, next.printed ?? []);
   if (forced === null) return exitCodes.NEGATIVE;
   if (dryRun) return exitCodes.GOOD;
   const question = staged ? "Give this to some of the clients now?" : "Apply this to all servers?";
@@ -412,12 +413,16 @@ export function isAwaited(rollout: RolloutDocument, revision: number): boolean {
   return percent === 0 ? obstacles.length > 0 : servers.some((one) => one.percent !== percent);
 }
 
-/** Prints the difference of each file; false if there is none. `contents`: what is not on the servers. */
+/**
+ * Prints the difference of each file; false if there is none. `contents`: what is not on the servers.
+ * `isBrief`: long differences of geofeeds are only counted, or they would hide all others.
+ */
 async function showChanges(
   context: ClusterContext,
   before: Files,
   after: Files,
   contents: ReadonlyMap<FileDigest, Uint8Array>,
+  isBrief = false,
 ): Promise<boolean> {
   const [old, next] = [new Map(before), new Map(after)];
   const paths = [...new Set([...old.keys(), ...next.keys()])]
@@ -433,9 +438,12 @@ async function showChanges(
   };
   if (context.json) return paths.length > 0;
   const colour = isColoured(context.terminal, "out", context.color);
-  const { diffTexts } = await import("./line-diff.ts");
+  const { briefDiff, diffTexts } = await import("./line-diff.ts");
   for (const path of paths) {
-    const lines = diffTexts(await textOf(old.get(path)), await textOf(next.get(path)));
+    const lines = (isBrief ? briefDiff : diffTexts)(
+      await textOf(old.get(path)),
+      await textOf(next.get(path)),
+    );
     context.terminal.out(diffText(path, [...lines], colour));
   }
   return paths.length > 0;

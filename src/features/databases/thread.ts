@@ -16,10 +16,18 @@ export interface DatabaseJob {
 }
 
 export type DatabaseOrder =
-  /** Look for a new version. */
-  | { readonly kind: "update"; readonly force: boolean; readonly dryRun: boolean }
+  /** Look for a new version. `accepted`: the digest of the cluster's. */
+  | {
+      readonly kind: "update";
+      readonly force: boolean;
+      readonly dryRun: boolean;
+      readonly accepted?: string | undefined;
+    }
   /** Return to the version before. */
   | { readonly kind: "rollback" }
+  /** Read the version in use: `refused` if it is damaged. */
+  | { readonly kind: "examine" }
+  | TakeOrder
   /** Use the new version in `file`. */
   | {
       readonly kind: "put";
@@ -27,6 +35,15 @@ export type DatabaseOrder =
       readonly force: boolean;
       readonly dryRun: boolean;
     };
+
+/** Use the version of the cluster in `file`, if the one in use still has this stamp. */
+export interface TakeOrder {
+  readonly kind: "take";
+  readonly file: string;
+  readonly stamp: string;
+  /** False if the one in use is damaged, and so no version to return to. */
+  readonly keepsPrevious: boolean;
+}
 
 export interface DatabaseThread {
   /** Resolves when the thread has ended or its time is over; null if it was stopped. */

@@ -5,34 +5,56 @@
  */
 import { setImmediate as turn } from "node:timers/promises";
 import { reasonOf } from "../../../base/reason.ts";
+import { withChanges } from "../../../base/sorted-list.ts";
 import { createPool } from "../../../compile/pool.ts";
-import { presentTree } from "../../../compile/revision-files.ts";
-import { type NextZone, noZones, type RevisionZones } from "../../../compile/revision-zones.ts";
+import { type NextConfig, presentTree } from "../../../compile/revision-files.ts";
+import {
+  type NextSignedZone,
+  type NextZone,
+  noZones,
+  type RevisionZones,
+  type RevisionZonesJob,
+} from "../../../compile/revision-zones.ts";
 import { presentHealth } from "../../../control/lost-addresses.ts";
 import { releaseHold, takeHold } from "../../../dataplane/publisher.ts";
 import { settleHome, zoneOfFiles } from "../../../desired/exported-zones.ts";
 import { faultLine } from "../../../desired/unserved-text.ts";
 import { resentZones } from "../../../desired/wanted-transfers.ts";
+import { reviewAliases } from "../../../host/review-aliases.ts";
+import { childZones } from "../../../host/review-signing.ts";
 import type { Host, NextRevision } from "../../../host/service.ts";
-import { zoneAbove, zoneAt, zoneChanges } from "../../../resource/changes.ts";
+import { apexOf, zoneAbove, zoneAt, zoneChanges } from "../../../resource/changes.ts";
+import { sameNames } from "../../../resource/steered-names.ts";
 import type { DesiredState } from "../../../resource/types.ts";
-import { ownersToKnow, reviewAddresses } from "../../../review/addresses.ts";
+import {
+  lostTargets,
+  ownersToKnow,
+  type RecordTypes,
+  reviewAddresses,
+} from "../../../review/addresses.ts";
+import { addEffects } from "../../../review/aliases.ts";
 import { servedNames } from "../../../review/served-names.ts";
+import { concernedZones, isSigned, withChildren } from "../../../review/signed-zones.ts";
 import { endedZones, reviewZones, staleSecondaries } from "../../../review/zones.ts";
 import type {
   ClusterDocument,
   ClusterQuestion,
   ClusterReply,
+  HistoryRow,
   PreviewDocument,
 } from "../../../revision/documents.ts";
 import {
+  changedTree,
+  hadFiles,
   SHARED_CONFIG_NAME,
   type Tree,
   type TreeChanges,
   treeChanges,
+  treeText,
 } from "../../../revision/revision.ts";
 import { RRSET_KEYS, zoneScope } from "../../../store/zone-rows.ts";
 import { currentRoot } from "../../../table/publish.ts";
+import { digestOf } from "../thread/files.ts";
 import { type ChangedZone, changedZones, nextConfigOf } from "./changed-zones.ts";
 
 interface Previewer extends Host {
@@ -72,30 +94,60 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
     : null;
   if (read?.missing.length) return { ...NOTHING, missing: read.missing };
   if (read?.next === null) throw new Error("the new configuration has errors");
-  const next = read?.next ?? null;
+  const next = read && (await asRollback(host, read.next, changedTree(present, changes)));
   await turn();
   const effects = next && (await services.previewRevision(next));
   const steering: States | null = next && (effects?.steering ?? [loaded.state, next.state]);
   const changed = changedZones(host, changes, next);
-  const zones = await inThread(host, changes, nextZones(host, changed, next, steering));
+  // An exported zone that the files lack returns to the API, and keeps its names.
+  const withApi = next && host.storedZones.preview(next.state).state;
+  const before = host.loop.core.desired;
+  const after = withApi ? allZones(host, withApi, effects?.steering?.[1]) : before;
+  const lost = lostTargets(before, zoneChanges(before, after), () =>
+    services.aliasTargets().keys(),
+  );
+  const zones = await inThread(host, {
+    changes,
+    zones: nextZones(host, changed, next, steering, lost.owners),
+    signed: signedZones(host, changed, after, next?.paths),
+  });
   if (zones.missing.length > 0) return { ...NOTHING, missing: zones.missing };
   const { preview } = host.composer;
   const served: States | null = steering && [preview(steering[0]), preview(steering[1])];
   const stale = served ? staleHarms(host, served, zones.edited) : [];
   const harms = [...(next ? await zoneHarms(host, next) : []), ...stale, ...zones.harms];
-  // An exported zone that the files lack returns to the API, and keeps its names.
-  const withApi = next && host.storedZones.preview(next.state).state;
-  const losses = served && withApi ? lossesOf(host, served, withApi, zones) : [];
+  const types = typesAfter(host, withApi ?? before, zones);
+  const losses = served ? lossesOf(host, served, types) : [];
+  addEffects(zones.aliases, lost.effects(types));
   const refused = loaded.node.requireForce ? [...harms, ...losses] : [];
+  const stranded = reviewAliases(host, zones.aliases, (apex) => zoneAt(after, apex) !== undefined);
+  const warned = [...(refused.length === 0 ? harms : []), ...stranded];
   const overridden = [...lostRows(host, changed, withApi), ...(effects?.overridden ?? [])];
   return {
     overridden: firstOf([...overridden, ...zones.overridden]),
     broken: firstOf([...refused, ...(effects?.broken ?? [])]),
-    ...(harms.length > 0 && refused.length === 0 && { harms: firstOf(harms) }),
+    ...(warned.length > 0 && { harms: firstOf(warned) }),
     losses: firstOf(losses),
     ...(zones.faults.length > 0 && { findings: firstOf(zones.faults.map(faultLine)) }),
     missing: [],
   };
+}
+
+/** A rollback past an export brings back more than other files do. */
+async function asRollback(host: Previewer, next: NextConfig, tree: Tree): Promise<NextConfig> {
+  const { exportNumber = 0 } = host.configuration.state.loaded.state;
+  if ((next.state.exportNumber ?? 0) >= exportNumber) return next;
+  const history = await host.ask({ kind: "history" });
+  const revisions = history.kind === "answer" ? (history.value as readonly HistoryRow[]) : [];
+  const isRollback = hadFiles(revisions, digestOf(Buffer.from(treeText(tree))));
+  return { ...next, state: { ...next.state, isRollback } };
+}
+
+/** With the zones that no file names, and with the steered names of the API. */
+function allZones(host: Host, files: DesiredState, steered?: DesiredState): DesiredState {
+  const { removed } = zoneChanges(host.configuration.state.loaded.state, files);
+  const put = [...files.zones, ...(steered?.zones ?? [])];
+  return { ...files, zones: withChanges(host.loop.core.desired.zones, { removed, put }, apexOf) };
 }
 
 function nextZones(
@@ -103,9 +155,10 @@ function nextZones(
   changed: readonly ChangedZone[],
   next: NextRevision | null,
   steering: States | null,
+  targets: readonly string[],
 ): NextZone[] {
   const state = next?.state ?? loop.core.desired;
-  const asked = steering ? ownersToKnow(...steering) : [];
+  const asked = steering ? [...ownersToKnow(...steering), ...targets] : [];
   const owners = Map.groupBy(asked, (owner) => zoneAbove(state, owner)?.apex);
   return changed.flatMap(({ apex, path }) => {
     const zone = (steering && zoneAt(steering[1], apex)) ?? zoneAt(state, apex);
@@ -123,20 +176,42 @@ function nextZones(
   });
 }
 
+/** Those with another file, other settings or other children. */
+function signedZones(
+  host: Host,
+  changed: readonly ChangedZone[],
+  after: DesiredState,
+  paths: ReadonlyMap<string, string | null> = new Map(
+    changed.map(({ apex, path }) => [apex, path]),
+  ),
+): NextSignedZone[] {
+  const before = host.loop.core.desired;
+  const apexes = new Set([
+    ...changed.map(({ apex }) => apex),
+    ...concernedZones(before, after, zoneChanges(before, after)),
+  ]);
+  const zones = Array.from(apexes, (apex) => zoneAt(after, apex)).filter(isSigned);
+  return zones.map((zone) => {
+    const old = zoneAt(before, zone.apex);
+    return {
+      ...withChildren(after, zone, childZones),
+      path: paths.get(zone.apex) ?? "",
+      resteered: old && !sameNames(old.steered, zone.steered) ? old.file : null,
+    };
+  });
+}
+
 async function inThread(
   { entries, loop, memory, stateFolder }: Host,
-  changes: TreeChanges,
-  zones: readonly NextZone[],
+  job: Omit<RevisionZonesJob, "stateFolder" | "served">,
 ): Promise<RevisionZones> {
-  if (zones.length === 0) return noZones();
+  if (job.zones.length + job.signed.length === 0) return noZones();
   const [pool, hold] = [createPool(entries.compiler), takeHold(loop.publisher)];
   const served = { views: memory.table, root: currentRoot(memory.control) };
-  return pool
-    .run({ stateFolder, changes, served, zones }, { name: "revisionZones" })
-    .finally(() => {
-      releaseHold(loop.publisher, hold);
-      void pool.destroy();
-    });
+  return pool.run({ ...job, stateFolder, served }, { name: "revisionZones" }).finally(() => {
+    releaseHold(loop.publisher, hold);
+    void pool.destroy();
+  });
 }
 
 /** Before the first revision each server has files of its own, and all of them are replaced. */
@@ -167,14 +242,15 @@ function staleHarms(host: Host, steering: States, edited: ReadonlySet<string>): 
   return staleSecondaries(resent.filter((apex) => !edited.has(apex) && !isSigned(apex)));
 }
 
-function lossesOf(host: Host, steering: States, state: DesiredState, { types }: RevisionZones) {
-  const [before, after] = steering;
+function typesAfter(host: Host, state: DesiredState, { types }: RevisionZones): RecordTypes {
   const { recordTypes } = servedNames(host.memory);
-  const typesAfter = (owner: string) =>
-    types.get(owner) ?? (zoneAbove(state, owner) ? recordTypes(owner) : []);
+  return (owner) => types.get(owner) ?? (zoneAbove(state, owner) ? recordTypes(owner) : []);
+}
+
+function lossesOf(host: Host, [before, after]: States, recordTypes: RecordTypes) {
   return reviewAddresses(
-    { state: before, recordTypes },
-    { state: after, recordTypes: typesAfter },
+    { state: before, recordTypes: servedNames(host.memory).recordTypes },
+    { state: after, recordTypes },
     presentHealth(host.loop.core),
     Date.now(),
   );
