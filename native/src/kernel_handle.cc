@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "src/kernel_handle.hh"
 
+#include <sys/mman.h>
+#include <unistd.h>
+
 #include <span>
 
 #include "src/batch.hh"
@@ -16,6 +19,18 @@ auto span_of(const Napi::Value& value) {
 }
 
 uint32_t number(const Napi::Value& value) { return value.As<Napi::Number>().Uint32Value(); }
+
+// Look-ups jump through the table, and with small pages most of their time is the translation of addresses.
+// The table is filled from its beginning, so this costs at most one large page. The system may refuse.
+void want_large_pages([[maybe_unused]] std::span<const uint8_t> table) noexcept {
+#ifdef MADV_HUGEPAGE
+  const auto page = static_cast<uintptr_t>(sysconf(_SC_PAGESIZE));
+  const auto from = reinterpret_cast<uintptr_t>(table.data());
+  const uintptr_t first = (from + page - 1) / page * page;
+  const uintptr_t end = (from + table.size()) / page * page;
+  if (first < end) madvise(reinterpret_cast<void*>(first), end - first, MADV_HUGEPAGE);
+#endif
+}
 
 // Milliseconds from the beginning to the first time that each stage was over.
 struct Stopwatch {
@@ -49,6 +64,7 @@ KernelHandle::KernelHandle(const Napi::CallbackInfo& info)
       .limits = span_of<Napi::Int32Array>(info[5]),
       .forwarded = span_of<Napi::Uint8Array>(info[6]),
   };
+  want_large_pages(memory.table);
   kernel_.emplace(memory, number(info[7]), number(info[8]));
 }
 
