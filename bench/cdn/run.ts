@@ -2,7 +2,7 @@
 /**
  * One UDP thread under the queries of a CDN, with probes and load reports running, beside gdnsd and Knot.
  *
- *     node bench/cdn/run.ts [--rounds 40] [--seconds 0.3] [--servers before,azimuth-native] [--print]
+ *     node bench/cdn/run.ts [--rounds 200] [--seconds 0.05] [--servers before,azimuth-native] [--print]
  *
  * All servers run at once and take short turns, so that each round meets all of them in the same state of
  * the machine. `before` is the checkout that BENCH_BEFORE names.
@@ -44,8 +44,8 @@ const STEADY_RATE = 50_000;
 
 const { values } = parseArgs({
   options: {
-    rounds: { type: "string", default: "40" },
-    seconds: { type: "string", default: "0.3" },
+    rounds: { type: "string", default: "200" },
+    seconds: { type: "string", default: "0.05" },
     servers: { type: "string", default: `bare,${OURS},gdnsd,knot` },
     print: { type: "boolean", default: false },
   },

@@ -108,3 +108,14 @@ extern "C" __attribute__((section("xdp/to1002"))) int to_server(xdp_md*) {
 }
 
 extern "C" __attribute__((section("xdp/pass"))) int pass(xdp_md*) { return action_pass; }
+
+// For what the client sends: pads the frame. A virtual interface gives a frame little more room than it
+// needs, where a network card has a page.
+constexpr uint32_t padded_size = 640;
+static long (*const change_tail)(void* buffer, uint32_t size, uint64_t flags) =
+    reinterpret_cast<long (*)(void*, uint32_t, uint64_t)>(38);
+extern "C" __attribute__((section("tc"))) int pad(uint32_t* buffer) {
+  // The first word of a socket buffer is its size.
+  if (buffer[0] < padded_size) change_tail(buffer, padded_size, 0);
+  return 0;
+}

@@ -42,6 +42,8 @@ export interface BenchNet {
   program(): "native" | "generic" | null;
   /** Puts a program of bare.cc on the server's interface. */
   attachBare(mode: "native" | "generic", section: string): void;
+  /** Gives each query the room that a signed answer needs. */
+  padQueries(): void;
   close(): void;
 }
 
@@ -69,6 +71,11 @@ export function openNet(object: string, asFromCard: boolean): BenchNet {
       receiver: receiver!,
       otherReceivers: [clientReceiver!, ...between],
       close,
+      padQueries() {
+        const where = ["add", "dev", client.interfaceName];
+        runInside(net, client, "tc", "qdisc", ...where, "clsact");
+        runInside(net, client, "tc", "filter", ...where, "egress", "bpf", "da", "obj", object, "sec", "tc");
+      },
       program() {
         const text = net.ip(server, "link", "show", server.interfaceName);
         return /xdpgeneric/.test(text) ? "generic" : /xdp/.test(text) ? "native" : null;

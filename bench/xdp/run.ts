@@ -115,6 +115,7 @@ async function start(
     bench.close();
   };
   try {
+    if (side.signs === true) bench.padQueries();
     if (server === null) {
       bench.attachBare(mode!, side.name.startsWith("record") ? "xdp/record" : "xdp/bare");
     } else {
