@@ -2,7 +2,7 @@
 /**
  * One UDP thread under the queries of a CDN, with probes and load reports running, beside gdnsd and Knot.
  *
- *     node bench/cdn/run.ts [--rounds 200] [--seconds 0.05] [--servers before,azimuth-native] [--print]
+ *     node bench/cdn/run.ts [--rounds 200] [--seconds 0.05] [--servers before,azimuth-native] [--settle 70] [--print]
  *
  * All servers run at once and take short turns, so that each round meets all of them in the same state of
  * the machine. `before` is the checkout that BENCH_BEFORE names.
@@ -38,8 +38,6 @@ import { POPS } from "./workload.ts";
 
 const OURS = "azimuth-native";
 const START_WAIT_MS = 180_000;
-/** Azimuth gives the memory of its start back within this time. */
-const SETTLE_MS = 70_000;
 const STEADY_RATE = 50_000;
 
 const { values } = parseArgs({
@@ -47,6 +45,8 @@ const { values } = parseArgs({
     rounds: { type: "string", default: "200" },
     seconds: { type: "string", default: "0.05" },
     servers: { type: "string", default: `bare,${OURS},gdnsd,knot` },
+    // Seconds before the load. Azimuth gives the memory of its start back within this time.
+    settle: { type: "string", default: "70" },
     print: { type: "boolean", default: false },
   },
 });
@@ -146,7 +146,7 @@ async function measure(sides: readonly Side[], cdn: Cdn) {
   });
 }
 
-export type CdnRows = Awaited<ReturnType<typeof measure>>;
+type CdnRows = Awaited<ReturnType<typeof measure>>;
 
 function tableOf(rows: CdnRows): string {
   const keys = ["rate", "cpuMicros", "p50Micros", "p99Micros"] as const;
@@ -175,7 +175,7 @@ await inFolder(async (folder) => {
   try {
     for (const server of servers.flatMap((one) => servingCdn(one, cdn) ?? []))
       sides.push(await start(server, cdn, join(folder, `serves-${server.name}`)));
-    await pause(values.print ? 0 : SETTLE_MS);
+    await pause(Number(values.settle) * 1000);
     const rows = await measure(sides, cdn);
     console.log(tableOf(rows));
     const versions = Object.fromEntries(servers.map((one) => [one.name, versionOf(one)]));

@@ -11,6 +11,7 @@ import { bestRun, type PeersResult } from "../peers/result.ts";
 import { barChart, type ChartRow } from "../svg.ts";
 import { comparisonTable, figureText, markdownTable, summaryTable } from "./comparison.ts";
 import { consoleTable } from "./console-table.ts";
+import { cdnTable, xdpTable } from "./paired-tables.ts";
 import { discoveryTable } from "./discovery-table.ts";
 import {
   dataSetRows,
@@ -106,6 +107,7 @@ function blocksOf(results: Results): Readonly<Record<string, string>> {
     failover: failoverTable(results),
     load: loadTable(results),
     upgrade: upgradeTable(results),
+    cdn: cdnTable(results) ?? notMeasured("cdn"),
     xdp: xdpTable(results),
     "http-rate": httpRateTable(results),
     "http-latency": httpLatencyTable(results),
@@ -214,23 +216,6 @@ function upgradeTable(results: Results): string {
   const counts = [run.upgrades, run.sent, run.lost, run.wrong].map(countText);
   const times = [run.maxLatencyMicros / 1000, run.medianTookMs / 1000].map(figureText);
   return markdownTable(head, [[...counts, ...times]], 0);
-}
-
-function xdpTable(results: Results): string {
-  type Workload = { readonly rows: readonly { name: string; microsPerAnswer: number }[] };
-  const workloads = results.xdp.results as Record<string, Workload>;
-  const sides = ["azimuth-xdp", "azimuth", "azimuth-xdp-signed", "nsd", "knot", "gdnsd"];
-  const rows = Object.entries({ static: "static", steered: "steered, client subnet" }).map(
-    ([label, key]) => {
-      const costs = sides.map(
-        (side) => workloads[key]!.rows.find(({ name }) => name === side)?.microsPerAnswer,
-      );
-      const cells = costs.map((cost) => (cost === undefined ? "–" : figureText(cost)));
-      return [`${label}, CPU µs`, ...cells, (costs[0]! / costs[1]!).toFixed(2)];
-    },
-  );
-  const others = ["Azimuth, XDP, signed", ...sides.slice(3).map((side) => SERVER_OF[side]!)];
-  return markdownTable(["", "Azimuth, XDP", "Azimuth, sockets", ...others, "XDP ÷ sockets"], rows);
 }
 
 const httpOf = (results: Results): HttpFigures =>

@@ -17,6 +17,13 @@ export interface Part {
 }
 
 export const PARTS = {
+  cdn: {
+    command: "cdn/run.ts",
+    full: "--rounds 200",
+    smoke: "--rounds 1 --settle 0 --servers azimuth-native,gdnsd",
+    peers: true,
+    seconds: 330,
+  },
   answers: {
     command:
       "peers/run.ts --workloads W1,W2 --servers bare,azimuth-native,azimuth-ts,nsd,knot,gdnsd",
@@ -144,11 +151,11 @@ export const PARTS = {
     seconds: 400,
   },
   xdp: {
-    command: "xdp/run.ts --sides azimuth-xdp,azimuth,azimuth-xdp-signed,nsd,knot,gdnsd",
-    full: "--rounds 3",
-    smoke: "--rounds 1 --seconds 0.2",
+    command: "xdp/run.ts --sides bare-xdp,azimuth-xdp,azimuth-xdp-signed,knot-xdp,azimuth,gdnsd",
+    full: "--rounds 60 --seconds 0.05",
+    smoke: "--rounds 1 --seconds 0.2 --workloads W1,W2",
     peers: true,
-    seconds: 65,
+    seconds: 300,
   },
   discovery: { command: "discovery.ts", full: "10000 15", smoke: "200 1", seconds: 130 },
   console: {

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The tables whose servers took many short turns, so that each ratio has an interval. */
+import { intervalText, type Ratio } from "../compare/ratio.ts";
+import { figureText, markdownTable } from "./comparison.ts";
+import type { Results } from "./results.ts";
+
+type Interval = Pick<Ratio, "ratio" | "low" | "high">;
+
+const cellOf = (value: number, ratio?: Interval | false): string =>
+  ratio ? `${figureText(value)} (${intervalText(ratio)})` : figureText(value);
+
+const CDN_SERVERS = { "azimuth-native": "Azimuth", gdnsd: "gdnsd", knot: "Knot", bare: "baseline" };
+const CDN_ROWS = {
+  rate: "answers per second",
+  cpuMicros: "CPU µs of all threads",
+  p50Micros: "median latency, µs",
+  p99Micros: "99th percentile, µs",
+  dnsperfRate: "answers per second by dnsperf, one run",
+  memoryMiB: "memory, MiB",
+  lost: "lost queries",
+} as const;
+
+type CdnRow = Record<keyof typeof CDN_ROWS, (Interval & { median: number }) | number | null>;
+
+/** Null if it was not measured. */
+export function cdnTable(results: Results): string | null {
+  if (!("cdn" in results)) return null;
+  const { rows } = results.cdn.results as { rows: readonly (CdnRow & { name: string })[] };
+  const lines = Object.entries(CDN_ROWS).map(([key, label]) => {
+    const cells = Object.keys(CDN_SERVERS).map((server, i) => {
+      const figure = rows.find(({ name }) => name === server)?.[key as keyof CdnRow] ?? null;
+      if (figure === null) return "–";
+      return typeof figure === "number" ? cellOf(figure) : cellOf(figure.median, i > 0 && figure);
+    });
+    return [label, ...cells];
+  });
+  return markdownTable(["", ...Object.values(CDN_SERVERS)], lines);
+}
+
+const XDP_WORKLOADS = ["static", "steered, client subnet", "CDN"];
+const XDP_SIDES = {
+  "azimuth-xdp": "Azimuth at XDP",
+  "azimuth-xdp-signed": "the same, signed",
+  "knot-xdp": "Knot in its XDP mode",
+  azimuth: "Azimuth over sockets",
+  gdnsd: "gdnsd over sockets",
+  "bare-xdp": "baseline: the frame is sent back",
+};
+
+interface XdpRow {
+  readonly name: string;
+  readonly microsPerAnswer: number;
+  readonly ratio?: Interval;
+}
+
+export function xdpTable(results: Results): string {
+  const workloads = results.xdp.results as Record<string, { rows: readonly XdpRow[] } | undefined>;
+  const lines = Object.entries(XDP_SIDES).map(([side, label], i) => {
+    const cells = XDP_WORKLOADS.map((key) => {
+      const row = workloads[key]?.rows.find(({ name }) => name === side);
+      return row === undefined ? "–" : cellOf(row.microsPerAnswer, i > 0 && row.ratio);
+    });
+    return [label, ...cells];
+  });
+  return markdownTable(["CPU µs", ...XDP_WORKLOADS], lines);
+}
