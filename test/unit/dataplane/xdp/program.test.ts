@@ -23,6 +23,7 @@ const skip = xdpReason(addon, reason);
 const zone =
   "@ 300 SOA ns1 hostmaster 1 7200 1800 259200 120\n@ NS ns1\nns1 A 192.0.2.53\nwww A 192.0.2.1\n" +
   "sub NS ns.example.net.\ngo CNAME host.corp\nmail MX 1 host.corp\nsvc HTTPS 1 www ipv4hint=auto\n" +
+  "to-sub CNAME www.sub\nwide HTTPS 1 many ipv4hint=auto\nwide HTTPS 2 many ipv4hint=auto\n" +
   Array.from({ length: 60 }, (_, i) => `many A 198.51.100.${i}\n`).join("");
 const deeper =
   "@ 300 SOA ns1.example.org. hostmaster 1 7200 1800 259200 120\n@ NS ns1.example.org.\nwww A 192.0.2.2\n";
@@ -140,8 +141,8 @@ test("what is passed is counted by its reason", { skip }, () => {
     ["xdpPassedOption", ask("www.example.org.", "A", { edns: { options: [version] } })],
     ["xdpPassedType", ask("www.example.org.", "ANY")],
     ["xdpPassedZone", ask("www.example.com.", "A")],
-    ["xdpPassedName", ask("www.sub.example.org.", "A")],
-    ["xdpPassedAnswer", ask("svc.example.org.", "HTTPS")],
+    ["xdpPassedName", ask("to-sub.example.org.", "A")],
+    ["xdpPassedAnswer", ask("wide.example.org.", "HTTPS")],
   ];
   const names = Object.keys(counterRows);
   const { program, counters, outcomes } = world!;
