@@ -11,8 +11,8 @@ import { bestRun, type PeersResult } from "../peers/result.ts";
 import { barChart, type ChartRow } from "../svg.ts";
 import { comparisonTable, figureText, markdownTable, summaryTable } from "./comparison.ts";
 import { consoleTable } from "./console-table.ts";
-import { cdnTable, xdpTable } from "./paired-tables.ts";
 import { discoveryTable } from "./discovery-table.ts";
+import { cdnTable, xdpTable } from "./paired-tables.ts";
 import {
   dataSetRows,
   forwardRows,

@@ -74,7 +74,20 @@ export function openNet(object: string, asFromCard: boolean): BenchNet {
       padQueries() {
         const where = ["add", "dev", client.interfaceName];
         runInside(net, client, "tc", "qdisc", ...where, "clsact");
-        runInside(net, client, "tc", "filter", ...where, "egress", "bpf", "da", "obj", object, "sec", "tc");
+        runInside(
+          net,
+          client,
+          "tc",
+          "filter",
+          ...where,
+          "egress",
+          "bpf",
+          "da",
+          "obj",
+          object,
+          "sec",
+          "tc",
+        );
       },
       program() {
         const text = net.ip(server, "link", "show", server.interfaceName);
