@@ -19,7 +19,7 @@ import { continentOf } from "../geo/countries.ts";
 import type { Region } from "../geo/types.ts";
 import { innerPolicies } from "../resource/chain.ts";
 import type { PlaceOf } from "../resource/place.ts";
-import type { DesiredState, Policy, Pop } from "../resource/types.ts";
+import type { DesiredState, Policy, Pool, Pop } from "../resource/types.ts";
 import { structuresOf } from "./compose.ts";
 import { indexEndpoints } from "./endpoints.ts";
 import { createGroups, type GroupTable, type Section } from "./groups.ts";
@@ -62,11 +62,7 @@ export function failoverFaults(input: FailoverInput): readonly Fault[] {
   const { pops, endpoints } = table.index;
   // With one POP there is nowhere to go, which its operator knows.
   if (new Set(endpoints.map(({ pop }) => pop)).size < 2) return [];
-  const named = new Set(
-    endpoints.flatMap(({ pool, endpoint }) =>
-      (endpoint.target ?? endpoint.host) === undefined ? [] : [pool],
-    ),
-  );
+  const unknown = new Set(state.pools.filter(hasUnknownPlaces).map(({ id }) => id));
   const homes = Map.groupBy(pops.keys(), (i) => homeOf(pops[i]!));
   // Most policies differ in their TTLs and endpoints, and not in what is asked here.
   const records = new Map<string, PolicyRecord>();
@@ -77,7 +73,7 @@ export function failoverFaults(input: FailoverInput): readonly Fault[] {
   return structures.flatMap((structure) => {
     const { policy } = structure;
     if (inner.has(policy.id)) return [];
-    const rows = structure.lines.map((line) => rowOf(line, table, named));
+    const rows = structure.lines.map((line) => rowOf(line, table, unknown));
     const options = [policy, ...(structure.named ?? [])].map((one) => {
       const { map, order, spread, toleranceRatio } = one;
       return [map, order, spread, toleranceRatio, one === policy ? null : one.match];
@@ -98,14 +94,20 @@ function homeOf({ country }: Pop): string {
   return continent === null ? "" : `${continent}/${country}`;
 }
 
-/** `named`: pools with CNAME targets. */
+/** Behind a name may be any number of places. So may behind sources, before they have answered or without a server. */
+function hasUnknownPlaces({ endpoints, discover, isPending }: Pool): boolean {
+  if (endpoints.some(({ target, host }) => (target ?? host) !== undefined)) return true;
+  return discover !== undefined && (isPending || endpoints.every(({ from }) => from === undefined));
+}
+
+/** `unknown`: pools whose places are not known. */
 function rowOf(
   { location, own, others }: Line,
   { index }: GroupTable,
-  named: ReadonlySet<string>,
+  unknown: ReadonlySet<string>,
 ): RowRecord {
   const sections = [...own, ...others];
-  const isKnown = sections.every(({ pool }) => !named.has(pool));
+  const isKnown = sections.every(({ pool }) => !unknown.has(pool));
   const isThere = (section: Section, pop: number): boolean => section.atPop[pop]! >= 0;
   const all = [...index.pops.keys()];
   return {

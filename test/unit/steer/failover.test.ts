@@ -75,6 +75,15 @@ test("endpoints behind a CNAME target cause no warning", () => {
   assert.equal(found([{}], [known, at("q", "iad")]).length, 1, "records hide no place");
 });
 
+test("sources cause no warning before they have answered", () => {
+  const count = (more: Partial<Pool>) =>
+    found([{}], [{ ...at("p", "fra"), discover: ["eu", "us"], ...more }, at("q", "iad")]).length;
+  const endpoints = [endpoint("eu:a", "fra", { from: { source: "eu" } })];
+  assert.equal(count({}), 0, "as `check` sees the pool");
+  assert.equal(count({ endpoints, isPending: true }), 0);
+  assert.equal(count({ endpoints }), 1);
+});
+
 test("a POP that is first for no region is a finding; spread and tolerance bring it clients", () => {
   const pools = [at("p", "fra", "lhr", "iad", "ord", "sfo")];
   const near = world.slice(0, 3);
