@@ -88,9 +88,19 @@ export function readLatencies(
   return { rows, ...seen };
 }
 
+/** A field in quotes or after a tab, as spreadsheets write numbers with a comma. */
+const COMMA_NUMBER = /(?<=["\t])\d+,\d+(?:\.\d+)?(?=["\t]|\s*$)/g;
+
+/** `1,250.5` or `12,5` with a point alone. `1,250` could be either, and becomes no number. */
+function withoutComma(number: string): string {
+  if (/,\d{3}\./.test(number)) return number.replace(",", "");
+  return /^[1-9]\d{0,2},\d{3}$/.test(number) ? "" : number.replace(",", ".");
+}
+
 /** Fields in any order, as each has its own form; a semicolon allows decimal commas. A string is an error. */
-function readLine(line: string, pops: ReadonlySet<string>) {
-  const isDecimalComma = line.includes(";");
+function readLine(text: string, pops: ReadonlySet<string>) {
+  const isDecimalComma = text.includes(";");
+  const line = isDecimalComma ? text : text.replace(COMMA_NUMBER, withoutComma);
   const words = line.split(isDecimalComma ? /[;\t"]+/ : /[\s,"]+/).map((word) => word.trim());
   let address: Uint8Array | null = null;
   let pop = "";
@@ -104,6 +114,8 @@ function readLine(line: string, pops: ReadonlySet<string>) {
   }
   if (address === null) return "it has no address or network of clients";
   if (pop === "") return "it has no id of a POP";
+  if (Number.isNaN(ms) && line !== text)
+    return "its comma may mark thousands or decimals: write milliseconds as 1250 or 1.25";
   if (!(ms > 0 && ms <= MS_MAX)) return `it has no milliseconds above 0 and up to ${MS_MAX}`;
   return { address, pop, ms };
 }

@@ -26,6 +26,8 @@ test("measurements are read as people and spreadsheets write them", () => {
     "10.1.2.3,fra,12.5",
     "fra\t10.1.2.0/24\t12.5",
     "10.1.2.3;fra;12,5",
+    '10.1.2.3,fra,"12,5"',
+    "10.1.2.3\tfra\t12,5",
     "::ffff:10.1.2.3 fra 12.5",
     '"2001:DB8::1","fra","12.5"',
   ]) {
@@ -33,6 +35,13 @@ test("measurements are read as people and spreadsheets write them", () => {
     assert.deepEqual([rows, skipped], [wanted, 0], line);
   }
   assert.deepEqual(read(many("2001:db8:1::/48 2 7")).rows, [{ region: 2, pop: "2", ms: 7 }]);
+});
+
+test("a comma in a number never leaves only the digits after it", () => {
+  assert.equal(read(many('10.1.2.3,fra,"1,250.5"')).rows[0]!.ms, 1250.5);
+  assert.equal(read(many('10.1.2.3,fra,"0,250"')).rows[0]!.ms, 0.25);
+  assert.match(read(["title", '10.1.2.3,fra,"1,250"']).why!, /thousands or decimals/);
+  assert.deepEqual(read(many('"10.1.2.3",2,7')).rows, [{ region: 1, pop: "2", ms: 7 }]);
 });
 
 test("what is no measurement is left out and counted", () => {
