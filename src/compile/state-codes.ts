@@ -16,6 +16,29 @@ import type { WalkedDatabase } from "../geo/types.ts";
 const KINDS =
   /\b(autonomous|canton|city|community|county|department|district|governorate|municipality|oblast|of|prefecture|province|region|state|territory)\b|-do$/g;
 
+/** Names in DB-IP's database that the libraries lack or cannot tell apart, for states with many clients. */
+const SPELLINGS = {
+  AR: "B Buenos Aires, C Buenos Aires F.D.",
+  BE: "BRU Brussels Capital",
+  CH: "BS Basel-City, SG Saint Gall",
+  CO: "DC Bogota D.C.",
+  CZ: "10 Prague/Hlavni mesto Praha, 64 South Moravian",
+  DE: "HB Bremen/City state Bremen/Free Hanseatic City of Bremen, HH Free and Hanseatic City of Hamburg",
+  DK: "81 North Denmark, 82 Central Jutland, 83 South Denmark",
+  ES: "CL Castille and Leon, CM Castille-La Mancha, NC Navarre, VC Valencia",
+  FR: "ARA Rhone-Alpes, BFC Bourgogne, NAQ New Aquitaine, NOR Normandy, PAC Provence",
+  IT: "32 Trentino-Alto Adige, 57 The Marches, 77 Basilicate",
+  MX: "CMX Mexico City, MEX Mexico",
+  VN: "SG Ho Chi Minh City (HCMC)",
+};
+
+const spelled = (): (readonly [string, string])[] =>
+  Object.entries(SPELLINGS).flatMap(([country, rows]) =>
+    [...rows.matchAll(/(\w+) ([^,]+)/g)].flatMap(([, code, names]) =>
+      names!.split("/").map((name) => [`${country} ${name}`, code!] as const),
+    ),
+  );
+
 const plain = (name: string): string => name.normalize("NFD").toLowerCase();
 const letters = (name: string): string => name.replace(/[^a-z]/g, "");
 
@@ -51,7 +74,7 @@ function matchNames({ records }: WalkedDatabase): ReadonlyMap<string, string> {
   const sure = [...alike.values()]
     .filter((group) => group.length === 1 || !group.some(({ key }) => /\bcity\b/i.test(key)))
     .flat();
-  return new Map(sure.map(({ key, code }) => [key, code]));
+  return new Map([...sure.map(({ key, code }) => [key, code] as const), ...spelled()]);
 }
 
 /** Codes by the keys of their names. Only states of the first level, which are those that databases have. */

@@ -115,9 +115,12 @@ test("the built-in map", async (t) => {
     const states = [
       ["DE", "Bavaria"],
       ["KR", "Gyeonggi-do"],
-      ["FR", "New Aquitaine"],
+      ["FR", "Picardy"],
       ["UA", "Kyiv"],
       ["UA", "Kyiv City"],
+      ["DE", "Hamburg"],
+      ["DE", "Free and Hanseatic City of Hamburg"],
+      ["MX", "Mexico City"],
     ];
     const networks = states.map(([country_code, state1], i) => ({
       prefix: `44.0.${i}.0/24`,
@@ -126,15 +129,23 @@ test("the built-in map", async (t) => {
     site.write("other.mmdb", writeMmdb({ networks }));
     const all = sections({ maps: { world: { database: "other.mmdb" } } });
     all.pools.far = { endpoints: { bom: { pop: "bom", v4: "192.0.2.3" } } };
-    const rows = ["EU/DE/BY", "AS/KR/41", "EU/FR/NAQ", "EU/UA/30", "EU/PL/14"];
+    const rows = [
+      "EU/DE/BY",
+      "EU/DE/HH",
+      "NA/MX/CMX",
+      "AS/KR/41",
+      "EU/FR/HDF",
+      "EU/UA/30",
+      "EU/PL/14",
+    ];
     all.policies.web = {
       match: { ...Object.fromEntries(rows.map((row) => [row, "far"])), default: "web" },
     };
     site.configure(all);
     const warnings = await run("reload");
     const pops = await Promise.all(networks.map(({ prefix }) => popOf(prefix)));
-    assert.deepEqual(pops, ["bom", "bom", "lhr", "lhr", "lhr"]);
-    assert.match(warnings, /is in EU\/FR\/NAQ; .* write its name: New Aquitaine/);
+    assert.deepEqual(pops, ["bom", "bom", "lhr", "lhr", "lhr", "bom", "bom", "bom"]);
+    assert.match(warnings, /is in EU\/FR\/HDF; .* write its name: Picardy/);
     assert.match(warnings, /is in EU\/UA\/30; .* write its name: Kyiv, Kyiv City/);
     assert.match(warnings, /is in EU\/PL\/14; .* no states in PL: write EU\/PL/);
   });
