@@ -155,11 +155,14 @@ test("a geofeed is the same on voters, relays and followers", async (t) => {
     await serve("BR", ["three", "edge"]);
     cluster.start("two");
     await serve("BR", all);
-    writeFileSync(path("three", "cloud.csv"), "<html>");
-    await until(
-      "it is mended",
-      () => readFileSync(path("three", "cloud.csv"), "utf8") === feedOf("BR"),
-    );
+    // The second is truncated, and each of its lines can be read.
+    for (const damaged of ["<html>", `${CLIENT},JP`]) {
+      writeFileSync(path("three", "cloud.csv"), damaged);
+      await until(
+        "it is mended",
+        () => readFileSync(path("three", "cloud.csv"), "utf8") === feedOf("BR"),
+      );
+    }
     assert.equal(readFileSync(path("three", "cloud.csv.previous"), "utf8"), feedOf("US"));
   });
 

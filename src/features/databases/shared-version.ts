@@ -24,6 +24,8 @@ export interface SharedVersion {
   /** SHA-256 of the file, in hexadecimal. */
   readonly digest: string;
   readonly size: number;
+  /** Its last octet ends a line. */
+  readonly hasLineEnd?: true;
   /** Digests of the versions before, the latest first. */
   readonly past: readonly string[];
   /** With it a server does not download again what another one has refused or rolled back. */
@@ -89,10 +91,17 @@ export const encodeVersion = (version: SharedVersion): Uint8Array =>
 /** Null for anything else. */
 export function decodeVersion(octets: Uint8Array): SharedVersion | null {
   try {
-    const { digest, size, past, note: sent } = JSON.parse(new TextDecoder().decode(octets));
+    const {
+      digest,
+      size,
+      hasLineEnd,
+      past,
+      note: sent,
+    } = JSON.parse(new TextDecoder().decode(octets));
     const note = noteIn(sent);
     const isSound = typeof digest === "string" && Number.isSafeInteger(size) && Array.isArray(past);
-    return isSound && note !== null ? { digest, size, past, note } : null;
+    if (!isSound || note === null) return null;
+    return { digest, size, ...(hasLineEnd === true && { hasLineEnd }), past, note };
   } catch {
     return null;
   }

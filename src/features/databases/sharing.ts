@@ -25,7 +25,16 @@ import { writePieces } from "../../state/write-file.ts";
 import { readRegular } from "../../system/file.ts";
 import { receiveFile } from "../../system/receive-file.ts";
 import { openLine } from "../cluster/signed/line.ts";
-import { agreementOf, databaseStamp, fetchedTo, previousOf, readNote, writeNote } from "./files.ts";
+import {
+  agreementOf,
+  type DatabaseNote,
+  databaseStamp,
+  fetchedTo,
+  isFeed,
+  previousOf,
+  readNote,
+  writeNote,
+} from "./files.ts";
 import {
   decodeVersion,
   encodeVersion,
@@ -63,10 +72,13 @@ export interface Sharing {
   close(): void;
 }
 
+/** `digest` is null without a file. */
+type Measured = Pick<SharedVersion, "size" | "hasLineEnd"> & { readonly digest: string | null };
+
 /** What is known of one database. */
 interface Track {
   /** The file as it was last read. `isDamaged` is not given until it was examined. */
-  own: { stamp: string; digest: string | null; size: number; isDamaged?: boolean };
+  own: Measured & { stamp: string; isDamaged?: boolean };
   row: SharedVersion | null;
   /** Its version is not the cluster's, and cannot be passed on. */
   isApart: boolean;
@@ -165,7 +177,7 @@ async function converge(context: Context, database: DatabaseConfig, track: Track
   if (databaseStamp(file) !== stamp) return;
   let step = nextStep(database, row, { digest: own.digest, note, agreed });
   if (step === "publish" && own.digest !== row?.digest) {
-    own.isDamaged ??= await isDamaged(context, database);
+    own.isDamaged ??= isCut(file, own, note, row) || (await isDamaged(context, database));
     if (own.isDamaged) step = row === null ? "keep" : "take";
   }
   // A download that failed before the row came would never be tried again, and its error would stay.
@@ -184,7 +196,9 @@ async function converge(context: Context, database: DatabaseConfig, track: Track
   if (step === "take") await take(context, database, row!, track);
   else if (step === "publish" && context.canPublish() && databaseStamp(file) === stamp) {
     const shared = { ...note, by: note.by ?? context.name, error: "", failures: 0 };
-    const next = successorOf(row, { digest: own.digest!, size: own.size, note: shared });
+    const { digest, size, hasLineEnd } = own;
+    const version = { digest: digest!, size, ...(hasLineEnd && { hasLineEnd }), note: shared };
+    const next = successorOf(row, version);
     await publish(context, database, row, next);
   }
 }
@@ -195,6 +209,20 @@ function leavesPolls(
   row: SharedVersion,
 ): boolean {
   return !canPublish() && !isUnattended(database, row, now());
+}
+
+/**
+ * A truncated feed is a sound one by itself, so it is compared with the row, by the rule of src/compile/lists.ts.
+ * A command has made that comparison already.
+ */
+function isCut(
+  file: string,
+  own: Measured,
+  note: DatabaseNote,
+  row: SharedVersion | null,
+): boolean {
+  if (!isFeed(file) || !row?.hasLineEnd || note.since !== row.note.since) return false;
+  return own.size < row.size && !own.hasLineEnd;
 }
 
 async function isDamaged({ run }: Context, database: DatabaseConfig): Promise<boolean> {
@@ -299,12 +327,16 @@ function sizeOf(file: string): number {
 }
 
 /** In parts, so that the thread does its other work meanwhile. */
-async function measure(file: string): Promise<Pick<Track["own"], "digest" | "size">> {
+async function measure(file: string): Promise<Measured> {
   const size = sizeOf(file);
   if (size === 0) return { digest: null, size };
   const sum = createHash("sha256");
-  for await (const part of createReadStream(file, { highWaterMark: PIECE_SIZE })) sum.update(part);
-  return { digest: sum.digest("hex"), size };
+  let last = "";
+  for await (const part of createReadStream(file, { highWaterMark: PIECE_SIZE })) {
+    sum.update(part);
+    last = String.fromCharCode(part.at(-1));
+  }
+  return { digest: sum.digest("hex"), size, ...(/[\r\n]/.test(last) && { hasLineEnd: true }) };
 }
 
 function readRow({ store }: Context, database: DatabaseConfig): SharedVersion | null {
