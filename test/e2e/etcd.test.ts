@@ -23,10 +23,10 @@ test("servers agree by an etcd, and answer without it", { skip: skipEtcd }, asyn
     until(`it serves ${last}`, async () => {
       return (await ask(v4, "www.example.org."))[0] === `192.0.2.${last}`;
     });
-  const hasLeader = async (value: number): Promise<void> => {
+  const hasLeader = async (value: number, server = servers[0]!): Promise<void> => {
     await until(`azimuth_cluster_has_leader is ${value}`, async () => {
       await pause(200);
-      return (await servers[0]!.metrics()).get("azimuth_cluster_has_leader") === value;
+      return (await server.metrics()).get("azimuth_cluster_has_leader") === value;
     });
   };
 
@@ -48,7 +48,8 @@ test("servers agree by an etcd, and answer without it", { skip: skipEtcd }, asyn
     assert.deepEqual(await ask(server.v4, "www.example.org."), ["192.0.2.1"]);
 
   await etcd.start();
-  await hasLeader(1);
-  assert.equal((await apply(3, second)).code, 0);
+  for (const server of servers) await hasLeader(1, server);
+  const again = await apply(3, second);
+  assert.equal(again.code, 0, again.out + again.err);
   for (const server of servers) await serves(server, 3);
 });
