@@ -13,6 +13,9 @@ import { pathOfRecord } from "./regions.ts";
 import { stateCode } from "./states.ts";
 import type { GeoRecord, MapRules } from "./types.ts";
 
+/** An empty column behind the country, as a spreadsheet writes it. Other runs of tabs only align columns. */
+const NO_STATE = /(?<=\t[a-z]{2}\t)(?=\t(?![a-z]{2}-\w{1,3}(\s|$)))/i;
+
 export interface Geofeed {
   readonly rows: readonly { readonly prefix: Prefix; readonly place: GeoRecord }[];
   /** Lines that cannot be used, the first of them, and what is wrong with it. */
@@ -36,7 +39,7 @@ export function readGeofeed(text: string): Geofeed {
   const seen = { skipped: 0, firstSkipped: 0, why: "" };
   for (const [i, line] of text.split(/\r\n|\r|\n/).entries()) {
     if (/^[\s,;"]*(#|$)/.test(line)) continue;
-    const [network = "", code = "", state = "", city = ""] = fieldsOf(line);
+    const [network = "", code = "", state = "", city = ""] = fieldsOf(line.replace(NO_STATE, '""'));
     if (rows.size + seen.skipped === 0 && !/^(\d|[\da-f]*:)/i.test(network)) continue;
     const [prefix, country] = [networkOf(network), code.toUpperCase()];
     const isPlaced = continentOf(country) !== null;

@@ -57,3 +57,10 @@ test("any text gives a feed", () => {
     { seed: 45, numRuns: 2000 },
   );
 });
+
+test("between tabs, an empty state stays a column", () => {
+  assert.deepEqual(rowsOf("192.0.2.0/24\tSG\t\tSingapore\t\n198.51.100.0/24\t\tUS\t\tUS-CA\n"), [
+    "192.0.2.0/24 SG  Singapore",
+    "198.51.100.0/24 US CA",
+  ]);
+});
