@@ -21,6 +21,14 @@ export interface ZoneHome {
   readonly removed?: Exported | undefined;
   /** The API has deleted the zone that the files have, up to the export of this number. */
   readonly deletedUntil?: number | undefined;
+  /** The same while the files lack the zone. It counts again if the earlier ones return. */
+  readonly wasDeleted?: Deletion | undefined;
+}
+
+interface Deletion {
+  readonly until: number;
+  /** The zone has left the files because they are older, and not by an edit. */
+  readonly isUnseen: boolean;
 }
 
 export interface Exported {
@@ -82,8 +90,11 @@ function fieldText(files: DesiredState, zone: Zone, field: Field): string {
   return isDefault ? "default" : canonicalText(effectOf(files, zone, field));
 }
 
-export function isDeleted({ exportNumber = 0 }: DesiredState, row: ZoneHome | undefined): boolean {
-  return exportNumber <= (row?.deletedUntil ?? -1);
+export function isDeleted(files: DesiredState, row: ZoneHome | undefined): boolean {
+  const { exportNumber = 0, isRollback = false } = files;
+  if (row?.wasDeleted === undefined) return exportNumber <= (row?.deletedUntil ?? -1);
+  const { until, isUnseen } = row.wasDeleted;
+  return isRollback ? exportNumber <= until : isUnseen && exportNumber === until;
 }
 
 /** The zone of the files, unless the API has deleted it. */
@@ -98,9 +109,15 @@ export function zoneOfFiles(
 /** A row as it is to be beside these files; the same object if it is so. */
 export function settleHome<T extends ZoneHome>(files: DesiredState, apex: string, row: T): T {
   const { exportNumber = 0 } = files;
-  const { settings, exported, removed } = row;
-  if (isDeleted(files, row) && zoneAt(files, apex) === undefined) {
-    return settleHome(files, apex, { ...row, deletedUntil: undefined });
+  const { settings, exported, removed, deletedUntil, wasDeleted } = row;
+  const isWritten = zoneAt(files, apex) !== undefined;
+  if (!isWritten && deletedUntil !== undefined && exportNumber <= deletedUntil) {
+    const deletion = { until: deletedUntil, isUnseen: exportNumber < deletedUntil };
+    return settleHome(files, apex, { ...row, deletedUntil: undefined, wasDeleted: deletion });
+  }
+  if (isWritten && wasDeleted !== undefined) {
+    const until = isDeleted(files, row) ? wasDeleted.until : undefined;
+    return settleHome(files, apex, { ...row, deletedUntil: until, wasDeleted: undefined });
   }
   const zone = zoneOfFiles(files, apex, row);
   if (settings !== null) {

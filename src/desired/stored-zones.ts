@@ -62,9 +62,9 @@ export const encodeStoredZone = (row: StoredZone): Uint8Array =>
 
 /** Deletes a row that says nothing. */
 export function putStoredZone(apex: string, row: StoredZone): Write {
-  const { settings, exported, removed, deletedUntil, attributes } = row;
+  const { settings, exported, removed, deletedUntil, wasDeleted, attributes } = row;
   const isEmpty =
-    (settings ?? exported ?? removed ?? deletedUntil) === undefined &&
+    (settings ?? exported ?? removed ?? deletedUntil ?? wasDeleted) === undefined &&
     Object.keys(attributes).length === 0;
   return {
     kind: "put",
@@ -169,7 +169,8 @@ function preview(s: State, next: DesiredState): ReturnType<StoredZones["preview"
   const trial: State = { ...s, decoded: new Map(), unsettled: new Map(), broken: new Map() };
   const rows = [...s.rows].filter(
     ([apex, row]) =>
-      row.exported || row.removed || row.deletedUntil !== undefined || s.unsettled.has(apex),
+      (row.exported ?? row.removed ?? row.deletedUntil ?? row.wasDeleted) !== undefined ||
+      s.unsettled.has(apex),
   );
   const overridden = rows.flatMap(([apex, row]) => {
     const wasDeleted =

@@ -29,6 +29,11 @@ export interface Taken {
   readonly replaced?: number | null | undefined;
   /** A later file has taken the change back. */
   readonly isUndone?: boolean;
+  /**
+   * The file in force is older, and the change has returned. The last of these is no change: it is what that
+   * file says, which is also what the API wants while it has no row.
+   */
+  readonly isAhead?: boolean;
 }
 
 export interface ZonePast {

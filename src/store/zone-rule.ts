@@ -8,6 +8,8 @@
  *   unseen-stays  A change that a file has taken up, as an export does, returns with a file whose serial is
  *       lower: the author of that one has not seen it, and so has not removed it. If a later file has taken it
  *       back, it returns only with a serial from before the export, since a serial may also fall by accident.
+ *   seen-is-no-edit  If the exported RRset then comes again, the API has seen it, and its later change stays.
+ *       The serial alone does not show that: an edit of the older file raises it too.
  */
 import { Type, typeText } from "../dns/iana.ts";
 import { equalName, nameToText } from "../dns/names.ts";
@@ -48,7 +50,7 @@ interface Judging extends ZonePast {
 
 /** Changes of one RRset that are remembered apart. The oldest ones become one. */
 const TAKEN_MAX = 8;
-/** Above this, changes that files have taken back are forgotten with the next file. Octets. */
+/** Above this, changes that files have taken back are forgotten, and so are exports that were rolled back. Octets. */
 const UNDONE_SIZE_MAX = 1024 * 1024;
 
 /** What becomes of each change beside a changed file. Rows of one owner come next to each other. */
@@ -111,13 +113,55 @@ function judgeOwner(
 }
 
 function judgeRRset(j: Judging, key: string, stored: RRsetRow | undefined, inFile: RRset): Verdict {
-  const { serial, ttls } = j;
-  const before = j.taken.get(key) ?? [];
+  const { serial } = j;
+  const all = j.taken.get(key) ?? [];
   const said = baseOf(inFile);
+  const before = all.filter(({ isAhead }) => !isAhead);
+  const ahead = all.slice(before.length, -1);
+  const older = all.slice(before.length).at(-1)?.row;
+  const reached =
+    1 + ahead.findLastIndex((one) => !isUnseen(one, serial) && baseOf(one.row) === said);
   const unseen = before.filter((one) => isUnseen(one, serial));
+  const verdict =
+    reached === 0
+      ? judgeChanges(j, key, { before, unseen, stored }, inFile)
+      : {
+          ...judgeChange({ ...(stored ?? older!), base: said }, inFile, j.ttls, true),
+          stored,
+          taken: [...before, ...ahead.slice(0, reached).map(({ isAhead: _, ...one }) => one)],
+        };
+  if (older === undefined && unseen.length === 0) return verdict;
+  if (older?.base === said && reached + unseen.length === 0 && !verdict.taken) return verdict;
+  const isKept =
+    (reached + unseen.length > 0 || older?.base === said) &&
+    !isOverride(verdict) &&
+    !unseen.some(({ isUndone }) => isUndone) &&
+    (stored !== undefined || j.takenSize <= UNDONE_SIZE_MAX);
+  const rest = isKept ? [...unseen, ...ahead.slice(reached)] : [];
+  if (rest.length > 0) rest.push({ serial: 0, row: { ...inFile, base: said } });
+  const taken = [...(verdict.taken ?? before), ...rest.map((one) => ({ ...one, isAhead: true }))];
+  return { ...verdict, taken };
+}
+
+interface Changes {
+  readonly before: readonly Taken[];
+  /** Those of `before` that return. */
+  readonly unseen: readonly Taken[];
+  readonly stored: RRsetRow | undefined;
+}
+
+function judgeChanges(
+  j: Judging,
+  key: string,
+  { before, unseen, stored }: Changes,
+  inFile: RRset,
+): Verdict {
+  const { serial, ttls } = j;
+  const said = baseOf(inFile);
   const changes = [...unseen.map(({ row }) => row), ...(stored ? [stored] : [])];
   if (changes.length === 0) {
-    return { row: before.at(-1)!.row, fate: "absorbed", taken: withUndone(j, before, said) };
+    const row = before.at(-1)?.row ?? { ...inFile, base: said };
+    return { row, fate: "absorbed", taken: withUndone(j, before, said) };
   }
   const change = stored?.base === said ? stored : squashRows(changes, ttls);
   const verdict = judgeChange(
@@ -132,7 +176,7 @@ function judgeRRset(j: Judging, key: string, stored: RRsetRow | undefined, inFil
   if (isTaken && serial !== null && baseOf(change) !== change.base)
     taken.push({ serial, row: change, replaced: j.fileSerial });
   else if (unseen.length === 0) return { ...verdict, stored };
-  if (taken.length > TAKEN_MAX) {
+  while (taken.length > TAKEN_MAX) {
     taken.splice(0, 2, { ...taken[0]!, row: squashRows([taken[0]!.row, taken[1]!.row], ttls) });
   }
   return { ...verdict, stored, taken };
@@ -146,6 +190,7 @@ function isUnseen({ serial, replaced, isUndone }: Taken, inFile: number | null):
 
 /** What is remembered beside a file that has seen all these changes, and says `said`. Undefined: the same. */
 function withUndone(j: Judging, taken: readonly Taken[], said: string): Taken[] | undefined {
+  if (taken.length === 0) return undefined;
   if (areUndone(taken)) return j.undoneSize > UNDONE_SIZE_MAX ? [] : undefined;
   const isUndone =
     said !== baseOf(taken.at(-1)!.row) &&

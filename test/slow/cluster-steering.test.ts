@@ -139,6 +139,25 @@ test("steering by API in a cluster", async (t) => {
     await succeed("ns3", `rollback ${before} --yes`);
     assert.equal(await served(), all);
   });
+
+  await t.test("what the API has deleted does not return on the way back and forward", async () => {
+    const revision = async () => Number.parseInt(await succeed("ns1", "revision"), 10);
+    const served = async () => String(await Promise.all(["www.shop", "app", "img"].map(answers)));
+    const before = await revision();
+    await succeed("ns2", "export third");
+    await succeed("ns2", "apply third/azimuth.yaml --yes");
+    const exported = await revision();
+    await succeed("ns1", "zone remove shop.example.org");
+    await succeed("ns1", "record delete example.org app A");
+    await succeed("ns1", "steer remove img.example.org");
+    for (const target of [before, exported]) {
+      await succeed("ns3", `rollback ${target} --yes`);
+      assert.doesNotMatch(await served(), /192/);
+      // A change by API is made after the rows have followed the files.
+      await succeed("ns1", `endpoint set edge/fra1 weight=${target}`);
+      await succeed("ns1", `record set example.org mail A 192.0.2.${target}`);
+    }
+  });
 });
 
 test("a rollback past an export: its preview, a follower, and revision 0", async (t) => {

@@ -158,8 +158,8 @@ export function deleteZone(
       return { outcome: "conflict", reason: `The serial is ${serial}, not ${options.serial}` };
     }
     const { exportNumber = 0 } = host.configuration.state.loaded.state;
-    const deletedUntil = zone.isFromApi ? before?.deletedUntil : exportNumber;
-    const row = putStoredZone(apex, { settings: null, attributes: {}, deletedUntil });
+    const deletion = zone.isFromApi ? deletionIn(before) : { deletedUntil: exportNumber };
+    const row = putStoredZone(apex, { settings: null, attributes: {}, ...deletion });
     const names = steeredNames(host, apex);
     const writes = [row, ...removeRecords(host, apex), ...names.writes];
     return {
@@ -227,12 +227,17 @@ function signingExcess({ configuration }: Host, before: Zone, after: Zone): stri
   return budgetExcess(budgetOf(state), signingOf(configuration.state.loaded.node).variantsMax);
 }
 
+/** That an exported zone was deleted outlasts a new zone of its name. */
+function deletionIn({ deletedUntil, wasDeleted }: Partial<StoredZone> = {}): Partial<StoredZone> {
+  return { deletedUntil, wasDeleted };
+}
+
 function planRow(host: Host, { zone, row }: Checked): Plan {
-  const { deletedUntil } = host.storedZones.rowOf(zone.apex) ?? {};
+  const deletion = deletionIn(host.storedZones.rowOf(zone.apex));
   return {
     zone,
     resource: describeZone(host, zone, row),
-    writes: [putStoredZone(zone.apex, { ...row, deletedUntil })],
+    writes: [putStoredZone(zone.apex, { ...row, ...deletion })],
   };
 }
 

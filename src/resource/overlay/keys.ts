@@ -49,6 +49,8 @@ export interface TakenChange extends Change {
   readonly exportNumber: number;
   /** Later files have taken the change back. */
   readonly isUndone?: boolean;
+  /** The files in force are older, and the change has returned. */
+  readonly isAhead?: boolean;
 }
 
 /** False for a row that says what the files say, and is kept for its note or for a rollback. */

@@ -119,8 +119,9 @@ export function settleRow(setting: Setting, row: Override): Outcome {
   return outcomeOf(setting, row, { ...rebased, value: theirs, conflicts: [[]] });
 }
 
-const isSeenBy = ({ state }: View, { taken }: Override): boolean =>
-  (taken?.at(-1)?.exportNumber ?? 0) <= (state.exportNumber ?? 0);
+/** Whether the files have seen just those changes that the row takes them to have. */
+const isSeenBy = ({ state }: View, { taken = [] }: Override): boolean =>
+  taken.every((one) => one.exportNumber <= (state.exportNumber ?? 0) === !one.isAhead);
 
 function outcomeOf({ files, key, revision }: Setting, before: Override, rebased: Rebased): Outcome {
   const { value, wanted, conflicts } = rebased;

@@ -6,6 +6,7 @@
  *   unseen-stays  A change that an export has taken up returns with files from before that export: their
  *       author has not seen it, and so has not removed it. If later files have taken it back, it returns only
  *       with a rollback, since files may also lose their number by accident.
+ *   seen-is-no-edit  If that export then comes again, it is the base of the merge, so later changes stay.
  */
 import { valueAt } from "../place.ts";
 import { canonicalText, isMapping } from "../written.ts";
@@ -58,6 +59,36 @@ const TAKEN_MAX = 8;
 
 /** A row on top of other files, which win conflicts. */
 export function rebase(files: View, key: ResourceKey, row: Override & Change): Rebased {
+  const { exportNumber = 0 } = files.state;
+  const all = row.taken ?? [];
+  const past = all.filter(({ isAhead }) => !isAhead);
+  const ahead = all.filter((one) => one.isAhead && one.exportNumber > exportNumber);
+  const reached = all.filter((one) => one.isAhead && one.exportNumber <= exportNumber);
+  const base = reached.length === 0 ? null : baseWith(files, key, row, reached);
+  const taken = base === null ? past : [...past, ...reached.map(({ isAhead: _, ...one }) => one)];
+  const rebased = rebaseChanges(files, key, { ...row, base: base ?? row.base, taken });
+  const unseen = past.filter((one) => one.exportNumber > exportNumber);
+  const hasReturned = row.base !== baseOf(files, key, row.value);
+  if (rebased.conflicts.length > 0 || unseen.some(({ isUndone }) => isUndone)) return rebased;
+  const rest = [...(hasReturned ? unseen : []), ...ahead].map((one) => ({ ...one, isAhead: true }));
+  return { ...rebased, taken: [...rebased.taken, ...rest] };
+}
+
+/** The base of a row with these changes. Null if the files lack the result: what has returned is the API's. */
+function baseWith(
+  files: View,
+  key: ResourceKey,
+  { base, value }: Change,
+  changes: readonly Change[],
+): string | null {
+  const from = key.kind === "pools" ? settingsOf(parse(base)) : parse(base);
+  const seen = squash([{ base, value: from }, ...changes]).value;
+  const theirs = rowValueIn(files, key);
+  if (isSame(seen, theirs)) return baseOf(files, key, value);
+  return theirs === null ? null : canonicalText(seen);
+}
+
+function rebaseChanges(files: View, key: ResourceKey, row: Override & Change): Rebased {
   const { exportNumber = 0, isRollback = false } = files.state;
   const before = (row.taken ?? []).filter(
     (one) => !one.isUndone || isRollback || one.exportNumber <= exportNumber,
@@ -83,7 +114,8 @@ export function rebase(files: View, key: ResourceKey, row: Override & Change): R
     return { ...result, taken: isUndone ? seen.map((one) => ({ ...one, isUndone })) : seen };
   }
   const taken = [...seen, { exportNumber, base: change.base, value }];
-  if (taken.length > TAKEN_MAX) taken.splice(0, 2, { ...taken[0]!, ...squash(taken.slice(0, 2)) });
+  while (taken.length > TAKEN_MAX)
+    taken.splice(0, 2, { ...taken[0]!, ...squash(taken.slice(0, 2)) });
   return { ...result, taken };
 }
 

@@ -123,3 +123,40 @@ test("merged-serial: the result of version 0.3.0 has another serial, and is rais
   await until("the serial is raised", () => server.serial() === 5);
   assert.deepEqual(server.served(), [a("www", 1, 60)]);
 });
+
+test("seen-is-no-edit: later changes outlast the way back past an export and forward again", async (t) => {
+  const first = [a("back", 1), a("www", 1)];
+  const server = await startServer(t, createSharedStore(t), { lines: first });
+  await server.update(...["before", "between", "kept", "moved"].map((name) => a(name, 2)));
+  for (const name of ["back", "www"]) await server.put(a(name, 2));
+  const second = server.served();
+  await edit(server, 10, ...second);
+  await server.update("before 0 ANY A");
+  for (const line of [a("back", 1), a("moved", 3), a("www", 3)]) await server.put(line);
+  await edit(server, 1, ...first);
+  await server.update("between 0 ANY A");
+  const wanted = [a("back", 1), a("kept", 2), a("moved", 3), a("www", 3)];
+  for (let round = 0; round < 2; round++) {
+    assert.deepEqual(await edit(server, 10, ...second), wanted);
+    assert.deepEqual(await edit(server, 1, ...first), wanted);
+  }
+  // An edit of the older file has not seen the export, whatever its serial.
+  assert.deepEqual(await edit(server, 11, ...first, a("x", 1)), [...wanted, a("x", 1)]);
+  assert.deepEqual(await edit(server, 10, ...second), wanted);
+  assert.deepEqual(server.logged, []);
+});
+
+test("seen-is-no-edit: also for a zone of the API", async (t) => {
+  const shared = createSharedStore(t);
+  const zone = { file: "", isFromStore: true } as const;
+  const lines = ["before", "between", "www"].map((name) => a(name, 1));
+  shared.write(writesOfNewZone(APEX, setsOf(apexText(5), ...lines)));
+  const server = await startServer(t, shared, { zone });
+  server.writeFile(5, ...lines);
+  await server.configure();
+  await server.update("before 0 ANY A");
+  await server.configure(zone);
+  await server.update("between 0 ANY A");
+  await server.configure();
+  assert.deepEqual(server.served(), [a("www", 1)]);
+});

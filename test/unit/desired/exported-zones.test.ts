@@ -59,3 +59,13 @@ test("a deleted zone can be written into the files again once they have dropped 
   assert.equal(zoneOfFiles(first, APEX, settleHome(files(2, null), APEX, row)), undefined);
   assert.ok(zoneOfFiles(first, APEX, settleHome(files(1, null), APEX, row)));
 });
+
+test("a deleted zone stays deleted on the way back and forward", () => {
+  const row: ZoneHome = { settings: null, deletedUntil: 1 };
+  const back = settleHome(files(0, null), APEX, row);
+  assert.equal(zoneOfFiles(first, APEX, back), undefined);
+  assert.equal(settleHome(first, APEX, back).deletedUntil, 1);
+  assert.ok(zoneOfFiles(files(0, {}), APEX, back), "written into the older files by hand");
+  const dropped = settleHome(files(1, null), APEX, row);
+  assert.equal(zoneOfFiles({ ...first, isRollback: true }, APEX, dropped), undefined);
+});

@@ -133,10 +133,10 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
   };
 }
 
-/** A rollback past an export brings back more than other files do. */
+/** After an export, a rollback merges with the changes by API in another way than other files do. */
 async function asRollback(host: Previewer, next: NextConfig, tree: Tree): Promise<NextConfig> {
   const { exportNumber = 0 } = host.configuration.state.loaded.state;
-  if ((next.state.exportNumber ?? 0) >= exportNumber) return next;
+  if (exportNumber === 0 && next.state.exportNumber === undefined) return next;
   const history = await host.ask({ kind: "history" });
   const revisions = history.kind === "answer" ? (history.value as readonly HistoryRow[]) : [];
   const isRollback = hadFiles(revisions, digestOf(Buffer.from(treeText(tree))));

@@ -155,3 +155,46 @@ test("a rollback past an export brings back what later files have taken back", (
   world.edit({}, 0, true);
   assert.deepEqual([D, SPARE].map(world.value), [d, null]);
 });
+
+for (const revision of [undefined, 1]) {
+  test(`seen-is-no-edit: back past an export and forward ${revision ? "in a cluster" : "on one server"}`, () => {
+    const world = createWorld({}, revision);
+    const [D, E, POOL, NAME] = [
+      "endpoints edge d",
+      "endpoints edge e",
+      "pools  img",
+      "names example.org. v.example.org.",
+    ];
+    const [d, e] = [4, 5].map((last) => ({ pop: "fra", v4: `192.0.2.${last}` }));
+    const img = { endpoints: { d } };
+    world.change(
+      changeOf(A, { set: { weight: 5 } }),
+      changeOf(D, { value: d }),
+      changeOf(E, { value: e }),
+      changeOf(POOL, { value: img }),
+      changeOf(NAME, { value: "web" }),
+    );
+    const exported = {
+      pools: { edge: { endpoints: { a: { weight: 5 }, d, e } }, img },
+      zones: { "example.org": { steer: { v: "web" } } },
+    };
+    const edit = (files: object, number: number) => {
+      assert.deepEqual(world.edit(files, number, revision !== undefined).overridden, []);
+      assert.equal(world.merged().updates.size, 0);
+      return [A, D, E, POOL, NAME].map(world.value);
+    };
+    edit(exported, 1);
+    world.change(
+      changeOf(A, { set: { weight: 6 } }),
+      ...[D, POOL, NAME].map((key) => changeOf(key, { value: null })),
+    );
+    edit({}, 0);
+    world.change(changeOf(E, { value: null }));
+    const gone = [null, null, null, null];
+    assert.deepEqual(edit(endpoints({ a: MOVED }), 0), [{ ...a(6), ...MOVED }, ...gone]);
+    for (let round = 0; round < 2; round++) {
+      assert.deepEqual(edit(exported, 1), [a(6), ...gone]);
+      assert.deepEqual(edit({}, 0), [a(6), ...gone]);
+    }
+  });
+}
