@@ -148,7 +148,7 @@ test("steering by API in a cluster", async (t) => {
     await succeed("ns2", "apply third/azimuth.yaml --yes");
     const exported = await revision();
     await succeed("ns1", "zone remove shop.example.org");
-    await succeed("ns1", "record delete example.org app A");
+    await succeed("ns1", "record remove example.org app A");
     await succeed("ns1", "steer remove img.example.org");
     for (const target of [before, exported]) {
       await succeed("ns3", `rollback ${target} --yes`);
