@@ -6,7 +6,7 @@
  *
  * Invariants
  *   make-before-break  Steering that takes most of the working endpoints of a pool at a POP waits for the first
- *       verdicts on those that come from outside in their place (src/reconcile/publication.ts).
+ *       verdicts on those in their place (src/reconcile/publication.ts).
  *   leaving-hands-over  A leaving endpoint needs no new steering. It keeps its clients while nothing else is up
  *       at its POP, and a starting one there has no verdict yet.
  */
@@ -28,9 +28,7 @@ const isAwaited = ({ status, v4, v6, unprobed }: EndpointVerdict): boolean =>
 /** make-before-break: whether the wanted steering should wait. */
 export function isHandingOver({ serving, endpoints, verdicts }: SteeringCore): boolean {
   if (serving === null) return false;
-  const coming = endpoints.endpoints.filter(
-    ({ endpoint }, i) => endpoint.from !== undefined && isAwaited(verdicts[i]!),
-  );
+  const coming = endpoints.endpoints.filter((_, i) => isAwaited(verdicts[i]!));
   const sites = new Set(coming.map(siteOf));
   const working = serving.endpoints.endpoints.filter(
     (one, i) => hasClients(serving.verdicts[i]) && sites.has(siteOf(one)),

@@ -180,7 +180,8 @@ test("W3: endpoints that are new with a revision may be down from the start", (t
   const state = desiredState(folder, configOf(100).replaceAll("192.0.2.", "198.51.100."));
   drive(core, { kind: "configured", now: 3, state, tableInForce: true });
   assert.notEqual(targetList(core.probed).digest, digest);
-  tell(core, 4, "uuuudddddd", 2);
+  // The former targets are listed until their successors have a verdict.
+  tell(core, 4, "uuuuuuuuuuuuuudddddd", 2);
   assert.equal(statusOf(core), "uuuudddddd");
 });
 

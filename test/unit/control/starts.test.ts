@@ -166,6 +166,31 @@ test("make-before-break: the wait is bounded, and a machine among several leaves
   assert.equal(served(), "far");
 });
 
+test("make-before-break: a written endpoint keeps its old address until the new one has a verdict", (t) => {
+  const { folder } = createFolder(t);
+  for (const [passes, next] of [
+    [true, "192.0.2.2"],
+    [false, "198.51.100.1"],
+  ] as const) {
+    const { core, probe, row } = open(t, FAR);
+    const write = (v4: string, now: number): void => {
+      const endpoints = FAR.replace("{ far", `{ near: { pop: fra, v4: ${v4} }, far`);
+      const state = desiredState(folder, config(endpoints).replace("discover: eu, ", ""));
+      drive(core, { kind: "configured", now, state, tableInForce: false });
+    };
+    const address = () => {
+      const { groups, endpoints } = core.planned;
+      return endpoints.endpoints[groups[row().entries[0]!.group]!.endpoints[0]!]!.endpoint.v4;
+    };
+    write("192.0.2.1", 0);
+    probe();
+    write("192.0.2.2", 1000);
+    assert.equal(address(), "192.0.2.1");
+    probe(passes ? [] : [2]);
+    assert.equal(address(), next);
+  }
+});
+
 test("leaving-hands-over: the last machine keeps its clients until its successor has a verdict", (t) => {
   for (const [down, next] of [
     [[], "2"],
