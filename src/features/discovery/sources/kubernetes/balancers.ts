@@ -7,7 +7,7 @@ import * as z from "zod";
 import { sameValue } from "../../../../base/same-value.ts";
 import type { Phase } from "../../../../discovery/types.ts";
 import type { KubernetesLookup } from "../../../../resource/listings.ts";
-import { listOf } from "../shapes.ts";
+import { listOf, mapping } from "../shapes.ts";
 import { joinLocations, locationOf, locationText, pickLabels, prefixedLabels } from "../targets.ts";
 import { type ApiObject, type Collection, metadataFields } from "./follow.ts";
 import { setOrDelete, type Table } from "./merge.ts";
@@ -26,7 +26,7 @@ import {
 
 const balancerFields = z.object({
   metadata: metadataFields,
-  spec: z.object({ type: text, ports }).nullish(),
+  spec: z.object({ type: text, ports, selector: mapping }).nullish(),
   status: z
     .object({
       loadBalancer: z.object({ ingress: listOf(z.object({ ip: text, hostname: text })) }).nullish(),
@@ -37,12 +37,17 @@ const balancerFields = z.object({
 });
 type Balancer = z.infer<typeof balancerFields>;
 
+interface Said extends Mentions {
+  /** Kubernetes keeps the slices of this Service, so without any it has no Pod. */
+  readonly hasSelector?: boolean;
+}
+
 const NAMED = {
   ingress: { kind: "Ingress", resource: "ingresses", group: "networking.k8s.io" },
   gateway: { kind: "Gateway", resource: "gateways", group: "gateway.networking.k8s.io" },
 } as const;
 
-export function balancersOf(lookup: KubernetesLookup): Collection<Balancer, Mentions> {
+export function balancersOf(lookup: KubernetesLookup): Collection<Balancer, Said> {
   const common = { hasNamespace: true, fields: balancerFields };
   if (lookup.role !== "ingress" && lookup.role !== "gateway") {
     const keep = (service: Balancer) => mentionsOfService(service, lookup);
@@ -66,7 +71,7 @@ const none = (kind: string, { metadata }: ApiObject, why: string): Mentions => (
   warning: `${kind} ${metadata.namespace}/${metadata.name} ${why}`,
 });
 
-function mentionsOfService(service: Balancer, lookup: KubernetesLookup): Mentions | null {
+function mentionsOfService(service: Balancer, lookup: KubernetesLookup): Said | null {
   if (service.spec?.type !== "LoadBalancer") {
     return lookup.service === ""
       ? null
@@ -74,7 +79,8 @@ function mentionsOfService(service: Balancer, lookup: KubernetesLookup): Mention
   }
   const port = portOf(service.spec.ports, lookup.port);
   if (port === null) return none("Service", service, `has no port ${lookup.port}`);
-  return mentionsOf("Service", service, port, lookup);
+  const hasSelector = Object.keys(service.spec.selector ?? {}).length > 0;
+  return { ...mentionsOf("Service", service, port, lookup), ...(hasSelector && { hasSelector }) };
 }
 
 function mentionsOf(
@@ -127,13 +133,14 @@ export function backendsOf(lookup: KubernetesLookup) {
 }
 
 /**
- * Passes balancers on to `out` with the phase of their Pods. A Service without any slice has no
- * selector, so nothing is known against it.
+ * Passes balancers on to `out` with the phase of their Pods. Nothing is known against a Service that has
+ * neither a selector nor a slice, or whose slices may not be read.
  */
 export function joinBackends(out: Table<Mentions>, { role }: KubernetesLookup) {
-  const balancers = new Map<string, Mentions>();
+  const balancers = new Map<string, Said>();
   const backends = new Map<string, Backend>();
   const isService = role === "loadBalancers";
+  let areSlicesHidden = false;
   const update = (key: string): void => {
     const said = balancers.get(key);
     if (said === undefined) {
@@ -141,11 +148,12 @@ export function joinBackends(out: Table<Mentions>, { role }: KubernetesLookup) {
       return;
     }
     const own = [...backends.values().filter(({ service }) => !isService || service === key)];
-    const phase = isService && own.length === 0 ? "ready" : bestOf(own.map((one) => one.phase));
+    const isUnchecked = isService && own.length === 0 && (areSlicesHidden || !said.hasSelector);
+    const phase = isUnchecked ? "ready" : bestOf(own.map((one) => one.phase));
     const mentions = said.mentions.map((one) => (phase === "ready" ? one : { ...one, phase }));
     out.set(key, { ...said, mentions });
   };
-  const setBalancer = (key: string, said: Mentions | null): void => {
+  const setBalancer = (key: string, said: Said | null): void => {
     setOrDelete(balancers, key, said ?? undefined);
     update(key);
   };
@@ -159,5 +167,10 @@ export function joinBackends(out: Table<Mentions>, { role }: KubernetesLookup) {
   return {
     balancers: { keys: () => balancers.keys(), set: setBalancer },
     backends: { keys: () => backends.keys(), set: setBackend },
+    hideSlices(isHidden: boolean): void {
+      if (isHidden === areSlicesHidden) return;
+      areSlicesHidden = isHidden;
+      for (const key of balancers.keys()) update(key);
+    },
   };
 }

@@ -27,11 +27,11 @@ import { OWNERS, ownersOf, slicesOf } from "./objects.ts";
 const GATHER_MS = 10;
 const LINGER_MS = 1000;
 
-/** `isOptional`: without the right to read these objects, the source goes on as if there were none. */
+/** `onWaived` is given for optional objects: without the right to read them, the source goes on as if there were none. */
 type Start = <T extends ApiObject, Kept>(
   collection: Collection<T, Kept>,
   table: Table<Kept>,
-  isOptional?: boolean,
+  onWaived?: (isWaived: boolean) => void,
 ) => void;
 
 export const watchKubernetes: Source<KubernetesLookup> = (lookup, sink, signal) => {
@@ -54,7 +54,7 @@ export const watchKubernetes: Source<KubernetesLookup> = (lookup, sink, signal) 
     }, GATHER_MS);
   }
 
-  startRole(lookup, merger, (collection, table, isOptional = false) => {
+  startRole(lookup, merger, (collection, table, onWaived) => {
     unlisted.add(collection);
     const onList: Follower<Parameters<typeof table.set>[1]>["onList"] = (objects) => {
       for (const key of [...table.keys()]) if (!objects.has(key)) table.set(key, null);
@@ -70,11 +70,13 @@ export const watchKubernetes: Source<KubernetesLookup> = (lookup, sink, signal) 
         reportSoon();
       },
       onProblem(reason, isForbidden) {
-        const isWaived = isOptional && isForbidden;
+        const isWaived = onWaived !== undefined && isForbidden === true;
         if (reason === null || isWaived) problems.delete(collection);
         else problems.set(collection, reason);
         const warning = `Pods behind the balancers are not checked: ${reason}`;
-        if (isOptional) merger.mentions.set("", isWaived ? { mentions: [], warning } : null);
+        if (onWaived) merger.mentions.set("", isWaived ? { mentions: [], warning } : null);
+        // After another failure the slices are still unknown.
+        if (isWaived || reason === null) onWaived?.(isWaived);
         if (isWaived) onList(new Map());
         reportSoon();
       },
@@ -94,10 +96,10 @@ function startRole(lookup: KubernetesLookup, merger: Merger, start: Start): void
     start(slicesOf(lookup), slices);
     start(NODES, nodes);
   } else {
-    const { balancers, backends } = joinBackends(merger.mentions, lookup);
+    const { balancers, backends, hideSlices } = joinBackends(merger.mentions, lookup);
     start(balancersOf(lookup), balancers);
     // Up to version 0.3 this role needed no right for slices.
-    start(backendsOf(lookup), backends, lookup.role === "loadBalancers");
+    start(backendsOf(lookup), backends, lookup.role === "loadBalancers" ? hideSlices : undefined);
   }
 }
 

@@ -119,7 +119,7 @@ test("balancers are served without the right to read slices, with a warning", as
   const status = { loadBalancer: { ingress: [{ ip: "192.0.2.1" }] } };
   const service = {
     metadata: { name: "cache", namespace: "edge" },
-    spec: { type: "LoadBalancer" },
+    spec: { type: "LoadBalancer", selector: { app: "cache" } },
     status,
   };
   const list: Handler = ({ pathname }, response) =>
@@ -128,4 +128,21 @@ test("balancers are served without the right to read slices, with a warning", as
   await seen.has("cache.192.0.2.1");
   assert.equal(seen.targets.get("cache.192.0.2.1")!.phase, undefined);
   assert.match(seen.warning!, /not checked: .* needs the right to list endpointslices/);
+});
+
+test("a balancer with a selector is not ready before it has a slice", async (t) => {
+  const service = (name: string, spec: object) => ({
+    metadata: { name, namespace: "edge" },
+    spec: { type: "LoadBalancer", ...spec },
+    status: { loadBalancer: { ingress: [{ hostname: `${name}.example` }] } },
+  });
+  const services = [service("new", { selector: { app: "new" } }), service("manual", {})];
+  const list: Handler = ({ pathname }, response) =>
+    response.end(page(pathname.endsWith("/services") ? services : []));
+  const { seen } = await run(t, list, { role: "loadBalancers" });
+  await seen.until(() => seen.targets.size === 2);
+  assert.deepEqual(
+    [...seen.targets.values()].map(({ phase }) => phase),
+    ["failing", undefined],
+  );
 });
