@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Many zones of five records, each in its own file, beside other servers: the first start, memory, the
+ * Many small zones, each in its own file, beside other servers: the first start, memory, the
  * reload of one zone, and Azimuth's restart from its saved table. Servers may use all processors.
  *
  *     node bench/many-zones.ts [zones] [rounds] [--servers azimuth-native,nsd] [--prepare]

@@ -6,8 +6,6 @@ export type ServerName = (typeof SERVERS)[number];
 
 export interface Comparison {
   readonly label: string;
-  /** Name of the row in the summary. Rows without it do not compare like with like, and have no winner. */
-  readonly topic?: string;
   /** Higher is better. */
   readonly isRate?: boolean;
   readonly values: Readonly<Partial<Record<ServerName, number>>>;
@@ -26,9 +24,9 @@ export interface Verdict {
 const MARGIN = 1.1;
 
 /** Null if there is nothing to compare. */
-export function verdictOf({ topic, isRate, values }: Comparison): Verdict | null {
+export function verdictOf({ isRate, values }: Comparison): Verdict | null {
   const others = SERVERS.filter((name) => name !== "Azimuth" && name in values);
-  if (topic === undefined || others.length === 0) return null;
+  if (others.length === 0) return null;
   const figures = others.map((name) => values[name]!);
   const best = isRate ? Math.max(...figures) : Math.min(...figures);
   const beats = (a: number, b: number): boolean => (isRate ? a / b : b / a) >= MARGIN;
@@ -75,20 +73,4 @@ export function comparisonTable(rows: readonly Comparison[]): string {
     ];
   };
   return markdownTable(["", ...servers, "Azimuth ÷ best other", "Ahead"], rows.map(cellsOf));
-}
-
-/** The topics of all rows, by the servers that are ahead. */
-export function summaryTable(rows: readonly Comparison[]): string {
-  const groups = Map.groupBy(rows, (row) => verdictOf(row)?.ahead ?? "");
-  const names = new Set(["Azimuth", "level", ...[...groups.keys()].sort()]);
-  const lines = [...names]
-    .filter((name) => name !== "" && groups.has(name))
-    .map((name) => [
-      name,
-      groups
-        .get(name)!
-        .map(({ topic }) => topic)
-        .join("; "),
-    ]);
-  return markdownTable(["Ahead", "In"], lines, 2);
 }

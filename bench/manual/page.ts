@@ -8,16 +8,12 @@ import { join } from "node:path";
 import { type HttpFigures, TRANSPORTS, WAYS } from "../http/result.ts";
 import { ROOT, type Table } from "../kit.ts";
 import { bestRun, type PeersResult } from "../peers/result.ts";
-import { barChart, type ChartRow } from "../svg.ts";
-import { comparisonTable, figureText, markdownTable, summaryTable } from "./comparison.ts";
-import { consoleTable } from "./console-table.ts";
-import { discoveryTable } from "./discovery-table.ts";
-import { cdnTable, xdpTable } from "./paired-tables.ts";
+import { type Comparison, comparisonTable, figureText, markdownTable } from "./comparison.ts";
+import { cdnRate, cdnTable, xdpTable } from "./paired-tables.ts";
 import {
   dataSetRows,
   forwardRows,
   ixfrRows,
-  namesTable,
   oneProcessorRows,
   overloadRows,
   secondariesRows,
@@ -30,14 +26,13 @@ import { countText, mediansOf, peerRows, SERVER_OF, transferRows, updateRows } f
 import { signedSteeringTable, signingTable } from "./signing-tables.ts";
 
 const PAGES = ["README.md", "docs/benchmarks.md"];
-const CHART = "docs/benchmarks/answers.svg";
 const BLOCK = /(<!-- figures: ([\w-]+) -->\n)[\s\S]*?(<!-- end -->)/g;
 
-/** Text of the pages and the chart by path. Throws if a result is incomplete. */
+/** Text of the pages by path. Throws if a result is incomplete. */
 export function benchmarkFiles(results: Results = readPublished()): Record<string, string> {
   const blocks = blocksOf(results);
   const pages = PAGES.map((path) => [path, fill(readFileSync(join(ROOT, path), "utf8"), blocks)]);
-  return { ...Object.fromEntries(pages), [CHART]: rateChart(results) };
+  return Object.fromEntries(pages);
 }
 
 export function fill(page: string, blocks: Readonly<Record<string, string>>): string {
@@ -51,66 +46,51 @@ export function fill(page: string, blocks: Readonly<Record<string, string>>): st
 
 function blocksOf(results: Results): Readonly<Record<string, string>> {
   const peers = peerRows(results);
-  const zones = zoneRows(results, "zones");
+  const zones = zoneRows(results);
   const tcp = tcpRows(results);
+  const all = (...parts: readonly Readonly<Record<string, Comparison>>[]) =>
+    parts.flatMap((part) => Object.values(part));
   const comparisons = {
-    answers: [peers.staticRate, peers.steeredRate, peers.largeRate],
-    latency: [peers.staticP50, peers.staticP99, peers.steeredP50, peers.steeredP99],
-    start: [peers.smallStart, peers.largeStart, peers.smallRestart, peers.largeRestart],
-    memory: [peers.smallMemory, peers.largeMemory],
-    tcp: Object.values(tcp),
-    "one-processor": Object.values(oneProcessorRows(results)),
-    overload: Object.values(overloadRows(results)),
-    forward: Object.values(forwardRows(results)),
-    "ixfr-in": Object.values(ixfrRows(results)),
-    secondaries: Object.values(secondariesRows(results)),
-    "data-sets": Object.values(dataSetRows(results)),
-    zones: Object.values(zones),
-    "million-zones": Object.values(zoneRows(results, "million-zones")),
-    changes: [peers.edit, ...updateRows(results)],
-    transfers: transferRows(results),
+    answers: [
+      ...[peers.staticRate, peers.largeRate, ...all(dataSetRows(results))],
+      ...[peers.staticP50, peers.staticP99],
+      ...all(oneProcessorRows(results), overloadRows(results)),
+    ],
+    tcp: all(tcp, forwardRows(results)),
+    start: [
+      ...[peers.smallStart, peers.smallRestart, peers.smallMemory],
+      ...[peers.largeStart, peers.largeRestart, peers.largeMemory, ...all(zones)],
+    ],
+    changes: [
+      ...[peers.edit, ...updateRows(results), ...transferRows(results)],
+      ...all(ixfrRows(results), secondariesRows(results)),
+    ],
   };
   const tables = Object.entries(comparisons).map(([name, rows]) => [
     name,
     rows.length === 0 ? notMeasured(name) : comparisonTable(rows),
   ]);
-  const readme = comparisonTable(
-    [
-      peers.staticRate,
-      peers.steeredRate,
-      tcp["new"],
-      tcp["kept"],
-      peers.largeStart,
-      peers.largeRestart,
-      peers.smallMemory,
-      peers.largeMemory,
-      zones["startCpuMs"],
-      zones["residentMiB"],
-    ].filter((row) => row !== undefined),
-  );
+  const headlines = [
+    ...[cdnRate(results), peers.staticRate, tcp["new"], tcp["kept"]],
+    ...[peers.largeStart, peers.largeRestart, peers.smallMemory, peers.largeMemory],
+    ...[zones["startCpuMs"], zones["residentMiB"]],
+  ];
+  const readme = comparisonTable(headlines.filter((row) => row !== undefined));
   const slowest = Math.max(...failoverRows(results).map(({ max }) => max));
   return {
     ...Object.fromEntries(tables),
-    summary: summaryTable(Object.values(comparisons).flat()),
     readme: `${readme}\n\nA failed POP was out of all answers within ${Math.ceil(slowest)} seconds.`,
-    spread: spreadText(results),
-    names: namesTable(results) ?? notMeasured("names"),
+    "answers-notes": [spreadText(results), lostText(results), scriptText(results)].join("\n"),
     "signed-steering": signedSteeringTable(results) ?? notMeasured("signed-steering"),
     signing: signingTable(results) ?? notMeasured("signing"),
-    discovery: discoveryTable(results) ?? notMeasured("discovery"),
-    console: consoleTable(results) ?? notMeasured("console"),
     store: ownTables(results, "store"),
-    "api-zones": ownTables(results, "api-zones"),
-    "million-api-zones": ownTables(results, "million-api-zones"),
-    busy: ownTables(results, "busy"),
-    lost: lostText(results),
+    threads: ownTables(results, "threads"),
     failover: failoverTable(results),
     load: loadTable(results),
-    upgrade: upgradeTable(results),
+    upgrade: upgradeText(results),
     cdn: cdnTable(results) ?? notMeasured("cdn"),
     xdp: xdpTable(results),
-    "http-rate": httpRateTable(results),
-    "http-latency": httpLatencyTable(results),
+    http: `${httpRateTable(results)}\n\n${httpLatencyTable(results)}`,
     sources: sourcesText(results),
   };
 }
@@ -118,25 +98,9 @@ function blocksOf(results: Results): Readonly<Record<string, string>> {
 const notMeasured = (part: string): string =>
   `Not measured yet: run \`npm run bench:manual -- ${part}\`.`;
 
-function rateChart(results: Results): string {
-  const steered = mediansOf(results, "W2");
-  const labels: Readonly<Record<string, string>> = {
-    ...SERVER_OF,
-    bare: "baseline",
-    "azimuth-ts": "without addon",
-  };
-  const rows = mediansOf(results, "W1")
-    .filter(({ server, highestRate }) => server in labels && highestRate !== null)
-    .toSorted((a, b) => b.highestRate! - a.highestRate!)
-    .map(({ server, highestRate }): ChartRow => {
-      const kind = server === "bare" ? "limit" : server.startsWith("azimuth") ? "ours" : "peer";
-      const rates = [highestRate, steered.find((one) => one.server === server)?.highestRate];
-      const values = rates.map((rate) => (rate ? Number(rate.toPrecision(3)) : null));
-      return { label: labels[server]!, kind, values };
-    });
-  const title = "Answers per second of one thread";
-  const series = ["static", "steered"];
-  return barChart({ title, unit: "answers per second", series, rows, digits: 0 });
+function scriptText(results: Results): string {
+  const script = mediansOf(results, "W1").find(({ server }) => server === "azimuth-ts");
+  return `Without the [addon](install.md), Azimuth gives ${figureText(script?.highestRate ?? Number.NaN)} answers per second from the small zone.`;
 }
 
 const percentText = (part: number): string => `${figureText(100 * part)} %`;
@@ -151,20 +115,15 @@ function spreadText(results: Results): string {
     return rates.length === 0 ? [] : Math.max(...rates) / Math.min(...rates);
   });
   const factor = Math.max(1, ...spreads).toFixed(1);
-  return `In the first two rows, a server's fastest round had up to ${factor} times the rate of its slowest. Smaller ratios may be noise.`;
+  return `In the first row, a server's fastest round had up to ${factor} times the rate of its slowest.`;
 }
 
 /** Latency counts answered queries only, so losses belong beside it. */
 function lostText(results: Results): string {
-  const losses = (["W1", "W2"] as const).flatMap((workload) =>
-    mediansOf(results, workload)
-      .filter(({ server, at100k }) => server in SERVER_OF && at100k !== null && at100k.lostPart > 0)
-      .map(({ server, at100k }) => {
-        const kind = workload === "W1" ? "static" : "steered";
-        return `${SERVER_OF[server]} ${percentText(at100k!.lostPart)} (${kind})`;
-      }),
-  );
-  return `Queries lost at this rate: ${losses.length === 0 ? "none" : losses.join(", ")}.`;
+  const losses = mediansOf(results, "W1")
+    .filter(({ server, at100k }) => server in SERVER_OF && at100k !== null && at100k.lostPart > 0)
+    .map(({ server, at100k }) => `${SERVER_OF[server]} ${percentText(at100k!.lostPart)}`);
+  return `Queries lost while the latency of the small zone was measured: ${losses.length === 0 ? "none" : losses.join(", ")}.`;
 }
 
 type FailoverRow = { readonly loss: string } & Record<"count" | "p50" | "p99" | "max", number>;
@@ -183,9 +142,16 @@ function failoverTable(results: Results): string {
   return markdownTable(["", "times", "median, s", "99th percentile, s", "longest, s"], rows);
 }
 
+/** The usual cases and the worst ones. The result file has all. */
+const LOAD_ROWS =
+  /^(no reports|default|restart in 45|the crowd|the same|a POP reports a th|overflow to|overflow and 50)/;
+
 function loadTable(results: Results): string {
   const { table } = results.load.results as { table: { head: string[]; rows: string[][] } };
-  return markdownTable(table.head, table.rows);
+  return markdownTable(
+    table.head,
+    table.rows.filter(([name]) => LOAD_ROWS.test(name!)),
+  );
 }
 
 /** Of a benchmark that makes its tables itself. */
@@ -202,20 +168,11 @@ function ownTables(results: Results, part: keyof Results): string {
   return texts.join("\n\n");
 }
 
-function upgradeTable(results: Results): string {
+function upgradeText(results: Results): string {
   type Key = "upgrades" | "sent" | "lost" | "wrong" | "maxLatencyMicros" | "medianTookMs";
   const run = results.upgrade.results as Record<Key, number>;
-  const head = [
-    "Upgrades",
-    "Queries",
-    "Lost",
-    "Wrong",
-    "Longest latency, ms",
-    "Duration, median, s",
-  ];
-  const counts = [run.upgrades, run.sent, run.lost, run.wrong].map(countText);
-  const times = [run.maxLatencyMicros / 1000, run.medianTookMs / 1000].map(figureText);
-  return markdownTable(head, [[...counts, ...times]], 0);
+  const [sent, lost, wrong] = [run.sent, run.lost, run.wrong].map(countText);
+  return `In ${run.upgrades} upgrades of about ${figureText(run.medianTookMs / 1000)} s, ${lost} of ${sent} queries were lost and ${wrong} answers were wrong. The longest latency was ${figureText(run.maxLatencyMicros / 1000)} ms.`;
 }
 
 const httpOf = (results: Results): HttpFigures =>
@@ -259,30 +216,20 @@ function httpLatencyTable(results: Results): string {
 }
 
 function sourcesText(results: Results): string {
-  const rows = PART_NAMES.filter((name) => name in results).map((name) => {
-    const { file, environment } = results[name];
-    const { commit, cpu, cores, system, node, loadAverage } = environment;
+  const measured = PART_NAMES.filter((name) => name in results);
+  const sources = Map.groupBy(measured, (name) => {
+    const { commit, cpu, cores, system, node, loadAverage } = results[name].environment;
     const [load] = loadAverage as readonly number[];
     // A benchmark itself keeps all processors at work.
     const busy = load! > 2 * Number(cores) ? ", **busy with other work**" : "";
-    const machine = `${cores} × ${cpu}, ${system}, Node.js ${node}${busy}`;
-    return { name, file, commit: String(commit), machine };
+    return `commit ${commit} on ${cores} × ${cpu}, ${system}, Node.js ${node}${busy}`;
   });
-  const machines = [...new Set(rows.map(({ machine }) => machine))];
-  const table = markdownTable(
-    ["Part", "File in `bench/results/`", "Commit", "Machine"],
-    rows.map(({ name, file, commit, machine }) => [
-      name,
-      `\`${file}\``,
-      commit,
-      String(machines.indexOf(machine) + 1),
-    ]),
-    3,
+  const lines = [...sources].map(
+    ([source, names]) => `- ${sources.size === 1 ? "All parts" : names.join(", ")}: ${source}.`,
   );
   const versions = results.answers.environment["versions"] as object;
   const servers = Object.entries(versions)
     .filter(([name]) => ["nsd", "knot", "gdnsd"].includes(name))
     .map(([name, version]) => `${SERVER_OF[name]} ${version}`);
-  const list = machines.map((machine, i) => `${i + 1}. ${machine}`).join("\n");
-  return `${table}\n\n${list}\n\nVersions in the part *answers*: ${servers.join(", ")}.`;
+  return [...lines, `- ${servers.join(", ")}.`].join("\n");
 }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The tables whose servers took many short turns, so that each ratio has an interval. */
 import { intervalText, type Ratio } from "../compare/ratio.ts";
-import { figureText, markdownTable } from "./comparison.ts";
+import { type Comparison, figureText, markdownTable } from "./comparison.ts";
 import type { Results } from "./results.ts";
+import { valuesOf } from "./rows.ts";
 
 type Interval = Pick<Ratio, "ratio" | "low" | "high">;
 
@@ -35,6 +36,14 @@ export function cdnTable(results: Results): string | null {
     return [label, ...cells];
   });
   return markdownTable(["", ...Object.values(CDN_SERVERS)], lines);
+}
+
+/** For the README. */
+export function cdnRate(results: Results): Comparison | undefined {
+  if (!("cdn" in results)) return undefined;
+  const { rows } = results.cdn.results as { rows: { name: string; rate: { median: number } }[] };
+  const values = valuesOf(rows.map(({ name, rate }) => [name, rate.median]));
+  return { label: "steered answers per second, a CDN's queries", isRate: true, values };
 }
 
 const XDP_WORKLOADS = ["static", "steered, client subnet", "CDN"];

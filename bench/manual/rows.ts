@@ -35,54 +35,32 @@ export function mediansOf(results: Results, workload: WorkloadName): readonly Me
 
 /** Rows from the comparison with other servers, by name: the README has some of them too. */
 export function peerRows(results: Results) {
-  const row = (
-    label: string,
-    topic: string,
-    workload: WorkloadName,
-    of: (m: Medians) => Figure,
-  ) => {
+  const row = (label: string, workload: WorkloadName, of: (m: Medians) => Figure): Comparison => {
     const values = valuesOf(mediansOf(results, workload).map((one) => [one.server, of(one)]));
-    return { label, topic, values };
+    return { label, values };
   };
-  const rate = (label: string, topic: string, workload: WorkloadName): Comparison => ({
-    ...row(label, topic, workload, (one) => one.highestRate),
+  const rate = (label: string, workload: WorkloadName): Comparison => ({
+    ...row(label, workload, (one) => one.highestRate),
     isRate: true,
   });
-  // A start from the saved table does less work, so it has no topic and no winner.
-  const saved = (label: string, workload: WorkloadName): Comparison => ({
-    label,
-    values: row(label, "", workload, (one) => one.savedStartMs).values,
-  });
+  const saved = (one: Medians): Figure => one.savedStartMs;
   const p50 = (one: Medians): Figure => one.at100k?.p50Micros;
   const p99 = (one: Medians): Figure => one.at100k?.p99Micros;
   const start = (one: Medians): Figure => one.startMs;
   const edit = (one: Medians): Figure => one.editMs;
   const memory = ({ rssMiB, pssMiB }: Medians): Figure => rssMiB && Math.max(rssMiB, pssMiB ?? 0);
   return {
-    staticRate: rate("static answers per second", "static answers per second", "W1"),
-    steeredRate: rate("steered answers per second", "steered answers per second", "W2"),
-    largeRate: rate("answers per second, large zone", "answers per second from a large zone", "W3"),
-    staticP50: row("static, median, µs", "median latency of static answers", "W1", p50),
-    staticP99: row("static, 99th percentile, µs", "tail latency of static answers", "W1", p99),
-    steeredP50: row("steered, median, µs", "median latency of steered answers", "W2", p50),
-    steeredP99: row("steered, 99th percentile, µs", "tail latency of steered answers", "W2", p99),
-    smallStart: row(
-      "start from the zone file, small zone, ms",
-      "start with a small zone",
-      "W1",
-      start,
-    ),
-    largeStart: row(
-      "start from the zone file, large zone, ms",
-      "start with a large zone",
-      "W3",
-      start,
-    ),
-    smallRestart: saved("restart from the saved table, small zone, ms", "W1"),
-    largeRestart: saved("restart from the saved table, large zone, ms", "W3"),
-    edit: row("edit of the file, large zone, ms", "edit of a large zone file", "W3", edit),
-    smallMemory: row("memory, small zone, MiB", "memory with a small zone", "W1", memory),
-    largeMemory: row("memory, large zone, MiB", "memory with a large zone", "W3", memory),
+    staticRate: rate("answers per second, small zone", "W1"),
+    largeRate: rate("answers per second, large zone", "W3"),
+    staticP50: row("small zone, median latency, µs", "W1", p50),
+    staticP99: row("small zone, 99th percentile, µs", "W1", p99),
+    smallStart: row("small zone: first start, ms", "W1", start),
+    smallRestart: row("small zone: restart, ms", "W1", saved),
+    smallMemory: row("small zone: memory, MiB", "W1", memory),
+    largeStart: row("large zone: first start, ms", "W3", start),
+    largeRestart: row("large zone: restart, ms", "W3", saved),
+    largeMemory: row("large zone: memory, MiB", "W3", memory),
+    edit: row("edit of the file, large zone, ms", "W3", edit),
   } satisfies Record<string, Comparison>;
 }
 
@@ -96,7 +74,6 @@ export function updateRows(results: Results): readonly Comparison[] {
   const { rows } = results.updates.results as UpdatesResult;
   return [...Map.groupBy(rows, ({ names }) => names)].map(([names, servers]) => ({
     label: `UPDATE, ${countText(names)} names, ms`,
-    topic: `UPDATE of a zone with ${countText(names)} names`,
     values: valuesOf(
       servers.map(({ server, rest }) => [server, median(rest.map((one) => one.servedMs))]),
     ),
@@ -110,8 +87,7 @@ interface TransferFigures {
 
 export function transferRows(results: Results): readonly Comparison[] {
   const row = (direction: string, { records, rows }: TransferFigures): Comparison => ({
-    label: `${direction}, ${countText(records)} records, ms`,
-    topic: `${direction} zone transfer`,
+    label: `${direction} AXFR, ${countText(records)} records, ms`,
     values: valuesOf(rows.map(({ name, ms }) => [name, ms])),
   });
   return [

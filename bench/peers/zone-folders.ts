@@ -48,8 +48,19 @@ export const smallApex = (i: number): string => `z${i}.example`;
 export const smallApexes = (count: number): readonly string[] =>
   Array.from({ length: count }, (_, i) => smallApex(i));
 
-/** A zone of five records, as a hosting provider has them. */
+/** A zone of twelve records, as a hosting provider has them: web, mail and certificates. */
 export function smallZone(i: number, serial = FIRST_SERIAL, www = addressOf(i)): string {
-  const servers = "@ 3600 NS ns1.example.net.\n@ 3600 NS ns2.example.net.\n";
-  return `$TTL 300\n${soaLine(serial).replace("ns1", "ns1.example.net.")}${servers}@ A ${addressOf(i)}\nwww A ${www}\n`;
+  return `$TTL 300
+${soaLine(serial).replace("ns1", "ns1.example.net.")}@ 3600 NS ns1.example.net.
+@ 3600 NS ns2.example.net.
+@ A ${addressOf(i)}
+@ AAAA 2001:db8::${i >> 16}:${(i & 0xffff).toString(16)}
+@ MX 10 mx.example.net.
+@ TXT "v=spf1 include:spf.example.net -all"
+@ TXT "site-verification=${String(i).padStart(43, "x")}"
+@ CAA 0 issue "ca.example.net"
+@ TYPE65 \\# 13 00010000010006026832026833
+_dmarc TXT "v=DMARC1; p=reject; rua=mailto:dmarc@example.net"
+www A ${www}
+`;
 }

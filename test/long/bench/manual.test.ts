@@ -4,16 +4,11 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { inFolder } from "../../../bench/kit.ts";
-import {
-  type Comparison,
-  comparisonTable,
-  summaryTable,
-  verdictOf,
-} from "../../../bench/manual/comparison.ts";
+import { type Comparison, comparisonTable, verdictOf } from "../../../bench/manual/comparison.ts";
 import { benchmarkFiles, fill } from "../../../bench/manual/page.ts";
 import { publish, type Results, readPublished } from "../../../bench/manual/results.ts";
 
-const cost = (values: Comparison["values"]): Comparison => ({ label: "ms", topic: "time", values });
+const cost = (values: Comparison["values"]): Comparison => ({ label: "ms", values });
 
 test("all servers that are better by a tenth are ahead", () => {
   const row = cost({ Azimuth: 100, NSD: 50, Knot: 80, gdnsd: 95 });
@@ -22,10 +17,9 @@ test("all servers that are better by a tenth are ahead", () => {
   assert.equal(verdictOf(cost({ Azimuth: 100, NSD: 120, Knot: 300 }))?.ahead, "Azimuth");
 });
 
-test("a row without a topic has no winner, and is not in the summary", () => {
-  const rows = [{ label: "saved", values: { Azimuth: 1, NSD: 9 } }, cost({ Azimuth: 9, NSD: 1 })];
-  assert.match(comparisonTable(rows), /^\| saved \| 1 \| 9 \| – \| – \|$/m);
-  assert.equal(summaryTable(rows), "| Ahead | In |\n|---|---|\n| NSD | time |");
+test("a row of Azimuth alone has no winner", () => {
+  const rows = [{ label: "saved", values: { Azimuth: 1 } }, cost({ Azimuth: 9, NSD: 1 })];
+  assert.match(comparisonTable(rows), /^\| saved \| 1 \| – \| – \| – \|$/m);
 });
 
 test("only the marked blocks of a page are replaced", () => {
@@ -52,7 +46,7 @@ test("a result without a figure of Azimuth is refused", () => {
 });
 
 test("a part that was never run is named, and its rows appear when it has been", () => {
-  const { tcp: _, ...others } = readPublished();
+  const { tcp: _, forward: _forward, ...others } = readPublished();
   const without = benchmarkFiles(others as Results);
   assert.match(without["docs/benchmarks.md"]!, /Not measured yet: run `[^`]+ -- tcp`/);
   assert.doesNotMatch(without["README.md"]!, /TCP query/);
