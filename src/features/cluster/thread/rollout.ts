@@ -284,6 +284,7 @@ function documentOf(
   const isOn = isRunning(rollout);
   const next = isOn ? nextStage(rollout) : null;
   const serving = servers.find(({ stage }) => stage?.revision === number && !stage.isRefused);
+  const policies = serving?.stage?.policies;
   return {
     revision: number,
     author: found.author,
@@ -299,7 +300,7 @@ function documentOf(
       next === null
         ? null
         : { percent: next, inSecs: Math.ceil(leftMs(number, rollout, servers) / 1000) },
-    ...(isOn && { policies: serving?.stage?.policies }),
+    ...(isOn && policies && { policies }),
     obstacles: isOn
       ? [...(trouble === "" ? [] : [trouble]), ...obstacles(number, rollout, servers)]
       : lateWithdrawals(number, rollout, servers),

@@ -102,6 +102,14 @@ test("a revision that loses addresses is withdrawn at once, unless its author al
   }
 });
 
+test("while no server serves the revision, the document leaves its policies out", () => {
+  const made = world(async () => true);
+  // MessagePack would bring `undefined` to the command as null.
+  assert.ok(!("policies" in made.service.document("")));
+  made.load(0.05);
+  assert.deepEqual(made.service.document("").policies, ["www"]);
+});
+
 test("it reports when no majority can move the rollout on", () => {
   const made = world(async () => true);
   made.load(0.05);
