@@ -6,22 +6,24 @@ import fc from "fast-check";
 import { composeQuery } from "../../src/dns/compose.ts";
 import { isMessage, readMessage } from "../../src/dns/message.ts";
 import { queryFrame, readFrame } from "../support/frames.ts";
+import { rounds } from "../support/long.ts";
 import { nativeForTests } from "../support/native.ts";
 import { richWorld } from "../support/parity-worlds.ts";
-import { openXdpWorld, xdpReason } from "../support/xdp.ts";
+import { askXdp, compareXdpCounters, openXdpWorld, xdpReason } from "../support/xdp.ts";
 import "../support/seeded.ts";
 
 const { addon, reason } = nativeForTests();
 const skip = xdpReason(addon, reason);
 
 const octet = fc.integer({ min: 0, max: 255 });
+const address = fc.oneof(
+  fc.uint8Array({ minLength: 4, maxLength: 4 }),
+  fc.uint8Array({ minLength: 16, maxLength: 16 }),
+);
 const query = fc.record({
   name: fc.constantFrom("www.example.org.", "p-turn.example.org.", "gone.example.org."),
   type: fc.constantFrom("A", "AAAA", "TXT"),
-  client: fc.oneof(
-    fc.uint8Array({ minLength: 4, maxLength: 4 }),
-    fc.uint8Array({ minLength: 16, maxLength: 16 }),
-  ),
+  client: address,
 });
 
 test("a frame is passed unchanged, or answered soundly", { skip }, () => {
@@ -52,4 +54,37 @@ test("a frame is passed unchanged, or answered soundly", { skip }, () => {
   );
   assert.ok(answered > 100, `${answered} were answered`);
   close();
+});
+
+/** Hints, shares, affinity, a rollout and a delegation. */
+const CDN_QUESTIONS = [
+  ["s-sticky3", "HTTPS"],
+  ["auto", "HTTPS"],
+  ["p-shares", "AAAA"],
+  ["any.p-names", "A"],
+  ["p-staged", "A"],
+  ["x.sub", "A"],
+] as const;
+
+// A spoiled frame mostly fails at its checksum. These have the right one.
+test("a spoiled question of a CDN is passed, or answered as by the native kernel", {
+  skip,
+}, (t) => {
+  const xdp = openXdpWorld(addon!, richWorld);
+  t.after(() => xdp.close());
+  const changes = fc.array(fc.tuple(fc.nat(100), octet), { minLength: 1, maxLength: 2 });
+  for (const [owner, type] of CDN_QUESTIONS) {
+    const question = { name: `${owner}.example.org.`, type, edns: {}, ecs: "192.0.2.0/24" };
+    const before = xdp.answered;
+    fc.assert(
+      fc.property(address, changes, fc.nat(), (client, spoiled, chance) => {
+        const message = composeQuery(question);
+        for (const [at, value] of spoiled) message[at % message.length] = value;
+        askXdp(xdp, client, message, chance);
+      }),
+      { numRuns: rounds(500, 10_000) },
+    );
+    assert.ok(xdp.answered - before > 50, `${owner}: ${xdp.answered - before} were answered`);
+  }
+  compareXdpCounters(xdp, []);
 });
