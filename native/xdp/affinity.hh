@@ -8,10 +8,6 @@ namespace azimuth::xdp {
 
 constexpr uint32_t machines_shift = 4;
 
-AZIMUTH_INLINE uint32_t share_of(uint32_t member) {
-  return plan_word(member + offsetof(GroupMember, share) / 4);
-}
-
 AZIMUTH_INLINE uint32_t& home_at(Lane* lane, uint32_t place) {
   return lane->homes[below<2 * answers_max>(place)];
 }

@@ -97,7 +97,7 @@ AZIMUTH_STEP draw_at(Lane* lane, uint32_t point) {
   const uint32_t number = plan_word(slots + (slot >> 1)) >> ((slot & 1) * 16) & 0xffff;
   if (number == 0 || number > members) return 0;
   const uint32_t member = first + (number - 1) * member_words;
-  const uint32_t share = plan_word(member + offsetof(GroupMember, share) / 4);
+  const uint32_t share = share_of(member);
   if ((share >> ((answers_shift + lane->kind) & 31) & 1) == 0) return 0;
   // The 15 bits behind those that named the slot say where in it the point lies.
   const uint32_t place = point << (bits & 31) >> 17;
@@ -121,7 +121,7 @@ AZIMUTH_STEP draw_members(Lane* lane, uint32_t in_turn, uint32_t answers, uint32
 // Makes a member the first choice, if it answers, is not taken, and beats the first choice.
 AZIMUTH_STEP compare_member(Lane* lane, uint32_t member, uint32_t part, uint32_t key) {
   if (lane == nullptr) return 0;
-  const uint32_t share = plan_word(member + offsetof(GroupMember, share) / 4);
+  const uint32_t share = share_of(member);
   if ((share >> ((answers_shift + lane->kind) & 31) & 1) == 0) return 0;
   if (lane->picked_count == 0) lane->choices += 1;
   const uint64_t weight = part_of(share & weight_mask, part);
@@ -244,7 +244,7 @@ AZIMUTH_STEP keep_group(Lane* lane) {
 // Adds a member to the choices, with its whole weight, if it answers.
 AZIMUTH_STEP gather_member(Lane* lane, uint32_t member) {
   if (lane == nullptr) return 0;
-  const uint32_t share = plan_word(member + offsetof(GroupMember, share) / 4);
+  const uint32_t share = share_of(member);
   const uint64_t count = below<choices_max>(lane->choices);
   lane->member[count] = member;
   lane->weight[count] = share & weight_mask;

@@ -51,6 +51,10 @@ AZIMUTH_INLINE uint32_t part_of(uint32_t weight, uint32_t part) {
   return static_cast<uint32_t>((uint64_t{weight} * part + plan_part_all - 1) / plan_part_all);
 }
 
+AZIMUTH_INLINE uint32_t share_of(uint32_t member) {
+  return plan_word(member + offsetof(GroupMember, share) / 4);
+}
+
 // What a client's key makes of a member, in 2^24ths.
 AZIMUTH_INLINE uint32_t cost_of(uint32_t member, uint32_t key) {
   const uint32_t seed = plan_word(member + offsetof(GroupMember, hash_seed) / 4);
@@ -69,7 +73,7 @@ AZIMUTH_STEP gather_group(Lane* lane, uint32_t entry, uint32_t dead) {
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < group_scan_max; i += 1, member += sizeof(GroupMember) / 4) {
     if (i >= size) break;
-    const uint32_t share = plan_word(member + offsetof(GroupMember, share) / 4);
+    const uint32_t share = share_of(member);
     if ((share >> (bit & 31) & 1) == 0) continue;
     const uint32_t count = lane->choices;
     if (count >= choices_max) return passed_steering;

@@ -9,10 +9,6 @@ namespace azimuth::xdp {
 
 constexpr uint32_t servers_max = 16;
 
-AZIMUTH_INLINE uint32_t next_record(Lane* lane, uint32_t at) {
-  return at + rr_head_size + message_u16(lane, at + 10);
-}
-
 // Where the name in the RR at `record` has its pointer or root label; 0 if that does not end the RR.
 AZIMUTH_STEP end_of_labels(Lane* lane, uint32_t record) {
   if (lane == nullptr) return 0;

@@ -35,6 +35,10 @@ AZIMUTH_INLINE uint32_t label_pos(Lane* lane, uint32_t label) {
   return lane->label_pos[below<32>(label)];
 }
 
+AZIMUTH_INLINE uint32_t next_record(Lane* lane, uint32_t at) {
+  return at + rr_head_size + message_u16(lane, at + 10);
+}
+
 // Gives the `count` RRs from `at` on another owner than that of the question.
 AZIMUTH_STEP patch_owners(Lane* lane, uint32_t at, uint32_t count, uint32_t owner) {
   if (lane == nullptr) return 0;
@@ -43,7 +47,7 @@ AZIMUTH_STEP patch_owners(Lane* lane, uint32_t at, uint32_t count, uint32_t owne
   for (uint32_t i = 0; i < records_max; i += 1) {
     if (i >= count) break;
     write_u16(lane, next, pointer | owner);
-    next += rr_head_size + message_u16(lane, next + 10);
+    next = next_record(lane, next);
   }
   return 0;
 }
@@ -60,7 +64,7 @@ AZIMUTH_STEP cap_ttls(Lane* lane, uint32_t from, uint32_t cap) {
     // As a mask: with a branch the verifier would walk both ways for each record.
     const uint64_t mask = 0 - at_most(own, cap);
     ttl = swap32(static_cast<uint32_t>((own & mask) | (cap & ~mask)));
-    at += rr_head_size + message_u16(lane, at + 10);
+    at = next_record(lane, at);
   }
   return 0;
 }
