@@ -212,7 +212,14 @@ function poolValues(
     ...[pool, valueIn(input.files, key)].flatMap((one) => [...endpointsOf(one).keys()]),
   ]);
   const endpoints = [...ids].map((id) => ({ kind: "endpoints", parent: key.id, id }) as const);
-  if (pool === null) return [[key, null], ...endpoints.map((one) => [one, undefined] as const)];
+  if (pool === null) {
+    // What an export has taken up is needed if the pool is added again.
+    const isExported = (text: string) => (input.rows.get(text) ?? input.resting.get(text))?.taken;
+    const rows = endpoints.map(
+      (one) => [one, isExported(keyText(one)) ? null : undefined] as const,
+    );
+    return [[key, null], ...rows];
+  }
   const isWhole = before === null || input.held.has(keyText(key)) || asked.get(keyText(key))?.reset;
   const rows = [
     { key, old: settingsOf(before), value: settingsOf(pool) },

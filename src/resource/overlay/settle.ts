@@ -48,28 +48,35 @@ export function settle(
   const lines = new Map<string, string>();
   const mixed = new Set<string>();
   const early: string[] = [];
-  const hasPool = ({ kind, parent }: ResourceKey): boolean =>
-    kind !== "endpoints" ||
-    files.sections.pools.has(parent) ||
-    counting.get(keyText({ kind: "pools", parent: "", id: parent })) !== undefined;
+  const poolOf = ({ parent }: ResourceKey): string =>
+    keyText({ kind: "pools", parent: "", id: parent });
+  const hasPool = (key: ResourceKey): boolean =>
+    key.kind !== "endpoints" ||
+    files.sections.pools.has(key.parent) ||
+    counting.get(poolOf(key)) !== undefined;
   const isEndpoint = ([text]: readonly [string, Override]): number =>
     Number(text.startsWith("endpoints "));
   for (const [text, before] of [...all.others, ...doubtfulNames(files, all)].sort(
     (a, b) => isEndpoint(a) - isEndpoint(b),
   )) {
     const key = keyOf(text);
+    // The deletion of an endpoint with its pool says nothing of its own, and ends when that of the pool does.
+    const pool =
+      key.kind === "endpoints" && before.value === null ? all.get(poolOf(key)) : undefined;
+    const isWithPool = pool?.value === null && pool.base !== null;
+    const isOver = isWithPool && lines.has(poolOf(key));
     const { row, update, line, isEarly, isMixed } = settleRow(
-      { files, key, revision, fits: hasPool(key) && !unfit.has(text) },
+      { files, key, revision, fits: hasPool(key) && !unfit.has(text) && !isOver },
       before,
     );
     const rests =
       row?.taken !== undefined &&
-      !isChange(row) &&
+      (isWithPool || !isChange(row)) &&
       !(row.value !== null && (key.kind === "names" || row.note));
     counting.set(text, rests ? undefined : row);
     if (rests) resting.set(text, row);
     if (update !== undefined) updates.set(text, update);
-    if (line !== undefined) lines.set(text, line);
+    if (line !== undefined && !isWithPool) lines.set(text, line);
     if (isEarly) early.push(text);
     if (isMixed) mixed.add(text);
   }

@@ -68,11 +68,15 @@ export function rebase(files: View, key: ResourceKey, row: Override & Change): R
   const taken = base === null ? past : [...past, ...reached.map(({ isAhead: _, ...one }) => one)];
   const rebased = rebaseChanges(files, key, { ...row, base: base ?? row.base, taken });
   const unseen = past.filter((one) => one.exportNumber > exportNumber);
-  const hasReturned = row.base !== baseOf(files, key, row.value);
+  const hasReturned = row.base !== baseOf(files, key, row.value) || isCircle(unseen, row);
   if (rebased.conflicts.length > 0 || unseen.some(({ isUndone }) => isUndone)) return rebased;
   const rest = [...(hasReturned ? unseen : []), ...ahead].map((one) => ({ ...one, isAhead: true }));
   return { ...rebased, taken: [...rebased.taken, ...rest] };
 }
+
+/** Several exports have led back to where they began, so files from before them look like the last one. */
+const isCircle = (unseen: readonly TakenChange[], { base }: Change): boolean =>
+  unseen.length > 1 && unseen[0]!.base === base;
 
 /** The base of a row with these changes. Null if the files lack the result: what has returned is the API's. */
 function baseWith(
@@ -96,7 +100,9 @@ function rebaseChanges(files: View, key: ResourceKey, row: Override & Change): R
   const seen = before.filter((one) => one.exportNumber <= exportNumber);
   const unseen = before.slice(seen.length);
   const isAsBefore =
-    row.base === baseOf(files, key, row.value) && !(isRollback && unseen.length > 0);
+    row.base === baseOf(files, key, row.value) &&
+    !(isRollback && unseen.length > 0) &&
+    !isCircle(unseen, row);
   const change = isAsBefore ? row : squash([...unseen, row]);
   const theirs = rowValueIn(files, key);
   const merged = mergeChange(files, key, change);

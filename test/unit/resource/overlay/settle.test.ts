@@ -198,3 +198,49 @@ for (const revision of [undefined, 1]) {
     }
   });
 }
+
+for (const revision of [undefined, 1]) {
+  const where = revision ? "in a cluster" : "on one server";
+  const [POOL, D] = ["pools  img", "endpoints img d"];
+  const [d, later] = [4, 5].map((last) => ({ pop: "fra", v4: `192.0.2.${last}` }));
+  const exported = { pools: { img: { endpoints: { d } } } };
+  const withoutPool = () => {
+    const world = createWorld({}, revision);
+    world.change(changeOf(POOL, { value: exported.pools.img }));
+    world.edit(exported, 1);
+    world.change(changeOf(POOL, { value: null }));
+    return world;
+  };
+
+  test(`an exported pool that is deleted and added again keeps its endpoints ${where}`, () => {
+    for (const steps of ["+01", "0+10", "01+0"]) {
+      const world = withoutPool();
+      for (const step of steps) {
+        if (step === "+") world.change(changeOf(POOL, { value: { endpoints: { d: later } } }));
+        else
+          assert.deepEqual(world.edit(step === "1" ? exported : {}, Number(step)).overridden, []);
+      }
+      assert.deepEqual(world.value(D), later, steps);
+    }
+  });
+
+  test(`an exported pool that was deleted returns with all its endpoints ${where}`, () => {
+    const edited = withoutPool();
+    const { overridden } = edited.edit({ pools: { img: { endpoints: { d, e: later } } } }, 1);
+    assert.deepEqual([overridden.length, edited.value(D)], [1, d]);
+    const used = withoutPool();
+    used.edit({ ...exported, policies: { img: { pool: "img" } } }, 1);
+    assert.deepEqual(used.value(D), d);
+    const reset = withoutPool();
+    reset.change(changeOf(POOL, { reset: true }));
+    assert.deepEqual(reset.value(D), d);
+  });
+
+  test(`a deletion in the second export outlasts the way back past both ${where}`, () => {
+    const world = withoutPool();
+    world.edit({}, 2);
+    world.edit({}, 0);
+    world.edit(exported, 1);
+    assert.equal(world.value(POOL), null);
+  });
+}
