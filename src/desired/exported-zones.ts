@@ -19,6 +19,8 @@ export interface ZoneHome {
   readonly exported?: Exported | undefined;
   /** Later files have removed the exported zone. It returns with a rollback past the export. */
   readonly removed?: Exported | undefined;
+  /** As it was when older files made it a zone of the API again. It counts again with the export. */
+  readonly wasExported?: Exported | undefined;
   /** The API has deleted the zone that the files have, up to the export of this number. */
   readonly deletedUntil?: number | undefined;
   /** The same while the files lack the zone. It counts again if the earlier ones return. */
@@ -46,7 +48,20 @@ interface FieldChange {
   readonly base: string;
   /** The number of the export that has taken it up. */
   readonly takenBy?: number;
+  /** What exports have said, by their number. If one says it again, that is no edit. */
+  readonly said?: Said;
 }
+
+type Said = Readonly<Record<number, string>>;
+
+/** Exports that are remembered for one field. */
+const SAID_MAX = 8;
+
+const withSaid = (said: Said | undefined, exportNumber: number, text: string): Said =>
+  Object.fromEntries(Object.entries({ ...said, [exportNumber]: text }).slice(-SAID_MAX));
+
+const saidBy = (said: Said, exportNumber: number): string | undefined =>
+  Object.entries(said).findLast(([number]) => Number(number) <= exportNumber)?.[1];
 
 const FIELDS = [
   "primaries",
@@ -85,7 +100,7 @@ function isAlike(files: DesiredState, a: Decoded, b: Decoded, field: Field): boo
 }
 
 /** An edit of `zoneDefaults` is no edit of the zone. */
-function fieldText(files: DesiredState, zone: Zone, field: Field): string {
+function fieldText(files: DesiredState, zone: Decoded, field: Field): string {
   const isDefault = isAlike(files, zone, decodeSettings({}, files), field);
   return isDefault ? "default" : canonicalText(effectOf(files, zone, field));
 }
@@ -123,8 +138,11 @@ export function settleHome<T extends ZoneHome>(files: DesiredState, apex: string
   if (settings !== null) {
     // A mistake in the files must not cost a zone its records.
     if (zone === undefined || !(hasOwnFile(zone) || hasPrimaries(settings))) return row;
+    const { wasExported: _, ...rest } = row;
+    const again = exportedAgain(files, row);
+    if (again) return settleHome(files, apex, { ...rest, settings: null, exported: again } as T);
     const taken = exportNumber === 0 ? undefined : { exportNumber, settings, changes: [] };
-    return { ...row, settings: null, exported: taken };
+    return { ...rest, settings: null, exported: taken } as T;
   }
   if (removed !== undefined && (zone !== undefined || exportNumber < removed.exportNumber)) {
     const back = files.isRollback ? removed : undefined;
@@ -133,7 +151,9 @@ export function settleHome<T extends ZoneHome>(files: DesiredState, apex: string
   if (exported === undefined) return row;
   if (zone === undefined) {
     const isUnseen = exportNumber < exported.exportNumber;
-    const rest = isUnseen ? { settings: exported.settings } : { removed: exported };
+    const rest = isUnseen
+      ? { settings: exported.settings, wasExported: exported }
+      : { removed: exported };
     return { ...row, exported: undefined, ...rest };
   }
   const next = {
@@ -142,6 +162,30 @@ export function settleHome<T extends ZoneHome>(files: DesiredState, apex: string
     changes: settleChanges(files, zone, exported),
   };
   return sameValue(next, exported) ? row : { ...row, exported: next };
+}
+
+/** With the changes since its export, if the files have come forward to that again. */
+function exportedAgain(
+  files: DesiredState,
+  { settings, wasExported }: ZoneHome,
+): Exported | undefined {
+  const { exportNumber = 0 } = files;
+  if (!settings || !wasExported || exportNumber < wasExported.exportNumber) return undefined;
+  const before = decodeSettings(wasExported.settings, files);
+  const now = decodeSettings(settings, files);
+  const changes = FIELDS.flatMap((field): FieldChange | [] => {
+    const earlier = wasExported.changes.find((one) => one.field === field);
+    if (isAlike(files, before, now, field)) return earlier ?? [];
+    if (earlier) return { field, base: earlier.base, said: earlier.said ?? {} };
+    const base = fieldText(files, before, field);
+    return { field, base, said: { [wasExported.exportNumber]: base } };
+  });
+  return { ...wasExported, settings, changes };
+}
+
+/** What is kept of a zone that the API deletes while the files are older than its export. */
+export function deletionAhead({ wasExported }: ZoneHome): Deletion | undefined {
+  return wasExported && { until: wasExported.exportNumber, isUnseen: true };
 }
 
 /** Without those that lose a conflict. */
@@ -153,11 +197,15 @@ function settleChanges(
   const { exportNumber = 0 } = files;
   if (!hasSameRole(zone, settings)) return [];
   return changes.flatMap((change) => {
-    const { field, base, takenBy = Number.POSITIVE_INFINITY } = change;
-    if (takenBy <= exportNumber) return change;
-    if (isAlike(files, zone, decodeSettings(settings, files), field))
-      return { field, base, takenBy: exportNumber };
-    return fieldText(files, zone, field) === base ? { field, base } : [];
+    const { field, base, takenBy = Number.POSITIVE_INFINITY, said = {} } = change;
+    const text = fieldText(files, zone, field);
+    const isKnown = saidBy(said, exportNumber) === text;
+    if (isAlike(files, zone, decodeSettings(settings, files), field)) {
+      const all = isKnown ? said : withSaid(said, exportNumber, text);
+      return { field, base, takenBy: Math.min(takenBy, exportNumber), said: all };
+    }
+    if (takenBy <= exportNumber && !isKnown) return change;
+    return isKnown || text === base ? { field, base, said } : [];
   });
 }
 
@@ -177,7 +225,7 @@ export function overriddenIn(files: DesiredState, apex: string, row: ZoneHome): 
   const { settings, exported } = settleHome(files, apex, row);
   const isLost = (field: Field): boolean =>
     settings === null && !exported?.changes.some((one) => one.field === field);
-  return changedFields(row.exported)
+  return changedFields(row.exported ?? exportedAgain(files, row))
     .filter(isLost)
     .map((field) => `${field} of the zone ${apex}, set by API, is replaced by the files`);
 }
@@ -231,7 +279,11 @@ export function withEdit(
   );
   const changes = [
     ...exported.changes.filter(({ field }) => !edited.includes(field)),
-    ...edited.map((field) => ({ field, base: fieldText(files, zone, field) })),
+    ...edited.map((field) => {
+      const base = fieldText(files, zone, field);
+      const { said } = exported.changes.find((one) => one.field === field) ?? {};
+      return { field, base, said: withSaid(said, files.exportNumber ?? 0, base) };
+    }),
   ];
   const unshown = Object.entries(exported.settings).filter(
     ([field]) => !(field in shown) && field !== "primaries" && field !== "catalog",

@@ -169,8 +169,8 @@ function preview(s: State, next: DesiredState): ReturnType<StoredZones["preview"
   const trial: State = { ...s, decoded: new Map(), unsettled: new Map(), broken: new Map() };
   const rows = [...s.rows].filter(
     ([apex, row]) =>
-      (row.exported ?? row.removed ?? row.deletedUntil ?? row.wasDeleted) !== undefined ||
-      s.unsettled.has(apex),
+      (row.exported ?? row.wasExported ?? row.removed ?? row.deletedUntil ?? row.wasDeleted) !==
+        undefined || s.unsettled.has(apex),
   );
   const overridden = rows.flatMap(([apex, row]) => {
     const wasDeleted =

@@ -158,6 +158,21 @@ test("steering by API in a cluster", async (t) => {
       await succeed("ns1", `record set example.org mail A 192.0.2.${target}`);
     }
   });
+
+  await t.test(
+    "a zone that is deleted on the way back does not return with its export",
+    async () => {
+      const before = Number.parseInt(await succeed("ns1", "revision"), 10);
+      await succeed("ns1", "zone add late.example.org --file new.zone --nameservers ns.invalid");
+      await succeed("ns2", "export fourth");
+      await succeed("ns2", "apply fourth/azimuth.yaml --yes");
+      await succeed("ns1", "record set late.example.org www A 192.0.2.83");
+      await succeed("ns3", `rollback ${before} --yes`);
+      await succeed("ns1", "zone remove late.example.org");
+      await succeed("ns2", "apply fourth/azimuth.yaml --yes");
+      assert.equal(await answers("www.late"), "");
+    },
+  );
 });
 
 test("a rollback past an export: its preview, a follower, and revision 0", async (t) => {

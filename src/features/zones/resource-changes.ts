@@ -12,7 +12,13 @@ import { resolve } from "node:path";
 import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { signingOf } from "../../config/node/section.ts";
-import { changedFields, hasSameRole, withEdit, withFields } from "../../desired/exported-zones.ts";
+import {
+  changedFields,
+  deletionAhead,
+  hasSameRole,
+  withEdit,
+  withFields,
+} from "../../desired/exported-zones.ts";
 import type { Prepared } from "../../desired/store.ts";
 import {
   decodeStoredZone,
@@ -158,7 +164,10 @@ export function deleteZone(
       return { outcome: "conflict", reason: `The serial is ${serial}, not ${options.serial}` };
     }
     const { exportNumber = 0 } = host.configuration.state.loaded.state;
-    const deletion = zone.isFromApi ? deletionIn(before) : { deletedUntil: exportNumber };
+    const wasDeleted = before?.wasDeleted ?? (before && deletionAhead(before));
+    const deletion = zone.isFromApi
+      ? { deletedUntil: before?.deletedUntil, wasDeleted }
+      : { deletedUntil: exportNumber };
     const row = putStoredZone(apex, { settings: null, attributes: {}, ...deletion });
     const names = steeredNames(host, apex);
     const writes = [row, ...removeRecords(host, apex), ...names.writes];

@@ -69,3 +69,35 @@ test("a deleted zone stays deleted on the way back and forward", () => {
   const dropped = settleHome(files(1, null), APEX, row);
   assert.equal(zoneOfFiles({ ...first, isRollback: true }, APEX, dropped), undefined);
 });
+
+test("settings that the API has changed since the export stay on the way back and forward", () => {
+  const edit = [{ strict: true }, { strict: true, catalogGroups: ["ours"] }] as const;
+  const row = { ...taken, exported: withEdit(first, first.zones[0]!, taken.exported!, edit) };
+  const back = settleHome<ZoneHome>(files(0, null), APEX, row);
+  assert.deepEqual(settleHome(first, APEX, back), row);
+  const changed = { ...back, settings: { catalogGroups: ["later"] } };
+  const forward = settleHome(first, APEX, changed);
+  assert.deepEqual(changedFields(forward.exported), ["catalogGroups", "strict"]);
+  assert.deepEqual(overriddenIn(first, APEX, changed), []);
+  const edited = files(1, { strict: true, catalogGroups: ["theirs"] });
+  assert.match(overriddenIn(edited, APEX, changed).join(), /^catalogGroups of the zone a/);
+});
+
+test("a setting of the API stays between two exports that differ in it", () => {
+  const set = (row: ZoneHome, at: typeof first, group: string): ZoneHome => {
+    const { settings } = row.exported!;
+    const edit = [settings, { ...settings, catalogGroups: [group] }] as const;
+    return { ...row, exported: withEdit(at, at.zones[0]!, row.exported!, edit) };
+  };
+  const second = files(2, { strict: true, catalogGroups: ["a"] });
+  const back = settleHome(
+    first,
+    APEX,
+    set(settleHome(second, APEX, set(taken, first, "a")), second, "b"),
+  );
+  assert.deepEqual(changedFields(back.exported), ["catalogGroups"]);
+  const changed = set(back, first, "c");
+  assert.deepEqual(changedFields(settleHome(second, APEX, changed).exported), ["catalogGroups"]);
+  const edited = files(2, { strict: true, catalogGroups: ["theirs"] });
+  assert.deepEqual(changedFields(settleHome(edited, APEX, changed).exported), []);
+});
