@@ -29,13 +29,15 @@ export interface ZoneHome {
 
 interface Deletion {
   readonly until: number;
-  /** The zone has left the files because they are older, and not by an edit. */
-  readonly isUnseen: boolean;
+  /** The number of the files that lack it. Later ones, up to `until`, were written before the deletion. */
+  readonly after: number;
 }
 
 export interface Exported {
   /** Of the first files that had the zone. */
   readonly exportNumber: number;
+  /** Of the last ones, if that is another. */
+  readonly lastNumber?: number;
   /** As the API has set them, before the export and since. */
   readonly settings: ZoneSettings;
   /** The fields that it has changed since. */
@@ -108,8 +110,8 @@ function fieldText(files: DesiredState, zone: Decoded, field: Field): string {
 export function isDeleted(files: DesiredState, row: ZoneHome | undefined): boolean {
   const { exportNumber = 0, isRollback = false } = files;
   if (row?.wasDeleted === undefined) return exportNumber <= (row?.deletedUntil ?? -1);
-  const { until, isUnseen } = row.wasDeleted;
-  return isRollback ? exportNumber <= until : isUnseen && exportNumber === until;
+  const { after, until } = row.wasDeleted;
+  return exportNumber <= until && (isRollback || exportNumber > after);
 }
 
 /** The zone of the files, unless the API has deleted it. */
@@ -127,7 +129,7 @@ export function settleHome<T extends ZoneHome>(files: DesiredState, apex: string
   const { settings, exported, removed, deletedUntil, wasDeleted } = row;
   const isWritten = zoneAt(files, apex) !== undefined;
   if (!isWritten && deletedUntil !== undefined && exportNumber <= deletedUntil) {
-    const deletion = { until: deletedUntil, isUnseen: exportNumber < deletedUntil };
+    const deletion = { until: deletedUntil, after: exportNumber };
     return settleHome(files, apex, { ...row, deletedUntil: undefined, wasDeleted: deletion });
   }
   if (isWritten && wasDeleted !== undefined) {
@@ -156,8 +158,10 @@ export function settleHome<T extends ZoneHome>(files: DesiredState, apex: string
       : { removed: exported };
     return { ...row, exported: undefined, ...rest };
   }
+  const lastNumber = Math.max(exportNumber, lastOf(exported));
   const next = {
     ...exported,
+    ...(lastNumber > Math.min(exportNumber, exported.exportNumber) && { lastNumber }),
     exportNumber: Math.min(exportNumber, exported.exportNumber),
     changes: settleChanges(files, zone, exported),
   };
@@ -183,9 +187,16 @@ function exportedAgain(
   return { ...wasExported, settings, changes };
 }
 
-/** What is kept of a zone that the API deletes while the files are older than its export. */
-export function deletionAhead({ wasExported }: ZoneHome): Deletion | undefined {
-  return wasExported && { until: wasExported.exportNumber, isUnseen: true };
+const lastOf = ({ exportNumber, lastNumber }: Exported): number => lastNumber ?? exportNumber;
+
+/** What is kept of a zone that the API deletes: no export that has had it brings it back. */
+export function afterDeletion(
+  { exportNumber = 0 }: DesiredState,
+  { exported, wasExported, deletedUntil, wasDeleted }: Partial<ZoneHome> = {},
+): Pick<ZoneHome, "deletedUntil" | "wasDeleted"> {
+  if (exported) return { deletedUntil: Math.max(exportNumber, lastOf(exported)) };
+  if (!wasExported) return { deletedUntil, wasDeleted };
+  return { deletedUntil: Math.max(lastOf(wasExported), deletedUntil ?? 0, wasDeleted?.until ?? 0) };
 }
 
 /** Without those that lose a conflict. */

@@ -13,8 +13,8 @@ import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { signingOf } from "../../config/node/section.ts";
 import {
+  afterDeletion,
   changedFields,
-  deletionAhead,
   hasSameRole,
   withEdit,
   withFields,
@@ -163,11 +163,7 @@ export function deleteZone(
     if ((options.serial ?? serial) !== serial) {
       return { outcome: "conflict", reason: `The serial is ${serial}, not ${options.serial}` };
     }
-    const { exportNumber = 0 } = host.configuration.state.loaded.state;
-    const wasDeleted = before?.wasDeleted ?? (before && deletionAhead(before));
-    const deletion = zone.isFromApi
-      ? { deletedUntil: before?.deletedUntil, wasDeleted }
-      : { deletedUntil: exportNumber };
+    const deletion = afterDeletion(host.configuration.state.loaded.state, before);
     const row = putStoredZone(apex, { settings: null, attributes: {}, ...deletion });
     const names = steeredNames(host, apex);
     const writes = [row, ...removeRecords(host, apex), ...names.writes];

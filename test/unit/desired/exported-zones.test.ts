@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
+  afterDeletion,
   changedFields,
   overriddenIn,
   settleHome,
@@ -100,4 +101,16 @@ test("a setting of the API stays between two exports that differ in it", () => {
   assert.deepEqual(changedFields(settleHome(second, APEX, changed).exported), ["catalogGroups"]);
   const edited = files(2, { strict: true, catalogGroups: ["theirs"] });
   assert.deepEqual(changedFields(settleHome(edited, APEX, changed).exported), []);
+});
+
+test("a deletion covers all exports that have had the zone", () => {
+  const all = [files(0, null), first, files(2, { strict: true })];
+  for (const at of all) {
+    const before = settleHome(at, APEX, settleHome(all[2]!, APEX, taken));
+    const deleted = settleHome(at, APEX, { settings: null, ...afterDeletion(at, before) });
+    for (const between of all) {
+      const row = settleHome(between, APEX, deleted);
+      for (const next of all) assert.equal(zoneOfFiles(next, APEX, row), undefined);
+    }
+  }
 });
