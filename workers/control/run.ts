@@ -14,7 +14,7 @@ import { TICK_MS } from "../../src/failover/runner.ts";
 import { services as featureServices } from "../../src/features/gen/service.ts";
 import { defineService, type Host, type ThreadEntries } from "../../src/host/service.ts";
 import { reloadAll } from "../../src/host/settled.ts";
-import { giveWay, NICE_CONTROL, ownTask } from "../../src/system/priority.ts";
+import { engineGivesWay, giveWay, NICE_CONTROL, ownTask } from "../../src/system/priority.ts";
 import type { ControlCommand, ControlData, KnownHealth } from "../../src/threads/messages.ts";
 import { type ControlHost, openHost } from "./host.ts";
 import { createLifeSign } from "./life-sign.ts";
@@ -61,7 +61,9 @@ export async function runControl(
     await Promise.race([handedOver, pause(HANDOVER_MS_MAX, null, { ref: false })]);
   // With a table in force, this thread gives way to those that answer from it.
   if (host.servesSaved) giveWay(NICE_CONTROL);
-  else void host.firstTable.then(() => giveWay(NICE_CONTROL));
+  else {
+    void host.firstTable.then(() => giveWay(NICE_CONTROL)).then(engineGivesWay);
+  }
   beginCompiling(host);
   post({ kind: "takes-transfers" });
   await Promise.race([host.firstTable, pause(API_AFTER_MS)]);
