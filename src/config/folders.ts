@@ -6,7 +6,7 @@
  * lines. A folder is read once, and its files are not opened or examined. An unreadable file is
  * reported later, when it is read.
  */
-import { globSync, lstatSync, readdirSync } from "node:fs";
+import { globSync, lstatSync, readdirSync, statSync } from "node:fs";
 import { basename, dirname, join, matchesGlob, sep } from "node:path";
 import { append } from "../base/append.ts";
 import { type Fault, fault, type Place } from "../base/faults.ts";
@@ -151,14 +151,26 @@ interface Listing {
   readonly error: string | null;
 }
 
+/** A change within so long after another may get the same time. Milliseconds. */
+const CLOCK_STEP_MS = 2000;
+
+/** A start lists each folder again once it is watched, and so does each reload. Most have not changed. */
+const listed = new Map<string, { readonly stamp: string; readonly files: WeakRef<string[]> }>();
+
 function listFolder(folder: string, mayBeMissing: boolean): Listing {
   const start = join(folder, sep);
   try {
+    const { dev, ino, ctimeMs } = statSync(folder);
+    const stamp = `${dev} ${ino} ${ctimeMs}`;
+    const known = listed.get(folder)?.stamp === stamp && listed.get(folder)!.files.deref();
+    if (known) return { files: known, folders: [folder], error: null };
+    const isSettled = Date.now() - ctimeMs > CLOCK_STEP_MS;
     const files = readdirSync(folder, { withFileTypes: true })
       // A link may lead to a file; that it leads to a folder is found by who reads it.
       .filter((entry) => !entry.isDirectory() && !LEFTOVER.test(entry.name))
       .map((entry) => start + entry.name)
       .sort();
+    if (isSettled) listed.set(folder, { stamp, files: new WeakRef(files) });
     return { files, folders: [folder], error: null };
   } catch (error) {
     const isEmpty = mayBeMissing && (error as NodeJS.ErrnoException).code === "ENOENT";

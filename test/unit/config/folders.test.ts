@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import test from "node:test";
@@ -87,4 +87,22 @@ test("a row has one of two keys", () => {
   assert.deepEqual(expand([], [1]).keys, ["CONFIG_TYPE"]);
   assert.deepEqual(expand([], {}).keys, ["CONFIG_TYPE"]);
   assert.deepEqual(expand([], undefined).keys, []);
+});
+
+test("a folder is read again only if it has changed, or had done so a moment before", (t) => {
+  const base = mkdtempSync(join(tmpdir(), "azimuth-folders-"));
+  t.after(() => rmSync(base, { recursive: true }));
+  const list = () => expandFolders([base], (path) => path, placeNowhere("test")).files;
+  writeFileSync(join(base, "a.example"), "");
+  const first = list();
+  assert.notEqual(list(), first);
+  t.mock.timers.enable({ apis: ["Date"], now: Date.now() + 10_000 });
+  const settled = list();
+  assert.equal(list(), settled);
+  // The clock of the file system has steps.
+  for (const { ctimeMs } = statSync(base); statSync(base).ctimeMs === ctimeMs; ) {
+    rmSync(join(base, "b.example"), { force: true });
+    writeFileSync(join(base, "b.example"), "");
+  }
+  assert.equal(list().length, 2);
 });
