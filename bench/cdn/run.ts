@@ -88,8 +88,9 @@ async function start(server: PeerServer, cdn: Cdn, folder: string) {
     seconds: SECONDS,
     warmupSeconds: SECONDS / 5,
   };
-  const load = (how: Pick<LoadOptions, "mode"> & { rate?: number; outstanding?: number }) =>
-    runLoad({ ...turn, ...how } as LoadOptions);
+  const load = (
+    how: Pick<LoadOptions, "mode"> & { rate?: number; outstanding?: number; server?: string },
+  ) => runLoad({ ...turn, ...how } as LoadOptions);
   return { server, running, port, load };
 }
 
@@ -112,6 +113,14 @@ async function measure(sides: readonly Side[], cdn: Cdn) {
   const highest = await turns({ mode: "closed", outstanding: 128 });
   logLine("the highest rates are measured");
   const steady = await turns({ mode: "open", rate: STEADY_RATE });
+  // The baseline has one socket.
+  const dual = sides.filter(({ server }) => server.name !== "bare");
+  const askV6 = ({ load, port }: Side) =>
+    load({ mode: "closed", outstanding: 128, server: `[::1]:${port}` });
+  const overV6 = await interleave(
+    Object.fromEntries(dual.map((one) => [one.server.name, () => askV6(one)])),
+    ROUNDS,
+  );
   const figure = (
     got: typeof highest,
     name: string,
@@ -131,10 +140,11 @@ async function measure(sides: readonly Side[], cdn: Cdn) {
   for (const side of sides) byOther.set(side, await byDnsperf(side, cdn.streamFile));
   return sides.map((side) => {
     const { name } = side.server;
-    const all = [...highest[name]!, ...steady[name]!];
+    const all = [...highest[name]!, ...steady[name]!, ...(overV6[name] ?? [])];
     return {
       name,
       rate: figure(highest, name, ({ rate }) => rate, true),
+      rateV6: name in overV6 ? figure(overV6, name, ({ rate }) => rate, true) : null,
       cpuMicros: figure(highest, name, (one) => one.cpuMicrosPerQuery!),
       p50Micros: figure(steady, name, (one) => one.latencyMicros.p50),
       p99Micros: figure(steady, name, (one) => one.latencyMicros.p99),
@@ -149,7 +159,7 @@ async function measure(sides: readonly Side[], cdn: Cdn) {
 type CdnRows = Awaited<ReturnType<typeof measure>>;
 
 function tableOf(rows: CdnRows): string {
-  const keys = ["rate", "cpuMicros", "p50Micros", "p99Micros"] as const;
+  const keys = ["rate", "rateV6", "cpuMicros", "p50Micros", "p99Micros"] as const;
   const plain = ["memoryMiB", "dnsperfRate", "lost", "wrong"] as const;
   return tableText({
     title:
@@ -158,7 +168,7 @@ function tableOf(rows: CdnRows): string {
     rows: [
       ...keys.map((key) => [
         key,
-        ...rows.map((row) => `${row[key].median} (${intervalText(row[key])})`),
+        ...rows.map((row) => (row[key] ? `${row[key].median} (${intervalText(row[key])})` : "")),
       ]),
       ...plain.map((key) => [key, ...rows.map((row) => row[key] ?? "")]),
     ],
@@ -169,7 +179,7 @@ await inFolder(async (folder) => {
   const reason = buildLoad();
   if (reason !== null) return logLine(`skipped: ${reason}`);
   endAllAtExit();
-  const cdn = { ...prepareCdn(folder), probePort: await startMachines() };
+  const cdn = { ...prepareCdn(folder), probePort: await startMachines(), hasV6: true };
   const { servers, leftOut } = chooseServers(folder, values.servers.split(","));
   const sides: Side[] = [];
   try {

@@ -37,6 +37,7 @@ export interface Cdn {
   readonly streamFile: string;
   /** Where all machines answer probes and requests for their load. Not given: nothing is probed. */
   readonly probePort?: number;
+  readonly hasV6?: boolean;
 }
 
 export function prepareCdn(folder: string): Cdn {
@@ -159,5 +160,9 @@ const SETUPS: Readonly<Record<string, typeof azimuth>> = {
 export function servingCdn(server: PeerServer, cdn: Cdn): PeerServer | null {
   const setUp = SETUPS[server.name];
   if (setUp === undefined) return null;
-  return { ...server, configure: (site) => server.configure({ ...site, ...setUp(site, cdn) }) };
+  const hasV6 = cdn.hasV6 === true;
+  return {
+    ...server,
+    configure: (site) => server.configure({ ...site, hasV6, ...setUp(site, cdn) }),
+  };
 }

@@ -13,6 +13,7 @@ const cellOf = (value: number, ratio?: Interval | false): string =>
 const CDN_SERVERS = { "azimuth-native": "Azimuth", gdnsd: "gdnsd", knot: "Knot", bare: "baseline" };
 const CDN_ROWS = {
   rate: "answers per second",
+  rateV6: "the same over IPv6",
   cpuMicros: "CPU µs of all threads",
   p50Micros: "median latency, µs",
   p99Micros: "99th percentile, µs",

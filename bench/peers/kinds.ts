@@ -64,6 +64,8 @@ export interface Site extends Place {
   readonly apex: string;
   /** The zone as a master file of this server's own. */
   readonly zoneFile: string;
+  /** It listens on ::1 too. For Azimuth, Knot and gdnsd. */
+  readonly hasV6?: boolean;
   /** Null where the zone is static. */
   readonly steering: Steering | null;
   /** In its place, steering in the server's own terms: text for gdnsd and Knot, the rest for Azimuth. */

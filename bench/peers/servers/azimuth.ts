@@ -57,7 +57,7 @@ function configure(site: Site, launcher: string, choice: Choice): Prepared {
   const sections = {
     node: {
       name: "bench",
-      listen: [`${host}:${port}`],
+      listen: [`${host}:${port}`, ...(site.hasV6 ? [`[::1]:${port}`] : [])],
       workers: 1,
       ...(xdp === null ? {} : { xdp: { interfaces: [xdp.interfaceName], mode: xdp.mode } }),
       ...(site.secure && { tls: tlsOf(host, site.secure) }),

@@ -33,7 +33,7 @@ export const gdnsd: PeerServer = {
     writeFileSync(
       join(folder, "config"),
       `options => {
-  listen => [ "${host}:${port}" ]
+  listen => [ "${host}:${port}"${site.hasV6 ? `, "[::1]:${port}"` : ""} ]
   udp_threads => 1
   tcp_threads => 1
   udp_rcvbuf => ${GDNSD_BUFFER_OCTETS}

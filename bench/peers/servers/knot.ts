@@ -31,7 +31,7 @@ export const knot: PeerServer = {
       config,
       `server:
   rundir: "${folder}"
-  listen: ${host}@${port}
+  listen: [ ${host}@${port}${site.hasV6 ? `, ::1@${port}` : ""} ]
   udp-workers: 1
   tcp-workers: 1
   background-workers: 1
