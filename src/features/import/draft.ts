@@ -23,9 +23,23 @@ import { rightsOf, type ZoneRule } from "./rights.ts";
 /** Something that was not mapped. */
 export interface ImportNote {
   readonly file: string;
+  /** 0 for the file as a whole. */
   readonly line: number;
   readonly text: string;
+  /** Not given: a setting that clients or other servers may notice. */
+  readonly effect?: Effect;
 }
+
+/** A zone, or a name in it. Both are in lower case, without the final dot. */
+export interface Subject {
+  readonly zone: string;
+  readonly name?: string;
+}
+
+/** `approximated`: some clients get other answers. `lost`: it is not served. `none`: no answer changes. */
+export type Effect =
+  | (Subject & { readonly kind: "approximated" | "lost" })
+  | { readonly kind: "none" };
 
 /** A file that the new configuration needs beside itself. */
 export interface ImportedFile {
@@ -179,11 +193,11 @@ export function createDraft(zonesFolder = resolve("azimuth-zones")): Draft {
   };
 }
 
-export function note(draft: Draft, { file, line }: Place, text: string): void {
-  const key = `${file}:${line}:${text}`;
+export function note(draft: Draft, { file, line }: Place, text: string, effect?: Effect): void {
+  const key = `${file}:${line}:${text}:${JSON.stringify(effect)}`;
   if (draft.noteKeys.has(key)) return;
   draft.noteKeys.add(key);
-  draft.notes.push({ file, line, text });
+  draft.notes.push({ file, line, text, ...(effect && { effect }) });
 }
 
 const PLAIN_ID = /^[a-z0-9][a-z0-9._-]{0,62}$/;

@@ -9,7 +9,7 @@ import type { WalkedDatabase } from "../../geo/types.ts";
 import { readMmdb } from "../../mmdb/mmdb.ts";
 import { readRegular } from "../../system/file.ts";
 import { importBind } from "./bind/convert.ts";
-import type { Imported, ReadText } from "./draft.ts";
+import type { Imported, ImportNote, ReadText } from "./draft.ts";
 import { writeImported } from "./files.ts";
 import { importGdnsd } from "./gdnsd/convert.ts";
 import { importKnot } from "./knot/convert.ts";
@@ -22,12 +22,7 @@ export type ImportSource = "bind" | "gdnsd" | "knot" | "nsd";
 export interface ImportReport {
   /** An azimuth.yaml; null if the source could not be read. */
   readonly yaml: string | null;
-  /** What was not mapped, and where it stands; line 0 is the file as a whole. */
-  readonly notes: readonly {
-    readonly file: string;
-    readonly line: number;
-    readonly text: string;
-  }[];
+  readonly notes: readonly ImportNote[];
   /** Files that the configuration needs and that were written for it. */
   readonly written?: readonly string[];
   /** For which `check` refuses the configuration. */
