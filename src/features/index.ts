@@ -44,6 +44,7 @@ export const features = [
   "upgrade",
   "recovery",
   "import",
+  "compare",
   "export",
 ] as const;
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Lists the IPv4 networks of a map in the table, for tools that examine all clients at once. */
+/** Lists the networks of a map in the table, for tools that examine all clients at once. */
 import * as layout from "../layout/gen/table.ts";
 import { MAP_BUCKETS } from "./build-map.ts";
 import { readText, type TableViews } from "./reader.ts";
@@ -34,4 +34,18 @@ export function networksOf(table: TableViews, map: number): MapNetworks {
     return readText(table, map + u32[(row + layout.REGION_ROW_NAME) >> 2]!);
   });
   return { starts, leaves: u32.slice(leaves, leaves + count), regions };
+}
+
+/** The first half of the first address of each IPv6 network, and its leaf. */
+export function v6NetworksOf({ u32 }: TableViews, map: number) {
+  const field = (offset: number): number => u32[(map + layout.SEGMENT_SIZE + offset) >> 2]!;
+  const column = (offset: number): Uint32Array => {
+    const at = (map + field(offset)) >> 2;
+    return u32.slice(at, at + field(layout.MAP_V6_COUNT));
+  };
+  return {
+    highs: column(layout.MAP_V6_HIGH),
+    lows: column(layout.MAP_V6_LOW),
+    leaves: column(layout.MAP_V6_LEAVES),
+  };
 }

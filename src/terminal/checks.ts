@@ -18,6 +18,11 @@ export const typeCheck = must((text) => typeNumber(text) >= 0, "It is not an RR 
 
 export const addressCheck = must((text) => parseAddress(text) !== null, "It is not an IP address.");
 
+export const percentCheck = must(
+  (text) => /^\d+(\.\d+)?$/.test(text) && Number(text) <= 100,
+  "It must be a percentage, 0 to 100.",
+);
+
 export const timeCheck = must(
   (text) => parseMoment(text) !== null,
   'It must be a time such as "2026-12-20 14:02".',

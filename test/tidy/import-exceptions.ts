@@ -38,6 +38,8 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   "features/powerdns": ["features/acme", "features/resources", "features/zones"],
   // Dynamic records of octoDNS become the same policies as by the API.
   "features/import": ["features/powerdns"],
+  // Both read packet captures.
+  "features/compare": ["features/what-if"],
   // An undo is an ordinary change of these.
   "features/undo": ["features/resources", "features/zones"],
   // A new database is refused if it moves too many clients. Servers of a cluster fetch it from each other.

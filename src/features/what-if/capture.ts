@@ -9,7 +9,8 @@
  */
 
 import { EdnsOption } from "../../dns/iana.ts";
-import { isMessage, readClientSubnet, readMessage } from "../../dns/message.ts";
+import { isMessage, type Question, readClientSubnet, readMessage } from "../../dns/message.ts";
+import { type OctetReader, PIECE_SIZE_MAX, readerOfOctets } from "../../system/octet-reader.ts";
 
 /** What stands before the IP header, by the number of the link type (tcpdump.org/linktypes.html). */
 const LINK_HEADERS: Readonly<Record<number, number>> = {
@@ -39,13 +40,24 @@ export function isCapture(octets: Uint8Array): boolean {
   return big === PCAPNG || PCAP.includes(big) || PCAP.includes(little);
 }
 
-/** The address of the client of each query; of a subnet its first one. */
-export function* capturedClients(octets: Uint8Array): Generator<Uint8Array> {
-  const packets = viewOf(octets).getUint32(0) === PCAPNG ? packetsOfNg(octets) : packetsOf(octets);
-  for (const { link, frame } of packets) {
-    const client = clientOf(ipOf(link, frame));
-    if (client !== null) yield client;
+export interface CapturedQuery {
+  readonly question: Question;
+  /** Of a subnet its first address. */
+  readonly client: Uint8Array;
+  /** The length of that subnet, or of the whole address. */
+  readonly bits: number;
+}
+
+export function* capturedQueries(reader: OctetReader): Generator<CapturedQuery> {
+  const isNg = viewOf(reader.peek(4)).getUint32(0) === PCAPNG;
+  for (const { link, frame } of isNg ? packetsOfNg(reader) : packetsOf(reader)) {
+    const query = queryIn(ipOf(link, frame));
+    if (query !== null) yield query;
   }
+}
+
+export function* capturedClients(octets: Uint8Array): Generator<Uint8Array> {
+  for (const { client } of capturedQueries(readerOfOctets(octets))) yield client;
 }
 
 interface Packet {
@@ -58,39 +70,40 @@ function viewOf({ buffer, byteOffset, byteLength }: Uint8Array): DataView {
 }
 
 /** pcap: a header of 24 octets, then packets with one of 16. */
-function* packetsOf(octets: Uint8Array): Generator<Packet> {
-  const view = viewOf(octets);
+function* packetsOf(reader: OctetReader): Generator<Packet> {
+  const view = viewOf(reader.take(24));
   const little = PCAP.includes(view.getUint32(0, true));
   // The upper half has other facts.
   const link = view.getUint32(20, little) & 0xffff;
-  for (let at = 24; at + 16 <= octets.length; ) {
-    const size = view.getUint32(at + 8, little);
-    yield { link, frame: octets.subarray(at + 16, at + 16 + size) };
-    at += 16 + size;
+  for (let head = reader.take(16); head.length === 16; head = reader.take(16)) {
+    const size = viewOf(head).getUint32(8, little);
+    if (size > PIECE_SIZE_MAX) return;
+    yield { link, frame: reader.take(size) };
   }
 }
 
 /** pcapng: blocks with type and length; each section may have another byte order and other interfaces. */
-function* packetsOfNg(octets: Uint8Array): Generator<Packet> {
-  const view = viewOf(octets);
+function* packetsOfNg(reader: OctetReader): Generator<Packet> {
   let little = true;
   let links: number[] = [];
-  for (let at = 0; at + 12 <= octets.length; ) {
-    if (view.getUint32(at) === PCAPNG) {
-      little = view.getUint32(at + 8, true) === PCAPNG_ORDER;
+  for (let start = reader.peek(12); start.length === 12; start = reader.peek(12)) {
+    const head = viewOf(start);
+    if (head.getUint32(0) === PCAPNG) {
+      little = head.getUint32(8, true) === PCAPNG_ORDER;
       links = [];
     }
-    const [type, size] = [view.getUint32(at, little), view.getUint32(at + 4, little)];
-    if (size < 12 || at + size > octets.length) return;
-    if (type === 1) links.push(view.getUint16(at + 8, little));
+    const [type, size] = [head.getUint32(0, little), head.getUint32(4, little)];
+    if (size < 12 || size > PIECE_SIZE_MAX) return;
+    const block = reader.take(size);
+    if (block.length < size) return;
+    const view = viewOf(block);
+    if (type === 1) links.push(view.getUint16(8, little));
     if (type === 6 && size >= 32) {
-      const link = links[view.getUint32(at + 8, little)] ?? -1;
-      const length = view.getUint32(at + 20, little);
-      yield { link, frame: octets.subarray(at + 28, Math.min(at + 28 + length, at + size)) };
+      const link = links[view.getUint32(8, little)] ?? -1;
+      yield { link, frame: block.subarray(28, 28 + view.getUint32(20, little)) };
     }
     // A simple packet is of the first interface.
-    if (type === 3) yield { link: links[0] ?? -1, frame: octets.subarray(at + 12, at + size - 4) };
-    at += size;
+    if (type === 3) yield { link: links[0] ?? -1, frame: block.subarray(12, size - 4) };
   }
 }
 
@@ -103,16 +116,24 @@ function ipOf(link: number, frame: Uint8Array): Uint8Array {
   return frame.subarray(header);
 }
 
-function clientOf(ip: Uint8Array): Uint8Array | null {
+function queryIn(ip: Uint8Array): CapturedQuery | null {
   const version = (ip[0] ?? 0) >> 4;
   const header = version === 4 ? (ip[0]! & 15) * 4 : 40;
   const protocol = version === 4 ? ip[9] : version === 6 ? ip[6] : undefined;
   if (protocol !== UDP || ip.length < header + 8) return null;
-  const query = readMessage(ip.subarray(header + 8));
+  const source = version === 4 ? ip.subarray(12, 16) : ip.subarray(8, 24);
+  return queryOf(ip.subarray(header + 8), source);
+}
+
+/** Null for an answer, an update and anything else. */
+export function queryOf(message: Uint8Array, source: Uint8Array): CapturedQuery | null {
+  const query = readMessage(message);
   if (!isMessage(query) || query.qr || query.opcode !== 0 || query.questions.length !== 1)
     return null;
+  const question = query.questions[0]!;
   const option = query.edns?.options.find(({ code }) => code === EdnsOption.ECS);
   const subnet = option === undefined ? null : readClientSubnet(option.data);
-  if (subnet !== null && subnet.source > 0) return subnet.address;
-  return version === 4 ? ip.slice(12, 16) : ip.slice(8, 24);
+  if (subnet !== null && subnet.source > 0)
+    return { question, client: subnet.address, bits: subnet.source };
+  return { question, client: new Uint8Array(source), bits: 8 * source.length };
 }

@@ -2,7 +2,7 @@
 /** The commands that try a configuration before it is in force. */
 
 import { parseMoment } from "../../resource/moment.ts";
-import { must, timeCheck } from "../../terminal/checks.ts";
+import { must, percentCheck, timeCheck } from "../../terminal/checks.ts";
 import {
   type Call,
   type Commands,
@@ -74,10 +74,7 @@ const verbs: readonly Verb<WhatIfActions>[] = [
       },
       {
         flags: "--max-moved <percent>",
-        check: must(
-          (text) => /^\d+(\.\d+)?$/.test(text) && Number(text) <= 100,
-          "It must be a percentage, 0 to 100.",
-        ),
+        check: percentCheck,
         doc: "End with exit code 1 if more clients than this would move.",
       },
       config,

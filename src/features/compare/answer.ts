@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reduces a reply to what a resolver goes by.
+ *
+ * Order, case, cookies, the octets of signatures and optional records are left out. So is all that follows a
+ * CNAME, since servers differ in whether they follow it: its target is a question of its own.
+ */
+import { EdnsOption, Rcode, rcodeText, Type, typeText } from "../../dns/iana.ts";
+import { type Message, type ResourceRecord, readClientSubnet } from "../../dns/message.ts";
+import { equalName, isSubdomain, lowerName, nameToText } from "../../dns/names.ts";
+import { canonicalRdata, rdataToText, validRdata } from "../../dns/rdata.ts";
+import { get32 } from "../../dns/sink.ts";
+
+export interface Answer {
+  /** NOERROR, NODATA, referral, NXDOMAIN … */
+  readonly status: string;
+  /** Type and data, sorted. */
+  readonly records: readonly string[];
+  /** The lowest one; of a denial the negative TTL. */
+  readonly ttl: number | null;
+  readonly isSigned: boolean;
+  /** Null if the reply has no client subnet. */
+  readonly scope: number | null;
+  /** The target of a CNAME that the server has followed. */
+  readonly next: string | null;
+}
+
+function textOf({ type, rdata }: ResourceRecord): string {
+  const data = validRdata(type, rdata) ? canonicalRdata(type, rdata) : rdata;
+  return `${typeText(type)} ${rdataToText(type, data)}`;
+}
+
+export function answerOf(message: Message): Answer {
+  const { questions, answers, authorities, edns, rcode, aa } = message;
+  const name = questions[0] && lowerName(questions[0].name);
+  const isOwn = ({ owner }: ResourceRecord) => name !== undefined && equalName(lowerName(owner), name);
+  const own = answers.filter((one) => one.type !== Type.RRSIG && isOwn(one));
+  const isReferral = !aa && rcode === Rcode.NOERROR && own.length === 0;
+  const shown = isReferral ? delegationOf(message) : own;
+  const soa = authorities.find(({ type, rdata }) => type === Type.SOA && rdata.length >= 22);
+  const ttls = shown.map(({ ttl }) => ttl);
+  if (shown.length === 0 && soa) ttls.push(soa.ttl, get32(soa.rdata, soa.rdata.length - 4));
+  const option = edns?.options.find(({ code }) => code === EdnsOption.ECS);
+  const alias = own.find(({ type, rdata }) => type === Type.CNAME && validRdata(type, rdata));
+  const isFollowed = soa !== undefined || answers.some((one) => !isOwn(one) && one.type !== Type.DNAME);
+  const word = own.length > 0 ? "NOERROR" : rcode === Rcode.NOERROR ? "NODATA" : rcodeText(rcode);
+  const isLame = !aa && (rcode === Rcode.NOERROR || rcode === Rcode.NXDOMAIN);
+  const line = (one: ResourceRecord): string =>
+    isReferral ? `${nameToText(lowerName(one.owner))} ${textOf(one)}` : textOf(one);
+  return {
+    status: isReferral && shown.length > 0 ? "referral" : `${word}${isLame ? " without AA" : ""}`,
+    records: [...new Set(shown.map(line))].sort(),
+    ttl: ttls.length === 0 ? null : Math.min(...ttls),
+    isSigned: (own.length > 0 ? answers.filter(isOwn) : authorities).some(({ type }) => type === Type.RRSIG),
+    scope: (option && readClientSubnet(option.data)?.scope) ?? null,
+    next: alias && isFollowed ? nameToText(lowerName(alias.rdata)) : null,
+  };
+}
+
+/** With the glue that resolvers cannot do without (RFC 9471). */
+function delegationOf({ authorities, additionals }: Message): readonly ResourceRecord[] {
+  const cut = authorities.find(({ type }) => type === Type.NS);
+  if (cut === undefined) return [];
+  const isGlue = ({ owner, type }: ResourceRecord): boolean =>
+    (type === Type.A || type === Type.AAAA) && isSubdomain(lowerName(owner), lowerName(cut.owner));
+  const own = authorities.filter(({ type }) => type === Type.NS || type === Type.DS);
+  return [...own, ...additionals.filter(isGlue)];
+}
+
+/** Equal for equal answers. */
+export function answerText({ status, records, ttl, isSigned }: Answer): string {
+  const parts = records.length === 0 ? [status] : [status === "NOERROR" ? [] : status, records];
+  return [parts, ttl === null ? [] : `TTL ${ttl}`, isSigned ? "signed" : []].flat(2).join(", ");
+}

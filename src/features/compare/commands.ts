@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+/** `azimuth compare`. */
+import { parseServer, type ServerAddress } from "../../resource/server-address.ts";
+import { must, percentCheck } from "../../terminal/checks.ts";
+import { type Call, type Commands, lazy, type Outcome, pathOf, type Verb, withActions } from "../../terminal/command.ts";
+import { chooseConfig } from "../../terminal/config-path.ts";
+import { printDocument, refuse } from "../../terminal/context.ts";
+import type { Terminal } from "../../terminal/terminal.ts";
+import { color, exitCodes, json } from "../../terminal/verb-rows.ts";
+import { compareText } from "./text.ts";
+
+/** Imported on first use. */
+const own = { compare: lazy(async () => (await import("./compare.ts")).compare) };
+
+interface Options {
+  readonly queries?: string;
+  readonly accept?: string;
+  readonly rate: string;
+  readonly maxMoved: string;
+}
+
+const check = must((text) => typeof parseServer(text, 53) !== "string", "It must be an IP address, with or without a port.");
+
+const verbs: readonly Verb<typeof own>[] = [
+  {
+    name: "compare",
+    summary: "ask two name servers the same questions, and show what differs",
+    doc: "Asks for all names of the configuration, or for those of --queries, as clients of every region. Of steered names it compares the possible answers and their shares. Nothing but the two servers is contacted.",
+    arguments: [
+      { name: "old", required: true, check, doc: "Address of the server that is replaced." },
+      { name: "new", required: true, check, doc: "Address of its successor." },
+    ],
+    options: [
+      { flags: "-c, --config <file>", doc: "Configuration of the new server, for names, regions and explanations. Default: as for `check`." },
+      { flags: "--queries <file>", doc: "Questions to ask: a packet capture (pcap, pcapng), dnstap, or a name and a type in each line, as for dnsperf." },
+      { flags: "--rate <n>", check: must((text) => Number(text) > 0, "It must be a positive number."), default: "100", doc: "Most queries per second to each server." },
+      { flags: "--max-moved <percent>", check: percentCheck, default: "0", doc: "Part of the queries that may get an endpoint which the other server gives to other clients." },
+      { flags: "--accept <file>", doc: "Findings that are intended: a cause in each line, and optionally a name and a type." },
+      json,
+      color,
+    ],
+    negative: "the answers differ",
+    trouble: "something could not be compared",
+    examples: [
+      { line: "azimuth compare 192.0.2.53 127.0.0.1:5300 -c azimuth.yaml", doc: "all names of the configuration" },
+      { line: "azimuth compare 192.0.2.53 127.0.0.1:5300 --queries dns.pcap", doc: "the questions and clients of real traffic" },
+    ],
+    run: runCompare,
+  },
+];
+
+export const commands: Commands = { heading: "Configuration", verbs: withActions(own, verbs) };
+
+async function runCompare(call: Call<Options, typeof own>): Promise<Outcome> {
+  const { terminal, args, options } = call;
+  const config = chooseConfig(terminal, undefined, options.config);
+  if ("error" in config && options.queries === undefined) return { misuse: config.error };
+  const path = (file: string | undefined) => (file === undefined ? null : pathOf(call, file));
+  const progress = createProgress(terminal);
+  const report = await call.actions.compare({
+    old: parseServer(args[0]!, 53) as ServerAddress,
+    new: parseServer(args[1]!, 53) as ServerAddress,
+    config: "path" in config ? config.path : null,
+    queries: path(options.queries),
+    accept: path(options.accept),
+    perSecond: Number(options.rate),
+    onProgress: progress.show,
+  });
+  progress.end();
+  if ("error" in report) {
+    refuse(call, report);
+    return exitCodes.USAGE;
+  }
+  printDocument(call, report, compareText);
+  const partOf = (verdict: string) => report.findings.find((one) => !one.isAccepted && one.verdict === verdict)?.part;
+  const hasMoved = 100 * (partOf("moved") ?? 0) > Number(options.maxMoved);
+  if (hasMoved || partOf("different") !== undefined) return exitCodes.NEGATIVE;
+  return partOf("not compared") === undefined ? exitCodes.GOOD : exitCodes.USAGE;
+}
+
+/** One line that is rewritten on a terminal, and a new one every ten seconds elsewhere. */
+function createProgress({ err, errIsTerminal }: Terminal) {
+  const everyMs = errIsTerminal ? 500 : 10_000;
+  let dueAt = performance.now() + everyMs;
+  return {
+    show(text: string): void {
+      if (performance.now() < dueAt) return;
+      dueAt = performance.now() + everyMs;
+      err(errIsTerminal ? `\r${text}\x1b[K` : `azimuth: ${text}\n`);
+    },
+    end: () => void (errIsTerminal && err("\r\x1b[K")),
+  };
+}

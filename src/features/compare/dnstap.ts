@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The queries in a file of dnstap: a Frame Stream of protocol buffers (https://dnstap.info). */
+import protobuf from "protobufjs/light.js";
+import { get32 } from "../../dns/sink.ts";
+import { type OctetReader, PIECE_SIZE_MAX } from "../../system/octet-reader.ts";
+import { DNSTAP_CONTENT_TYPE } from "../../telemetry/dnstap.ts";
+import { type CapturedQuery, queryOf } from "../what-if/capture.ts";
+
+const fields = { type: { id: 1, type: "uint32" }, address: { id: 4, type: "bytes" }, query: { id: 10, type: "bytes" } };
+const dnstap = protobuf.Root.fromJSON({
+  nested: { Dnstap: { fields: { message: { id: 14, type: "Message" } } }, Message: { fields } },
+}).lookupType("Dnstap");
+
+interface Frame {
+  readonly message: { type: number; address: Uint8Array; query: Uint8Array } | null;
+}
+
+/** AUTH_QUERY and CLIENT_QUERY. The others repeat them, or are the server's own. */
+const RECEIVED = [1, 5];
+
+export function isDnstap(start: Uint8Array): boolean {
+  return start.length > 4 && get32(start, 0) === 0 && Buffer.from(start).includes(DNSTAP_CONTENT_TYPE);
+}
+
+export function* tappedQueries(reader: OctetReader): Generator<CapturedQuery> {
+  let isControl = false;
+  for (let head = reader.take(4); head.length === 4; head = reader.take(4)) {
+    const size = get32(head, 0) >>> 0;
+    if (size > PIECE_SIZE_MAX) return;
+    const frame = reader.take(size);
+    const query = isControl || size === 0 ? null : queryIn(frame);
+    if (query !== null) yield query;
+    // A length of zero announces a control frame.
+    isControl = size === 0;
+  }
+}
+
+function queryIn(frame: Uint8Array): CapturedQuery | null {
+  try {
+    const { message } = dnstap.decode(frame) as unknown as Frame;
+    const isQuery = message && RECEIVED.includes(message.type) && [4, 16].includes(message.address.length);
+    return isQuery ? queryOf(message.query, message.address) : null;
+  } catch {
+    // The last frame of a file that is still written is incomplete.
+    return null;
+  }
+}

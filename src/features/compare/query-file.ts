@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Questions from a packet capture, dnstap or a file of dnsperf, the most frequent first.
+ *
+ * Invariant
+ *   bounded  Memory does not grow with the file. Of each question a fair sample of its clients is kept, and if
+ *       there are too many questions the rarest are only counted.
+ */
+import { closeSync } from "node:fs";
+import { reasonOf } from "../../base/reason.ts";
+import { encodingOf } from "../../base/text.ts";
+import { Class, isMetaType, typeNumber } from "../../dns/iana.ts";
+import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
+import { cut, printPrefix } from "../../geo/prefix.ts";
+import { openRegular } from "../../system/file.ts";
+import { type OctetReader, PIECE_SIZE_MAX, readerOfFile } from "../../system/octet-reader.ts";
+import { type CapturedQuery, capturedQueries, isCapture } from "../what-if/capture.ts";
+import { isDnstap, tappedQueries } from "./dnstap.ts";
+import type { Clients, Question } from "./types.ts";
+import { UNASKED_TYPES } from "./zone-questions.ts";
+
+export interface QueryFile {
+  readonly questions: readonly Question[];
+  /** Queries for the questions that were left out. */
+  readonly rare: number;
+  /** Lines without a question, and queries whose answers may rightly differ, such as ANY. */
+  readonly skipped: number;
+}
+
+/** At the usual rate they take more than an hour. */
+const QUESTIONS_MAX = 200_000;
+const CLIENTS_MAX = { ofQuestion: 500, ofAll: 1_000_000 } as const;
+
+interface Tally {
+  readonly name: string;
+  readonly type: number;
+  count: number;
+  readonly subnets: string[];
+}
+
+type Query = Omit<CapturedQuery, "client"> & { readonly client: Uint8Array | null };
+
+/** `onRead` gets the part of the file that has been read. A text is the error. */
+export function readQueryFile(file: string, onRead: (part: number) => void): QueryFile | string {
+  let [fd, size] = [-1, 0];
+  try {
+    fd = openRegular(file, (found) => void (size = Number(found.size)));
+    const reader = readerOfFile(fd, (done) => onRead(done / size));
+    const start = reader.peek(64);
+    const isBinary = isCapture(start) || isDnstap(start);
+    const read = isCapture(start) ? capturedQueries : isBinary ? tappedQueries : listedQueries;
+    const found = countQueries(read(reader));
+    const count = found.questions.reduce((sum, one) => sum + one.count, found.rare);
+    if (isBinary) return count > 0 ? found : `${file} has no DNS query that can be compared`;
+    const isList = count > 0 && count >= found.skipped / 2;
+    return isList ? found : `${file} is no packet capture, no dnstap file, and no list of names and types`;
+  } catch (error) {
+    return `${file}: ${reasonOf(error)}`;
+  } finally {
+    if (fd >= 0) closeSync(fd);
+  }
+}
+
+/** Null for a line that is no question. */
+function* listedQueries(reader: OctetReader): Generator<Query | null> {
+  const decoder = new TextDecoder(encodingOf(reader.peek(4)));
+  let rest = "";
+  for (let isLast = false; !isLast && rest.length <= PIECE_SIZE_MAX; ) {
+    const piece = reader.take(PIECE_SIZE_MAX);
+    isLast = piece.length === 0;
+    const lines = (rest + decoder.decode(piece, { stream: !isLast })).split(/[\r\n]/);
+    rest = isLast ? "" : lines.pop()!;
+    for (const line of lines) {
+      const words = line.replace(/[;#].*/, "").match(/[^\s,"]+/g);
+      if (words === null) continue;
+      const [name, type] = [nameFromText(words[0]), typeNumber(words[1] ?? "")];
+      const isQuestion = name !== null && type >= 0 && words.length === 2;
+      yield isQuestion ? { question: { name, type, class: Class.IN }, client: null, bits: 0 } : null;
+    }
+  }
+}
+
+export function countQueries(queries: Iterable<Query | null>, questionsMax = QUESTIONS_MAX): QueryFile {
+  let tallies = new Map<string, Tally>();
+  const counts = { rare: 0, skipped: 0, subnets: 0 };
+  const byCount = (): Tally[] => [...tallies.values()].sort((a, b) => b.count - a.count);
+  for (const query of queries) {
+    const { type = 0, class: kind } = query?.question ?? {};
+    if (query === null || kind !== Class.IN || isMetaType(type) || UNASKED_TYPES.includes(type)) {
+      counts.skipped += 1;
+      continue;
+    }
+    const name = nameToText(lowerName(query.question.name));
+    const key = `${type} ${name}`;
+    let tally = tallies.get(key);
+    if (tally === undefined) {
+      if (tallies.size === questionsMax) {
+        const all = byCount();
+        for (const { count, subnets } of all.splice(questionsMax >> 1)) {
+          counts.rare += count;
+          counts.subnets -= subnets.length;
+        }
+        tallies = new Map(all.map((one) => [`${one.type} ${one.name}`, one]));
+      }
+      tally = { name, type, count: 0, subnets: [] };
+      tallies.set(key, tally);
+    }
+    tally.count += 1;
+    if (query.client === null) continue;
+    const { subnets } = tally;
+    const hasRoom = subnets.length < (counts.subnets < CLIENTS_MAX.ofAll ? CLIENTS_MAX.ofQuestion : 1);
+    // Reservoir sampling.
+    const at = hasRoom ? subnets.length : Math.floor(Math.random() * tally.count);
+    if (hasRoom) counts.subnets += 1;
+    if (hasRoom || at < subnets.length) subnets[at] = subnetText(query.client, query.bits);
+  }
+  const questions = byCount().map(({ subnets, ...one }) => ({ ...one, clients: () => clientsOf(subnets) }));
+  return { questions, rare: counts.rare, skipped: counts.skipped };
+}
+
+const subnetText = (octets: Uint8Array, bits: number): string =>
+  printPrefix(cut({ family: octets.length === 4 ? 4 : 6, octets }, bits));
+
+function clientsOf(subnets: readonly string[]): readonly Clients[] {
+  return [...Map.groupBy(subnets, (one) => one)].map(([subnet, { length }]) => {
+    return { part: length / subnets.length, plan: "", subnet: () => subnet };
+  });
+}

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Adds up the outcomes by verdict and cause, and keeps the largest examples of each. */
+import { textOf } from "../../base/text.ts";
+import { typeNumber, typeText } from "../../dns/iana.ts";
+import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
+import { readRegular } from "../../system/file.ts";
+import { CAUSES, type Cause, type Example, type Outcome, VERDICTS, type Verdict } from "./types.ts";
+
+export interface Finding<Shown> {
+  readonly cause: Cause;
+  readonly verdict: Verdict;
+  readonly text: string;
+  readonly isAccepted: boolean;
+  /** Of all queries. */
+  readonly part: number;
+  readonly questions: number;
+  readonly examples: readonly Shown[];
+}
+
+export type Accepts = (cause: Cause, example: Pick<Example, "name" | "type">) => boolean;
+
+const EXAMPLES_MAX = 100;
+
+export function createTotals(accepts: Accepts) {
+  const verdicts = new Map<Verdict, number>();
+  type Group = { cause: Cause; isAccepted: boolean; count: number; questions: number };
+  const groups = new Map<string, Group & { examples: (Example & { count: number })[] }>();
+  let total = 0;
+  return {
+    /** `queries`: how often the question was asked. */
+    add(queries: number, outcomes: readonly Outcome[]): void {
+      total += queries;
+      const counted = new Set<Group>();
+      for (const outcome of outcomes) {
+        const count = queries * outcome.part;
+        const verdict = outcome.cause === null ? outcome.verdict : CAUSES[outcome.cause][0];
+        verdicts.set(verdict, (verdicts.get(verdict) ?? 0) + count);
+        if (outcome.cause === null) continue;
+        const { cause } = outcome;
+        const isAccepted = accepts(cause, outcome);
+        const key = `${cause} ${isAccepted}`;
+        const group = groups.get(key) ?? { cause, isAccepted, count: 0, questions: 0, examples: [] };
+        groups.set(key, group);
+        group.count += count;
+        counted.add(group);
+        if (cause === "rare" || count <= (group.examples[EXAMPLES_MAX - 1]?.count ?? -1)) continue;
+        group.examples.push({ ...outcome, count });
+        group.examples.sort((a, b) => b.count - a.count).splice(EXAMPLES_MAX);
+      }
+      for (const group of counted) group.questions += 1;
+    },
+    result<Shown>(show: (example: Example, part: number) => Shown) {
+      const findings = [...groups.values()].map(({ cause, count, examples, ...rest }): Finding<Shown> => {
+        const [verdict, text] = CAUSES[cause];
+        const shown = examples.map((one) => show(one, one.count / total));
+        return { cause, verdict, text, ...rest, part: count / total, examples: shown };
+      });
+      const parts = VERDICTS.map((one) => [one, (verdicts.get(one) ?? 0) / total]);
+      const isHarmless = (one: Finding<Shown>) => Number(one.isAccepted || one.verdict === "equivalent");
+      return {
+        parts: Object.fromEntries(parts) as Record<Verdict, number>,
+        findings: findings.sort((a, b) => isHarmless(a) - isHarmless(b) || b.part - a.part),
+      };
+    },
+  };
+}
+
+/** Each line has a cause or `*`, and optionally a name and a type. A text is the error. */
+export function readAccepted(file: string): Accepts | string {
+  const octets = readRegular(file, 16 * 1024 * 1024);
+  if (typeof octets === "string") return `${file}: ${octets}`;
+  const rules = new Set<string>();
+  for (const [i, line] of textOf(octets).split("\n").entries()) {
+    const [cause, owner = "*", type = "*", more] = line.replace(/#.*/, "").toLowerCase().match(/\S+/g) ?? [];
+    if (cause === undefined) continue;
+    const name = nameFromText(owner);
+    const wrong =
+      (cause !== "*" && !Object.hasOwn(CAUSES, cause) && `${cause} is none of ${Object.keys(CAUSES).join(", ")}`) ||
+      (name === null && `${owner} is no name`) ||
+      (type !== "*" && typeNumber(type) < 0 && `${type} is no type`) ||
+      (more !== undefined && "it has more than a cause, a name and a type");
+    if (wrong) return `${file}:${i + 1}: ${wrong}`;
+    rules.add(`${cause} ${nameToText(lowerName(name!))} ${type === "*" ? type : typeText(typeNumber(type))}`);
+  }
+  return (cause, { name, type }) => {
+    const labels = name.split(".");
+    const names = [name, ...labels.map((_, i) => `*.${labels.slice(i + 1).join(".")}`)];
+    const has = (first: string, last: string) => names.some((one) => rules.has(`${first} ${one} ${last}`));
+    return [cause, "*"].some((first) => has(first, "*") || has(first, typeText(type)));
+  };
+}

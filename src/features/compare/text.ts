@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The report of `azimuth compare` as text. */
+import { paint, printable } from "../../terminal/table.ts";
+import type { CompareReport, ShownExample } from "./compare.ts";
+
+const EXAMPLES_MAX = 5;
+
+/** Never 0 or 100 by rounding: a small region can be a whole country. */
+export function percent(part: number): string {
+  if (part > 0 && part < 0.001) return "< 0.1 %";
+  return part > 0.999 && part < 1 - 1e-9 ? "> 99.9 %" : `${(100 * part).toFixed(1)} %`;
+}
+
+export function compareText(report: CompareReport, colour: boolean): string {
+  const { old, questions, queries, parts, findings, limits } = report;
+  const groups = findings.map(({ cause, verdict, text, isAccepted, part, examples, ...found }) => {
+    const isHarmless = isAccepted || verdict === "equivalent";
+    const title = paint(`${verdict} (${cause}${isAccepted ? ", accepted" : ""})`, isHarmless ? "dim" : "bad", colour);
+    const count = cause === "rare" ? "" : `, ${found.questions} ${found.questions === 1 ? "question" : "questions"}`;
+    const shown = examples.slice(0, isHarmless ? 1 : EXAMPLES_MAX);
+    return [`${title}: ${text}. ${percent(part)}${count}`, ...shown.flatMap(exampleLines)].join("\n");
+  });
+  const totals = Object.entries(parts).map(([verdict, part]) => `${verdict.padEnd(13)}${percent(part).padStart(9)}`);
+  const head = `${old} and ${report.new}: ${questions} questions, ${queries} queries`;
+  return `${[...groups, [head, ...totals].join("\n"), limits.join("\n")].join("\n\n")}\n`;
+}
+
+function exampleLines({ dig, old, explanation, ...example }: ShownExample): readonly string[] {
+  const lines = [`old: ${old}`, `new: ${example.new}`, ...(explanation ? [`why: ${explanation}`] : [])];
+  return [`  ${printable(dig)}`, ...lines.map((line) => `    ${printable(line)}`)];
+}

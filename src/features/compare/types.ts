@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What is asked, and what comes of it. */
+
+/** Clients that the configuration treats alike, or one client of a capture. */
+export interface Clients {
+  /** Their part of the queries for a question. */
+  readonly part: number;
+  /** Equal for clients to whom the configuration gives the same choice. */
+  readonly plan: string;
+  /** One of their networks, as a client subnet. Each number gives another, as far as there are any. */
+  subnet(i: number): string;
+}
+
+export interface Question {
+  /** Absolute, in lower case. */
+  readonly name: string;
+  readonly type: number;
+  /** How often it was asked. */
+  readonly count: number;
+  /** Those who have asked it; empty if that is not known. */
+  clients(): readonly Clients[];
+}
+
+export const VERDICTS = ["equal", "equivalent", "moved", "different", "not compared"] as const;
+export type Verdict = (typeof VERDICTS)[number];
+
+export const CAUSES = {
+  status: ["different", "the response code or the kind of answer differs"],
+  records: ["different", "the records differ"],
+  shares: ["different", "the same records have other shares"],
+  ttl: ["different", "the TTL differs"],
+  signatures: ["different", "only one server signs"],
+  moved: ["moved", "these clients get records that the other server gives to other clients"],
+  apex: ["equivalent", "SOA, name servers or keys of a zone differ, as is usual after a move"],
+  silent: ["not compared", "a server does not answer"],
+  unserved: ["not compared", "both servers fail or refuse"],
+  subnets: ["not compared", "the answer depends on the client, and a server ignores client subnets"],
+  clients: ["not compared", "the answer depends on the client: give --config, or a capture"],
+  rare: ["not compared", "too many different questions: the rarest were left out"],
+} as const satisfies Record<string, readonly [Verdict, string]>;
+export type Cause = keyof typeof CAUSES;
+
+/** Of a part of the queries for one question. */
+export type Outcome = { readonly part: number } & (
+  | { readonly cause: null; readonly verdict: "equal" | "equivalent" }
+  | ({ readonly cause: Cause } & Example)
+);
+
+export interface Example {
+  readonly name: string;
+  readonly type: number;
+  readonly subnet: string;
+  readonly old: string;
+  readonly new: string;
+}

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Questions for all names of the configuration's zones, and for those that a transfer from the old server has: a
+ * name that was lost is in no file of the new one.
+ */
+import { Type, typeNumber } from "../../dns/iana.ts";
+import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
+import type { Compiled } from "../../offline/compiled.ts";
+import { namesIn } from "../../resource/steered-names.ts";
+import type { Zone } from "../../resource/types.ts";
+import { currentRoot } from "../../table/publish.ts";
+import { sourceZone, zoneRRsets } from "../../table/zone-records.ts";
+import type { TransferRecord } from "../../transfer/receive.ts";
+import type { Side } from "./side.ts";
+import type { Question } from "./types.ts";
+
+export const UNASKED_TYPES: readonly number[] = [Type.RRSIG, Type.NSEC, Type.NSEC3, Type.AXFR, Type.IXFR];
+
+/** No zone has this label. */
+const UNUSED = "azimuth-compare";
+
+export interface ZoneQuestions {
+  readonly questions: readonly Question[];
+  readonly isTransferred: boolean;
+}
+
+export async function questionsOfZone({ memory }: Compiled, zone: Zone, old: Side): Promise<ZoneQuestions> {
+  const types = new Map<string, Set<number>>();
+  const add = (name: string, type: number): void => {
+    if (!UNASKED_TYPES.includes(type)) types.set(name, (types.get(name) ?? new Set()).add(type));
+  };
+  const addRecord = ({ owner, type }: Pick<TransferRecord, "owner" | "type">): void =>
+    add(nameToText(lowerName(owner)), type === Type.ALIAS ? Type.A : type);
+  for (const { owner, types: own } of namesIn(zone.steered)) {
+    for (const type of own) add(owner.toLowerCase(), typeNumber(type));
+  }
+  const served = sourceZone(memory.table, currentRoot(memory.control), nameFromText(zone.apex)!);
+  for (const rrset of served ? zoneRRsets(memory.table, served) : []) addRecord(rrset);
+  const isTransferred = await old.transfer(zone.apex, addRecord);
+  const below = (name: string): string => `${UNUSED}.${name === "." ? "" : name}`;
+  // Without a transfer, this is the only way to find what the old server has beside them.
+  const usual = isTransferred ? [Type.A, Type.AAAA] : [Type.A, Type.AAAA, Type.MX, Type.TXT];
+  for (const [name, own] of [...types]) {
+    if (!own.has(Type.CNAME)) for (const type of usual) own.add(type);
+    if (own.has(Type.NS) || own.has(Type.DNAME)) add(below(name), Type.A);
+  }
+  add(zone.apex, Type.SOA);
+  const questions = [...types].flatMap(([owner, own]) => {
+    const name = owner.replace(/^\*\./, `${UNUSED}.`);
+    if (nameFromText(name) === null) return [];
+    return [...own].map((type) => ({ name, type, count: 1, clients: () => [] }));
+  });
+  return { questions, isTransferred };
+}
