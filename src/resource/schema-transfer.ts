@@ -29,10 +29,11 @@ import { parseServer } from "./server-address.ts";
 /** Entries of a list: addresses of a remote, and the lists of a zone. */
 export const LIST_MAX = {
   addresses: 16,
-  primaries: 16,
+  primaries: 64,
   notify: 64,
   access: 256,
   groups: 16,
+  forward: 8,
 } as const;
 
 export const keyFields = z
@@ -119,7 +120,7 @@ const notifyNsFields = z
       description: "Local addresses from which it is sent: one for IPv4, one for IPv6.",
       "x-type": "list of IP addresses",
     }),
-    resolvers: z.array(serverAddress).min(1).max(8).optional().meta({
+    resolvers: z.array(serverAddress).min(1).max(LIST_MAX.forward).optional().meta({
       description: "Resolvers for names outside of the own zones; `node.resolvers` if not given.",
       "x-type": "list of address:port",
     }),

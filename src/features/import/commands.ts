@@ -17,13 +17,14 @@ import { printable } from "../../terminal/table.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
 import type { ImportReport, ImportSource } from "./offline.ts";
 import type { PowerDnsSource } from "./powerdns/client.ts";
+import { countText, kindOf, notesText } from "./report.ts";
 
 /** Imported on first use. */
 const own = {
-  importConfig: async (from: ImportSource, file: string, zonesFolder: string) => {
+  importConfig: async (from: ImportSource, file: string, zonesFolder: string, view?: string) => {
     const { importConfig } = await import("./offline.ts");
     const { withErrors } = await import("./check.ts");
-    return withErrors(importConfig(from, file, zonesFolder));
+    return withErrors(importConfig(from, file, zonesFolder, view));
   },
   importPowerDns: async (source: PowerDnsSource, zonesFolder: string) => {
     const { importPowerDns } = await import("./powerdns/convert.ts");
@@ -63,7 +64,8 @@ const verbs: readonly Verb<ImportActions>[] = [
       },
     ],
     options: [
-      { flags: "--strict", doc: "End with exit code 1 if anything could not be converted." },
+      { flags: "--strict", doc: "End with exit code 1 if anything differs that clients or other servers may notice." },
+      { flags: "--view <name>", doc: "From BIND: the view to convert. Default: the first one that all clients see." },
       {
         flags: "--zones <folder>",
         doc: "From gdnsd: folder for new versions of the zone files that have DYNA or DYNC records. From BIND and Knot: for unsigned copies of signed files. From PowerDNS: folder for all zone files.",
@@ -83,7 +85,7 @@ const verbs: readonly Verb<ImportActions>[] = [
       },
     ],
     negative:
-      "the file cannot be read, `check` refuses the result, a zone was not copied, or with --strict something could not be converted",
+      "the file cannot be read, `check` refuses the result, a zone or name is lost, or with --strict something differs that may be noticed",
     examples: [
       { line: "azimuth import bind /etc/bind/named.conf", doc: "from BIND" },
       { line: "azimuth import gdnsd /etc/gdnsd/config", doc: "from gdnsd" },
@@ -108,13 +110,14 @@ interface Options {
   readonly strict?: true;
   readonly keyFile?: string;
   readonly into?: string;
+  readonly view?: string;
 }
 
 function convert(call: Call<Options, ImportActions>, zones: string): Promise<ImportReport> {
   const { actions, args } = call;
   const [from, where = ""] = args;
   if (from !== "powerdns") {
-    return actions.importConfig(from as ImportSource, pathOf(call, where), zones);
+    return actions.importConfig(from as ImportSource, pathOf(call, where), zones, call.options.view);
   }
   return actions.importPowerDns(sourceOf(call), zones);
 }
@@ -126,11 +129,9 @@ function sourceOf(call: Call<Options, ImportActions>): PowerDnsSource {
   return { url: args[1] ?? "", key, keyFile: path(options.keyFile), ca: path(options.ca) };
 }
 
-function printNotes({ terminal }: Call, notes: ImportReport["notes"]): void {
-  for (const { file, line, text } of notes) {
-    const where = line === 0 ? file : `${file}:${line}`;
-    terminal.err(`${printable(where)}: ${printable(text)}\n`);
-  }
+/** A lost zone or name is always a failure. */
+function isRefused({ options }: Call<Options>, notes: ImportReport["notes"]): boolean {
+  return notes.map(kindOf).some((kind) => kind === "lost" || (options.strict && kind !== "none"));
 }
 
 async function runCopy(call: Call<Options, ImportActions>, config: string): Promise<Outcome> {
@@ -140,20 +141,21 @@ async function runCopy(call: Call<Options, ImportActions>, config: string): Prom
       sourceOf(call),
       (path, body) => request(server, path, body ? "POST" : "GET", body),
     );
-    printNotes(call, notes);
+    call.terminal.err(notesText(notes));
     call.terminal.out(`Zones copied: ${copied}${failed > 0 ? `, not copied: ${failed}` : ""}\n`);
-    const isBad = isAborted || failed > 0 || (call.options.strict && notes.length > 0);
+    const isBad = isAborted || failed > 0 || isRefused(call, notes);
     return isBad ? exitCodes.NEGATIVE : exitCodes.GOOD;
   });
 }
 
 async function runImport(call: Call<Options, ImportActions>): Promise<Outcome> {
-  const { terminal, options } = call;
+  const { terminal, options, args } = call;
+  if (options.view !== undefined && args[0] !== "bind") return { misuse: "--view is only for bind" };
   if (options.into !== undefined) return runCopy(call, options.into);
   const zones = pathOf(call, options.zones);
   const report = await convert(call, zones);
   const { yaml, notes, written = [], errors = [] } = report;
-  printNotes(call, notes);
+  call.terminal.err(notesText(notes));
   if (yaml === null) return exitCodes.NEGATIVE;
   if (written.length > 0) {
     const count = written.length === 1 ? "1 zone file" : `${written.length} zone files`;
@@ -165,5 +167,6 @@ async function runImport(call: Call<Options, ImportActions>): Promise<Outcome> {
     terminal.err("azimuth: the configuration was printed, but `azimuth check` refuses it\n");
     return exitCodes.NEGATIVE;
   }
-  return options.strict && notes.length > 0 ? exitCodes.NEGATIVE : exitCodes.GOOD;
+  if (report.zones) terminal.err(countText(notes, report.zones));
+  return isRefused(call, notes) ? exitCodes.NEGATIVE : exitCodes.GOOD;
 }

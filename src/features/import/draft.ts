@@ -52,6 +52,7 @@ export interface Imported {
   /** An azimuth.yaml; null if the source could not be read. */
   readonly yaml: string | null;
   readonly files?: readonly ImportedFile[];
+  readonly zones?: readonly string[];
   readonly notes: readonly ImportNote[];
 }
 
@@ -74,6 +75,8 @@ export interface DraftZone {
   readonly file?: string;
   readonly dnssec?: string;
   readonly primaries?: readonly string[];
+  readonly forward?: readonly string[];
+  readonly allowForward?: readonly (string | DraftAccess)[];
   readonly notify?: readonly string[];
   readonly notifyNs?: boolean | object;
   readonly catalogGroups?: readonly string[];
@@ -158,7 +161,8 @@ export function imported(
     note(draft, error.at, error.message);
     return { yaml: null, notes: draft.notes };
   }
-  return { yaml: draftYaml(draft, file), files: draft.files, notes: draft.notes };
+  const { files, notes, zones } = draft;
+  return { yaml: draftYaml(draft, file), files, notes, zones: [...zones.keys()] };
 }
 
 /** Without a listen address the server would use its default; loopback allows the least. */
@@ -199,6 +203,13 @@ export function note(draft: Draft, { file, line }: Place, text: string, effect?:
   draft.noteKeys.add(key);
   draft.notes.push({ file, line, text, ...(effect && { effect }) });
 }
+
+export function leaveZone(draft: Draft, at: Place, zone: string, why: string): void {
+  note(draft, at, `zone ${zone} is left out: ${why}`, { kind: "lost", zone });
+}
+
+/** The effect of a catalog that is served without its members. */
+export const lostMembers = (zone: string): Effect => ({ kind: "lost", zone, name: "its members" });
 
 const PLAIN_ID = /^[a-z0-9][a-z0-9._-]{0,62}$/;
 
@@ -324,6 +335,8 @@ const LISTS = [
   ["allowTransfer", LIST_MAX.access],
   ["allowNotify", LIST_MAX.access],
   ["allowUpdate", LIST_MAX.access],
+  ["allowForward", LIST_MAX.access],
+  ["forward", LIST_MAX.forward],
 ] as const;
 
 /** Adds or replaces a zone. Its lists, and those of its members, are cut to the lengths that we allow. */

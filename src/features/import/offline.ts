@@ -23,6 +23,8 @@ export interface ImportReport {
   /** An azimuth.yaml; null if the source could not be read. */
   readonly yaml: string | null;
   readonly notes: readonly ImportNote[];
+  /** The apexes that the configuration has. */
+  readonly zones?: readonly string[] | undefined;
   /** Files that the configuration needs and that were written for it. */
   readonly written?: readonly string[];
   /** For which `check` refuses the configuration. */
@@ -65,7 +67,7 @@ function databases(): (file: string) => WalkedDatabase | string {
 }
 
 const importers: Readonly<
-  Record<ImportSource, (file: string, read: ReadText, zonesFolder: string) => Imported>
+  Record<ImportSource, (file: string, read: ReadText, zonesFolder: string, view?: string) => Imported>
 > = {
   bind: importBind,
   gdnsd: (file, _, zonesFolder) =>
@@ -79,14 +81,15 @@ export function importConfig(
   from: ImportSource,
   file: string,
   zonesFolder = "azimuth-zones",
+  view?: string,
 ): ImportReport {
-  return withFiles(importers[from](resolve(file), readText, resolve(zonesFolder)));
+  return withFiles(importers[from](resolve(file), readText, resolve(zonesFolder), view));
 }
 
 /** Writes the files that the configuration needs. */
-export function withFiles({ yaml, notes, files = [] }: Imported): ImportReport {
+export function withFiles({ yaml, notes, zones, files = [] }: Imported): ImportReport {
   if (yaml === null) return { yaml, notes };
   const refusals = writeImported(files);
-  if (refusals.length === 0) return { yaml, notes, written: files.map(({ path }) => path) };
+  if (refusals.length === 0) return { yaml, notes, zones, written: files.map(({ path }) => path) };
   return { yaml: null, notes: [...notes, ...refusals.map((one) => ({ ...one, line: 0 }))] };
 }

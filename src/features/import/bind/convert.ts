@@ -15,15 +15,19 @@ import {
   folderOf,
   type Imported,
   imported,
+  leaveZone,
+  lostMembers,
   note,
   putZone,
   type ReadText,
   wireName,
   zoneRules,
 } from "../draft.ts";
+import { noteUnmapped } from "../harmless.ts";
 import { signedZone } from "../signing.ts";
 import { blackholeOf } from "./blackhole.ts";
-import { CLIENT_KEYS, isNo, queryLimit, viewOf } from "./clients.ts";
+import { CLIENT_KEYS, isNo, queryLimit } from "./clients.ts";
+import { addForwarded, FORWARDED_TYPES } from "./forward.ts";
 import { fillListen } from "./listen.ts";
 import {
   type AccessLists,
@@ -37,11 +41,12 @@ import { fillSettings, SETTING_KEYS } from "./settings.ts";
 import { SIGNING_KEYS, signerOf } from "./signing.ts";
 import { bindStatements, blockOf, find, keyword, type Statement, wordOf } from "./text.ts";
 import { policyOf } from "./update-policy.ts";
+import { setApart, viewOf } from "./views.ts";
 
-export function importBind(file: string, read: ReadText, zonesFolder?: string): Imported {
+export function importBind(file: string, read: ReadText, zonesFolder?: string, view?: string): Imported {
   return imported(
     file,
-    (draft) => fill(draft, bindStatements(file, read), folderOf(file)),
+    (draft) => fill(draft, bindStatements(file, read), folderOf(file), view),
     zonesFolder,
   );
 }
@@ -76,7 +81,7 @@ const SILENT_OPTIONS = new Set([
   ...SOURCE_KEYS,
 ]);
 
-function fill(draft: Draft, statements: readonly Statement[], folder: string): void {
+function fill(draft: Draft, statements: readonly Statement[], folder: string, wanted?: string): void {
   const named = (...names: string[]) =>
     new Map(
       statements
@@ -86,25 +91,26 @@ function fill(draft: Draft, statements: readonly Statement[], folder: string): v
   const options = statements.filter((one) => keyword(one) === "options").flatMap(blockOf);
   const port = wordOf(find([options], "port")?.parts[1]) || "53";
   const common = { acls: named("acl"), primaries: named(...SERVER_LISTS), port };
-  const inner = viewOf(draft, statements, { ...common, peers: [] });
+  const view = viewOf(draft, statements, { ...common, peers: [] }, wanted);
+  const inner = view.statements;
   // Those of a view stand for all others.
   const peersOf = (some: readonly Statement[]) => some.filter((one) => keyword(one) === "server");
   const peers = [inner, statements].map(peersOf).find((some) => some.length > 0) ?? [];
   const blackhole = blackholeOf(draft, find([options], "blackhole"), { ...common, peers });
-  const lists: BindLists = { ...common, peers, blackhole };
+  const lists: BindLists = { ...common, peers, blackhole, audience: view.audience };
   notePeers(draft, peers);
   for (const one of statements) {
     if (SILENT_TOP.has(keyword(one))) continue;
-    note(draft, one.at, `${keyword(one)} is not mapped`);
+    noteUnmapped(draft, one.at, keyword(one));
   }
   for (const one of options) {
     if (SILENT_OPTIONS.has(keyword(one)) || isOurWay(one)) continue;
-    noteUnmapped(draft, "options", one);
+    noteUnmapped(draft, one.at, `options: ${keyword(one)}`);
   }
   for (const one of inner) {
     const word = keyword(one);
     if (SILENT_TOP.has(word) || SILENT_OPTIONS.has(word) || isOurWay(one)) continue;
-    noteUnmapped(draft, "view", one);
+    noteUnmapped(draft, one.at, `view: ${keyword(one)}`);
   }
   const all = [...statements, ...inner];
   for (const one of all.filter((each) => keyword(each) === "key")) {
@@ -113,7 +119,8 @@ function fill(draft: Draft, statements: readonly Statement[], folder: string): v
     const [algorithm, secret] = [value("algorithm"), value("secret")];
     addKey(draft, one.at, { name: wordOf(one.parts[1]), algorithm, secret });
   }
-  fillListen(draft, options, lists);
+  if (view.apart === undefined) fillListen(draft, options, lists);
+  else setApart(draft, view.apart);
   fillSettings(draft, [inner, options], lists);
   const directory = wordOf(find([options], "directory")?.parts[1]);
   const base = directory === "" ? folder : resolve(folder, directory);
@@ -126,7 +133,7 @@ function fill(draft: Draft, statements: readonly Statement[], folder: string): v
     const apex = wireName(wordOf(zone.parts[1]));
     const row = draft.zones.get(apex);
     // In the row of a catalog, `dnssec` would be meant for its members.
-    if (row === undefined || row.catalog !== undefined) continue;
+    if (row === undefined || row.catalog !== undefined || row.forward) continue;
     const signer = signerOf(signing, [blockOf(zone), inner, options]);
     if (signer !== null) draft.zones.set(apex, signedZone(draft, zone.at, apex, signer, row));
   }
@@ -137,10 +144,6 @@ function fill(draft: Draft, statements: readonly Statement[], folder: string): v
 const isOurWay = (one: Statement): boolean =>
   keyword(one) === "recursion" && isNo(wordOf(one.parts[1]));
 
-function noteUnmapped(draft: Draft, what: string, one: Statement): void {
-  note(draft, one.at, `${what}: ${keyword(one)} is not mapped`);
-}
-
 /** What BIND does unasked and Azimuth does not. */
 function noteDefaults(
   draft: Draft,
@@ -148,7 +151,7 @@ function noteDefaults(
   outer: readonly (readonly Statement[])[],
 ): void {
   const served = zones.filter(
-    (one) => draft.zones.has(wireName(wordOf(one.parts[1]))) && typeOf(blockOf(one)) !== NATIVE,
+    (one) => draft.zones.has(wireName(wordOf(one.parts[1]))) && ![NATIVE, ...FORWARDED_TYPES].includes(typeOf(blockOf(one))),
   );
   const open = served.find((one) => find([blockOf(one), ...outer], "allow-transfer") === null);
   if (open !== undefined) {
@@ -184,7 +187,7 @@ function addCatalogs(
     const apex = wireName(wordOf(one.parts[1]));
     const row = draft.zones.get(apex);
     const what = `catalog ${apex}`;
-    const leave = (why: string): void => note(draft, one.at, `${what} is not mapped: ${why}`);
+    const leave = (why: string): void => note(draft, one.at, `${what} is not mapped: ${why}`, lostMembers(apex));
     if (row === undefined) {
       leave("there is no such zone");
       continue;
@@ -277,11 +280,17 @@ function addZone(
   { lists, base }: { readonly lists: BindLists; readonly base: string },
 ): void {
   const apex = wireName(wordOf(zone.parts[1]));
-  const leave = (why: string): void => {
-    note(draft, zone.at, `zone ${apex} is left out: ${why}`);
-  };
+  const leave = (why: string): void => leaveZone(draft, zone.at, apex, why);
   const own = scopes[0]!;
   const type = typeOf(own);
+  if (type === "hint" || (apex === "." && type === "mirror")) {
+    note(draft, zone.at, `zone ${apex} is left out: type ${type}`, { kind: "none" });
+    return;
+  }
+  if (FORWARDED_TYPES.includes(type) && nameFromText(apex) !== null) {
+    addForwarded({ draft, lists, at: zone.at, what: apex }, type, scopes);
+    return;
+  }
   const refusal = whyUnlike(zone, scopes, lists);
   if (refusal !== null) {
     leave(refusal);
@@ -289,7 +298,7 @@ function addZone(
   }
   for (const one of own) {
     if (ZONE_KEYS.has(keyword(one))) continue;
-    noteUnmapped(draft, `zone ${apex}`, one);
+    noteUnmapped(draft, one.at, `zone ${apex}: ${keyword(one)}`);
   }
   const list = (name: string): AccessLists | null => {
     const found = find(scopes, name);

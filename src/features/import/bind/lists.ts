@@ -29,6 +29,8 @@ export interface BindLists {
   /** Statements `server`, which may name the key for a server. */
   readonly peers: readonly Statement[];
   readonly blackhole?: Blackhole | undefined;
+  /** `match-clients` of a view that is set apart. Nobody else reaches its server. */
+  readonly audience?: Statement | null | undefined;
 }
 
 /** The networks that BIND ignores (blackhole.ts). */

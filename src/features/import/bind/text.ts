@@ -28,6 +28,13 @@ export const blockOf = ({ parts }: Statement): readonly Statement[] =>
 
 export const wordOf = (part: Part | undefined): string => (typeof part === "string" ? part : "");
 
+/** What follows the first word, as named.conf has it. */
+export function listText({ parts }: Statement): string {
+  const textOf = (some: readonly Part[]): string =>
+    some.map((part) => (typeof part === "string" ? part : `{ ${part.map((one) => `${textOf(one.parts)}; `).join("")}}`)).join(" ");
+  return textOf(parts.slice(1));
+}
+
 /** The word that a statement begins with: BIND takes all words in any case. */
 export const keyword = ({ parts }: Statement): string => wordOf(parts[0]).toLowerCase();
 

@@ -14,6 +14,8 @@ import {
   type DraftZone,
   type Imported,
   imported,
+  leaveZone,
+  lostMembers,
   note,
   type Place,
   putZone,
@@ -21,6 +23,7 @@ import {
   wireName,
   zoneRules,
 } from "../draft.ts";
+import { noteUnmapped } from "../harmless.ts";
 import { importCommand, policyId, signedZone } from "../signing.ts";
 import { accessOf, type KnotNames, remotesOf, rowsOfRemote, serversOf } from "./acl.ts";
 import { fillSettings, isMappedModule, SETTING_KEYS } from "./settings.ts";
@@ -47,7 +50,7 @@ interface Knot extends KnotNames {
 function fill(draft: Draft, sections: readonly Section[]): void {
   for (const { at, name } of sections) {
     if (MAPPED.has(name) || SIGNING_SECTIONS.includes(name) || isMappedModule(name)) continue;
-    note(draft, at, `the section ${name} is not mapped`);
+    noteUnmapped(draft, at, `the section ${name}`);
   }
   const blocks = (name: string) =>
     sections.filter((one) => one.name === name).flatMap((one) => one.blocks);
@@ -78,7 +81,7 @@ function fill(draft: Draft, sections: readonly Section[]): void {
       note(draft, acl.at, `acl ${id}: queries cannot be denied, Azimuth answers everybody`);
     }
   }
-  for (const [id, one] of knot.templates) noteUnmapped(draft, `template ${id}`, one);
+  for (const [id, one] of knot.templates) noteItems(draft, `template ${id}`, one);
   for (const one of blocks("zone")) addZone(knot, one);
   addGenerated(knot);
 }
@@ -105,7 +108,7 @@ function fillServer(draft: Draft, servers: readonly Block[]): void {
         else note(draft, at, `server: listen ${value} is not mapped: it is not an address`);
       }
     } else if (key !== "automatic-acl" && key !== "comment" && !SETTING_KEYS.has(key)) {
-      note(draft, at, `server: ${key} is not mapped`);
+      noteUnmapped(draft, at, `server: ${key}`);
     }
   }
 }
@@ -128,15 +131,15 @@ const ZONE_KEYS = new Set([
   "dnssec-policy",
 ]);
 
-function noteUnmapped(draft: Draft, what: string, { items }: Block): void {
+function noteItems(draft: Draft, what: string, { items }: Block): void {
   for (const { at, key, values } of items.values()) {
     if (ZONE_KEYS.has(key)) continue;
     if (key === "module" || key === "global-module") {
       const others = values.filter((one) => !isMappedModule(one));
-      for (const one of others) note(draft, at, `${what}: ${key} ${one} is not mapped`);
+      for (const one of others) noteUnmapped(draft, at, `${what}: ${key} ${one}`);
       continue;
     }
-    note(draft, at, `${what}: ${key} is not mapped`);
+    noteUnmapped(draft, at, `${what}: ${key}`);
   }
 }
 
@@ -146,20 +149,20 @@ function addZone(knot: Knot, zone: Block): void {
   const { draft, templates } = knot;
   const apex = wireName(lastOf(zone, "domain"));
   if (nameFromText(apex) === null || apex === "") {
-    note(draft, zone.at, `zone ${JSON.stringify(apex)} is left out: it is not a domain name`);
+    leaveZone(draft, zone.at, JSON.stringify(apex), "it is not a domain name");
     return;
   }
-  noteUnmapped(draft, `zone ${apex}`, zone);
+  noteItems(draft, `zone ${apex}`, zone);
   const named = lastOf(zone, "template");
   const template = templates.get(named || "default");
   if (template === undefined && named !== "") {
-    note(draft, zone.at, `zone ${apex} is left out: template ${named} does not exist`);
+    leaveZone(draft, zone.at, apex, `template ${named} does not exist`);
     return;
   }
   const items: Items = new Map([...(template?.items ?? []), ...zone.items]);
   if (limitsQueries(knot, items)) {
     const text = "mod-queryacl restricts queries, but Azimuth answers everybody";
-    note(draft, zone.at, `zone ${apex} is left out: ${text}`);
+    leaveZone(draft, zone.at, apex, text);
     return;
   }
   const role = lastOf({ items }, "catalog-role").toLowerCase() || "none";
@@ -170,7 +173,7 @@ function addZone(knot: Knot, zone: Block): void {
   const made =
     plain && signer && !isCatalog ? signedZone(draft, zone.at, apex, signer, plain) : plain;
   if (made === null)
-    note(draft, zone.at, `zone ${apex} is left out: none of its primaries could be converted`);
+    leaveZone(draft, zone.at, apex, "none of its primaries could be converted");
   else if (role === "generate") knot.generated.set(apex, { at: zone.at, row: made });
   else if (role === "member") {
     const catalog = wireName(lastOf({ items }, "catalog-zone"));
@@ -226,7 +229,7 @@ function automaticRows(knot: Knot, notify: Item | undefined) {
  */
 function catalogField(knot: Knot, apex: string, zone: Block, items: Items): CatalogField {
   const leave = (why: string): CatalogField => {
-    note(knot.draft, zone.at, `members of the catalog ${apex} are left out: ${why}`);
+    note(knot.draft, zone.at, `members of the catalog ${apex} are left out: ${why}`, lostMembers(apex));
     return {};
   };
   const settings: [string, DraftMembers][] = [];

@@ -22,6 +22,8 @@ import {
   INCLUDE_DEPTH_MAX,
   imported,
   includedFiles,
+  leaveZone,
+  lostMembers,
   note,
   type Place,
   putZone,
@@ -32,6 +34,7 @@ import {
   wireName,
   zoneRules,
 } from "../draft.ts";
+import { noteUnmapped } from "../harmless.ts";
 import { type Attribute, fillSettings, SETTING_KEYS } from "./settings.ts";
 
 interface Section {
@@ -113,7 +116,7 @@ function fill(draft: Draft, sections: readonly Section[]): void {
   for (const one of sections) {
     if (["server", "key", "pattern", "zone"].includes(one.name)) continue;
     if (one.attributes.length === 0) continue;
-    note(draft, one.at, `the section ${one.name} is not mapped`);
+    noteUnmapped(draft, one.at, `the section ${one.name}`);
   }
   const patterns = new Map(
     named("pattern").map((one) => [oneOf(one.attributes, "name"), one.attributes]),
@@ -173,7 +176,7 @@ function fillServer(draft: Draft, server: readonly Attribute[]): void {
       else note(draft, at, `${host}: interface names are not mapped: write the address`);
       if (values.length > 1) note(draft, at, `${values.slice(1).join(" ")} is not mapped`);
     } else if (!SERVER_KEYS.has(key) && !SETTING_KEYS.has(key)) {
-      note(draft, at, `server: ${key} is not mapped`);
+      noteUnmapped(draft, at, `server: ${key}`);
     }
   }
   if (server.some(({ key }) => INTERFACES.has(key))) return;
@@ -216,17 +219,17 @@ function addZone(
 ): void {
   const apex = wireName(oneOf(attributes, "name"));
   if (nameFromText(apex) === null) {
-    note(draft, at, `zone ${JSON.stringify(apex)} is left out: it is not a domain name`);
+    leaveZone(draft, at, JSON.stringify(apex), "it is not a domain name");
     return;
   }
   if (limitsQueries(attributes)) {
     const text = "allow-query restricts queries, but Azimuth answers everybody";
-    note(draft, at, `zone ${apex} is left out: ${text}`);
+    leaveZone(draft, at, apex, text);
     return;
   }
   for (const one of attributes) {
     if (ZONE_KEYS.has(one.key)) continue;
-    note(draft, one.at, `zone ${apex}: ${one.key} is not mapped`);
+    noteUnmapped(draft, one.at, `zone ${apex}: ${one.key}`);
   }
   const { primaries = [], ...lists } = settingsOf(draft, apex, attributes);
   const rules = zoneRules(lists);
@@ -234,10 +237,12 @@ function addZone(
   const file = oneOf(attributes, "zonefile");
   if (attributes.some(({ key }) => key === "request-xfr")) {
     if (primaries.length > 0) putZone(draft, at, apex, { primaries, ...rules, ...catalog });
-    else note(draft, at, `zone ${apex} is left out: none of its primaries could be converted`);
-  } else if (file === "") note(draft, at, `zone ${apex} is left out: it has no zonefile`);
-  else
-    putZone(draft, at, apex, { file: resolve(folder, fileName(file, apex)), ...rules, ...catalog });
+    else leaveZone(draft, at, apex, "none of its primaries could be converted");
+  } else if (file === "") leaveZone(draft, at, apex, "it has no zonefile");
+  else {
+    const path = resolve(folder, fileName(file, oneOf(attributes, "name")));
+    putZone(draft, at, apex, { file: path, ...rules, ...catalog });
+  }
 }
 
 /** Without `allow-query` everybody may ask; with it, those whom it lists. */
@@ -283,7 +288,7 @@ function catalogOf(
     if (!rows.some(({ key }) => key === "request-xfr")) continue;
     if (limitsQueries(rows)) {
       const text = `pattern ${name} is left out: allow-query restricts queries for its zones`;
-      note(draft, role.at, `zone ${apex}: ${text}`);
+      note(draft, role.at, `zone ${apex}: ${text}`, lostMembers(apex));
       continue;
     }
     const { primaries, ...lists } = settingsOf(draft, `pattern ${name}`, rows);
@@ -292,7 +297,7 @@ function catalogOf(
   const common = members.get(own);
   if (common === undefined) {
     const text = `zone ${apex}: its catalog is not mapped: no pattern of its members has primaries`;
-    note(draft, role.at, text);
+    note(draft, role.at, text, lostMembers(apex));
     return {};
   }
   members.delete(own);
@@ -313,9 +318,9 @@ const ZONE_KEYS: ReadonlySet<string> = new Set([
   "catalog-member-pattern",
 ]);
 
-/** `%s` is the zone, %1 to %3 its first characters, %z %y %x its last labels; `.` for what is not. */
+/** `%s` is the zone as it is written, %1 to %3 its first characters, %z %y %x its last labels; `.` for what is not. */
 function fileName(pattern: string, apex: string): string {
-  const labels = apex.split(".").reverse();
+  const labels = wireName(apex).split(".").reverse();
   const values: Readonly<Record<string, string | undefined>> = {
     s: apex,
     1: apex[0],

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The notes of an import as an operator reads them: what changes answers first, and a count at the end. */
+import { printable } from "../../terminal/table.ts";
+import type { ImportNote } from "./draft.ts";
+
+const HEADINGS = {
+  lost: "Lost: not served",
+  approximated: "Approximated: some clients get other answers",
+  other: "To check: clients or other servers may notice",
+  none: "Settings that change no answer",
+} as const;
+
+export const kindOf = ({ effect }: ImportNote): keyof typeof HEADINGS => effect?.kind ?? "other";
+
+export function notesText(notes: readonly ImportNote[]): string {
+  const lineOf = ({ file, line, text }: ImportNote): string =>
+    `${printable(line === 0 ? file : `${file}:${line}`)}: ${printable(text)}\n`;
+  const byKind = Map.groupBy(notes, kindOf);
+  const groups = Object.entries(HEADINGS).flatMap(([kind, heading]) => {
+    const own = byKind.get(kind as keyof typeof HEADINGS);
+    return own === undefined ? [] : `${heading}\n${own.map(lineOf).join("")}\n`;
+  });
+  return groups.join("");
+}
+
+/** `served`: the apexes in the new configuration. */
+export function countText(notes: readonly ImportNote[], served: readonly string[]): string {
+  const effects = notes.flatMap(({ effect }) => (effect && "zone" in effect ? effect : []));
+  const lost = effects.filter(({ kind }) => kind === "lost");
+  const zonesOf = (some: typeof effects) => new Set(some.map(({ zone }) => zone));
+  const namesOf = (some: typeof effects) => new Set(some.flatMap(({ zone, name }) => (name ? `${name} ${zone}` : [])));
+  const lostZones = zonesOf(lost.filter(({ name }) => name === undefined));
+  const inexact = new Set(served).intersection(zonesOf(effects));
+  const zones = `${served.length - inexact.size} exact, ${inexact.size} not exact, ${lostZones.size} lost`;
+  const [all, lostNames] = [namesOf(effects).size, namesOf(lost).size];
+  const names = all === 0 ? "" : ` Names in them: ${all - lostNames} approximated, ${lostNames} lost.`;
+  return `Zones: ${zones}.${names}\n`;
+}
