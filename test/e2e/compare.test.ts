@@ -7,13 +7,37 @@ import { countryMmdb, createSite, startTestDaemon, zoneText } from "../support/d
 import { freePort } from "../support/ports.ts";
 import { runVerb } from "../support/verbs.ts";
 
-const COUNTRIES = { "11.0.0.0/8": "DE", "12.0.0.0/8": "FR", "13.0.0.0/8": "US", "14.1.0.0/16": "MT", "2a00::/16": "DE" };
-const RECORDS = ["mail A 192.0.2.25", "@ MX 10 mail", "*.any TXT all", "alias CNAME geo", "sub NS ns.sub", "ns.sub A 192.0.2.54"];
+const COUNTRIES = {
+  "11.0.0.0/8": "DE",
+  "12.0.0.0/8": "FR",
+  "13.0.0.0/8": "US",
+  "14.1.0.0/16": "MT",
+  "2a00::/16": "DE",
+};
+const RECORDS = [
+  "mail A 192.0.2.25",
+  "@ MX 10 mail",
+  "*.any TXT all",
+  "alias CNAME geo",
+  "sub NS ns.sub",
+  "ns.sub A 192.0.2.54",
+];
 
-const USUAL = { records: RECORDS, european: "EU/MT", weight: 80, first: "a", serial: 1, allowTransfer: ["any"], client: "ecs" };
+const USUAL = {
+  records: RECORDS,
+  european: "EU/MT",
+  weight: 80,
+  first: "a",
+  serial: 1,
+  allowTransfer: ["any"],
+  client: "ecs",
+};
 
 async function start(t: TestContext, changes: Partial<typeof USUAL> = {}) {
-  const { records, european, weight, first, serial, allowTransfer, client } = { ...USUAL, ...changes };
+  const { records, european, weight, first, serial, allowTransfer, client } = {
+    ...USUAL,
+    ...changes,
+  };
   const at = (last: number, more = {}) => ({ pop: "fra", v4: `192.0.2.${last}`, ...more });
   const site = createSite(t, {
     pops: { fra: { latitude: 50, longitude: 8 } },
@@ -29,7 +53,14 @@ async function start(t: TestContext, changes: Partial<typeof USUAL> = {}) {
       drawn: { pool: "mixed", picker: "random" },
       sticky: { pool: "mixed" },
     },
-    zones: { "example.org": { file: "zone", allowTransfer, steer: { geo: "geo", drawn: "drawn", sticky: "sticky" } } },
+    zones: {
+      "example.org": {
+        file: "zone",
+        allowTransfer,
+        transferSteered: "omit",
+        steer: { geo: "geo", drawn: "drawn", sticky: "sticky" },
+      },
+    },
   });
   site.write("zone", zoneText(serial, ...records));
   site.write("countries.mmdb", countryMmdb(COUNTRIES));
@@ -40,19 +71,35 @@ async function start(t: TestContext, changes: Partial<typeof USUAL> = {}) {
 test("compare", async (t) => {
   const old = await start(t);
   type Server = typeof old;
-  const words = (from: string, { address }: Server) => ["compare", from, address, "--rate", "50000"];
+  const words = (from: string, { address }: Server) => [
+    "compare",
+    from,
+    address,
+    "--rate",
+    "50000",
+  ];
   const compare = async (from: Server, to: Server, ...more: string[]) => {
-    const { code, out, err } = await runVerb(to.site, ...words(from.address, to), "--json", ...more);
+    const { code, out, err } = await runVerb(
+      to.site,
+      ...words(from.address, to),
+      "--json",
+      ...more,
+    );
     assert.notEqual(out, "", err);
     const report: CompareReport = JSON.parse(out);
-    const found = report.findings.flatMap(({ cause, examples }) => examples.map(({ name, type }) => `${cause} ${name} ${type}`));
+    const found = report.findings.flatMap(({ cause, examples }) =>
+      examples.map(({ name, type }) => `${cause} ${name} ${type}`),
+    );
     return { code, report, found: [...new Set(found)].sort() };
   };
 
   await t.test("a server that draws its answers is equivalent to itself", async () => {
     const { code, report, found } = await compare(old, old);
     assert.deepEqual([code, found], [0, []]);
-    assert.ok(report.parts.equivalent > 0 && report.parts.equal > 0.9, JSON.stringify(report.parts));
+    assert.ok(
+      report.parts.equivalent > 0 && report.parts.equal > 0.9,
+      JSON.stringify(report.parts),
+    );
   });
 
   await t.test("another hash and another serial are equivalent", async (t) => {
@@ -73,18 +120,37 @@ test("compare", async (t) => {
       "status mail.example.org. AAAA",
     ]);
     const moved = report.findings.find(({ cause }) => cause === "moved")!.examples;
-    assert.deepEqual(moved.map(({ explanation }) => /region (\S+)/.exec(explanation!)?.[1]), ["EU/FR", "EU/MT"]);
-    assert.match(moved[1]!.dig, /^dig @127.0.0.1 -p \d+ geo.example.org. A .* \+subnet=14\.1\.\d+\.0\/24$/);
+    assert.deepEqual(
+      moved.map(({ explanation }) => /region (\S+)/.exec(explanation!)?.[1]),
+      ["EU/FR", "EU/MT"],
+    );
+    assert.match(
+      moved[1]!.dig,
+      /^dig @127.0.0.1 -p \d+ geo.example.org. A .* \+subnet=14\.1\.\d+\.0\/24$/,
+    );
 
-    next.site.write("queries", "alias.example.org A\r\nALIAS.example.org a\r\nns1.example.org A\r\n");
-    assert.deepEqual((await compare(old, next, "--queries", "queries")).found, ["moved geo.example.org. A"]);
+    next.site.write(
+      "queries",
+      "alias.example.org A\r\nALIAS.example.org a\r\nns1.example.org A\r\n",
+    );
+    assert.deepEqual((await compare(old, next, "--queries", "queries")).found, [
+      "moved geo.example.org. A",
+    ]);
     assert.equal((await compare(old, next, "--queries", "queries", "--max-moved", "50")).code, 0);
     next.site.write("accepted", "moved # on purpose\n* *.example.org A\nSTATUS mail.example.org\n");
     assert.equal((await compare(old, next, "--accept", "accepted")).code, 1, "the MX is left");
     next.site.write("accepted", "moved\nshares\nstatus\n");
-    const { code: accepted, out } = await runVerb(next.site, ...words(old.address, next), "--accept", "accepted");
+    const { code: accepted, out } = await runVerb(
+      next.site,
+      ...words(old.address, next),
+      "--accept",
+      "accepted",
+    );
     assert.equal(accepted, 0);
-    assert.match(out, /^different \(shares, accepted\).*\n  dig .*\n    old: (7|8)\d % A 192.0.2.3, TTL/m);
+    assert.match(
+      out,
+      /^different \(shares, accepted\).*\n {2}dig .*\n {4}old: (7|8)\d % A 192.0.2.3, TTL/m,
+    );
   });
 
   await t.test("what cannot be seen is not called equal", async (t) => {
@@ -101,7 +167,12 @@ test("compare", async (t) => {
     const next = await start(t, { weight: 70 });
     const site = createSite(t, {});
     site.write("elsewhere/queries", "drawn.example.org A\ngeo.example.org A\n");
-    const { found } = await compare(old, { ...next, site: { ...site, folder: site.path("elsewhere") } }, "--queries", "queries");
+    const { found } = await compare(
+      old,
+      { ...next, site: { ...site, folder: site.path("elsewhere") } },
+      "--queries",
+      "queries",
+    );
     assert.deepEqual(found, ["clients geo.example.org. A", "shares drawn.example.org. A"]);
   });
 });

@@ -33,7 +33,8 @@ function textOf({ type, rdata }: ResourceRecord): string {
 export function answerOf(message: Message): Answer {
   const { questions, answers, authorities, edns, rcode, aa } = message;
   const name = questions[0] && lowerName(questions[0].name);
-  const isOwn = ({ owner }: ResourceRecord) => name !== undefined && equalName(lowerName(owner), name);
+  const isOwn = ({ owner }: ResourceRecord) =>
+    name !== undefined && equalName(lowerName(owner), name);
   const own = answers.filter((one) => one.type !== Type.RRSIG && isOwn(one));
   const isReferral = !aa && rcode === Rcode.NOERROR && own.length === 0;
   const shown = isReferral ? delegationOf(message) : own;
@@ -42,7 +43,8 @@ export function answerOf(message: Message): Answer {
   if (shown.length === 0 && soa) ttls.push(soa.ttl, get32(soa.rdata, soa.rdata.length - 4));
   const option = edns?.options.find(({ code }) => code === EdnsOption.ECS);
   const alias = own.find(({ type, rdata }) => type === Type.CNAME && validRdata(type, rdata));
-  const isFollowed = soa !== undefined || answers.some((one) => !isOwn(one) && one.type !== Type.DNAME);
+  const isFollowed =
+    soa !== undefined || answers.some((one) => !isOwn(one) && one.type !== Type.DNAME);
   const word = own.length > 0 ? "NOERROR" : rcode === Rcode.NOERROR ? "NODATA" : rcodeText(rcode);
   const isLame = !aa && (rcode === Rcode.NOERROR || rcode === Rcode.NXDOMAIN);
   const line = (one: ResourceRecord): string =>
@@ -51,7 +53,9 @@ export function answerOf(message: Message): Answer {
     status: isReferral && shown.length > 0 ? "referral" : `${word}${isLame ? " without AA" : ""}`,
     records: [...new Set(shown.map(line))].sort(),
     ttl: ttls.length === 0 ? null : Math.min(...ttls),
-    isSigned: (own.length > 0 ? answers.filter(isOwn) : authorities).some(({ type }) => type === Type.RRSIG),
+    isSigned: (own.length > 0 ? answers.filter(isOwn) : authorities).some(
+      ({ type }) => type === Type.RRSIG,
+    ),
     scope: (option && readClientSubnet(option.data)?.scope) ?? null,
     next: alias && isFollowed ? nameToText(lowerName(alias.rdata)) : null,
   };

@@ -2,7 +2,15 @@
 /** `azimuth compare`. */
 import { parseServer, type ServerAddress } from "../../resource/server-address.ts";
 import { must, percentCheck } from "../../terminal/checks.ts";
-import { type Call, type Commands, lazy, type Outcome, pathOf, type Verb, withActions } from "../../terminal/command.ts";
+import {
+  type Call,
+  type Commands,
+  lazy,
+  type Outcome,
+  pathOf,
+  type Verb,
+  withActions,
+} from "../../terminal/command.ts";
 import { chooseConfig } from "../../terminal/config-path.ts";
 import { printDocument, refuse } from "../../terminal/context.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
@@ -19,7 +27,10 @@ interface Options {
   readonly maxMoved: string;
 }
 
-const check = must((text) => typeof parseServer(text, 53) !== "string", "It must be an IP address, with or without a port.");
+const check = must(
+  (text) => typeof parseServer(text, 53) !== "string",
+  "It must be an IP address, with or without a port.",
+);
 
 const verbs: readonly Verb<typeof own>[] = [
   {
@@ -31,19 +42,44 @@ const verbs: readonly Verb<typeof own>[] = [
       { name: "new", required: true, check, doc: "Address of its successor." },
     ],
     options: [
-      { flags: "-c, --config <file>", doc: "Configuration of the new server, for names, regions and explanations. Default: as for `check`." },
-      { flags: "--queries <file>", doc: "Questions to ask: a packet capture (pcap, pcapng), dnstap, or a name and a type in each line, as for dnsperf." },
-      { flags: "--rate <n>", check: must((text) => Number(text) > 0, "It must be a positive number."), default: "100", doc: "Most queries per second to each server." },
-      { flags: "--max-moved <percent>", check: percentCheck, default: "0", doc: "Part of the queries that may get an endpoint which the other server gives to other clients." },
-      { flags: "--accept <file>", doc: "Findings that are intended: a cause in each line, and optionally a name and a type." },
+      {
+        flags: "-c, --config <file>",
+        doc: "Configuration of the new server, for names, regions and explanations. Default: as for `check`.",
+      },
+      {
+        flags: "--queries <file>",
+        doc: "Questions to ask: a packet capture (pcap, pcapng), dnstap, or a name and a type in each line, as for dnsperf.",
+      },
+      {
+        flags: "--rate <n>",
+        check: must((text) => Number(text) > 0, "It must be a positive number."),
+        default: "100",
+        doc: "Most queries per second to each server.",
+      },
+      {
+        flags: "--max-moved <percent>",
+        check: percentCheck,
+        default: "0",
+        doc: "Part of the queries that may get an endpoint which the other server gives to other clients.",
+      },
+      {
+        flags: "--accept <file>",
+        doc: "Findings that are intended: a cause in each line, and optionally a name and a type.",
+      },
       json,
       color,
     ],
     negative: "the answers differ",
     trouble: "something could not be compared",
     examples: [
-      { line: "azimuth compare 192.0.2.53 127.0.0.1:5300 -c azimuth.yaml", doc: "all names of the configuration" },
-      { line: "azimuth compare 192.0.2.53 127.0.0.1:5300 --queries dns.pcap", doc: "the questions and clients of real traffic" },
+      {
+        line: "azimuth compare 192.0.2.53 127.0.0.1:5300 -c azimuth.yaml",
+        doc: "all names of the configuration",
+      },
+      {
+        line: "azimuth compare 192.0.2.53 127.0.0.1:5300 --queries dns.pcap",
+        doc: "the questions and clients of real traffic",
+      },
     ],
     run: runCompare,
   },
@@ -72,7 +108,8 @@ async function runCompare(call: Call<Options, typeof own>): Promise<Outcome> {
     return exitCodes.USAGE;
   }
   printDocument(call, report, compareText);
-  const partOf = (verdict: string) => report.findings.find((one) => !one.isAccepted && one.verdict === verdict)?.part;
+  const partOf = (verdict: string) =>
+    report.findings.find((one) => !one.isAccepted && one.verdict === verdict)?.part;
   const hasMoved = 100 * (partOf("moved") ?? 0) > Number(options.maxMoved);
   if (hasMoved || partOf("different") !== undefined) return exitCodes.NEGATIVE;
   return partOf("not compared") === undefined ? exitCodes.GOOD : exitCodes.USAGE;

@@ -54,9 +54,15 @@ export async function compare(request: CompareRequest): Promise<CompareReport | 
   const { config, queries, accept, perSecond, onProgress } = request;
   const accepts = accept === null ? () => false : readAccepted(accept);
   if (typeof accepts === "string") return { error: accepts };
-  const file = queries === null ? null : readQueryFile(queries, (part) => onProgress(`${Math.floor(100 * part)} % of the file is read`));
+  const file =
+    queries === null
+      ? null
+      : readQueryFile(queries, (part) =>
+          onProgress(`${Math.floor(100 * part)} % of the file is read`),
+        );
   if (typeof file === "string") return { error: file };
-  const { compiled = null, faults = [] } = config === null ? {} : compileAll(config, { served: true, allUp: true });
+  const { compiled = null, faults = [] } =
+    config === null ? {} : compileAll(config, { served: true, allUp: true });
   if (hasError(faults)) return { error: `${config} has errors`, faults };
   const [old, next] = [createSide(request.old, perSecond), createSide(request.new, perSecond)];
   const plans = compiled && createPlans(compiled);
@@ -67,7 +73,9 @@ export async function compare(request: CompareRequest): Promise<CompareReport | 
   const sent = (): number => old.counts.queries + next.counts.queries;
   const timer = setInterval(() => {
     const zones = `questions in ${progress.zones} of ${compiled?.loaded.state.zones.length} zones`;
-    onProgress(`${progress.questions} ${file ? `of ${file.questions.length} questions` : zones}, ${sent()} queries`);
+    onProgress(
+      `${progress.questions} ${file ? `of ${file.questions.length} questions` : zones}, ${sent()} queries`,
+    );
   }, 1000).unref();
   const work = async (): Promise<void> => {
     for (let one = await questions.next(); !one.done; one = await questions.next()) {
@@ -75,11 +83,16 @@ export async function compare(request: CompareRequest): Promise<CompareReport | 
       progress.questions += 1;
     }
   };
-  await Promise.all(Array.from({ length: QUESTIONS_AT_ONCE }, work)).finally(() => clearInterval(timer));
+  await Promise.all(Array.from({ length: QUESTIONS_AT_ONCE }, work)).finally(() =>
+    clearInterval(timer),
+  );
   if (progress.questions === 0) return { error: `${config} has no zone` };
   const mute = [old, next].find(({ counts }) => counts.answers === 0);
   if (mute !== undefined) return { error: `${printServer(mute.address)} does not answer` };
-  if (file?.rare) totals.add(file.rare, [{ part: 1, cause: "rare", name: ".", type: 0, subnet: "", old: "", new: "" }]);
+  if (file?.rare)
+    totals.add(file.rare, [
+      { part: 1, cause: "rare", name: ".", type: 0, subnet: "", old: "", new: "" },
+    ]);
   const show = ({ name, type, subnet, ...answers }: Example, part: number): ShownExample => ({
     name,
     type: typeText(type),
@@ -115,7 +128,12 @@ async function* ownQuestions(
 }
 
 /** Names come from anybody's queries, and the line is pasted into a shell. */
-function digLine({ host, port }: ServerAddress, name: string, type: number, subnet: string): string {
+function digLine(
+  { host, port }: ServerAddress,
+  name: string,
+  type: number,
+  subnet: string,
+): string {
   const word = /^\w[\w.-]*$/.test(name) ? name : `-q '${name.replaceAll("'", "\\039")}'`;
   return `dig @${host}${port === 53 ? "" : ` -p ${port}`} ${word} ${typeText(type)} +norec +dnssec +subnet=${subnet}`;
 }
@@ -125,10 +143,17 @@ function limitsOf(sides: readonly Side[], untransferred: number, skipped: number
   const zones = untransferred === 1 ? "1 zone" : `${untransferred} zones`;
   return [
     ...(untransferred > 0
-      ? [`The old server did not transfer ${zones}, so names that only it has were not looked for. Allow AXFR, or use --queries.`]
+      ? [
+          `The old server did not transfer ${zones}, so names that only it has were not looked for. Allow AXFR, or use --queries.`,
+        ]
       : []),
-    ...blind.map(({ address }) => `${printServer(address)} ignores client subnets. If it steers by the resolver, that was not seen.`),
-    ...(skipped > 0 ? [`Skipped in the file: ${skipped}, such as headings, transfers and queries for ANY.`] : []),
+    ...blind.map(
+      ({ address }) =>
+        `${printServer(address)} ignores client subnets. If it steers by the resolver, that was not seen.`,
+    ),
+    ...(skipped > 0
+      ? [`Skipped in the file: ${skipped}, such as headings, transfers and queries for ANY.`]
+      : []),
     "Only the present health of the endpoints was compared.",
   ];
 }

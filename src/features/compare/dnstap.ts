@@ -6,7 +6,11 @@ import { type OctetReader, PIECE_SIZE_MAX } from "../../system/octet-reader.ts";
 import { DNSTAP_CONTENT_TYPE } from "../../telemetry/dnstap.ts";
 import { type CapturedQuery, queryOf } from "../what-if/capture.ts";
 
-const fields = { type: { id: 1, type: "uint32" }, address: { id: 4, type: "bytes" }, query: { id: 10, type: "bytes" } };
+const fields = {
+  type: { id: 1, type: "uint32" },
+  address: { id: 4, type: "bytes" },
+  query: { id: 10, type: "bytes" },
+};
 const dnstap = protobuf.Root.fromJSON({
   nested: { Dnstap: { fields: { message: { id: 14, type: "Message" } } }, Message: { fields } },
 }).lookupType("Dnstap");
@@ -19,7 +23,9 @@ interface Frame {
 const RECEIVED = [1, 5];
 
 export function isDnstap(start: Uint8Array): boolean {
-  return start.length > 4 && get32(start, 0) === 0 && Buffer.from(start).includes(DNSTAP_CONTENT_TYPE);
+  return (
+    start.length > 4 && get32(start, 0) === 0 && Buffer.from(start).includes(DNSTAP_CONTENT_TYPE)
+  );
 }
 
 export function* tappedQueries(reader: OctetReader): Generator<CapturedQuery> {
@@ -38,7 +44,8 @@ export function* tappedQueries(reader: OctetReader): Generator<CapturedQuery> {
 function queryIn(frame: Uint8Array): CapturedQuery | null {
   try {
     const { message } = dnstap.decode(frame) as unknown as Frame;
-    const isQuery = message && RECEIVED.includes(message.type) && [4, 16].includes(message.address.length);
+    const isQuery =
+      message && RECEIVED.includes(message.type) && [4, 16].includes(message.address.length);
     return isQuery ? queryOf(message.query, message.address) : null;
   } catch {
     // The last frame of a file that is still written is incomplete.

@@ -38,7 +38,14 @@ const DRAWS_AT_ONCE = 8;
 const ALIASES_MAX = 8;
 
 const DRAWN_TYPES: readonly number[] = [Type.A, Type.AAAA, Type.CNAME];
-const APEX_TYPES: readonly number[] = [Type.SOA, Type.NS, Type.DNSKEY, Type.CDS, Type.CDNSKEY, Type.NSEC3PARAM];
+const APEX_TYPES: readonly number[] = [
+  Type.SOA,
+  Type.NS,
+  Type.DNSKEY,
+  Type.CDS,
+  Type.CDNSKEY,
+  Type.NSEC3PARAM,
+];
 
 /** Servers ignore the subnets of documentation. */
 const ANYBODY: Clients = { part: 1, plan: "", subnet: (i) => `192.0.${3 + (i % 200)}.0/24` };
@@ -55,13 +62,16 @@ async function judge(s: State, question: Question, depth: number): Promise<reado
     const outcomes = await compareOne(s, question, sampler);
     const [target, other] = sampler.targets;
     // Resolvers take the target from the same reply, so a capture has no query for it.
-    if (s.isOwn || target === undefined || other !== undefined || depth === ALIASES_MAX) return outcomes;
+    if (s.isOwn || target === undefined || other !== undefined || depth === ALIASES_MAX)
+      return outcomes;
     if (type === Type.CNAME || outcomes.some(({ cause }) => cause !== null)) return outcomes;
     return await judge(s, { ...question, name: target }, depth + 1);
   } catch (error) {
     if (!(error instanceof Silent)) throw error;
     const [old, next] = [s.old, s.new].map((side) => (side === error.side ? error.message : "…"));
-    return [{ part: 1, cause: "silent", name, type, subnet: ANYBODY.subnet(0), old: old!, new: next! }];
+    return [
+      { part: 1, cause: "silent", name, type, subnet: ANYBODY.subnet(0), old: old!, new: next! },
+    ];
   }
 }
 
@@ -73,7 +83,10 @@ function createSampler(s: State, question: Question): Sampler & { readonly targe
     const turn = turns.get(clients) ?? 0;
     turns.set(clients, turn + 1);
     const subnet = clients.subnet(turn);
-    const [old, next] = await Promise.all([s.old.ask(name, type, subnet), s.new.ask(name, type, subnet)]);
+    const [old, next] = await Promise.all([
+      s.old.ask(name, type, subnet),
+      s.new.ask(name, type, subnet),
+    ]);
     for (const { next: target } of [old, next]) if (target !== null) targets.add(target);
     return { clients, subnet, old, new: next };
   };
@@ -84,7 +97,10 @@ function createSampler(s: State, question: Question): Sampler & { readonly targe
       const draws: Draw[] = [];
       while (draws.length < count) {
         const length = Math.min(DRAWS_AT_ONCE, count - draws.length);
-        const some = Array.from({ length }, (_, i) => clients[(draws.length + i) % clients.length]!);
+        const some = Array.from(
+          { length },
+          (_, i) => clients[(draws.length + i) % clients.length]!,
+        );
         draws.push(...(await Promise.all(some.map(drawOne))));
       }
       return draws;
@@ -92,12 +108,17 @@ function createSampler(s: State, question: Question): Sampler & { readonly targe
     noteAlike(draws) {
       const texts = new Set(draws.flatMap((one) => [answerText(one.old), answerText(one.new)]));
       if (texts.size === 1) return;
-      for (const text of texts) s.alike.set(text, [...(s.alike.get(text) ?? []).slice(-FEW_DRAWS), texts]);
+      for (const text of texts)
+        s.alike.set(text, [...(s.alike.get(text) ?? []).slice(-FEW_DRAWS), texts]);
     },
   };
 }
 
-async function compareOne(s: State, question: Question, sampler: Sampler): Promise<readonly Outcome[]> {
+async function compareOne(
+  s: State,
+  question: Question,
+  sampler: Sampler,
+): Promise<readonly Outcome[]> {
   const { name, type } = question;
   const whole = (cause: Cause, { subnet, old, new: next }: Draw): Outcome[] => [
     { part: 1, cause, name, type, subnet, old: answerText(old), new: answerText(next) },
@@ -111,28 +132,44 @@ async function compareOne(s: State, question: Question, sampler: Sampler): Promi
   if (policy === null && isStatic(few)) {
     const [first] = few as [Draw];
     const isFailed = first.old.status === "SERVFAIL" || (s.isOwn && first.old.status === "REFUSED");
-    if (isSame(first)) return isFailed ? whole("unserved", first) : [{ part: 1, cause: null, verdict: "equal" }];
+    if (isSame(first))
+      return isFailed ? whole("unserved", first) : [{ part: 1, cause: null, verdict: "equal" }];
     few.push(...(await sampler.draw([first.clients], FEW_DRAWS)));
     if (isStatic(few)) {
       const { cause } = differenceOf(few)!;
-      const isApex = APEX_TYPES.includes(type) && first.new.status === "NOERROR" && first.old.status === "NOERROR";
+      const isApex =
+        APEX_TYPES.includes(type) &&
+        first.new.status === "NOERROR" &&
+        first.old.status === "NOERROR";
       return whole(isApex && cause !== "signatures" ? "apex" : cause, first);
     }
   }
   const hasScope = few.some((one) => one.old.scope || one.new.scope);
-  if (known[0] === ANYBODY && hasScope) return whole("clients", few[0]!);
-  const ignoresSubnets = policy?.ignoresSubnets || few.some((one) => one.old.scope === null || one.new.scope === null);
+  const lacksClients = known[0] === ANYBODY && hasScope;
+  const ignoresSubnets =
+    policy?.ignoresSubnets || few.some((one) => one.old.scope === null || one.new.scope === null);
   const key = `${policy?.id} ${type}`;
   const done = s.inFull.get(key) ?? 0;
   const isKnown = (draw: Draw): boolean =>
-    isSame(draw) || (s.alike.get(answerText(draw.old))?.some((one) => one.has(answerText(draw.new))) ?? false);
-  if (done >= (policy ? IN_FULL.ofPolicy : IN_FULL.withoutPolicy) && !ignoresSubnets && few.every(isKnown))
-    return [{ part: 1, cause: null, verdict: few.every(isSame) ? "equal" : "equivalent" }];
+    isSame(draw) ||
+    (s.alike.get(answerText(draw.old))?.some((one) => one.has(answerText(draw.new))) ?? false);
+  if (
+    done >= (policy ? IN_FULL.ofPolicy : IN_FULL.withoutPolicy) &&
+    !ignoresSubnets &&
+    few.every(isKnown)
+  )
+    return lacksClients
+      ? whole("clients", few[0]!)
+      : [{ part: 1, cause: null, verdict: few.every(isSame) ? "equal" : "equivalent" }];
   s.inFull.set(key, done + 1);
   const clients = policy?.withPlans(known) ?? known;
   const first = await firstDraws(sampler, clients);
   if (ignoresSubnets && dependsOnClient(clients, first)) return whole("subnets", few[0]!);
-  return compareSteered(sampler, first);
+  const outcomes = await compareSteered(sampler, first);
+  // One network can show a difference, but not that there is none.
+  return lacksClients && outcomes.every(({ cause }) => cause === null)
+    ? whole("clients", few[0]!)
+    : outcomes;
 }
 
 function isStatic(draws: readonly Draw[]): boolean {
@@ -142,8 +179,11 @@ function isStatic(draws: readonly Draw[]): boolean {
 
 function dependsOnClient(clients: readonly Clients[], draws: readonly Draw[]): boolean {
   const swapped = draws.map((one) => ({ ...one, new: one.old }));
-  const isDivided = (all: readonly Draw[]) => all.some((one) => one.new.scope) && groupsOf(all).length > 1;
-  return new Set(clients.map(({ plan }) => plan)).size > 1 || isDivided(draws) || isDivided(swapped);
+  const isDivided = (all: readonly Draw[]) =>
+    all.some((one) => one.new.scope) && groupsOf(all).length > 1;
+  return (
+    new Set(clients.map(({ plan }) => plan)).size > 1 || isDivided(draws) || isDivided(swapped)
+  );
 }
 
 /** A few of the clients; others for each question. */

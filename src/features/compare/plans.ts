@@ -30,7 +30,13 @@ export function createPlans({ memory, core, loaded, publisher }: Compiled): Plan
   const regions = new Map<string, readonly Clients[]>();
   const ask = (name: string, type: number, subnet: string) => {
     const client = subnet.split("/")[0]!;
-    const found = explainer.explain({ name, type: typeText(type), client, subnet, transport: "tcp" });
+    const found = explainer.explain({
+      name,
+      type: typeText(type),
+      client,
+      subnet,
+      transport: "tcp",
+    });
     if ("error" in found) return { zone: null, steering: null };
     return { zone: found.zone, steering: found.steering ?? found.hints[0]?.steering ?? null };
   };
@@ -45,7 +51,9 @@ export function createPlans({ memory, core, loaded, publisher }: Compiled): Plan
         const { candidates = [], shares } = ask(name, type, clients.subnet(0)).steering ?? {};
         // With shares the candidates are those of the branch that this subnet has drawn.
         const choice = shares?.map(({ branch, share }) => `${branch} ${share}`);
-        return String(choice ?? candidates.flatMap(({ endpoint, kept }) => (kept ? endpoint : [])).sort());
+        return String(
+          choice ?? candidates.flatMap(({ endpoint, kept }) => (kept ? endpoint : [])).sort(),
+        );
       };
       return {
         id,
@@ -56,7 +64,8 @@ export function createPlans({ memory, core, loaded, publisher }: Compiled): Plan
     },
     explain(name, type, subnet) {
       const { zone, steering } = ask(name, type, subnet);
-      if (steering === null) return zone === null ? "no zone has this name" : `not steered, zone ${zone}`;
+      if (steering === null)
+        return zone === null ? "no zone has this name" : `not steered, zone ${zone}`;
       const { policy, map, region, picker, candidates } = steering;
       const kept = candidates.filter((one) => one.kept).map(({ endpoint }) => endpoint);
       const among = kept.slice(0, SHOWN_MAX).join(", ") + (kept.length > SHOWN_MAX ? ", …" : "");

@@ -53,7 +53,9 @@ export function readQueryFile(file: string, onRead: (part: number) => void): Que
     const count = found.questions.reduce((sum, one) => sum + one.count, found.rare);
     if (isBinary) return count > 0 ? found : `${file} has no DNS query that can be compared`;
     const isList = count > 0 && count >= found.skipped / 2;
-    return isList ? found : `${file} is no packet capture, no dnstap file, and no list of names and types`;
+    return isList
+      ? found
+      : `${file} is no packet capture, no dnstap file, and no list of names and types`;
   } catch (error) {
     return `${file}: ${reasonOf(error)}`;
   } finally {
@@ -75,12 +77,17 @@ function* listedQueries(reader: OctetReader): Generator<Query | null> {
       if (words === null) continue;
       const [name, type] = [nameFromText(words[0]), typeNumber(words[1] ?? "")];
       const isQuestion = name !== null && type >= 0 && words.length === 2;
-      yield isQuestion ? { question: { name, type, class: Class.IN }, client: null, bits: 0 } : null;
+      yield isQuestion
+        ? { question: { name, type, class: Class.IN }, client: null, bits: 0 }
+        : null;
     }
   }
 }
 
-export function countQueries(queries: Iterable<Query | null>, questionsMax = QUESTIONS_MAX): QueryFile {
+export function countQueries(
+  queries: Iterable<Query | null>,
+  questionsMax = QUESTIONS_MAX,
+): QueryFile {
   let tallies = new Map<string, Tally>();
   const counts = { rare: 0, skipped: 0, subnets: 0 };
   const byCount = (): Tally[] => [...tallies.values()].sort((a, b) => b.count - a.count);
@@ -108,13 +115,17 @@ export function countQueries(queries: Iterable<Query | null>, questionsMax = QUE
     tally.count += 1;
     if (query.client === null) continue;
     const { subnets } = tally;
-    const hasRoom = subnets.length < (counts.subnets < CLIENTS_MAX.ofAll ? CLIENTS_MAX.ofQuestion : 1);
+    const hasRoom =
+      subnets.length < (counts.subnets < CLIENTS_MAX.ofAll ? CLIENTS_MAX.ofQuestion : 1);
     // Reservoir sampling.
     const at = hasRoom ? subnets.length : Math.floor(Math.random() * tally.count);
     if (hasRoom) counts.subnets += 1;
     if (hasRoom || at < subnets.length) subnets[at] = subnetText(query.client, query.bits);
   }
-  const questions = byCount().map(({ subnets, ...one }) => ({ ...one, clients: () => clientsOf(subnets) }));
+  const questions = byCount().map(({ subnets, ...one }) => ({
+    ...one,
+    clients: () => clientsOf(subnets),
+  }));
   return { questions, rare: counts.rare, skipped: counts.skipped };
 }
 

@@ -20,7 +20,11 @@ const isReserved = (v4: number): boolean => v4 < 2 ** 24 || v4 >>> 24 === 127 ||
 export function regionsOf(table: TableViews, map: number): readonly Clients[] {
   const [v4, v6] = [networksOf(table, map), v6NetworksOf(table, map)];
   const bitsOf = (leaf: number): number => (leaf >>> 16) & 0xff;
-  const v4At = (i: number): Prefix => ({ family: 4, octets: v4Octets(v4.starts[i]!), length: bitsOf(v4.leaves[i]!) });
+  const v4At = (i: number): Prefix => ({
+    family: 4,
+    octets: v4Octets(v4.starts[i]!),
+    length: bitsOf(v4.leaves[i]!),
+  });
   const v6At = (i: number): Prefix => {
     const octets = new Uint8Array(16);
     octets.set([...v4Octets(v6.highs[i]!), ...v4Octets(v6.lows[i]!)]);
@@ -37,7 +41,8 @@ export function regionsOf(table: TableViews, map: number): readonly Clients[] {
     }),
   ];
   // A map without networks has one for everybody, which begins with reserved addresses.
-  if (regions.length === 0) regions.push({ networks: [{ family: 4, octets: v4Octets(2 ** 27), length: 5 }], size: 0 });
+  if (regions.length === 0)
+    regions.push({ networks: [{ family: 4, octets: v4Octets(2 ** 27), length: 5 }], size: 0 });
   const total = regions.reduce((sum, { size }) => sum + Math.max(SIZE_MIN, size), 0);
   return regions.map(({ networks, size }) => ({
     part: Math.max(SIZE_MIN, size) / total,

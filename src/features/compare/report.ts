@@ -39,7 +39,13 @@ export function createTotals(accepts: Accepts) {
         const { cause } = outcome;
         const isAccepted = accepts(cause, outcome);
         const key = `${cause} ${isAccepted}`;
-        const group = groups.get(key) ?? { cause, isAccepted, count: 0, questions: 0, examples: [] };
+        const group = groups.get(key) ?? {
+          cause,
+          isAccepted,
+          count: 0,
+          questions: 0,
+          examples: [],
+        };
         groups.set(key, group);
         group.count += count;
         counted.add(group);
@@ -50,13 +56,16 @@ export function createTotals(accepts: Accepts) {
       for (const group of counted) group.questions += 1;
     },
     result<Shown>(show: (example: Example, part: number) => Shown) {
-      const findings = [...groups.values()].map(({ cause, count, examples, ...rest }): Finding<Shown> => {
-        const [verdict, text] = CAUSES[cause];
-        const shown = examples.map((one) => show(one, one.count / total));
-        return { cause, verdict, text, ...rest, part: count / total, examples: shown };
-      });
+      const findings = [...groups.values()].map(
+        ({ cause, count, examples, ...rest }): Finding<Shown> => {
+          const [verdict, text] = CAUSES[cause];
+          const shown = examples.map((one) => show(one, one.count / total));
+          return { cause, verdict, text, ...rest, part: count / total, examples: shown };
+        },
+      );
       const parts = VERDICTS.map((one) => [one, (verdicts.get(one) ?? 0) / total]);
-      const isHarmless = (one: Finding<Shown>) => Number(one.isAccepted || one.verdict === "equivalent");
+      const isHarmless = (one: Finding<Shown>) =>
+        Number(one.isAccepted || one.verdict === "equivalent");
       return {
         parts: Object.fromEntries(parts) as Record<Verdict, number>,
         findings: findings.sort((a, b) => isHarmless(a) - isHarmless(b) || b.part - a.part),
@@ -71,21 +80,27 @@ export function readAccepted(file: string): Accepts | string {
   if (typeof octets === "string") return `${file}: ${octets}`;
   const rules = new Set<string>();
   for (const [i, line] of textOf(octets).split("\n").entries()) {
-    const [cause, owner = "*", type = "*", more] = line.replace(/#.*/, "").toLowerCase().match(/\S+/g) ?? [];
+    const [cause, owner = "*", type = "*", more] =
+      line.replace(/#.*/, "").toLowerCase().match(/\S+/g) ?? [];
     if (cause === undefined) continue;
     const name = nameFromText(owner);
     const wrong =
-      (cause !== "*" && !Object.hasOwn(CAUSES, cause) && `${cause} is none of ${Object.keys(CAUSES).join(", ")}`) ||
+      (cause !== "*" &&
+        !Object.hasOwn(CAUSES, cause) &&
+        `${cause} is none of ${Object.keys(CAUSES).join(", ")}`) ||
       (name === null && `${owner} is no name`) ||
       (type !== "*" && typeNumber(type) < 0 && `${type} is no type`) ||
       (more !== undefined && "it has more than a cause, a name and a type");
     if (wrong) return `${file}:${i + 1}: ${wrong}`;
-    rules.add(`${cause} ${nameToText(lowerName(name!))} ${type === "*" ? type : typeText(typeNumber(type))}`);
+    rules.add(
+      `${cause} ${nameToText(lowerName(name!))} ${type === "*" ? type : typeText(typeNumber(type))}`,
+    );
   }
   return (cause, { name, type }) => {
     const labels = name.split(".");
     const names = [name, ...labels.map((_, i) => `*.${labels.slice(i + 1).join(".")}`)];
-    const has = (first: string, last: string) => names.some((one) => rules.has(`${first} ${one} ${last}`));
+    const has = (first: string, last: string) =>
+      names.some((one) => rules.has(`${first} ${one} ${last}`));
     return [cause, "*"].some((first) => has(first, "*") || has(first, typeText(type)));
   };
 }

@@ -43,7 +43,8 @@ export function factsOf({ status, records, ttl, isSigned }: Answer): readonly st
 export function sharesOf(draws: readonly Draw[], which: Which): ReadonlyMap<string, number> {
   const shares = new Map<string, number>();
   for (const draw of draws) {
-    for (const fact of factsOf(draw[which])) shares.set(fact, (shares.get(fact) ?? 0) + 1 / draws.length);
+    for (const fact of factsOf(draw[which]))
+      shares.set(fact, (shares.get(fact) ?? 0) + 1 / draws.length);
   }
   return shares;
 }

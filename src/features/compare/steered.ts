@@ -10,7 +10,14 @@
  *       failover, or a server whose checks begin with the first query.
  */
 import { answerText } from "./answer.ts";
-import { type Difference, type Draw, differenceOf, factsOf, sampleText, sharesOf } from "./statistics.ts";
+import {
+  type Difference,
+  type Draw,
+  differenceOf,
+  factsOf,
+  sampleText,
+  sharesOf,
+} from "./statistics.ts";
 import type { Clients, Outcome, Question } from "./types.ts";
 
 export interface Sampler {
@@ -32,8 +39,11 @@ const STRAY_DRAWS = 40;
 
 export const isSame = (draw: Draw): boolean => answerText(draw.old) === answerText(draw.new);
 
-const clientsOf = (draws: readonly Draw[]): Clients[] => [...new Set(draws.map((one) => one.clients))];
-const partOf = (draws: readonly Draw[]): number => clientsOf(draws).reduce((sum, { part }) => sum + part, 0);
+const clientsOf = (draws: readonly Draw[]): Clients[] => [
+  ...new Set(draws.map((one) => one.clients)),
+];
+const partOf = (draws: readonly Draw[]): number =>
+  clientsOf(draws).reduce((sum, { part }) => sum + part, 0);
 
 export const firstDraws = (sampler: Sampler, clients: readonly Clients[]): Promise<Draw[]> =>
   sampler.draw(clients, FIRST_DRAWS * clients.length);
@@ -48,7 +58,9 @@ export async function compareSteered(sampler: Sampler, first: readonly Draw[]): 
   const all = samples.flat();
   const given = { old: sharesOf(all, "old"), new: sharesOf(all, "new") };
   const isMove = ({ cause, only }: Difference): boolean =>
-    cause === "records" && only.old.every((one) => given.new.has(one)) && only.new.every((one) => given.old.has(one));
+    cause === "records" &&
+    only.old.every((one) => given.new.has(one)) &&
+    only.new.every((one) => given.old.has(one));
   const outcomes: Outcome[] = [];
   for (const sample of samples) {
     const again = differenceOf(sample) && (await sampler.draw(clientsOf(sample), sample.length));
@@ -61,7 +73,9 @@ export async function compareSteered(sampler: Sampler, first: readonly Draw[]): 
     }
     const { name, type } = sampler.question;
     const { subnet } = draws.find((one) => !isSame(one))!;
-    const [old, next] = (["old", "new"] as const).map((which) => sampleText(draws.map((one) => answerText(one[which]))));
+    const [old, next] = (["old", "new"] as const).map((which) =>
+      sampleText(draws.map((one) => answerText(one[which]))),
+    );
     const cause = isMove(difference) ? "moved" : difference.cause;
     outcomes.push(
       { part: part * difference.size, cause, name, type, subnet, old: old!, new: next! },
@@ -90,16 +104,22 @@ export function groupsOf(draws: readonly Draw[]): Draw[][] {
 }
 
 /** Draws until there are `count`, or enough for shares if the answers vary. */
-async function fill(sampler: Sampler, draws: readonly Draw[], count: number): Promise<readonly Draw[]> {
+async function fill(
+  sampler: Sampler,
+  draws: readonly Draw[],
+  count: number,
+): Promise<readonly Draw[]> {
   const more = async (known: readonly Draw[], wanted: number) => {
     const clients = clientsOf(known);
     const rounds = Math.ceil(Math.max(0, wanted - known.length) / clients.length);
     return [...known, ...(await sampler.draw(clients, rounds * clients.length))];
   };
   const some = await more(draws, count);
-  const varies = (which: "old" | "new") => new Set(some.map((one) => `${one[which].records}`)).size > 1;
+  const varies = (which: "old" | "new") =>
+    new Set(some.map((one) => `${one[which].records}`)).size > 1;
   // Strays are no reason for a large sample: they get their own.
-  const isMixed = varies("new") || (varies("old") && withoutStrays(some).rest.length === some.length);
+  const isMixed =
+    varies("new") || (varies("old") && withoutStrays(some).rest.length === some.length);
   return isMixed || (varies("old") && count < DRAWS) ? more(some, SHARE_DRAWS) : some;
 }
 
@@ -111,7 +131,9 @@ function withoutStrays(draws: readonly Draw[]): { rest: readonly Draw[]; strays:
     ...factsOf(draw.new).filter((fact) => !old.has(fact)),
   ];
   const byClients = [...Map.groupBy(draws, ({ clients }) => clients).values()];
-  const byFacts = Map.groupBy(byClients, (own) => [...new Set(own.flatMap(foreign))].sort().join("\n"));
+  const byFacts = Map.groupBy(byClients, (own) =>
+    [...new Set(own.flatMap(foreign))].sort().join("\n"),
+  );
   const rest = byFacts.get("")?.flat() ?? [];
   byFacts.delete("");
   return { rest, strays: [...byFacts.values()].map((one) => one.flat()) };

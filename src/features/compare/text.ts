@@ -15,17 +15,32 @@ export function compareText(report: CompareReport, colour: boolean): string {
   const { old, questions, queries, parts, findings, limits } = report;
   const groups = findings.map(({ cause, verdict, text, isAccepted, part, examples, ...found }) => {
     const isHarmless = isAccepted || verdict === "equivalent";
-    const title = paint(`${verdict} (${cause}${isAccepted ? ", accepted" : ""})`, isHarmless ? "dim" : "bad", colour);
-    const count = cause === "rare" ? "" : `, ${found.questions} ${found.questions === 1 ? "question" : "questions"}`;
+    const title = paint(
+      `${verdict} (${cause}${isAccepted ? ", accepted" : ""})`,
+      isHarmless ? "dim" : "bad",
+      colour,
+    );
+    const count =
+      cause === "rare"
+        ? ""
+        : `, ${found.questions} ${found.questions === 1 ? "question" : "questions"}`;
     const shown = examples.slice(0, isHarmless ? 1 : EXAMPLES_MAX);
-    return [`${title}: ${text}. ${percent(part)}${count}`, ...shown.flatMap(exampleLines)].join("\n");
+    return [`${title}: ${text}. ${percent(part)}${count}`, ...shown.flatMap(exampleLines)].join(
+      "\n",
+    );
   });
-  const totals = Object.entries(parts).map(([verdict, part]) => `${verdict.padEnd(13)}${percent(part).padStart(9)}`);
+  const totals = Object.entries(parts).map(
+    ([verdict, part]) => `${verdict.padEnd(13)}${percent(part).padStart(9)}`,
+  );
   const head = `${old} and ${report.new}: ${questions} questions, ${queries} queries`;
   return `${[...groups, [head, ...totals].join("\n"), limits.join("\n")].join("\n\n")}\n`;
 }
 
 function exampleLines({ dig, old, explanation, ...example }: ShownExample): readonly string[] {
-  const lines = [`old: ${old}`, `new: ${example.new}`, ...(explanation ? [`why: ${explanation}`] : [])];
+  const lines = [
+    `old: ${old}`,
+    `new: ${example.new}`,
+    ...(explanation ? [`why: ${explanation}`] : []),
+  ];
   return [`  ${printable(dig)}`, ...lines.map((line) => `    ${printable(line)}`)];
 }

@@ -34,7 +34,10 @@ export const CAUSES = {
   apex: ["equivalent", "SOA, name servers or keys of a zone differ, as is usual after a move"],
   silent: ["not compared", "a server does not answer"],
   unserved: ["not compared", "both servers fail or refuse"],
-  subnets: ["not compared", "the answer depends on the client, and a server ignores client subnets"],
+  subnets: [
+    "not compared",
+    "the answer depends on the client, and a server ignores client subnets",
+  ],
   clients: ["not compared", "the answer depends on the client: give --config, or a capture"],
   rare: ["not compared", "too many different questions: the rarest were left out"],
 } as const satisfies Record<string, readonly [Verdict, string]>;

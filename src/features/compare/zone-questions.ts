@@ -14,7 +14,13 @@ import type { TransferRecord } from "../../transfer/receive.ts";
 import type { Side } from "./side.ts";
 import type { Question } from "./types.ts";
 
-export const UNASKED_TYPES: readonly number[] = [Type.RRSIG, Type.NSEC, Type.NSEC3, Type.AXFR, Type.IXFR];
+export const UNASKED_TYPES: readonly number[] = [
+  Type.RRSIG,
+  Type.NSEC,
+  Type.NSEC3,
+  Type.AXFR,
+  Type.IXFR,
+];
 
 /** No zone has this label. */
 const UNUSED = "azimuth-compare";
@@ -24,7 +30,11 @@ export interface ZoneQuestions {
   readonly isTransferred: boolean;
 }
 
-export async function questionsOfZone({ memory }: Compiled, zone: Zone, old: Side): Promise<ZoneQuestions> {
+export async function questionsOfZone(
+  { memory }: Compiled,
+  zone: Zone,
+  old: Side,
+): Promise<ZoneQuestions> {
   const types = new Map<string, Set<number>>();
   const add = (name: string, type: number): void => {
     if (!UNASKED_TYPES.includes(type)) types.set(name, (types.get(name) ?? new Set()).add(type));

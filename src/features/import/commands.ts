@@ -64,8 +64,14 @@ const verbs: readonly Verb<ImportActions>[] = [
       },
     ],
     options: [
-      { flags: "--strict", doc: "End with exit code 1 if anything differs that clients or other servers may notice." },
-      { flags: "--view <name>", doc: "From BIND: the view to convert. Default: the first one that all clients see." },
+      {
+        flags: "--strict",
+        doc: "End with exit code 1 if anything differs that clients or other servers may notice.",
+      },
+      {
+        flags: "--view <name>",
+        doc: "From BIND: the view to convert. Default: the first one that all clients see.",
+      },
       {
         flags: "--zones <folder>",
         doc: "From gdnsd: folder for new versions of the zone files that have DYNA or DYNC records. From BIND and Knot: for unsigned copies of signed files. From PowerDNS: folder for all zone files.",
@@ -117,7 +123,12 @@ function convert(call: Call<Options, ImportActions>, zones: string): Promise<Imp
   const { actions, args } = call;
   const [from, where = ""] = args;
   if (from !== "powerdns") {
-    return actions.importConfig(from as ImportSource, pathOf(call, where), zones, call.options.view);
+    return actions.importConfig(
+      from as ImportSource,
+      pathOf(call, where),
+      zones,
+      call.options.view,
+    );
   }
   return actions.importPowerDns(sourceOf(call), zones);
 }
@@ -150,7 +161,8 @@ async function runCopy(call: Call<Options, ImportActions>, config: string): Prom
 
 async function runImport(call: Call<Options, ImportActions>): Promise<Outcome> {
   const { terminal, options, args } = call;
-  if (options.view !== undefined && args[0] !== "bind") return { misuse: "--view is only for bind" };
+  if (options.view !== undefined && args[0] !== "bind")
+    return { misuse: "--view is only for bind" };
   if (options.into !== undefined) return runCopy(call, options.into);
   const zones = pathOf(call, options.zones);
   const report = await convert(call, zones);

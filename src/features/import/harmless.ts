@@ -25,6 +25,11 @@ const HARMLESS = new RegExp(
 );
 
 /** `text` ends with the name of the setting, unless that is given. */
-export function noteUnmapped(draft: Draft, at: Place, text: string, key = text.split(" ").at(-1)!): void {
+export function noteUnmapped(
+  draft: Draft,
+  at: Place,
+  text: string,
+  key = text.split(" ").at(-1)!,
+): void {
   note(draft, at, `${text} is not mapped`, HARMLESS.test(key) ? { kind: "none" } : undefined);
 }

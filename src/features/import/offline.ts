@@ -67,7 +67,10 @@ function databases(): (file: string) => WalkedDatabase | string {
 }
 
 const importers: Readonly<
-  Record<ImportSource, (file: string, read: ReadText, zonesFolder: string, view?: string) => Imported>
+  Record<
+    ImportSource,
+    (file: string, read: ReadText, zonesFolder: string, view?: string) => Imported
+  >
 > = {
   bind: importBind,
   gdnsd: (file, _, zonesFolder) =>

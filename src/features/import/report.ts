@@ -28,11 +28,14 @@ export function countText(notes: readonly ImportNote[], served: readonly string[
   const effects = notes.flatMap(({ effect }) => (effect && "zone" in effect ? effect : []));
   const lost = effects.filter(({ kind }) => kind === "lost");
   const zonesOf = (some: typeof effects) => new Set(some.map(({ zone }) => zone));
-  const namesOf = (some: typeof effects) => new Set(some.flatMap(({ zone, name }) => (name ? `${name} ${zone}` : [])));
+  const namesOf = (some: typeof effects) =>
+    new Set(some.flatMap(({ zone, name }) => (name ? `${name} ${zone}` : [])));
   const lostZones = zonesOf(lost.filter(({ name }) => name === undefined));
-  const inexact = new Set(served).intersection(zonesOf(effects));
+  const noted = zonesOf(effects);
+  const inexact = new Set(served.filter((one) => noted.has(one)));
   const zones = `${served.length - inexact.size} exact, ${inexact.size} not exact, ${lostZones.size} lost`;
   const [all, lostNames] = [namesOf(effects).size, namesOf(lost).size];
-  const names = all === 0 ? "" : ` Names in them: ${all - lostNames} approximated, ${lostNames} lost.`;
+  const names =
+    all === 0 ? "" : ` Names in them: ${all - lostNames} approximated, ${lostNames} lost.`;
   return `Zones: ${zones}.${names}\n`;
 }

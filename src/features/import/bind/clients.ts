@@ -26,7 +26,11 @@ export function queryLimit(
 ): string | null {
   const limiting = QUERY_LISTS.find((name) => {
     const list = find(scopes, name);
-    const isOfView = name === "allow-query" && list && lists.audience && listText(list) === listText(lists.audience);
+    const isOfView =
+      name === "allow-query" &&
+      list &&
+      lists.audience &&
+      listText(list) === listText(lists.audience);
     return list !== null && !isOfView && !isOpen(lists, list);
   });
   return limiting ?? (lists.blackhole?.isPrivate ? "blackhole" : null);

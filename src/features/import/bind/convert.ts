@@ -43,7 +43,12 @@ import { bindStatements, blockOf, find, keyword, type Statement, wordOf } from "
 import { policyOf } from "./update-policy.ts";
 import { setApart, viewOf } from "./views.ts";
 
-export function importBind(file: string, read: ReadText, zonesFolder?: string, view?: string): Imported {
+export function importBind(
+  file: string,
+  read: ReadText,
+  zonesFolder?: string,
+  view?: string,
+): Imported {
   return imported(
     file,
     (draft) => fill(draft, bindStatements(file, read), folderOf(file), view),
@@ -81,7 +86,12 @@ const SILENT_OPTIONS = new Set([
   ...SOURCE_KEYS,
 ]);
 
-function fill(draft: Draft, statements: readonly Statement[], folder: string, wanted?: string): void {
+function fill(
+  draft: Draft,
+  statements: readonly Statement[],
+  folder: string,
+  wanted?: string,
+): void {
   const named = (...names: string[]) =>
     new Map(
       statements
@@ -151,7 +161,9 @@ function noteDefaults(
   outer: readonly (readonly Statement[])[],
 ): void {
   const served = zones.filter(
-    (one) => draft.zones.has(wireName(wordOf(one.parts[1]))) && ![NATIVE, ...FORWARDED_TYPES].includes(typeOf(blockOf(one))),
+    (one) =>
+      draft.zones.has(wireName(wordOf(one.parts[1]))) &&
+      ![NATIVE, ...FORWARDED_TYPES].includes(typeOf(blockOf(one))),
   );
   const open = served.find((one) => find([blockOf(one), ...outer], "allow-transfer") === null);
   if (open !== undefined) {
@@ -187,7 +199,8 @@ function addCatalogs(
     const apex = wireName(wordOf(one.parts[1]));
     const row = draft.zones.get(apex);
     const what = `catalog ${apex}`;
-    const leave = (why: string): void => note(draft, one.at, `${what} is not mapped: ${why}`, lostMembers(apex));
+    const leave = (why: string): void =>
+      note(draft, one.at, `${what} is not mapped: ${why}`, lostMembers(apex));
     if (row === undefined) {
       leave("there is no such zone");
       continue;

@@ -34,7 +34,12 @@ export function addForwarded(context: ListContext, type: string, scopes: Scopes)
     return found !== null && !isOpen(context.lists, found);
   });
   if (forward.length === 0 || limit !== undefined) {
-    leaveZone(draft, at, zone, limit ? `${limit} restricts queries` : "none of its servers could be converted");
+    leaveZone(
+      draft,
+      at,
+      zone,
+      limit ? `${limit} restricts queries` : "none of its servers could be converted",
+    );
     return;
   }
   if (type !== "forward") {
@@ -46,17 +51,32 @@ export function addForwarded(context: ListContext, type: string, scopes: Scopes)
 
 /** A client has to pass all lists that are written. Without any, BIND allows its own machine and networks. */
 function askersOf(context: ListContext, scopes: Scopes): readonly string[] {
-  const lists = ["allow-query", "allow-recursion", "allow-query-cache"].flatMap((name) => find(scopes, name) ?? []);
+  const lists = ["allow-query", "allow-recursion", "allow-query-cache"].flatMap(
+    (name) => find(scopes, name) ?? [],
+  );
   if (lists.length === 0) {
-    note(context.draft, context.at, `zone ${context.what}: add the networks of this machine to allowForward`);
+    note(
+      context.draft,
+      context.at,
+      `zone ${context.what}: add the networks of this machine to allowForward`,
+    );
     return ["127.0.0.1", "::1"];
   }
   const prefixesOf = (list: Statement): readonly Prefix[] =>
-    accessOf({ ...context, at: list.at, what: `zone ${context.what}: ${wordOf(list.parts[0])}` }, list)
-      .flatMap((row) => (row === "any" ? ["0.0.0.0/0", "::/0"] : typeof row === "string" ? networkOf(row)! : []))
+    accessOf(
+      { ...context, at: list.at, what: `zone ${context.what}: ${wordOf(list.parts[0])}` },
+      list,
+    )
+      .flatMap((row) =>
+        row === "any" ? ["0.0.0.0/0", "::/0"] : typeof row === "string" ? networkOf(row)! : [],
+      )
       .map((text) => parsePrefix(text) as Prefix);
-  const common = lists.map(prefixesOf).reduce((a, b) =>
-    a.flatMap((one) => b.flatMap((other) => (covers(one, other) ? other : covers(other, one) ? one : []))),
-  );
+  const common = lists
+    .map(prefixesOf)
+    .reduce((a, b) =>
+      a.flatMap((one) =>
+        b.flatMap((other) => (covers(one, other) ? other : covers(other, one) ? one : [])),
+      ),
+    );
   return common.map(printPrefix);
 }

@@ -31,7 +31,13 @@ export const wordOf = (part: Part | undefined): string => (typeof part === "stri
 /** What follows the first word, as named.conf has it. */
 export function listText({ parts }: Statement): string {
   const textOf = (some: readonly Part[]): string =>
-    some.map((part) => (typeof part === "string" ? part : `{ ${part.map((one) => `${textOf(one.parts)}; `).join("")}}`)).join(" ");
+    some
+      .map((part) =>
+        typeof part === "string"
+          ? part
+          : `{ ${part.map((one) => `${textOf(one.parts)}; `).join("")}}`,
+      )
+      .join(" ");
   return textOf(parts.slice(1));
 }
 

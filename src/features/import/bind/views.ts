@@ -23,19 +23,29 @@ const PORT_BASE = 5300;
 
 const nameOf = ({ parts }: Statement): string => wordOf(parts[1]);
 const zonesIn = (view: Statement) => blockOf(view).filter((one) => keyword(one) === "zone");
-const isInternet = ({ parts }: Statement): boolean => (wordOf(parts[2]).toLowerCase() || "in") === "in";
+const isInternet = ({ parts }: Statement): boolean =>
+  (wordOf(parts[2]).toLowerCase() || "in") === "in";
 
 /** `wanted` not given: the first view that all clients see. It is empty if there is none. */
-export function viewOf(draft: Draft, statements: readonly Statement[], lists: BindLists, wanted?: string): View {
+export function viewOf(
+  draft: Draft,
+  statements: readonly Statement[],
+  lists: BindLists,
+  wanted?: string,
+): View {
   const all = statements.filter((one) => keyword(one) === "view");
   const views = all.filter(isInternet);
   const open = views.find((view) => conditionsOf(view, lists).length === 0);
   const shown = wanted === undefined ? open : views.find((view) => nameOf(view) === wanted);
   if (wanted !== undefined && shown === undefined) {
     const known = views.length === 0 ? "it has no views" : `it has ${views.map(nameOf).join(", ")}`;
-    throw new ImportError({ file: statements[0]?.at.file ?? "", line: 0 }, `there is no view ${wanted}: ${known}`);
+    throw new ImportError(
+      { file: statements[0]?.at.file ?? "", line: 0 },
+      `there is no view ${wanted}: ${known}`,
+    );
   }
-  for (const view of wanted === undefined ? all : []) if (view !== shown) noteOther(draft, view, lists);
+  for (const view of wanted === undefined ? all : [])
+    if (view !== shown) noteOther(draft, view, lists);
   if (shown === undefined) return { statements: [] };
   const own = blockOf(shown).map((one) => (keyword(one) === "zone" ? sharedZone(views, one) : one));
   if (shown === open) return { statements: own };
@@ -63,7 +73,9 @@ function noteOther(draft: Draft, view: Statement, lists: BindLists): void {
     conditionsOf(view, lists).length === 0
       ? "only the first view that is open to all clients is converted by default"
       : "it is only for some clients";
-  const zones = zonesIn(view).filter((one) => wordOf(find([blockOf(one)], "type")?.parts[1]) !== "hint");
+  const zones = zonesIn(view).filter(
+    (one) => wordOf(find([blockOf(one)], "type")?.parts[1]) !== "hint",
+  );
   note(draft, view.at, `${title}: ${why}. Convert it with --view ${nameOf(view)}`);
   for (const one of zones) {
     const zone = `${wireName(nameOf(one))} of the view ${nameOf(view)}`;
@@ -74,7 +86,9 @@ function noteOther(draft: Draft, view: Statement, lists: BindLists): void {
 function conditionsOf(view: Statement, lists: BindLists): readonly string[] {
   const own = [blockOf(view)];
   const recursive = find(own, "match-recursive-only");
-  const limits = VIEW_LISTS.flatMap((name) => find(own, name) ?? []).filter((one) => !isOpen(lists, one));
+  const limits = VIEW_LISTS.flatMap((name) => find(own, name) ?? []).filter(
+    (one) => !isOpen(lists, one),
+  );
   if (recursive !== null && !isNo(wordOf(recursive.parts[1]))) limits.push(recursive);
   return limits.map((one) => `${keyword(one)} ${listText(one)}`);
 }
@@ -86,6 +100,8 @@ function sharedZone(views: readonly Statement[], zone: Statement): Statement {
   const found = zones.find((one) => wireName(nameOf(one)) === wireName(nameOf(zone)));
   if (found === undefined) return zone;
   // It keeps the limits of its own view.
-  const outer = blockOf(views.find((view) => nameOf(view) === home)!).filter((one) => keyword(one).startsWith("allow-") && !/recursion|cache/.test(keyword(one)));
+  const outer = blockOf(views.find((view) => nameOf(view) === home)!).filter(
+    (one) => keyword(one).startsWith("allow-") && !/recursion|cache/.test(keyword(one)),
+  );
   return { ...found, parts: [...found.parts.slice(0, -1), [...outer, ...blockOf(found)]] };
 }

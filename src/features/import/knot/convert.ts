@@ -172,8 +172,7 @@ function addZone(knot: Knot, zone: Block): void {
   if (signer && isCatalog) note(draft, zone.at, `catalog ${apex}: Azimuth does not sign catalogs`);
   const made =
     plain && signer && !isCatalog ? signedZone(draft, zone.at, apex, signer, plain) : plain;
-  if (made === null)
-    leaveZone(draft, zone.at, apex, "none of its primaries could be converted");
+  if (made === null) leaveZone(draft, zone.at, apex, "none of its primaries could be converted");
   else if (role === "generate") knot.generated.set(apex, { at: zone.at, row: made });
   else if (role === "member") {
     const catalog = wireName(lastOf({ items }, "catalog-zone"));
@@ -229,7 +228,12 @@ function automaticRows(knot: Knot, notify: Item | undefined) {
  */
 function catalogField(knot: Knot, apex: string, zone: Block, items: Items): CatalogField {
   const leave = (why: string): CatalogField => {
-    note(knot.draft, zone.at, `members of the catalog ${apex} are left out: ${why}`, lostMembers(apex));
+    note(
+      knot.draft,
+      zone.at,
+      `members of the catalog ${apex} are left out: ${why}`,
+      lostMembers(apex),
+    );
     return {};
   };
   const settings: [string, DraftMembers][] = [];

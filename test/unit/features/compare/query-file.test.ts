@@ -30,8 +30,15 @@ const QUERIES = [
 const CAPTURED = ["a.example. 1 2 198.51.100.0/24 192.0.2.7/32", "b.example. 28 1 192.0.2.7/32"];
 
 test("a list in any encoding, case and line end", (t) => {
-  const text = 'Queries of May\n\n; comment\nb.example AAAA\n"A.example.","a"\na.example\tA\nexample ANY';
-  const forms = [text, `\ufeff${text}`, text.replaceAll("\n", "\r\n"), text.replaceAll("\n", "\r"), Buffer.from(`\ufeff${text}`, "utf16le")];
+  const text =
+    'Queries of May\n\n; comment\nb.example AAAA\n"A.example.","a"\na.example\tA\nexample ANY';
+  const forms = [
+    text,
+    `\ufeff${text}`,
+    text.replaceAll("\n", "\r\n"),
+    text.replaceAll("\n", "\r"),
+    Buffer.from(`\ufeff${text}`, "utf16le"),
+  ];
   for (const form of forms) assert.deepEqual(read(t, form), ["a.example. 1 2", "b.example. 28 1"]);
   for (const other of ["", "zones:\n  a: b\n", Buffer.alloc(3e6, 7)])
     assert.match(String(read(t, other)), /is no packet capture, no dnstap file, and no list/);
@@ -46,16 +53,32 @@ test("a capture that is longer than the buffer, and cut, without transfers and u
   const other = Buffer.concat([u32(0, 0, 60_000, 60_000), Buffer.alloc(60_000)]);
   const packets = QUERIES.flatMap((one) => [...Array(40).fill(other), packetOf(one)]);
   const head = u32(0xa1b2c3d4, 0x00020004, 0, 0, 65_535, 101);
-  assert.deepEqual(read(t, Buffer.concat([head, ...packets, packetOf(QUERIES[0]!).subarray(0, 50)])), CAPTURED);
+  assert.deepEqual(
+    read(t, Buffer.concat([head, ...packets, packetOf(QUERIES[0]!).subarray(0, 50)])),
+    CAPTURED,
+  );
   assert.match(String(read(t, head)), /has no DNS query/);
 });
 
 test("dnstap, whose answers repeat the queries", (t) => {
-  const sample = { transport: 0, family: 4, client: Uint8Array.of(192, 0, 2, 7), port: 1, receivedAt: 0, answeredAt: 0 };
-  const frames = QUERIES.flatMap((query) => dnstapMessages({ identity: "", version: "" }, { ...sample, query, answer: query }));
+  const sample = {
+    transport: 0,
+    family: 4,
+    client: Uint8Array.of(192, 0, 2, 7),
+    port: 1,
+    receivedAt: 0,
+    answeredAt: 0,
+  };
+  const frames = QUERIES.flatMap((query) =>
+    dnstapMessages({ identity: "", version: "" }, { ...sample, query, answer: query }),
+  );
   const type = Buffer.from(DNSTAP_CONTENT_TYPE);
   const start = Buffer.concat([u32(0, 12 + type.length, 2, 1, type.length), type]);
-  const file = Buffer.concat([start, ...frames.flatMap((one) => [u32(one.length), one]), u32(0, 4, 3)]);
+  const file = Buffer.concat([
+    start,
+    ...frames.flatMap((one) => [u32(one.length), one]),
+    u32(0, 4, 3),
+  ]);
   assert.deepEqual(read(t, file), CAPTURED);
   assert.deepEqual(read(t, file.subarray(0, -20)), CAPTURED);
 });
@@ -63,10 +86,17 @@ test("dnstap, whose answers repeat the queries", (t) => {
 test("bounded: random names do not push out the frequent ones, and all are counted", () => {
   const queries = Array.from({ length: 3000 }, (_, i) => {
     const name = nameFromText(i % 3 === 0 ? "www.example" : `r${i}.example`)!;
-    return { question: { name, type: 1, class: 1 }, client: Uint8Array.of(10, 0, i >> 8, i), bits: 32 };
+    return {
+      question: { name, type: 1, class: 1 },
+      client: Uint8Array.of(10, 0, i >> 8, i),
+      bits: 32,
+    };
   });
   const { questions, rare } = countQueries(queries, 100);
   assert.ok(questions.length <= 100);
   assert.deepEqual([questions[0]!.count, questions[0]!.clients().length], [1000, 500]);
-  assert.equal(questions.reduce((sum, { count }) => sum + count, rare), 3000);
+  assert.equal(
+    questions.reduce((sum, { count }) => sum + count, rare),
+    3000,
+  );
 });

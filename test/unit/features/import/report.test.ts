@@ -16,20 +16,31 @@ function importer(t: TestContext, from: string, text: string) {
   };
 }
 
-const zone = (name: string, file: string, more = "") => `zone "${name}" { type primary; file "${file}"; allow-transfer { none; }; ${more} };`;
+const zone = (name: string, file: string, more = "") =>
+  `zone "${name}" { type primary; file "${file}"; allow-transfer { none; }; ${more} };`;
 
 test("settings that change no answer stand apart, and do not fail --strict", async (t) => {
-  const run = importer(t, "nsd", 'server:\n zonesdir: FOLDER\n pidfile: x\nzone:\n name: "a.example."\n zonefile: "db.%s"\n');
+  const run = importer(
+    t,
+    "nsd",
+    'server:\n zonesdir: FOLDER\n pidfile: x\nzone:\n name: "a.example."\n zonefile: "db.%s"\n',
+  );
   const { code, err } = await run("--strict");
   assert.equal(code, 0, err);
-  assert.match(err, /^Settings that change no answer\n.*pidfile is not mapped\n\nZones: 1 exact, 0 not exact, 0 lost.\n$/);
+  assert.match(
+    err,
+    /^Settings that change no answer\n.*pidfile is not mapped\n\nZones: 1 exact, 0 not exact, 0 lost.\n$/,
+  );
 });
 
 test("a lost zone comes first, and is a failure", async (t) => {
   const text = `options { pid-file "x"; dns64 64:ff9b::/96 {}; }; ${zone("a.example", "a")} ${zone("b.example", "b", "allow-query { 10/8; };")}`;
   const { code, err, config } = await importer(t, "bind", text)();
   assert.deepEqual([code, Object.keys(config.zones)], [1, ["a.example"]]);
-  assert.match(err, /^Lost.*\n.*b.example is left out.*\n\nTo check.*\n.*dns64.*\n\nSettings.*\n.*pid-file.*\n\nZones: 1 exact, 0 not exact, 1 lost/);
+  assert.match(
+    err,
+    /^Lost.*\n.*b.example is left out.*\n\nTo check.*\n.*dns64.*\n\nSettings.*\n.*pid-file.*\n\nZones: 1 exact, 0 not exact, 1 lost/,
+  );
 });
 
 test("never-wider: each view is a configuration, and one with a condition listens on loopback", async (t) => {
@@ -42,21 +53,39 @@ test("never-wider: each view is a configuration, and one with a condition listen
   );
   const usual = await run();
   assert.equal(usual.code, 1);
-  assert.match(usual.err, /zone a.example of the view inside is left out[^]*Convert it with --view inside/);
-  assert.deepEqual(Object.keys((await run("--view", "world")).config.zones), ["a.example", "p.example"]);
+  assert.match(
+    usual.err,
+    /zone a.example of the view inside is left out.*Convert it with --view inside/s,
+  );
+  assert.deepEqual(Object.keys((await run("--view", "world")).config.zones), [
+    "a.example",
+    "p.example",
+  ]);
   const { config, err } = await run("--view", "inside");
-  assert.deepEqual([config.node.listen, Object.keys(config.zones)], [["127.0.0.1:5301"], ["a.example"]]);
+  assert.deepEqual(
+    [config.node.listen, Object.keys(config.zones)],
+    [["127.0.0.1:5301"], ["a.example"]],
+  );
   assert.match(err, /its condition: match-clients \{ 10\/8; \}/);
   const late = await run("--view", "late");
-  assert.deepEqual([late.code, late.config.node.listen, Object.keys(late.config.zones)], [0, ["127.0.0.1:5303"], ["p.example"]]);
-  assert.match((await run("--view", "none")).err, /there is no view none: it has inside, world, late/);
+  assert.deepEqual(
+    [late.code, late.config.node.listen, Object.keys(late.config.zones)],
+    [0, ["127.0.0.1:5303"], ["p.example"]],
+  );
+  assert.match(
+    (await run("--view", "none")).err,
+    /there is no view none: it has inside, world, late/,
+  );
 });
 
 test("forwarded zones are for those whom all lists allow", async (t) => {
   const zones = `zone f.example { type forward; forwarders port 5353 { 192.0.2.1; 2001:db8::1 port 53; }; };
     zone s.example { type static-stub; server-addresses { 192.0.2.2; }; };`;
-  const run = (options: string) => importer(t, "bind", `options { ${options} }; ${zone("a.example", "a")} ${zones}`)();
-  const { code, err, config } = await run("allow-recursion { 10/8; 192.0.2.0/24; }; allow-query-cache { 10.1/16; 192.0/16; 172.16/12; };");
+  const run = (options: string) =>
+    importer(t, "bind", `options { ${options} }; ${zone("a.example", "a")} ${zones}`)();
+  const { code, err, config } = await run(
+    "allow-recursion { 10/8; 192.0.2.0/24; }; allow-query-cache { 10.1/16; 192.0/16; 172.16/12; };",
+  );
   assert.equal(code, 0, err);
   assert.deepEqual(config.zones["f.example"], {
     forward: ["192.0.2.1:5353", "[2001:db8::1]:53"],
@@ -64,12 +93,19 @@ test("forwarded zones are for those whom all lists allow", async (t) => {
   });
   assert.match(err, /Zones: 2 exact, 1 not exact, 0 lost/);
   assert.deepEqual((await run("")).config.zones["s.example"].allowForward, ["127.0.0.1", "::1"]);
-  assert.deepEqual((await run("allow-recursion { !10.1/16; 10/8; };")).config.zones["s.example"].allowForward, []);
+  assert.deepEqual(
+    (await run("allow-recursion { !10.1/16; 10/8; };")).config.zones["s.example"].allowForward,
+    [],
+  );
   assert.deepEqual(Object.keys((await run("recursion no;")).config.zones), ["a.example"]);
 });
 
 test("all primaries of the root zone are kept", async (t) => {
   const primaries = Array.from({ length: 26 }, (_, i) => `192.0.2.${i + 1};`).join(" ");
-  const { code, config } = await importer(t, "bind", `zone "." { type secondary; primaries { ${primaries} }; };`)();
+  const { code, config } = await importer(
+    t,
+    "bind",
+    `zone "." { type secondary; primaries { ${primaries} }; };`,
+  )();
   assert.deepEqual([code, config.zones["."].primaries.length], [0, 26]);
 });
