@@ -54,7 +54,7 @@ const LATE_SECS = 2;
 
 type Course = LoopCourse & { readonly server: string };
 
-async function run(one: LoopCase, folder: string): Promise<Course> {
+async function run(one: LoopCase, folder: string, onOpen: () => void): Promise<Course> {
   if (!isReal(one)) {
     const program = await programOf(tree);
     const course = await runLoop(one, (machines) => openLoopCore(one, folder, machines, program));
@@ -68,6 +68,7 @@ async function run(one: LoopCase, folder: string): Promise<Course> {
         ? openLoopServer(one, folder, machines, tree)
         : openLoopCluster(one, folder, machines, tree, options.cluster === "minority"));
       ({ close, lateSecs } = server);
+      onOpen();
       return server;
     });
     return { ...course, server: lateSecs() < LATE_SECS ? "real" : `real, ${lateSecs()} s late` };
@@ -101,8 +102,10 @@ for (const real of [false, true]) {
   for (const [i, [, one]] of cases.entries()) {
     if (isReal(one) !== real) continue;
     const own = { ...one, seed: Number(options.seed), isShort: real };
-    started[i] = inFolder((folder) => run(own, folder));
-    if (!real) await started[i];
+    const { promise: isOpen, resolve: onOpen } = Promise.withResolvers<void>();
+    started[i] = inFolder((folder) => run(own, folder, onOpen));
+    // Twenty starts at once would make the probes of the first servers time out.
+    await Promise.race([started[i], isOpen]);
   }
 }
 const courses = await Promise.all(started);
