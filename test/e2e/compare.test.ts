@@ -18,7 +18,7 @@ const RECORDS = [
   "mail A 192.0.2.25",
   "@ MX 10 mail",
   "*.any TXT all",
-  "alias CNAME geo",
+  "alias CNAME mail",
   "sub NS ns.sub",
   "ns.sub A 192.0.2.54",
 ];
@@ -57,7 +57,7 @@ async function start(t: TestContext, changes: Partial<typeof USUAL> = {}) {
       "example.org": {
         file: "zone",
         allowTransfer,
-        transferSteered: "omit",
+        transferSteered: "flatten",
         steer: { geo: "geo", drawn: "drawn", sticky: "sticky" },
       },
     },
@@ -131,11 +131,13 @@ test("compare", async (t) => {
 
     next.site.write(
       "queries",
-      "alias.example.org A\r\nALIAS.example.org a\r\nns1.example.org A\r\n",
+      "alias.example.org A\r\nALIAS.example.org a\r\ngeo.example.org A\r\n",
     );
     assert.deepEqual((await compare(old, next, "--queries", "queries")).found, [
       "moved geo.example.org. A",
+      "status mail.example.org. A",
     ]);
+    next.site.write("queries", "geo.example.org A\n");
     assert.equal((await compare(old, next, "--queries", "queries", "--max-moved", "50")).code, 0);
     next.site.write("accepted", "moved # on purpose\n* *.example.org A\nSTATUS mail.example.org\n");
     assert.equal((await compare(old, next, "--accept", "accepted")).code, 1, "the MX is left");

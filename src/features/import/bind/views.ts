@@ -69,6 +69,10 @@ function noteOther(draft: Draft, view: Statement, lists: BindLists): void {
     note(draft, view.at, `${title}: class ${wordOf(view.parts[2]).toLowerCase()}`);
     return;
   }
+  if (conditionsOf(view, lists).some((one) => /^match-clients \{ none; \}$/i.test(one))) {
+    note(draft, view.at, `${title}: no client sees it`, { kind: "none" });
+    return;
+  }
   const why =
     conditionsOf(view, lists).length === 0
       ? "only the first view that is open to all clients is converted by default"

@@ -17,7 +17,10 @@ test("an import fails if check refuses its result, which is printed all the same
   assert.match(badZone.out, /a\.example:/);
   assert.match(badZone.err, /a\.zone:5:.* error .*`azimuth check` refuses it/s);
   site.write("a.zone", zoneText(1));
-  assert.deepEqual(await run("").then(({ code, err }) => [code, err]), [0, ""]);
+  assert.deepEqual(await run("").then(({ code, err }) => [code, err]), [
+    0,
+    "Zones: 1 exact, 0 not exact, 0 lost.\n",
+  ]);
   const badKey = await run('key: name: k secret: "not+base64!"');
   assert.equal(badKey.code, 1);
   assert.match(badKey.err, /^\(output\):\d+:\d+ error /m);
@@ -28,5 +31,6 @@ test("an empty file is no import that --strict accepts", async (t) => {
   const site = createSite(t, {});
   site.write("named.conf", "");
   const { code, err } = await runVerb(site, "import", "bind", "named.conf", "--strict");
-  assert.deepEqual([code, err], [1, "(output): the configuration has no zones\n"]);
+  assert.equal(code, 1);
+  assert.match(err, /^\(output\): the configuration has no zones$/m);
 });

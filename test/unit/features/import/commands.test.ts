@@ -5,7 +5,8 @@ import { run } from "../../cli/fake.ts";
 
 test("import prints the configuration apart from what it lacks", async () => {
   const usual = await run("import bind named.conf");
-  const note = "/etc/here/named.conf:3: view is not mapped\n";
+  const note =
+    "To check: clients or other servers may notice\n/etc/here/named.conf:3: view is not mapped\n\n";
   assert.deepEqual(usual, { code: 0, out: "zones: {}\n", err: note });
   assert.deepEqual(await run("import bind named.conf --strict"), { ...usual, code: 1 });
   const broken = { importConfig: async () => ({ yaml: null, notes: [] }) };

@@ -97,7 +97,7 @@ test("zones, keys, servers and rules of a named.conf", (t) => {
     "14 zone odd.example: allow-transfer is left out as a whole: it has exceptions",
     "16 zone up.example: allow-update: a rule without a key",
     "17 zone . is left out: type hint",
-    "18 zone fwd.example is left out: type forward",
+    "18 zone fwd.example is left out: BIND forwards nothing",
   ]) {
     assert.ok(told.includes(part), `${part} in\n${told}`);
   }

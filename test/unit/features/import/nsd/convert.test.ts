@@ -75,7 +75,7 @@ test("zones, keys, servers and rules of an nsd.conf", (t) => {
     },
     zones: {
       "example.org": {
-        file: join(folder, "e/org/example.org.zone"),
+        file: join(folder, "E/org/Example.org..zone"),
         notify: ["server-1"],
         allowTransfer: [{ prefix: "192.0.2.0/24", key: "k1" }, "2001:db8::1"],
       },
