@@ -9,7 +9,7 @@ wanted="nsd knot knot-dnsutils knot-module-geoip gdnsd yadifa bind9 bind9-utils 
 wanted="$wanted ldnsutils unbound nghttp2-client openssl nginx-light haproxy prometheus-node-exporter"
 wanted="$wanted prometheus"
 wanted="$wanted bird2 gobgpd exabgp etcd-server etcd-client libfaketime"
-wanted="$wanted pdns-server pdns-backend-bind pdns-backend-geoip dnsperf curl iproute2 util-linux ethtool"
+wanted="$wanted pdns-server pdns-backend-bind pdns-backend-geoip dnsperf curl iproute2 util-linux ethtool nftables"
 if [ "$(id -u)" -ne 0 ]; then
   echo "install-peers: not root, so not installing: $wanted" >&2
   exit 1
