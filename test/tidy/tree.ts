@@ -16,7 +16,7 @@ export const LAYERS: readonly (readonly string[])[] = [
   ["control", "alias"],
   ["reconcile", "review"],
   ["plugins"],
-  ["system", "agent"],
+  ["system", "agent", "formats"],
   ["net", "mmdb", "state", "store"],
   ["config", "telemetry"],
   ["dataplane"],

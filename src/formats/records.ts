@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What the readers of all formats give: records in the words of a zone file, and notes on those that are
+ * not served as the export has them.
+ *
+ * Invariant
+ *   text-stays-text   Whatever a name or value contains, a record becomes one line with one record.
+ */
+import type * as z from "zod";
+
+export interface PlainRecord {
+  /** As in a zone file, so `@` and relative names are possible. */
+  readonly name: string;
+  readonly type: string;
+  /** Seconds. */
+  readonly ttl: number;
+  readonly data: string;
+}
+
+/** One record that is left out or changed. Equal reasons are shown once. */
+export interface RecordNote {
+  readonly reason: string;
+  /** Absent if the note is about the whole export. */
+  readonly record?: string;
+}
+
+export interface PlainRecords {
+  readonly records: readonly PlainRecord[];
+  readonly notes: readonly RecordNote[];
+}
+
+/** The export cannot be used. The message is one line, and continues "The file …". */
+export class Unreadable extends Error {}
+
+/** Throws unless `value` has that shape. `what` names it, such as "a list of Route 53". */
+export function shaped<T>(shape: z.ZodType<T>, value: unknown, what: string): T {
+  const { data, error } = shape.safeParse(value);
+  if (error === undefined) return data;
+  const { path, message } = error.issues[0]!;
+  throw new Unreadable(`is ${what} that is cut or damaged: ${[...path, ""].join("/")} ${message}`);
+}
+
+export function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text.replace(/^\ufeff/, ""));
+  } catch {
+    throw new Unreadable("is JSON that is cut or damaged");
+  }
+}
+
+export const escapeOf = (octet: number): string => `\\${String(octet).padStart(3, "0")}`;
+
+const escaped = (char: string): string => escapeOf(char.charCodeAt(0));
+
+export const absolute = (name: string): string => (name.endsWith(".") ? name : `${name}.`);
+
+const ENDS_IN_NAME = new Set(["ALIAS", "CNAME", "DNAME", "MX", "NS", "PTR", "SRV"]);
+
+export const endsInName = (type: string): boolean => ENDS_IN_NAME.has(type);
+
+/** For providers whose names are absolute with or without the final dot. */
+export function withAbsoluteNames(type: string, data: string): string {
+  if (type === "SOA")
+    return data.replace(/^(\S+)\s+(\S+)/, (_, a, b) => `${absolute(a)} ${absolute(b)}`);
+  return endsInName(type) ? absolute(data.trim()) : data;
+}
+
+export const recordText = ({ name, type, data }: Omit<PlainRecord, "ttl">): string =>
+  `${name} ${type} ${data}`;
+
+/** Without a line end. */
+export function lineOf({ name, type, ttl, data }: PlainRecord): string {
+  const word = (text: string) => text.replace(/\\[^\r\n]|[ \t\r\n;()"\\]|^\$/g, keepingEscapes);
+  const rest = data
+    .replace(/\\\\|\\?[\r\n]|\\$/g, (one) => (one === "\\\\" ? one : escaped(one.at(-1)!)))
+    .replace(/\\.|"(?:\\.|[^"\\])*"?|[;()]/gs, (one) => (one === '"' ? one : keepingEscapes(one)));
+  return `${word(name)} ${ttl} IN ${word(type)} ${rest}`;
+}
+
+const keepingEscapes = (found: string): string => (found.length > 1 ? found : escaped(found));

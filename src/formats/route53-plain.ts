@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Makes plain records of the sets of Route 53.
+ *
+ * Route 53 has an alias for each type, whereas one ALIAS gives both address families and tolerates no
+ * address beside it. So an alias within the zone becomes a copy of its target where an ALIAS would
+ * answer otherwise.
+ *
+ * Invariant
+ *   standby-gets-nothing   A set that gets no traffic while all are healthy is not served.
+ */
+import { type PlainRecord, type PlainRecords, type RecordNote, recordText } from "./records.ts";
+import type { Route53Set } from "./route53.ts";
+
+/** Aliases of aliases. More than these are taken for a circle. */
+const HOPS_MAX = 16;
+const FAMILIES = ["A", "AAAA"];
+
+const ROUTED =
+  "Routing policies are not imported, so all clients get these records, whatever their health. `azimuth import route53` converts the policies";
+const UNCHOSEN = "Left out, because a routing policy gave them only to some clients, or as a standby";
+const TRAFFIC_POLICY = "Left out, because a traffic policy answers them, which the list lacks";
+const ALIASED = "Aliases become ALIAS records, which answer both A and AAAA";
+const COPIED = "Aliases within the zone become copies of their targets";
+const UNFIT = "Left out, because only the addresses of a name can be an ALIAS, and only all of them";
+
+type Sets = readonly Route53Set[];
+type Find = (name: string, type: string) => Sets | undefined;
+
+/** The target of an alias that is not among `sets` is taken to be elsewhere. */
+export function plainRecords(sets: Sets): PlainRecords {
+  const records: PlainRecord[] = [];
+  const notes: RecordNote[] = [];
+  const note = (reason: string, some: Sets): void => {
+    for (const set of some) for (const record of textsOf(set)) notes.push({ reason, record });
+  };
+  const served = new Map<string, Sets>();
+  for (const [key, all] of Map.groupBy(sets, ({ name, type }) => `${name} ${type}`)) {
+    if (all.some(({ alias, values }) => !alias && values.length === 0)) {
+      notes.push({ reason: TRAFFIC_POLICY, record: key });
+      continue;
+    }
+    const chosen = new Set(all[0]!.routing ? choose(all) : all);
+    served.set(key, [...chosen]);
+    for (const set of all) if (set.routing) note(chosen.has(set) ? ROUTED : UNCHOSEN, [set]);
+  }
+  const find: Find = (name, type) => served.get(`${name} ${type}`);
+  for (const own of served.values()) {
+    const { name, type, alias } = own[0]!;
+    const pointer = FAMILIES.includes(type) ? addressAlias(name, find) : null;
+    const end = follow(own, find);
+    if (pointer !== null) {
+      const { target } = pointer.alias!;
+      if (type === "A" || !find(name, "A"))
+        records.push({ name, type: "ALIAS", ttl: end[0]!.ttl, data: target });
+      const isAlike = alias?.target === target || end[0]!.alias?.target === target;
+      note(isAlike ? ALIASED : UNFIT, own);
+    } else if (end[0]!.alias) note(UNFIT, own);
+    else {
+      if (alias) note(COPIED, own);
+      const ttl = end.reduce((least, set) => Math.min(least, set.ttl), Infinity);
+      for (const data of new Set(end.flatMap(({ values }) => values)))
+        records.push({ name, type, ttl, data });
+    }
+  }
+  return { records, notes };
+}
+
+/** The sets of one name and type that all clients are to get. */
+function choose(all: Sets): Sets {
+  const weightOf = ({ routing }: Route53Set) => (routing?.kind === "weighted" ? routing.weight : 0);
+  const preferred = all.filter(({ routing }) => {
+    if (routing?.kind === "failover") return routing.isPrimary;
+    if (routing?.kind === "weighted") return routing.weight > 0;
+    if (routing?.kind === "geolocation") return routing.country === "*";
+    return routing?.kind === "cidr" && routing.location === "*";
+  });
+  const sets = (preferred.length > 0 ? preferred : all).toSorted(
+    (a, b) => weightOf(b) - weightOf(a),
+  );
+  const isSingle = sets.some(({ alias, type }) => alias !== undefined || type === "CNAME");
+  return isSingle ? sets.slice(0, 1) : sets;
+}
+
+/** Where the aliases within the zone lead: to values, or to an alias that cannot be followed. */
+function follow(start: Sets, find: Find): Sets {
+  let sets = start;
+  for (let hops = 0; hops < HOPS_MAX; hops += 1) {
+    const { alias, type } = sets[0]!;
+    const next = alias && find(alias.target, type);
+    if (!next) break;
+    sets = next;
+  }
+  return sets;
+}
+
+/** The alias whose target stands for all addresses of a name; null if they are plain records. */
+function addressAlias(name: string, find: Find): Route53Set | null {
+  const families = FAMILIES.map((type) => find(name, type));
+  const first = families.find((sets) => sets !== undefined)!;
+  const target = first[0]!.alias?.target;
+  if (target === undefined) return null;
+  const isExact = FAMILIES.every((type, i) =>
+    families[i] ? families[i][0]!.alias?.target === target : !find(target, type),
+  );
+  if (isExact) return first[0]!;
+  const [end] = follow(first, find);
+  return end!.alias ? end! : null;
+}
+
+function textsOf({ name, type, values, alias, routing }: Route53Set): string[] {
+  const policy = routing ? ` (${routing.kind})` : "";
+  const all = alias ? [`alias ${alias.target}`] : values;
+  return all.map((data) => recordText({ name, type, data }) + policy);
+}
