@@ -6,7 +6,7 @@
  * Invariant
  *   text-stays-text   Whatever a name or value contains, a record becomes one line with one record.
  */
-import type * as z from "zod";
+import * as z from "zod";
 
 export interface PlainRecord {
   /** As in a zone file, so `@` and relative names are possible. */
@@ -31,6 +31,12 @@ export interface PlainRecords {
 
 /** The export cannot be used. The message is one line, and continues "The file …". */
 export class Unreadable extends Error {}
+
+export const UNKNOWN =
+  "is neither a zone file nor an export of Route 53, Google, PowerDNS, octoDNS or tinydns";
+
+/** YAML has numbers as text. */
+export const number = z.union([z.number(), z.string().regex(/^-?\d+(\.\d+)?$/)]).transform(Number);
 
 /** Throws unless `value` has that shape. `what` names it, such as "a list of Route 53". */
 export function shaped<T>(shape: z.ZodType<T>, value: unknown, what: string): T {
@@ -66,7 +72,7 @@ export function withAbsoluteNames(type: string, data: string): string {
 }
 
 export const recordText = ({ name, type, data }: Omit<PlainRecord, "ttl">): string =>
-  `${name} ${type} ${data}`;
+  `${name} ${type} ${data.replaceAll("\t", " ")}`;
 
 /** Without a line end. */
 export function lineOf({ name, type, ttl, data }: PlainRecord): string {
@@ -78,3 +84,19 @@ export function lineOf({ name, type, ttl, data }: PlainRecord): string {
 }
 
 const keepingEscapes = (found: string): string => (found.length > 1 ? found : escaped(found));
+
+/** Octets as quoted strings of at most `size` octets each. */
+export function quoted(octets: Uint8Array, size = 255): string {
+  const strings: string[] = [];
+  for (let at = 0; at < Math.max(1, octets.length); at += size) {
+    const text = String.fromCharCode(...octets.subarray(at, at + size));
+    strings.push(`"${text.replace(/[^ -~]|["\\]/g, escaped)}"`);
+  }
+  return strings.join(" ");
+}
+
+/** The reasons of notes on a name whose answer depended on the client or on health. */
+export const ROUTED =
+  "Routing policies are not imported, so all clients get these records, whatever their health";
+export const UNCHOSEN =
+  "Left out, because a routing policy gave them only to some clients, or as a standby";

@@ -9,20 +9,26 @@
  * Invariant
  *   standby-gets-nothing   A set that gets no traffic while all are healthy is not served.
  */
-import { type PlainRecord, type PlainRecords, type RecordNote, recordText } from "./records.ts";
+import {
+  type PlainRecord,
+  type PlainRecords,
+  type RecordNote,
+  ROUTED,
+  recordText,
+  UNCHOSEN,
+} from "./records.ts";
 import type { Route53Set } from "./route53.ts";
 
 /** Aliases of aliases. More than these are taken for a circle. */
 const HOPS_MAX = 16;
 const FAMILIES = ["A", "AAAA"];
 
-const ROUTED =
-  "Routing policies are not imported, so all clients get these records, whatever their health. `azimuth import route53` converts the policies";
-const UNCHOSEN = "Left out, because a routing policy gave them only to some clients, or as a standby";
+const CONVERTIBLE = `${ROUTED}. \`azimuth import route53\` converts the policies`;
 const TRAFFIC_POLICY = "Left out, because a traffic policy answers them, which the list lacks";
 const ALIASED = "Aliases become ALIAS records, which answer both A and AAAA";
 const COPIED = "Aliases within the zone become copies of their targets";
-const UNFIT = "Left out, because only the addresses of a name can be an ALIAS, and only all of them";
+const UNFIT =
+  "Left out, because only the addresses of a name can be an ALIAS, and only all of them";
 
 type Sets = readonly Route53Set[];
 type Find = (name: string, type: string) => Sets | undefined;
@@ -42,7 +48,7 @@ export function plainRecords(sets: Sets): PlainRecords {
     }
     const chosen = new Set(all[0]!.routing ? choose(all) : all);
     served.set(key, [...chosen]);
-    for (const set of all) if (set.routing) note(chosen.has(set) ? ROUTED : UNCHOSEN, [set]);
+    for (const set of all) if (set.routing) note(chosen.has(set) ? CONVERTIBLE : UNCHOSEN, [set]);
   }
   const find: Find = (name, type) => served.get(`${name} ${type}`);
   for (const own of served.values()) {

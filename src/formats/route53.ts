@@ -6,7 +6,15 @@
  * decimal escapes and final dots of a zone file.
  */
 import * as z from "zod";
-import { absolute, escapeOf, parseJson, shaped, Unreadable, withAbsoluteNames } from "./records.ts";
+import {
+  absolute,
+  escapeOf,
+  number,
+  parseJson,
+  shaped,
+  Unreadable,
+  withAbsoluteNames,
+} from "./records.ts";
 
 export type Routing =
   | { readonly kind: "failover"; readonly isPrimary: boolean }
@@ -52,8 +60,6 @@ export interface Route53Set {
 export const ALIAS_TTL_SECS = 60;
 
 const word = z.string().optional();
-/** YAML has numbers as text, and Route 53 its coordinates. */
-const number = z.union([z.number(), z.string().regex(/^-?\d+(\.\d+)?$/)]).transform(Number);
 const flag = z.union([z.boolean(), z.stringbool()]).optional();
 
 const setShape = z.object({

@@ -15,6 +15,7 @@ import {
 } from "../support/browser.ts";
 import { until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
+import { EXPORTS } from "../support/exports.ts";
 import { noDig } from "../support/page.ts";
 import { quickZone } from "../support/signing-server.ts";
 import { startZones } from "./zones-site.ts";
@@ -185,10 +186,36 @@ async function importFiles(hands: Hands) {
 
   await begin();
   await send({ "Or paste its text": text, Name: "other.test" }, "Preview");
-  await hands.wrongField(/The SOA of this file is that of file\.test/);
+  await hands.wrongField(/The file has no record of other\.test/);
   await send({ "Or paste its text": "sub 60 NS ns.example.net." }, "Preview");
   await send({ "Name servers": "ns1.example.org" }, "Preview");
   await sees(dialog, /other\.test will be served with 3 records/);
+  await click("Close");
+
+  await begin();
+  await send({ "Or paste its text": EXPORTS.cli53.text, "Name servers": "n.test" }, "Preview");
+  await sees(
+    dialog,
+    /Format: Route 53 \(cli53\).*as a standby\s+fo\.a\.test\. A 192\.0\.2\.2.*IN NS n\.test/s,
+  );
+  await assertSoundEverywhere(page);
+  await click("Close");
+
+  await begin();
+  await send({ "Or paste its text": text.replace("192.0.2.9", "192.0.2.8") }, "Preview");
+  await sees(
+    dialog,
+    /file\.test exists\. It will lose 1 record, and gain 1.*\+ www\S+ \d+ IN A 192\.0\.2\.8/s,
+  );
+  await click("Import zone");
+  await sees(main, /Serial 10/);
+  assert.equal(await dig("+short", "www.file.test"), "192.0.2.8\n");
+
+  await begin();
+  await choose("a.test.yaml", Buffer.from(EXPORTS.octodns.text));
+  await until("it is read", async () => (await field("Or paste its text").inputValue()) !== "");
+  await click("Preview");
+  await sees(dialog, /a\.test will be served with 9 records.*Format: octoDNS/s);
   await click("Close");
 
   await hands.create("old.test", { settings: { dnssec: "quick", allowTransfer: ["127.0.0.1"] } });

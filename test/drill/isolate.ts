@@ -71,6 +71,7 @@ export function buildPrograms(checkout: string, folder: string): Program[] {
   const manifest = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8"));
   const later = manifest.version.replace(/\d+$/, (patch: string) => Number(patch) + 1);
   const canUndo = existsSync(join(checkout, "docs/undo.md"));
+  const canImport = existsSync(join(checkout, "docs/import-zones.md"));
   return [manifest.version, later].map((version) => {
     const root = join(folder, version);
     mkdirSync(join(root, "native/build"), { recursive: true });
@@ -80,7 +81,7 @@ export function buildPrograms(checkout: string, folder: string): Program[] {
     symlinkSync(join(checkout, "node_modules"), join(root, "node_modules"));
     const addon = "native/build/azimuth.node";
     if (existsSync(join(checkout, addon))) cpSync(join(checkout, addon), join(root, addon));
-    return { launcher: join(root, "bin/azimuth.mjs"), version, canUndo };
+    return { launcher: join(root, "bin/azimuth.mjs"), version, canUndo, canImport };
   });
 }
 

@@ -129,6 +129,16 @@ export const WEEK_STEPS: Work = {
   "steer an existing name": (week) => steer(week, "both"),
   "steer it to a pool without IPv6": (week) => steer(week, "four"),
   "a customer comes": addCustomer,
+  async "import a customer's zone again"(week) {
+    if (!week.world.programs[0].canImport) return;
+    await addCustomer(week);
+    const address = anyAddress(week);
+    const file = writeTexts(week.world.folder, {
+      "export.yaml": `www: {type: A, value: ${address}}\n`,
+    });
+    const done = await week.change({ [CUSTOMER]: address }, `zone import customer.example ${file}`);
+    if (week.dice.chance(0.3)) await undo(week, done);
+  },
   async "delete a zone and undo it"(week) {
     await addCustomer(week);
     await undo(week, await removeCustomer(week));

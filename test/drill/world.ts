@@ -20,6 +20,8 @@ export interface Program {
   readonly launcher: string;
   readonly version: string;
   readonly canUndo: boolean;
+  /** It has `zone import`. */
+  readonly canImport: boolean;
 }
 
 export interface World {

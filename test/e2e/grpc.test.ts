@@ -96,6 +96,15 @@ test("on a loopback address without a password, on the port of REST", async (t) 
   assert.deepEqual(audit.message.items[0].operation, "presentChallenge");
   assert.equal(audit.message.items[0].parameters.value, "short");
 
+  const text = "b: {type: A, value: 192.0.2.1}\nc: {type: URLFWD, value: x}\n";
+  for (const method of ["createZone", "importRecords"]) {
+    const request = { zone: "new.example", text, nameservers: ["ns.example.org"] };
+    const { message, details } = await ask(method, request);
+    const { format, notes } = message?.imported ?? assert.fail(details);
+    assert.deepEqual([format, notes[0].records], ["octoDNS", ["c URLFWD x"]]);
+  }
+  await ask("deleteZone", { zone: "new.example" });
+
   // Clients of proto3 leave out zeros and empty lists.
   const change = (...changes: readonly object[]) =>
     ask("changeRecords", { zone: "example.org", changes });

@@ -124,7 +124,7 @@ test("rights limit a caller on every route", async (t) => {
       ({ method, path }) => method !== "GET" && path.includes(":zone"),
     );
     for (const { method, path, id, body: shape } of changing) {
-      if (id === "notifyZone" || id === "changeRecords") continue;
+      if (["notifyZone", "changeRecords", "importRecords"].includes(id)) continue;
       const filled = path.replace(":zone", "example.org").replace(":name/:type", "example.org/TXT");
       assert.equal((await acme(method, filled, shape ? body(path) : undefined)).status, 403, id);
     }

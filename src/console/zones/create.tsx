@@ -70,7 +70,7 @@ function Create({ close }: { close: () => void }) {
   );
 }
 
-export function NameServers({ when = "" }: { when?: string }) {
+function NameServers() {
   return (
     <Field
       label="Name servers"
@@ -78,8 +78,8 @@ export function NameServers({ when = "" }: { when?: string }) {
       placeholder="ns1.example.net, ns2.example.net"
       hint={
         <>
-          For its NS records{when}. May be left empty if the configuration has a{" "}
-          <code>zoneTemplate</code>.
+          For its NS records. May be left empty if the configuration has a <code>zoneTemplate</code>
+          .
         </>
       }
     />

@@ -1,25 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The dialog that imports a zone file: the text, a dry run that shows what will be served, and the zone. */
-import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { NEW_RECORDS_MAX, NEW_ZONE_BODY_MAX } from "../../base/new-zone.ts";
-import type { ResourceDocument } from "../../features/zones/schemas.ts";
+/**
+ * The dialog that imports a zone: the file, a dry run that shows what will be served, and the change. The
+ * server recognises and converts the file. A zone that exists gets the differences.
+ */
+import { useState } from "preact/hooks";
+import { fileFields, NEW_RECORDS_MAX, NEW_ZONE_BODY_MAX } from "../../base/new-zone.ts";
+import type { ImportDocument, ResourceDocument } from "../../features/zones/schemas.ts";
 import { apiPath, Refusal, refusalOf, request } from "../data/client.ts";
+import { zonePath } from "../data/zone.ts";
 import { openDialog } from "../parts/dialog.tsx";
 import { Check, Field, Form, useAction, type Values } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
 import { Problem } from "../parts/problem.tsx";
-import { Badge } from "../parts/values.tsx";
-import { bareName, countText, numberText, shorten } from "../parts/words.ts";
-import { createZone, NameServers, zoneIn } from "./create.tsx";
-import { asciiName, isSameName, wordsOf } from "./words.ts";
-import {
-  decodeZoneFile,
-  fromJson,
-  hasSignatures,
-  hasSoa,
-  repaired,
-  zoneNameOf,
-} from "./zone-text.ts";
+import { countText, numberText, shorten } from "../parts/words.ts";
+import { zoneIn } from "./create.tsx";
+import { Preview, type Trial } from "./import-preview.tsx";
+import { asciiName, wordsOf } from "./words.ts";
 
 /** A browser needs seconds to lay out a longer text in a field. Characters. */
 const EDITED_MAX = 100_000;
@@ -35,29 +31,39 @@ export function openImport(): void {
   });
 }
 
-interface Trial {
-  readonly body: object;
-  readonly notes: readonly string[];
-  readonly result: ResourceDocument;
+type ZoneFile = ReturnType<typeof fileFields> & { readonly name?: string };
+
+async function tryImport({ name = "", ...file }: ZoneFile, values: Values): Promise<Trial> {
+  if (file.text.trim() === "") throw new Error("Choose a zone file, or paste its text.");
+  const nameservers = wordsOf(values["nameservers"]).map(asciiName);
+  const body = { ...file, nameservers, dropSignatures: Boolean(values["dropSignatures"]) };
+  const typed = zoneIn(values) || undefined;
+  if (new Blob([JSON.stringify({ ...body, typed })]).size > NEW_ZONE_BODY_MAX)
+    throw new Error(TOO_LARGE);
+  const guess = asciiName(name.replace(/^db\.|\.(zone|db|txt|dns|hosts|json|ya?ml)$/gi, ""));
+  return await dryRun(body, typed)
+    .catch((error) => {
+      const { status, errors } = refusalOf(error);
+      const isNameless = !typed && status === 400 && errors[0]?.field === "zone";
+      if (isNameless && guess.includes(".")) return dryRun(body, guess);
+      throw error;
+    })
+    .catch((error) => {
+      throw withLines(refusalOf(error), file.text);
+    });
 }
 
-async function tryImport(given: string, values: Values): Promise<Trial> {
-  if (given.trim() === "") throw new Error("Choose a zone file, or paste its text.");
-  const zone = zoneIn(values);
-  const own = hasSoa(given) ? zoneNameOf(given) : "";
-  if (own !== "" && !isSameName(own, zone)) {
-    const errors = [{ field: "zone", detail: `The SOA of this file is that of ${own}.` }];
-    throw new Refusal({ detail: "The file is for another zone.", errors });
-  }
-  const { text, notes } = repaired(given, zone);
-  const nameservers = wordsOf(values["nameservers"]).map(asciiName);
-  const body = { zone, text, nameservers, dropSignatures: Boolean(values["dropSignatures"]) };
-  if (new Blob([JSON.stringify(body)]).size > NEW_ZONE_BODY_MAX) throw new Error(TOO_LARGE);
+/** Without `zone` the server takes the name from the file. */
+async function dryRun(body: object, zone: string | undefined): Promise<Trial> {
   try {
     const path = apiPath(["zones"], { dryRun: true });
-    return { body, notes, result: (await request<ResourceDocument>("POST", path, { body })).data };
+    const { data } = await request<ResourceDocument>("POST", path, { body: { ...body, zone } });
+    return { body, created: data };
   } catch (error) {
-    throw withLines(refusalOf(error), given);
+    const { status, reasons } = refusalOf(error);
+    if (status !== 409) throw error;
+    const path = zonePath(zone ?? reasons[0]!, ["import"], { dryRun: true });
+    return { body, changed: (await request<ImportDocument>("POST", path, { body })).data };
   }
 }
 
@@ -69,37 +75,25 @@ function withLines(refusal: Refusal, text: string): Refusal {
   if (ofText!.length === 0) return refusal;
   if (ofText!.some(({ detail }) => detail.includes(`${NEW_RECORDS_MAX} records`)))
     return new Refusal({ detail: TOO_LARGE });
-  const lines = text.split("\n");
+  const lines = text.split(text.includes("\n") ? "\n" : "\r");
   const reasons = ofText!.slice(0, ERRORS_SHOWN).map(({ detail }) => {
     const line = lines[Number(/^line (\d+)/.exec(detail)?.[1]) - 1];
     const quoted = line === undefined ? "" : ` — “${shorten(line.trim(), 100)}”`;
-    return `${detail.replace(/^line/, "Line").replace(/^has/, "It has")}${quoted}`;
+    return `${detail.replace(/^line /, "Line ").replace(/^has /, "It has ")}${quoted}`;
   });
   const more = ofText!.length > ERRORS_SHOWN ? ` These are the first ${ERRORS_SHOWN}.` : "";
   return new Refusal({ detail: `The zone file has errors.${more}`, reasons, errors: others! });
 }
 
 function Import({ close }: { close: () => void }) {
-  const [text, setText] = useState("");
-  const [typedName, setName] = useState<string | null>(null);
-  const [found, setFound] = useState({ name: "", isSigned: false, hasNs: true });
+  const [file, setFile] = useState<ZoneFile>({ text: "" });
+  const [isSigned, setSigned] = useState(false);
   const [trial, setTrial] = useState<Trial | null>(null);
-  const take = (given: string, file = ""): void => {
-    const name = zoneNameOf(given) || file.replace(/^db\.|\.(zone|db|txt|dns|hosts)$/gi, "");
-    setText(given);
-    setFound((last) => ({
-      name: name || last.name,
-      isSigned: hasSignatures(given),
-      hasNs: given === "" || /\sNS\s/i.test(given),
-    }));
-  };
   const preview = async (values: Values): Promise<void> => {
     try {
-      setTrial(await tryImport(fromJson(text), values));
+      setTrial(await tryImport(file, values));
     } catch (error) {
-      // Its NS records may all be those of delegations.
-      if (refusalOf(error).errors.some(({ field }) => field === "nameservers"))
-        setFound((last) => ({ ...last, hasNs: false }));
+      if (refusalOf(error).reasons.some((one) => one.includes("dropSignatures"))) setSigned(true);
       throw error;
     }
   };
@@ -108,16 +102,19 @@ function Import({ close }: { close: () => void }) {
       {/* It stays, so that nothing that was typed is lost. */}
       <div hidden={trial !== null}>
         <Form submit="Preview" onCancel={close} onSubmit={preview}>
-          <Source text={text} take={take} />
+          <Source file={file} take={setFile} />
           <Field
             label="Name"
             name="zone"
-            value={typedName ?? found.name}
-            onInput={setName}
-            isRequired
+            hint="If empty, the name in the file. A zone that exists gets only the differences."
           />
-          {!found.hasNs && <NameServers when=", since the file has none" />}
-          {found.isSigned && (
+          <Field
+            label="Name servers"
+            name="nameservers"
+            placeholder="ns1.example.net, ns2.example.net"
+            hint="They replace those of the previous provider. May be left empty."
+          />
+          {isSigned && (
             <Notice tone="warn">
               <p>
                 This zone is signed, and its signatures cannot be imported. While its parent has a
@@ -135,21 +132,19 @@ function Import({ close }: { close: () => void }) {
   );
 }
 
-function Source({ text, take }: { text: string; take: (text: string, file?: string) => void }) {
+function Source({ file, take }: { file: ZoneFile; take: (file: ZoneFile) => void }) {
   const { run, error } = useAction();
-  const read = async (file: File | undefined): Promise<void> => {
-    if (file === undefined) return;
-    take("");
-    // UTF-16 has two octets for a character, and a list of Route 53 many more.
-    if (file.size > 4 * NEW_ZONE_BODY_MAX) throw new Error(TOO_LARGE);
-    take(fromJson(decodeZoneFile(new Uint8Array(await file.arrayBuffer()))), file.name);
-  };
-  const typed = (given: string): void => {
+  const { text } = file;
+  const read = async (chosen: File | undefined): Promise<void> => {
+    if (chosen === undefined) return;
+    take({ text: "" });
+    // UTF-16 has two octets for a character.
+    if (chosen.size > 2 * NEW_ZONE_BODY_MAX) throw new Error(TOO_LARGE);
+    const octets = new Uint8Array(await chosen.arrayBuffer());
     try {
-      take(fromJson(given));
-    } catch {
-      // It may be half typed. The preview says what is wrong.
-      take(given);
+      take({ ...fileFields(octets), name: chosen.name });
+    } catch (thrown) {
+      throw new Error(`The file cannot be read: ${refusalOf(thrown).message}.`);
     }
   };
   return (
@@ -165,7 +160,7 @@ function Source({ text, take }: { text: string; take: (text: string, file?: stri
       {text.length > EDITED_MAX ? (
         <p class="row">
           {countText(text.split("\n").length - 1, "line")} are read, too many to edit here.
-          <button type="button" class="small" onClick={() => take("")}>
+          <button type="button" class="small" onClick={() => take({ text: "" })}>
             Clear
           </button>
         </p>
@@ -175,48 +170,10 @@ function Source({ text, take }: { text: string; take: (text: string, file?: stri
           name="text"
           rows={10}
           value={text}
-          onInput={typed}
-          hint="A zone file, the output of dig AXFR, or an export of PowerDNS, Cloudflare or Route 53."
+          onInput={(typed) => take({ text: typed })}
+          hint="A zone file, the output of dig AXFR, or an export of Route 53, Cloudflare, Azure, Google, GoDaddy, DNSimple, PowerDNS, octoDNS or tinydns."
         />
       )}
     </>
-  );
-}
-
-function Preview({ trial, back, close }: { trial: Trial; back: () => void; close: () => void }) {
-  const { zone, serial, contents, warnings = [] } = trial.result;
-  const { records, types, lines } = contents!;
-  const top = useRef<HTMLParagraphElement>(null);
-  useLayoutEffect(() => top.current!.focus(), []);
-  const notes = [...trial.notes, ...warnings.map((one) => one.replace(/^line/, "Line"))];
-  const create = () => createZone(trial.body).then(close);
-  return (
-    <Form submit="Import zone" cancel="Back" onCancel={back} onSubmit={create}>
-      <p ref={top} class="zones-lead" tabIndex={-1}>
-        <strong>{bareName(zone)}</strong> will be served with {countText(records, "record")} and
-        serial {serial}.
-      </p>
-      <p class="row">
-        {types.map((one) => (
-          <Badge key={one.type}>
-            {numberText(one.records)} {one.type}
-          </Badge>
-        ))}
-      </p>
-      {notes.length > 0 && (
-        <Notice tone="warn">
-          <ul>
-            {notes.map((note) => (
-              <li key={note}>{note}</li>
-            ))}
-          </ul>
-        </Notice>
-      )}
-      <pre>{lines.join("\n")}</pre>
-      <p class="hint">
-        {records > lines.length && `These are the first ${lines.length}. `}
-        If the NS records name your previous provider, change them after the import.
-      </p>
-    </Form>
   );
 }

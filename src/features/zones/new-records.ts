@@ -4,42 +4,26 @@
  * none. They are checked like a zone file, so a zone that is accepted can be compiled.
  */
 
-import { type Fault, severityOf } from "../../base/faults.ts";
-import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
 import { steeredIndex } from "../../compile/steered-owners.ts";
 import { Type, typeText } from "../../dns/iana.ts";
-import { equalName, isSubdomain, nameFromText, nameToText, ROOT_NAME } from "../../dns/names.ts";
+import { equalName, nameFromText, nameToText, ROOT_NAME } from "../../dns/names.ts";
 import { rdataFromText } from "../../dns/rdata-text.ts";
+import type { RecordNote } from "../../formats/records.ts";
 import { zoneTemplateFields } from "../../resource/schema-template.ts";
 import type { ZoneTemplate } from "../../resource/types.ts";
 import { nextCount } from "../../store/transaction.ts";
 import { checkZone } from "../../zone/check.ts";
-import { withNewlines } from "../../zone/encoding.ts";
 import { linesOf } from "../../zone/master.ts";
 import { indexZone, rrsetsOf } from "../../zone/owner-index.ts";
-import { type RRset, zoneOfRRsets } from "../../zone/records.ts";
-import { scanZone } from "../../zone/scan.ts";
+import { equalRecords, type RRset, zoneOfRRsets } from "../../zone/records.ts";
 import { serialNewer, soaSerial, soaWithSerial } from "../../zone/serial.ts";
-import { refusesStrict } from "../../zone/strict.ts";
+import { givenRecords, INVALID, refusalOf, warningsOf } from "./given-records.ts";
 import { isAscii, notAscii } from "./record-data.ts";
 import { type NewZone, refused, type ZoneFailure } from "./resource.ts";
 
-const WARNINGS_MAX = 20;
 const LINES_MAX = 200;
-
-/** Their signatures would not survive the first change. */
-const SIGNING_TYPES: ReadonlySet<number> = new Set([Type.RRSIG, Type.NSEC, Type.NSEC3]);
-const SIGNER_TYPES: ReadonlySet<number> = new Set([
-  ...SIGNING_TYPES,
-  Type.NSEC3PARAM,
-  Type.DNSKEY,
-  Type.CDS,
-  Type.CDNSKEY,
-  Type.ZONEMD,
-]);
-const FROM_TEMPLATE: ReadonlySet<string> = new Set(["ZONE_NO_SOA", "ZONE_NO_NS"]);
-const OF_SIGNATURES = /^ZONE_(DENIAL|NSEC3|RRSIG|UNSIGNED)/;
-const INVALID = "The records of the zone are not valid";
+/** Serial, refresh, retry, expire and minimum end its data (RFC 1035 §3.3.13). */
+const SOA_NUMBERS_SIZE = 20;
 
 export const DEFAULT_TEMPLATE: ZoneTemplate = zoneTemplateFields.parse({});
 
@@ -47,6 +31,7 @@ export interface NewRecords {
   readonly sets: readonly RRset[];
   readonly serial: number;
   readonly warnings: readonly string[];
+  readonly notes: readonly RecordNote[];
 }
 
 export interface RecordRules {
@@ -68,32 +53,16 @@ export function* newRecordSteps(
   { template, strict, lastSerial }: RecordRules,
 ): Generator<void, NewRecords | ZoneFailure> {
   const apex = nameFromText(zone)!;
-  const field = request.text === undefined ? "records" : "text";
-  const refuse = (detail: string): ZoneFailure => refused(INVALID, [{ field, detail }]);
-  const refusalOf = (faults: readonly Fault[]): ZoneFailure | null => {
-    const wrong = faults.filter(
-      (one) => severityOf(one) === "error" || (strict && refusesStrict(one)),
-    );
-    const errors = wrong.map((one) => ({ field, detail: faultText(one) }));
-    return errors.length === 0 ? null : refused(INVALID, errors);
-  };
-  if (request.text !== undefined && request.sets?.length) return refuse("cannot go with records");
-  const isUnsigned = request.dropSignatures === true;
-  const read = request.text === undefined ? null : yield* readText(apex, request.text, isUnsigned);
-  const unread = refusalOf(read?.faults ?? []);
-  if (unread !== null) return unread;
-  const given = (read?.sets ?? request.sets ?? []).filter(
-    ({ type, rdatas }) => rdatas.length > 0 && !(isUnsigned && SIGNER_TYPES.has(type)),
-  );
-  const count = given.reduce((sum, { rdatas }) => sum + rdatas.length, 0);
-  if (count > NEW_RECORDS_MAX) return refuse(`has more than ${NEW_RECORDS_MAX} records`);
-  const signing = given.find(({ type }) => SIGNING_TYPES.has(type));
-  if (signing !== undefined) {
-    return refuse(
-      `has ${typeText(signing.type)}: a signed zone needs a file or primaries, or dropSignatures`,
-    );
-  }
-  const whole = withTemplate(apex, given, template, request);
+  const read = yield* givenRecords(apex, request, strict);
+  if ("outcome" in read) return read;
+  const { nameservers = [], converted } = request;
+  const own = withNameservers(apex, read.sets, converted ? nameservers : [], template);
+  if ("outcome" in own) return own;
+  const given = own.sets;
+  const whole = withTemplate(apex, given, template, {
+    ...request,
+    ...(own.isSet && { nameservers: [] }),
+  });
   if ("outcome" in whole) return whole;
   yield;
   const value = zoneOfRRsets(apex, whole);
@@ -102,15 +71,15 @@ export function* newRecordSteps(
   yield;
   const faults = checkZone(value, index, steeredIndex(request.steered ?? []));
   yield;
-  const warnings = (read?.faults ?? faults).slice(0, WARNINGS_MAX).map(faultText);
+  const warnings = read.warnings ?? warningsOf(faults, request);
+  const notes = [...read.notes, ...own.notes];
   const serial = firstSerial(given, request, lastSerial);
   const withSerial = (set: RRset): RRset =>
     set.type === Type.SOA
       ? { ...set, rdatas: [soaWithSerial(Uint8Array.from(set.rdatas[0]!), serial)] }
       : set;
-  return (
-    refusalOf(faults) ?? { sets: Array.from(rrsetsOf(value, index), withSerial), serial, warnings }
-  );
+  const sets = Array.from(rrsetsOf(value, index), withSerial);
+  return refusalOf(faults, request, strict) ?? { sets, serial, warnings, notes };
 }
 
 /** What a dry run shows of the records. */
@@ -129,23 +98,37 @@ export function contentsOf(zone: string, sets: readonly RRset[]) {
   };
 }
 
-function faultText({ place, detail }: Fault): string {
-  return place.line > 0 ? `line ${place.line}: ${detail}` : detail;
-}
+const REPLACED = "Replaced, to name the new name servers";
 
-/** Checked as it is, because only here its faults have lines. */
-function* readText(apex: Uint8Array, text: string, isUnsigned: boolean) {
-  const options = { apex, file: "", recordsMax: NEW_RECORDS_MAX };
-  const { value, faults } = scanZone(withNewlines(new TextEncoder().encode(text)), options);
-  yield;
-  const index = indexZone(value);
-  yield;
-  const found = checkZone(value, index).filter(
-    ({ key }) => !FROM_TEMPLATE.has(key) && !(isUnsigned && OF_SIGNATURES.test(key)),
-  );
-  yield;
-  const sets = [...rrsetsOf(value, index)].filter(({ owner }) => isSubdomain(owner, apex));
-  return { sets, faults: [...faults, ...found] };
+/**
+ * Puts these name servers in the place of those that the sets have, also in the SOA, whose numbers stay.
+ * `isSet`: there were some to replace.
+ */
+export function withNameservers(
+  apex: Uint8Array,
+  sets: readonly RRset[],
+  names: readonly string[],
+  template: ZoneTemplate,
+): { sets: readonly RRset[]; notes: readonly RecordNote[]; isSet: boolean } | ZoneFailure {
+  const atApex = (type: number) =>
+    sets.find((one) => one.type === type && equalName(one.owner, apex));
+  const [ns, soa] = [atApex(Type.NS), atApex(Type.SOA)];
+  if (ns === undefined || names.length === 0) return { sets, notes: [], isSet: false };
+  const made = withTemplate(apex, [], template, { nameservers: names });
+  if ("outcome" in made) return made;
+  const [newNs, newSoa] = made as [RRset, RRset];
+  if (equalRecords(ns, newNs)) return { sets, notes: [], isSet: true };
+  const withNumbers = (old: RRset): RRset => {
+    const rdata = Uint8Array.from(newSoa.rdatas[0]!);
+    rdata.set(old.rdatas[0]!.subarray(-SOA_NUMBERS_SIZE), rdata.length - SOA_NUMBERS_SIZE);
+    return { ...old, rdatas: [rdata] };
+  };
+  const lines = [ns, soa].flatMap((set) => (set ? linesOf(set).trimEnd().split("\n") : []));
+  return {
+    sets: sets.map((set) => (set === ns ? newNs : set === soa ? withNumbers(set) : set)),
+    notes: lines.map((record) => ({ reason: REPLACED, record })),
+    isSet: true,
+  };
 }
 
 function withTemplate(

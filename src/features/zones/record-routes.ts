@@ -45,6 +45,7 @@ import {
 } from "./record-sets.ts";
 import { setOf } from "./records.ts";
 import { apexIn, changeQuery, NO_ZONE, serialOf, withApex, zoneParam } from "./requests.ts";
+import type { Imported } from "./schemas.ts";
 import { type RecordsChange, service, type ZoneService } from "./service.ts";
 
 const route = routeOf(service);
@@ -101,7 +102,7 @@ const setParams = {
 
 const reading = { method: "GET", role: "read", rights: "read", tagOf: "own" } as const;
 
-const changing = {
+export const changing = {
   role: "operate",
   rights: "read",
   tagOf: "own",
@@ -359,12 +360,15 @@ function recordsOf(sets: readonly RRset[], cls: number): Pick<RecordsChange, "se
   return { sets: [], records };
 }
 
-const STATUSES = { conflict: 412, refused: 422, unavailable: 503 } as const;
+export const STATUSES = { conflict: 412, refused: 422, unavailable: 503 } as const;
 
-function doneReply(
+export function doneReply(
   zones: ZoneService,
   zone: string,
-  done: ChangeResult & { readonly tags: readonly string[] | undefined },
+  done: ChangeResult & {
+    readonly tags?: readonly string[] | undefined;
+    readonly imported?: Imported;
+  },
   dryRun: boolean,
 ): Reply {
   const { serial, unserved = [], diff: { removed, added } = { removed: [], added: [] } } = done;
@@ -376,6 +380,7 @@ function doneReply(
     ...(unserved.length > 0 && { absent: unserved.map(({ name }) => name) }),
     ...(dryRun && { removed: removed.map(setOf), added: added.map(setOf) }),
     tags: done.tags,
+    imported: done.imported,
     ...(done.warnings?.length && { warnings: done.warnings }),
   });
   return dryRun ? reply : { ...reply, headers: { etag: `"${serial}"` } };

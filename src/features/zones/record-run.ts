@@ -138,7 +138,7 @@ function change(
   return askForChange(server, asked, options, (flags) => changePath(question.path, flags));
 }
 
-function differenceText({ removed = [], added = [] }: Version, colour: boolean): string {
+export function differenceText({ removed = [], added = [] }: Version, colour: boolean): string {
   const onlyIn = (sets: readonly RecordSet[], others: readonly RecordSet[]): string[] => {
     const both = new Set(others.flatMap(linesOf));
     return sets.flatMap(linesOf).flatMap((line) => (both.has(line) ? [] : line.trimEnd()));

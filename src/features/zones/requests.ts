@@ -23,6 +23,18 @@ export const changeQuery = z.strictObject({
     ),
 });
 
+/** The fields that say how to read the `text` of a zone. */
+export const textFields = {
+  encoding: z
+    .enum(["latin1"])
+    .optional()
+    .describe("The file is not Unicode, and each character of `text` stands for one of its bytes."),
+  dropSignatures: z
+    .boolean()
+    .optional()
+    .describe("Leave out the signatures, denial records and keys that the records have."),
+};
+
 /** Absolute and in lower case; null if `text` is no name. */
 export function apexIn(text: string): string | null {
   const name = nameFromText(text);

@@ -27,6 +27,7 @@ import {
   ZONES_SCOPE,
 } from "../../desired/stored-zones.ts";
 import { nameFromText } from "../../dns/names.ts";
+import type { RecordNote } from "../../formats/records.ts";
 import type { Host } from "../../host/service.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
 import { withZones, zoneAt } from "../../resource/changes.ts";
@@ -80,8 +81,9 @@ interface Plan {
   /** Beside the row of the zone. */
   readonly reads?: readonly Range[];
   readonly warnings?: readonly string[];
-  /** Of a new primary. */
+  /** These two of a new primary. */
   readonly sets?: readonly RRset[];
+  readonly notes?: readonly RecordNote[];
 }
 
 export function createZone(
@@ -284,7 +286,7 @@ async function planPrimary(
     ? await finishInSlices(newRecordSteps(apex, request, rules))
     : newRecords(apex, request, rules);
   if ("outcome" in records) return records;
-  const { sets, serial, warnings } = records;
+  const { sets, serial, warnings, notes } = records;
   const { resource, writes } = planRow(host, checked);
   const all = [...writes, ...writesOfNewZone(apex, sets)];
   const reads = [serialRow(apex)];
@@ -295,6 +297,7 @@ async function planPrimary(
     reads,
     warnings,
     sets,
+    notes,
   };
 }
 
@@ -386,7 +389,7 @@ async function carryOut(
     const writes = [...planned.writes, ...others.writes];
     const entry = historyOfTurn(host, turn, options, writes);
     const warnings = [...(planned.warnings ?? []), ...harms, ...(canKeep(entry) ? [] : [FINAL])];
-    made = { outcome: "done", resource, absent: [], warnings };
+    made = { outcome: "done", resource, absent: [], warnings, notes: planned.notes };
     if (dryRun && sets) made = { ...made, contents: contentsOf(resource.zone, sets) };
     if (dryRun || (writes.length === 0 && options.undoes === undefined)) return { declined: made };
     const all = withHistory(store.reader, `${data.node.name} zones`, writes, [entry]);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `azimuth zone add`, `set`, `settings` and `remove`. Their handlers are in resource-run.ts. */
+/** `azimuth zone add`, `import`, `set`, `settings` and `remove`. Their handlers are in resource-run.ts. */
 import { must, nameCheck } from "../../terminal/checks.ts";
 import { lazy, type Verb } from "../../terminal/command.ts";
 import { type ArgumentRow, type OptionRow, ofServer } from "../../terminal/verb-rows.ts";
@@ -17,6 +17,13 @@ export const force: OptionRow = {
   flags: "--force",
   doc: "Make a harmful change, under `node.requireForce`.",
 };
+
+const FILE = "Zone file or export of a provider, or `-` for standard input.";
+
+const ofFile: readonly OptionRow[] = [
+  { flags: "--nameservers <list>", doc: "Names for its NS records, separated by commas." },
+  { flags: "--drop-signatures", doc: "Leave out the signatures and keys that the file has." },
+];
 
 const SERVERS = "ids of remotes or addresses, separated by commas";
 const CLIENTS = "`any`, addresses, networks, ids of remotes or `key:NAME`, separated by commas";
@@ -52,8 +59,8 @@ export const resourceVerbs: readonly Verb<ZoneActions>[] = [
     doc: "The zone is kept in the store, and served by all servers of a cluster. A missing SOA or NS set is made from `zoneTemplate`. With --primaries the zone is a secondary.",
     arguments: [apex],
     options: [
-      { flags: "--file <file>", doc: "Master file with its records, or `-` for standard input." },
-      { flags: "--nameservers <list>", doc: "Names for its NS records, separated by commas." },
+      { flags: "--file <file>", doc: FILE },
+      ...ofFile,
       ...settings,
       dryRun,
       force,
@@ -66,6 +73,18 @@ export const resourceVerbs: readonly Verb<ZoneActions>[] = [
       { line: "azimuth zone add example.net --primaries 192.0.2.53", doc: "a secondary" },
     ],
     run: lazy(async () => (await handlers()).runZoneAdd),
+  },
+  {
+    name: "zone import",
+    summary: "give an existing zone the records of a file",
+    doc: "Writes only the differences, as one change that `azimuth undo` takes back. Records that the file lacks are deleted. The zone keeps its SOA, its name servers and its steered names.",
+    arguments: [apex, { name: "file", required: true, doc: FILE }],
+    options: [...ofFile, dryRun, force, ...ofServer],
+    negative: "there is no such zone, or the file or the change was refused",
+    examples: [
+      { line: "azimuth zone import example.net export.json --dry-run", doc: "what would change" },
+    ],
+    run: lazy(async () => (await handlers()).runZoneImport),
   },
   {
     name: "zone set",

@@ -24,12 +24,28 @@ import { NAMESERVERS_MAX } from "../../resource/schema-template.ts";
 import type { ZoneSettings } from "../../resource/zone-settings.ts";
 import { isAscii, notAscii } from "./record-data.ts";
 import { dataShape, domainName, namedShape, readSets } from "./record-sets.ts";
-import { apexIn, changeQuery, NO_ZONE, serialOf, withApex, zoneParam } from "./requests.ts";
-import type { ZoneOptions, ZoneOutcome, ZoneProperties, ZoneResource } from "./resource.ts";
-import { attributesShape, resourceDocument, settingsShape } from "./schemas.ts";
+import {
+  apexIn,
+  changeQuery,
+  NO_ZONE,
+  serialOf,
+  textFields,
+  withApex,
+  zoneParam,
+} from "./requests.ts";
+import type {
+  ZoneFailure,
+  ZoneOptions,
+  ZoneOutcome,
+  ZoneProperties,
+  ZoneResource,
+} from "./resource.ts";
+import { attributesShape, type Imported, resourceDocument, settingsShape } from "./schemas.ts";
 import { service, type ZoneService } from "./service.ts";
 
 const route = routeOf(service);
+
+const importer = () => import("./exports.ts");
 
 const propertiesBody = z.strictObject({
   settings: settingsShape.optional(),
@@ -37,22 +53,24 @@ const propertiesBody = z.strictObject({
 });
 
 const newBody = z.strictObject({
-  zone: domainName.describe(zoneParam.zone),
+  zone: domainName
+    .optional()
+    .describe(`${zoneParam.zone} If not given, the name that \`text\` has.`),
   records: z
     .array(namedShape.extend({ ...dataShape.shape, ttl: dataShape.shape.ttl.optional() }))
     .optional()
     .describe("Its RRsets. Without `ttl`, one has that of `zoneTemplate`."),
-  text: z.string().optional().describe("The text of a zone file, instead of `records`."),
+  text: z
+    .string()
+    .optional()
+    .describe("A zone file or the export of a provider, instead of `records`."),
   nameservers: z
     .array(domainName)
     .max(NAMESERVERS_MAX)
     .optional()
-    .describe("For its NS records, instead of those of `zoneTemplate`."),
+    .describe("For its NS records, instead of those of `text` or `zoneTemplate`."),
   ...propertiesBody.shape,
-  dropSignatures: z
-    .boolean()
-    .optional()
-    .describe("Leave out the signatures, denial records and keys that the records have."),
+  ...textFields,
 });
 
 const editBody = propertiesBody.extend({
@@ -96,7 +114,11 @@ export const resourceRoutes: readonly RouteRow[] = [
     bodyMax: NEW_ZONE_BODY_MAX,
     replies: [
       one(resourceDocument, "The zone is served. The status of a dry run is 200.", 201),
-      one("Problem", "The zone exists already. With `If-None-Match: *` the status is 412.", 409),
+      one(
+        "Problem",
+        "The zone exists already. If the request has no `zone`, `reasons` has its name. With `If-None-Match: *` the status is 412.",
+        409,
+      ),
       ...FAILURES,
     ],
     handle: (zones, query, request, body) =>
@@ -180,9 +202,13 @@ function optionsOf(
 async function create(
   zones: ZoneService,
   request: RouteRequest,
-  { zone, records = [], ...rest }: z.infer<typeof newBody>,
+  { zone: named, records = [], encoding, ...rest }: z.infer<typeof newBody>,
   options: ZoneOptions,
 ): Promise<Reply> {
+  const file = rest.text === undefined ? null : { text: rest.text, encoding };
+  const zone = named ?? (file && (await (await importer()).nameOfExport(file)));
+  if (zone === null) return fieldReply("zone", "The name of the zone is missing.");
+  if (typeof zone === "object") return failureReply(zone);
   const forbidden = refuseManage(request, zone);
   if (forbidden !== null) return forbidden;
   if (!isAscii(zone)) return fieldReply("zone", `The zone ${notAscii(zone)}.`);
@@ -191,12 +217,19 @@ async function create(
   const given = records.map((set) => ({ ...set, ttl: set.ttl ?? ttl }));
   const read = await readSets(given, nameFromText(apex)!, (i, field) => `records.${i}.${field}`);
   if ("errors" in read) return errorsReply("A record is not valid.", read.errors);
-  const done = await zones.createZone(apex, { ...rest, sets: read.sets }, options);
+  const converted = file ? await (await importer()).convertExport(file, apex) : undefined;
+  if (converted && "outcome" in converted) return failureReply(converted);
+  const wanted = { ...rest, sets: read.sets, text: converted?.text, converted };
+  const done = await zones.createZone(apex, wanted, options);
   if (done.outcome === "exists" && request.ifNoneMatch !== undefined) {
     return problemReply(412, done.reason);
   }
-  const reply = outcomeReply(zones, done);
-  if (done.outcome !== "done" || options.dryRun) return reply;
+  if (done.outcome === "exists" && named === undefined)
+    return problemReply(409, done.reason.replace(/\.?$/, "."), [apex]);
+  if (done.outcome !== "done") return failureReply(done);
+  const imported = converted && (await importer()).importedOf(converted, done.notes ?? []);
+  const reply = outcomeReply(zones, done, imported);
+  if (options.dryRun) return reply;
   const location = `/api/v1/zones/${encodeURIComponent(apex)}`;
   const headers = { location, etag: `"${done.resource.serial}"` };
   return { ...reply, status: 201, headers };
@@ -250,11 +283,13 @@ const STATUSES = {
   unavailable: 503,
 } as const;
 
-function outcomeReply(zones: ZoneService, done: ZoneOutcome): Reply {
-  if (done.outcome === "done") {
-    const { resource, absent, warnings, contents } = done;
-    return jsonReply({ ...documentOf(zones, resource), absent, warnings, contents });
-  }
+function outcomeReply(zones: ZoneService, done: ZoneOutcome, imported?: Imported): Reply {
+  if (done.outcome !== "done") return failureReply(done);
+  const { resource, absent, warnings, contents } = done;
+  return jsonReply({ ...documentOf(zones, resource), absent, warnings, contents, imported });
+}
+
+export function failureReply(done: ZoneFailure): Reply {
   const detail = done.reason.replace(/\.?$/, ".");
   if (done.outcome !== "refused") return problemReply(STATUSES[done.outcome], detail);
   return done.errors.length === 0

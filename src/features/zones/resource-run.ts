@@ -1,43 +1,85 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The handlers of `azimuth zone add`, `set`, `settings` and `remove`. */
+/** The handlers of `azimuth zone add`, `import`, `set`, `settings` and `remove`. */
+import { ZONE_FILE } from "../../base/new-zone.ts";
 import { reasonOf } from "../../base/reason.ts";
 import { type Call, type Outcome, pathOf, withServer } from "../../terminal/command.ts";
 import { askForChange } from "../../terminal/confirm.ts";
 import { ask, type Question } from "../../terminal/request.ts";
 import { cell, listText, printable } from "../../terminal/table.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
+import { differenceText } from "./record-run.ts";
 import { type ZoneActions, zonePath } from "./run.ts";
-import { type ResourceDocument, resourceDocument } from "./schemas.ts";
+import {
+  type ImportDocument,
+  type Imported,
+  importDocument,
+  type ResourceDocument,
+  resourceDocument,
+} from "./schemas.ts";
 import { absentText, changePath, DRY_RUN_TEXT, warningsText } from "./text.ts";
 
 type Lists = "primaries" | "notify" | "allowTransfer" | "allowUpdate" | "nameservers" | "unset";
 type Options = Partial<Record<Lists | "key" | "dnssec" | "settings" | "file", string>> & {
   dryRun?: true;
   force?: true;
+  dropSignatures?: true;
 };
 
 export async function runZoneAdd(call: Call<Options, ZoneActions>): Promise<Outcome> {
-  const { file, nameservers } = call.options;
-  let text: string | undefined;
-  try {
-    if (file !== undefined)
-      text = await call.actions.readZoneText(file === "-" ? null : pathOf(call, file));
-  } catch (error) {
-    call.terminal.err(`azimuth: ${printable(`${file} cannot be read: ${reasonOf(error)}`)}\n`);
-    return exitCodes.NEGATIVE;
-  }
-  // A failed export leaves such a file, and the zone would deny all its names.
-  if (text?.trim() === "") {
-    call.terminal.err(`azimuth: ${printable(file!)} is empty; for an empty zone omit --file\n`);
-    return exitCodes.NEGATIVE;
-  }
-  const settings = settingsOf(call.options);
-  const body = { zone: call.args[0], text, nameservers: wordsOf(nameservers), settings };
+  const records = await recordFields(call, call.options.file);
+  if (records === null) return exitCodes.NEGATIVE;
+  const body = { zone: call.args[0], ...records, settings: settingsOf(call.options) };
   return change(call, { method: "POST", path: "/api/v1/zones", body }, (made, isDry) => {
     const { role, serial, servedSerial = serial } = made;
     const what = role === "secondary" ? "as a secondary" : `with serial ${servedSerial}`;
     return `${made.zone} ${isDry ? "would be" : "is"} served ${what}.`;
   });
+}
+
+export async function runZoneImport(call: Call<Options, ZoneActions>): Promise<Outcome> {
+  const body = await recordFields(call, call.args[1]);
+  if (body === null) return exitCodes.NEGATIVE;
+  const print = (done: ImportDocument, colour: boolean): string => {
+    const { zone, serial, servedSerial = serial, imported, warnings } = done;
+    const head = importedText(imported) + warningsText(warnings);
+    if (done.unchanged) return `${head}The records are so already.\n`;
+    if (call.options.dryRun) return head + differenceText(done, colour) + DRY_RUN_TEXT;
+    return `${head}${zone} is served with serial ${servedSerial}.\n${absentText(done.absent)}`;
+  };
+  const read = () => (value: unknown) => importDocument.shape.safeParse(value).data ?? null;
+  return withServer(call, (server) =>
+    askForChange(server, { method: "POST", body, read, print }, call.options, (flags) =>
+      changePath(`${zonePath(call.args[0]!)}/import`, flags),
+    ),
+  );
+}
+
+/** Null, after a message, if the file cannot be used. */
+async function recordFields(call: Call<Options, ZoneActions>, file: string | undefined) {
+  const { nameservers, dropSignatures } = call.options;
+  const fields = { nameservers: wordsOf(nameservers), dropSignatures };
+  if (file === undefined) return fields;
+  let problem: string;
+  try {
+    const read = await call.actions.readZoneText(file === "-" ? null : pathOf(call, file));
+    // A failed export leaves an empty file, and the zone would deny all its names.
+    if (read.text.trim() !== "") return { ...fields, ...read };
+    problem = `is empty${call.options.file ? "; for an empty zone omit --file" : ""}`;
+  } catch (error) {
+    problem = `cannot be read: ${reasonOf(error)}`;
+  }
+  call.terminal.err(`azimuth: ${printable(`${file} ${problem}`)}\n`);
+  return null;
+}
+
+/** Nothing for a plain zone file that is taken as it is. */
+function importedText(imported: Imported | undefined): string {
+  if (!imported || (imported.format === ZONE_FILE && imported.notes.length === 0)) return "";
+  const notes = imported.notes.flatMap(({ reason, records }) => [
+    reason + (records.length > 0 ? ":" : "."),
+    ...records.map((record) => `  ${record}`),
+  ]);
+  return [`Format: ${imported.format}`, ...notes].map((line) => `${printable(line)}\n`).join("");
 }
 
 export function runZoneSet(call: Call<Options>): Outcome | Promise<Outcome> {
@@ -75,7 +117,7 @@ function change(
     const last = isDry ? DRY_RUN_TEXT : absentText(document.absent);
     // The line of a deletion says what its first warning does.
     const warnings = document.warnings?.slice(request.method === "DELETE" ? 1 : 0);
-    return `${warningsText(warnings)}${textOf(document, isDry)}\n${last}`;
+    return `${importedText(document.imported)}${warningsText(warnings)}${textOf(document, isDry)}\n${last}`;
   };
   return withServer(call, (server) =>
     askForChange(server, { ...request, read, print }, call.options, (flags) =>

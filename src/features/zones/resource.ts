@@ -3,6 +3,8 @@
 import { hash } from "node:crypto";
 import { shownSettings } from "../../desired/exported-zones.ts";
 import type { StoredZone } from "../../desired/stored-zones.ts";
+import type { Converted } from "../../formats/convert.ts";
+import type { RecordNote } from "../../formats/records.ts";
 import type { Host } from "../../host/service.ts";
 import type { Holder } from "../../http/rights.ts";
 import { remoteAt } from "../../resource/address-remote.ts";
@@ -42,6 +44,8 @@ export interface NewZone {
   /** Its records, with owners in lower case; or the text of a zone file. */
   readonly sets?: readonly RRset[] | undefined;
   readonly text?: string | undefined;
+  /** The export that `text` was made of. `nameservers` then replace its own. */
+  readonly converted?: Converted | undefined;
   /** For its NS records, instead of those of `zoneTemplate`. */
   readonly nameservers?: readonly string[] | undefined;
   /** The records of another signer are left out. */
@@ -80,6 +84,8 @@ export type ZoneOutcome =
       readonly absent: readonly string[];
       readonly warnings: readonly string[];
       readonly contents?: ResourceDocument["contents"];
+      /** On given records that are left out or changed. */
+      readonly notes?: readonly RecordNote[] | undefined;
     }
   | ZoneFailure;
 

@@ -20,6 +20,7 @@ import {
 import { createTurns } from "../../http/turns.ts";
 import { inSlices } from "../../http/work-queue.ts";
 import type { SteeredName } from "../../resource/types.ts";
+import { importRoutes } from "./import-routes.ts";
 import { recordRoutes } from "./record-routes.ts";
 import { NO_ZONE, unicodeOf, withApex, zoneParam } from "./requests.ts";
 import { resourceRoutes } from "./resource-routes.ts";
@@ -127,6 +128,7 @@ export const routes: readonly RouteRow[] = [
   }),
   ...zoneActions.map(zoneActionRoute),
   ...recordRoutes,
+  ...importRoutes,
   ...searchRoutes,
   ...resourceRoutes,
 ];

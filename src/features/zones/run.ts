@@ -7,6 +7,7 @@
  */
 import { createReadStream } from "node:fs";
 import { hasError } from "../../base/faults.ts";
+import { fileFields } from "../../base/new-zone.ts";
 import type { ZoneAction, ZoneStatus } from "../../control/documents.ts";
 import { jsonText, printFaults, refuse, type VerbContext } from "../../terminal/context.ts";
 import { faultsDocument, reportFaults } from "../../terminal/report.ts";
@@ -19,10 +20,10 @@ import { steeredText, zonesText, zoneText } from "./text.ts";
 
 /** Imported on first use. */
 export const ownActions = {
-  /** Null for standard input. Throws if it is not UTF-8, since JSON would change other octets. */
+  /** Null for standard input. Throws if it is no text. */
   readZoneText: async (file: string | null) => {
     const octets = await (file === null ? process.stdin : createReadStream(file)).toArray();
-    return new TextDecoder("utf-8", { fatal: true }).decode(Buffer.concat(octets));
+    return fileFields(Buffer.concat(octets));
   },
   checkZone: async (request: CheckRequest) => {
     const { checkZoneFile, withText } = await import("./offline.ts");

@@ -2,7 +2,7 @@
 /** The settings, attributes and found records of a zone as clients write and read them. */
 import * as z from "zod";
 import type { Plain } from "../../base/plain.ts";
-import { recordSetShape } from "../../control/schemas.ts";
+import { recordSetShape, zoneVersionShape } from "../../control/schemas.ts";
 import { reference } from "../../resource/fields.ts";
 import { LIST_MAX, transferShape } from "../../resource/schema-transfer.ts";
 
@@ -45,6 +45,25 @@ export const propertiesShape = z.object({ settings: settingsShape, attributes: a
 
 const texts = z.array(z.string());
 
+const importedShape = z
+  .looseObject({
+    format: z.string().describe("In words, such as `Cloudflare` or `zone file`."),
+    notes: z.array(z.looseObject({ reason: z.string(), records: texts })),
+  })
+  .describe("What `text` was recognised as, and its records that are left out or changed.");
+
+export type Imported = z.infer<typeof importedShape>;
+
+export const importDocument = {
+  name: "ZoneImport",
+  shape: zoneVersionShape.omit({ tags: true }).extend({
+    warnings: texts.optional().describe("Findings about the records, and harms of the change."),
+    imported: importedShape,
+  }),
+};
+
+export type ImportDocument = z.infer<typeof importDocument.shape>;
+
 export const resourceDocument = {
   name: "ZoneResource",
   shape: z.looseObject({
@@ -73,6 +92,7 @@ export const resourceDocument = {
       })
       .optional()
       .describe("Of a dry run that makes a primary: what it would serve."),
+    imported: importedShape.optional(),
   }),
 };
 

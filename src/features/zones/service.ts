@@ -31,6 +31,7 @@ import { createZoneActions } from "./actions.ts";
 import { createExchanges } from "./exchange.ts";
 import { watchForeignSignatures } from "./foreign-signatures.ts";
 import { createHandover } from "./handover.ts";
+import type { ImportPlan, ImportRequest } from "./import-plan.ts";
 import { catalogFamilies, zoneFamilies } from "./metrics.ts";
 import { createRebases } from "./rebases.ts";
 import type { Found, Search } from "./record-search.ts";
@@ -38,6 +39,7 @@ import { readRecords, recordState, zoneFile } from "./records.ts";
 import {
   describeZone,
   type NewZone,
+  type ZoneFailure,
   type ZoneOptions,
   type ZoneOutcome,
   type ZoneProperties,
@@ -92,6 +94,11 @@ export interface ZoneService extends Service {
     change: RecordsChange,
     isShown?: (zone: string) => boolean,
   ): Promise<ChangeResult | null>;
+  /** Reads an export. The function that it gives compares that with the zone as it is served then. */
+  readImport(
+    zone: string,
+    request: ImportRequest,
+  ): Promise<(() => Promise<ImportPlan | ZoneFailure>) | ZoneFailure>;
   /** What a signed zone serves for this serial of its records; undefined for other zones. */
   servedSerial(zone: string, serial: number): number | undefined;
   /** The zone in force as a master file, in pieces that are made as they are read; null without data. */
@@ -170,6 +177,7 @@ export const service = defineService("zones", (host): ZoneService => {
     createZone: async (...given) => (await changes()).createZone(host, ...given),
     changeZone: async (...given) => (await changes()).changeZone(host, ...given),
     deleteZone: async (...given) => (await changes()).deleteZone(host, ...given),
+    readImport: async (...given) => (await import("./import-plan.ts")).readImport(host, ...given),
     refusesHarm: (force, prefer = "") =>
       !force && (configuration.state.loaded.node.requireForce === true || REFUSE.test(prefer)),
     zoneAction: actions.order,

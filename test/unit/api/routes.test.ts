@@ -57,6 +57,7 @@ test("what a route sends has the shape that it promises", async () => {
     createZone: { zone: "example.org", records: [records] },
     putZoneSettings: { settings: { allowTransfer: ["any", { key: "k" }] } },
     editZoneSettings: { unset: ["notify"] },
+    importRecords: { text: "www 60 A 192.0.2.1" },
     changeRecords: { changes: [records] },
     addServer: { address: "192.0.2.54:5301" },
     putFile: { size: 3, offset: 0, data: "YWJj" },

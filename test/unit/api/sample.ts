@@ -274,6 +274,10 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
     },
     records: (name) =>
       name === zone.zone ? { serial: zone.serial, sets: [records], next: null } : null,
+    readImport: async () => async () => {
+      const imported = { format: "zone file", notes: [] };
+      return { serial: zone.serial, sets: [], warnings: [], imported };
+    },
     changeRecords: async (name, { serial }) => {
       if (name !== zone.zone) return null;
       return serial === null || serial === zone.serial

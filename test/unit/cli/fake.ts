@@ -105,7 +105,7 @@ export function fakeActions(changes: Partial<AllActions> = {}): AllActions {
     readFile: async () => new TextEncoder().encode("abc"),
     changeDatabase: async () => ({ result: "current", detail: "no news", report: null }),
     test: async (_, file) => ({ file, results: [] }),
-    readZoneText: async () => "www 60 A 192.0.2.1\n",
+    readZoneText: async () => ({ text: "www 60 A 192.0.2.1\n" }),
     checkZone: async ({ apex }) => ({
       faults: [],
       zone: { apex, serial: 7, records: 12, owners: 5, signed: false },

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The records that a request brings for a whole zone, as RRsets or as the text of a zone file. */
+import { type Fault, severityOf } from "../../base/faults.ts";
+import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
+import { Type, typeText } from "../../dns/iana.ts";
+import { isSubdomain, nameToText } from "../../dns/names.ts";
+import { type RecordNote, UNKNOWN } from "../../formats/records.ts";
+import { checkZone } from "../../zone/check.ts";
+import { withNewlines } from "../../zone/encoding.ts";
+import { indexZone, rrsetsOf } from "../../zone/owner-index.ts";
+import type { RRset } from "../../zone/records.ts";
+import { scanZone } from "../../zone/scan.ts";
+import { refusesStrict } from "../../zone/strict.ts";
+import { type NewZone, refused, type ZoneFailure } from "./resource.ts";
+
+const WARNINGS_MAX = 20;
+
+/** Their signatures would not survive the first change. */
+const SIGNING_TYPES: ReadonlySet<number> = new Set([Type.RRSIG, Type.NSEC, Type.NSEC3]);
+export const SIGNER_TYPES: ReadonlySet<number> = new Set([
+  ...SIGNING_TYPES,
+  Type.NSEC3PARAM,
+  Type.DNSKEY,
+  Type.CDS,
+  Type.CDNSKEY,
+  Type.ZONEMD,
+]);
+const FROM_TEMPLATE: ReadonlySet<string> = new Set(["ZONE_NO_SOA", "ZONE_NO_NS"]);
+const OF_SIGNATURES = /^ZONE_(DENIAL|NSEC3|RRSIG|UNSIGNED)/;
+/** Faults of a line that has begun like a record. */
+const OF_A_RECORD = /^ZONE_(RDATA|NO_TTL|CLASS|DIRECTIVE|INCLUDE|GENERATE)/;
+
+export const INVALID = "The records of the zone are not valid";
+
+export type Given = Pick<NewZone, "sets" | "text" | "converted" | "dropSignatures">;
+
+export interface GivenRecords {
+  readonly sets: readonly RRset[];
+  /** Null unless they came as text. */
+  readonly warnings: readonly string[] | null;
+  readonly notes: readonly RecordNote[];
+}
+
+/** Yields between its passes over the records. */
+export function* givenRecords(
+  apex: Uint8Array,
+  request: Given,
+  strict: boolean,
+): Generator<void, GivenRecords | ZoneFailure> {
+  const { text, converted } = request;
+  const refuse = (detail: string) => refused(INVALID, [{ field: fieldOf(request), detail }]);
+  if (text !== undefined && request.sets?.length) return refuse("cannot go with records");
+  const isUnsigned = request.dropSignatures === true;
+  const read = text === undefined ? null : yield* readText(apex, text, isUnsigned);
+  const foreign = converted && read?.sets.length === 0 && refuseForeign(apex, read.faults, request);
+  const unread = foreign || refusalOf(read?.faults ?? [], request, strict);
+  if (unread !== null) return unread;
+  const { sets = [], dropped = [] } = Object.groupBy(
+    (read?.sets ?? request.sets ?? []).filter(({ rdatas }) => rdatas.length > 0),
+    ({ type }) => (isUnsigned && SIGNER_TYPES.has(type) ? "dropped" : "sets"),
+  );
+  const count = sets.reduce((sum, { rdatas }) => sum + rdatas.length, 0);
+  if (count > NEW_RECORDS_MAX) return refuse(`has more than ${NEW_RECORDS_MAX} records`);
+  const signing = sets.find(({ type }) => SIGNING_TYPES.has(type));
+  if (signing !== undefined) {
+    return refuse(
+      `has ${typeText(signing.type)}: a signed zone needs a file or primaries, or dropSignatures`,
+    );
+  }
+  const notes = dropped.map((set) => noteOn("Signatures and keys are left out", set));
+  return { sets, warnings: read && warningsOf(read.faults, request), notes };
+}
+
+export function noteOn(reason: string, { owner, type }: RRset): RecordNote {
+  return { reason, record: `${nameToText(owner)} ${typeText(type)}` };
+}
+
+const fieldOf = ({ text }: Given): string => (text === undefined ? "records" : "text");
+
+export function refusalOf(
+  faults: readonly Fault[],
+  request: Given,
+  strict: boolean,
+): ZoneFailure | null {
+  const wrong = faults.filter(
+    (one) => severityOf(one) === "error" || (strict && refusesStrict(one)),
+  );
+  const errors = textsOf(wrong, request).map((detail) => ({ field: fieldOf(request), detail }));
+  return errors.length === 0 ? null : refused(INVALID, errors);
+}
+
+export const warningsOf = (faults: readonly Fault[], request: Given): string[] =>
+  textsOf(faults.slice(0, WARNINGS_MAX), request);
+
+/** A line that the conversion has made is quoted, since nobody knows its number. */
+function textsOf(faults: readonly Fault[], { converted }: Given): string[] {
+  const lines = faults.length > 0 && converted ? converted.text.split("\n") : [];
+  return faults.map(({ place: { line }, detail }) => {
+    if (line === 0) return detail;
+    const isMade = line > (converted?.ownLines ?? Infinity);
+    return `${isMade ? lines[line - 1]!.slice(0, 200) : `line ${line}`}: ${detail}`;
+  });
+}
+
+/** For a text without any record of the zone, which would otherwise give a finding for each line. */
+function refuseForeign(
+  apex: Uint8Array,
+  faults: readonly Fault[],
+  request: Given,
+): ZoneFailure | null {
+  const errors = faults.filter((one) => severityOf(one) === "error");
+  if (errors.length === 0 && faults.some(({ key }) => key === "ZONE_OUTSIDE")) {
+    const detail = `The file has no record of ${nameToText(apex)}`;
+    return refused("The file is for another zone", [{ field: "zone", detail }]);
+  }
+  const isUnknown = errors.length > 0 && !errors.some(({ key }) => OF_A_RECORD.test(key));
+  if (!isUnknown || request.converted!.ownLines === 0) return null;
+  return refused(`The file ${UNKNOWN} (${textsOf(errors.slice(0, 1), request)[0]})`);
+}
+
+/** Checked as it is, because only here its faults have lines. */
+function* readText(apex: Uint8Array, text: string, isUnsigned: boolean) {
+  const options = { apex, file: "", recordsMax: NEW_RECORDS_MAX };
+  const { value, faults } = scanZone(withNewlines(new TextEncoder().encode(text)), options);
+  yield;
+  const index = indexZone(value);
+  yield;
+  const found = checkZone(value, index).filter(
+    ({ key }) => !FROM_TEMPLATE.has(key) && !(isUnsigned && OF_SIGNATURES.test(key)),
+  );
+  yield;
+  const sets = [...rrsetsOf(value, index)].filter(({ owner }) => isSubdomain(owner, apex));
+  return { sets, faults: [...faults, ...found] };
+}

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds the RRsets that give an existing zone the records of an export.
+ *
+ * Invariant
+ *   own-parts-stay   What makes the zone work on this server is not taken from the old provider: its SOA,
+ *                    its name servers with their addresses, steered names, and running ACME challenges.
+ */
+
+import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
+import { steeredKind } from "../../compile/steered-owners.ts";
+import { Type } from "../../dns/iana.ts";
+import { equalName, lowerName, nameFromText, nameToText } from "../../dns/names.ts";
+import { equalRdata } from "../../dns/rdata.ts";
+import type { Export } from "../../formats/convert.ts";
+import type { RecordNote } from "../../formats/records.ts";
+import type { Host } from "../../host/service.ts";
+import { finishInSlices } from "../../http/work-queue.ts";
+import { namesAt } from "../../resource/steered-names.ts";
+import { givesAddress } from "../../review/records.ts";
+import { baseOf } from "../../store/zone-rows.ts";
+import { isSteeredAway } from "../../store/zone-rule.ts";
+import { currentRoot } from "../../table/publish.ts";
+import { copiedRRsets, sourceZone } from "../../table/zone-records.ts";
+import { equalRecords, type RRset, rrsetKey } from "../../zone/records.ts";
+import { typesOfKind } from "../../zone/steered.ts";
+import { withoutChallenges } from "../acme/challenge.ts";
+import { convertExport, importedOf } from "./exports.ts";
+import { givenRecords, noteOn, SIGNER_TYPES } from "./given-records.ts";
+import { DEFAULT_TEMPLATE, withNameservers } from "./new-records.ts";
+import { refused, type ZoneFailure } from "./resource.ts";
+import type { Imported } from "./schemas.ts";
+
+export interface ImportRequest extends Export {
+  readonly nameservers?: readonly string[] | undefined;
+  readonly dropSignatures?: boolean | undefined;
+}
+
+export interface ImportPlan {
+  /** Of the zone that was compared. */
+  readonly serial: number;
+  /** As they are to be; one without records goes. */
+  readonly sets: readonly RRset[];
+  readonly warnings: readonly string[];
+  readonly imported: Imported;
+}
+
+/** Deleting more is no repeated import, and would not fit into the history. */
+const OWNERS_MAX = 2 * NEW_RECORDS_MAX;
+
+const OWN_APEX = "Left out, because the zone keeps its own SOA and name servers";
+const STEERED = "Left out, because a policy answers them";
+const GLUE = "Kept although the file lacks them, because they are addresses of the name servers";
+
+export async function readImport(host: Host, zone: string, request: ImportRequest) {
+  const converted = await convertExport(request, zone);
+  if ("outcome" in converted) return converted;
+  const { dropSignatures } = request;
+  const file = { text: converted.text, converted, dropSignatures };
+  const given = await finishInSlices(givenRecords(nameFromText(zone)!, file, false));
+  if ("outcome" in given) return given;
+  if (given.sets.length === 0) return refused("The file has no records");
+  return async (): Promise<ImportPlan | ZoneFailure> => {
+    const plan = await finishInSlices(compare(host, zone, given.sets, request));
+    if ("outcome" in plan) return plan;
+    const imported = importedOf(converted, [...given.notes, ...plan.notes]);
+    return { ...plan, warnings: given.warnings ?? [], imported };
+  };
+}
+
+interface Compared extends Pick<ImportPlan, "serial" | "sets"> {
+  readonly notes: readonly RecordNote[];
+}
+
+function* compare(
+  { memory, loop, store, configuration }: Host,
+  zone: string,
+  given: readonly RRset[],
+  { nameservers = [], dropSignatures }: ImportRequest,
+): Generator<void, Compared | ZoneFailure> {
+  const apex = nameFromText(zone)!;
+  const steered = loop.core.zones.get(zone)?.zone.steered;
+  if (steered === undefined)
+    return {
+      outcome: "missing",
+      reason: `There is no zone ${zone} Create it with \`azimuth zone add\``,
+    };
+  const header = sourceZone(memory.table, currentRoot(memory.control), apex);
+  if (header === null) return refused(`The zone ${zone} has no data`);
+  if (header.ownerCount > OWNERS_MAX) return refused(`The zone has more than ${OWNERS_MAX} names`);
+  const lasting = withoutChallenges(store.reader);
+  const served = new Map<string, RRset>();
+  for (const set of copiedRRsets(memory.table, header)) {
+    served.set(rrsetKey(set), set);
+    yield;
+  }
+  const isOwn = ({ owner, type }: RRset) =>
+    (type === Type.SOA || type === Type.NS) && equalName(owner, apex);
+  const template = configuration.desired().zoneTemplate ?? DEFAULT_TEMPLATE;
+  const own = withNameservers(apex, [...served.values()].filter(isOwn), nameservers, template);
+  if ("outcome" in own) return own;
+  const wanted = new Map(own.sets.map((set) => [rrsetKey(set), set]));
+  const servers = own.sets.find(({ type }) => type === Type.NS)?.rdatas ?? [];
+  const glueless = new Set(servers.map((name) => nameToText(lowerName(name))));
+  const notes = [...own.notes];
+  for (const set of given) {
+    const name = nameToText(set.owner);
+    if (isOwn(set)) {
+      if (baseOf(set) !== baseOf(wanted.get(rrsetKey(set)) ?? null))
+        notes.push(noteOn(OWN_APEX, set));
+    } else if (isSteeredAway(typesOfKind(steeredKind(namesAt(steered, name))), set.type))
+      notes.push(noteOn(STEERED, set));
+    else wanted.set(rrsetKey(set), set);
+    if (givesAddress(set.type)) glueless.delete(name);
+    yield;
+  }
+  const sets: RRset[] = [];
+  for (const [key, old] of served) {
+    yield;
+    const next = withRunning(old, lasting(zone, old), wanted.get(key) ?? { ...old, rdatas: [] });
+    wanted.delete(key);
+    if (dropSignatures && SIGNER_TYPES.has(old.type)) continue;
+    if (givesAddress(old.type) && glueless.has(nameToText(old.owner)))
+      notes.push(noteOn(GLUE, old));
+    else if (next.ttl !== old.ttl || !equalRecords(next, old)) sets.push(next);
+  }
+  return { serial: header.serial, sets: [...sets, ...wanted.values()], notes };
+}
+
+/** `next` with the records that `old` has and `lasting` lacks. */
+function withRunning(old: RRset, lasting: RRset, next: RRset): RRset {
+  if (lasting.rdatas.length === old.rdatas.length) return next;
+  const known = [...lasting.rdatas, ...next.rdatas];
+  const running = old.rdatas.filter(
+    (one) => !known.some((other) => equalRdata(old.type, one, other)),
+  );
+  return { ...old, rdatas: [...next.rdatas, ...running] };
+}

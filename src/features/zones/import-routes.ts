@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The import into an existing zone. Its differences are an ordinary change of records. */
+import * as z from "zod";
+import { NEW_ZONE_BODY_MAX } from "../../base/new-zone.ts";
+import { problemReply, type Reply } from "../../http/problem.ts";
+import { createReadTest, refuseWrite } from "../../http/rights.ts";
+import { errorsReply, one, type RouteRequest, type RouteRow, routeOf } from "../../http/route.ts";
+import { NAMESERVERS_MAX } from "../../resource/schema-template.ts";
+import { attempts } from "../../system/attempts.ts";
+import { changing, doneReply, STATUSES } from "./record-routes.ts";
+import { domainName } from "./record-sets.ts";
+import { type changeQuery, serialOf, textFields, withApex, zoneParam } from "./requests.ts";
+import { failureReply } from "./resource-routes.ts";
+import { importDocument } from "./schemas.ts";
+import { service, type ZoneService } from "./service.ts";
+
+/** The zone is compared again if it has changed meanwhile. */
+const TRIES_MAX = 20;
+
+const importBody = z.strictObject({
+  text: z.string().describe("A zone file or the export of a provider."),
+  nameservers: z
+    .array(domainName)
+    .max(NAMESERVERS_MAX)
+    .optional()
+    .describe("For its NS records. If not given, the zone keeps its own."),
+  ...textFields,
+});
+
+export const importRoutes: readonly RouteRow[] = [
+  routeOf(service)({
+    ...changing,
+    id: "importRecords",
+    needsMember: true,
+    method: "POST",
+    path: "/api/v1/zones/:zone/import",
+    doc: "Gives a zone the records of a file, and deletes those that the file lacks, as one change. Its SOA, name servers and steered names stay.",
+    params: zoneParam,
+    body: importBody,
+    bodyMax: NEW_ZONE_BODY_MAX,
+    replies: [one(importDocument, "The change is served."), ...changing.replies.slice(1)],
+    handle: (zones, query, request, body) =>
+      withApex(request, (apex) => importInto(zones, apex, { query, request, body })),
+  }),
+];
+
+interface Asked {
+  readonly query: z.infer<typeof changeQuery>;
+  readonly request: RouteRequest;
+  readonly body: z.infer<typeof importBody>;
+}
+
+async function importInto(
+  zones: ZoneService,
+  apex: string,
+  { query, request, body }: Asked,
+): Promise<Reply> {
+  const required = serialOf(request.ifMatch);
+  if (typeof required === "object") return required;
+  const compare = await zones.readImport(apex, body);
+  if ("outcome" in compare) return failureReply(compare);
+  const dryRun = query.dryRun === "true";
+  for await (const _ of attempts({ count: TRIES_MAX })) {
+    const plan = await compare();
+    if ("outcome" in plan) return failureReply(plan);
+    const { serial, sets, imported } = plan;
+    const forbidden = refuseWrite(request, apex, sets);
+    if (forbidden !== null) return forbidden;
+    if ((required ?? serial) !== serial)
+      return problemReply(412, `The serial is ${serial}, not ${required}.`);
+    const refusesHarm = zones.refusesHarm(query.force === "true", request.prefer);
+    const change = {
+      sets,
+      serial,
+      anySerial: true,
+      allowsHidden: true,
+      by: request.caller,
+      dryRun,
+      refusesHarm,
+    };
+    const done = await zones.changeRecords(apex, change, createReadTest(request));
+    if (done === null || done.outcome === "conflict") continue;
+    if (done.outcome === "done") {
+      const warnings = [...plan.warnings, ...(done.warnings ?? [])];
+      return doneReply(zones, apex, { ...done, warnings, imported }, dryRun);
+    }
+    const harms = done.warnings?.map((detail) => ({ field: "force", detail }));
+    if (harms !== undefined) return errorsReply(`${done.reason}.`, harms, 422);
+    return problemReply(STATUSES[done.outcome], `${done.reason}.`);
+  }
+  return problemReply(503, "Other changes of the zone were faster every time. Try again.");
+}

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads a zone as the API of PowerDNS returns it. */
+import * as z from "zod";
+import {
+  type PlainRecord,
+  type PlainRecords,
+  type RecordNote,
+  recordText,
+  shaped,
+} from "./records.ts";
+
+const zoneShape = z.object({
+  rrsets: z.array(
+    z.object({
+      name: z.string().min(1),
+      type: z.string().min(1),
+      ttl: z.number(),
+      records: z.array(z.object({ content: z.string(), disabled: z.boolean().optional() })),
+    }),
+  ),
+});
+
+const DISABLED = "Left out, because they are disabled";
+const LUA = "Left out, because they are programs. `azimuth import powerdns` converts them";
+
+export const isPowerDnsZone = (document: unknown): boolean =>
+  Array.isArray(Object(document).rrsets) && Object(document).rrsets[0]?.records !== undefined;
+
+export function powerDnsRecords(document: unknown): PlainRecords {
+  const records: PlainRecord[] = [];
+  const notes: RecordNote[] = [];
+  for (const { records: all, ...set } of shaped(zoneShape, document, "a zone of PowerDNS").rrsets) {
+    for (const { content: data, disabled } of all) {
+      const record = { ...set, data };
+      if (!disabled && set.type !== "LUA") records.push(record);
+      else notes.push({ reason: disabled ? DISABLED : LUA, record: recordText(record) });
+    }
+  }
+  return { records, notes };
+}

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+/** How to recognise the zone files of each provider, and what they mean otherwise than RFC 1035. */
+import { type Entry, lacksDot } from "./entries.ts";
+import { absolute, endsInName } from "./records.ts";
+
+export interface Zone {
+  readonly apex: string;
+  /** By absolute name. */
+  readonly types: ReadonlyMap<string, ReadonlySet<string>>;
+}
+
+export interface Repair {
+  readonly applies: (entry: Entry, zone: Zone) => boolean;
+  /** Null leaves the record out. */
+  readonly change: ((entry: Entry) => Partial<Entry>) | null;
+  readonly reason: string;
+}
+
+interface Provider {
+  readonly name: string;
+  readonly inSoa: RegExp;
+  readonly inText?: RegExp;
+  readonly repairs?: readonly Repair[];
+  /** About each of its files. */
+  readonly note?: string;
+}
+
+const isAge = (word: string): boolean => word.startsWith("[");
+
+/** For all files: no valid zone has these mistakes on purpose. */
+export const USUAL_REPAIRS: readonly Repair[] = [
+  {
+    applies: ({ type, owner, origin }, { apex }) => type === "SOA" && lacksDot(owner, origin, apex),
+    change: ({ owner }) => ({ owner: `${owner}.` }),
+    reason: "The name of the zone gets its final dot",
+  },
+  {
+    applies: ({ owner }) => /[^\\]\.@$/.test(owner),
+    change: ({ owner }) => ({ owner: owner.slice(0, -2) }),
+    reason: "Names that end in .@ are taken as names in this zone",
+  },
+  {
+    applies: ({ words }) => words.some(isAge),
+    change: ({ words }) => ({ words: words.filter((word) => !isAge(word)) }),
+    reason: "The ages of Windows DNS are left out, so these records do not expire",
+  },
+  {
+    applies: ({ type, words }) => type === "TSIG" && words.includes("ANY"),
+    change: null,
+    reason: "The signatures of the transfer are left out",
+  },
+  {
+    applies: ({ type, words }) => type === "ALIAS" && words.includes("AZURE"),
+    change: null,
+    reason: "Left out, because they name a resource of Azure. Add an ALIAS to its host name",
+  },
+];
+
+const CLOUDFLARE: readonly Repair[] = [
+  {
+    applies: ({ words }) => words[0] === "1",
+    change: ({ words }) => ({ words: words.with(0, "300") }),
+    reason: "The TTL 1 stands for Auto, and becomes 300 seconds",
+  },
+  {
+    applies: ({ type, name, comment }, { apex, types }) =>
+      type === "CNAME" &&
+      (name === apex || types.get(name)!.size > 1 || comment.includes("cf-flatten-cname")),
+    change: () => ({ type: "ALIAS" }),
+    reason: "CNAME records that Cloudflare flattens become ALIAS records",
+  },
+  {
+    applies: ({ comment }) => comment.includes("cf-proxied:true"),
+    change: () => ({}),
+    reason: "Cloudflare's proxy is not imported, so clients get the origin itself",
+  },
+];
+
+/** Azure takes every name in record data as absolute. */
+const AZURE: readonly Repair[] = [
+  {
+    applies: ({ type, data }) => type === "SOA" && /^\S+\s+[^\s.]+\.\S*[^\s.](\s|$)/.test(data),
+    change: ({ data }) => ({ data: data.replace(/^\S+\s+\S+/, "$&.") }),
+    reason: "Names in the data of records get their final dot",
+  },
+  {
+    applies: ({ type, data }) => endsInName(type) && /\.[\w-]+$/.test(data),
+    change: ({ data }) => ({ data: absolute(data) }),
+    reason: "Names in the data of records get their final dot",
+  },
+];
+
+const GODADDY: readonly Repair[] = [
+  {
+    applies: ({ type, data }) => type === "A" && /^(Parked|WebsiteBuilder Site)$/i.test(data),
+    change: null,
+    reason: "Left out, because they stand for a site that GoDaddy hosts. Add its address",
+  },
+];
+
+export const PROVIDERS: readonly Provider[] = [
+  { name: "Cloudflare", inSoa: /\.ns\.cloudflare\.com/, inText: /cf_tags=/, repairs: CLOUDFLARE },
+  {
+    name: "Azure",
+    inSoa: /\.azure-dns\./,
+    inText: /Exported zone file from Azure/,
+    repairs: AZURE,
+  },
+  { name: "GoDaddy", inSoa: /\.domaincontrol\.com/, inText: /^_\S+\.@\s/m, repairs: GODADDY },
+  { name: "DNSimple", inSoa: /\.dnsimple(-edge)?\./ },
+  { name: "Route 53 (zone file)", inSoa: /\.awsdns-/ },
+  {
+    name: "Google Cloud DNS (zone file)",
+    inSoa: /\.googledomains\.com|cloud-dns-hostmaster/,
+    note: "Google's zone files lack ALIAS records and routing policies. Its YAML has them",
+  },
+];
