@@ -2,7 +2,6 @@
 /** Reads a zone of octoDNS's YamlProvider: names relative to the zone, each with one record or a list. */
 import * as z from "zod";
 import { NEW_ZONE_BODY_MAX } from "../base/new-zone.ts";
-import { typeNumber } from "../dns/iana.ts";
 import {
   number,
   type PlainRecord,
@@ -21,6 +20,9 @@ import {
 const TTL_SECS = 3600;
 /** Anchors can make a short file stand for a huge zone. Characters. */
 const EXPANDED_MAX = 4 * NEW_ZONE_BODY_MAX;
+
+/** Such as `Route53Provider/ALIAS`. */
+const OF_A_PROVIDER = /^URLFWD$|\//;
 
 const DYNAMIC = `${ROUTED}. octoDNS can send dynamic records through the API of PowerDNS`;
 const IGNORED = "Left out, because octoDNS ignores them";
@@ -57,7 +59,7 @@ const poolValue = z.object({
 
 const recordShape = z
   .object({
-    type: z.string().min(1),
+    type: z.string().min(1).toUpperCase(),
     ttl: number.optional(),
     value: valueShape.optional(),
     values: z.union([z.array(valueShape), valueShape]).optional(),
@@ -101,7 +103,7 @@ export function octodnsRecords(zone: object): PlainRecords {
       const note = (reason: string, data: string) =>
         notes.push({ reason, record: recordText({ name, type, data }) });
       const own = [record.values ?? record.value!].flat();
-      if (octodns.ignored || typeNumber(type) <= 0) {
+      if (octodns.ignored || OF_A_PROVIDER.test(type)) {
         for (const value of own)
           note(
             octodns.ignored ? IGNORED : FOREIGN,

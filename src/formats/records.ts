@@ -43,7 +43,8 @@ export function shaped<T>(shape: z.ZodType<T>, value: unknown, what: string): T 
   const { data, error } = shape.safeParse(value);
   if (error === undefined) return data;
   const { path, message } = error.issues[0]!;
-  throw new Unreadable(`is ${what} that is cut or damaged: ${[...path, ""].join("/")} ${message}`);
+  const where = path.length > 0 ? ` at ${path.join(".")}` : "";
+  throw new Unreadable(`is ${what} that is cut or damaged${where}: ${message}`);
 }
 
 export function parseJson(text: string): unknown {

@@ -130,6 +130,22 @@ test("zones are imported, and imported again", async (t) => {
     assert.deepEqual(await ask(server.v4, "old.file.test"), []);
   });
 
+  await t.test("a large signed zone with an ALIAS gets only its differences", async () => {
+    const write = (address: string) =>
+      site.write("export", `$TTL 60\n@ ALIAS www\nwww A ${address}\n$GENERATE 1-2000 h$ TXT x\n`);
+    write("192.0.2.1");
+    await run("zone add signed.test --file export --nameservers n.test --dnssec on");
+    assert.match(await run("zone import signed.test export"), /^The records are so already/);
+    write("192.0.2.2");
+    assert.equal(
+      (await run("zone import signed.test export --dry-run")).match(/^[-+] /gm)!.length,
+      2,
+    );
+    await run("zone import signed.test export");
+    assert.deepEqual(await ask(server.v4, "signed.test"), ["192.0.2.2"]);
+    assert.notDeepEqual(await ask(server.v4, "signed.test", "DNSKEY"), []);
+  });
+
   await t.test("a file without records of the zone does not empty it", async () => {
     site.write("export", "; nothing\n");
     assert.match(await run("zone import a.test export --force", 1), /has no records/);

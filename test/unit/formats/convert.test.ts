@@ -195,6 +195,7 @@ test("an unknown or cut export is refused in one line", async () => {
     [octodns.text.slice(0, -5), /YAML that is cut/],
     [`${octodns.text}more: !include more.yaml\n`, /line 2\d: .*!include/],
     [`${octodns.text}no: *same\n`, /appears twice/],
+    [octodns.text.replace("type: MX", "type: XM"), /XM does not take/],
     [`${tinydns.text}+cut`, /line 14 is cut/],
     [cli53.text.slice(0, -28), /line 10 is cut/],
     ["name,type,value\nwww,A,192.0.2.1\nftp,A,192.0.2.2\n", /neither a zone file nor/],
