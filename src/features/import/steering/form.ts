@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The form into which every importer translates steering: class of clients → ordered tiers →
+ * weighted record sets with checks. `write.ts` makes configuration of it.
+ *
+ * The form says what the old server does. It knows nothing of Azimuth's defaults, which differ from
+ * those of all others, so only the writer has to know these.
+ *
+ * Invariants
+ *   F1  A client gets records of its own row only. A row lists all of its failover.
+ *   F2  A tier serves only while all tiers before it are down. One without checks is never down.
+ *   F3  A weight of 0 is a standby: it serves only while all others of its tier are down.
+ */
+import type { Place } from "../draft.ts";
+
+/** One name with one policy. Give each type its own, unless both address families fail together. */
+export interface SteeredName {
+  /** Where it is written, for notes. */
+  readonly at: Place;
+  /** Absolute, lower case, with the final dot. */
+  readonly owner: string;
+  /** Such as `["A"]`, `["A", "AAAA"]`, `["CNAME"]` or `["TXT"]`. */
+  readonly types: readonly string[];
+  readonly route: Route;
+  /** What the rows refer to, or the id of a map that is written already. */
+  readonly geography?: Geography | string;
+  readonly ttlSecs: number;
+  /** After a failure; `ttlSecs` if not given. */
+  readonly ttlDegradedSecs?: number;
+  /** Of answers without data; 5 if not given. */
+  readonly negativeTtlSecs?: number;
+  /** Time in which clients return after a recovery; at once if not given. */
+  readonly slowStartSecs?: number;
+  /**
+   * The answer when all tiers are down; that of the first tier if not given. For any other
+   * records, end the row with a tier that has no checks.
+   */
+  readonly allDown?: "none" | "servfail";
+  /** Client subnets are ignored. */
+  readonly byResolver?: boolean;
+}
+
+/** Paths are absolute. Only what the rows need is written, so all names may share one. */
+export interface Geography {
+  /** `builtin` or an MMDB file; distances follow cables. `builtin` if none of the three is given. */
+  readonly database?: string;
+  /** MMDB files whose distances are great circles. */
+  readonly city?: string;
+  readonly country?: string;
+  readonly asn?: string;
+  /** Prefixes by id, for rows `net/<id>`. The longest prefix decides. Make ids with `freeId`. */
+  readonly networks?: Readonly<Record<string, readonly string[]>>;
+  /** AS numbers by id, for rows `asn/<id>`. */
+  readonly asns?: Readonly<Record<string, readonly number[]>>;
+  /** Location of clients that the database lacks. If not given, they get the row `default`. */
+  readonly unknown?: string;
+}
+
+/** Names are optional everywhere: the writer derives ids from the owner and the row. */
+interface Named {
+  /** Follows the owner in the id: `eu` gives `www-eu`. */
+  readonly label?: string;
+  /** Whole ids instead, of which the first free one is used. */
+  readonly ids?: readonly string[];
+}
+
+/** Tiers by class of clients. As a tier itself, it is down when all tiers of the client's row are. */
+export interface Route extends Named {
+  /**
+   * By `net/<id>`, `asn/<id>`, `EU/DE/BY/Munich`, `NA/US/CA`, `EU/DE`, `EU` and `default`; the first
+   * of these that fits a client decides. No tiers, or no row for a client, means no data.
+   */
+  readonly rows: ReadonlyMap<string, readonly Tier[]>;
+  /** A and AAAA come from the same site. */
+  readonly isTogether?: boolean;
+  /** The nearest site is left out. */
+  readonly skipsNearest?: boolean;
+}
+
+export type Tier = RecordSet | Shares | Route;
+
+/**
+ * Which healthy members are in an answer: `all`; a `random` one by weight; a `sticky` one by weight
+ * and a hash of the client; one by a hash of the `name`; or `each` with a probability of its own.
+ */
+export type Choice = "all" | "random" | "sticky" | "name" | "each";
+
+export interface RecordSet extends Named {
+  readonly members: readonly Member[];
+  readonly choice: Choice;
+  /** With `random` and `sticky`: members in an answer; 1 if not given. */
+  readonly answers?: number;
+  /** Only members of the nearest site that works are chosen. Sites need coordinates then. */
+  readonly isNearest?: boolean;
+  /** Of members without their own. All must pass. */
+  readonly checks?: readonly Check[];
+  /** With a smaller part of its weight up, the set is down. */
+  readonly minUpRatio?: number;
+  /** Instead of that of the name. */
+  readonly ttlSecs?: number;
+}
+
+/** Whole sets, or lists of tiers, that share the clients by weight. */
+export interface Shares extends Named {
+  readonly branches: readonly Branch[];
+  readonly choice: "random" | "sticky";
+}
+
+export interface Branch extends Named {
+  readonly weight: number;
+  readonly tiers: readonly Tier[];
+}
+
+/** An address, one of each family, a CNAME target, the addresses of a host, or other records. */
+export interface Member {
+  readonly id?: string;
+  readonly v4?: string;
+  readonly v6?: string;
+  readonly target?: string;
+  readonly host?: string;
+  /** By type, as in a zone file with complete names. They are answered together. */
+  readonly records?: Readonly<Record<string, readonly string[]>>;
+  /** 1 if not given. */
+  readonly weight?: number;
+  /** It serves only if nothing else is left. */
+  readonly isDown?: boolean;
+  readonly site?: Site;
+  readonly checks?: readonly Check[];
+  /** Number of `checks` that must pass; all if not given. */
+  readonly checksUpMin?: number;
+  /** Where the checks go, if not to the member itself. */
+  readonly checkAddress?: string;
+}
+
+/** Becomes a POP. */
+export interface Site {
+  readonly name: string;
+  readonly latitude?: number;
+  readonly longitude?: number;
+  readonly country?: string;
+  readonly bias?: number;
+}
+
+/** A row of `probes` with a name for it, or the id of one that is written already. */
+export type Check = { readonly name: string; readonly probe: Readonly<object> } | string;
+
+/** A member with one record, whose data is written as in a zone file with complete names. */
+export function memberOf(type: string, data: string): Member {
+  if (type === "A") return { v4: data };
+  if (type === "AAAA") return { v6: data };
+  return type === "CNAME" ? { target: data } : { records: { [type]: [data] } };
+}
+
+/** A set that answers with all of these records. */
+export function setOf(type: string, data: readonly string[]): RecordSet {
+  const members = ["A", "AAAA", "CNAME"].includes(type)
+    ? [...new Set(data)].map((one) => memberOf(type, one))
+    : [{ records: { [type]: [...new Set(data)] } }];
+  return { members, choice: "all" };
+}
+
+/** A route that treats all clients alike. */
+export const routeOf = (tiers: readonly Tier[]): Route => ({ rows: new Map([["default", tiers]]) });
+
+/** A tier and all that it contains, each once. */
+export function tiersIn(tier: Tier, found = new Set<Tier>()): ReadonlySet<Tier> {
+  if (found.has(tier)) return found;
+  found.add(tier);
+  if ("members" in tier) return found;
+  const lists = "rows" in tier ? [...tier.rows.values()] : tier.branches.map(({ tiers }) => tiers);
+  for (const inner of lists.flat()) tiersIn(inner, found);
+  return found;
+}
+
+export const setsIn = (tier: Tier): readonly RecordSet[] =>
+  [...tiersIn(tier)].filter((one) => "members" in one);
+
+export const hasChecks = ({ members, checks = [] }: RecordSet): boolean =>
+  members.some((member) => (member.checks ?? checks).length > 0);

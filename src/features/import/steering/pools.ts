@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Writes a record set as a pool, with its POPs and probes. */
+import { WEIGHT_MAX } from "../../../layout/limits.ts";
+import type { Check, Member, RecordSet, Site } from "./form.ts";
+import { freeId, NOWHERE, type PutRow, popName, without } from "./ids.ts";
+
+/** The id of the pool. */
+export function poolOf(put: PutRow, wanted: readonly string[], set: RecordSet): string {
+  const { members, minUpRatio } = set;
+  const probes = members.map(({ checks = set.checks ?? [] }) => probesOf(put, checks));
+  const isShared = new Set(probes.map(String)).size === 1;
+  const weights = scaled(members.map(({ weight = 1 }) => weight));
+  const isEven = new Set(weights).size === 1;
+  const endpoints = new Map<string, object>();
+  for (const [i, member] of members.entries()) {
+    const { v4, v6, target, host, records, checksUpMin } = member;
+    const fields = {
+      pop: popOf(put, member.site),
+      v4,
+      v6,
+      target,
+      host,
+      records,
+      weight: isEven ? undefined : weights[i],
+      drain: member.isDown,
+      probes: isShared ? [] : probes[i],
+      probesUpMin: checksUpMin === undefined ? undefined : Math.min(checksUpMin, probes[i]!.length),
+      probeAddress: probes[i]!.length === 0 ? undefined : member.checkAddress,
+    };
+    const probeAddress = v4 !== undefined && v6 !== undefined ? undefined : (v4 ?? v6);
+    const defaults = { drain: false, probes: [], probesUpMin: probes[i]!.length, probeAddress };
+    endpoints.set(endpointId(member, i, endpoints), without(defaults, fields));
+  }
+  const fields = {
+    probes: isShared ? probes[0] : [],
+    minUpRatio,
+    endpoints: Object.fromEntries(endpoints),
+  };
+  return put("pools", wanted, without({ probes: [] }, fields));
+}
+
+const ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
+
+function endpointId(member: Member, index: number, taken: ReadonlyMap<string, object>): string {
+  const { id, v4, v6, host, target } = member;
+  if (id !== undefined && ID.test(id) && !taken.has(id)) return id;
+  return freeId(id ?? v4 ?? v6 ?? (host ?? target)?.replace(/\.$/, "") ?? `${index + 1}`, taken);
+}
+
+/** In the same proportions, as far as whole numbers up to WEIGHT_MAX allow. */
+export function scaled(weights: readonly number[]): readonly number[] {
+  const heaviest = weights.reduce((most, weight) => Math.max(most, weight), 0);
+  if (heaviest <= WEIGHT_MAX && weights.every(Number.isInteger)) return weights;
+  const ratio = WEIGHT_MAX / heaviest;
+  return weights.map((weight) => (weight === 0 ? 0 : Math.max(1, Math.round(weight * ratio))));
+}
+
+function popOf(put: PutRow, { name, ...place }: Site = { name: "anywhere" }): string {
+  return put("pops", [popName(name)], { ...NOWHERE, ...without({ bias: 0 }, place) });
+}
+
+function probesOf(put: PutRow, checks: readonly Check[]): readonly string[] {
+  const idOf = (check: Check): string =>
+    typeof check === "string" ? check : put("probes", [check.name], plainProbe(check.probe));
+  return [...new Set(checks.map(idOf))];
+}
+
+const PROBE_DEFAULTS = {
+  method: "HEAD",
+  path: "/",
+  host: "",
+  expect: "",
+  statuses: ["200-399"],
+  verify: true,
+  intervalMs: 3000,
+  timeoutMs: 500,
+  retries: 2,
+  rise: 3,
+  fall: 1,
+};
+const PORTS: Readonly<Record<string, number>> = { http: 80, https: 443 };
+
+/** A row of `probes` without its defaults. Verdicts from outside have other ones, and stay. */
+export function plainProbe(probe: object): object {
+  const { kind } = probe as { readonly kind: string };
+  if (["file", "push", "command"].includes(kind)) return probe;
+  return without({ ...PROBE_DEFAULTS, port: PORTS[kind] }, probe);
+}

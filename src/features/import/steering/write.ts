@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The one writer of steering: makes pools, probes, maps and policies of the form in `form.ts`. */
+import { type Draft, note, wireName } from "../draft.ts";
+import type { SteeredName } from "./form.ts";
+import { rowWriter, type Sections } from "./ids.ts";
+import { writeMap } from "./maps.ts";
+import { writePolicy } from "./policies.ts";
+import { mapRows, withoutInherited } from "./rows.ts";
+
+/**
+ * Writes the steered names of one zone into the draft, and returns `steer` for the row of that zone.
+ * What cannot be written exactly gets a note. The zone file must not have these names and types.
+ */
+export function writeSteering(
+  draft: Draft,
+  zone: string,
+  names: readonly SteeredName[],
+): Record<string, string | object> {
+  const apex = wireName(zone);
+  const owners = [...Map.groupBy(names, ({ owner }) => owner)].map(([owner, own]) => {
+    const entries = own.map((name) => entryOf(name.types, writeName(draft, apex, name)));
+    return [ownerIn(apex, owner), entries.length === 1 ? shortEntry(entries[0]!) : entries];
+  });
+  return Object.fromEntries(owners);
+}
+
+const entryOf = (types: readonly string[], policy: string) => ({
+  types: types.length === 1 ? types[0]! : types,
+  policy,
+});
+
+/** A and AAAA are the default. */
+const shortEntry = (entry: ReturnType<typeof entryOf>): string | object =>
+  String(entry.types) === "A,AAAA" ? entry.policy : entry;
+
+/** The id of the policy. */
+function writeName(draft: Draft, zone: string, name: SteeredName): string {
+  const { at, owner, geography = {} } = name;
+  const effect = { kind: "approximated", zone, name: wireName(owner) } as const;
+  const target = {
+    put: rowWriter(draft.steering),
+    stem: stemOf(draft.steering, zone, name),
+    differs: (text: string) => note(draft, at, `${effect.name}: ${text}`, effect),
+  };
+  const lean = mapRows(name.route, withoutInherited);
+  const { map, route } =
+    typeof geography === "string" ? { map: geography, route: lean } : writeMap(target, geography, lean);
+  return writePolicy({ ...target, map }, { ...name, route });
+}
+
+/** By short stem: the zone that has it. */
+const stems = new WeakMap<Sections, Map<string, string>>();
+
+/** `www`, `www-v6` or `www-txt`; with the zone if another zone has such a name too. */
+function stemOf(sections: Sections, zone: string, { owner, types }: SteeredName): string {
+  const zones = stems.get(sections) ?? new Map<string, string>();
+  stems.set(sections, zones);
+  const whole = wireName(owner).replace(/^\*/, "any");
+  const label = whole.endsWith(`.${zone}`) ? whole.slice(0, -zone.length - 1) : whole;
+  if (!zones.has(label)) zones.set(label, zone);
+  const stem = zones.get(label) === zone ? label : whole;
+  const type = types[0]!;
+  if (type === "A" || type === "CNAME") return stem;
+  return `${stem}-${type === "AAAA" ? "v6" : type.toLowerCase()}`;
+}
+
+/** Relative to the apex, unless it would then look like a whole name. */
+function ownerIn(apex: string, owner: string): string {
+  if (wireName(owner) === apex) return "@";
+  const end = apex === "." ? "." : `.${apex}.`;
+  const relative = owner.slice(0, -end.length);
+  return owner.endsWith(end) && !/[.\\]/.test(relative) ? relative : owner;
+}
