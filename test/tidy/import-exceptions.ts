@@ -34,10 +34,10 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   "features/anycast": ["features/status"],
   // The list of endpoints shows the forced state of each.
   "features/probes": ["features/drain"],
-  // The dialect translates for zones and steering, and hides the records of challenges.
-  "features/powerdns": ["features/acme", "features/resources", "features/zones"],
-  // Dynamic records of octoDNS become the same policies as by the API.
-  "features/import": ["features/powerdns"],
+  // The dialect translates for zones and steering, with the writer of the importers, and hides the records of challenges.
+  "features/powerdns": ["features/acme", "features/import", "features/resources", "features/zones"],
+  // Dynamic records of octoDNS become the same policies as by the API. Tests of failover need clients of a map.
+  "features/import": ["features/powerdns", "features/what-if"],
   // An undo is an ordinary change of these.
   "features/undo": ["features/resources", "features/zones"],
   // A new database is refused if it moves too many clients. Servers of a cluster fetch it from each other.

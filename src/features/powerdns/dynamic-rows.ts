@@ -8,14 +8,16 @@
  */
 import { createHash } from "node:crypto";
 import { continents } from "../../geo/countries.ts";
+import { memberOf, type RecordSet, type Tier } from "../import/steering/form.ts";
+import { NOWHERE, type PutRow } from "../import/steering/ids.ts";
+import { writePolicy } from "../import/steering/policies.ts";
 import type { DynamicRecord, DynamicValue } from "./dynamic.ts";
 
 type Row = Readonly<Record<string, unknown>>;
 
 /** Of the POP of all these endpoints, of the probe that checks them if it exists, and before ids of maps. */
 export const OCTODNS = "octodns";
-/** Endpoints need a POP, but its place has no effect with `order: weight`. */
-export const POP_ROW: Row = { latitude: 0, longitude: 0 };
+export const POP_ROW: Row = NOWHERE;
 
 export interface Surroundings {
   /** The key of a map that names the geographic database. */
@@ -49,8 +51,8 @@ export function policyIdOf(apex: string, owner: string): string {
 /** Characters of the name of a pool after the id of its policy. */
 const POOL_NAME_MAX = 23;
 const ID_MAX = 63;
-/** The default of a policy, which must not exceed the record's TTL. */
-const TTL_DEGRADED_SECS = 60;
+/** octoDNS does not say how clients move, so these are the defaults of a policy. */
+const TIMES = { ttlDegradedSecs: 60, slowStartSecs: 60 };
 
 /** The rows, or why there are none. */
 export function dynamicRows(
@@ -59,8 +61,13 @@ export function dynamicRows(
   ttl: number,
   { database, hasProbe }: Surroundings,
 ): DynamicRows | string {
-  const poolId = (name: string): string => `${id}.${shortId(name, POOL_NAME_MAX)}`;
-  const match: Record<string, readonly string[]> = {};
+  const setOf = (name: string): RecordSet => ({
+    ids: [`${id}.${shortId(name, POOL_NAME_MAX)}`],
+    members: pools.get(name)!.map((one) => endpointOf(type, one)),
+    choice: "sticky",
+    checks: hasProbe ? [OCTODNS] : [],
+  });
+  const match = new Map<string, readonly Tier[]>();
   const networks: Record<string, Row> = {};
   for (const [index, { pools: chain, locations, subnets }] of rules.entries()) {
     const rows = index === rules.length - 1 ? ["default"] : [...locations];
@@ -68,7 +75,8 @@ export function dynamicRows(
       networks[`rule-${index + 1}`] = { prefixes: subnets };
       rows.push(`net/rule-${index + 1}`);
     }
-    for (const row of rows) match[row] ??= chain.map(poolId);
+    const tiers = chain.map(setOf);
+    for (const row of rows) if (!match.has(row)) match.set(row, tiers);
   }
   const locations = rules.flatMap((rule) => rule.locations);
   const province = locations.find((one) => one.split("/").length > 2);
@@ -83,24 +91,18 @@ export function dynamicRows(
     default: ["AN", ...continents.keys()].find((one) => !locations.includes(one)) ?? "AN",
   };
   const mapId = `${OCTODNS}-${digest(JSON.stringify(map), 12)}`;
-  const policy = {
-    map: mapId,
-    match,
-    order: "weight",
-    fence: true,
-    ttlSecs: ttl,
-    ttlDegradedSecs: Math.min(ttl, TTL_DEGRADED_SECS),
+  const written = { pools: new Map<string, Row>(), policies: new Map<string, Row>() };
+  // R1: each row gets the id that it wants, also if another one has the same content.
+  const put: PutRow = (section, [wanted], fields) => {
+    if (section === "pools" || section === "policies") written[section].set(wanted!, { ...fields });
+    return wanted!;
   };
-  const poolRows = [...pools].map(([name, values]) => {
-    const endpoints = Object.fromEntries(values.map((one) => endpointOf(type, one)));
-    return [poolId(name), hasProbe ? { probes: [OCTODNS], endpoints } : { endpoints }] as const;
-  });
-  return { policy: [id, policy], map: [mapId, map], pools: poolRows };
+  const target = { put, map: mapId, stem: id, differs: () => {} };
+  writePolicy(target, { route: { rows: match }, ttlSecs: ttl, ...TIMES });
+  return { policy: [id, written.policies.get(id)!], map: [mapId, map], pools: [...written.pools] };
 }
 
-const VALUE_KEYS = { A: "v4", AAAA: "v6", CNAME: "target" } as const;
-
 function endpointOf(type: DynamicRecord["type"], { value, weight, isDown }: DynamicValue) {
-  const row = { pop: OCTODNS, [VALUE_KEYS[type]]: value, weight };
-  return [shortId(value.replace(/\.$/, ""), ID_MAX), isDown ? { ...row, drain: true } : row];
+  const id = shortId(value.replace(/\.$/, ""), ID_MAX);
+  return { id, ...memberOf(type, value), weight, isDown, site: { name: OCTODNS } };
 }

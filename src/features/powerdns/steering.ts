@@ -129,10 +129,16 @@ export async function rowsOfDeletion(host: Host, apex: string): Promise<OtherRow
   return "refusal" in prepared ? nothing : prepared;
 }
 
-const poolsOf = (policy: Resource | null): readonly string[] =>
-  Object.values(
-    (valueAt(policy?.value, ["match"]) ?? {}) as Record<string, string | string[]>,
-  ).flat();
+function poolsOf(policy: Resource | null): readonly string[] {
+  const { match = {}, pool = [], pools = [] } = (policy?.value ?? {}) as WrittenPolicy;
+  return [...Object.values(match), pool, pools].flat();
+}
+
+interface WrittenPolicy {
+  readonly match?: Readonly<Record<string, string | readonly string[]>>;
+  readonly pool?: string;
+  readonly pools?: readonly string[];
+}
 
 /** The operator's best database, or else the one that is included. */
 async function surroundingsOf(resources: Resources): Promise<Surroundings> {

@@ -17,10 +17,13 @@ import {
   note,
   type Place,
   type ReadText,
+  wireName,
 } from "../draft.ts";
-import { type GdnsdMap, mapOf, type ReadDatabase } from "./maps.ts";
+import type { SteeredName } from "../steering/form.ts";
+import { HARMLESS, type HeldNotes, holdNotes } from "./effects.ts";
+import { type GdnsdMap, type MapSource, mapOf, type ReadDatabase } from "./maps.ts";
 import { fillOptions, type GdnsdOptions } from "./options.ts";
-import { type PolicyContext, placePops, steerOf } from "./policies.ts";
+import { placePops, steeringOf } from "./policies.ts";
 import { watchesOf } from "./probes.ts";
 import { linesOf, type ResourceContext } from "./resources.ts";
 import { emptyHash, type Hash, hashOf, type Value, vscfHash, vscfText } from "./text.ts";
@@ -53,84 +56,74 @@ function fill(draft: Draft, file: string, read: ReadText, help: GdnsdHelp): void
     hashOf(config.entries.get(name) ?? emptyHash({ file, line: 0 }), name);
   const options = fillOptions(draft, section("options"));
   const plugins = section("plugins");
-  const watches = watchesOf(draft, section("service_types"), options.stateFolder);
-  const maps = mapsOf({ draft, file, read, readDatabase: help.readDatabase }, plugins);
+  const held = holdNotes(draft);
+  const watches = watchesOf(held, section("service_types"), options.stateFolder);
+  const maps = mapsOf(held, { file, read, readDatabase: help.readDatabase }, plugins);
   const context: ResourceContext = {
-    draft,
+    draft: held.draft,
     plugins,
     watchOf: watches.watchOf,
     mapOf: maps.mapOf,
     used: new Set(),
     lookups: { count: 0 },
   };
-  const { clientSubnet } = options;
-  const policies: PolicyContext = { draft, clientSubnet, ids: new Map() };
   fillZones({
     draft,
     folder: join(folderOf(file), "zones"),
     newFolder: help.zonesFolder,
     read,
     options,
-    steer: steering(context, policies, options),
+    steer: steering(held, context, options),
   });
-  placePops(policies, maps.used());
+  placePops(draft, maps.used());
   noteUnused(draft, plugins, context.used);
-  maps.noteUnused();
-  watches.noteUnused();
+  maps.noteUnused(draft);
+  watches.noteUnused(draft);
   noteForced(draft, resolve(options.stateFolder, "admin_state"), read);
 }
 
 /** Maps by name, each read when it is first wanted. */
-function mapsOf(source: Parameters<typeof mapOf>[0], plugins: Hash) {
+function mapsOf(held: HeldNotes, source: Omit<MapSource, "draft">, plugins: Hash) {
   const geoip = plugins.entries.get("geoip");
   const all = geoip === undefined ? undefined : hashOf(geoip, "geoip").entries.get("maps");
   const rows = all === undefined ? new Map<string, Value>() : hashOf(all, "maps").entries;
   const converted = new Map<string, GdnsdMap>();
   return {
     mapOf: (name: string, at: Place): GdnsdMap => {
-      const before = converted.get(name);
-      if (before !== undefined) return before;
       const value = rows.get(name);
       if (value === undefined) throw new ImportError(at, `geoip has no map ${name}`);
-      const map = mapOf(source, name, value);
+      const map = held.once(`map ${name}`, () => mapOf({ ...source, draft: held.draft }, name, value));
       converted.set(name, map);
       return map;
     },
     used: (): readonly GdnsdMap[] => [...converted.values()],
-    noteUnused: (): void => {
+    noteUnused: (draft: Draft): void => {
       for (const [name, { at }] of rows) {
         if (!converted.has(name))
-          note(source.draft, at, `map ${name} is left out: no zone uses it`);
+          note(draft, at, `map ${name} is left out: no zone uses it`, HARMLESS);
       }
     },
   };
 }
 
-/** Gives the row of `steer` for a record of a plugin. */
-function steering(
-  context: ResourceContext,
-  policies: PolicyContext,
-  { ttlMin, ttlMax }: GdnsdOptions,
-) {
-  const { draft } = context;
-  const clamp = (secs: number): number => Math.min(Math.max(secs, ttlMin), ttlMax);
-  const rows = new Map<string, string | object | null>();
-  const rowOf = (source: string, at: Place, ttlMax: number, ttlMin: number) => {
-    const [plugin = "", resource = ""] = source.split(/!(.*)/s);
-    const lines = linesOf(context, plugin, resource, at);
-    return lines === null ? null : steerOf(policies, { source, ttlMax, ttlMin }, lines);
-  };
-  return ({ at, owner, source, ...ttl }: DynamicRecord): string | object | null => {
+/** Gives the steered name for a record of a plugin; null if it is left out. */
+function steering(held: HeldNotes, context: ResourceContext, options: GdnsdOptions) {
+  const { draft } = held;
+  const clamp = (secs: number): number => Math.min(Math.max(secs, options.ttlMin), options.ttlMax);
+  return ({ at, owner, source, ...ttl }: DynamicRecord, zone: string): SteeredName | null => {
     const [ttlMax, ttlMin] = [clamp(ttl.ttlMax), clamp(ttl.ttlMin)];
-    const key = `${source} ${ttlMax}/${ttlMin}`;
-    const cached = rows.get(key);
-    const row = cached === undefined ? rowOf(source, at, ttlMax, ttlMin) : cached;
-    rows.set(key, row);
-    if (row === null) {
+    const found = held.once(`record ${source} ${ttlMax}/${ttlMin}`, () => {
+      const [plugin = "", resource = ""] = source.split(/!(.*)/s);
+      const lines = linesOf(context, plugin, resource, at);
+      return lines && steeringOf(draft, { ...options, source, ttlMax, ttlMin }, lines);
+    });
+    const subject = { zone, name: wireName(owner) };
+    if (found === null) {
       const text = "Azimuth does not answer with the address of a client; see `azimuth explain`";
-      note(draft, at, `${owner} is left out: ${text}`);
+      note(draft, at, `${owner} is left out: ${text}`, { kind: "lost", ...subject });
     }
-    return row;
+    held.release(subject);
+    return found && { ...found, at, owner };
   };
 }
 
@@ -144,7 +137,8 @@ function noteUnused(draft: Draft, plugins: Hash, used: ReadonlySet<string>): voi
   for (const [plugin, value] of plugins.entries) {
     if (plugin === "extmon") {
       const hash = hashOf(value, plugin);
-      if (hash.entries.size > 0) note(draft, hash.at, "the settings of extmon are not mapped");
+      const text = "the settings of extmon are not mapped";
+      if (hash.entries.size > 0) note(draft, hash.at, text, HARMLESS);
       continue;
     }
     const isSet = SETS.includes(plugin);
@@ -156,7 +150,7 @@ function noteUnused(draft: Draft, plugins: Hash, used: ReadonlySet<string>): voi
     const resources = isSet ? hash : hashOf(inner ?? emptyHash(hash.at), "resources");
     for (const [name, { at }] of resources.entries) {
       if (used.has(`${plugin}!${name}`) || (isSet && SETTINGS.includes(name))) continue;
-      note(draft, at, `resource ${plugin}!${name} is left out: no zone uses it`);
+      note(draft, at, `resource ${plugin}!${name} is left out: no zone uses it`, HARMLESS);
     }
   }
 }
@@ -171,7 +165,7 @@ function noteForced(draft: Draft, file: string, read: ReadText): void {
   } catch (error) {
     // gdnsd goes on without such a file, too.
     if (!(error instanceof ImportError)) throw error;
-    note(draft, error.at, error.message);
+    note(draft, error.at, error.message, HARMLESS);
     return;
   }
   for (const [what, value] of states.entries) {

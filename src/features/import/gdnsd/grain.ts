@@ -13,9 +13,10 @@ import { pathOfRecord } from "../../../geo/regions.ts";
 import type { WalkedDatabase } from "../../../geo/types.ts";
 import { REGIONS_MAX } from "../../../layout/limits.ts";
 import { type Draft, note, type Place } from "../draft.ts";
+import { HARMLESS } from "./effects.ts";
 import { cutTo } from "./nets.ts";
 import type { Rows } from "./places.ts";
-import { freeId } from "./probes.ts";
+import { freeId } from "../steering/ids.ts";
 
 /** Each policy has a row for each region, so a few dozen policies must have room too. */
 export const CITIES_MAX = REGIONS_MAX / 4;
@@ -84,7 +85,7 @@ function citiesAsNetworks({ draft, at, map, database, rows, networks }: Granular
     networks[id] = { prefixes };
     rows.set(`net/${id}`, list);
     const text = "has the networks of the database as it is now: import again when it has changed";
-    note(draft, at, `map ${map}: ${path} ${text}`);
+    note(draft, at, `map ${map}: ${path} ${text}`, HARMLESS);
   }
 }
 

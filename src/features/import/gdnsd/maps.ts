@@ -12,11 +12,12 @@ import { countries } from "../../../geo/countries.ts";
 import { distanceKm } from "../../../geo/distance.ts";
 import type { WalkedDatabase } from "../../../geo/types.ts";
 import { type Draft, folderOf, ImportError, note, type Place, type ReadText } from "../draft.ts";
+import { UNINHABITED } from "../steering/maps.ts";
 import { granularityOf } from "./grain.ts";
 import { networksOf } from "./nets.ts";
 import { type Rows, rowsOf } from "./places.ts";
 import { privateNetworks } from "./private.ts";
-import { freeId } from "./probes.ts";
+import { freeId } from "../steering/ids.ts";
 import {
   emptyHash,
   flagOf,
@@ -179,8 +180,6 @@ function kindOf(file: string, database: WalkedDatabase | null, auto: boolean): "
 
 /** Where several continents would do, the first of them is written. */
 const LIKELY = ["EU", "NA", "AS", "SA", "OC", "AF", "AN"];
-/** An uninhabited island: a row for it affects no real client. */
-const NOWHERE = "AN/HM";
 
 /** A location whose clients get what gdnsd gives to those whom no database knows. */
 function placeOfUnknown({ datacenters, rows, points }: GdnsdMap): string {
@@ -190,8 +189,8 @@ function placeOfUnknown({ datacenters, rows, points }: GdnsdMap): string {
   if (!isAuto(usual)) {
     const found = LIKELY.find((path) => rowAt(path).join() === usual.join());
     if (found !== undefined) return found;
-    rows.set(NOWHERE, usual);
-    return NOWHERE;
+    rows.set(UNINHABITED, usual);
+    return UNINHABITED;
   }
   const first = points.get(datacenters[0]!);
   const near = [...countries].flatMap(([code, { continent, latitude, longitude }]) => {
@@ -202,6 +201,6 @@ function placeOfUnknown({ datacenters, rows, points }: GdnsdMap): string {
     return isNearest ? [{ path, km: km(first) }] : [];
   });
   if (near.length > 0) return near.reduce((best, one) => (one.km < best.km ? one : best)).path;
-  rows.set(NOWHERE, datacenters);
-  return NOWHERE;
+  rows.set(UNINHABITED, datacenters);
+  return UNINHABITED;
 }

@@ -7,6 +7,7 @@
 import { parseListen } from "../../../config/listen.ts";
 import { UDP_PLAIN_SIZE_MAX, UDP_SIZE_MAX } from "../../../layout/limits.ts";
 import { type Draft, ImportError, note, type Place } from "../draft.ts";
+import { HARMLESS } from "./effects.ts";
 import { flagOf, type Hash, integerOf, textOf, textsOf, type Value } from "./text.ts";
 
 export interface GdnsdOptions {
@@ -63,6 +64,9 @@ const SILENT: ReadonlySet<string> = new Set([
   "max_ttl",
 ]);
 
+/** Options about threads, buffers and memory. */
+const TUNING = /^(?:udp_|tcp_(?!proxy|pad)|lock_mem$|zones_(?:strict_data|rfc1035_threads)$)/;
+
 /** Advice by option; for all others the note is only that they are not mapped. */
 const HINTS: Readonly<Record<string, string>> = {
   acme_challenge_ttl: "`azimuth acme` adds such records",
@@ -82,7 +86,10 @@ export function fillOptions(draft: Draft, options: Hash): GdnsdOptions {
   for (const [name, value] of entries) {
     const convert = Object.hasOwn(CONVERTED, name) ? CONVERTED[name] : undefined;
     if (convert !== undefined) convert(draft, value, name);
-    else if (!SILENT.has(name)) note(draft, value.at, notMapped(`options: ${name}`, name));
+    else if (!SILENT.has(name)) {
+      const effect = TUNING.test(name) ? HARMLESS : undefined;
+      note(draft, value.at, notMapped(`options: ${name}`, name), effect);
+    }
   }
   const port = integerOf(entries.get("dns_port"), "dns_port", [1, 65_535], 53);
   fillListen(draft, entries.get("listen"), port);
@@ -116,7 +123,8 @@ function fillListen(draft: Draft, listen: Value | undefined, port: number): void
       }
       addListen(draft, own.at, address, port);
       for (const [name, value] of own.entries) {
-        note(draft, value.at, `listen: ${name} of ${address} is not mapped`);
+        const effect = TUNING.test(name) ? HARMLESS : undefined;
+        note(draft, value.at, `listen: ${name} of ${address} is not mapped`, effect);
       }
     }
   } else {

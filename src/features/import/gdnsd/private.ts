@@ -9,8 +9,9 @@ import { pathOfRecord } from "../../../geo/regions.ts";
 import { subtractPrefixes } from "../../../geo/subtract.ts";
 import type { MapRules } from "../../../geo/types.ts";
 import { note } from "../draft.ts";
+import { HARMLESS } from "./effects.ts";
 import { type GranularityInput, prefixOfWords } from "./grain.ts";
-import { freeId } from "./probes.ts";
+import { freeId } from "../steering/ids.ts";
 
 const prefixOf = (text: string): Prefix => parsePrefix(text) as Prefix;
 
@@ -49,7 +50,7 @@ export function privateNetworks(
   });
   if (byLocation.size === 0) return {};
   const text = "the private networks of the database are written in `networks` as they are now";
-  note(draft, at, `map ${map}: ${text}: import again when they have changed`);
+  note(draft, at, `map ${map}: ${text}: import again when they have changed`, HARMLESS);
   const taken = new Map<string, object>(Object.entries(networks));
   const rows = [...byLocation].map(([location, prefixes]) => {
     const id = freeId(`private-${location.replaceAll("/", "-")}`, taken);

@@ -2,6 +2,9 @@
 /** Converts the hash `service_types` of gdnsd to probes. */
 import type { Draft, Place } from "../draft.ts";
 import { ImportError, note } from "../draft.ts";
+import { freeId } from "../steering/ids.ts";
+import { plainProbe } from "../steering/pools.ts";
+import { HARMLESS, type HeldNotes } from "./effects.ts";
 import { type ConvertedType, commandProbeOf, fileProbeOf, type Pace } from "./outside.ts";
 import { type Hash, hashOf, integerOf, textOf, textsOf, type Value } from "./text.ts";
 
@@ -25,10 +28,10 @@ const ALWAYS_DOWN: Watch = { ...ALWAYS_UP, down: true };
 
 /** A probe is written when the first resource asks for it: of those that none uses there is a note. */
 export function watchesOf(
-  draft: Draft,
+  held: HeldNotes,
   types: Hash,
   stateFolder: string,
-): { readonly watchOf: WatchOf; readonly noteUnused: () => void } {
+): { readonly watchOf: WatchOf; readonly noteUnused: (draft: Draft) => void } {
   const watchesByName = new Map<string, Watch>([
     ["up", ALWAYS_UP],
     ["down", ALWAYS_DOWN],
@@ -39,13 +42,12 @@ export function watchesOf(
   const used = new Set<string>();
   const one = (name: string, at: Place): Watch => {
     const type = types.entries.get(name);
-    const before = type === undefined || used.has(name) ? watchesByName.get(name) : undefined;
+    const before = type === undefined ? watchesByName.get(name) : undefined;
     if (before !== undefined) return before;
     if (type === undefined) throw new ImportError(at, `service type ${name} does not exist`);
     used.add(name);
-    const watch = watchOfType(draft, name, hashOf(type, `service type ${name}`), stateFolder);
-    watchesByName.set(name, watch);
-    return watch;
+    const what = `service type ${name}`;
+    return held.once(what, () => watchOfType(held.draft, name, hashOf(type, what), stateFolder));
   };
   return {
     watchOf: (names, at) => {
@@ -56,9 +58,9 @@ export function watchesOf(
         ttlSecs: Math.min(...watches.map(({ ttlSecs }) => ttlSecs), Number.POSITIVE_INFINITY),
       };
     },
-    noteUnused: () => {
+    noteUnused: (draft) => {
       for (const [name, { at }] of types.entries) {
-        if (!used.has(name)) note(draft, at, `service type ${name} is left out: nothing uses it`);
+        if (!used.has(name)) note(draft, at, `service type ${name} is left out: nothing uses it`, HARMLESS);
       }
     },
   };
@@ -87,9 +89,9 @@ function watchOfType(draft: Draft, name: string, type: Hash, stateFolder: string
   }
   for (const [key, { at }] of type.entries) {
     if (COMMON.includes(key) || keys.includes(key)) continue;
-    note(draft, at, `service type ${name}: ${key} is not mapped`);
+    note(draft, at, `service type ${name}: ${key} is not mapped`, HARMLESS);
   }
-  const id = probeId(draft, name);
+  const id = freeId(name, draft.steering.probes);
   const service = { draft, name, type, pace: timesOf(draft, name, type) };
   const convert = (): ConvertedType => {
     if (kind === "extfile") return fileProbeOf(service, stateFolder);
@@ -98,7 +100,7 @@ function watchOfType(draft: Draft, name: string, type: Hash, stateFolder: string
   };
   const { interval, fall } = countsOf(type);
   const { probe, ttlSecs = interval * fall } = convert();
-  draft.steering.probes.set(id, probe);
+  draft.steering.probes.set(id, plainProbe(probe));
   return { probes: [id], down: false, ttlSecs };
 }
 
@@ -163,21 +165,4 @@ function statusesOf(codes: Value, name: string): readonly number[] {
   const statuses = textsOf(codes, "ok_codes").map(Number);
   if (statuses.length > 0 && statuses.every((one) => one >= 100 && one <= 599)) return statuses;
   throw new ImportError(codes.at, `service type ${name}: ok_codes must be codes from 100 to 599`);
-}
-
-function probeId({ steering }: Draft, name: string): string {
-  return freeId(name, steering.probes);
-}
-
-/** `wanted` as an id that is not taken: letters, digits, dot, hyphen and underscore. */
-export function freeId(wanted: string, taken: ReadonlyMap<string, unknown>): string {
-  const plain = wanted
-    .replace(/[^A-Za-z0-9._-]+/g, "-")
-    .replace(/^[._-]+|-+$/g, "")
-    .slice(0, 56);
-  const base = plain === "" ? "unnamed" : plain;
-  if (!taken.has(base)) return base;
-  for (let number = 2; ; number += 1) {
-    if (!taken.has(`${base}-${number}`)) return `${base}-${number}`;
-  }
 }

@@ -8,7 +8,6 @@
  */
 import { addressText } from "../../../base/address.ts";
 import { parseAddress } from "../../../geo/prefix.ts";
-import { WEIGHT_MAX } from "../../../layout/limits.ts";
 import { type Draft, ImportError, note, type Place } from "../draft.ts";
 import type { GdnsdMap } from "./maps.ts";
 import type { WatchOf } from "./probes.ts";
@@ -201,7 +200,7 @@ function familyStage(context: SetContext, source: SetSource, family: Family): St
   if (new Set(written.members.map((one) => one.target === undefined)).size > 1) {
     throw new ImportError(family.value.at, `${name} has addresses and names`);
   }
-  const members = scaled(written.members).map((member) => ({ ...member, down }));
+  const members = written.members.map((member) => ({ ...member, down }));
   const stage = { place, name, members, probes, ttlSecs, choice: written.choice };
   if (probes.length === 0) return stage;
   const minUpRatio = minUpRatioOf(context.draft, plugin, family, members);
@@ -259,14 +258,6 @@ function weightedMember(id: string, { at, items }: List): Written {
   }
   const share = integerOf(weight, `the weight of ${id}`, [1, 1_048_575], 0);
   return { ...addressOf(address, textOf(address, id)), id, weight: share };
-}
-
-/** In the same proportions, as far as whole numbers up to WEIGHT_MAX allow. */
-function scaled(members: readonly Written[]): readonly Written[] {
-  const heaviest = Math.max(...members.map(({ weight }) => weight));
-  if (heaviest <= WEIGHT_MAX) return members;
-  const ratio = WEIGHT_MAX / heaviest;
-  return members.map((one) => ({ ...one, weight: Math.max(1, Math.round(one.weight * ratio)) }));
 }
 
 /** An address, or a name with its final dot. */

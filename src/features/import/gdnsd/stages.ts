@@ -5,7 +5,7 @@
  */
 import { type Draft, note, type Place } from "../draft.ts";
 import type { GdnsdMap } from "./maps.ts";
-import { type Choice, type Lines, type Member, NOBODY, type Stage } from "./sets.ts";
+import type { Choice, Lines, Member, Stage } from "./sets.ts";
 
 /** The resource that they belong to, for notes. */
 export interface Whole {
@@ -26,15 +26,16 @@ export function linesFrom(source: string, lines: Lines): Lines {
 
 /** For clients to whom gdnsd gives no answer. It is never down, so nothing follows it. */
 export const EMPTY: Stage = {
-  ...NOBODY,
-  members: [...NOBODY.members],
+  name: "",
+  members: [],
+  choice: "all",
   place: null,
   probes: [],
   ttlSecs: Number.POSITIVE_INFINITY,
 };
 
 export function isEmpty({ members }: Stage): boolean {
-  return members === EMPTY.members;
+  return members.length === 0;
 }
 
 /** One after the other. The rows are those of the map that one of them uses. */

@@ -5,7 +5,7 @@
  *
  * Our own tokeniser splits the text into entries, and unchanged parts stay as they were written,
  * including comments. Besides these records, gdnsd has syntax that other servers read differently
- * or not at all: the names @Z and @F, a TTL for records before any $TTL, and a $TTL that ends with
+ * or not at all: the names @Z and @F, a serial beyond 32 bits, a TTL for records before any $TTL, and a $TTL that ends with
  * the file that includes it. A zone with any of these also gets a new text. All other files are
  * used unchanged.
  *
@@ -213,7 +213,7 @@ function record(state: State, source: Source, t: Tokeniser, raw: string): void {
     return;
   }
   if (ttl === null && state.ttl === null) state.usesDefault = true;
-  const text = withoutSpecial(state, source, t, raw, typeAt);
+  const text = withoutSpecial(state, source, t, raw, typeAt, type === "SOA" ? typeAt + 3 : -1);
   state.out.push(blank && !state.isOwnerWritten ? `${state.owner}${text}` : text);
   state.isOwnerWritten = true;
 }
@@ -234,24 +234,31 @@ function secondsOf(text: string): number {
   return number === undefined ? Number.NaN : Number(number) * UNITS[unit.toLowerCase()]!;
 }
 
-/** The entry with @Z and @F written out, which mean something in names alone. */
+/** gdnsd keeps the last 32 bits of a serial such as 20260101000001. Null if there are no more. */
+function cutSerial(word: string): string | null {
+  return /^\d+$/.test(word) && Number(word) >= 2 ** 32 ? `${BigInt(word) % 2n ** 32n}` : null;
+}
+
+/** The entry with a serial of 32 bits, and with @Z and @F written out, which mean something in names alone. */
 function withoutSpecial(
   state: State,
   source: Source,
   t: Tokeniser,
   raw: string,
   typeAt: number,
+  serialAt: number,
 ): string {
   const { list, start } = t;
-  if (!raw.includes("@")) return raw;
+  if (serialAt < 0 && !raw.includes("@")) return raw;
   const isText = typeAt < list.count && /^(?:TXT|SPF|CAA|NAPTR)$/i.test(tokenText(list, typeAt));
   let text = "";
   let from = start;
   for (let i = 0; i < (isText ? Math.min(1, typeAt) : list.count); i += 1) {
     const word = tokenText(list, i);
-    if ((list.flags[i]! & TOKEN_QUOTED) !== 0 || !isSpecial(word)) continue;
+    const serial = i === serialAt ? cutSerial(word) : null;
+    if ((list.flags[i]! & TOKEN_QUOTED) !== 0 || (serial === null && !isSpecial(word))) continue;
     state.changed = true;
-    text += rawOf(t, from, list.start[i]!) + absolute(state, source, word);
+    text += rawOf(t, from, list.start[i]!) + (serial ?? absolute(state, source, word));
     from = list.end[i]!;
   }
   return text + rawOf(t, from, t.at);

@@ -6,8 +6,10 @@
  */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { isSubdomain, lowerName, nameFromText, nameToText } from "../../../dns/names.ts";
+import { lowerName, nameFromText, nameToText } from "../../../dns/names.ts";
 import { type Draft, isFolder, note, type ReadText, wireName } from "../draft.ts";
+import type { SteeredName } from "../steering/form.ts";
+import { writeSteering } from "../steering/write.ts";
 import type { GdnsdOptions } from "./options.ts";
 import { type DynamicRecord, gdnsdZone } from "./zone.ts";
 
@@ -19,8 +21,8 @@ export interface ZonesSource {
   readonly newFolder: string;
   readonly read: ReadText;
   readonly options: GdnsdOptions;
-  /** The row of `steer` for a record; null if it is left out. */
-  readonly steer: (record: DynamicRecord) => string | object | null;
+  /** Null if the record is left out. */
+  readonly steer: (record: DynamicRecord, zone: string) => SteeredName | null;
 }
 
 export function fillZones(source: ZonesSource): void {
@@ -48,26 +50,15 @@ function addZone(source: ZonesSource, name: string, file: string): void {
   if (apex === null || draft.zones.has(id)) {
     const why =
       apex === null ? "its name is not that of a zone" : `there is another file for ${id}`;
-    note(draft, { file, line: 0 }, `this file is left out: ${why}`);
+    const effect = { kind: apex === null ? "lost" : "approximated", zone: id || name } as const;
+    note(draft, { file, line: 0 }, `this file is left out: ${why}`, effect);
     return;
   }
   const { records, text, notes } = gdnsdZone(file, { apex, ttlDefault: options.ttlDefault, read });
-  for (const one of notes) note(draft, one.at, one.text);
-  const steer: Record<string, string | object> = {};
-  for (const record of records) {
-    const row = source.steer(record);
-    if (row !== null) steer[ownerOf(record.owner, apex)] = row;
-  }
+  for (const one of notes) note(draft, one.at, one.text, { kind: "approximated", zone: id });
+  const names = new Map(records.map((record) => [record.owner, source.steer(record, id)]));
+  const steer = writeSteering(draft, id, [...names.values()].filter((one) => one !== null));
   const path = text === null ? file : join(newFolder, name);
   if (text !== null) draft.files.push({ path, text: `; From ${JSON.stringify(file)}.\n${text}` });
   draft.zones.set(id, { file: path, ...(Object.keys(steer).length === 0 ? {} : { steer }) });
-}
-
-/** Relative to the apex, unless it would then look like a whole name. */
-function ownerOf(owner: string, apex: string): string {
-  if (owner === apex) return "@";
-  const wire = nameFromText(owner)!;
-  if (!isSubdomain(wire, nameFromText(apex)!)) return owner;
-  const relative = owner.slice(0, apex === "." ? -1 : -apex.length - 1);
-  return relative.includes(".") ? owner : relative;
 }

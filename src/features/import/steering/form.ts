@@ -98,6 +98,8 @@ export interface RecordSet extends Named {
   readonly minUpRatio?: number;
   /** Instead of that of the name. */
   readonly ttlSecs?: number;
+  /** Wanted for its own policy, if it needs one. */
+  readonly policyId?: string;
 }
 
 /** Whole sets, or lists of tiers, that share the clients by weight. */

@@ -234,8 +234,7 @@ function idOf({ writing, route, style }: Outer, tier: Tier, hint: string): strin
     }
     return poolOf(writing.put, idsOf(writing, tier, hint), tier);
   }
-  // An id of a pool may end with its site, which a policy does not have.
-  const ids = idsOf(writing, tier, inner).slice(-1);
+  const ids = "policyId" in tier ? [tier.policyId!] : idsOf(writing, tier, inner);
   const own = { ...routeOf([tier]), ids, isTogether: route.isTogether === true };
   return `policy:${policyOf(writing, own, inner)}`;
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The one writer of steering: makes pools, probes, maps and policies of the form in `form.ts`. */
 import { type Draft, note, wireName } from "../draft.ts";
-import type { SteeredName } from "./form.ts";
+import type { Route, SteeredName } from "./form.ts";
 import { rowWriter, type Sections } from "./ids.ts";
 import { writeMap } from "./maps.ts";
 import { writePolicy } from "./policies.ts";
@@ -33,19 +33,45 @@ const entryOf = (types: readonly string[], policy: string) => ({
 const shortEntry = (entry: ReturnType<typeof entryOf>): string | object =>
   String(entry.types) === "A,AAAA" ? entry.policy : entry;
 
+interface Written {
+  readonly sections: Sections;
+  readonly name: SteeredName;
+  readonly policy: string;
+  readonly differences: readonly string[];
+}
+
+/** Thousands of names may share a route of hundreds of rows. */
+const lastOfRoute = new WeakMap<Route, Written>();
+
 /** The id of the policy. */
 function writeName(draft: Draft, zone: string, name: SteeredName): string {
-  const { at, owner, geography = {} } = name;
-  const effect = { kind: "approximated", zone, name: wireName(owner) } as const;
+  const last = lastOfRoute.get(name.route);
+  const keys = Object.keys({ ...last?.name, ...name }) as (keyof SteeredName)[];
+  const isSame =
+    last?.sections === draft.steering &&
+    keys.every((key) => ["at", "owner", "types"].includes(key) || last.name[key] === name[key]);
+  const written = isSame ? last : writeRoute(draft.steering, zone, name);
+  lastOfRoute.set(name.route, written);
+  const effect = { kind: "approximated", zone, name: wireName(name.owner) } as const;
+  for (const text of written.differences) note(draft, name.at, `${effect.name}: ${text}`, effect);
+  return written.policy;
+}
+
+function writeRoute(sections: Sections, zone: string, name: SteeredName): Written {
+  const { geography = {} } = name;
+  const differences: string[] = [];
   const target = {
-    put: rowWriter(draft.steering),
-    stem: stemOf(draft.steering, zone, name),
-    differs: (text: string) => note(draft, at, `${effect.name}: ${text}`, effect),
+    put: rowWriter(sections),
+    stem: stemOf(sections, zone, name),
+    differs: (text: string) => void differences.push(text),
   };
   const lean = mapRows(name.route, withoutInherited);
   const { map, route } =
-    typeof geography === "string" ? { map: geography, route: lean } : writeMap(target, geography, lean);
-  return writePolicy({ ...target, map }, { ...name, route });
+    typeof geography === "string"
+      ? { map: geography, route: lean }
+      : writeMap(target, geography, lean);
+  const policy = writePolicy({ ...target, map }, { ...name, route });
+  return { sections, name, policy, differences };
 }
 
 /** By short stem: the zone that has it. */
