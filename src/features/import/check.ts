@@ -7,12 +7,13 @@ import { reasonOf } from "../../base/reason.ts";
 import { checkConfig } from "../../offline/offline.ts";
 import { createScratchFolder } from "../../system/scratch.ts";
 import type { ImportReport } from "./offline.ts";
+import { failoverTests } from "./steering/tests.ts";
 
 /** The name of the printed configuration in places of faults. */
 const OUTPUT = "(output)";
 const NO_ZONES = { file: OUTPUT, line: 0, text: "the configuration has no zones" };
 
-/** The report with the errors of its configuration. All paths in that are absolute. */
+/** The report with the errors of its configuration, or with its tests. All paths in that are absolute. */
 export async function withErrors(report: ImportReport): Promise<ImportReport> {
   if (report.yaml === null) return report;
   let folder: string | null = null;
@@ -27,7 +28,8 @@ export async function withErrors(report: ImportReport): Promise<ImportReport> {
     const errors = errorsOf(faults).map(renamed);
     // An empty or wrong file converts without any other note.
     const notes = summary["zones"] === 0 ? [...report.notes, NO_ZONES] : report.notes;
-    return { ...report, notes, errors };
+    const tests = errors.length === 0 && summary["policies"] ? await failoverTests(file) : null;
+    return { ...report, notes, errors, ...(tests !== null && { tests }) };
   } catch (error) {
     if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
     const detail = `it cannot be checked: ${reasonOf(error)}`;

@@ -32,6 +32,7 @@ const own = {
     const { withErrors } = await import("./check.ts");
     return withErrors(withFiles(await importPowerDns(source, zonesFolder)));
   },
+  writeImported: lazy(async () => (await import("./files.ts")).writeImported),
   copyPowerDns: lazy(async () => (await import("./powerdns/copy.ts")).copyPowerDns),
 };
 
@@ -43,19 +44,20 @@ const sources: readonly (ImportSource | "powerdns")[] = [
   "knot",
   "nsd",
   "powerdns",
+  "route53",
 ];
 
 const verbs: readonly Verb<ImportActions>[] = [
   {
     name: "import",
-    summary: "convert the configuration of BIND, gdnsd, Knot, NSD or PowerDNS",
-    doc: "Prints an azimuth.yaml, and lists on stderr what could not be converted. Never changes the files of the other server.",
+    summary: "convert the configuration of BIND, gdnsd, Knot, NSD, PowerDNS or Route 53",
+    doc: "Prints an azimuth.yaml, and lists on stderr what could not be converted. For steered names it writes azimuth.tests.yaml. Never changes the files of the other server.",
     arguments: [
       {
         name: "from",
         required: true,
         values: sources,
-        doc: "Format of the file: `bind` for named.conf, `gdnsd` for the file config of gdnsd, `knot` for knot.conf, `nsd` for nsd.conf. `powerdns` asks a running PowerDNS.",
+        doc: "Format of the file: `bind` for named.conf, `gdnsd` for the file config of gdnsd, `knot` for knot.conf, `nsd` for nsd.conf, `route53` for a JSON file of `aws route53` or a folder of them. `powerdns` asks a running PowerDNS.",
       },
       {
         name: "file",
@@ -68,7 +70,7 @@ const verbs: readonly Verb<ImportActions>[] = [
       { flags: "--view <name>", doc: "From BIND: the view to convert. Default: the first one that all clients see." },
       {
         flags: "--zones <folder>",
-        doc: "From gdnsd: folder for new versions of the zone files that have DYNA or DYNC records. From BIND and Knot: for unsigned copies of signed files. From PowerDNS: folder for all zone files.",
+        doc: "From gdnsd: folder for new versions of the zone files that have DYNA or DYNC records. From BIND and Knot: for copies without signatures or steered records. From PowerDNS and Route 53: folder for all zone files.",
         default: "azimuth-zones",
       },
       {
@@ -98,6 +100,7 @@ const verbs: readonly Verb<ImportActions>[] = [
         line: "azimuth import powerdns http://127.0.0.1:8081 --key-file pdns.key",
         doc: "from PowerDNS",
       },
+      { line: "azimuth import route53 export", doc: "from Route 53" },
     ],
     run: runImport,
   },
@@ -148,6 +151,14 @@ async function runCopy(call: Call<Options, ImportActions>, config: string): Prom
   });
 }
 
+/** Tests that an operator has written or edited stay, and do not stop the import. */
+async function writeTests(call: Call<Options, ImportActions>, text: string): Promise<void> {
+  const file = "azimuth.tests.yaml";
+  const [refusal] = await call.actions.writeImported([{ path: pathOf(call, file), text }]);
+  const done = refusal ? `did not write ${file}: ${printable(refusal.text)}` : `wrote ${file}`;
+  call.terminal.err(`azimuth: ${done}\n`);
+}
+
 async function runImport(call: Call<Options, ImportActions>): Promise<Outcome> {
   const { terminal, options, args } = call;
   if (options.view !== undefined && args[0] !== "bind") return { misuse: "--view is only for bind" };
@@ -167,6 +178,7 @@ async function runImport(call: Call<Options, ImportActions>): Promise<Outcome> {
     terminal.err("azimuth: the configuration was printed, but `azimuth check` refuses it\n");
     return exitCodes.NEGATIVE;
   }
+  if (report.tests !== undefined) await writeTests(call, report.tests);
   if (report.zones) terminal.err(countText(notes, report.zones));
   return isRefused(call, notes) ? exitCodes.NEGATIVE : exitCodes.GOOD;
 }

@@ -30,7 +30,7 @@ export function writeImported(files: readonly ImportedFile[]): readonly FileRefu
     const aside = `${path}.new`;
     try {
       makeFolder(dirname(path));
-      writeFileSync(aside, `${markOf(text)}${text}`);
+      writeFileSync(aside, `${markOf(path, text)}${text}`);
       renameSync(aside, path);
     } catch (error) {
       if (existsSync(aside)) rmSync(aside, { force: true });
@@ -43,8 +43,11 @@ export function writeImported(files: readonly ImportedFile[]): readonly FileRefu
 const digestOf = (text: string | Uint8Array): string =>
   createHash("sha256").update(text).digest("hex").slice(0, 16);
 
-const markOf = (text: string): string => `; azimuth import ${digestOf(text)}\n`;
-const MARK_SIZE = markOf("").length;
+const isTests = (path: string): boolean => path.endsWith(".tests.yaml");
+
+const markOf = (path: string, text: string | Uint8Array): string =>
+  `${isTests(path) ? "#" : ";"} azimuth import ${digestOf(text)}\n`;
+const MARK_SIZE = markOf("", "").length;
 
 /** Why a file must stay; null if it is missing, or as an import has left it. */
 function refusalOf(path: string): string | null {
@@ -52,6 +55,7 @@ function refusalOf(path: string): string | null {
   const octets = readRegular(path);
   if (typeof octets === "string") return octets;
   const mark = new TextDecoder().decode(octets.subarray(0, MARK_SIZE));
-  if (mark === `; azimuth import ${digestOf(octets.subarray(MARK_SIZE))}\n`) return null;
-  return "this file was not written by an import, or has been edited: move it, or use --zones";
+  if (mark === markOf(path, octets.subarray(MARK_SIZE))) return null;
+  const remedy = isTests(path) ? "move it" : "move it, or use --zones";
+  return `this file was not written by an import, or has been edited: ${remedy}`;
 }

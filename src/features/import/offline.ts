@@ -14,9 +14,10 @@ import { writeImported } from "./files.ts";
 import { importGdnsd } from "./gdnsd/convert.ts";
 import { importKnot } from "./knot/convert.ts";
 import { importNsd } from "./nsd/convert.ts";
+import { importRoute53 } from "./route53/convert.ts";
 
 /** The servers whose configuration can be converted. */
-export type ImportSource = "bind" | "gdnsd" | "knot" | "nsd";
+export type ImportSource = "bind" | "gdnsd" | "knot" | "nsd" | "route53";
 
 /** The result of a conversion. */
 export interface ImportReport {
@@ -29,6 +30,8 @@ export interface ImportReport {
   readonly written?: readonly string[];
   /** For which `check` refuses the configuration. */
   readonly errors?: readonly Fault[];
+  /** An azimuth.tests.yaml with the failover of its steered names. */
+  readonly tests?: string;
 }
 
 /** A list of a hundred thousand zones has some ten million octets. */
@@ -74,6 +77,7 @@ const importers: Readonly<
     importGdnsd(file, readOctets, { readDatabase: databases(), zonesFolder }),
   knot: importKnot,
   nsd: importNsd,
+  route53: importRoute53,
 };
 
 /** `zonesFolder` gets zone files that had to be changed. */

@@ -18,7 +18,7 @@ export function notesText(notes: readonly ImportNote[]): string {
   const byKind = Map.groupBy(notes, kindOf);
   const groups = Object.entries(HEADINGS).flatMap(([kind, heading]) => {
     const own = byKind.get(kind as keyof typeof HEADINGS);
-    return own === undefined ? [] : `${heading}\n${own.map(lineOf).join("")}\n`;
+    return own === undefined ? [] : `${heading}\n${[...new Set(own.map(lineOf))].join("")}\n`;
   });
   return groups.join("");
 }

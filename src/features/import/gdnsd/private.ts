@@ -61,7 +61,7 @@ export function privateNetworks(
 }
 
 /** By the first 32 bits, without allocations: a database has millions of networks. */
-function mayBePrivate(family: 4 | 6, high: number, length: number): boolean {
+export function mayBePrivate(family: 4 | 6, high: number, length: number): boolean {
   return BLOCKS.some(
     (block) =>
       block.family === family &&

@@ -26,28 +26,30 @@ import {
 import { noteUnmapped } from "../harmless.ts";
 import { importCommand, policyId, signedZone } from "../signing.ts";
 import { accessOf, type KnotNames, remotesOf, rowsOfRemote, serversOf } from "./acl.ts";
+import { createGeoip, isGeoip, type SteerZone } from "./geoip.ts";
 import { fillSettings, isMappedModule, SETTING_KEYS } from "./settings.ts";
 import { createSigners, SIGNING_SECTIONS, STORAGE } from "./signing.ts";
 import { type Block, type Item, isOn, knotSections, lastOf, type Section } from "./text.ts";
 import { updatersOf } from "./update.ts";
 
 export function importKnot(file: string, read: ReadText, zonesFolder?: string): Imported {
-  return imported(file, (draft) => fill(draft, knotSections(file, read)), zonesFolder);
+  return imported(file, (draft) => fill(draft, knotSections(file, read), read), zonesFolder);
 }
 
-const MAPPED = new Set(["server", "key", "remote", "remotes", "acl", "template", "zone"]);
+const MAPPED = new Set(["server", "key", "remote", "remotes", "acl", "template", "zone", "mod-geoip"]);
 
 interface Knot extends KnotNames {
   readonly templates: ReadonlyMap<string, Block>;
   /** `automatic-acl` of the server. */
   readonly automatic: boolean;
   readonly signerOf: ReturnType<typeof createSigners>;
+  readonly steer: SteerZone;
   /** Zones with `catalog-role: generate`, and their members. */
   readonly generated: Map<string, { readonly at: Place; readonly row: DraftZone }>;
   readonly members: Map<string, Set<string>>;
 }
 
-function fill(draft: Draft, sections: readonly Section[]): void {
+function fill(draft: Draft, sections: readonly Section[], read: ReadText): void {
   for (const { at, name } of sections) {
     if (MAPPED.has(name) || SIGNING_SECTIONS.includes(name) || isMappedModule(name)) continue;
     noteUnmapped(draft, at, `the section ${name}`);
@@ -70,6 +72,7 @@ function fill(draft: Draft, sections: readonly Section[]): void {
     templates: byId("template"),
     automatic: servers.some((one) => isOn(lastOf(one, "automatic-acl"))),
     signerOf: createSigners(draft, sections),
+    steer: createGeoip(draft, sections, read),
     cachedRules: new Map(),
     ids: new Map(),
     generated: new Map(),
@@ -107,7 +110,7 @@ function fillServer(draft: Draft, servers: readonly Block[]): void {
         else if (/^[\da-f:.]+$/i.test(host)) draft.listen.push(`[${host}]:${port}`);
         else note(draft, at, `server: listen ${value} is not mapped: it is not an address`);
       }
-    } else if (key !== "automatic-acl" && key !== "comment" && !SETTING_KEYS.has(key)) {
+    } else if (!["automatic-acl", "comment", "edns-client-subnet"].includes(key) && !SETTING_KEYS.has(key)) {
       noteUnmapped(draft, at, `server: ${key}`);
     }
   }
@@ -135,7 +138,7 @@ function noteItems(draft: Draft, what: string, { items }: Block): void {
   for (const { at, key, values } of items.values()) {
     if (ZONE_KEYS.has(key)) continue;
     if (key === "module" || key === "global-module") {
-      const others = values.filter((one) => !isMappedModule(one));
+      const others = values.filter((one) => !isMappedModule(one) && !isGeoip(one));
       for (const one of others) noteUnmapped(draft, at, `${what}: ${key} ${one}`);
       continue;
     }
@@ -170,8 +173,9 @@ function addZone(knot: Knot, zone: Block): void {
   const signer = knot.signerOf({ items });
   const isCatalog = role === "generate" || role === "interpret";
   if (signer && isCatalog) note(draft, zone.at, `catalog ${apex}: Azimuth does not sign catalogs`);
-  const made =
+  const signed =
     plain && signer && !isCatalog ? signedZone(draft, zone.at, apex, signer, plain) : plain;
+  const made = signed && knot.steer(apex, items.get("module"), signed);
   if (made === null)
     leaveZone(draft, zone.at, apex, "none of its primaries could be converted");
   else if (role === "generate") knot.generated.set(apex, { at: zone.at, row: made });

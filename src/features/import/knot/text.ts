@@ -119,7 +119,7 @@ function putItem(section: DraftSection | undefined, item: Item, begins: boolean)
 /** Quoted text, or the sign that begins a comment. */
 const MARKS = /"(?:\\.|[^"\\])*"|"|(?<=^|[\s[\],])#/g;
 
-function withoutComment(line: string, at: Place): string {
+export function withoutComment(line: string, at: Place): string {
   for (const { 0: text, index } of line.matchAll(MARKS)) {
     if (text === "#") return line.slice(0, index);
     if (text === '"') throw new ImportError(at, "a quote has no end");

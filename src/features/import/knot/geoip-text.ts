@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Parses the `config-file` of Knot's mod-geoip: names, each with views, each with records.
+ *
+ * Its syntax is that of knot.conf, but its keys are names and types, and its values go to the reader of
+ * zone files with their backslashes.
+ */
+import { typeNumber, typeText } from "../../../dns/iana.ts";
+import { lowerName, nameFromText, nameToText } from "../../../dns/names.ts";
+import { rdataToText } from "../../../dns/rdata.ts";
+import { rdataFromText } from "../../../dns/rdata-text.ts";
+import { ImportError, type Place } from "../draft.ts";
+import { withoutComment } from "./text.ts";
+
+export interface View {
+  readonly at: Place;
+  /** A network, a location or a weight. */
+  readonly clients: string;
+  /** By type, with complete names. */
+  readonly records: ReadonlyMap<string, readonly string[]>;
+}
+
+const LINE = /^([ \t]*)(-[ \t]+)?([^\s:]+)[ \t]*:(?:[ \t]+(.*?))?[ \t]*$/s;
+
+/** Views by absolute owner. `key` begins each view. Throws an ImportError. */
+export function viewsOf(file: string, text: string, key: string): ReadonlyMap<string, View[]> {
+  const names = new Map<string, View[]>();
+  let owner: Uint8Array | null = null;
+  let records: Map<string, string[]> | null = null;
+  for (const [i, raw] of text.split(/\r?\n/).entries()) {
+    const at = { file, line: i + 1 };
+    const line = withoutComment(raw, at).trimEnd();
+    if (line === "") continue;
+    const [, indent, dash, word, rest = ""] = LINE.exec(line) ?? [];
+    if (word === undefined) throw new ImportError(at, "expected `key: value`");
+    if (indent === "" && dash === undefined) {
+      owner = nameFromText(word.endsWith(".") ? word : `${word}.`);
+      if (owner === null) throw new ImportError(at, `${word} is not a domain name`);
+      records = null;
+    } else if (owner !== null && dash !== undefined && word === key) {
+      const name = nameToText(lowerName(owner));
+      records = new Map();
+      if (!names.has(name)) names.set(name, []);
+      names.get(name)!.push({ at, clients: valuesOf(at, rest)[0] ?? "", records });
+    } else if (owner !== null && records !== null && dash === undefined) {
+      const type = typeNumber(word.toUpperCase());
+      if (type <= 0) throw new ImportError(at, `${word} is not a record type`);
+      const data = valuesOf(at, rest).map((value) => dataOf(at, type, value, owner!));
+      records.set(typeText(type), [...(records.get(typeText(type)) ?? []), ...data]);
+    } else throw new ImportError(at, `expected a name, or \`- ${key}:\` after one`);
+  }
+  // Knot ignores a view without records.
+  const full = [...names].map(([name, all]) => [name, all.filter((one) => one.records.size > 0)] as const);
+  return new Map(full.filter(([, views]) => views.length > 0));
+}
+
+/** `a`, `"a b"` or `[a, b]`. */
+function valuesOf(at: Place, text: string): readonly string[] {
+  if (text === "") throw new ImportError(at, "the value is missing");
+  if (text.startsWith("[") && !text.endsWith("]")) throw new ImportError(at, "[ without ]");
+  const inner = text.startsWith("[") ? text.slice(1, -1) : text;
+  return [...inner.matchAll(/"((?:\\.|[^"\\])*)"|((?:\\.|[^\s",\\])+)/g)].map(
+    ([, quoted, word]) => word ?? quoted!,
+  );
+}
+
+function dataOf(at: Place, type: number, text: string, origin: Uint8Array): string {
+  const read = rdataFromText(type, text, origin);
+  if ("error" in read) throw new ImportError(at, `${typeText(type)} ${text}: ${read.error}`);
+  return rdataToText(type, read.rdata);
+}

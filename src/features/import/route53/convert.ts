@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * `azimuth import route53`: converts the lists of `aws route53` to azimuth.yaml and zone files. It
+ * needs no credentials, and asks nobody.
+ *
+ * Names with a routing policy are steered, and so are the aliases that lead to them. All other sets
+ * become records as in any import of a zone.
+ */
+import { join } from "node:path";
+import { nameFromText } from "../../../dns/names.ts";
+import { lineOf } from "../../../formats/records.ts";
+import type { Route53Set } from "../../../formats/route53.ts";
+import { plainRecords } from "../../../formats/route53-plain.ts";
+import { zoneFileName } from "../../../keys/key-folder.ts";
+import {
+  type Draft,
+  ImportError,
+  type Imported,
+  imported,
+  leaveZone,
+  note,
+  type Place,
+  type ReadText,
+  wireName,
+} from "../draft.ts";
+import { type Route, routeOf, type SteeredName, setsIn, tiersIn } from "../steering/form.ts";
+import { writeSteering } from "../steering/write.ts";
+import { type Export, readExport } from "./export.ts";
+import { CLOUDFRONT, isCloudFront, type RoutingContext, tiersOf, Unservable } from "./routing.ts";
+
+export function importRoute53(path: string, read: ReadText, zonesFolder?: string): Imported {
+  return imported(path, (draft) => fill(draft, path, readExport(path, read)), zonesFolder);
+}
+
+/** The server in the SOA of every private zone. */
+const PRIVATE_SERVER = "ns-1536.awsdns-00.co.uk.";
+const SETS_MAX = 10_000;
+
+type Sets = readonly Route53Set[];
+
+interface Zone {
+  readonly draft: Draft;
+  readonly at: Place;
+  /** Without the final dot. */
+  readonly apex: string;
+  readonly source: Pick<RoutingContext, "checks" | "collectionOf" | "find">;
+}
+
+function fill(draft: Draft, path: string, { zones, checks, collections }: Export): void {
+  draft.listen.push("*:53");
+  const used = new Set(
+    zones.flatMap(({ sets }) => sets.flatMap(({ routing }) => (routing?.kind === "cidr" ? routing.collectionId : []))),
+  );
+  const collectionOf = (id: string) =>
+    [...collections].find(([file]) => file.includes(id) || used.size * collections.size === 1)?.[1];
+  for (const { file, sets } of zones) {
+    const at = { file, line: 0 };
+    const soa = sets.find(({ type }) => type === "SOA");
+    if (soa === undefined || nameFromText(soa.name) === null) {
+      throw new ImportError(at, "the file has no SOA record, so it is only a part of a zone");
+    }
+    const apex = wireName(soa.name);
+    if (soa.values[0]?.startsWith(PRIVATE_SERVER)) {
+      leaveZone(draft, at, apex, "it is private, but Azimuth answers everybody");
+    } else if (draft.zones.has(apex)) {
+      throw new ImportError(at, `another file has the zone ${apex} too`);
+    } else {
+      const groups = Map.groupBy(sets, ({ name, type }) => `${name} ${type}`);
+      const find = (name: string, type: string) => groups.get(`${name} ${type}`);
+      addZone({ draft, at, apex, source: { checks, collectionOf, find } }, [...groups.values()]);
+    }
+  }
+  const text = "the SOA and NS records name the servers of AWS: change them before you switch over";
+  note(draft, { file: path, line: 0 }, text, { kind: "none" });
+}
+
+function addZone(zone: Zone, groups: readonly Sets[]): void {
+  const { draft, at, apex } = zone;
+  const steered = steeredOf(zone, groups);
+  const names = [...steered].flatMap((sets) => steeredName(zone, sets) ?? []);
+  const steer = writeSteering(draft, apex, names);
+  const { records, notes } = plainRecords(groups.filter((sets) => !steered.has(sets)).flat());
+  for (const { reason, record = "" } of notes) {
+    if (!reason.startsWith("Left out")) continue;
+    const name = wireName(record.split(" ")[0]!);
+    note(draft, at, `${record} is l${reason.slice(1)}`, { kind: "lost", zone: apex, name });
+  }
+  for (const { name, type, data } of records) {
+    if (type === "ALIAS" && isCloudFront(data)) differs(zone, name, CLOUDFRONT);
+  }
+  const file = join(draft.zonesFolder, `${zoneFileName(`${apex}.`)}.zone`);
+  const lines = records.toSorted((a, b) => Number(b.type === "SOA") - Number(a.type === "SOA"));
+  draft.files.push({ path: file, text: lines.map((one) => `${lineOf(one)}\n`).join("") });
+  draft.zones.set(apex, { file, ...(names.length > 0 && { steer }) });
+}
+
+/** The groups with a routing policy, and the aliases that lead to them. */
+function steeredOf({ source: { find } }: Zone, groups: readonly Sets[]): ReadonlySet<Sets> {
+  const steered = new Set(groups.filter((sets) => sets.some(({ routing }) => routing)));
+  const aliases = Map.groupBy(groups, ([set]) => set!.alias && find(set!.alias.target, set!.type));
+  for (const sets of steered) {
+    for (const alias of aliases.get(sets) ?? []) steered.add(alias);
+    // An ALIAS record cannot stand beside a steered address.
+    const { name, type } = sets[0]!;
+    const twin = type === "A" ? find(name, "AAAA") : type === "AAAA" ? find(name, "A") : undefined;
+    if (twin?.[0]!.alias) steered.add(twin);
+  }
+  return steered;
+}
+
+/** Null if it is left out. */
+function steeredName(zone: Zone, sets: Sets): SteeredName | null {
+  const { draft, at, apex, source } = zone;
+  const { name: owner, type } = sets[0]!;
+  const networks = new Map<string, readonly string[]>();
+  const context = {
+    ...source,
+    networks,
+    budget: { left: SETS_MAX },
+    differs: (text: string) => differs(zone, owner, text),
+  };
+  try {
+    const tiers = tiersOf(context, sets);
+    const route = tiers.length === 1 && "rows" in tiers[0]! ? tiers[0] : routeOf(tiers);
+    if (networks.size > 0 && hasSeveralTables(route)) {
+      context.differs("all clients of a CIDR location count as being in one place");
+    }
+    const ttlSecs = setsIn(route)[0]?.ttlSecs ?? 0;
+    return { at, owner, types: [type], route, ttlSecs, geography: { networks: Object.fromEntries(networks) } };
+  } catch (error) {
+    if (!(error instanceof Unservable)) throw error;
+    const name = wireName(owner);
+    note(draft, at, `${name} ${type} is left out: ${error.message}`, { kind: "lost", zone: apex, name });
+    return null;
+  }
+}
+
+/** Whether more than one of its parts asks where the client is. */
+function hasSeveralTables(route: Route): boolean {
+  const asking = [...tiersIn(route)].filter((tier) =>
+    "rows" in tier ? tier.rows.size > 1 : "members" in tier && tier.isNearest,
+  );
+  return asking.length > 1;
+}
+
+function differs({ draft, at, apex }: Zone, owner: string, text: string): void {
+  const name = wireName(owner);
+  note(draft, at, `${name}: ${text}`, { kind: "approximated", zone: apex, name });
+}

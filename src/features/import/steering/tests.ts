@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The expected failover of an imported configuration, as expectations for `azimuth test`.
+ *
+ * The expectations follow from the written lists alone, so they test the answers and do not repeat
+ * them. The compiled maps are needed only to find a client for each row, because a row may name a
+ * place that the database lacks.
+ */
+import { Document, isMap, isSeq } from "yaml";
+import { isHidden } from "../../../base/alias-id.ts";
+import { geoLayers } from "../../../geo/layers.ts";
+import { ancestors, matchLocation } from "../../../geo/location.ts";
+import type { Region } from "../../../geo/types.ts";
+import { namedPolicy } from "../../../resource/chain.ts";
+import { stepsOf } from "../../../resource/shares.ts";
+import type { Policy, Pool } from "../../../resource/types.ts";
+import { type Trial, tryConfig } from "../../what-if/trial.ts";
+
+/** Each takes a moment to run, and more are not read by anybody. */
+const EXPECTATIONS_MAX = 500;
+
+/** The text of azimuth.tests.yaml; null if there is nothing to expect. */
+export async function failoverTests(config: string): Promise<string | null> {
+  const { trial } = tryConfig(config);
+  if (trial === null) return null;
+  try {
+    const expect = expectationsOf(trial).take(EXPECTATIONS_MAX).toArray();
+    if (expect.length === 0) return null;
+    const document = new Document({ expect }, { aliasDuplicateObjects: false });
+    const list = document.get("expect");
+    for (const item of isSeq(list) ? list.items : []) if (isMap(item)) item.flow = true;
+    const head = "# Who serves which clients, also in a failure. Check it with `azimuth test`.\n";
+    return head + document.toString({ lineWidth: 0 });
+  } finally {
+    await trial.close();
+  }
+}
+
+interface Rows {
+  readonly policies: ReadonlyMap<string, Policy>;
+  readonly pools: ReadonlyMap<string, Pool>;
+}
+
+/** A client that asks for a type. */
+interface Question {
+  readonly region: Region;
+  readonly type: string;
+}
+
+/** For one name of each policy, and one client of each list of pools. */
+function* expectationsOf(trial: Trial): Generator<object> {
+  const { desired, regions } = trial.compiled.core;
+  const policies = new Map(desired.policies.map((one) => [one.id, one]));
+  const rows = { policies, pools: new Map(desired.pools.map((one) => [one.id, one])) };
+  const pops = new Set(desired.pops.map(({ id }) => id));
+  const words = (ids: readonly string[]) => {
+    const all = ids.map((id) => (pops.has(id) ? `pool:${id}` : id));
+    return all.length === 1 ? all[0] : all;
+  };
+  const clients = new Map<string, readonly Region[]>();
+  const steered = trial.names.filter(({ policy }) => !isHidden(policy));
+  const owners = Map.groupBy(steered, ({ owner }) => owner);
+  for (const [id, [name]] of Map.groupBy(steered, ({ policy }) => policy)) {
+    const { owner, types } = name!;
+    const policy = policies.get(id)!;
+    if (!clients.has(policy.map)) clients.set(policy.map, clientsOf(trial, id, regions.get(policy.map)!));
+    const type = types[0]!;
+    const head = { name: owner.slice(0, -1), ...(owners.get(owner)!.length > 1 && { type }) };
+    const seen = new Set<string>();
+    for (const region of clients.get(policy.map)!) {
+      const steps = failoverOf(rows, policy, { region, type });
+      if (seen.has(JSON.stringify(steps))) continue;
+      seen.add(JSON.stringify(steps));
+      for (const [i, from] of steps.entries()) {
+        const down = i > 0 && { down: words(steps.slice(0, i).flat().filter((one) => !from.includes(one))) };
+        yield { ...head, client: region.name, ...down, from: words(from) };
+      }
+    }
+  }
+}
+
+/** The regions with IPv4 clients, the largest first, without those that have others in them. */
+function clientsOf(trial: Trial, policy: string, regions: readonly Region[]): readonly Region[] {
+  const { leaves, regions: names } = trial.networks(policy)!;
+  const sizes = new Map<string, number>();
+  for (const leaf of leaves) {
+    const name = names[leaf & 0xffff]!;
+    const size = leaf >>> 24 === geoLayers.PRIVATE ? 0 : 2 ** (32 - ((leaf >>> 16) & 0xff));
+    sizes.set(name, (sizes.get(name) ?? 0) + size);
+  }
+  const outer = new Set(names.flatMap((name) => ancestors(name).slice(1)));
+  return regions
+    .filter(({ name }) => sizes.has(name) && !outer.has(name))
+    .sort((a, b) => sizes.get(b.name)! - sizes.get(a.name)!);
+}
+
+/** The pools that serve a client, then those that serve when all of these fail that can, and so on. */
+function failoverOf(rows: Rows, policy: Policy, question: Question): readonly string[][] {
+  const steps: string[][] = [];
+  const down = new Set<string>();
+  for (;;) {
+    const from = [...new Set(servingOf(rows, policy, question, down))];
+    const pools = from.map((id) => rows.pools.get(id)!);
+    // Without a server, nobody knows the addresses of a host.
+    const isHost = pools.some(({ endpoints }) => endpoints.some(({ host }) => host !== undefined));
+    if (from.length === 0 || isHost) return steps;
+    steps.push(from);
+    const failing = pools.filter(({ probes, endpoints }) =>
+      endpoints.every((one) => (one.probes ?? probes).length > 0),
+    );
+    if (failing.length === 0 || policy.skip) return steps;
+    for (const { id } of failing) down.add(id);
+  }
+}
+
+function servingOf(
+  rows: Rows,
+  policy: Policy,
+  question: Question,
+  down: ReadonlySet<string>,
+): readonly string[] {
+  const of = (entry: string): readonly string[] => {
+    const named = namedPolicy(entry);
+    if (named !== null) return servingOf(rows, rows.policies.get(named)!, question, down);
+    const family = ({ A: "v4", AAAA: "v6" } as const)[question.type];
+    const isUp = rows.pools.get(entry)!.endpoints.some((one) => {
+      return !one.drain && (family === undefined || one[family] !== null || one.host !== undefined);
+    });
+    return isUp && !down.has(entry) ? [entry] : [];
+  };
+  for (const step of stepsOf(policy.match[matchLocation(question.region, policy.match)]!)) {
+    const branches = typeof step === "string" ? [{ entry: step, weight: 1 }] : step;
+    for (const isStandby of [false, true]) {
+      const own = branches.filter(({ weight }) => (weight === 0) === isStandby);
+      const pools = own.flatMap(({ entry }) => of(entry));
+      if (pools.length > 0) return pools;
+    }
+  }
+  return [];
+}

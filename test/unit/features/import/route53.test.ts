@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+/** `azimuth import route53`. The lists have the fields that moto and the API reference show. */
+import assert from "node:assert/strict";
+import { existsSync, readFileSync } from "node:fs";
+import { type TestContext, test } from "node:test";
+import { parse } from "yaml";
+import { createSite } from "../../../support/daemon.ts";
+import { runVerb } from "../../../support/verbs.ts";
+
+const plain = (name: string, Type: string, ...values: string[]) => ({
+  Name: `${name}example.org.`,
+  Type,
+  TTL: 60,
+  ResourceRecords: values.map((Value) => ({ Value })),
+});
+const routed = (name: string, id: string, last: number | number[], more: object) => ({
+  ...plain(`${name}.`, "A", ...[last].flat().map((one) => `192.0.2.${one}`)),
+  SetIdentifier: id,
+  ...more,
+});
+const alias = (name: string, DNSName: string, EvaluateTargetHealth: boolean, more = {}) => ({
+  Name: `${name}example.org.`,
+  Type: "A",
+  AliasTarget: { HostedZoneId: "Z1", DNSName, EvaluateTargetHealth },
+  ...more,
+});
+const HEAD = [
+  plain("", "SOA", "ns-1.awsdns-01.org. awsdns-hostmaster.amazon.com. 1 7200 900 1209600 86400"),
+  plain("", "NS", "ns-1.awsdns-01.org."),
+];
+const web = { Type: "HTTPS", IPAddress: "192.0.2.1", Port: 443, ResourcePath: "/up" };
+const CHECKS = {
+  web: { ...web, FullyQualifiedDomainName: "example.org", RequestInterval: 10, FailureThreshold: 2 },
+  tcp: { Type: "TCP", IPAddress: "192.0.2.1", Port: 25 },
+  either: { Type: "CALCULATED", ChildHealthChecks: ["web", "tcp"], HealthThreshold: 1 },
+  off: { ...web, Disabled: true },
+  out: { ...web, Disabled: true, Inverted: true },
+  alarm: { Type: "CLOUDWATCH_METRIC" },
+};
+const WEB = { HealthCheckId: "web" };
+const PAIR = [
+  routed("pair", "spare", 2, { Failover: "SECONDARY", HealthCheckId: "tcp" }),
+  routed("pair", "main", 1, { Failover: "PRIMARY", ...WEB }),
+];
+
+async function convert(t: TestContext, sets: readonly object[], files: Record<string, string> = {}) {
+  const site = createSite(t, {});
+  const HealthChecks = Object.entries(CHECKS).map(([Id, HealthCheckConfig]) => ({ Id, HealthCheckConfig }));
+  const all = {
+    "zone.json": JSON.stringify({ ResourceRecordSets: [...HEAD, ...sets] }),
+    "checks.json": JSON.stringify({ HealthChecks }),
+    ...files,
+  };
+  for (const [name, text] of Object.entries(all)) site.write(`export/${name}`, text);
+  const { code, out, err } = await runVerb(site, "import", "route53", "export");
+  site.write("azimuth.yaml", out);
+  /** The lines of `azimuth test`, which must pass. */
+  const tested = async (): Promise<string[]> => {
+    const done = await runVerb(site, "test", "azimuth.yaml");
+    assert.equal(done.code, 0, done.out + done.err);
+    return done.out.match(/(?<=^ok +)\S.*/gm)!.map((line) => line.replace(".example.org", ""));
+  };
+  return { site, code, err, made: parse(out), tested };
+}
+
+test("failover: the secondary is a standby, also behind an alias", async (t) => {
+  const sets = [...PAIR, alias("", "pair.example.org.", false), plain("\\052.", "TXT", '"a"')];
+  const { site, code, err, made, tested } = await convert(t, sets);
+  assert.equal(code, 0, err);
+  assert.deepEqual(made.policies, {
+    pair: { map: "everybody", pools: ["pair-main", "pair-spare"], ttlSecs: 60, slowStartSecs: 0 },
+  });
+  assert.deepEqual(Object.keys(made.zones["example.org"].steer), ["pair", "@"]);
+  const pace = { intervalMs: 10_000, timeoutMs: 6000, retries: 0, rise: 2, fall: 2 };
+  const request = { kind: "https", method: "GET", path: "/up", host: "example.org", verify: false };
+  assert.deepEqual(made.probes["https-up"], { ...request, ...pace });
+  assert.equal(made.pools["pair-spare"].endpoints["192.0.2.2"].probeAddress, "192.0.2.1");
+  assert.match(readFileSync(made.zones["example.org"].file, "utf8"), /^\*\.example\.org\. 60 IN TXT/m);
+  assert.deepEqual(await tested(), [
+    "example.org for default: from pair-main",
+    "example.org for default while pair-main is down: from pair-spare",
+  ]);
+  site.write("azimuth.tests.yaml", "survive: pop\n");
+  const again = await runVerb(site, "import", "route53", "export");
+  assert.deepEqual([again.code, readFileSync(site.path("azimuth.tests.yaml"), "utf8")], [0, "survive: pop\n"]);
+});
+
+test("weights, sets of addresses and multivalue", async (t) => {
+  const { made, tested } = await convert(t, [
+    ...[80, 20, 0].map((Weight, i) => routed("one", `w${i}`, i, { Weight, ...WEB })),
+    ...[3, 1, 0].map((Weight, i) => routed("sets", `s${i}`, [10 + i, 20 + i], { Weight, ...WEB })),
+    ...[0, 0].map((Weight, i) => routed("zeros", `z${i}`, 30 + i, { Weight })),
+    ...[0, 1].map((i) => routed("many", `m${i}`, 40 + i, { MultiValueAnswer: true })),
+  ]);
+  assert.deepEqual([made.pools.one.endpoints.w0.weight, made.policies.one.picker], [80, "random"]);
+  assert.deepEqual(made.policies.sets.shares, { "policy:sets-s0": 3, "policy:sets-s1": 1, "policy:sets-s2": 0 });
+  assert.equal(made.policies.many.answers, 8);
+  assert.deepEqual(await tested(), [
+    "many for default: from many",
+    "one for default: from one",
+    "one for default while one is down: from one-standby",
+    "sets for default: from sets-s0 or sets-s1",
+    "sets for default while sets-s0, sets-s1 are down: from sets-s2",
+    "zeros for default: from zeros",
+  ]);
+});
+
+test("geolocation fails over to the next larger place, and IP-based routing to the default", async (t) => {
+  const cidr = (LocationName: string) => ({ CidrRoutingConfig: { CollectionId: "c1", LocationName } });
+  const { made, tested } = await convert(
+    t,
+    [
+      routed("geo", "us", 1, { GeoLocation: { CountryCode: "US" }, ...WEB }),
+      routed("geo", "ca", 2, { GeoLocation: { CountryCode: "US", SubdivisionCode: "CA" }, ...WEB }),
+      routed("geo", "na", 3, { GeoLocation: { ContinentCode: "NA" } }),
+      routed("net", "office", 4, { ...cidr("office"), ...WEB }),
+      routed("net", "rest", 5, cidr("*")),
+    ],
+    { "blocks.json": JSON.stringify({ CidrBlocks: [{ CidrBlock: "198.51.100.0/24", LocationName: "office" }] }) },
+  );
+  assert.equal(made.policies.geo.match.default, "no-answer");
+  const lines = await tested();
+  assert.ok(lines.includes("geo for NA/US/CA while geo-ca, geo-us are down: from geo-na"), lines.join("\n"));
+  assert.ok(lines.includes("net for net/office while net-office is down: from net-rest"));
+});
+
+test("latency and proximity become the nearest POP, and are called approximated", async (t) => {
+  const Coordinates = { Latitude: "48.10", Longitude: "11.60" };
+  const { made, err, tested } = await convert(t, [
+    ...PAIR,
+    alias("fast.", "pair.example.org.", true, { SetIdentifier: "eu", Region: "eu-west-1" }),
+    routed("fast", "us", 3, { Region: "us-east-1", ...WEB }),
+    routed("near", "munich", 4, { GeoProximityLocation: { Coordinates, Bias: -20 } }),
+    routed("near", "tokyo", 5, { GeoProximityLocation: { AWSRegion: "ap-northeast-1" } }),
+  ]);
+  assert.deepEqual(made.pops["munich-bias-20"], { latitude: 48.1, longitude: 11.6, bias: -20 });
+  assert.deepEqual(Object.keys(made.pools.fast.endpoints), ["192.0.2.1", "192.0.2.3"]);
+  assert.deepEqual(Object.keys(made.pools["fast-backup"].endpoints), ["192.0.2.2"]);
+  assert.match(err, /2 approximated, 0 lost/);
+  await tested();
+});
+
+test("a failed target keeps its clients unless its health is evaluated", async (t) => {
+  const tree = (name: string, evaluates: boolean) => [
+    alias(`${name}.`, "pair.example.org.", evaluates, { SetIdentifier: "a", Failover: "PRIMARY" }),
+    routed(name, "b", 9, { Failover: "SECONDARY" }),
+  ];
+  const { tested } = await convert(t, [...PAIR, ...tree("keeps", false), ...tree("moves", true)]);
+  const last = (await tested()).filter((line) => line.includes("are down"));
+  assert.deepEqual(last.map((line) => line.replace(/ .* /, " ")), ["keeps keeps-main-unchecked", "moves keeps-b"]);
+});
+
+test("health checks: calculated, disabled, and those that only AWS can judge", async (t) => {
+  const ids = ["either", "off", "out", "alarm", "missing"];
+  const { made, err } = await convert(t, [
+    ...ids.map((id, i) => routed("www", id, i + 1, { Weight: 1, HealthCheckId: id })),
+    alias("lb.", "lb.elb.example.net.", true, { SetIdentifier: "a", Failover: "PRIMARY" }),
+    routed("lb", "b", 9, { Failover: "SECONDARY" }),
+  ]);
+  const at = (last: number, more = {}) => ({ pop: "anywhere", v4: `192.0.2.${last}`, ...more });
+  assert.deepEqual(made.pools.www.endpoints, {
+    either: at(1, { probes: ["https-up", "tcp-25"], probesUpMin: 1 }),
+    off: at(2),
+    out: at(3, { drain: true }),
+    alarm: at(4, { probes: ["monitor"] }),
+    missing: at(5, { probes: ["monitor"] }),
+  });
+  assert.deepEqual(made.pools["lb-a"].probes, ["monitor"]);
+  for (const text of [/alarm is of the type CLOUDWATCH/, /missing is not in the export/, /only AWS knows/]) {
+    assert.match(err, text);
+  }
+});
+
+test("traffic policies, circles and private zones are lost, and say so", async (t) => {
+  const soa = "ns-1536.awsdns-00.co.uk. awsdns-hostmaster.amazon.com. 1 7200 900 1209600 86400";
+  const { code, err } = await convert(
+    t,
+    [
+      { Name: "flow.example.org.", Type: "A", TrafficPolicyInstanceId: "p" },
+      alias("loop.", "loop.example.org.", true, { SetIdentifier: "a", Weight: 1 }),
+    ],
+    { "private.json": JSON.stringify({ ResourceRecordSets: [plain("in.", "SOA", soa)] }) },
+  );
+  assert.equal(code, 1);
+  assert.match(err, /1 not exact, 1 lost\. Names in them: 0 approximated, 2 lost/);
+});
+
+test("a cut or unknown file is named in one line, and nothing is written", async (t) => {
+  for (const text of ['{"HealthChecks": [', '{"HealthChecks": [], "NextToken": "x"}', "{}", "a\tb", ""]) {
+    const { site, code, err, made } = await convert(t, PAIR, { "odd.json": text });
+    assert.deepEqual([code, made, existsSync(site.path("azimuth-zones"))], [1, null, false]);
+    assert.equal(err.match(/odd\.json: the file is /g)?.length, 1, err);
+  }
+});
