@@ -152,7 +152,10 @@ zone:
   start(site, "knotd", "-c", site.path("knot/knot.conf"));
   const { v4, notes } = await startImported(site, "knot", site.path("knot/knot.conf"));
   assert.match(notes, /Zones: 1 exact/);
-  await until("Knot serves", async () => (await ask({ ...v4, port }, "www.example.org.")).length > 0);
+  await until(
+    "Knot serves",
+    async () => (await ask({ ...v4, port }, "www.example.org.")).length > 0,
+  );
   await assertEquivalent(site, v4, port);
   await assertTested(site, /www.example.org for EU\/DE\/BY\/Munich/);
 });
@@ -179,7 +182,14 @@ geoip => {
   }
 }`;
 /** With one TTL, since gdnsd's otherwise depends on the moment. */
-const GDNSD_RECORDS = ["simplefo!pair", "weighted!drawn", "metafo!chain", "geoip!www", "geoip!api", "geoip!some"]
+const GDNSD_RECORDS = [
+  "simplefo!pair",
+  "weighted!drawn",
+  "metafo!chain",
+  "geoip!www",
+  "geoip!api",
+  "geoip!some",
+]
   .map((source) => `${source.split("!")[1]} 30/30 DYNA ${source}\n`)
   .join("");
 

@@ -92,7 +92,9 @@ function mapsOf(held: HeldNotes, source: Omit<MapSource, "draft">, plugins: Hash
     mapOf: (name: string, at: Place): GdnsdMap => {
       const value = rows.get(name);
       if (value === undefined) throw new ImportError(at, `geoip has no map ${name}`);
-      const map = held.once(`map ${name}`, () => mapOf({ ...source, draft: held.draft }, name, value));
+      const map = held.once(`map ${name}`, () =>
+        mapOf({ ...source, draft: held.draft }, name, value),
+      );
       converted.set(name, map);
       return map;
     },

@@ -13,10 +13,10 @@ import { pathOfRecord } from "../../../geo/regions.ts";
 import type { WalkedDatabase } from "../../../geo/types.ts";
 import { REGIONS_MAX } from "../../../layout/limits.ts";
 import { type Draft, note, type Place } from "../draft.ts";
+import { freeId } from "../steering/ids.ts";
 import { HARMLESS } from "./effects.ts";
 import { cutTo } from "./nets.ts";
 import type { Rows } from "./places.ts";
-import { freeId } from "../steering/ids.ts";
 
 /** Each policy has a row for each region, so a few dozen policies must have room too. */
 export const CITIES_MAX = REGIONS_MAX / 4;

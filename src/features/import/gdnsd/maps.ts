@@ -12,12 +12,12 @@ import { countries } from "../../../geo/countries.ts";
 import { distanceKm } from "../../../geo/distance.ts";
 import type { WalkedDatabase } from "../../../geo/types.ts";
 import { type Draft, folderOf, ImportError, note, type Place, type ReadText } from "../draft.ts";
+import { freeId } from "../steering/ids.ts";
 import { UNINHABITED } from "../steering/maps.ts";
 import { granularityOf } from "./grain.ts";
 import { networksOf } from "./nets.ts";
 import { type Rows, rowsOf } from "./places.ts";
 import { privateNetworks } from "./private.ts";
-import { freeId } from "../steering/ids.ts";
 import {
   emptyHash,
   flagOf,

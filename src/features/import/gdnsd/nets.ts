@@ -2,9 +2,9 @@
 /** `nets` of a gdnsd map: converts networks with their own datacenters to rows `net/<id>`. */
 import { parseAddress, parsePrefix, printPrefix } from "../../../geo/prefix.ts";
 import { type Draft, note } from "../draft.ts";
+import { freeId } from "../steering/ids.ts";
 import { V6_LENGTH_MAX } from "../steering/maps.ts";
 import type { Rows } from "./places.ts";
-import { freeId } from "../steering/ids.ts";
 import type { Hash, Value } from "./text.ts";
 
 export interface NetContext {

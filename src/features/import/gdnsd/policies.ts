@@ -54,7 +54,8 @@ function routeOf(draft: Draft, request: SteerRequest, lines: Lines, usable: Rows
     const { from } = stage;
     if (!named.has(from)) {
       const inner = from !== undefined && isNamed(from, lines, usable);
-      const route = inner && routeOf(draft, { ...request, source: from.source }, from.lines, from.lines.rows);
+      const route =
+        inner && routeOf(draft, { ...request, source: from.source }, from.lines, from.lines.rows);
       named.set(from, route || null);
     }
     if (named.get(from) === null && !own.has(stage)) own.set(stage, setOf(stage));
@@ -100,7 +101,11 @@ const CHOICES = { all: "all", each: "each", one: "random" } as const;
 
 function setOf({ name, place, members, choice, probes, minUpRatio }: Stage): RecordSet {
   // A datacenter is a POP of its name, so that it can be drained as a whole.
-  const memberOf = ({ down, place: site = place ?? undefined, ...rest }: Stage["members"][number]): Member => ({
+  const memberOf = ({
+    down,
+    place: site = place ?? undefined,
+    ...rest
+  }: Stage["members"][number]): Member => ({
     ...rest,
     isDown: down,
     ...(site !== undefined && { site: { name: site } }),

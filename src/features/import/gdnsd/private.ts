@@ -9,9 +9,9 @@ import { pathOfRecord } from "../../../geo/regions.ts";
 import { subtractPrefixes } from "../../../geo/subtract.ts";
 import type { MapRules } from "../../../geo/types.ts";
 import { note } from "../draft.ts";
+import { freeId } from "../steering/ids.ts";
 import { HARMLESS } from "./effects.ts";
 import { type GranularityInput, prefixOfWords } from "./grain.ts";
-import { freeId } from "../steering/ids.ts";
 
 const prefixOf = (text: string): Prefix => parsePrefix(text) as Prefix;
 

@@ -60,7 +60,8 @@ export function watchesOf(
     },
     noteUnused: (draft) => {
       for (const [name, { at }] of types.entries) {
-        if (!used.has(name)) note(draft, at, `service type ${name} is left out: nothing uses it`, HARMLESS);
+        if (!used.has(name))
+          note(draft, at, `service type ${name} is left out: nothing uses it`, HARMLESS);
       }
     },
   };

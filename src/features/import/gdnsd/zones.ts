@@ -57,7 +57,11 @@ function addZone(source: ZonesSource, name: string, file: string): void {
   const { records, text, notes } = gdnsdZone(file, { apex, ttlDefault: options.ttlDefault, read });
   for (const one of notes) note(draft, one.at, one.text, { kind: "approximated", zone: id });
   const names = new Map(records.map((record) => [record.owner, source.steer(record, id)]));
-  const steer = writeSteering(draft, id, [...names.values()].filter((one) => one !== null));
+  const steer = writeSteering(
+    draft,
+    id,
+    [...names.values()].filter((one) => one !== null),
+  );
   const path = text === null ? file : join(newFolder, name);
   if (text !== null) draft.files.push({ path, text: `; From ${JSON.stringify(file)}.\n${text}` });
   draft.zones.set(id, { file: path, ...(Object.keys(steer).length === 0 ? {} : { steer }) });

@@ -40,7 +40,8 @@ export function subnetClients(views: readonly View[]): Clients {
 function prefixOf({ at, clients }: View): Prefix {
   const [text = "", length = ""] = clients.split("/");
   const address = parseAddress(text);
-  if (address === null || !/^\d*$/.test(length)) throw new ImportError(at, `${clients} is not a network`);
+  if (address === null || !/^\d*$/.test(length))
+    throw new ImportError(at, `${clients} is not a network`);
   return cut(address, Math.min(Number(length || 128), address.octets.length * 8));
 }
 
@@ -71,7 +72,9 @@ export function readDatabase(at: Place, file: string, keys: readonly string[]): 
     const data = reader.get(addressText(network().octets));
     values[record] = paths.map((path, i) => {
       const value = path.split("/").reduce<unknown>((one, key) => Object(one)[key], data);
-      return typeof value === (keys[i]!.startsWith("(id)") ? "number" : "string") ? `${value}` : undefined;
+      return typeof value === (keys[i]!.startsWith("(id)") ? "number" : "string")
+        ? `${value}`
+        : undefined;
     });
   });
   const depths = paths.map((path) => DEPTHS.findIndex((one) => one.test(path)) + 1 || Infinity);
@@ -109,7 +112,8 @@ function matcher(views: readonly View[]): (values: Values) => View | null {
   const all = views.map((view) => ({ view, wanted: wantedBy(view) }));
   all.sort((a, b) => depthOf(a.wanted) - depthOf(b.wanted));
   return (values) =>
-    all.findLast(({ wanted }) => values.every((value, i) => (wanted[i] ?? value) === value))?.view ?? null;
+    all.findLast(({ wanted }) => values.every((value, i) => (wanted[i] ?? value) === value))
+      ?.view ?? null;
 }
 
 const GRAINS = ["continent", "country", "subdivision", "city"] as const;
@@ -148,7 +152,9 @@ export function geoClients(database: GeoDatabase, views: readonly View[]): Clien
     if (isNamed) place(`${continent}/${code}`, byCodes(continent, code));
   }
   const found = values.map(viewOf);
-  const placed = walked.records.map((record) => grains.length > 0 ? places.get(pathOfRecord(record, grains.at(-1)!)) ?? null : null);
+  const placed = walked.records.map((record) =>
+    grains.length > 0 ? (places.get(pathOfRecord(record, grains.at(-1)!)) ?? null) : null,
+  );
   const networks = new Map<View | null, string[]>();
   forNetworks(walked, (record, network, isPrivate) => {
     const view = found[record]!;

@@ -50,7 +50,9 @@ export function viewsOf(file: string, text: string, key: string): ReadonlyMap<st
     } else throw new ImportError(at, `expected a name, or \`- ${key}:\` after one`);
   }
   // Knot ignores a view without records.
-  const full = [...names].map(([name, all]) => [name, all.filter((one) => one.records.size > 0)] as const);
+  const full = [...names].map(
+    ([name, all]) => [name, all.filter((one) => one.records.size > 0)] as const,
+  );
   return new Map(full.filter(([, views]) => views.length > 0));
 }
 

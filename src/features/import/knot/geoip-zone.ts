@@ -56,9 +56,11 @@ export function readZone(draft: Draft, apex: string, file?: string): ZoneRecords
   };
   return {
     recordsOf,
-    isDelegated: (owner) => suffixesOf(owner).some((one) => one !== apex && nodes.get(one)?.has("NS")),
+    isDelegated: (owner) =>
+      suffixesOf(owner).some((one) => one !== apex && nodes.get(one)?.has("NS")),
     isCovering: (owner) =>
-      owner.startsWith("*.") && [...nodes.keys()].some((one) => one !== owner && one.endsWith(owner.slice(1))),
+      owner.startsWith("*.") &&
+      [...nodes.keys()].some((one) => one !== owner && one.endsWith(owner.slice(1))),
     fileWithout(names) {
       if (names.every(({ owner }) => recordsOf(owner).size === 0)) return file;
       const changed = new Map(names.map(({ owner }) => [owner, new Map(recordsOf(owner))]));
@@ -66,7 +68,9 @@ export function readZone(draft: Draft, apex: string, file?: string): ZoneRecords
         for (const type of [...types, "CNAME"]) changed.get(owner)!.delete(type);
       }
       const lines = [...new Map([...nodes, ...changed])].flatMap(([owner, node]) =>
-        [...node].flatMap(([type, { ttl, data }]) => data.map((one) => `${owner} ${ttl} IN ${type} ${one}\n`)),
+        [...node].flatMap(([type, { ttl, data }]) =>
+          data.map((one) => `${owner} ${ttl} IN ${type} ${one}\n`),
+        ),
       );
       const path = join(draft.zonesFolder, `${zoneFileName(apex)}.zone`);
       if (copy) draft.files.pop();

@@ -7,9 +7,25 @@
  * default row, and the zone gets a file without them.
  */
 import { resolve } from "node:path";
-import { type Draft, type DraftZone, folderOf, ImportError, note, type ReadText, readIncluded, wireName } from "../draft.ts";
+import {
+  type Draft,
+  type DraftZone,
+  folderOf,
+  ImportError,
+  note,
+  type ReadText,
+  readIncluded,
+  wireName,
+} from "../draft.ts";
 import { secondsOf, TIME_UNITS } from "../signing.ts";
-import { type Geography, routeOf, type SteeredName, setOf, type Tier, weightedOf } from "../steering/form.ts";
+import {
+  type Geography,
+  routeOf,
+  type SteeredName,
+  setOf,
+  type Tier,
+  weightedOf,
+} from "../steering/form.ts";
 import { freeId } from "../steering/ids.ts";
 import { writeSteering } from "../steering/write.ts";
 import { type Clients, geoClients, hasGap, readDatabase, subnetClients } from "./geoip-clients.ts";
@@ -35,7 +51,9 @@ interface Module {
 export function createGeoip(draft: Draft, sections: readonly Section[], read: ReadText): SteerZone {
   const blocks = (name: string) => sections.flatMap((one) => (one.name === name ? one.blocks : []));
   const byResolver = !blocks("server").some((one) => isOn(lastOf(one, "edns-client-subnet")));
-  const written = new Map(blocks("mod-geoip").map((one) => [`mod-geoip/${lastOf(one, "id")}`, one]));
+  const written = new Map(
+    blocks("mod-geoip").map((one) => [`mod-geoip/${lastOf(one, "id")}`, one]),
+  );
   const known = new Map<string, Module>();
   return (apex, item, row) => {
     const modules = (item?.values ?? []).filter(isGeoip).map((id) => {
@@ -44,7 +62,9 @@ export function createGeoip(draft: Draft, sections: readonly Section[], read: Re
       return known.get(id)!;
     });
     const end = apex === "." ? apex : `${apex}.`;
-    const owners = new Set(modules.flatMap(({ below }) => below.get(end) ?? []).map(({ owner }) => owner));
+    const owners = new Set(
+      modules.flatMap(({ below }) => below.get(end) ?? []).map(({ owner }) => owner),
+    );
     if (owners.size === 0) return row;
     const zone = readZone(draft, end, row.file);
     const names = [...owners].flatMap((owner) => {
@@ -52,18 +72,31 @@ export function createGeoip(draft: Draft, sections: readonly Section[], read: Re
       const { at } = users[0]!.names.get(owner)![0]!;
       const subject = { zone: apex, name: wireName(owner) };
       if (typeof zone === "string") {
-        note(draft, at, `the views of ${subject.name} are left out: ${zone}`, { kind: "lost", ...subject });
+        note(draft, at, `the views of ${subject.name} are left out: ${zone}`, {
+          kind: "lost",
+          ...subject,
+        });
       }
       if (typeof zone === "string" || zone.isDelegated(owner)) return [];
-      const differs = (text: string) => note(draft, at, `${subject.name}: ${text}`, { kind: "approximated", ...subject });
-      return namesOf({ owner, zone, differs }, users).map((name) => ({ ...name, at, owner, byResolver }));
+      const differs = (text: string) =>
+        note(draft, at, `${subject.name}: ${text}`, { kind: "approximated", ...subject });
+      return namesOf({ owner, zone, differs }, users).map((name) => ({
+        ...name,
+        at,
+        owner,
+        byResolver,
+      }));
     });
     if (typeof zone === "string" || names.length === 0) return row;
     return { ...row, file: zone.fileWithout(names), steer: writeSteering(draft, apex, names) };
   };
 }
 
-const VIEW_KEYS = new Map([["subnet", "net"], ["geodb", "geo"], ["weighted", "weight"]]);
+const VIEW_KEYS = new Map([
+  ["subnet", "net"],
+  ["geodb", "geo"],
+  ["weighted", "weight"],
+]);
 
 function moduleOf(block: Block, read: ReadText): Module {
   const { at, items } = block;
@@ -72,10 +105,13 @@ function moduleOf(block: Block, read: ReadText): Module {
   if (!VIEW_KEYS.has(mode)) throw new ImportError(at, `mod-geoip has no mode ${mode}`);
   const file = pathOf("config-file");
   const names = viewsOf(file, readIncluded(file, read, 0, at), VIEW_KEYS.get(mode)!);
-  const ends = [...names.keys()].flatMap((owner) => suffixesOf(owner).map((end) => ({ owner, end })));
+  const ends = [...names.keys()].flatMap((owner) =>
+    suffixesOf(owner).map((end) => ({ owner, end })),
+  );
   const ttlSecs = secondsOf(lastOf(block, "ttl"), TIME_UNITS) ?? 60;
   const common = { ttlSecs, names, below: Map.groupBy(ends, ({ end }) => end) };
-  if (mode !== "geodb") return { ...common, clientsOf: mode === "subnet" ? subnetClients : null, geography: {} };
+  if (mode !== "geodb")
+    return { ...common, clientsOf: mode === "subnet" ? subnetClients : null, geography: {} };
   const path = pathOf("geodb-file");
   const database = readDatabase(at, path, items.get("geodb-key")?.values ?? ["country/iso_code"]);
   const isFine = database.depths.some((depth) => depth === 3 || depth === 4);
@@ -96,7 +132,8 @@ function namesOf(name: Name, modules: readonly Module[]): Omit<SteeredName, "at"
   const views = modules.flatMap(({ names }) => names.get(owner)!);
   const clients = modules.map(({ names, clientsOf }) => clientsOf?.(names.get(owner)!) ?? null);
   if (views.some(hasGap)) differs("Knot finds a view with * before a value for some clients only");
-  if (zone.isCovering(owner)) differs("Knot answers with it also for the names of the zone below it");
+  if (zone.isCovering(owner))
+    differs("Knot answers with it also for the names of the zone below it");
   if (clients.slice(0, -1).some((one) => one?.places.size) && clients.at(-1)?.networks.size) {
     differs("all clients of a network of one module count as being in one place for the other");
   }
@@ -104,17 +141,28 @@ function namesOf(name: Name, modules: readonly Module[]): Omit<SteeredName, "at"
     differs("clients without a view get NXDOMAIN from Knot, and an empty answer here");
   }
   return typesOf(name, views, own).map((type) => {
-    const groups = { networks: new Map<string, readonly string[]>(), asns: new Map<string, readonly number[]>() };
+    const groups = {
+      networks: new Map<string, readonly string[]>(),
+      asns: new Map<string, readonly number[]>(),
+    };
     const last = own.get(type) ?? own.get("CNAME");
-    const stored = last && answerOf(name, type, new Map([[own.has(type) ? type : "CNAME", last.data]]));
-    const tiers = modules.reduceRight<readonly Tier[]>((others, { names, ttlSecs }, i) => {
-      const tiersOf = (view: View | null): readonly Tier[] => {
-        const set = view && answerOf(name, type, view.records);
-        return set ? [{ ...set, ttlSecs }] : others;
-      };
-      const own = clients[i]!;
-      return [own === null ? weighted(name, type, names.get(owner)!, tiersOf) : table(own, groups, tiersOf)];
-    }, stored ? [{ ...stored, ttlSecs: last.ttl }] : []);
+    const stored =
+      last && answerOf(name, type, new Map([[own.has(type) ? type : "CNAME", last.data]]));
+    const tiers = modules.reduceRight<readonly Tier[]>(
+      (others, { names, ttlSecs }, i) => {
+        const tiersOf = (view: View | null): readonly Tier[] => {
+          const set = view && answerOf(name, type, view.records);
+          return set ? [{ ...set, ttlSecs }] : others;
+        };
+        const own = clients[i]!;
+        return [
+          own === null
+            ? weighted(name, type, names.get(owner)!, tiersOf)
+            : table(own, groups, tiersOf),
+        ];
+      },
+      stored ? [{ ...stored, ttlSecs: last.ttl }] : [],
+    );
     const geography = Object.assign({}, ...modules.map((one) => one.geography), {
       networks: Object.fromEntries(groups.networks),
       asns: Object.fromEntries(groups.asns),
@@ -127,7 +175,7 @@ function namesOf(name: Name, modules: readonly Module[]): Omit<SteeredName, "at"
 /** A name cannot be a CNAME for some clients only: then these get the records of its target. */
 function typesOf({ differs }: Name, views: readonly View[], own: OwnRecords): readonly string[] {
   const types = new Set(views.flatMap(({ records }) => [...records.keys()]));
-  const all = types.union(own);
+  const all = new Set([...types, ...own.keys()]);
   if (!all.has("CNAME") || all.size === 1) return [...types];
   differs("a name cannot be a CNAME for some clients only: they get the records of its target");
   return [...types.add("A").add("AAAA")].filter((type) => type !== "CNAME");
@@ -147,7 +195,8 @@ type TiersOf = (view: View | null) => readonly Tier[];
 
 function weighted({ differs }: Name, type: string, views: readonly View[], tiersOf: TiersOf): Tier {
   const all = views.map((view) => {
-    if (!/^\d+$/.test(view.clients)) throw new ImportError(view.at, `${view.clients} is not a weight`);
+    if (!/^\d+$/.test(view.clients))
+      throw new ImportError(view.at, `${view.clients} is not a weight`);
     return { weight: Number(view.clients), tiers: tiersOf(view) };
   });
   const drawn = all.filter(({ weight }) => weight > 0);
@@ -165,11 +214,16 @@ interface Groups {
 function table({ places, networks, asns }: Clients, groups: Groups, tiersOf: TiersOf): Tier {
   const rows = new Map([["default", tiersOf(null)]]);
   for (const [location, view] of places) rows.set(location, tiersOf(view));
-  const alike = Map.groupBy(networks, ([view]) => (tiersOf(view) === tiersOf(null) ? "" : JSON.stringify(tiersOf(view))));
+  const alike = Map.groupBy(networks, ([view]) =>
+    tiersOf(view) === tiersOf(null) ? "" : JSON.stringify(tiersOf(view)),
+  );
   for (const same of alike.values()) {
     const [view, [first]] = same[0]!;
     const id = freeId(view?.clients.replace(/^\*$/, "others") ?? first!, groups.networks);
-    groups.networks.set(id, same.flatMap(([, prefixes]) => prefixes));
+    groups.networks.set(
+      id,
+      same.flatMap(([, prefixes]) => prefixes),
+    );
     rows.set(`net/${id}`, tiersOf(view));
   }
   for (const [view, asn] of asns ?? []) {

@@ -15,7 +15,8 @@ export interface CheckContext {
 
 /** For what only the operator's monitoring can know. */
 export const PUSHED: Check = { name: "monitor", probe: { kind: "push", otherwise: "up" } };
-export const PUSH_ADVICE = "it counts as healthy until `azimuth verdict send monitor` says otherwise";
+export const PUSH_ADVICE =
+  "it counts as healthy until `azimuth verdict send monitor` says otherwise";
 
 /** Of one endpoint. */
 const PROBES_MAX = 16;
@@ -25,9 +26,14 @@ export function checked(context: CheckContext, id: string, member: Member): Memb
   const found = healthOf(context, id, member);
   const isBoth = member.checks !== undefined && typeof found !== "string" && found.checks;
   const fits = (own: Health): boolean =>
-    own.checkAddress === member.checkAddress && (own.checksUpMin ?? member.checksUpMin) === undefined;
+    own.checkAddress === member.checkAddress &&
+    (own.checksUpMin ?? member.checksUpMin) === undefined;
   if (typeof found !== "string" && (!isBoth || fits(found))) {
-    return { ...member, ...found, ...(isBoth && { checks: [...member.checks!, ...found.checks!] }) };
+    return {
+      ...member,
+      ...found,
+      ...(isBoth && { checks: [...member.checks!, ...found.checks!] }),
+    };
   }
   if (member.checks !== undefined) {
     context.differs(`health check ${id} of an alias is left out: its target has another one`);

@@ -49,7 +49,9 @@ interface Zone {
 function fill(draft: Draft, path: string, { zones, checks, collections }: Export): void {
   draft.listen.push("*:53");
   const used = new Set(
-    zones.flatMap(({ sets }) => sets.flatMap(({ routing }) => (routing?.kind === "cidr" ? routing.collectionId : []))),
+    zones.flatMap(({ sets }) =>
+      sets.flatMap(({ routing }) => (routing?.kind === "cidr" ? routing.collectionId : [])),
+    ),
   );
   const collectionOf = (id: string) =>
     [...collections].find(([file]) => file.includes(id) || used.size * collections.size === 1)?.[1];
@@ -103,7 +105,7 @@ function steeredOf({ source: { find } }: Zone, groups: readonly Sets[]): Readonl
     // An ALIAS record cannot stand beside a steered address.
     const { name, type } = sets[0]!;
     const twin = type === "A" ? find(name, "AAAA") : type === "AAAA" ? find(name, "A") : undefined;
-    if (twin?.[0]!.alias) steered.add(twin);
+    if (twin?.[0]?.alias) steered.add(twin);
   }
   return steered;
 }
@@ -126,11 +128,22 @@ function steeredName(zone: Zone, sets: Sets): SteeredName | null {
       context.differs("all clients of a CIDR location count as being in one place");
     }
     const ttlSecs = setsIn(route)[0]?.ttlSecs ?? 0;
-    return { at, owner, types: [type], route, ttlSecs, geography: { networks: Object.fromEntries(networks) } };
+    return {
+      at,
+      owner,
+      types: [type],
+      route,
+      ttlSecs,
+      geography: { networks: Object.fromEntries(networks) },
+    };
   } catch (error) {
     if (!(error instanceof Unservable)) throw error;
     const name = wireName(owner);
-    note(draft, at, `${name} ${type} is left out: ${error.message}`, { kind: "lost", zone: apex, name });
+    note(draft, at, `${name} ${type} is left out: ${error.message}`, {
+      kind: "lost",
+      zone: apex,
+      name,
+    });
     return null;
   }
 }

@@ -48,13 +48,16 @@ export interface Export {
 
 /** `path`: a file, or a folder with files that end in `.json`. Throws an ImportError. */
 export function readExport(path: string, read: ReadText): Export {
-  const names = isFolder(path) ? readdirSync(path).filter((one) => /^[^.].*\.json$/i.test(one)) : null;
+  const names = isFolder(path)
+    ? readdirSync(path).filter((one) => /^[^.].*\.json$/i.test(one))
+    : null;
   const found: Export = { zones: [], checks: new Map(), collections: new Map() };
   for (const file of names?.sort().map((name) => join(path, name)) ?? [path]) {
     const got = read(file);
     if ("error" in got) throw new ImportError({ file, line: 0 }, got.error);
     try {
-      if (!/^\s*[[{]/.test(got.text)) throw new Unreadable("is not JSON: list it with --output json");
+      if (!/^\s*[[{]/.test(got.text))
+        throw new Unreadable("is not JSON: list it with --output json");
       addList(found, file, parseJson(got.text));
     } catch (error) {
       if (!(error instanceof Unreadable)) throw error;

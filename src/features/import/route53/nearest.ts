@@ -68,7 +68,10 @@ export function nearestTiers(
   const sites = branches.map((branch) => siteOf(branch, differs));
   const columns = branches.flatMap(({ tiers }, i) => {
     const site = sites[i];
-    const place = (set: RecordSet) => ({ ...set, members: set.members.map((one) => ({ ...one, site: site! })) });
+    const place = (set: RecordSet) => ({
+      ...set,
+      members: set.members.map((one) => ({ ...one, site: site! })),
+    });
     return site === null ? [] : [tiers.flatMap(layersOf).map(place)];
   });
   const isPlain = branches.every(({ tiers }) => tiers.length === 1 && "members" in tiers[0]!);
@@ -79,7 +82,9 @@ export function nearestTiers(
   const near = layers.map((sets): RecordSet => {
     const several = sets.filter(({ members }) => members.length > 1);
     if (new Set(several.map(({ choice, answers }) => `${choice} ${answers}`)).size > 1) {
-      differs("its locations differ in how they choose among their records; all choose as the first");
+      differs(
+        "its locations differ in how they choose among their records; all choose as the first",
+      );
     }
     const { label: _, ...first } = several[0] ?? sets[0]!;
     return { ...first, members: sets.flatMap(({ members }) => members), isNearest: true };
@@ -89,7 +94,10 @@ export function nearestTiers(
 
 /** Null if its place is not known. */
 function siteOf({ routing, label }: NearBranch, differs: (text: string) => void): Site | null {
-  const near = routing.kind === "geoproximity" ? routing : { bias: 0, coordinates: undefined, localZone: undefined };
+  const near =
+    routing.kind === "geoproximity"
+      ? routing
+      : { bias: 0, coordinates: undefined, localZone: undefined };
   const { bias, coordinates, localZone } = near;
   const named = (name: string): string => (bias === 0 ? name : `${name}-bias${bias}`);
   if (coordinates !== undefined) return { name: named(label ?? "site"), ...coordinates, bias };
@@ -105,12 +113,19 @@ function siteOf({ routing, label }: NearBranch, differs: (text: string) => void)
 
 /** A tier as sets in failover order. Of a route the default row stands for all. */
 function layersOf(tier: Tier): readonly RecordSet[] {
-  if ("rows" in tier) return (tier.rows.get("default") ?? [...tier.rows.values()][0] ?? []).flatMap(layersOf);
+  if ("rows" in tier)
+    return (tier.rows.get("default") ?? [...tier.rows.values()][0] ?? []).flatMap(layersOf);
   if ("members" in tier) {
-    const parts = [false, true].map((is) => tier.members.filter(({ weight }) => (weight === 0) === is));
-    return parts.flatMap((members) => (members.length === 0 ? [] : { ...tier, members: members.map(weighed) }));
+    const parts = [false, true].map((is) =>
+      tier.members.filter(({ weight }) => (weight === 0) === is),
+    );
+    return parts.flatMap((members) =>
+      members.length === 0 ? [] : { ...tier, members: members.map(weighed) },
+    );
   }
-  const parts = [false, true].map((is) => tier.branches.filter(({ weight }) => (weight === 0) === is));
+  const parts = [false, true].map((is) =>
+    tier.branches.filter(({ weight }) => (weight === 0) === is),
+  );
   return parts.flatMap((branches) => {
     const columns = branches.map(({ weight, tiers }) =>
       tiers.flatMap(layersOf).map((set) => {

@@ -54,15 +54,24 @@ export function tiersOf(context: RoutingContext, sets: Sets, depth = 0): readonl
     case undefined:
       return all.flatMap(({ tiers }) => tiers);
     case "failover": {
-      const isPrimary = ({ routing }: Branch): number => Number("isPrimary" in routing && routing.isPrimary);
+      const isPrimary = ({ routing }: Branch): number =>
+        Number("isPrimary" in routing && routing.isPrimary);
       return all.toSorted((a, b) => isPrimary(b) - isPrimary(a)).flatMap(({ tiers }) => tiers);
     }
     case "weighted": {
       const weightOf = ({ routing }: Branch): number => ("weight" in routing ? routing.weight : 0);
-      return [weightedOf(all.map((one) => ({ ...one, weight: weightOf(one) })), "random")];
+      return [
+        weightedOf(
+          all.map((one) => ({ ...one, weight: weightOf(one) })),
+          "random",
+        ),
+      ];
     }
     case "multivalue": {
-      const tier = weightedOf(all.map((one) => ({ ...one, weight: 1 })), "random");
+      const tier = weightedOf(
+        all.map((one) => ({ ...one, weight: 1 })),
+        "random",
+      );
       if (!("members" in tier)) context.differs("an answer has only one of its sets of values");
       return ["members" in tier ? { ...tier, answers: ANSWERS_MAX } : tier];
     }
@@ -101,7 +110,8 @@ function locationOf(context: RoutingContext, routing: Branch["routing"]): string
     if (location === "*") return "default";
     const prefixes = context.collectionOf(collectionId)?.get(location);
     const command = `aws route53 list-cidr-blocks --collection-id ${collectionId} > ${collectionId}.json`;
-    if (prefixes === undefined) differs(`the location ${location} is left out: it needs \`${command}\``);
+    if (prefixes === undefined)
+      differs(`the location ${location} is left out: it needs \`${command}\``);
     if (prefixes === undefined) return null;
     const plain = freeId(location, new Set());
     const id = (networks.get(plain) ?? prefixes) === prefixes ? plain : freeId(plain, networks);
@@ -112,7 +122,8 @@ function locationOf(context: RoutingContext, routing: Branch["routing"]): string
   const { country, subdivision } = routing;
   if (country === "*") return "default";
   const continent = country === undefined ? routing.continent : continentOf(country);
-  if (continents.has(continent ?? "")) return [continent, country, subdivision].filter(Boolean).join("/");
+  if (continents.has(continent ?? ""))
+    return [continent, country, subdivision].filter(Boolean).join("/");
   differs(`the location ${country ?? routing.continent} is left out: it is not known`);
   return null;
 }
@@ -133,7 +144,8 @@ function tiersOfSet(context: RoutingContext, set: Route53Set, depth: number, isC
     const tiers = keeps ? [...inner, ...mapMembers(inner, unchecked, "unchecked")] : inner;
     return id ? mapMembers(tiers, withCheck) : tiers;
   }
-  if (alias === undefined && values.length === 0) throw new Unservable("a traffic policy answers it");
+  if (alias === undefined && values.length === 0)
+    throw new Unservable("a traffic policy answers it");
   const plain = alias ? hostSet(context, set, isChosen || depth > 0) : setOf(type, values);
   const label = set.id === undefined ? {} : { label: set.id.toLowerCase() };
   return [{ ...plain, ...label, members: plain.members.map(withCheck), ttlSecs: ttl }];
@@ -161,12 +173,21 @@ function unchecked(member: Member): Member {
 }
 
 /** `word` is added to the names of the changed tiers. */
-function mapMembers(tiers: readonly Tier[], change: (one: Member) => Member, word?: string): Tier[] {
+function mapMembers(
+  tiers: readonly Tier[],
+  change: (one: Member) => Member,
+  word?: string,
+): Tier[] {
   return tiers.map((tier) => {
-    const named = word === undefined ? tier : { ...tier, label: [tier.label ?? [], word].flat().join("-") };
+    const named =
+      word === undefined ? tier : { ...tier, label: [tier.label ?? [], word].flat().join("-") };
     const inner = (list: readonly Tier[]) => mapMembers(list, change, word);
     if ("members" in named) return { ...named, members: named.members.map(change) };
-    if ("rows" in named) return { ...named, rows: new Map([...named.rows].map(([at, list]) => [at, inner(list)])) };
-    return { ...named, branches: named.branches.map((one) => ({ ...one, tiers: inner(one.tiers) })) };
+    if ("rows" in named)
+      return { ...named, rows: new Map([...named.rows].map(([at, list]) => [at, inner(list)])) };
+    return {
+      ...named,
+      branches: named.branches.map((one) => ({ ...one, tiers: inner(one.tiers) })),
+    };
   });
 }

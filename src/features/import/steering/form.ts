@@ -182,7 +182,9 @@ export const hasChecks = ({ members, checks = [] }: RecordSet): boolean =>
 
 /** Branches that share the clients: one weighted set if each is a single record, or else shares. */
 export function weightedOf(branches: readonly Branch[], choice: Shares["choice"]): Tier {
-  const sets = branches.flatMap(({ tiers }) => (tiers.length === 1 && "members" in tiers[0]! ? tiers[0] : []));
+  const sets = branches.flatMap(({ tiers }) =>
+    tiers.length === 1 && "members" in tiers[0]! ? tiers[0] : [],
+  );
   const isSingle = ({ members, ttlSecs }: RecordSet): boolean =>
     members.length === 1 && members[0]!.host === undefined && ttlSecs === sets[0]!.ttlSecs;
   if (sets.length === 0 || sets.length < branches.length || !sets.every(isSingle)) {
@@ -190,7 +192,12 @@ export function weightedOf(branches: readonly Branch[], choice: Shares["choice"]
   }
   const members = sets.map(({ members: [member], checks }, i): Member => {
     const { label, weight } = branches[i]!;
-    return { ...(label !== undefined && { id: label }), ...(checks && { checks }), ...member, weight };
+    return {
+      ...(label !== undefined && { id: label }),
+      ...(checks && { checks }),
+      ...member,
+      weight,
+    };
   });
   const { ttlSecs } = sets[0]!;
   return { members, choice, ...(ttlSecs !== undefined && { ttlSecs }) };

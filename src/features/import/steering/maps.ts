@@ -57,7 +57,8 @@ function rulesOf<T>(
   for (const location of locations) {
     const id = location.slice(kind.length + 1);
     if (!location.startsWith(`${kind}/`) || !Object.hasOwn(groups, id)) continue;
-    const own = new Set(groups[id]!.flatMap((one) => plain(one) ?? []) as T[]).difference(seen);
+    const all = groups[id]!.map(plain);
+    const own = new Set(all.filter((one): one is T => one !== null && !seen.has(one)));
     for (const one of own) seen.add(one);
     if (own.size > 0) rules.set(id, [...own]);
   }
@@ -68,7 +69,9 @@ function prefixOf({ differs }: Target, text: string): string | null {
   const prefix = parsePrefix(text);
   if (typeof prefix !== "string" && prefix.length <= V6_LENGTH_MAX) return printPrefix(prefix);
   const why =
-    typeof prefix === "string" ? prefix : `IPv6 clients are told apart by ${V6_LENGTH_MAX} bits only`;
+    typeof prefix === "string"
+      ? prefix
+      : `IPv6 clients are told apart by ${V6_LENGTH_MAX} bits only`;
   differs(`the network ${text} is left out: ${why}`);
   return null;
 }

@@ -83,9 +83,10 @@ function policyOf(writing: Writing, route: Route, hint: string, ofName: object =
   const sets = [...tiers, ...branches.filter(({ length }) => length === 1).flat()].filter(
     (tier) => "members" in tier,
   );
-  const style = [...shares, ...sets]
-    .map((tier) => styleOf(writing, tier))
-    .reduce((all, one) => (fits(one, all) ? { ...all, ...one } : all), {});
+  const style: Style = {};
+  for (const own of [...shares, ...sets].map((tier) => styleOf(writing, tier))) {
+    if (fits(own, style)) Object.assign(style, own);
+  }
   const ids = idsOf(writing, route, hint);
   const match = rows.map(([location, list]) => {
     const row = location === "default" ? ids[0]! : `${ids[0]}-${wordOf(location)}`;
@@ -228,7 +229,10 @@ function idOf({ writing, route, style }: Outer, tier: Tier, hint: string): strin
     return `policy:${id}`;
   }
   if ("members" in tier && fits(styleOf(writing, tier), style)) {
-    const most = Math.min(mostOf(tier), /all|each/.test(tier.choice) ? Infinity : (tier.answers ?? 1));
+    const most = Math.min(
+      mostOf(tier),
+      /all|each/.test(tier.choice) ? Infinity : (tier.answers ?? 1),
+    );
     if (most > ANSWERS_MAX) {
       writing.differs(`answers have at most ${ANSWERS_MAX} of its ${most} addresses`);
     }

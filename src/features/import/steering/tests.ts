@@ -49,7 +49,9 @@ interface Question {
 
 /** For one name of each policy, and one client of each list of pools. */
 function* expectationsOf(trial: Trial): Generator<object> {
-  const { desired, regions } = trial.compiled.core;
+  const { maps } = trial.compiled.core;
+  // The core of a trial has no probes.
+  const desired = trial.compiled.loaded.state;
   const policies = new Map(desired.policies.map((one) => [one.id, one]));
   const rows = { policies, pools: new Map(desired.pools.map((one) => [one.id, one])) };
   const pops = new Set(desired.pops.map(({ id }) => id));
@@ -63,7 +65,8 @@ function* expectationsOf(trial: Trial): Generator<object> {
   for (const [id, [name]] of Map.groupBy(steered, ({ policy }) => policy)) {
     const { owner, types } = name!;
     const policy = policies.get(id)!;
-    if (!clients.has(policy.map)) clients.set(policy.map, clientsOf(trial, id, regions.get(policy.map)!));
+    if (!clients.has(policy.map))
+      clients.set(policy.map, clientsOf(trial, id, maps.get(policy.map)!.regions));
     const type = types[0]!;
     const head = { name: owner.slice(0, -1), ...(owners.get(owner)!.length > 1 && { type }) };
     const seen = new Set<string>();
@@ -72,7 +75,14 @@ function* expectationsOf(trial: Trial): Generator<object> {
       if (seen.has(JSON.stringify(steps))) continue;
       seen.add(JSON.stringify(steps));
       for (const [i, from] of steps.entries()) {
-        const down = i > 0 && { down: words(steps.slice(0, i).flat().filter((one) => !from.includes(one))) };
+        const down = i > 0 && {
+          down: words(
+            steps
+              .slice(0, i)
+              .flat()
+              .filter((one) => !from.includes(one)),
+          ),
+        };
         yield { ...head, client: region.name, ...down, from: words(from) };
       }
     }

@@ -30,7 +30,12 @@ const HEAD = [
 ];
 const web = { Type: "HTTPS", IPAddress: "192.0.2.1", Port: 443, ResourcePath: "/up" };
 const CHECKS = {
-  web: { ...web, FullyQualifiedDomainName: "example.org", RequestInterval: 10, FailureThreshold: 2 },
+  web: {
+    ...web,
+    FullyQualifiedDomainName: "example.org",
+    RequestInterval: 10,
+    FailureThreshold: 2,
+  },
   tcp: { Type: "TCP", IPAddress: "192.0.2.1", Port: 25 },
   either: { Type: "CALCULATED", ChildHealthChecks: ["web", "tcp"], HealthThreshold: 1 },
   off: { ...web, Disabled: true },
@@ -43,9 +48,16 @@ const PAIR = [
   routed("pair", "main", 1, { Failover: "PRIMARY", ...WEB }),
 ];
 
-async function convert(t: TestContext, sets: readonly object[], files: Record<string, string> = {}) {
+async function convert(
+  t: TestContext,
+  sets: readonly object[],
+  files: Record<string, string> = {},
+) {
   const site = createSite(t, {});
-  const HealthChecks = Object.entries(CHECKS).map(([Id, HealthCheckConfig]) => ({ Id, HealthCheckConfig }));
+  const HealthChecks = Object.entries(CHECKS).map(([Id, HealthCheckConfig]) => ({
+    Id,
+    HealthCheckConfig,
+  }));
   const all = {
     "zone.json": JSON.stringify({ ResourceRecordSets: [...HEAD, ...sets] }),
     "checks.json": JSON.stringify({ HealthChecks }),
@@ -75,14 +87,20 @@ test("failover: the secondary is a standby, also behind an alias", async (t) => 
   const request = { kind: "https", method: "GET", path: "/up", host: "example.org", verify: false };
   assert.deepEqual(made.probes["https-up"], { ...request, ...pace });
   assert.equal(made.pools["pair-spare"].endpoints["192.0.2.2"].probeAddress, "192.0.2.1");
-  assert.match(readFileSync(made.zones["example.org"].file, "utf8"), /^\*\.example\.org\. 60 IN TXT/m);
+  assert.match(
+    readFileSync(made.zones["example.org"].file, "utf8"),
+    /^\*\.example\.org\. 60 IN TXT/m,
+  );
   assert.deepEqual(await tested(), [
     "example.org for default: from pair-main",
     "example.org for default while pair-main is down: from pair-spare",
   ]);
   site.write("azimuth.tests.yaml", "survive: pop\n");
   const again = await runVerb(site, "import", "route53", "export");
-  assert.deepEqual([again.code, readFileSync(site.path("azimuth.tests.yaml"), "utf8")], [0, "survive: pop\n"]);
+  assert.deepEqual(
+    [again.code, readFileSync(site.path("azimuth.tests.yaml"), "utf8")],
+    [0, "survive: pop\n"],
+  );
 });
 
 test("weights, sets of addresses and multivalue", async (t) => {
@@ -93,7 +111,11 @@ test("weights, sets of addresses and multivalue", async (t) => {
     ...[0, 1].map((i) => routed("many", `m${i}`, 40 + i, { MultiValueAnswer: true })),
   ]);
   assert.deepEqual([made.pools.one.endpoints.w0.weight, made.policies.one.picker], [80, "random"]);
-  assert.deepEqual(made.policies.sets.shares, { "policy:sets-s0": 3, "policy:sets-s1": 1, "policy:sets-s2": 0 });
+  assert.deepEqual(made.policies.sets.shares, {
+    "policy:sets-s0": 3,
+    "policy:sets-s1": 1,
+    "policy:sets-s2": 0,
+  });
   assert.equal(made.policies.many.answers, 8);
   assert.deepEqual(await tested(), [
     "many for default: from many",
@@ -106,7 +128,9 @@ test("weights, sets of addresses and multivalue", async (t) => {
 });
 
 test("geolocation fails over to the next larger place, and IP-based routing to the default", async (t) => {
-  const cidr = (LocationName: string) => ({ CidrRoutingConfig: { CollectionId: "c1", LocationName } });
+  const cidr = (LocationName: string) => ({
+    CidrRoutingConfig: { CollectionId: "c1", LocationName },
+  });
   const { made, tested } = await convert(
     t,
     [
@@ -116,11 +140,18 @@ test("geolocation fails over to the next larger place, and IP-based routing to t
       routed("net", "office", 4, { ...cidr("office"), ...WEB }),
       routed("net", "rest", 5, cidr("*")),
     ],
-    { "blocks.json": JSON.stringify({ CidrBlocks: [{ CidrBlock: "198.51.100.0/24", LocationName: "office" }] }) },
+    {
+      "blocks.json": JSON.stringify({
+        CidrBlocks: [{ CidrBlock: "198.51.100.0/24", LocationName: "office" }],
+      }),
+    },
   );
   assert.equal(made.policies.geo.match.default, "no-answer");
   const lines = await tested();
-  assert.ok(lines.includes("geo for NA/US/CA while geo-ca, geo-us are down: from geo-na"), lines.join("\n"));
+  assert.ok(
+    lines.includes("geo for NA/US/CA while geo-ca, geo-us are down: from geo-na"),
+    lines.join("\n"),
+  );
   assert.ok(lines.includes("net for net/office while net-office is down: from net-rest"));
 });
 
@@ -147,7 +178,10 @@ test("a failed target keeps its clients unless its health is evaluated", async (
   ];
   const { tested } = await convert(t, [...PAIR, ...tree("keeps", false), ...tree("moves", true)]);
   const last = (await tested()).filter((line) => line.includes("are down"));
-  assert.deepEqual(last.map((line) => line.replace(/ .* /, " ")), ["keeps keeps-main-unchecked", "moves keeps-b"]);
+  assert.deepEqual(
+    last.map((line) => line.replace(/ .* /, " ")),
+    ["keeps keeps-main-unchecked", "moves keeps-b"],
+  );
 });
 
 test("health checks: calculated, disabled, and those that only AWS can judge", async (t) => {
@@ -166,7 +200,11 @@ test("health checks: calculated, disabled, and those that only AWS can judge", a
     missing: at(5, { probes: ["monitor"] }),
   });
   assert.deepEqual(made.pools["lb-a"].probes, ["monitor"]);
-  for (const text of [/alarm is of the type CLOUDWATCH/, /missing is not in the export/, /only AWS knows/]) {
+  for (const text of [
+    /alarm is of the type CLOUDWATCH/,
+    /missing is not in the export/,
+    /only AWS knows/,
+  ]) {
     assert.match(err, text);
   }
 });
@@ -186,7 +224,13 @@ test("traffic policies, circles and private zones are lost, and say so", async (
 });
 
 test("a cut or unknown file is named in one line, and nothing is written", async (t) => {
-  for (const text of ['{"HealthChecks": [', '{"HealthChecks": [], "NextToken": "x"}', "{}", "a\tb", ""]) {
+  for (const text of [
+    '{"HealthChecks": [',
+    '{"HealthChecks": [], "NextToken": "x"}',
+    "{}",
+    "a\tb",
+    "",
+  ]) {
     const { site, code, err, made } = await convert(t, PAIR, { "odd.json": text });
     assert.deepEqual([code, made, existsSync(site.path("azimuth-zones"))], [1, null, false]);
     assert.equal(err.match(/odd\.json: the file is /g)?.length, 1, err);
