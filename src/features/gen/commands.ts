@@ -17,6 +17,7 @@ import { commands as troubles_commands } from "../troubles/commands.ts";
 import { commands as upgrade_commands } from "../upgrade/commands.ts";
 import { commands as recovery_commands } from "../recovery/commands.ts";
 import { commands as import_commands } from "../import/commands.ts";
+import { commands as compare_commands } from "../compare/commands.ts";
 import { commands as export_commands } from "../export/commands.ts";
 
 export const commands = [
@@ -38,5 +39,6 @@ export const commands = [
   upgrade_commands,
   recovery_commands,
   import_commands,
+  compare_commands,
   export_commands,
 ] as const;

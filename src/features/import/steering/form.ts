@@ -27,7 +27,7 @@ export interface SteeredName {
   readonly ttlSecs: number;
   /** After a failure; `ttlSecs` if not given. */
   readonly ttlDegradedSecs?: number;
-  /** Of answers without data; 5 if not given. */
+  /** Of answers without data; that of the SOA if not given. */
   readonly negativeTtlSecs?: number;
   /** Time in which clients return after a recovery; at once if not given. */
   readonly slowStartSecs?: number;

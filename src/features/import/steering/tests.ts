@@ -7,24 +7,27 @@
  * place that the database lacks.
  */
 import { Document, isMap, isSeq } from "yaml";
-import { isHidden } from "../../../base/alias-id.ts";
+import { loadConfig } from "../../../config/load.ts";
 import { geoLayers } from "../../../geo/layers.ts";
 import { ancestors, matchLocation } from "../../../geo/location.ts";
 import type { Region } from "../../../geo/types.ts";
 import { namedPolicy } from "../../../resource/chain.ts";
 import { stepsOf } from "../../../resource/shares.ts";
-import type { Policy, Pool } from "../../../resource/types.ts";
-import { type Trial, tryConfig } from "../../what-if/trial.ts";
+import { namesIn } from "../../../resource/steered-names.ts";
+import type { DesiredState, Policy, Pool } from "../../../resource/types.ts";
+import { defaultCountryFile } from "../../../system/default-country.ts";
+import { type Trial, trySteered } from "../../what-if/trial.ts";
 
 /** Each takes a moment to run, and more are not read by anybody. */
 const EXPECTATIONS_MAX = 500;
 
 /** The text of azimuth.tests.yaml; null if there is nothing to expect. */
 export async function failoverTests(config: string): Promise<string | null> {
-  const { trial } = tryConfig(config);
-  if (trial === null) return null;
+  const { value: loaded } = loadConfig(config, { defaultCountryFile: defaultCountryFile() });
+  const trial = loaded && trySteered(loaded.node, loaded.state, []).trial;
+  if (loaded === null || trial === null) return null;
   try {
-    const expect = expectationsOf(trial).take(EXPECTATIONS_MAX).toArray();
+    const expect = expectationsOf(trial, loaded.state).take(EXPECTATIONS_MAX).toArray();
     if (expect.length === 0) return null;
     const document = new Document({ expect }, { aliasDuplicateObjects: false });
     const list = document.get("expect");
@@ -48,10 +51,8 @@ interface Question {
 }
 
 /** For one name of each policy, and one client of each list of pools. */
-function* expectationsOf(trial: Trial): Generator<object> {
+function* expectationsOf(trial: Trial, desired: DesiredState): Generator<object> {
   const { maps } = trial.compiled.core;
-  // The core of a trial has no probes.
-  const desired = trial.compiled.loaded.state;
   const policies = new Map(desired.policies.map((one) => [one.id, one]));
   const rows = { policies, pools: new Map(desired.pools.map((one) => [one.id, one])) };
   const pops = new Set(desired.pops.map(({ id }) => id));
@@ -60,7 +61,7 @@ function* expectationsOf(trial: Trial): Generator<object> {
     return all.length === 1 ? all[0] : all;
   };
   const clients = new Map<string, readonly Region[]>();
-  const steered = trial.names.filter(({ policy }) => !isHidden(policy));
+  const steered = desired.zones.flatMap((zone) => [...namesIn(zone.steered)]);
   const owners = Map.groupBy(steered, ({ owner }) => owner);
   for (const [id, [name]] of Map.groupBy(steered, ({ policy }) => policy)) {
     const { owner, types } = name!;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The one writer of steering: makes pools, probes, maps and policies of the form in `form.ts`. */
 import { type Draft, note, wireName } from "../draft.ts";
-import type { Route, SteeredName } from "./form.ts";
+import { type RecordSet, type Route, type SteeredName, type Tier, tiersIn } from "./form.ts";
 import { rowWriter, type Sections } from "./ids.ts";
 import { writeMap } from "./maps.ts";
 import { writePolicy } from "./policies.ts";
@@ -71,7 +71,27 @@ function writeRoute(sections: Sections, zone: string, name: SteeredName): Writte
       ? { map: geography, route: lean }
       : writeMap(target, geography, lean);
   const policy = writePolicy({ ...target, map }, { ...name, route });
+  if (name.negativeTtlSecs === undefined && canBeEmpty({ ...name, route })) {
+    // Added afterwards, so that a policy is still written once if another one names it too.
+    const negativeTtlSecs = NEGATIVE_TTL_SECS;
+    sections.policies.set(policy, { ...sections.policies.get(policy), negativeTtlSecs });
+  }
   return { sections, name, policy, differences };
+}
+
+/** A limit so high that the SOA decides, as in other servers. With ours, resolvers would ask every 5 s. */
+const NEGATIVE_TTL_SECS = 86_400;
+
+/** Whether some client may get no data for a steered type. */
+function canBeEmpty({ route, types, allDown }: SteeredName): boolean {
+  const lacks = ({ members }: RecordSet, family: "v4" | "v6"): boolean =>
+    members.every((one) => (one[family] ?? one.host) === undefined);
+  const isEmpty = (tier: Tier): boolean => {
+    if ("members" in tier) return types.length > 1 && (lacks(tier, "v4") || lacks(tier, "v6"));
+    if (!("rows" in tier)) return false;
+    return !tier.rows.has("default") || [...tier.rows.values()].some(({ length }) => length === 0);
+  };
+  return allDown === "none" || [...tiersIn(route)].some(isEmpty);
 }
 
 /** By short stem: the zone that has it. */
