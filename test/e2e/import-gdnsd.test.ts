@@ -21,6 +21,7 @@ import { maxmindPlace } from "../support/mmdb-files.ts";
 import { type MmdbValue, writeMmdb } from "../support/mmdb-writer.ts";
 import { findDaemon, stopDaemon } from "../support/peers.ts";
 import { freePort } from "../support/ports.ts";
+import { runVerb } from "../support/verbs.ts";
 
 const PLACES: Readonly<Record<string, MmdbValue>> = {
   "11.0.0.0/16": maxmindPlace("EU/DE/BE/Berlin", 52.5, 13.4),
@@ -136,7 +137,9 @@ test("a server of gdnsd, imported, gives every client the same", {
   const theirs = { ...v4, port };
   assert.deepEqual(made.node, { listen: [`127.0.0.1:${port}`] });
   assert.equal(made.zones["plain.example"].file, `${folder}/zones/plain.example`);
-  assert.equal(notes, `azimuth: wrote 1 zone file to ${site.path("azimuth-zones")}\n`);
+  assert.match(notes, /^azimuth: wrote 1 zone file .*\n.*azimuth.tests.yaml\nZones: 2 exact.*\n$/);
+  const tested = await runVerb(site, "test", site.configFile);
+  assert.equal(tested.code, 0, tested.out + tested.err);
   for (const server of [v4, theirs]) {
     await until(`port ${server.port} knows who is down`, async () => {
       const [address] = await ask(server, "second.sets.example.org.").catch(() => []);

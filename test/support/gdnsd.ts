@@ -131,6 +131,8 @@ export interface Converted {
   readonly made: any;
   /** `config:3: text`, each once. */
   readonly notes: readonly string[];
+  /** `lost www.a.example`, for each note about a name. */
+  readonly effects: readonly string[];
   /** New zone files by name. */
   readonly zones: Readonly<Record<string, string>>;
 }
@@ -153,7 +155,14 @@ export function convertGdnsd(
   const short = (path: string) => path.replace(`${folder}/`, "");
   return {
     made: report.yaml === null ? null : parse(report.yaml),
-    notes: report.notes.map(({ file, line, text }) => `${short(file)}:${line}: ${short(text)}`),
+    notes: [
+      ...new Set(
+        report.notes.map(({ file, line, text }) => `${short(file)}:${line}: ${short(text)}`),
+      ),
+    ],
+    effects: report.notes.flatMap(({ effect }) =>
+      effect && "name" in effect ? `${effect.kind} ${effect.name}` : [],
+    ),
     zones: Object.fromEntries(
       (report.written ?? []).map((path) => [short(path), readFileSync(path, "utf8")]),
     ),

@@ -26,13 +26,11 @@ test("geos and subnets become rows of one policy", () => {
   assert.deepEqual(map[1], { country: "default", networks, default: "AN" });
   assert.deepEqual(policy[1], {
     map: map[0],
-    match: { "EU/DE": ["p.a", "p.b"], "net/rule-1": ["p.a", "p.b"], default: ["p.b"] },
-    order: "weight",
+    match: { "EU/DE": ["p.a", "p.b"], "net/rule-1": ["p.a", "p.b"], default: "p.b" },
     fence: true,
     ttlSecs: 30,
-    ttlDegradedSecs: 30,
   });
-  const endpoints = { "192.0.2.1": { pop: "octodns", v4: "192.0.2.1", weight: 1 } };
+  const endpoints = { "192.0.2.1": { pop: "octodns", v4: "192.0.2.1" } };
   assert.deepEqual(pools[0], ["p.a", { endpoints }]);
 });
 

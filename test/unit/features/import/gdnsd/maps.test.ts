@@ -45,7 +45,7 @@ test("by distance: coordinates, and the first datacenter for clients of unknown 
   assert.equal(row.default, "AS/SG");
   assert.deepEqual(pops.a, { latitude: 1.3, longitude: 103.9 });
   assert.deepEqual(policy.match, { default: "r", AF: "r-b" });
-  assert.equal(policy.order, "nearest");
+  assert.deepEqual([policy.order, policy.toleranceRatio], [undefined, 0]);
   assert.deepEqual(notes, []);
   const limited = map(t, "auto_dc_limit => 1, auto_dc_coords => { a => [ 1, 2 ], b => [ 50, 8 ] }");
   assert.match(

@@ -17,7 +17,7 @@ test("a policy for each TTL, and one for all records that agree", (t) => {
   const { made } = geo(t, PLAIN, records);
   assert.deepEqual(made.zones["a.example"].steer, { x: "r", y: "r", z: "r-600", v: "r-60" });
   const ttls = Object.values<{ ttlSecs: number; ttlDegradedSecs: number }>(made.policies).map(
-    ({ ttlSecs, ttlDegradedSecs }) => [ttlSecs, ttlDegradedSecs],
+    ({ ttlSecs = 300, ttlDegradedSecs }) => [ttlSecs, ttlDegradedSecs],
   );
   assert.deepEqual(ttls, [
     [300, 150],
@@ -45,24 +45,24 @@ test("G2: addresses or names, whichever more rows begin with", (t) => {
   assert.match(names.notes.join(), /geoip!r: 192\.0\.2\.2 left out/);
 });
 
-test("G3: clients without an answer there get an address that serves no one here", (t) => {
+test("G3: clients without an answer there get none here", (t) => {
   const { made, notes } = geo(t, PLAIN, "r DYNA geoip!r\n", "map => { AF => [], AN => [] }");
-  assert.equal(made.policies.r.match.AF, "no-address");
-  assert.deepEqual(made.pools["no-address"].endpoints.none, {
-    pop: "anywhere",
-    v4: "0.0.0.0",
-    v6: "::",
-  });
-  assert.deepEqual(notes, [
-    "config:3: geoip!r: clients of AF, AN get no answer in gdnsd, and 0.0.0.0 and :: here",
-  ]);
-  const names = geo(
-    t,
-    "a => a.example.net., b => b.example.net.",
-    "r DYNC geoip!r\n",
-    "map => { AF => [] }",
+  assert.deepEqual(
+    [made.policies.r.match.AF, made.pools["no-answer"], notes],
+    ["no-answer", {}, []],
   );
-  assert.equal(names.made.pools["no-name"].endpoints.none.target, "invalid.");
+});
+
+test("a note names each record that it affects, also if they share the resource or its map", (t) => {
+  const map = "map => { XX => a }";
+  const records =
+    "x DYNA geoip!r\ny DYNA geoip!r\nz 9 DYNA geoip!r\nv DYNA null\nw DYNA reflect!dns\n";
+  assert.deepEqual(geo(t, PLAIN, records, map).effects, [
+    "approximated x.a.example",
+    "approximated y.a.example",
+    "approximated z.a.example",
+    "lost w.a.example",
+  ]);
 });
 
 test("datacenters that choose in different ways have policies of their own", (t) => {

@@ -2,7 +2,7 @@
 /** Service types of gdnsd as probes; those without a twin count as up, with a note. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { freeId } from "../../../../../src/features/import/gdnsd/probes.ts";
+import { freeId } from "../../../../../src/features/import/steering/ids.ts";
 import { convertGdnsd } from "../../../../support/gdnsd.ts";
 
 /** A resource for each list of service types, and what becomes of it. */
@@ -33,10 +33,9 @@ plain => { plugin => http_status }`;
       intervalMs: 4000,
       timeoutMs: 1000,
       retries: 0,
-      rise: 3,
       fall: 2,
     },
-    plain: { ...http, port: 80, path: "/", statuses: [200], ...times },
+    plain: { ...http, statuses: [200], ...times },
   });
   assert.deepEqual(made.pools.r1.probes, ["web", "plain"]);
   // An answer is kept no longer than a failure takes to be noticed, and half of 300 at least.
