@@ -138,8 +138,6 @@ test("a server of gdnsd, imported, gives every client the same", {
   assert.deepEqual(made.node, { listen: [`127.0.0.1:${port}`] });
   assert.equal(made.zones["plain.example"].file, `${folder}/zones/plain.example`);
   assert.match(notes, /^azimuth: wrote 1 zone file .*\n.*azimuth.tests.yaml\nZones: 2 exact.*\n$/);
-  const tested = await runVerb(site, "test", site.configFile);
-  assert.equal(tested.code, 0, tested.out + tested.err);
   for (const server of [v4, theirs]) {
     await until(`port ${server.port} knows who is down`, async () => {
       const [address] = await ask(server, "second.sets.example.org.").catch(() => []);
@@ -186,4 +184,6 @@ test("a server of gdnsd, imported, gives every client the same", {
       }
     }
   });
+  const tested = await runVerb(site, "test", site.configFile);
+  assert.equal(tested.code, 0, tested.out + tested.err);
 });

@@ -79,7 +79,10 @@ function fill(draft: Draft, path: string, { zones, checks, collections }: Export
 function addZone(zone: Zone, groups: readonly Sets[]): void {
   const { draft, at, apex } = zone;
   const steered = steeredOf(zone, groups);
-  const names = [...steered].flatMap((sets) => steeredName(zone, sets) ?? []);
+  // Pools are named after the first name that has them, which should not be an alias.
+  const aliases = (sets: Sets): number => Number(sets.some(({ alias }) => alias));
+  const ordered = [...steered].sort((a, b) => aliases(a) - aliases(b));
+  const names = ordered.flatMap((sets) => steeredName(zone, sets) ?? []);
   const steer = writeSteering(draft, apex, names);
   const { records, notes } = plainRecords(groups.filter((sets) => !steered.has(sets)).flat());
   for (const { reason, record = "" } of notes) {
