@@ -86,6 +86,9 @@ function* expectationsOf(trial: Trial, desired: DesiredState): Generator<object>
         };
         yield { ...head, client: region.name, ...down, from: words(from) };
       }
+      const within =
+        steps[0]?.length === 1 && !policy.skip && failoverIn(rows.pools.get(steps[0][0]!)!);
+      if (within) yield { ...head, client: region.name, ...within };
     }
   }
 }
@@ -148,4 +151,18 @@ function servingOf(
     }
   }
   return [];
+}
+
+/** The others that an expectation may list. */
+const ENDPOINTS_MAX = 8;
+
+/** When one endpoint of a pool fails, the others serve. Null if the pool does not promise that. */
+function failoverIn({ id, endpoints, probes, minUpRatio }: Pool): object | null {
+  const first = endpoints.find((one) => (one.probes ?? probes).length > 0);
+  const others = endpoints.filter((one) => one !== first && !one.drain);
+  const isAlike =
+    new Set(endpoints.map(({ v4, v6 }) => `${v4 === null} ${v6 === null}`)).size === 1;
+  if (!first || minUpRatio || !isAlike || !others.length || others.length > ENDPOINTS_MAX)
+    return null;
+  return { down: `${id}/${first.id}`, from: others.map((one) => `${id}/${one.id}`) };
 }

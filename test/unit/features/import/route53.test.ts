@@ -121,6 +121,7 @@ test("weights, sets of addresses and multivalue", async (t) => {
     "many for default: from many",
     "one for default: from one",
     "one for default while one is down: from one-standby",
+    "one for default while one/w0 is down: from one/w1",
     "sets for default: from sets-s0 or sets-s1",
     "sets for default while sets-s0, sets-s1 are down: from sets-s2",
     "zeros for default: from zeros",
