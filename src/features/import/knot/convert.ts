@@ -36,7 +36,16 @@ export function importKnot(file: string, read: ReadText, zonesFolder?: string): 
   return imported(file, (draft) => fill(draft, knotSections(file, read), read), zonesFolder);
 }
 
-const MAPPED = new Set(["server", "key", "remote", "remotes", "acl", "template", "zone", "mod-geoip"]);
+const MAPPED = new Set([
+  "server",
+  "key",
+  "remote",
+  "remotes",
+  "acl",
+  "template",
+  "zone",
+  "mod-geoip",
+]);
 
 interface Knot extends KnotNames {
   readonly templates: ReadonlyMap<string, Block>;
@@ -110,7 +119,10 @@ function fillServer(draft: Draft, servers: readonly Block[]): void {
         else if (/^[\da-f:.]+$/i.test(host)) draft.listen.push(`[${host}]:${port}`);
         else note(draft, at, `server: listen ${value} is not mapped: it is not an address`);
       }
-    } else if (!["automatic-acl", "comment", "edns-client-subnet"].includes(key) && !SETTING_KEYS.has(key)) {
+    } else if (
+      !["automatic-acl", "comment", "edns-client-subnet"].includes(key) &&
+      !SETTING_KEYS.has(key)
+    ) {
       noteUnmapped(draft, at, `server: ${key}`);
     }
   }

@@ -99,5 +99,5 @@ function probeOf(check: HealthCheck): Check {
   const expect = Type.endsWith("_STR_MATCH") ? SearchString : undefined;
   const verify = kind === "https" ? false : undefined;
   const probe = { kind, port, method: "GET", path, host, expect, verify, ...pace };
-  return { name: `${kind}${path}`, probe };
+  return { name: path === "/" ? kind : `${kind}${path}`, probe };
 }

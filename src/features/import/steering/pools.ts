@@ -60,8 +60,12 @@ function popOf(put: PutRow, { name, ...place }: Site = { name: "anywhere" }): st
 }
 
 function probesOf(put: PutRow, checks: readonly Check[]): readonly string[] {
-  const idOf = (check: Check): string =>
-    typeof check === "string" ? check : put("probes", [check.name], plainProbe(check.probe));
+  const idOf = (check: Check): string => {
+    if (typeof check === "string") return check;
+    const { host = "" } = check.probe as { readonly host?: string };
+    const wanted = [check.name, `${check.name}-${host}`].map((one) => freeId(one, new Set()));
+    return put("probes", wanted, plainProbe(check.probe));
+  };
   return [...new Set(checks.map(idOf))];
 }
 

@@ -46,7 +46,9 @@ test("rows that equal the place around them are dropped, and defaults are not wr
   assert.deepEqual(steer, { www: { types: "A", policy: "www" } });
   assert.deepEqual(maps, { world: { database: "builtin" } });
   const match = { default: "www", EU: "www-eu", "EU/FR": "www", AF: "no-answer" };
-  assert.deepEqual(policies, { www: { map: "world", match, fence: true, negativeTtlSecs: 86_400 } });
+  assert.deepEqual(policies, {
+    www: { map: "world", match, fence: true, negativeTtlSecs: 86_400 },
+  });
   assert.deepEqual(pools["www-eu"], {
     endpoints: { "192.0.2.2": { pop: "anywhere", v4: "192.0.2.2" } },
   });
