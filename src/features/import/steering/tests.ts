@@ -61,7 +61,7 @@ function* expectationsOf(trial: Trial, desired: DesiredState): Generator<object>
     return all.length === 1 ? all[0] : all;
   };
   const clients = new Map<string, readonly Region[]>();
-  const steered = desired.zones.flatMap((zone) => [...namesIn(zone.steered)]);
+  const steered = [...desired.zones].flatMap((zone) => [...namesIn(zone.steered)]);
   const owners = Map.groupBy(steered, ({ owner }) => owner);
   for (const [id, [name]] of Map.groupBy(steered, ({ policy }) => policy)) {
     const { owner, types } = name!;
