@@ -36,7 +36,16 @@ export function importKnot(file: string, read: ReadText, zonesFolder?: string): 
   return imported(file, (draft) => fill(draft, knotSections(file, read), read), zonesFolder);
 }
 
-const MAPPED = new Set(["server", "key", "remote", "remotes", "acl", "template", "zone", "mod-geoip"]);
+const MAPPED = new Set([
+  "server",
+  "key",
+  "remote",
+  "remotes",
+  "acl",
+  "template",
+  "zone",
+  "mod-geoip",
+]);
 
 interface Knot extends KnotNames {
   readonly templates: ReadonlyMap<string, Block>;
@@ -110,7 +119,10 @@ function fillServer(draft: Draft, servers: readonly Block[]): void {
         else if (/^[\da-f:.]+$/i.test(host)) draft.listen.push(`[${host}]:${port}`);
         else note(draft, at, `server: listen ${value} is not mapped: it is not an address`);
       }
-    } else if (!["automatic-acl", "comment", "edns-client-subnet"].includes(key) && !SETTING_KEYS.has(key)) {
+    } else if (
+      !["automatic-acl", "comment", "edns-client-subnet"].includes(key) &&
+      !SETTING_KEYS.has(key)
+    ) {
       noteUnmapped(draft, at, `server: ${key}`);
     }
   }
@@ -176,8 +188,7 @@ function addZone(knot: Knot, zone: Block): void {
   const signed =
     plain && signer && !isCatalog ? signedZone(draft, zone.at, apex, signer, plain) : plain;
   const made = signed && knot.steer(apex, items.get("module"), signed);
-  if (made === null)
-    leaveZone(draft, zone.at, apex, "none of its primaries could be converted");
+  if (made === null) leaveZone(draft, zone.at, apex, "none of its primaries could be converted");
   else if (role === "generate") knot.generated.set(apex, { at: zone.at, row: made });
   else if (role === "member") {
     const catalog = wireName(lastOf({ items }, "catalog-zone"));
