@@ -17,7 +17,7 @@ import { printable } from "../../terminal/table.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
 import type { ImportReport, ImportSource } from "./offline.ts";
 import type { PowerDnsSource } from "./powerdns/client.ts";
-import { countText, kindOf, notesText } from "./report.ts";
+import { countText, failureText, kindOf, notesText } from "./report.ts";
 
 /** Imported on first use. */
 const own = {
@@ -178,7 +178,7 @@ async function runImport(call: Call<Options, ImportActions>): Promise<Outcome> {
   const zones = pathOf(call, options.zones);
   const report = await convert(call, zones);
   const { yaml, notes, written = [], errors = [] } = report;
-  call.terminal.err(notesText(notes));
+  terminal.err(yaml === null ? failureText(notes) : notesText(notes));
   if (yaml === null) return exitCodes.NEGATIVE;
   if (written.length > 0) {
     const count = written.length === 1 ? "1 zone file" : `${written.length} zone files`;

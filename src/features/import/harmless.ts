@@ -6,25 +6,28 @@ const HARMLESS = new RegExp(
   `^(?:${[
     // The process and its files.
     "pid-?file|user(?:name)?|chroot|rundir|debug-mode|daemon|coresize|datasize|stacksize|files|lock-file|dbus-.*",
-    "database|difffile|xfrdfile|xfrdir|zonelistfile|.*-directory|session-key.*|bindkeys-file|random-device",
+    "database|difffile|xfrdfile|xfrdir|timer-db|.*-directory|session-key.*|bindkeys-file|random-device",
     "(?:dump|secroots|recursing|(?:mem)?statistics)-file|journal.*|max-journal-.*|masterfile-style|zonefiles?-(?:sync|write|check)",
     // Logs, statistics and control.
-    "log|logging|logfile|log-.*|verbosity|querylog|.*statistics.*|zonestats|metrics-.*|mod-stats.*|dnstap.*|mod-dnstap.*",
+    "log|logging|logfile|log-.*|verbosity|querylog|.*statistics.*|zonestats|zone-stats-file|metrics-.*|mod-stats.*|dnstap.*|mod-dnstap.*",
     "controls?|remote-control",
     // Tuning.
     "server-count|.*-workers|.*cpu-affinity|reuseport|.*-reuseport|socket-affinity|ip-transparent|ip-freebind|async-start",
     ".*-buffer(?:-size)?|tcp-(?:mss|fastopen|listen-queue|query-count)|outgoing-tcp-mss|xfrd-.*|reserved-sockets|serial-query-rate",
-    "transfers-(?:in|out|per-ns)|transfer-format|interface-interval|cleaning-interval|notify-(?:rate|delay)|startup-notify-rate",
-    "semantic-checks|check-.*|round-robin|rrset-order|minimal-(?:responses|any)|refuse-any|auth-nxdomain",
+    "transfers-(?:in|out|per-ns)|transfer-format|interface-interval|cleaning-interval|notify-(?:rate|delay|retry)|startup-notify-rate",
+    "semantic-checks|check-.*|edns-udp-size",
+    // With this value the other server does what Azimuth does.
+    "(?:minimal-responses|minimal-any|refuse-any|allow-axfr-fallback) (?:yes|true|1)",
+    "(?:round-robin|answer-rotation) (?:no|off|false)",
     // Only for recursive queries.
     "dnssec-(?:validation|enable|lookaside)|(?:managed|trusted)-keys|trust-anchors|max-n?cache-.*|recursive-clients|prefetch",
     "empty-zones-enable|disable-empty-zone|qname-minimization|query-source.*|additional-from-.*|fetch-glue|forward(?:ers)?",
-    "allow-recursion(?:-on)?|allow-query-cache(?:-on)?",
-  ].join("|")})$`,
+    "allow-recursion(?:-on)?|allow-query-cache(?:-on)?|auth-nxdomain",
+  ].join("|")})(?: |$)`,
   "i",
 );
 
-/** `text` ends with the name of the setting, unless that is given. */
+/** `text` ends with the name of the setting, unless `key` has it. In `key` a space and the value may follow. */
 export function noteUnmapped(
   draft: Draft,
   at: Place,

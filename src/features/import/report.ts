@@ -12,9 +12,17 @@ const HEADINGS = {
 
 export const kindOf = ({ effect }: ImportNote): keyof typeof HEADINGS => effect?.kind ?? "other";
 
+const lineOf = ({ file, line, text }: ImportNote): string =>
+  `${printable(line === 0 ? file : `${file}:${line}`)}: ${printable(text)}\n`;
+
+/** Of an import without a result. Its last note is the reason, and no heading fits that. */
+export const failureText = (notes: readonly ImportNote[]): string =>
+  notes
+    .filter((one) => kindOf(one) !== "none")
+    .map(lineOf)
+    .join("");
+
 export function notesText(notes: readonly ImportNote[]): string {
-  const lineOf = ({ file, line, text }: ImportNote): string =>
-    `${printable(line === 0 ? file : `${file}:${line}`)}: ${printable(text)}\n`;
   const byKind = Map.groupBy(notes, kindOf);
   const groups = Object.entries(HEADINGS).flatMap(([kind, heading]) => {
     const own = byKind.get(kind as keyof typeof HEADINGS);

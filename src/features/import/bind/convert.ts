@@ -6,6 +6,7 @@
  * BIND. The files of PowerDNS's BIND backend are read too: there a zone of type `native` is a primary
  * that sends no NOTIFY.
  */
+import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { nameFromText } from "../../../dns/names.ts";
 import {
@@ -27,7 +28,7 @@ import { noteUnmapped } from "../harmless.ts";
 import { signedZone } from "../signing.ts";
 import { blackholeOf } from "./blackhole.ts";
 import { CLIENT_KEYS, isNo, queryLimit } from "./clients.ts";
-import { addForwarded, FORWARDED_TYPES } from "./forward.ts";
+import { addForwarded, FORWARDED_TYPES, isOfResolver, noteResolver } from "./forward.ts";
 import { fillListen } from "./listen.ts";
 import {
   type AccessLists,
@@ -114,14 +115,15 @@ function fill(
     noteUnmapped(draft, one.at, keyword(one));
   }
   for (const one of options) {
-    if (SILENT_OPTIONS.has(keyword(one)) || isOurWay(one)) continue;
-    noteUnmapped(draft, one.at, `options: ${keyword(one)}`);
+    if (SILENT_OPTIONS.has(keyword(one)) || isOfResolver(one)) continue;
+    noteUnmapped(draft, one.at, `options: ${keyword(one)}`, withValue(one));
   }
   for (const one of inner) {
     const word = keyword(one);
-    if (SILENT_TOP.has(word) || SILENT_OPTIONS.has(word) || isOurWay(one)) continue;
-    noteUnmapped(draft, one.at, `view: ${keyword(one)}`);
+    if (SILENT_TOP.has(word) || SILENT_OPTIONS.has(word) || isOfResolver(one)) continue;
+    noteUnmapped(draft, one.at, `view: ${keyword(one)}`, withValue(one));
   }
+  noteResolver(draft, [inner, options]);
   const all = [...statements, ...inner];
   for (const one of all.filter((each) => keyword(each) === "key")) {
     const block = blockOf(one);
@@ -150,9 +152,7 @@ function fill(
   noteDefaults(draft, zones, [inner, options]);
 }
 
-/** An authoritative server has `recursion no`: that is all there is here. */
-const isOurWay = (one: Statement): boolean =>
-  keyword(one) === "recursion" && isNo(wordOf(one.parts[1]));
+const withValue = (one: Statement): string => `${keyword(one)} ${wordOf(one.parts[1])}`;
 
 /** What BIND does unasked and Azimuth does not. */
 function noteDefaults(
@@ -353,6 +353,11 @@ function addZone(
   });
   const allowUpdate =
     policy === null ? keyed : policyRows({ draft, lists, at: policy.at, what: apex }, policy);
+  const journal = wordOf(find([own], "journal")?.parts[1]) || `${file}.jnl`;
+  if ((policy ?? update) !== null && existsSync(resolve(base, journal))) {
+    const text = `zone ${apex}: its file may lack updates that the journal has: run rndc sync -clean first`;
+    note(draft, zone.at, text);
+  }
   putZone(draft, zone.at, apex, {
     file: resolve(base, file),
     ...rules,

@@ -2,14 +2,30 @@
 /** Zones whose queries BIND passes on: to resolvers (`forward`), or to their name servers (`stub`, `static-stub`). */
 import { covers, type Prefix, parsePrefix, printPrefix } from "../../../geo/prefix.ts";
 import { parseServer, printServer } from "../../../resource/server-address.ts";
-import { leaveZone, networkOf, note, putZone } from "../draft.ts";
+import { type Draft, leaveZone, networkOf, note, putZone } from "../draft.ts";
 import { isNo } from "./clients.ts";
 import { accessOf, isOpen, type ListContext } from "./lists.ts";
-import { after, blockOf, find, type Statement, wordOf } from "./text.ts";
+import { after, blockOf, find, keyword, type Statement, wordOf } from "./text.ts";
 
 export const FORWARDED_TYPES = ["forward", "stub", "static-stub"];
 
 type Scopes = readonly (readonly Statement[])[];
+
+const RESOLVER_KEYS = ["recursion", "forwarders", "allow-recursion", "allow-query-cache"];
+
+export const isOfResolver = (one: Statement): boolean => RESOLVER_KEYS.includes(keyword(one));
+
+/** BIND resolves unless it is told otherwise. These options show that somebody relies on it. */
+export function noteResolver(draft: Draft, scopes: Scopes): void {
+  const isEmpty = (list: Statement): boolean =>
+    blockOf(list).every(({ parts }) => wordOf(parts[0]).toLowerCase() === "none");
+  const [recursion, forwarders, ...lists] = RESOLVER_KEYS.map((key) => find(scopes, key));
+  if (isNo(wordOf(recursion?.parts[1])) || lists.some((one) => one && isEmpty(one))) return;
+  const sign = [recursion, ...lists, forwarders].find((one) => one);
+  if (!sign) return;
+  const text = "BIND also resolves other names, Azimuth refuses them: give its clients a resolver";
+  note(draft, sign.at, `${keyword(sign)}: ${text}`);
+}
 
 /** `context.what` is the apex. */
 export function addForwarded(context: ListContext, type: string, scopes: Scopes): void {
@@ -46,7 +62,12 @@ export function addForwarded(context: ListContext, type: string, scopes: Scopes)
     const text = `zone ${zone}: its servers are asked like resolvers, so delegations in it are not followed`;
     note(draft, at, text, { kind: "approximated", zone });
   }
-  putZone(draft, at, zone, { forward, allowForward: askersOf(context, scopes) });
+  const allowForward = askersOf(context, scopes);
+  if (allowForward.length === 0) {
+    const text = `zone ${zone}: no client may ask for it: write allowForward`;
+    note(draft, at, text, { kind: "approximated", zone });
+  }
+  putZone(draft, at, zone, { forward, allowForward });
 }
 
 /** A client has to pass all lists that are written. Without any, BIND allows its own machine and networks. */
@@ -59,6 +80,7 @@ function askersOf(context: ListContext, scopes: Scopes): readonly string[] {
       context.draft,
       context.at,
       `zone ${context.what}: add the networks of this machine to allowForward`,
+      { kind: "approximated", zone: context.what },
     );
     return ["127.0.0.1", "::1"];
   }

@@ -21,6 +21,9 @@ export interface View {
 /** The view of number n listens on this port plus n. */
 const PORT_BASE = 5300;
 
+/** BIND's name for the only view of a file that has none. */
+const IMPLICIT = "_default";
+
 const nameOf = ({ parts }: Statement): string => wordOf(parts[1]);
 const zonesIn = (view: Statement) => blockOf(view).filter((one) => keyword(one) === "zone");
 const isInternet = ({ parts }: Statement): boolean =>
@@ -34,6 +37,7 @@ export function viewOf(
   wanted?: string,
 ): View {
   const all = statements.filter((one) => keyword(one) === "view");
+  if (all.length === 0 && wanted === IMPLICIT) return implicitView(draft, statements, lists);
   const views = all.filter(isInternet);
   const open = views.find((view) => conditionsOf(view, lists).length === 0);
   const shown = wanted === undefined ? open : views.find((view) => nameOf(view) === wanted);
@@ -53,10 +57,22 @@ export function viewOf(
   const before = views.slice(0, apart - 1).map(nameOf);
   const rest = before.length === 0 ? [] : `not the clients of ${before.join(", ")}`;
   const conditions = [conditionsOf(shown, lists), rest].flat().join("; ");
-  const text = `listens on loopback, port ${PORT_BASE + apart}, until a firewall has its condition`;
-  note(draft, shown.at, `view ${wanted} ${text}: ${conditions}`);
+  note(draft, shown.at, `view ${wanted} ${apartText(apart)}: ${conditions}`);
   return { statements: own, apart, audience: find([own], "match-clients") };
 }
+
+/** A server that answers only some clients is like a view with that condition. */
+function implicitView(draft: Draft, statements: readonly Statement[], lists: BindLists): View {
+  const options = statements.filter((one) => keyword(one) === "options").map(blockOf);
+  const audience = find(options, "allow-query");
+  if (audience === null || isOpen(lists, audience)) return { statements: [] };
+  const text = `view ${IMPLICIT} ${apartText(1)}: allow-query ${listText(audience)}`;
+  note(draft, audience.at, text);
+  return { statements: [], apart: 1, audience };
+}
+
+const apartText = (number: number): string =>
+  `listens on loopback, port ${PORT_BASE + number}, until a firewall has its condition`;
 
 export function setApart(draft: Draft, number: number): void {
   draft.listen.push(`127.0.0.1:${PORT_BASE + number}`);

@@ -27,6 +27,7 @@ import { noteUnmapped } from "../harmless.ts";
 import { importCommand, policyId, signedZone } from "../signing.ts";
 import { accessOf, type KnotNames, remotesOf, rowsOfRemote, serversOf } from "./acl.ts";
 import { createGeoip, isGeoip, type SteerZone } from "./geoip.ts";
+import { noteMadeAnswers } from "./made-answers.ts";
 import { fillSettings, isMappedModule, SETTING_KEYS } from "./settings.ts";
 import { createSigners, SIGNING_SECTIONS, STORAGE } from "./signing.ts";
 import { type Block, type Item, isOn, knotSections, lastOf, type Section } from "./text.ts";
@@ -53,6 +54,7 @@ interface Knot extends KnotNames {
   readonly automatic: boolean;
   readonly signerOf: ReturnType<typeof createSigners>;
   readonly steer: SteerZone;
+  readonly proxies: ReadonlyMap<string, Block>;
   /** Zones with `catalog-role: generate`, and their members. */
   readonly generated: Map<string, { readonly at: Place; readonly row: DraftZone }>;
   readonly members: Map<string, Set<string>>;
@@ -82,6 +84,7 @@ function fill(draft: Draft, sections: readonly Section[], read: ReadText): void 
     automatic: servers.some((one) => isOn(lastOf(one, "automatic-acl"))),
     signerOf: createSigners(draft, sections),
     steer: createGeoip(draft, sections, read),
+    proxies: byId("mod-dnsproxy"),
     cachedRules: new Map(),
     ids: new Map(),
     generated: new Map(),
@@ -123,7 +126,7 @@ function fillServer(draft: Draft, servers: readonly Block[]): void {
       !["automatic-acl", "comment", "edns-client-subnet"].includes(key) &&
       !SETTING_KEYS.has(key)
     ) {
-      noteUnmapped(draft, at, `server: ${key}`);
+      noteUnmapped(draft, at, `server: ${key}`, `${key} ${values.at(-1)}`);
     }
   }
 }
@@ -180,6 +183,8 @@ function addZone(knot: Knot, zone: Block): void {
     leaveZone(draft, zone.at, apex, text);
     return;
   }
+  const common = templates.get("default")?.items.get("global-module");
+  noteMadeAnswers(draft, apex, items, common, knot.proxies);
   const role = lastOf({ items }, "catalog-role").toLowerCase() || "none";
   const plain = zoneOf(knot, apex, items);
   const signer = knot.signerOf({ items });
@@ -221,6 +226,10 @@ function zoneOf(knot: Knot, apex: string, items: Items): DraftZone | null {
   if ((items.get("master")?.values.length ?? 0) === 0) {
     const file = resolve(lastOf({ items }, "storage") || STORAGE, fileName(items, apex));
     draft.updateRules.set(apex, updateRules);
+    if (allowUpdate.length > 0 && (lastOf({ items }, "zonefile-sync") || "0") !== "0") {
+      const text = `zone ${apex}: its file may lack updates that the journal has: run knotc -f zone-flush first`;
+      note(draft, items.get("zonefile-sync")!.at, text);
+    }
     return { file, ...rules, ...zoneRules({ allowUpdate }) };
   }
   const primaries = serversOf(knot, items.get("master"));

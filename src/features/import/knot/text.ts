@@ -103,8 +103,9 @@ function readTop(item: Item, read: ReadText, depth: number, sections: DraftSecti
     const kept = sections.filter(({ name }) => !posix.matchesGlob(name, value));
     sections.length = 0;
     append(sections, kept);
-  } else if (values.length > 0) throw new ImportError(at, `${key} is outside any section`);
-  else sections.push({ at, name: key, blocks: [] });
+  } else if (values.length > 0) {
+    throw new ImportError(at, `${key} is outside any section, or text follows the name of one`);
+  } else sections.push({ at, name: key, blocks: [] });
 }
 
 function putItem(section: DraftSection | undefined, item: Item, begins: boolean): void {

@@ -36,6 +36,7 @@ import {
 } from "../draft.ts";
 import { noteUnmapped } from "../harmless.ts";
 import { type Attribute, fillSettings, SETTING_KEYS } from "./settings.ts";
+import { listedZones } from "./zone-list.ts";
 
 interface Section {
   readonly at: Place;
@@ -49,7 +50,7 @@ const ZONES_FOLDER = "/etc/nsd";
 
 export function importNsd(file: string, read: ReadText): Imported {
   return imported(file, (draft) =>
-    fill(draft, sectionsOf(attributesOf(file, read, 0, { file, line: 0 }))),
+    fill(draft, sectionsOf(attributesOf(file, read, 0, { file, line: 0 })), read),
   );
 }
 
@@ -100,7 +101,7 @@ function sectionsOf(attributes: readonly Attribute[]): readonly Section[] {
 const oneOf = (section: readonly Attribute[], key: string): string =>
   section.findLast((one) => one.key === key)?.values[0] ?? "";
 
-function fill(draft: Draft, sections: readonly Section[]): void {
+function fill(draft: Draft, sections: readonly Section[], read: ReadText): void {
   const named = (name: string) => sections.filter((one) => one.name === name);
   const server = named("server").flatMap((one) => one.attributes);
   fillServer(draft, server);
@@ -135,7 +136,9 @@ function fill(draft: Draft, sections: readonly Section[]): void {
     note(draft, certified.at, text);
   }
   const all = new Map([...patterns].map(([name, attributes]) => [name, whole(attributes)]));
-  for (const zone of named("zone")) {
+  // An added zone needs a pattern.
+  const added = patterns.size === 0 ? [] : listedZones(draft, server, folder, read);
+  for (const zone of [...added, ...named("zone")]) {
     addZone(draft, zone, whole(zone.attributes), { folder, patterns: all });
   }
 }
@@ -154,6 +157,7 @@ function otherPorts(server: readonly Attribute[]): ReadonlyMap<string, string> {
 const SERVER_KEYS: ReadonlySet<string> = new Set([
   "port",
   "zonesdir",
+  "zonelistfile",
   "do-ip4",
   "do-ip6",
   "ip4-only",
@@ -176,7 +180,7 @@ function fillServer(draft: Draft, server: readonly Attribute[]): void {
       else note(draft, at, `${host}: interface names are not mapped: write the address`);
       if (values.length > 1) note(draft, at, `${values.slice(1).join(" ")} is not mapped`);
     } else if (!SERVER_KEYS.has(key) && !SETTING_KEYS.has(key)) {
-      noteUnmapped(draft, at, `server: ${key}`);
+      noteUnmapped(draft, at, `server: ${key}`, `${key} ${values[0]}`);
     }
   }
   if (server.some(({ key }) => INTERFACES.has(key))) return;
@@ -213,7 +217,7 @@ interface Surroundings {
 
 function addZone(
   draft: Draft,
-  { at }: Section,
+  { at }: Pick<Section, "at">,
   attributes: readonly Attribute[],
   { folder, patterns }: Surroundings,
 ): void {
@@ -229,7 +233,7 @@ function addZone(
   }
   for (const one of attributes) {
     if (ZONE_KEYS.has(one.key)) continue;
-    noteUnmapped(draft, one.at, `zone ${apex}: ${one.key}`);
+    noteUnmapped(draft, one.at, `zone ${apex}: ${one.key}`, `${one.key} ${one.values[0]}`);
   }
   const { primaries = [], ...lists } = settingsOf(draft, apex, attributes);
   const rules = zoneRules(lists);

@@ -6,10 +6,11 @@ import { parse } from "yaml";
 import { createSite, zoneText } from "../../../support/daemon.ts";
 import { runVerb } from "../../../support/verbs.ts";
 
-function importer(t: TestContext, from: string, text: string) {
+function importer(t: TestContext, from: string, text: string, files: Record<string, string> = {}) {
   const site = createSite(t, {});
   site.write("old.conf", text.replaceAll("FOLDER", site.folder));
   for (const name of ["a", "b", "db.a.example."]) site.write(name, zoneText(1));
+  for (const [name, content] of Object.entries(files)) site.write(name, content);
   return async (...more: string[]) => {
     const { code, out, err } = await runVerb(site, "import", from, "old.conf", ...more);
     return { code, err, config: parse(out) };
@@ -92,6 +93,11 @@ test("forwarded zones are for those whom all lists allow", async (t) => {
     allowForward: ["10.1.0.0/16", "192.0.2.0/24"],
   });
   assert.match(err, /Zones: 2 exact, 1 not exact, 0 lost/);
+  assert.match((await run("")).err, /Zones: 1 exact, 2 not exact/);
+  assert.match(
+    (await run("allow-recursion { !10.1/16; 10/8; };")).err,
+    /Zones: 1 exact, 2 not exact/,
+  );
   assert.deepEqual((await run("")).config.zones["s.example"].allowForward, ["127.0.0.1", "::1"]);
   assert.deepEqual(
     (await run("allow-recursion { !10.1/16; 10/8; };")).config.zones["s.example"].allowForward,
@@ -108,4 +114,79 @@ test("all primaries of the root zone are kept", async (t) => {
     `zone "." { type secondary; primaries { ${primaries} }; };`,
   )();
   assert.deepEqual([code, config.zones["."].primaries.length], [0, 26]);
+});
+
+test("zones that nsd-control has added are imported", async (t) => {
+  const text = `server: zonesdir: FOLDER zonelistfile: added
+    pattern: name: ours zonefile: a provide-xfr: 192.0.2.1 NOKEY notify-retry: 3`;
+  const added =
+    "# NSD zone list\n# name pattern\nadd a.example ours\r\ndel b.example ours\ncat c.example ours 0a1b\n";
+  const { code, err, config } = await importer(t, "nsd", text, { added })("--strict");
+  assert.deepEqual([code, Object.keys(config.zones)], [0, ["a.example", "c.example"]], err);
+  assert.deepEqual(config.zones["a.example"].allowTransfer, ["192.0.2.1"]);
+  assert.match((await importer(t, "nsd", text)()).err, /^To check.*\n.*added is not found/);
+});
+
+test("a BIND that also resolves is to check", async (t) => {
+  const codeOf = async (options: string) =>
+    (await importer(t, "bind", `options { ${options} }; ${zone("a.example", "a")}`)("--strict"))
+      .code;
+  assert.equal(await codeOf("forwarders { 192.0.2.1; };"), 1);
+  assert.equal(await codeOf("allow-recursion { 10/8; };"), 1);
+  assert.equal(await codeOf("forwarders { 192.0.2.1; }; recursion no;"), 0);
+  assert.equal(await codeOf("recursion yes; allow-recursion { none; };"), 0);
+});
+
+test("the value of a setting decides whether it changes answers", async (t) => {
+  const codeOf = async (line: string) => {
+    const text = `server: zonesdir: FOLDER ${line} zone: name: a.example zonefile: a`;
+    return (await importer(t, "nsd", text)("--strict")).code;
+  };
+  assert.equal(await codeOf("round-robin: no minimal-responses: yes"), 0);
+  assert.equal(await codeOf("round-robin: yes"), 1);
+  assert.equal(await codeOf("minimal-responses: no"), 1);
+});
+
+test("never-wider: a server for some clients is converted like a view", async (t) => {
+  const zones = `${zone("a.example", "a")} ${zone("b.example", "b", "allow-query { 10.1/16; };")}`;
+  const run = importer(t, "bind", `options { allow-query { 10/8; }; }; ${zones}`);
+  assert.deepEqual((await run()).config.zones, {});
+  const { config, err } = await run("--view", "_default");
+  assert.deepEqual(
+    [config.node.listen, Object.keys(config.zones)],
+    [["127.0.0.1:5301"], ["a.example"]],
+  );
+  assert.match(err, /its condition: allow-query \{ 10\/8; \}/);
+});
+
+const knot = (sections: string, items: string) =>
+  `server:\n  listen: 127.0.0.1\n${sections}\nzone:\n  - domain: a.example\n    file: FOLDER/a\n    ${items}\n`;
+
+test("answers that Knot makes or fetches count as lost", async (t) => {
+  const errOf = async (sections: string, items = "") =>
+    (await importer(t, "knot", knot(sections, items))()).err;
+  const proxy =
+    "template:\n  - id: default\n    global-module: mod-dnsproxy/p\nmod-dnsproxy:\n  - id: p";
+  assert.match(await errOf(proxy), /Zones: 1 exact/);
+  const lost = /^Lost.*Zones: 0 exact, 1 not exact/s;
+  assert.match(await errOf(`${proxy}\n    catch-nxdomain: on`), lost);
+  assert.match(await errOf("", "module: mod-synthrecord/s"), lost);
+  assert.match(await errOf("", "reverse-generate: b.example"), lost);
+});
+
+test("updates that only a journal may have are to check", async (t) => {
+  const secret = "MTIzNDU2Nzg5MDEyMzQ1Njc4OTA=";
+  const bind = `key k { algorithm hmac-sha256; secret "${secret}"; }; ${zone("a.example", "a", "allow-update { key k; };")}`;
+  assert.match((await importer(t, "bind", bind, { "a.jnl": "" })()).err, /rndc sync/);
+  assert.doesNotMatch((await importer(t, "bind", bind)()).err, /rndc sync/);
+  const acl = `key:\n  - id: k\n    secret: ${secret}\nacl:\n  - id: u\n    key: k\n    action: update`;
+  const run = (items: string) => importer(t, "knot", knot(acl, items))();
+  assert.match((await run("acl: u\n    zonefile-sync: -1")).err, /zone-flush/);
+  assert.doesNotMatch((await run("acl: u")).err, /zone-flush/);
+});
+
+test("a file that cannot be read gets one line, without a heading", async (t) => {
+  const { code, err } = await importer(t, "knot", "acl: ; no comment\n")();
+  assert.equal(code, 1);
+  assert.match(err, /^\S*old.conf:1: acl .* text follows the name of one\n$/);
 });
