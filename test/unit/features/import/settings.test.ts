@@ -26,10 +26,10 @@ test("a value that Azimuth does not take gets a note, without the secret", (t) =
 });
 
 test("lists are cut to the length that Azimuth takes", (t) => {
-  const lines = Array.from({ length: 17 }, (_, i) => `request-xfr: 192.0.2.${i + 1} NOKEY`);
+  const lines = Array.from({ length: 65 }, (_, i) => `request-xfr: 192.0.2.${i + 1} NOKEY`);
   const { zones, told } = convert(t, "nsd", `zone: name: a.example ${lines.join(" ")}`);
-  assert.equal(zones["a.example"].primaries.length, 16);
-  assert.deepEqual(told, ["zone a.example: primaries: only the first 16 of 17 entries are kept"]);
+  assert.equal(zones["a.example"].primaries.length, 64);
+  assert.deepEqual(told, ["zone a.example: primaries: only the first 64 of 65 entries are kept"]);
 });
 
 test("a zone of type native is a primary, and one that BIND signs gets a warning", (t) => {
