@@ -44,7 +44,7 @@ export const KNOWN_METADATA: ReadonlySet<string> = new Set([
 export const listOf = (text = ""): readonly string[] => text.split(/[\s,]+/).filter(Boolean);
 
 /** Some settings have an older name too. */
-const isOn = (settings: Settings, ...names: readonly string[]): boolean =>
+export const isOn = (settings: Settings, ...names: readonly string[]): boolean =>
   names.some((name) => !["no", "off", ""].includes(settings.get(name) ?? "no"));
 
 const valuesOf = ({ metadata }: ZoneSource, kind: string): readonly string[] =>

@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Runs Lua, compiled to WebAssembly by `wasmoon`, whose allocator can be limited.
+ *
+ * Invariants
+ *   S1  A script reaches nothing but pure functions and those of its host, and leaves nothing behind.
+ *   S2  A run has limited steps and memory. There is no `pcall` that could catch their errors.
+ *   S3  Reading a global that nobody has set is an error: in PowerDNS it may be an input, such as
+ *       `bestwho`, or come from another record.
+ */
+import { Unconvertible } from "../clients.ts";
+
+/** Arguments are as in JSON. `include` returns scripts, which are then run. Throws Unconvertible. */
+export type Host = (name: string, args: readonly unknown[]) => string | boolean | readonly string[];
+
+/** The value that the script returns. Throws Unconvertible. */
+export type RunLua = (code: string, host: Host) => unknown;
+
+/** PowerDNS allows 1,000 by default. */
+const STEPS_MAX = 200_000;
+const MEMORY_MAX = 16 * 1024 * 1024;
+
+/** Values cross as JSON that Lua writes itself, so that S2 also holds for a table of any shape. */
+const PRELUDE = String.raw`
+local host, names, gsub = host, names, string.gsub
+local function escape(char) return ("\\u%04x"):format(char:byte()) end
+local function json(value, depth)
+  local kind = type(value)
+  if kind ~= "table" then
+    if kind == "nil" then return "null" end
+    if kind == "function" then error("a function is no answer", 0) end
+    return '"' .. gsub(tostring(value), '[%c"\\]', escape) .. '"'
+  end
+  if depth > 8 then error("its tables are nested too deeply", 0) end
+  local parts, count = {}, 0
+  for _ in pairs(value) do count = count + 1 end
+  if count == #value then
+    for i = 1, count do parts[i] = json(value[i], depth + 1) end
+    return "[" .. table.concat(parts, ",") .. "]"
+  end
+  for key, part in pairs(value) do
+    parts[#parts + 1] = json(tostring(key)) .. ":" .. json(part, depth + 1)
+  end
+  table.sort(parts)
+  return "{" .. table.concat(parts, ",") .. "}"
+end
+
+local function tooLong() error("it takes more than ${STEPS_MAX} steps", 0) end
+-- Loops inside of the library count as one step, so their worst case is estimated before.
+for _, name in ipairs({ "find", "gmatch", "gsub", "match" }) do
+  local search = string[name]
+  string[name] = function(text, pattern, ...)
+    local _, loops = gsub(pattern, "%f[%%*+?-][*+?-]", "")
+    if (#tostring(text) + 1) ^ (loops + 1) * #tostring(pattern) > 1e9 then tooLong() end
+    return search(text, pattern, ...)
+  end
+end
+local rep = string.rep
+function string.rep(text, count, ...)
+  if count > ${STEPS_MAX} then tooLong() end
+  return rep(text, count, ...)
+end
+string.dump, table.move, math.random, math.randomseed = nil
+
+local function ignore() end
+local shared = {
+  assert = assert, error = error, ipairs = ipairs, next = next, pairs = pairs, select = select,
+  tonumber = tonumber, tostring = tostring, type = type, unpack = table.unpack,
+  math = math, string = string, table = table, print = ignore, pdnslog = ignore,
+}
+for _, name in ipairs(names) do
+  shared[name] = function(...)
+    local value = host(name, json({ ... }, 0))
+    if value == nil then error("refused", 0) end
+    return value
+  end
+end
+
+local chunks = setmetatable({}, { __mode = "v" })
+local function chunkOf(code, globals)
+  local chunk, problem = chunks[code]
+  if not chunk then chunk, problem = load(code, "=line", "t", {}) end
+  if not chunk then error(problem, 0) end
+  chunks[code] = chunk
+  debug.setupvalue(chunk, 1, globals)
+  return chunk
+end
+
+function run(code)
+  local globals, declared = {}, {}
+  function globals.include(name)
+    for _, part in ipairs(shared.include(name)) do chunkOf(part, globals)() end
+  end
+  setmetatable(globals, {
+    __newindex = function(_, name, value) declared[name] = true; rawset(globals, name, value) end,
+    __index = function(_, name)
+      if declared[name] then return nil end
+      local value = shared[name]
+      if value == nil then error("it uses " .. name .. ", which is not known at import", 0) end
+      if type(value) ~= "table" then return value end
+      globals[name] = {}
+      for key, part in pairs(value) do globals[name][key] = part end
+      return globals[name]
+    end,
+  })
+  local thread = coroutine.create(function() return json(chunkOf(code, globals)(), 0) end)
+  debug.sethook(thread, tooLong, "", ${STEPS_MAX})
+  local isDone, result = coroutine.resume(thread)
+  if isDone then return result end
+  coroutine.close(thread)
+  thread, globals = nil
+  collectgarbage()
+  return "!" .. tostring(result):sub(1, 200)
+end
+`;
+
+/** `names` are the functions of hosts. */
+export async function openSandbox(names: readonly string[]): Promise<RunLua> {
+  const { LuaFactory } = await import("wasmoon");
+  const engine = await new LuaFactory().createEngine({
+    enableProxy: false,
+    traceAllocations: true,
+  });
+  let current: Host;
+  let failure: unknown;
+  engine.global.set("names", names);
+  engine.global.set("host", (name: string, args: string) => {
+    try {
+      return current(name, Object.values(JSON.parse(args)));
+    } catch (error) {
+      failure = error;
+      return undefined;
+    }
+  });
+  engine.doStringSync(PRELUDE);
+  engine.global.setMemoryMax(MEMORY_MAX);
+  const run: (code: string) => string = engine.global.get("run");
+  return (code, host) => {
+    if (code.length > MEMORY_MAX / 16) throw new Unconvertible("it is too long");
+    current = host;
+    failure = undefined;
+    const result = run(code);
+    if (result.startsWith("!")) throw failure ?? new Unconvertible(result.slice(1));
+    return JSON.parse(result);
+  };
+}
