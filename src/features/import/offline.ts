@@ -1,19 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth import`: runs the importers with access to the files of this machine. */
 
-import { isUtf8 } from "node:buffer";
 import { resolve } from "node:path";
 import type { Fault } from "../../base/faults.ts";
-import { encodingOf, textOf } from "../../base/text.ts";
 import type { WalkedDatabase } from "../../geo/types.ts";
 import { readMmdb } from "../../mmdb/mmdb.ts";
-import { readRegular } from "../../system/file.ts";
 import { importBind } from "./bind/convert.ts";
 import type { Imported, ImportNote, ReadText } from "./draft.ts";
 import { writeImported } from "./files.ts";
 import { importGdnsd } from "./gdnsd/convert.ts";
 import { importKnot } from "./knot/convert.ts";
 import { importNsd } from "./nsd/convert.ts";
+import { readOctets, readText } from "./read.ts";
 
 /** The servers whose configuration can be converted. */
 export type ImportSource = "bind" | "gdnsd" | "knot" | "nsd";
@@ -30,28 +28,6 @@ export interface ImportReport {
   /** For which `check` refuses the configuration. */
   readonly errors?: readonly Fault[];
 }
-
-/** A list of a hundred thousand zones has some ten million octets. */
-const SOURCE_SIZE_MAX = 256 * 1024 * 1024;
-
-const readText: ReadText = (file) => {
-  const octets = readRegular(file, SOURCE_SIZE_MAX);
-  return typeof octets === "string" ? { error: octets } : { text: textOf(octets) };
-};
-
-/**
- * The same for texts in which `\\` and three digits are an octet, as in zone files: octets that are no UTF-8
- * become such escapes, so that a zone in an old code page is written again as it was.
- */
-const readOctets: ReadText = (file) => {
-  const octets = readRegular(file, SOURCE_SIZE_MAX);
-  if (typeof octets === "string") return { error: octets };
-  if (encodingOf(octets) !== "utf-8" || isUtf8(octets)) return { text: textOf(octets) };
-  const escaped = Array.from(octets, (octet) =>
-    octet < 0x80 ? String.fromCharCode(octet) : `\\${octet}`,
-  );
-  return { text: escaped.join("") };
-};
 
 /** Several maps have the same database. */
 function databases(): (file: string) => WalkedDatabase | string {

@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The zones of the backends that have files: bind and geoip. */
+import { basename, resolve } from "node:path";
+import { reasonOf } from "../../../base/reason.ts";
+import { typeNumber } from "../../../dns/iana.ts";
+import { nameFromText } from "../../../dns/names.ts";
+import { rdataToText } from "../../../dns/rdata.ts";
+import { rdataFromText } from "../../../dns/rdata-text.ts";
+import { loadSqlite } from "../../../system/sqlite.ts";
+import { bindStatements, blockOf, find, keyword, type Statement, wordOf } from "../bind/text.ts";
+import { addKey, type DraftZone, ImportError, leaveZone, note, putZone, wireName } from "../draft.ts";
+import { readText } from "../read.ts";
+import { signedZone } from "../signing.ts";
+import { isPresigned, listOf, noteMetadata, primariesOf, rulesOf, runsLua, type Settings, withSigning, type ZoneSource } from "./access.ts";
+import { filesIn } from "./conf.ts";
+import { convertGeoDomain, readGeoDomains } from "./geoip.ts";
+import { convertLuaNames } from "./lua/names.ts";
+import { type Converter, steeredRow } from "./names.ts";
+import { addCopy, addZoneFile, readZoneText, type WrittenRecord } from "./zone-text.ts";
+
+export interface Backend {
+  readonly kind: string;
+  /** The path in one of its settings, such as `config`; null if that is not set. */
+  pathOf(setting: string): string | null;
+}
+
+/** `launch=bind,geoip:second`. Relative paths begin at `folder`. */
+export function backendsOf(settings: Settings, folder: string): readonly Backend[] {
+  return listOf(settings.get("launch")).map((word) => ({
+    kind: word.split(":")[0]!,
+    pathOf(setting) {
+      const value = settings.get(`${word.replace(":", "-")}-${setting}`);
+      return value ? resolve(folder, value) : null;
+    },
+  }));
+}
+
+/** Throws an ImportError. */
+export async function addGeoZones(converter: Converter, backend: Backend): Promise<void> {
+  const { draft, settings, folder } = converter;
+  const [file, keyFolder] = [backend.pathOf("zones-file"), backend.pathOf("dnssec-keydir")];
+  // LUA records need the backend for its databases only.
+  if (file === null) return;
+  const keyFiles = keyFolder === null ? [] : filesIn(keyFolder, /\.key$/);
+  const zoneOfKey = (path: string) => wireName(basename(path).replace(/(?:\.\d+){3}\.key$/, ""));
+  const keys = Map.groupBy(keyFiles, zoneOfKey);
+  for (const domain of readGeoDomains(file, folder)) {
+    const { at } = domain;
+    const source = { draft, at, settings, name: wireName(domain.domain), metadata: new Map() };
+    const { name } = source;
+    if (!isUsable(source)) continue;
+    const converted = await convertGeoDomain(converter, domain, runsLua(source));
+    if (converted === null) continue;
+    const row = { ...steeredRow(converted.steer), ...rulesOf(source, "Native") };
+    const signer = { name: "powerdns-nsec3", keys: keys.get(name) ?? null, hasNsec3: true };
+    const signed = signer.keys === null ? row : signedZone(draft, at, name, signer, row);
+    putZone(draft, at, name, { file: addZoneFile(draft, name, converted.text), ...signed });
+  }
+}
+
+/** The first backend that has a zone serves it. */
+function isUsable({ draft, at, name }: ZoneSource): boolean {
+  if (draft.zones.has(name)) note(draft, at, `zone ${name}: only its first definition is used`);
+  else if (nameFromText(name) === null) leaveZone(draft, at, name, "not a domain name");
+  else return true;
+  return false;
+}
+
+/** Without a type a zone is native. */
+const KINDS: ReadonlyMap<string, string> = new Map(
+  Object.entries({ "": "Native", native: "Native", master: "Master", primary: "Master", slave: "Slave", secondary: "Slave" }),
+);
+
+/** PowerDNS reads no more of named.conf than this. Throws an ImportError. */
+export async function addBindZones(converter: Converter, backend: Backend): Promise<void> {
+  const { draft, settings, folder } = converter;
+  const file = backend.pathOf("config");
+  if (file === null) return;
+  const statements = bindStatements(file, readText);
+  const options = statements.filter((one) => keyword(one) === "options").flatMap(blockOf);
+  const directory = resolve(folder, wordOf(find([options], "directory")?.parts[1]));
+  const stored = readKeyDatabase(converter, backend.pathOf("dnssec-db"));
+  for (const zone of statements.filter((one) => keyword(one) === "zone")) {
+    const { at } = zone;
+    const own = blockOf(zone);
+    const name = wireName(wordOf(zone.parts[1]));
+    const valueIn = (key: string): string => wordOf(find([own], key)?.parts[1]);
+    const metadata = new Map(stored.metadata.get(name));
+    const notified = [options, own].flatMap((scope) => serversIn(scope, "also-notify"));
+    metadata.set("ALSO-NOTIFY", [...notified, ...(metadata.get("ALSO-NOTIFY") ?? [])]);
+    const source = { draft, at, settings, name, metadata };
+    const kind = KINDS.get(valueIn("type").toLowerCase());
+    if (kind === undefined) {
+      note(draft, at, `zone ${name} is left out: PowerDNS ignores its type`, { kind: "none" });
+    }
+    if (kind === undefined || !isUsable(source)) continue;
+    noteMetadata(source);
+    const data =
+      kind === "Slave"
+        ? secondaryOf(source, serversIn(own, "primaries", "masters"))
+        : await primaryOf(converter, source, resolve(directory, valueIn("file")), directory);
+    if (typeof data === "string") {
+      leaveZone(draft, at, name, data);
+      continue;
+    }
+    const row = { ...data, ...rulesOf(source, kind), allowUpdate: undefined };
+    // The signatures of a presigned zone are in its file, or come with its transfers.
+    const signs = stored.signed.has(name) && !isPresigned(source);
+    putZone(draft, at, name, signs ? withSigning(source, row) : row);
+  }
+}
+
+function serversIn(scope: readonly Statement[], ...names: string[]): readonly string[] {
+  const list = find([scope], ...names);
+  return list === null ? [] : blockOf(list).map(({ parts }) => wordOf(parts[0]));
+}
+
+function secondaryOf(source: ZoneSource, masters: readonly string[]): DraftZone | string {
+  const primaries = primariesOf(source, masters);
+  return primaries.length === 0 ? "it has no primary that can be used" : { primaries };
+}
+
+async function primaryOf(
+  converter: Converter,
+  source: ZoneSource,
+  file: string,
+  directory: string,
+): Promise<DraftZone | string> {
+  try {
+    const { records, needsCopy, textWithout } = readZoneText(file, source.name, directory);
+    if (!needsCopy) return { file };
+    const { lines, steer, replaces } = await convertLuaNames(converter, source, records, completed);
+    const text = textWithout(replaces) + lines.join("");
+    return { file: addCopy(converter.draft, source.name, file, text), ...steeredRow(steer) };
+  } catch (error) {
+    if (error instanceof ImportError) return error.message;
+    throw error;
+  }
+}
+
+/** The content with whole names. */
+function completed({ type, content, origin }: WrittenRecord): string {
+  const [number, wire] = [typeNumber(type), nameFromText(origin)];
+  const read = number > 0 && wire !== null ? rdataFromText(number, content, wire) : null;
+  return read !== null && "rdata" in read ? rdataToText(number, read.rdata) : content;
+}
+
+/** Metadata by zone, the signed zones, and into the draft the TSIG keys. */
+function readKeyDatabase({ draft }: Converter, file: string | null) {
+  const metadata = new Map<string, Map<string, readonly string[]>>();
+  if (file === null) return { metadata, signed: new Set<string>() };
+  const at = { file, line: 0 };
+  const rowsOf = (query: string): string[][] => {
+    try {
+      const database = new (loadSqlite().DatabaseSync)(file, { readOnly: true, timeout: 5000 });
+      try {
+        return database.prepare(query).all().map((row) => Object.values(row).map(String));
+      } finally {
+        database.close();
+      }
+    } catch (error) {
+      throw new ImportError(at, `it tells which zones are signed, but cannot be read: ${reasonOf(error)}`);
+    }
+  };
+  for (const [zone, kind, value] of rowsOf("SELECT domain, kind, content FROM domainmetadata")) {
+    const own = metadata.get(wireName(zone!)) ?? new Map<string, readonly string[]>();
+    metadata.set(wireName(zone!), own.set(kind!, [...(own.get(kind!) ?? []), value!]));
+  }
+  for (const [name, algorithm, secret] of rowsOf("SELECT name, algorithm, secret FROM tsigkeys")) {
+    addKey(draft, at, { name: name!, algorithm: algorithm!, secret: secret! });
+  }
+  const signed = rowsOf("SELECT domain FROM cryptokeys WHERE active").flat();
+  return { metadata, signed: new Set(signed.map(wireName)) };
+}

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads pdns.conf and its `include-dir`. Notes never have values, since some are passwords. */
+import { readdirSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { reasonOf } from "../../../base/reason.ts";
+import { type Draft, folderOf, ImportError, note, type Place, readIncluded } from "../draft.ts";
+import { readText } from "../read.ts";
+import type { Settings } from "./access.ts";
+
+/** Those of PowerDNS, as far as they are converted and not empty or `no`. */
+const DEFAULTS = {
+  "local-address": "0.0.0.0, ::",
+  "allow-axfr-ips": "127.0.0.0/8, ::1",
+  "allow-dnsupdate-from": "127.0.0.0/8, ::1",
+  "only-notify": "0.0.0.0/0, ::/0",
+  "send-signed-notify": "yes",
+};
+
+const patternOf = (...parts: string[]): RegExp => new RegExp(`^(?:${parts.join("|")})$`);
+
+const CONVERTED = patternOf(
+  ...Object.keys(DEFAULTS),
+  "launch|include-dir|local-port|primary|master|secondary|slave|secondary-do-renotify|slave-renotify",
+  "also-notify|disable-axfr|dnsupdate|edns-subnet-processing|enable-lua-records|expand-alias",
+  "lua-health-checks-interval|lua-records-insert-whitespace|lua-dnsupdate-policy-script",
+  "bind-(?:.*-)?(?:config|dnssec-db)|geoip-(?:.*-)?(?:zones-file|database-files|dnssec-keydir)",
+);
+const HARMLESS = patternOf(
+  "set[ug]id|daemon|guardian|config-dir|module-dir|socket-dir|write-pid|.*log.*|carbon-.*|api.*",
+  "webserver.*|security-poll-suffix|.*cache.*|.*-threads|reuseport|non-local-bind|.*-fail",
+  "max-queue-length|queue-limit|overload-queue-length|.*tcp.*|bind-check-interval|.*journal-mode",
+  "lua-records-exec-limit|lua-health-checks-expire-delay|g(?:mysql|pgsql|sqlite3|odbc)-.*|default-.*",
+);
+
+/** Throws an ImportError. */
+export function readSettings(draft: Draft, file: string): Settings {
+  const settings = new Map(Object.entries(DEFAULTS));
+  const readFile = (path: string): void => {
+    for (const { at, name, isAdded, value } of entriesOf(path)) {
+      const before = isAdded ? settings.get(name) : undefined;
+      settings.set(name, before ? `${before}, ${value}` : value);
+      if (CONVERTED.test(name)) continue;
+      note(draft, at, `${name} is not mapped`, HARMLESS.test(name) ? { kind: "none" } : undefined);
+    }
+  };
+  readFile(file);
+  const folder = settings.get("include-dir");
+  const included = folder ? filesIn(resolve(folderOf(file), folder), /^[^.].*\.conf$/) : [];
+  for (const path of included) readFile(path);
+  return settings;
+}
+
+/** In the order in which PowerDNS reads them. Throws an ImportError. */
+export function filesIn(folder: string, pattern: RegExp): readonly string[] {
+  try {
+    const names = readdirSync(folder).filter((name) => pattern.test(name));
+    names.sort((a, b) => (a.toLowerCase() < b.toLowerCase() ? -1 : 1));
+    return names.map((name) => join(folder, name));
+  } catch (error) {
+    throw new ImportError({ file: folder, line: 0 }, reasonOf(error));
+  }
+}
+
+function* entriesOf(file: string) {
+  const lines = readIncluded(file, readText, 0, { file, line: 0 }).split("\n");
+  let whole = "";
+  for (const [i, line] of lines.entries()) {
+    whole += line.trimEnd();
+    if (whole.endsWith("\\")) {
+      whole = whole.slice(0, -1);
+      continue;
+    }
+    const text = whole.replace(/(?:^|\s)#.*/, "").trim();
+    whole = "";
+    if (text === "") continue;
+    const at: Place = { file, line: i + 1 };
+    const [, name, sign, value] = /^([\w-]+)\s*(?:(\+?=)\s*(.*))?$/.exec(text) ?? [];
+    if (name === undefined) throw new ImportError(at, "this is no setting of a pdns.conf");
+    // A switch is on if it has no value; a backend needs one.
+    yield { at, name, isAdded: sign === "+=", value: value ?? (name === "launch" ? "" : "yes") };
+  }
+}

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads the files of another server, in any encoding. */
+import { isUtf8 } from "node:buffer";
+import { encodingOf, textOf } from "../../base/text.ts";
+import { readRegular } from "../../system/file.ts";
+import type { ReadText } from "./draft.ts";
+
+/** A list of a hundred thousand zones has some ten million octets. */
+const SOURCE_SIZE_MAX = 256 * 1024 * 1024;
+
+export const readText: ReadText = (file) => {
+  const octets = readRegular(file, SOURCE_SIZE_MAX);
+  return typeof octets === "string" ? { error: octets } : { text: textOf(octets) };
+};
+
+/**
+ * The same for texts in which `\\` and three digits are an octet, as in zone files: octets that are no UTF-8
+ * become such escapes, so that a zone in an old code page is written again as it was.
+ */
+export const readOctets: ReadText = (file) => {
+  const octets = readRegular(file, SOURCE_SIZE_MAX);
+  if (typeof octets === "string") return { error: octets };
+  if (encodingOf(octets) !== "utf-8" || isUtf8(octets)) return { text: textOf(octets) };
+  const escaped = Array.from(octets, (octet) =>
+    octet < 0x80 ? String.fromCharCode(octet) : `\\${octet}`,
+  );
+  return { text: escaped.join("") };
+};
