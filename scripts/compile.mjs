@@ -42,7 +42,7 @@ const ENTRIES = [
 ];
 
 /** Packages that find files of their own by their place, and what is used only where it is installed. */
-const OUTSIDE = ["piscina", "@ip-location-db/*", "pino-pretty"];
+const OUTSIDE = ["piscina", "wasmoon", "@ip-location-db/*", "pino-pretty"];
 /** What packages load for features that are off: channelz and load reports, schemas, injected requests. */
 const UNUSED = [
   "@grpc/proto-loader",

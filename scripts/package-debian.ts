@@ -29,7 +29,7 @@ import { NOTICES } from "./gen/notices.ts";
 const ROOT = join(import.meta.dirname, "..");
 const SCRIPTS = join(ROOT, "deploy/debian");
 /** Of the compiled program: packages that scripts/compile.mjs leaves outside. */
-const PACKAGES = ["piscina", "@ip-location-db/geo-whois-asn-country-mmdb"];
+const PACKAGES = ["piscina", "wasmoon", "@ip-location-db/geo-whois-asn-country-mmdb"];
 const ARCHITECTURES: Readonly<Record<string, string>> = { x64: "amd64", arm64: "arm64" };
 const DOCS = ["README.md", "CHANGELOG.md", NOTICES, "docs"];
 

@@ -26,7 +26,7 @@ const own = {
     const { withErrors } = await import("./check.ts");
     return withErrors(importConfig(from, file, zonesFolder, view));
   },
-  importPowerDns: async (source: PowerDnsSource, zonesFolder: string) => {
+  importPowerDns: async (source: PowerDnsSource | string, zonesFolder: string) => {
     const { importPowerDns } = await import("./powerdns/convert.ts");
     const { withFiles } = await import("./offline.ts");
     const { withErrors } = await import("./check.ts");
@@ -55,12 +55,12 @@ const verbs: readonly Verb<ImportActions>[] = [
         name: "from",
         required: true,
         values: sources,
-        doc: "Format of the file: `bind` for named.conf, `gdnsd` for the file config of gdnsd, `knot` for knot.conf, `nsd` for nsd.conf. `powerdns` asks a running PowerDNS.",
+        doc: "Format of the file: `bind` for named.conf, `gdnsd` for the file config of gdnsd, `knot` for knot.conf, `nsd` for nsd.conf. `powerdns` for pdns.conf or a running PowerDNS.",
       },
       {
         name: "file",
         required: true,
-        doc: "Configuration file. Included files are read too. For PowerDNS, the URL of its API.",
+        doc: "Configuration file. Included files are read too. For PowerDNS also the URL of its API.",
       },
     ],
     options: [
@@ -94,6 +94,7 @@ const verbs: readonly Verb<ImportActions>[] = [
         line: "azimuth import nsd --strict /etc/nsd/nsd.conf",
         doc: "from NSD; fail if anything is lost",
       },
+      { line: "azimuth import powerdns /etc/powerdns/pdns.conf", doc: "from the backends bind and geoip of PowerDNS" },
       {
         line: "azimuth import powerdns http://127.0.0.1:8081 --key-file pdns.key",
         doc: "from PowerDNS",
@@ -119,7 +120,9 @@ function convert(call: Call<Options, ImportActions>, zones: string): Promise<Imp
   if (from !== "powerdns") {
     return actions.importConfig(from as ImportSource, pathOf(call, where), zones, call.options.view);
   }
-  return actions.importPowerDns(sourceOf(call), zones);
+  // An address without `http://` gets the advice of the client.
+  const isUrl = /:\/\/|^[^/]*:\d+(?:\/|$)/.test(where);
+  return actions.importPowerDns(isUrl ? sourceOf(call) : pathOf(call, where), zones);
 }
 
 function sourceOf(call: Call<Options, ImportActions>): PowerDnsSource {

@@ -22,7 +22,7 @@ export interface FormerSigner {
   /** The name of its policy. */
   readonly name: string;
   /** Where its private keys are; null if that is not known. */
-  readonly keys: string | null;
+  readonly keys: string | readonly string[] | null;
   readonly hasNsec3?: boolean;
   readonly validitySecs?: number | undefined;
   /** So long before its end a signature is replaced. */
@@ -68,7 +68,7 @@ export function signedZone(
 export function importCommand({ listen }: Draft, apex: string, { keys }: FormerSigner): string {
   const [address = "127.0.0.1:53"] = listen;
   const from = address.replace(/^0\.0\.0\.0:/, "127.0.0.1:").replace(/^\[::\]/, "[::1]");
-  const words = [apex, keys ?? "KEYS", "--from", from, "--offline"].map((word) =>
+  const words = [apex, keys ?? "KEYS", "--from", from, "--offline"].flat().map((word) =>
     /^[\w./:=+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`,
   );
   return `azimuth dnssec import ${words.join(" ")}`;

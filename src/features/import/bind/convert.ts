@@ -24,6 +24,7 @@ import {
   zoneRules,
 } from "../draft.ts";
 import { noteUnmapped } from "../harmless.ts";
+import { nativeFile } from "../powerdns/zone-text.ts";
 import { signedZone } from "../signing.ts";
 import { blackholeOf } from "./blackhole.ts";
 import { CLIENT_KEYS, isNo, queryLimit } from "./clients.ts";
@@ -330,6 +331,7 @@ function addZone(
     leave("it has no file");
     return;
   }
+  const path = resolve(base, file);
   const policy = find([own], "update-policy");
   // With a policy of its own a zone ignores the list.
   const update = policy === null ? find(scopes, "allow-update") : null;
@@ -341,7 +343,7 @@ function addZone(
   const allowUpdate =
     policy === null ? keyed : policyRows({ draft, lists, at: policy.at, what: apex }, policy);
   putZone(draft, zone.at, apex, {
-    file: resolve(base, file),
+    file: type === NATIVE ? nativeFile(draft, apex, path, base) : path,
     ...rules,
     ...zoneRules({ allowUpdate }),
   });

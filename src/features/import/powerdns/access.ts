@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The primaries of a zone, and its transfers, NOTIFY and updates: from its metadata and pdns.conf. */
+/** The primaries of a zone, and its transfers, NOTIFY, updates and signing: from its metadata and pdns.conf. */
 import { parseServer } from "../../../resource/server-address.ts";
 import {
   accessRow,
@@ -10,6 +10,7 @@ import {
   remoteId,
   zoneRules,
 } from "../draft.ts";
+import { type FormerSigner, signedZone } from "../signing.ts";
 
 /** The settings of pdns.conf, by name. */
 export type Settings = ReadonlyMap<string, string>;
@@ -30,6 +31,7 @@ export const KNOWN_METADATA: ReadonlySet<string> = new Set([
   "ALSO-NOTIFY",
   "AXFR-MASTER-TSIG",
   "AXFR-SOURCE",
+  "ENABLE-LUA-RECORDS",
   "TSIG-ALLOW-AXFR",
   "TSIG-ALLOW-DNSUPDATE",
   "API-RECTIFY",
@@ -130,4 +132,33 @@ function notifyRules(zone: ZoneSource): DraftZone {
   }
   const notify = remotesOf(zone, addresses, key);
   return { ...zoneRules({ notify }), ...(isAll ? { notifyNs: true } : {}) };
+}
+
+export const isPresigned = ({ metadata }: ZoneSource): boolean =>
+  metadata.get("PRESIGNED")?.[0] === "1";
+
+export function withSigning(source: ZoneSource, row: DraftZone): DraftZone {
+  return signedZone(source.draft, source.at, source.name, signerOf(source), row);
+}
+
+export function signerOf(source: ZoneSource): FormerSigner {
+  const { draft, at, name, settings, metadata } = source;
+  const database = settings.get("gsqlite3-database") || settings.get("bind-dnssec-db");
+  const keys = isPresigned(source) ? null : database || null;
+  const hasNsec3 = metadata.get("NSEC3PARAM")?.some(Boolean) === true;
+  const advice = isPresigned(source)
+    ? "it is presigned: KEYS are those of its signer. Or make it a secondary of that signer"
+    : `KEYS is a file with the output of \`pdnsutil export-zone-key ${name} ID\` for each key`;
+  if (keys === null) note(draft, at, `zone ${name}: ${advice}`);
+  return { name: hasNsec3 ? "powerdns-nsec3" : "powerdns", keys, hasNsec3 };
+}
+
+export const runsLua = ({ settings, metadata }: ZoneSource): boolean =>
+  isOn(settings, "enable-lua-records") || metadata.get("ENABLE-LUA-RECORDS")?.[0] === "1";
+
+export function noteMetadata({ draft, at, name, metadata }: ZoneSource): void {
+  for (const [word, values] of metadata) {
+    if (KNOWN_METADATA.has(word) || !values.some(Boolean)) continue;
+    note(draft, at, `zone ${name}: metadata ${word} is not mapped`);
+  }
 }

@@ -5,7 +5,7 @@ import { reasonOf } from "../../../base/reason.ts";
 import { loadAuthorities, systemAuthorities } from "../../../net/authorities.ts";
 import { createConnectionPool, readBody, sendRequest } from "../../../net/http-client.ts";
 import { readRegular } from "../../../system/file.ts";
-import { ImportError } from "../draft.ts";
+import { type Draft, ImportError, note } from "../draft.ts";
 
 export interface PowerDnsSource {
   readonly url: string;
@@ -109,6 +109,17 @@ export function openClient(source: PowerDnsSource): Client {
     },
     close: pool.close,
   };
+}
+
+/** The TSIG keys. A server none of whose backends can store keys answers with status 500. */
+export async function keysOf(client: Client, draft: Draft) {
+  try {
+    return await client.get("/tsigkeys", shapes.keys);
+  } catch (error) {
+    if (!(error instanceof ImportError && /: status \d+$/.test(error.message))) throw error;
+    note(draft, error.at, `no TSIG keys are imported: ${error.message}`);
+    return [];
+  }
 }
 
 /** Without the paths of the API, which people often include. */

@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Takes the zones of a running PowerDNS over its API: a zone file for each primary zone, and a
- * configuration with its secondary zones, keys and access rules.
+ * Takes the zones of PowerDNS, over its API or from pdns.conf and the files that it names: zone
+ * files, and a configuration with its secondary zones, keys, access rules and steering.
  *
  * Invariant
- *   P1  If a request fails, there is no result: a missing zone or rule could go unnoticed.
+ *   P1  If a request fails, there is no result: a missing zone or rule could go unnoticed. Only keys
+ *       and metadata may be missing, which some backends do not have: that allows less.
  */
-import { join } from "node:path";
-import { lowerName, nameFromText, nameToText } from "../../../dns/names.ts";
+import { lowerName, nameFromText } from "../../../dns/names.ts";
 import { parseServer, printServer } from "../../../resource/server-address.ts";
-import { idOf } from "../../powerdns/fields.ts";
 import {
   addKey,
   createDraft,
   type Draft,
-  type DraftZone,
+  folderOf,
+  leaveZone,
   draftYaml,
   ImportError,
   type Imported,
@@ -23,9 +23,10 @@ import {
   putZone,
   wireName,
 } from "../draft.ts";
-import { type FormerSigner, signedZone } from "../signing.ts";
 import {
-  KNOWN_METADATA,
+  isPresigned,
+  noteMetadata,
+  withSigning,
   listOf,
   primariesOf,
   rulesOf,
@@ -34,33 +35,41 @@ import {
 } from "./access.ts";
 import {
   type Client,
+  keysOf,
   inPath,
   openClient,
   type PowerDnsSource,
   shapes,
   type ZoneEntry,
 } from "./client.ts";
+import { addBindZones, addGeoZones, backendsOf } from "./backends.ts";
+import { readSettings } from "./conf.ts";
+import { type Converter, createConverter, steeredRow } from "./names.ts";
 import { convertRecords } from "./zone-file.ts";
+import { addZoneFile } from "./zone-text.ts";
 
-interface Server {
-  readonly draft: Draft;
+interface Server extends Converter {
   readonly at: Place;
-  readonly settings: Settings;
   readonly client: Client;
-  readonly zonesFolder: string;
 }
 
-/** `zonesFolder` is absolute. */
+/** `source` is the API, or the path of pdns.conf. Paths are absolute. */
 export async function importPowerDns(
-  source: PowerDnsSource,
+  source: PowerDnsSource | string,
   zonesFolder: string,
 ): Promise<Imported> {
-  const draft = createDraft();
+  const draft = createDraft(zonesFolder);
   let client: Client | null = null;
   try {
-    client = openClient(source);
-    await convert(draft, client, zonesFolder);
-    return { yaml: draftYaml(draft, client.name), files: draft.files, notes: draft.notes };
+    if (typeof source === "string") await convertFiles(draft, source);
+    else {
+      client = openClient(source);
+      await convert(draft, client);
+    }
+    noteTransfers(draft, client?.name ?? String(source));
+    const { files, notes, zones } = draft;
+    const yaml = draftYaml(draft, client?.name ?? String(source));
+    return { yaml, files, notes, zones: [...zones.keys()] };
   } catch (error) {
     if (!(error instanceof ImportError)) throw error;
     return { yaml: null, notes: [{ ...error.at, text: error.message }] };
@@ -69,17 +78,63 @@ export async function importPowerDns(
   }
 }
 
-async function convert(draft: Draft, client: Client, zonesFolder: string): Promise<void> {
+/** Transfers from this machine alone, the default of PowerDNS, feed no secondary. */
+function noteTransfers(draft: Draft, file: string): void {
+  const isRemote = (rule: unknown): boolean => !/^(?:127\.|::1$)/.test(String(rule));
+  for (const [name, { steer, allowTransfer }] of draft.zones) {
+    if (steer === undefined || !allowTransfer?.some(isRemote)) continue;
+    const text = `zone ${name}: its dynamic records became policies, so its transfers need transferSteered`;
+    note(draft, { file, line: 0 }, text);
+  }
+}
+
+const BY_API = "import from the URL of its API";
+
+async function convertFiles(draft: Draft, file: string): Promise<void> {
+  const at = { file, line: 0 };
+  const settings = readSettings(draft, file);
+  const converter = createConverter(draft, settings, folderOf(file));
+  const backends = backendsOf(settings, converter.folder);
+  if (backends.length === 0) throw new ImportError(at, "it is no pdns.conf, or launches no backend");
+  if (!backends.some(({ kind }) => kind === "bind" || kind === "geoip")) {
+    throw new ImportError(at, `its zones are not in files: ${BY_API}`);
+  }
+  addListeners({ draft, at, settings });
+  for (const backend of backends) {
+    if (backend.kind === "bind") await addBindZones(converter, backend);
+    else if (backend.kind === "geoip") await addGeoZones(converter, backend);
+    else {
+      const text = `the zones of the backend ${backend.kind} are left out: ${BY_API}`;
+      note(draft, at, text, { kind: "lost", zone: `those of ${backend.kind}` });
+    }
+  }
+}
+
+/** The API has no records of the backend geoip. Its file can be read if this is the same machine. */
+async function addGeoFiles(server: Server): Promise<void> {
+  for (const backend of backendsOf(server.settings, server.folder)) {
+    try {
+      if (backend.kind === "geoip") await addGeoZones(server, backend);
+    } catch (error) {
+      if (!(error instanceof ImportError)) throw error;
+      note(server.draft, error.at, `${error.message}: import on the machine of PowerDNS`);
+    }
+  }
+}
+
+async function convert(draft: Draft, client: Client): Promise<void> {
   const at = { file: client.name, line: 0 };
   const config = await client.get("/config", shapes.config);
   const settings = new Map(config.map(({ name, value }) => [name, value]));
-  const server = { draft, at, settings, client, zonesFolder };
+  const server = { ...createConverter(draft, settings, "/"), at, client };
   addListeners(server);
-  for (const { id } of await client.get("/tsigkeys", shapes.keys)) {
+  for (const { id } of await keysOf(client, draft)) {
     const { key, ...fields } = await client.get(`/tsigkeys/${inPath(id)}`, shapes.key);
     addKey(draft, at, { ...fields, secret: key });
   }
-  const zones = await client.get("/zones?dnssec=false", shapes.zones);
+  await addGeoFiles(server);
+  const listed = await client.get("/zones?dnssec=false", shapes.zones);
+  const zones = listed.filter(({ name }) => !draft.zones.has(wireName(name)));
   zones.sort((a, b) => (a.name < b.name ? -1 : 1));
   const isConsumer = ({ kind }: ZoneEntry): boolean => kind === "Consumer";
   const isProducer = ({ kind }: ZoneEntry): boolean => kind === "Producer";
@@ -96,11 +151,11 @@ async function convert(draft: Draft, client: Client, zonesFolder: string): Promi
     if (!isConsumer(zone) && !isProducer(zone) && !isMember) await addZone(server, zone);
   }
   for (const producer of zones.filter(isProducer)) {
-    const listed = zones.filter(
+    const own = zones.filter(
       ({ kind, catalog }) =>
         kind === "Master" && wireName(catalog ?? "") === wireName(producer.name),
     );
-    const members = listed.map(({ name }) => wireName(name)).filter((one) => draft.zones.has(one));
+    const members = own.map(({ name }) => wireName(name)).filter((one) => draft.zones.has(one));
     await addZone(server, producer, members);
   }
 }
@@ -127,23 +182,21 @@ async function addZone(
   entry: ZoneEntry,
   members: readonly string[] = [],
 ): Promise<void> {
-  const { draft, at, client, zonesFolder } = server;
+  const { draft, at, client } = server;
   const { kind } = entry;
   const name = wireName(entry.name);
-  const say = (text: string): void => note(draft, at, `zone ${name}: ${text}`);
+  const leave = (why: string): void => leaveZone(draft, at, name, why);
   const apex = nameFromText(entry.name);
-  if (apex === null) return say("it is left out: its name is not a domain name");
+  if (apex === null) return leave("its name is not a domain name");
   const path = `/zones/${inPath(entry.id)}`;
   const rows = await client.get(`${path}/metadata`, shapes.metadata);
   const metadata = new Map(rows.map((row) => [row.kind, row.metadata]));
-  for (const [word, values] of metadata) {
-    if (!KNOWN_METADATA.has(word) && values.some(Boolean)) say(`metadata ${word} is not mapped`);
-  }
   const source: ZoneSource = { ...server, name, metadata };
+  noteMetadata(source);
   if (kind === "Producer") return addCatalog(source, members);
   if (kind === "Slave" || kind === "Consumer") {
     const primaries = primariesOf(source, entry.masters);
-    if (primaries.length === 0) return say("it is left out: it has no primary that can be used");
+    if (primaries.length === 0) return leave("it has no primary that can be used");
     const catalog = kind === "Consumer" ? { catalog: { members: {} } } : {};
     const row = { primaries, ...rulesOf(source, kind), ...catalog };
     // The signatures of a presigned zone come with its transfers.
@@ -152,34 +205,17 @@ async function addZone(
     return putZone(draft, at, name, signs ? withSigning(source, row) : row);
   }
   const zone = await client.get(path, shapes.zone);
-  const converted = convertRecords(draft, at, lowerName(apex), zone);
-  if (converted === null) return say("it is left out: it has no SOA, or that is disabled");
+  const converted = await convertRecords(server, source, lowerName(apex), zone);
+  if (converted === null) {
+    // PowerDNS does not serve a zone whose SOA is disabled; but the backend geoip lists no records.
+    const isServed = zone.rrsets.length === 0 && /geoip/.test(server.settings.get("launch") ?? "");
+    if (isServed) return leave("the API has none of its records");
+    return note(draft, at, `zone ${name}: it is left out: it has no SOA, or that is disabled`, { kind: "none" });
+  }
   const { text, steer } = converted;
-  const isSteered = Object.keys(steer).length > 0;
-  if (isSteered) say("its dynamic records became policies, so its transfers need transferSteered");
-  const file = join(zonesFolder, `${idOf(nameToText(lowerName(apex)))}zone`);
-  draft.files.push({ path: file, text });
-  const row = { ...(isSteered ? { steer } : {}), ...rulesOf(source, kind) };
+  const file = addZoneFile(draft, name, text);
+  const row = { ...steeredRow(steer), ...rulesOf(source, kind) };
   putZone(draft, at, name, { file, ...(zone.dnssec ? withSigning(source, row) : row) });
-}
-
-export const isPresigned = ({ metadata }: ZoneSource): boolean =>
-  metadata.get("PRESIGNED")?.[0] === "1";
-
-function withSigning(source: ZoneSource, row: DraftZone): DraftZone {
-  return signedZone(source.draft, source.at, source.name, signerOf(source), row);
-}
-
-export function signerOf(source: ZoneSource): FormerSigner {
-  const { draft, at, name, settings, metadata } = source;
-  const database = settings.get("gsqlite3-database") || settings.get("bind-dnssec-db");
-  const keys = isPresigned(source) ? null : database || null;
-  const hasNsec3 = metadata.get("NSEC3PARAM")?.some(Boolean) === true;
-  const advice = isPresigned(source)
-    ? "it is presigned: KEYS are those of its signer. Or make it a secondary of that signer"
-    : `KEYS is a file with the output of \`pdnsutil export-zone-key ${name} ID\` for each key`;
-  if (keys === null) note(draft, at, `zone ${name}: ${advice}`);
-  return { name: hasNsec3 ? "powerdns-nsec3" : "powerdns", keys, hasNsec3 };
 }
 
 function addCatalog(source: ZoneSource, members: readonly string[]): void {

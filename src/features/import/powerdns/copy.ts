@@ -22,17 +22,18 @@ import {
   wireName,
 } from "../draft.ts";
 import { importCommand, policyId } from "../signing.ts";
-import { KNOWN_METADATA, primariesOf, rulesOf, type ZoneSource } from "./access.ts";
+import { isPresigned, KNOWN_METADATA, primariesOf, rulesOf, signerOf, type ZoneSource } from "./access.ts";
 import {
   type Client,
   inPath,
+  keysOf,
   openClient,
   type PowerDnsSource,
   shapes,
   type ZoneData,
   type ZoneEntry,
 } from "./client.ts";
-import { addListeners, isPresigned, signerOf } from "./convert.ts";
+import { addListeners } from "./convert.ts";
 import { acceptedRRsets } from "./copy-records.ts";
 
 /** Asks Azimuth: a POST if there is a body. */
@@ -103,7 +104,7 @@ async function copyKeys(c: Copy): Promise<void> {
   // A version without this route would also ignore the settings of the zones.
   const closed = await refusalOf(c, "/tsigkeys");
   if (closed !== null) throw failure(`the server cannot take an import: ${closed.detail}`);
-  for (const { id } of await client.get("/tsigkeys", shapes.keys)) {
+  for (const { id } of await keysOf(client, draft)) {
     const key = await client.get(`/tsigkeys/${inPath(id)}`, shapes.key);
     const name = wireName(key.name);
     addKey(draft, at, { ...key, secret: key.key });

@@ -11,7 +11,7 @@ import { ROOT_NAME } from "../../../dns/names.ts";
 import { rdataToText } from "../../../dns/rdata.ts";
 import { rdataFromText } from "../../../dns/rdata-text.ts";
 import { parseAddress } from "../../../geo/prefix.ts";
-import { type Draft, note, type Place, wireName } from "../draft.ts";
+import { type Draft, type DraftZone, note, type Place, wireName } from "../draft.ts";
 import {
   type Member,
   memberOf,
@@ -49,18 +49,20 @@ export interface SourceRecord {
 export interface Converter {
   readonly draft: Draft;
   readonly settings: Settings;
+  /** Where relative paths begin. */
+  readonly folder: string;
   readonly databases: () => Databases;
   /** Loads Lua at its first call. */
   readonly evaluator: () => Promise<Evaluate>;
 }
 
-/** Relative paths begin at `folder`. */
 export function createConverter(draft: Draft, settings: Settings, folder: string): Converter {
   let databases: Databases | undefined;
   let evaluator: Promise<Evaluate> | undefined;
   return {
     draft,
     settings,
+    folder,
     databases: () => (databases ??= readDatabases(settings.get("geoip-database-files"), folder)),
     evaluator: () => (evaluator ??= openEvaluator(settings.get("lua-health-checks-interval"))),
   };
@@ -76,12 +78,21 @@ export interface SourceZone {
   luaRecordsOf(owner: string): readonly SourceRecord[];
 }
 
+/** From an SOA whose times are numbers. */
+export const negativeTtlOf = (soa: SourceRecord | undefined): number =>
+  Math.min(soa?.ttl ?? 0, Number(soa?.content.trim().split(/\s+/).at(-1)) || 0);
+
+export const steeredRow = (steer: NonNullable<DraftZone["steer"]>): DraftZone =>
+  Object.keys(steer).length > 0 ? { steer } : {};
+
 export interface SourceName {
   readonly at: Place;
   /** Absolute, lower case, with the final dot. */
   readonly owner: string;
   /** Throws Unconvertible. */
   recordsFor(client: Client): readonly SourceRecord[];
+  /** The same without CNAMEs, for a name that is one for some clients only. */
+  flatFor?(client: Client): readonly SourceRecord[];
 }
 
 export interface ConvertedName {
@@ -107,18 +118,25 @@ export async function convertName(
   name: SourceName,
 ): Promise<ConvertedName> {
   const converted: ConvertedName = { lines: [], steered: [] };
-  const attempt = (what: string, convert: () => void): void => {
+  const attempt = (what: string, convert: () => void): boolean => {
     try {
       convert();
+      return true;
     } catch (error) {
       if (!(error instanceof Unconvertible)) throw error;
       say(converter, zone, name, "lost", `${what} is left out: ${error.message}`);
+      return false;
     }
   };
   const variants: (readonly SourceRecord[])[] = [];
   attempt("it", () => {
     variants.push(...classify(converter.databases, name.recordsFor, JSON.stringify).rows.values());
   });
+  const isAlias = (all: readonly SourceRecord[]) => all.some(({ type }) => type === "CNAME");
+  const { flatFor, ...plain } = name;
+  if (flatFor && variants.some(isAlias) && variants.some((all) => all.length > 0 && !isAlias(all))) {
+    return convertName(converter, zone, { ...plain, recordsFor: flatFor });
+  }
   const hasLua = variants.flat().some(({ kind }) => kind === "lua");
   if (hasLua && !zone.hasLua) {
     const text = `zone ${zone.name}: its LUA records are left out: PowerDNS does not run them`;
@@ -127,15 +145,21 @@ export async function convertName(
   const evaluate = hasLua && zone.hasLua ? await converter.evaluator() : null;
   const isServed = ({ kind }: SourceRecord): boolean => kind !== "lua" || evaluate !== null;
   const types = new Set(variants.flatMap((all) => all.filter(isServed).map(({ type }) => type)));
+  // Such a record is only there to be included.
+  types.delete("LUA");
   for (const type of types) {
     const own = (all: readonly SourceRecord[]) =>
       all.filter((one) => one.type === type && isServed(one));
     const isAlike = new Set(variants.map((all) => JSON.stringify(own(all)))).size === 1;
     const recordsFor = (client: Client) => own(isAlike ? variants[0]! : name.recordsFor(client));
-    attempt(type, () => {
+    const conversion = { converter, zone, type, evaluate };
+    const isDone = attempt(type, () => {
       if (type === "CNAME" && types.size > 1) throw new Unconvertible("the name has other records");
-      convertType({ converter, zone, type, evaluate }, { ...name, recordsFor }, converted);
+      convertType(conversion, { ...name, recordsFor }, converted);
     });
+    const fixed = own(variants[0]!).filter(({ kind }) => kind !== "lua");
+    if (isDone || !isAlike || !hasLua || type === "CNAME" || fixed.length === 0) continue;
+    attempt(type, () => convertType(conversion, { ...name, recordsFor: () => fixed }, converted));
   }
   return converted;
 }
@@ -171,7 +195,7 @@ function convertType(conversion: Conversion, name: SourceName, out: ConvertedNam
     const data = usual.tiers[0]!.items.map(({ value }) => dataOf(type, value));
     out.lines.push(...data.map((one) => `${owner} ${usual.ttl} IN ${type} ${one}\n`));
   } else {
-    if (!STEERED_TYPES.has(type)) throw new Unconvertible("this type cannot be steered");
+    if (UNSTEERED.test(type)) throw new Unconvertible("this type cannot be steered");
     const isEmpty = ({ tiers }: Outcome): boolean => tiers.at(-1)!.items.length === 0;
     const endsEmpty = outcomes.some((one) => one.tiers.length > 1 && isEmpty(one));
     const rows = [...classes.rows].map(
@@ -198,7 +222,7 @@ function convertType(conversion: Conversion, name: SourceName, out: ConvertedNam
   for (const text of differences) say(converter, zone, name, "approximated", text);
 }
 
-const STEERED_TYPES: ReadonlySet<string> = new Set(["A", "AAAA", "CNAME", ...RECORD_TYPES]);
+const UNSTEERED = /^(?:NS|SOA|DNAME|ALIAS|C?DS|C?DNSKEY|RRSIG|NSEC.*)$/;
 
 /** Thousands of regions share a few answers of a script. */
 const keys = new WeakMap<Answer["tiers"], string>();

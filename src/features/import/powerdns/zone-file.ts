@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The RRsets of PowerDNS as a zone file, and the dynamic records of octoDNS among them as policies.
+ * The RRsets of PowerDNS as a zone file, and the LUA records among them as policies.
  *
  * Invariant
  *   Z1  Each record is served, or is both a comment in the file and a note.
@@ -19,24 +19,29 @@ import { linesOf } from "../../../zone/master.ts";
 import { soaWithSerial } from "../../../zone/serial.ts";
 import { readDynamic } from "../../powerdns/dynamic.ts";
 import { dynamicRows, OCTODNS, POP_ROW, policyIdOf } from "../../powerdns/dynamic-rows.ts";
-import { type Draft, note, type Place, wireName } from "../draft.ts";
+import { type Draft, note, wireName } from "../draft.ts";
+import type { ZoneSource } from "./access.ts";
 import type { ZoneData } from "./client.ts";
+import { convertLuaNames } from "./lua/names.ts";
+import type { Converter } from "./names.ts";
+import { absolute } from "./zone-text.ts";
 
 /** PowerDNS keeps no NSEC of a zone that was signed elsewhere, so the others would be of no use. */
 export const SIGNING_TYPES: ReadonlySet<string> = new Set(["RRSIG", "NSEC", "NSEC3", "NSEC3PARAM"]);
 
 export interface ZoneFile {
   readonly text: string;
-  readonly steer: Readonly<Record<string, object>>;
+  readonly steer: Readonly<Record<string, string | object>>;
 }
 
 /** Null if the zone has no SOA, with which PowerDNS does not serve it either. */
-export function convertRecords(
-  draft: Draft,
-  at: Place,
+export async function convertRecords(
+  converter: Converter,
+  source: ZoneSource,
   apex: Uint8Array,
   zone: ZoneData,
-): ZoneFile | null {
+): Promise<ZoneFile | null> {
+  const { draft, at, name: zoneName } = source;
   const isSoa = ({ name, type, records }: ZoneData["rrsets"][number]): boolean =>
     type === "SOA" &&
     equalName(lowerName(nameFromText(name) ?? ROOT_NAME), apex) &&
@@ -47,6 +52,13 @@ export function convertRecords(
   // PowerDNS sorts them backwards.
   const rrsets = zone.rrsets.toReversed().sort((a, b) => Number(isSoa(b)) - Number(isSoa(a)));
   const addressed = addressedNames(rrsets);
+  const served = rrsets.flatMap(({ name, type, ttl, records }) =>
+    records
+      .filter(({ content, disabled }) => !disabled && !isOfOctoDns(content))
+      .map(({ content }) => ({ at, owner: absolute(name, "."), type, ttl, content })),
+  );
+  const inZone = served.filter(({ owner }) => isSubdomain(nameFromText(owner) ?? ROOT_NAME, apex));
+  const scripts = await convertLuaNames(converter, source, inZone);
   for (const { name, type: word, ttl, records, comments } of rrsets) {
     for (const { account, content } of comments) {
       lines.push(`; ${JSON.stringify(account === "" ? content : `${account}: ${content}`)}\n`);
@@ -56,7 +68,14 @@ export function convertRecords(
     /** Why the record is left out; null if it is not. */
     const add = (content: string): string | null => {
       if (!isSubdomain(owner, apex)) return "it is not in the zone";
-      if (word === "LUA") return addDynamic(draft, steer, { apex, owner, ttl, content });
+      if (word === "LUA" && isOfOctoDns(content)) {
+        if (scripts.steers(nameToText(owner))) return "the name has other LUA records";
+        return addDynamic(draft, steer, { apex, owner, ttl, content });
+      }
+      if (scripts.replaces({ owner: nameToText(owner), type: word })) {
+        lines.push(`; ${JSON.stringify(`${name} ${ttl} ${word} ${content}`)}\n`);
+        return null;
+      }
       if (type === Type.ALIAS && addressed.has(name)) return "the name has addresses of its own";
       if (type <= 0) return "Azimuth does not have this type";
       if (SIGNING_TYPES.has(word)) return "the zone is imported without signatures";
@@ -73,11 +92,18 @@ export function convertRecords(
       if (why === null) continue;
       lines.push(`; left out: ${JSON.stringify(`${name} ${ttl} ${word} ${content}`)}\n`);
       const what = SIGNING_TYPES.has(word) ? `each ${word}` : `a record of ${name} ${word}`;
-      note(draft, at, `zone ${wireName(nameToText(apex))}: ${what} is left out: ${why}`);
+      // PowerDNS does not answer with these either.
+      const isIdle = disabled || !isSubdomain(owner, apex) || SIGNING_TYPES.has(word);
+      const lost = { kind: "lost", zone: zoneName, name: wireName(name) } as const;
+      const effect = word === "ALIAS" ? { ...lost, kind: "approximated" as const } : lost;
+      note(draft, at, `zone ${zoneName}: ${what} is left out: ${why}`, isIdle ? { kind: "none" } : effect);
     }
   }
-  return { text: lines.join(""), steer };
+  return { text: [...lines, ...scripts.lines].join(""), steer: { ...scripts.steer, ...steer } };
 }
+
+/** These have their pools and rules in a comment. */
+const isOfOctoDns = (content: string): boolean => content.includes(`";-- octodns-dynamic:`);
 
 export function addressedNames(rrsets: ZoneData["rrsets"]): ReadonlySet<string> {
   return new Set(

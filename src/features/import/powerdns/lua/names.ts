@@ -49,5 +49,7 @@ export async function convertLuaNames<T extends ZoneRecord>(
   }
   const steered = names.flatMap((one) => one.steered);
   const lines = names.flatMap((one) => one.lines);
-  return { lines, steer: writeSteering(converter.draft, source.name, steered), replaces };
+  const steer = writeSteering(converter.draft, source.name, steered);
+  const owners = new Set(steered.map(({ owner }) => owner));
+  return { lines, steer, replaces, steers: (owner: string) => owners.has(owner) };
 }
