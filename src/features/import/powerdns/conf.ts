@@ -22,13 +22,13 @@ const CONVERTED = patternOf(
   ...Object.keys(DEFAULTS),
   "launch|include-dir|local-port|primary|master|secondary|slave|secondary-do-renotify|slave-renotify",
   "also-notify|disable-axfr|dnsupdate|edns-subnet-processing|enable-lua-records|expand-alias",
-  "lua-health-checks-interval|lua-records-insert-whitespace|lua-dnsupdate-policy-script",
+  "lua-global-include-dir|lua-health-checks-interval|lua-records-insert-whitespace|lua-dnsupdate-policy-script",
   "bind-(?:.*-)?(?:config|dnssec-db)|geoip-(?:.*-)?(?:zones-file|database-files|dnssec-keydir)",
 );
 const HARMLESS = patternOf(
   "set[ug]id|daemon|guardian|config-dir|module-dir|socket-dir|write-pid|.*log.*|carbon-.*|api.*",
   "webserver.*|security-poll-suffix|.*cache.*|.*-threads|reuseport|non-local-bind|.*-fail",
-  "max-queue-length|queue-limit|overload-queue-length|.*tcp.*|bind-check-interval|.*journal-mode",
+  "consistent-backends|max-queue-length|queue-limit|overload-queue-length|.*tcp.*|bind-check-interval|.*journal-mode",
   "lua-records-exec-limit|lua-health-checks-expire-delay|g(?:mysql|pgsql|sqlite3|odbc)-.*|default-.*",
 );
 

@@ -30,7 +30,6 @@ import {
   listOf,
   primariesOf,
   rulesOf,
-  type Settings,
   type ZoneSource,
 } from "./access.ts";
 import {

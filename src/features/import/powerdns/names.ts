@@ -6,12 +6,15 @@
  * Invariant
  *   N1  Each type of the name is served, or the name is reported as lost with the reason.
  */
+import { resolve } from "node:path";
+import { readText } from "../read.ts";
+import { filesIn } from "./conf.ts";
 import { typeNumber } from "../../../dns/iana.ts";
 import { ROOT_NAME } from "../../../dns/names.ts";
 import { rdataToText } from "../../../dns/rdata.ts";
 import { rdataFromText } from "../../../dns/rdata-text.ts";
 import { parseAddress } from "../../../geo/prefix.ts";
-import { type Draft, type DraftZone, note, type Place, wireName } from "../draft.ts";
+import { type Draft, type DraftZone, ImportError, note, type Place, readIncluded, wireName } from "../draft.ts";
 import {
   type Member,
   memberOf,
@@ -64,8 +67,21 @@ export function createConverter(draft: Draft, settings: Settings, folder: string
     settings,
     folder,
     databases: () => (databases ??= readDatabases(settings.get("geoip-database-files"), folder)),
-    evaluator: () => (evaluator ??= openEvaluator(settings.get("lua-health-checks-interval"))),
+    evaluator: () => (evaluator ??= openEvaluator(libraryOf(draft, settings, folder), settings.get("lua-health-checks-interval"))),
   };
+}
+
+/** Without it, the scripts that need it are lost. */
+function libraryOf(draft: Draft, settings: Settings, folder: string): readonly string[] {
+  const own = settings.get("lua-global-include-dir");
+  try {
+    const files = own ? filesIn(resolve(folder, own), /\.lua$/) : [];
+    return files.map((file) => readIncluded(file, readText, 0, { file, line: 0 }));
+  } catch (error) {
+    if (!(error instanceof ImportError)) throw error;
+    note(draft, error.at, `lua-global-include-dir: ${error.message}`);
+    return [];
+  }
 }
 
 export interface SourceZone {

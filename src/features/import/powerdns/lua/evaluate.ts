@@ -56,12 +56,12 @@ interface Memory {
   readonly byCalls: Map<string, Answer>;
 }
 
-/** Zones often repeat a script for many names, so answers are kept. */
-export async function openEvaluator(intervalSecs = "5"): Promise<Evaluate> {
-  const lua = await openSandbox(Object.keys(FUNCTIONS));
+/** `library`: scripts that run before each one. Zones often repeat a script, so answers are kept. */
+export async function openEvaluator(library: readonly string[], intervalSecs = "5"): Promise<Evaluate> {
+  const lua = await openSandbox(Object.keys(FUNCTIONS), library);
   const memories = new Map<string, Memory>();
   return (script, client) => {
-    const key = script.code.includes("include") ? `${script.zone} ${script.code}` : script.code;
+    const key = [script.code, ...library].some((code) => code.includes("include")) ? `${script.zone} ${script.code}` : script.code;
     const memory = memories.get(key) ?? { runs: 0, byClient: new Map(), byCalls: new Map() };
     memories.set(key, memory);
     return remembered({ lua, script, intervalSecs, memory }, client);

@@ -22,7 +22,7 @@ const MEMORY_MAX = 16 * 1024 * 1024;
 
 /** Values cross as JSON that Lua writes itself, so that S2 also holds for a table of any shape. */
 const PRELUDE = String.raw`
-local host, names, gsub = host, names, string.gsub
+local host, names, library, gsub = host, names, library, string.gsub
 local function escape(char) return ("\\u%04x"):format(char:byte()) end
 local function json(value, depth)
   local kind = type(value)
@@ -103,7 +103,10 @@ function run(code)
       return globals[name]
     end,
   })
-  local thread = coroutine.create(function() return json(chunkOf(code, globals)(), 0) end)
+  local thread = coroutine.create(function()
+    for _, part in ipairs(library) do chunkOf(part, globals)() end
+    return json(chunkOf(code, globals)(), 0)
+  end)
   debug.sethook(thread, tooLong, "", ${STEPS_MAX})
   local isDone, result = coroutine.resume(thread)
   if isDone then return result end
@@ -114,8 +117,8 @@ function run(code)
 end
 `;
 
-/** `names` are the functions of hosts. */
-export async function openSandbox(names: readonly string[]): Promise<RunLua> {
+/** `names` are the functions of hosts. `library` runs before each script. */
+export async function openSandbox(names: readonly string[], library: readonly string[]): Promise<RunLua> {
   const { LuaFactory } = await import("wasmoon");
   const engine = await new LuaFactory().createEngine({
     enableProxy: false,
@@ -124,6 +127,7 @@ export async function openSandbox(names: readonly string[]): Promise<RunLua> {
   let current: Host;
   let failure: unknown;
   engine.global.set("names", names);
+  engine.global.set("library", library);
   engine.global.set("host", (name: string, args: string) => {
     try {
       return current(name, Object.values(JSON.parse(args)));

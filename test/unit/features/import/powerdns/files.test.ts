@@ -53,10 +53,10 @@ test("E1: tiers follow from what a script does, and a standby is in the last", a
     outside: "ifurlextup({{['192.0.2.1']='http://198.51.100.1:81/x'}}, {backupSelector='empty'})",
     isp: ";if asnum(64500) then return '192.0.2.1' elseif netmask({'10.0.0.1/8'}) then return '192.0.2.2' end return {}",
     odd: ";local up = ifportup(80, {'192.0.2.1', '192.0.2.2', '192.0.2.3'}, {selector='all'}) return #up == 2 and up[1] or up",
-    fixed: "'192.0.2.' .. 3 + 4",
+    fixed: "address(3 + 4)",
   };
   const a = `${zoneOf(scripts).a}sites LUA LUA "main = {'192.0.2.1', '192.0.2.2'}"\nfixed A 192.0.2.8\n`;
-  const { code, err, made, rowsOf, textOf } = await siteOf(t, { a }).run();
+  const { code, err, made, rowsOf, textOf } = await siteOf(t, { a, "pdns.conf": `${CONF}lua-global-include-dir=lua`, "lua/a.lua": "function address(n) return '192.0.2.' .. n end" }).run();
   assert.equal(code, 0, err);
   assert.deepEqual(rowsOf("first"), { default: "192.0.2.1 > 192.0.2.2" });
   assert.deepEqual(rowsOf("chain"), { default: "192.0.2.1 192.0.2.2 > 192.0.2.9" });
