@@ -233,7 +233,12 @@ function automaticRows(knot: Knot, notify: Item | undefined) {
  */
 function catalogField(knot: Knot, apex: string, zone: Block, items: Items): CatalogField {
   const leave = (why: string): CatalogField => {
-    note(knot.draft, zone.at, `members of the catalog ${apex} are left out: ${why}`, lostMembers(apex));
+    note(
+      knot.draft,
+      zone.at,
+      `members of the catalog ${apex} are left out: ${why}`,
+      lostMembers(apex),
+    );
     return {};
   };
   const settings: [string, DraftMembers][] = [];

@@ -62,10 +62,8 @@ export function readDatabases(setting: string | undefined, folder: string): Data
   };
 }
 
-type Known = Pick<GeoRecord, "continent" | "country" | "subdivision">;
-
 /** All countries, since the next version of a database may have more; but only its own regions. */
-function worldOf(records: readonly Known[] = standardRegions()): Location {
+function worldOf(records: readonly GeoRecord[] = standardRegions()): Location {
   const byCountry = Map.groupBy(records, ({ country }) => country);
   const countryOf = (code: string, continent: string): Location => {
     const own = byCountry.get(code) ?? [];
@@ -74,7 +72,7 @@ function worldOf(records: readonly Known[] = standardRegions()): Location {
     const regions = new Map(own.map((record) => [record.subdivision, record]));
     regions.delete("");
     const parts = [...regions.keys()].sort().map((region) => ({
-      path: pathOfRecord(regions.get(region) as GeoRecord, "subdivision"),
+      path: pathOfRecord(regions.get(region)!, "subdivision"),
       codes: [...codes, region.toLowerCase()],
       parts: [],
     }));
@@ -93,11 +91,11 @@ function worldOf(records: readonly Known[] = standardRegions()): Location {
 const load = createRequire(import.meta.url);
 type Standard = typeof import("iso-3166");
 
-function standardRegions(): readonly Known[] {
+function standardRegions(): readonly GeoRecord[] {
   const { iso31662 } = load("iso-3166/2.js") as Standard;
   return iso31662.flatMap(({ code, parent }) => {
     const [country = "", subdivision = ""] = code.split("-");
-    return parent === country ? { continent: "", country, subdivision } : [];
+    return parent === country ? { ...readRecord({}), country, subdivision } : [];
   });
 }
 

@@ -170,7 +170,7 @@ function lookUp(domain: Domain, owner: string, client: Client, differs: Differs)
   const { records, services, mapping, ttl } = domain;
   const filled = (name: string): readonly SourceRecord[] =>
     (records.get(name) ?? [])
-      .map((one) => ({ ...one, content: expand(one.content, client, mapping) }))
+      .map((one) => expanded(one, client, mapping))
       .filter(({ type, content }) => content !== "" || type === "TXT");
   const own = filled(owner);
   let target: string | undefined;
@@ -182,6 +182,16 @@ function lookUp(domain: Domain, owner: string, client: Client, differs: Differs)
   if (own.length === 0) return [{ type: "CNAME", ttl, content: target }];
   differs("clients for whom no template has records got nothing, and now get its own records");
   return own;
+}
+
+/** A record that cannot be converted costs its type, not the name. */
+function expanded(record: SourceRecord, client: Client, mapping: Mapping): SourceRecord {
+  try {
+    return { ...record, content: expand(record.content, client, mapping) };
+  } catch (error) {
+    if (!(error instanceof Unconvertible)) throw error;
+    return { ...record, problem: error.message };
+  }
 }
 
 const CHAIN_MAX = 8;

@@ -46,6 +46,8 @@ export interface SourceRecord {
   readonly kind?: "lua" | "host";
   /** One of the records with a weight is drawn. */
   readonly weight?: number;
+  /** Why it cannot be converted. */
+  readonly problem?: string;
 }
 
 /** What all zones of a server share. */
@@ -253,6 +255,7 @@ function outcomeOf(
   records: readonly SourceRecord[],
   client: Client,
 ): Outcome {
+  for (const { problem } of records) if (problem !== undefined) throw new Unconvertible(problem);
   const codeOf = ({ content }: SourceRecord) => scriptOf(content, converter.settings);
   const include = (label: string) =>
     zone.luaRecordsOf(`${wireName(label)}.${zone.name}.`).map(codeOf);
