@@ -186,6 +186,7 @@ function lookUp(domain: Domain, owner: string, client: Client, differs: Differs)
 
 /** A record that cannot be converted costs its type, not the name. */
 function expanded(record: SourceRecord, client: Client, mapping: Mapping): SourceRecord {
+  if (!record.content.includes("%")) return record;
   try {
     return { ...record, content: expand(record.content, client, mapping) };
   } catch (error) {

@@ -256,14 +256,12 @@ function outcomeOf(
   client: Client,
 ): Outcome {
   for (const { problem } of records) if (problem !== undefined) throw new Unconvertible(problem);
-  const codeOf = ({ content }: SourceRecord) => scriptOf(content, converter.settings);
+  const codeOf = (record: SourceRecord) => scriptOf(record, converter.settings);
   const include = (label: string) =>
     zone.luaRecordsOf(`${wireName(label)}.${zone.name}.`).map(codeOf);
   const answers = records.flatMap((record): Answer | [] => {
     if (record.kind !== "lua") return [];
-    const text = codeOf(record);
-    const code = text.startsWith(";") ? text.slice(1) : `return ${text}`;
-    return evaluate!({ code, zone: zone.name, include }, client);
+    return evaluate!({ code: codeOf(record), zone: zone.name, include }, client);
   });
   const drawn = records.filter(({ weight }) => weight !== undefined);
   if (drawn.some(({ kind }) => kind === "lua")) throw new Unconvertible("its scripts have weights");

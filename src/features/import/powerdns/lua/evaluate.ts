@@ -59,9 +59,10 @@ interface Memory {
 /** `library`: scripts that run before each one. Zones often repeat a script, so answers are kept. */
 export async function openEvaluator(library: readonly string[], intervalSecs = "5"): Promise<Evaluate> {
   const lua = await openSandbox(Object.keys(FUNCTIONS), library);
+  const mayInclude = library.some((code) => code.includes("include"));
   const memories = new Map<string, Memory>();
   return (script, client) => {
-    const key = [script.code, ...library].some((code) => code.includes("include")) ? `${script.zone} ${script.code}` : script.code;
+    const key = mayInclude || script.code.includes("include") ? `${script.zone} ${script.code}` : script.code;
     const memory = memories.get(key) ?? { runs: 0, byClient: new Map(), byCalls: new Map() };
     memories.set(key, memory);
     return remembered({ lua, script, intervalSecs, memory }, client);
@@ -109,13 +110,15 @@ interface Trial {
 function createTrial({ lua, script, intervalSecs, memory }: Subject, ask: World["ask"]): Trial {
   const found = { checked: new Map<string, Checked>(), differences: new Set<string>() };
   const calls = new Set<string>();
+  // An expression, unless it begins with a semicolon.
+  const code = script.code.startsWith(";") ? script.code : `return ${script.code}`;
   const run = (isUp: World["isUp"], outcome: number) => {
     memory.runs += 1;
     if (memory.runs > RUNS_MAX) throw new Unconvertible("it has too many cases");
     const { include } = script;
     const world: World = { ...found, ask, isUp, outcome, include, intervalSecs, draw: null };
     const own: unknown[] = [];
-    const result = lua(script.code, (name, args) => {
+    const result = lua(code, (name, args) => {
       own.push(name, args);
       return FUNCTIONS[name]!(world, args, name);
     });

@@ -12,12 +12,19 @@ export function luaRecord(content: string, ttl: number): SourceRecord {
 const PART_MAX = 255;
 const JOIN = "lua-records-insert-whitespace";
 
+/** A record is asked for thousands of regions. */
+const scripts = new WeakMap<SourceRecord, string>();
+
 /**
  * Escapes are left to Lua. Before version 5 parts are joined with a space, and from then on without.
  * A pdns.conf does not tell its version, but only a part that was cut is harmed by a space.
  */
-export function scriptOf(content: string, settings: Settings): string {
-  const parts = content.split('"').filter((_, i) => i % 2 === 1);
-  if (settings.has(JOIN)) return parts.join(isOn(settings, JOIN) ? " " : "");
-  return parts.map((part) => (part.length === PART_MAX ? part : `${part} `)).join("");
+export function scriptOf(record: SourceRecord, settings: Settings): string {
+  if (scripts.has(record)) return scripts.get(record)!;
+  const parts = record.content.split('"').filter((_, i) => i % 2 === 1);
+  const isSpaced = (part: string): boolean =>
+    settings.has(JOIN) ? isOn(settings, JOIN) : part.length !== PART_MAX;
+  const text = parts.map((part) => (isSpaced(part) ? `${part} ` : part)).join("");
+  scripts.set(record, text);
+  return text;
 }
