@@ -55,7 +55,7 @@ test("the same requests give the same statuses and records", { skip }, async (t)
 
 test("an import serves what PowerDNS serves, and names the rest", { skip }, async (t) => {
   const site = createSite(t, {});
-  const theirs = await startPowerDns(site, { "dnssec-key-cache-ttl": "0" });
+  const theirs = await startPowerDns(site, { "dnssec-key-cache-ttl": "0", "enable-lua-records": "yes" });
   const dynamic = dynamicContent("A", { lab: poolOf("192.0.2.5"), rest: poolOf("192.0.2.6") }, [
     { pool: "lab", subnets: ["81.0.0.0/8"] },
     { pool: "rest" },
@@ -85,7 +85,7 @@ test("an import serves what PowerDNS serves, and names the rest", { skip }, asyn
   site.write("key", `${KEY}\n`);
   const done = runAzimuth(site, ["import", "powerdns", theirs.url, "--key-file", "key"]);
   assert.equal(await done.ended, 0, done.stderr());
-  for (const note of [/off\.b.* disabled/, /runs no Lua/, /signed.test: it is signed/]) {
+  for (const note of [/off\.b.* disabled/, /signed.test: it is signed/]) {
     assert.match(done.stderr(), note);
   }
   const { node, ...sections } = parse(done.stdout());
@@ -103,7 +103,7 @@ test("an import serves what PowerDNS serves, and names the rest", { skip }, asyn
   assert.equal(await runAzimuth(site, command).ended, 0);
   const server = await startTestDaemon(site);
   await until("the zone is served", async () => (await ask(server.v4, "a.test", "SOA")).length > 0);
-  const names = ["a.test.", "mail.a.test.", "x.a.test.", "0/25.2.0.192.in-addr.arpa."];
+  const names = ["a.test.", "mail.a.test.", "x.a.test.", "lua.b.a.test.", "0/25.2.0.192.in-addr.arpa."];
   await sameAnswers(server.v4, theirs.port, names, [Type.SOA, Type.NS, Type.A, Type.MX, Type.TXT]);
   await sameAnswers(server.v4, theirs.port, ["signed.test."], [Type.NS, Type.DNSKEY]);
   assert.deepEqual(await ask(server.v4, "geo.b.a.test", "A", "81.0.0.0/24"), ["192.0.2.5"]);

@@ -34,6 +34,7 @@ import {
   outlineOf,
   type Selection,
 } from "./lua/evaluate.ts";
+import { plainAddress } from "./lua/functions.ts";
 import { scriptOf } from "./lua/record.ts";
 
 export interface SourceRecord {
@@ -289,10 +290,16 @@ function setsOf(conversion: Conversion, outcome: Outcome, endsEmpty: boolean): R
   const isImplied =
     !endsEmpty && tiers.length > 1 && outlineOf(tiers[0]!) === outlineOf(tiers.at(-1)!);
   const own = (isImplied ? tiers.slice(0, -1) : tiers).filter(({ items }) => items.length > 0);
-  return own.map(({ kind, count, items }): RecordSet => {
-    if (kind === "all" && !isHost && items.every(({ checks }) => checks === undefined)) {
+  return own.map(({ kind, count, items: listed }, i): RecordSet => {
+    // Rows have the same sets in other orders, and should share their pools.
+    const items = listed.toSorted((a, b) => (a.value < b.value ? -1 : 1));
+    const isChecked = items.some(({ checks }) => checks !== undefined);
+    const isAmongMany = isChecked && own.length > 2;
+    const label = isAmongMany ? items[0]!.value : i > 0 && !isChecked ? "last-resort" : null;
+    const common = { ttlSecs, ...(label !== null && { label }) };
+    if (kind === "all" && !isHost && !isChecked) {
       const data = items.map(({ value }) => dataOf(type, value));
-      return { ...setOf(type, data), ttlSecs };
+      return { ...setOf(type, data), ...common };
     }
     const members = items.map(({ value, ...rest }): Member => {
       const site = kind === "nearest" && { site: siteOf(converter.databases(), value) };
@@ -300,7 +307,7 @@ function setsOf(conversion: Conversion, outcome: Outcome, endsEmpty: boolean): R
       return { ...data, ...rest, ...site };
     });
     const isNearest = kind === "nearest";
-    return { members, choice: isNearest ? "random" : kind, answers: count, isNearest, ttlSecs };
+    return { members, choice: isNearest ? "random" : kind, answers: count, isNearest, ...common };
   });
 }
 
@@ -317,7 +324,10 @@ function siteOf(databases: Databases, address: string): Site {
 }
 
 /** A content as the data of a zone file. Throws Unconvertible. */
-export function dataOf(type: string, content: string): string {
+function dataOf(type: string, content: string): string {
+  // Each row of a script repeats its addresses, and the reader of all types is slow to start.
+  const family = parseAddress(content)?.family;
+  if (family !== undefined && type === (family === 4 ? "A" : "AAAA")) return plainAddress(content);
   const number = typeNumber(type);
   if (number <= 0) throw new Unconvertible("Azimuth does not have this type");
   const text = type === "TXT" && !content.startsWith('"') ? `"${content}"` : content;
