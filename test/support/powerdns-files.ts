@@ -21,7 +21,11 @@ export function citiesMmdb(): Uint8Array {
       continent: { code: continent },
       country: { iso_code: country },
       subdivisions: [{ iso_code: region }],
-      location: { latitude: double(latitude), longitude: double(longitude), accuracy_radius: uint16(50) },
+      location: {
+        latitude: double(latitude),
+        longitude: double(longitude),
+        accuracy_radius: uint16(50),
+      },
     },
   }));
   return writeMmdb({ databaseType: "GeoLite2-City", networks });

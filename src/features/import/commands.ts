@@ -102,7 +102,10 @@ const verbs: readonly Verb<ImportActions>[] = [
         line: "azimuth import nsd --strict /etc/nsd/nsd.conf",
         doc: "from NSD; fail if anything is lost",
       },
-      { line: "azimuth import powerdns /etc/powerdns/pdns.conf", doc: "from the backends bind and geoip of PowerDNS" },
+      {
+        line: "azimuth import powerdns /etc/powerdns/pdns.conf",
+        doc: "from the backends bind and geoip of PowerDNS",
+      },
       {
         line: "azimuth import powerdns http://127.0.0.1:8081 --key-file pdns.key",
         doc: "from PowerDNS",

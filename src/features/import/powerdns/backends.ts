@@ -8,10 +8,28 @@ import { rdataToText } from "../../../dns/rdata.ts";
 import { rdataFromText } from "../../../dns/rdata-text.ts";
 import { loadSqlite } from "../../../system/sqlite.ts";
 import { bindStatements, blockOf, find, keyword, type Statement, wordOf } from "../bind/text.ts";
-import { addKey, type DraftZone, ImportError, leaveZone, note, putZone, wireName } from "../draft.ts";
+import {
+  addKey,
+  type DraftZone,
+  ImportError,
+  leaveZone,
+  note,
+  putZone,
+  wireName,
+} from "../draft.ts";
 import { readText } from "../read.ts";
 import { signedZone } from "../signing.ts";
-import { isPresigned, listOf, noteMetadata, primariesOf, rulesOf, runsLua, type Settings, withSigning, type ZoneSource } from "./access.ts";
+import {
+  isPresigned,
+  listOf,
+  noteMetadata,
+  primariesOf,
+  rulesOf,
+  runsLua,
+  type Settings,
+  withSigning,
+  type ZoneSource,
+} from "./access.ts";
 import { filesIn } from "./conf.ts";
 import { convertGeoDomain, readGeoDomains } from "./geoip.ts";
 import { convertLuaNames } from "./lua/names.ts";
@@ -68,7 +86,14 @@ function isUsable({ draft, at, name }: ZoneSource): boolean {
 
 /** Without a type a zone is native. */
 const KINDS: ReadonlyMap<string, string> = new Map(
-  Object.entries({ "": "Native", native: "Native", master: "Master", primary: "Master", slave: "Slave", secondary: "Slave" }),
+  Object.entries({
+    "": "Native",
+    native: "Native",
+    master: "Master",
+    primary: "Master",
+    slave: "Slave",
+    secondary: "Slave",
+  }),
 );
 
 /** PowerDNS reads no more of named.conf than this. Throws an ImportError. */
@@ -154,12 +179,18 @@ function readKeyDatabase({ draft }: Converter, file: string | null) {
     try {
       const database = new (loadSqlite().DatabaseSync)(file, { readOnly: true, timeout: 5000 });
       try {
-        return database.prepare(query).all().map((row) => Object.values(row).map(String));
+        return database
+          .prepare(query)
+          .all()
+          .map((row) => Object.values(row).map(String));
       } finally {
         database.close();
       }
     } catch (error) {
-      throw new ImportError(at, `it tells which zones are signed, but cannot be read: ${reasonOf(error)}`);
+      throw new ImportError(
+        at,
+        `it tells which zones are signed, but cannot be read: ${reasonOf(error)}`,
+      );
     }
   };
   for (const [zone, kind, value] of rowsOf("SELECT domain, kind, content FROM domainmetadata")) {

@@ -123,7 +123,8 @@ export function classify<T>(
     for (const [text, network] of networks) if (isNew(done, text)) addNetwork(text, network);
     for (const number of asns) if (isNew(done, number)) addAsn(number);
   }
-  const { files, problem } = hasPlaces || asns.size > 0 ? databases() : { files: {}, problem: null };
+  const { files, problem } =
+    hasPlaces || asns.size > 0 ? databases() : { files: {}, problem: null };
   if (problem && hasPlaces && !("database" in files)) {
     differences.add(`the built-in database places its clients, since ${problem}`);
   }

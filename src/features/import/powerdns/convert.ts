@@ -13,11 +13,11 @@ import {
   addKey,
   createDraft,
   type Draft,
-  folderOf,
-  leaveZone,
   draftYaml,
+  folderOf,
   ImportError,
   type Imported,
+  leaveZone,
   note,
   type Place,
   putZone,
@@ -25,23 +25,23 @@ import {
 } from "../draft.ts";
 import {
   isPresigned,
-  noteMetadata,
-  withSigning,
   listOf,
+  noteMetadata,
   primariesOf,
   rulesOf,
+  withSigning,
   type ZoneSource,
 } from "./access.ts";
+import { addBindZones, addGeoZones, backendsOf } from "./backends.ts";
 import {
   type Client,
-  keysOf,
   inPath,
+  keysOf,
   openClient,
   type PowerDnsSource,
   shapes,
   type ZoneEntry,
 } from "./client.ts";
-import { addBindZones, addGeoZones, backendsOf } from "./backends.ts";
 import { readSettings } from "./conf.ts";
 import { type Converter, createConverter, steeredRow } from "./names.ts";
 import { convertRecords } from "./zone-file.ts";
@@ -94,7 +94,8 @@ async function convertFiles(draft: Draft, file: string): Promise<void> {
   const settings = readSettings(draft, file);
   const converter = createConverter(draft, settings, folderOf(file));
   const backends = backendsOf(settings, converter.folder);
-  if (backends.length === 0) throw new ImportError(at, "it is no pdns.conf, or launches no backend");
+  if (backends.length === 0)
+    throw new ImportError(at, "it is no pdns.conf, or launches no backend");
   if (!backends.some(({ kind }) => kind === "bind" || kind === "geoip")) {
     throw new ImportError(at, `its zones are not in files: ${BY_API}`);
   }
@@ -209,7 +210,9 @@ async function addZone(
     // PowerDNS does not serve a zone whose SOA is disabled; but the backend geoip lists no records.
     const isServed = zone.rrsets.length === 0 && /geoip/.test(server.settings.get("launch") ?? "");
     if (isServed) return leave("the API has none of its records");
-    return note(draft, at, `zone ${name}: it is left out: it has no SOA, or that is disabled`, { kind: "none" });
+    return note(draft, at, `zone ${name}: it is left out: it has no SOA, or that is disabled`, {
+      kind: "none",
+    });
   }
   const { text, steer } = converted;
   const file = addZoneFile(draft, name, text);

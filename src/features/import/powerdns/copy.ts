@@ -22,7 +22,14 @@ import {
   wireName,
 } from "../draft.ts";
 import { importCommand, policyId } from "../signing.ts";
-import { isPresigned, KNOWN_METADATA, primariesOf, rulesOf, signerOf, type ZoneSource } from "./access.ts";
+import {
+  isPresigned,
+  KNOWN_METADATA,
+  primariesOf,
+  rulesOf,
+  signerOf,
+  type ZoneSource,
+} from "./access.ts";
 import {
   type Client,
   inPath,

@@ -10,7 +10,14 @@ import { type Client, netmaskOf, Unconvertible } from "./clients.ts";
 import { filesIn } from "./conf.ts";
 import { countryNamer } from "./geography.ts";
 import { luaRecord } from "./lua/record.ts";
-import { type Converter, convertName, negativeTtlOf, type SourceRecord, type SourceZone, say } from "./names.ts";
+import {
+  type Converter,
+  convertName,
+  negativeTtlOf,
+  type SourceRecord,
+  type SourceZone,
+  say,
+} from "./names.ts";
 import { expand, type Mapping } from "./placeholders.ts";
 import { absolute } from "./zone-text.ts";
 
@@ -21,7 +28,11 @@ const mapOf = <T>(value: z.ZodType<T>) => orEmpty(z.record(z.string(), value), {
 const number = z.string().regex(/^\d+$/).transform(Number);
 const templates = z.union([z.string().transform((one) => [one]), z.array(z.string()).min(1)]);
 const content = z.union([
-  orEmpty(z.string(), "").transform((text) => ({ content: text, ttl: undefined, weight: undefined })),
+  orEmpty(z.string(), "").transform((text) => ({
+    content: text,
+    ttl: undefined,
+    weight: undefined,
+  })),
   z.object({ content: z.string().default(""), ttl: number.optional(), weight: number.optional() }),
 ]);
 const mappingShape = z.object({
@@ -50,7 +61,8 @@ function readYaml<T>(file: string, shape: z.ZodType<T>): T {
     const line = broken.linePos?.[0].line ?? 0;
     throw new ImportError({ file, line }, broken.message.replace(/ at line \d.*/s, ""));
   }
-  const failure = (why: string) => new ImportError(at, `it is no file of the geoip backend: ${why}`);
+  const failure = (why: string) =>
+    new ImportError(at, `it is no file of the geoip backend: ${why}`);
   let value: unknown;
   try {
     // Real files use hundreds of aliases, whose values are shared and not copied.
@@ -115,7 +127,8 @@ export async function convertGeoDomain(converter: Converter, source: GeoDomain, 
   return { text, steer: writeSteering(converter.draft, zone.name, steered) };
 }
 
-const isIn = (name: string, apex: string): boolean => apex === "." || `.${name}`.endsWith(`.${apex}`);
+const isIn = (name: string, apex: string): boolean =>
+  apex === "." || `.${name}`.endsWith(`.${apex}`);
 const parentOf = (name: string): string => name.replace(/^(?:\\.|[^.\\])*\.?/, "") || ".";
 
 function domainOf({ settings }: Converter, source: GeoDomain): Domain {
@@ -205,10 +218,14 @@ function flattened(domain: Domain, owner: string, client: Client, differs: Diffe
     if (step === CHAIN_MAX || found.length > 1 || kind === "lua") {
       throw new Unconvertible("some of its clients get a CNAME that varies, and others do not");
     }
-    differs("a name cannot be a CNAME for some clients only, so these get the records of the target");
+    differs(
+      "a name cannot be a CNAME for some clients only, so these get the records of the target",
+    );
     const target = absolute(content, ".");
     if (!isIn(target, domain.apex)) {
-      return ["A", "AAAA"].map((type): SourceRecord => ({ type, ttl, content: target, kind: "host" }));
+      return ["A", "AAAA"].map(
+        (type): SourceRecord => ({ type, ttl, content: target, kind: "host" }),
+      );
     }
     found = lookUp(domain, sourceOf(domain, target), client, differs);
   }

@@ -7,14 +7,21 @@
  *   N1  Each type of the name is served, or the name is reported as lost with the reason.
  */
 import { resolve } from "node:path";
-import { readText } from "../read.ts";
-import { filesIn } from "./conf.ts";
 import { typeNumber } from "../../../dns/iana.ts";
 import { ROOT_NAME } from "../../../dns/names.ts";
 import { rdataToText } from "../../../dns/rdata.ts";
 import { rdataFromText } from "../../../dns/rdata-text.ts";
 import { parseAddress } from "../../../geo/prefix.ts";
-import { type Draft, type DraftZone, ImportError, note, type Place, readIncluded, wireName } from "../draft.ts";
+import {
+  type Draft,
+  type DraftZone,
+  ImportError,
+  note,
+  type Place,
+  readIncluded,
+  wireName,
+} from "../draft.ts";
+import { readText } from "../read.ts";
 import {
   type Member,
   memberOf,
@@ -25,6 +32,7 @@ import {
 } from "../steering/form.ts";
 import { isOn, type Settings } from "./access.ts";
 import { type Client, classify, Unconvertible } from "./clients.ts";
+import { filesIn } from "./conf.ts";
 import { type Databases, readDatabases } from "./geography.ts";
 import {
   type Answer,
@@ -70,7 +78,11 @@ export function createConverter(draft: Draft, settings: Settings, folder: string
     settings,
     folder,
     databases: () => (databases ??= readDatabases(settings.get("geoip-database-files"), folder)),
-    evaluator: () => (evaluator ??= openEvaluator(libraryOf(draft, settings, folder), settings.get("lua-health-checks-interval"))),
+    evaluator: () =>
+      (evaluator ??= openEvaluator(
+        libraryOf(draft, settings, folder),
+        settings.get("lua-health-checks-interval"),
+      )),
   };
 }
 
@@ -153,7 +165,11 @@ export async function convertName(
   });
   const isAlias = (all: readonly SourceRecord[]) => all.some(({ type }) => type === "CNAME");
   const { flatFor, ...plain } = name;
-  if (flatFor && variants.some(isAlias) && variants.some((all) => all.length > 0 && !isAlias(all))) {
+  if (
+    flatFor &&
+    variants.some(isAlias) &&
+    variants.some((all) => all.length > 0 && !isAlias(all))
+  ) {
     return convertName(converter, zone, { ...plain, recordsFor: flatFor });
   }
   const hasLua = variants.flat().some(({ kind }) => kind === "lua");

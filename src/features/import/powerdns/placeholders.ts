@@ -31,7 +31,9 @@ export function expand(
     if (word === "%af") return client.ask(IS_V6) ? "v6" : "v4";
     if (word === "%mp") {
       for (const format of mapping.formats) {
-        const value = mapping.values.get(expand(format, client, { ...mapping, formats: [] }, differs));
+        const value = mapping.values.get(
+          expand(format, client, { ...mapping, formats: [] }, differs),
+        );
         if (value !== undefined) return value;
       }
       return "unknown";

@@ -96,7 +96,12 @@ export async function convertRecords(
       const isIdle = disabled || !isSubdomain(owner, apex) || SIGNING_TYPES.has(word);
       const lost = { kind: "lost", zone: zoneName, name: wireName(name) } as const;
       const effect = word === "ALIAS" ? { ...lost, kind: "approximated" as const } : lost;
-      note(draft, at, `zone ${zoneName}: ${what} is left out: ${why}`, isIdle ? { kind: "none" } : effect);
+      note(
+        draft,
+        at,
+        `zone ${zoneName}: ${what} is left out: ${why}`,
+        isIdle ? { kind: "none" } : effect,
+      );
     }
   }
   return { text: [...lines, ...scripts.lines].join(""), steer: { ...scripts.steer, ...steer } };

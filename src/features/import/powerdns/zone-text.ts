@@ -18,7 +18,15 @@ import {
   type TokenList,
 } from "../../../dns/tokens.ts";
 import { idOf } from "../../powerdns/fields.ts";
-import { type Draft, folderOf, ImportError, note, type Place, readIncluded, wireName } from "../draft.ts";
+import {
+  type Draft,
+  folderOf,
+  ImportError,
+  note,
+  type Place,
+  readIncluded,
+  wireName,
+} from "../draft.ts";
 import { readOctets } from "../read.ts";
 
 export interface WrittenRecord {
@@ -65,7 +73,15 @@ const FILES_MAX = 1000;
 export function readZoneText(file: string, zone: string, directory: string): ZoneText {
   const origin = absolute(zone, ".");
   const state: State = {
-    directory, folder: folderOf(file), pieces: [], fileCount: 0, needsCopy: false, origin, owner: origin, ttl: null, ttlLast: null,
+    directory,
+    folder: folderOf(file),
+    pieces: [],
+    fileCount: 0,
+    needsCopy: false,
+    origin,
+    owner: origin,
+    ttl: null,
+    ttlLast: null,
   };
   scanFile(state, file, 0, { file, line: 0 });
   const { pieces, needsCopy } = state;
@@ -99,7 +115,12 @@ export function nativeFile(draft: Draft, zone: string, file: string, directory: 
       const text = `${name}: LUA is left out: \`azimuth import powerdns pdns.conf\` converts it`;
       note(draft, at, text, { kind: "lost", zone, name });
     }
-    return addCopy(draft, zone, file, textWithout(({ type }) => type === "LUA"));
+    return addCopy(
+      draft,
+      zone,
+      file,
+      textWithout(({ type }) => type === "LUA"),
+    );
   } catch (error) {
     // The check of the result reports the file.
     if (error instanceof ImportError) return file;
@@ -179,7 +200,9 @@ function record(state: State, list: TokenList, { text, at }: Written): void {
   }
   const type = next < list.count ? tokenText(list, next).toUpperCase() : "";
   const words = Array.from({ length: Math.max(0, list.count - next - 1) }, (_, i) => {
-    const word = decoder.decode(list.octets.subarray(list.start[next + 1 + i], list.end[next + 1 + i]));
+    const word = decoder.decode(
+      list.octets.subarray(list.start[next + 1 + i], list.end[next + 1 + i]),
+    );
     return list.flags[next + 1 + i]! & TOKEN_QUOTED ? `"${word}"` : word;
   });
   const isLoose = type === "TXT" && words.length > 1 && !words.join("").includes('"');

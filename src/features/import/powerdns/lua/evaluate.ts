@@ -57,12 +57,16 @@ interface Memory {
 }
 
 /** `library`: scripts that run before each one. Zones often repeat a script, so answers are kept. */
-export async function openEvaluator(library: readonly string[], intervalSecs = "5"): Promise<Evaluate> {
+export async function openEvaluator(
+  library: readonly string[],
+  intervalSecs = "5",
+): Promise<Evaluate> {
   const lua = await openSandbox(Object.keys(FUNCTIONS), library);
   const mayInclude = library.some((code) => code.includes("include"));
   const memories = new Map<string, Memory>();
   return (script, client) => {
-    const key = mayInclude || script.code.includes("include") ? `${script.zone} ${script.code}` : script.code;
+    const key =
+      mayInclude || script.code.includes("include") ? `${script.zone} ${script.code}` : script.code;
     const memory = memories.get(key) ?? { runs: 0, byClient: new Map(), byCalls: new Map() };
     memories.set(key, memory);
     return remembered({ lua, script, intervalSecs, memory }, client);
@@ -204,16 +208,18 @@ function verify(trial: Trial, tiers: readonly Selection[], needs: ReadonlyMap<It
   const agrees = (isUp: World["isUp"]): boolean => {
     const works = (item: Item): boolean => !needs.has(item) || isUp(needs.get(item)!);
     const tier = tiers.find(({ items }) => items.some(works)) ?? tiers.at(-1)!;
-    return outlineOf({ ...tier, items: tier.items.filter(works) }) === outlineOf(trial.select(isUp));
+    return (
+      outlineOf({ ...tier, items: tier.items.filter(works) }) === outlineOf(trial.select(isUp))
+    );
   };
-  const differs = (state: string): void => {
-    trial.differences.add(`its answers are not the same while ${state}`);
-  };
-  for (const address of [...trial.checked.keys()].slice(0, TRIED_MAX)) {
-    if (!agrees((one) => one !== address)) return differs(`${address} is down`);
-    if (!agrees((one) => one === address)) return differs(`only ${address} is up`);
-  }
-  if (trial.checked.size > 0 && !agrees(() => false)) differs("all is down");
+  const addresses = [...trial.checked.keys()].slice(0, TRIED_MAX);
+  const states = addresses.flatMap((address): [string, World["isUp"]][] => [
+    [`${address} is down`, (one) => one !== address],
+    [`only ${address} is up`, (one) => one === address],
+  ]);
+  if (addresses.length > 0) states.push(["all is down", () => false]);
+  const [state] = states.find(([, isUp]) => !agrees(isUp)) ?? [];
+  if (state !== undefined) trial.differences.add(`its answers are not the same while ${state}`);
 }
 
 /** Equal for selections that give the same answers, whatever their checks. */

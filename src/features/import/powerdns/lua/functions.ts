@@ -116,7 +116,9 @@ export const FUNCTIONS: Readonly<
     return ifUp(world, lists, () => check, own);
   }),
   ifurlextup: define(z.tuple([z.array(tableOf(z.string())), options]), (world, [tables, own]) => {
-    const urls = new Map(tables.flatMap(Object.entries).map(([to, url]) => [plainAddress(to), url]));
+    const urls = new Map(
+      tables.flatMap(Object.entries).map(([to, url]) => [plainAddress(to), url]),
+    );
     const lists = tables.map((table) => Object.keys(table).map(plainAddress));
     const all = { interval: world.intervalSecs, ...own };
     return ifUp(world, lists, (to) => urlCheck(urls.get(to)!, all, true), own);
@@ -162,7 +164,11 @@ function ifUp(
   for (const one of lists.flat()) {
     const [check, before] = [checkOf(one), world.checked.get(one)];
     if (parseAddress(one) === null) throw new Unconvertible(`${one} is no plain address`);
-    if (before !== undefined && before !== check && JSON.stringify(before) !== JSON.stringify(check)) {
+    if (
+      before !== undefined &&
+      before !== check &&
+      JSON.stringify(before) !== JSON.stringify(check)
+    ) {
       throw new Unconvertible(`it has several checks for ${one}`);
     }
     world.checked.set(one, check);

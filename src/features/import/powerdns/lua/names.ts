@@ -26,7 +26,9 @@ export async function convertLuaNames<T extends ZoneRecord>(
   contentOf = ({ content }: T): string => content,
 ) {
   const scripts = records.filter(({ type }) => type === "LUA");
-  const sets = new Set(scripts.map(({ owner, content }) => `${owner} ${luaRecord(content, 0).type}`));
+  const sets = new Set(
+    scripts.map(({ owner, content }) => `${owner} ${luaRecord(content, 0).type}`),
+  );
   const replaces = ({ owner, type }: Pick<T, "owner" | "type">): boolean =>
     type === "LUA" || sets.has(`${owner} ${type}`);
   const sourceOf = (record: T): SourceRecord => {
@@ -45,7 +47,9 @@ export async function convertLuaNames<T extends ZoneRecord>(
   const names = [];
   for (const [owner, written] of byOwner) {
     const own = written.map(sourceOf);
-    names.push(await convertName(converter, zone, { at: written[0]!.at, owner, recordsFor: () => own }));
+    names.push(
+      await convertName(converter, zone, { at: written[0]!.at, owner, recordsFor: () => own }),
+    );
   }
   const steered = names.flatMap((one) => one.steered);
   const lines = names.flatMap((one) => one.lines);

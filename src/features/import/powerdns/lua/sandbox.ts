@@ -118,7 +118,10 @@ end
 `;
 
 /** `names` are the functions of hosts. `library` runs before each script. */
-export async function openSandbox(names: readonly string[], library: readonly string[]): Promise<RunLua> {
+export async function openSandbox(
+  names: readonly string[],
+  library: readonly string[],
+): Promise<RunLua> {
   const { LuaFactory } = await import("wasmoon");
   const engine = await new LuaFactory().createEngine({
     enableProxy: false,

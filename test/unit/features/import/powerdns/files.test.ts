@@ -19,7 +19,11 @@ function siteOf(t: TestContext, files: Readonly<Record<string, string>>) {
   site.write("cities.mmdb", citiesMmdb());
   const data = { autonomous_system_number: 64_500 };
   site.write("asn.mmdb", writeMmdb({ networks: [{ prefix: "11.0.0.0/8", data }] }));
-  const usual = { "pdns.conf": CONF, "named.conf": 'zone "a.test" { type native; file "a"; };', a: HEAD };
+  const usual = {
+    "pdns.conf": CONF,
+    "named.conf": 'zone "a.test" { type native; file "a"; };',
+    a: HEAD,
+  };
   for (const [name, text] of Object.entries({ ...usual, ...files })) site.write(name, text);
   const run = async (from = "powerdns", file = "pdns.conf") => {
     const { code, out, err } = await runVerb(site, "import", from, file);
@@ -34,7 +38,9 @@ function siteOf(t: TestContext, files: Readonly<Record<string, string>>) {
         one.startsWith("policy:")
           ? rowsOf(one.slice(7))["default"]!
           : Object.keys(made.pools[one].endpoints ?? {}).join(" ");
-      return Object.fromEntries(rows.map(([at, row]) => [at, [row].flat().map(namesOf).join(" > ")]));
+      return Object.fromEntries(
+        rows.map(([at, row]) => [at, [row].flat().map(namesOf).join(" > ")]),
+      );
     };
     return { code, err, made, textOf, rowsOf };
   };
@@ -42,7 +48,11 @@ function siteOf(t: TestContext, files: Readonly<Record<string, string>>) {
 }
 
 const zoneOf = (scripts: Readonly<Record<string, string>>) => ({
-  a: HEAD + Object.entries(scripts).map(([name, code]) => `${name} LUA A "${code}"\n`).join(""),
+  a:
+    HEAD +
+    Object.entries(scripts)
+      .map(([name, code]) => `${name} LUA A "${code}"\n`)
+      .join(""),
 });
 
 test("E1: tiers follow from what a script does, and a standby is in the last", async (t) => {
@@ -56,15 +66,26 @@ test("E1: tiers follow from what a script does, and a standby is in the last", a
     fixed: "address(3 + 4)",
   };
   const a = `${zoneOf(scripts).a}sites LUA LUA "main = {'192.0.2.1', '192.0.2.2'}"\nfixed A 192.0.2.8\n`;
-  const { code, err, made, rowsOf, textOf } = await siteOf(t, { a, "pdns.conf": `${CONF}lua-global-include-dir=lua`, "lua/a.lua": "function address(n) return '192.0.2.' .. n end" }).run();
+  const { code, err, made, rowsOf, textOf } = await siteOf(t, {
+    a,
+    "pdns.conf": `${CONF}lua-global-include-dir=lua`,
+    "lua/a.lua": "function address(n) return '192.0.2.' .. n end",
+  }).run();
   assert.equal(code, 0, err);
   assert.deepEqual(rowsOf("first"), { default: "192.0.2.1 > 192.0.2.2" });
   assert.deepEqual(rowsOf("chain"), { default: "192.0.2.1 192.0.2.2 > 192.0.2.9" });
-  assert.deepEqual(rowsOf("isp"), { default: "", "asn/as64500": "192.0.2.1", "net/10.0.0.0-8": "192.0.2.2" });
+  assert.deepEqual(rowsOf("isp"), {
+    default: "",
+    "asn/as64500": "192.0.2.1",
+    "net/10.0.0.0-8": "192.0.2.2",
+  });
   assert.deepEqual(made.pops.de, { latitude: 52.5, longitude: 13.4 });
   assert.equal(made.policies.outside.allDown, "none");
   assert.equal(made.pools.outside.endpoints["192.0.2.1"].probeAddress, "198.51.100.1");
-  assert.match(textOf("a.test"), /^fixed.a.test. 60 IN A 192.0.2.7\nfixed.a.test. 60 IN A 192.0.2.8$/m);
+  assert.match(
+    textOf("a.test"),
+    /^fixed.a.test. 60 IN A 192.0.2.7\nfixed.a.test. 60 IN A 192.0.2.8$/m,
+  );
   assert.match(err, /odd.a.test: its answers are not the same while 192.0.2.1 is down/);
   assert.match(err, /Names in them: 2 approximated, 0 lost/);
 });
@@ -85,13 +106,19 @@ test("S1 to S3, N1: a script that cannot be evaluated is a lost name with its re
     ["pickrandom(", /line:1:/],
     ["pickrandom(1)", /pickrandom has wrong arguments/],
     ["'no address'", /./],
-    ["{pickrandom({'192.0.2.1', '192.0.2.2'}), pickrandom({'192.0.2.3', '192.0.2.4'})}", /more than once/],
+    [
+      "{pickrandom({'192.0.2.1', '192.0.2.2'}), pickrandom({'192.0.2.3', '192.0.2.4'})}",
+      /more than once/,
+    ],
     ["ifurlup('http://me:secret@example.org/', {'192.0.2.1'})", /has a password/],
   ] as const;
   const scripts = Object.fromEntries(cases.map(([code], i) => [`n${i}`, code]));
   const { code, err, textOf } = await siteOf(t, zoneOf({ ...scripts, good: "'192.0.2.1'" })).run();
   for (const [i, [, reason]] of cases.entries()) {
-    assert.match(new RegExp(`a:${i + 4}: n${i}.a.test: A is left out: (.*)`).exec(err)?.[1] ?? "", reason);
+    assert.match(
+      new RegExp(`a:${i + 4}: n${i}.a.test: A is left out: (.*)`).exec(err)?.[1] ?? "",
+      reason,
+    );
   }
   assert.deepEqual([code, err.includes("secret")], [1, false]);
   assert.match(textOf("a.test"), /^; n0 LUA A .*^good.a.test. 60 IN A 192.0.2.1$/ms);
@@ -110,7 +137,10 @@ test("a service that is a CNAME for some clients gets the records of its target"
     www.g.test: "%cc.s.g.test"
     cdn.g.test: ["%cc.s.g.test", cdn.example]
 `;
-  const files = { "pdns.conf": `${CONF}geoip-zones-file=g.yaml\ngeoip-dnssec-keydir=keys\n`, "g.yaml": yaml };
+  const files = {
+    "pdns.conf": `${CONF}geoip-zones-file=g.yaml\ngeoip-dnssec-keydir=keys\n`,
+    "g.yaml": yaml,
+  };
   const { code, err, rowsOf } = await siteOf(t, { ...files, "keys/g.test.257.1.1.key": "" }).run();
   assert.deepEqual(rowsOf("www"), { default: "192.0.2.2", "EU/NO": "192.0.2.1" });
   assert.deepEqual(rowsOf("cdn"), { default: "cdn.example", "EU/NO": "192.0.2.1" });
@@ -123,7 +153,10 @@ test("zone files are read as PowerDNS reads them, also by import bind", async (t
   const { site, run } = siteOf(t, { a, "sub/b": "$ORIGIN a.test\n" });
   for (const { code, textOf } of [await run(), await run("bind", "named.conf")]) {
     assert.equal(code, 0);
-    assert.match(textOf("a.test"), /\$ORIGIN dl.a.test.\n@ A 192.0.2.1 ; mirror\n\$ORIGIN a.test.\nwww/);
+    assert.match(
+      textOf("a.test"),
+      /\$ORIGIN dl.a.test.\n@ A 192.0.2.1 ; mirror\n\$ORIGIN a.test.\nwww/,
+    );
   }
   site.write("a", `${HEAD}x LUA A "'192.0.2.1'"\n  TXT kept\n`);
   const { code, err, textOf } = await run("bind", "named.conf");
@@ -136,7 +169,8 @@ test("zone files are read as PowerDNS reads them, also by import bind", async (t
 test("secondaries, signed zones and keys come from named.conf and its database", async (t) => {
   const { site, run } = siteOf(t, {
     "pdns.conf": `${CONF}bind-dnssec-db=keys.db\nlaunch+=gmysql\ngmysql-password=secret\n`,
-    "named.conf": 'zone "a.test" { file "a"; }; zone "b.test" { type slave; masters { 192.0.2.1:54; }; };',
+    "named.conf":
+      'zone "a.test" { file "a"; }; zone "b.test" { type slave; masters { 192.0.2.1:54; }; };',
   });
   const database = new (loadSqlite().DatabaseSync)(site.path("keys.db"));
   database.exec(`CREATE TABLE cryptokeys (domain, active); INSERT INTO cryptokeys VALUES ('a.test', 1);
