@@ -28,7 +28,7 @@ $ORIGIN dl.lua.test
 $INCLUDE mirror.zone
 $ORIGIN lua.test
 $TTL 60
-port LUA A "ifportup(${port}, {{'${EU}', '${EU2}'}, {'${SPARE}'}})"
+sets LUA A "ifurlup('http://localhost:${port}/', {{'${EU}', '${EU2}'}, {'${SPARE}'}})"
      TXT "after a script"
 every LUA A "ifportup(${port}, {'${EU}', '${US}'}, {selector='all', backupSelector='all'})"
 split LUA A "pickwrandom({{80, '192.0.2.1'}, {20, '192.0.2.2'}, {0, '192.0.2.3'}})"
@@ -61,7 +61,7 @@ const geoZones = (port: number) => `domains:
         - a: 192.0.2.3
         - aaaa: { content: "2001:db8::3", ttl: 90 }
       any.site.geo.test:
-        - lua: A "ifportup(${port}, {{'${US}'}, {'${SPARE}'}})"
+        - lua: A "ifurlup('http://localhost:${port}/', {{'${US}'}, {'${SPARE}'}})"
       south.site.geo.test: [a: 192.0.2.4]
       office.site.geo.test: *europe
     services:
@@ -132,7 +132,7 @@ test("PowerDNS and its import are equivalent, whatever fails", { skip }, async (
     const wanted = [
       ["dl.lua.test", "11.0.0.0/24", first([EU], [US]) ?? [EU]],
       ["dl.lua.test", "13.0.0.0/24", first([US], [EU], [SPARE]) ?? [US]],
-      ["port.lua.test", "11.0.0.0/24", first([EU, EU2], [SPARE]) ?? [EU, EU2, SPARE]],
+      ["sets.lua.test", "11.0.0.0/24", first([EU, EU2], [SPARE]) ?? [EU, EU2, SPARE]],
       ["every.lua.test", "11.0.0.0/24", first([EU, US]) ?? [EU, US]],
       ["geo.test", "13.0.0.0/24", first([US], [SPARE]) ?? [US, SPARE]],
     ] as const;

@@ -9,12 +9,11 @@ import { writeSteering } from "../steering/write.ts";
 import { type Client, netmaskOf, Unconvertible } from "./clients.ts";
 import { filesIn } from "./conf.ts";
 import { countryNamer } from "./geography.ts";
-import { luaRecord } from "./lua/record.ts";
+import { luaRecord, type SourceRecord } from "./record.ts";
 import {
   type Converter,
   convertName,
   negativeTtlOf,
-  type SourceRecord,
   type SourceZone,
   say,
 } from "./names.ts";

@@ -43,21 +43,7 @@ import {
   type Selection,
 } from "./lua/evaluate.ts";
 import { plainAddress } from "./lua/functions.ts";
-import { scriptOf } from "./lua/record.ts";
-
-export interface SourceRecord {
-  /** In upper case. That of a LUA record is the one of its answers. */
-  readonly type: string;
-  readonly ttl: number;
-  /** As PowerDNS stores it: all names are complete. */
-  readonly content: string;
-  /** `lua`: the content is a script in quotes. `host`: it is a name whose addresses are meant. */
-  readonly kind?: "lua" | "host";
-  /** One of the records with a weight is drawn. */
-  readonly weight?: number;
-  /** Why it cannot be converted. */
-  readonly problem?: string;
-}
+import { type SourceRecord, scriptOf } from "./record.ts";
 
 /** What all zones of a server share. */
 export interface Converter {

@@ -3,8 +3,8 @@
 import type { Place } from "../../draft.ts";
 import { writeSteering } from "../../steering/write.ts";
 import { runsLua, type ZoneSource } from "../access.ts";
-import { type Converter, convertName, negativeTtlOf, type SourceRecord } from "../names.ts";
-import { luaRecord } from "./record.ts";
+import { type Converter, convertName, negativeTtlOf } from "../names.ts";
+import { luaRecord, type SourceRecord } from "../record.ts";
 
 export interface ZoneRecord {
   readonly at: Place;

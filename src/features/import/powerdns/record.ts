@@ -1,7 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The text of a LUA record: a type, and a script in one or more pairs of quotes. */
-import { isOn, type Settings } from "../access.ts";
-import type { SourceRecord } from "../names.ts";
+/** Records as PowerDNS stores them. That of LUA has a type, and a script in one or more pairs of quotes. */
+import { isOn, type Settings } from "./access.ts";
+
+export interface SourceRecord {
+  /** In upper case. That of a LUA record is the one of its answers. */
+  readonly type: string;
+  readonly ttl: number;
+  /** As PowerDNS stores it: all names are complete. */
+  readonly content: string;
+  /** `lua`: the content is a script in quotes. `host`: it is a name whose addresses are meant. */
+  readonly kind?: "lua" | "host";
+  /** One of the records with a weight is drawn. */
+  readonly weight?: number;
+  /** Why it cannot be converted. */
+  readonly problem?: string;
+}
 
 export function luaRecord(content: string, ttl: number): SourceRecord {
   const [, type = "", script = ""] = /^\s*([^\s"]*)\s*(.*)$/s.exec(content)!;
