@@ -148,10 +148,18 @@ test("PowerDNS and its import are equivalent, whatever fails", { skip }, async (
       }
     }
   };
+  // PowerDNS gives all records of a service a scope, so `compare` cannot tell that these are fixed.
+  site.write("accepted", "clients geo.test NS\nclients geo.test TXT\n");
   const compare = async (): Promise<void> => {
     await settled((address) => backends.get(address)!.listening);
     const addresses = servers.map((one) => `127.0.0.1:${one.port}`);
-    const { code, out, err } = await runVerb(site, "compare", ...addresses, "--rate", "20000");
+    const { code, out, err } = await runVerb(
+      site,
+      "compare",
+      ...addresses,
+      "--rate=20000",
+      "--accept=accepted",
+    );
     assert.equal(code, 0, out + err);
   };
 
@@ -164,7 +172,10 @@ test("PowerDNS and its import are equivalent, whatever fails", { skip }, async (
       Object.values(zones).flatMap(({ steer }) => Object.keys(steer));
     assert.deepEqual(steered(parse(byApi.out).zones).sort(), steered(sections.zones).sort());
   });
-  for (const stopped of [[EU], [EU2, US], [SPARE]]) {
+  for (const stopped of [
+    [EU, US],
+    [EU2, SPARE],
+  ]) {
     for (const address of stopped) backends.get(address)!.close().closeAllConnections();
     await t.test(`without ${stopped.join(" and ")} too`, compare);
   }

@@ -122,6 +122,15 @@ export async function keysOf(client: Client, draft: Draft) {
   }
 }
 
+/** By kind. A backend that cannot store any answers with status 404. */
+export async function metadataOf(client: Client, zonePath: string) {
+  const rows = await client.get(`${zonePath}/metadata`, shapes.metadata).catch((error: Error) => {
+    if (error.message.endsWith(": status 404")) return [];
+    throw error;
+  });
+  return new Map(rows.map((row) => [row.kind, row.metadata]));
+}
+
 /** Without the paths of the API, which people often include. */
 function baseOf(text: string): string {
   const url = URL.parse(text);

@@ -37,6 +37,7 @@ import {
   type Client,
   inPath,
   keysOf,
+  metadataOf,
   openClient,
   type PowerDnsSource,
   shapes,
@@ -189,8 +190,7 @@ async function addZone(
   const apex = nameFromText(entry.name);
   if (apex === null) return leave("its name is not a domain name");
   const path = `/zones/${inPath(entry.id)}`;
-  const rows = await client.get(`${path}/metadata`, shapes.metadata);
-  const metadata = new Map(rows.map((row) => [row.kind, row.metadata]));
+  const metadata = await metadataOf(client, path);
   const source: ZoneSource = { ...server, name, metadata };
   noteMetadata(source);
   if (kind === "Producer") return addCatalog(source, members);

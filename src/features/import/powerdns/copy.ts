@@ -34,6 +34,7 @@ import {
   type Client,
   inPath,
   keysOf,
+  metadataOf,
   openClient,
   type PowerDnsSource,
   shapes,
@@ -138,8 +139,7 @@ async function copyZones(c: Copy, report: CopyReport): Promise<void> {
     const zone = await c.client.get(path, shapes.zone);
     // The catalog will bring its members again.
     if (entry.kind === "Slave" && consumed.has(zone.catalog ?? "")) continue;
-    const rows = await c.client.get(`${path}/metadata`, shapes.metadata);
-    const metadata = new Map(rows.map((row) => [row.kind, row.metadata]));
+    const metadata = await metadataOf(c.client, path);
     const body = requestOf({ ...c, name: wireName(entry.name), metadata, say }, entry, zone);
     const why =
       typeof body === "string" ? body : (await refusalOf(c, "/zones?rrsets=false", body))?.detail;

@@ -9,15 +9,9 @@ import { writeSteering } from "../steering/write.ts";
 import { type Client, netmaskOf, Unconvertible } from "./clients.ts";
 import { filesIn } from "./conf.ts";
 import { countryNamer } from "./geography.ts";
-import { luaRecord, type SourceRecord } from "./record.ts";
-import {
-  type Converter,
-  convertName,
-  negativeTtlOf,
-  type SourceZone,
-  say,
-} from "./names.ts";
+import { type Converter, convertName, negativeTtlOf, type SourceZone, say } from "./names.ts";
 import { expand, type Mapping } from "./placeholders.ts";
+import { luaRecord, type SourceRecord } from "./record.ts";
 import { absolute } from "./zone-text.ts";
 
 /** All scalars are read as text, so that `no` is Norway and `1.10` keeps its zero. */
