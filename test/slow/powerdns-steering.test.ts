@@ -23,7 +23,6 @@ const [EU, EU2, US, SPARE] = ["127.0.0.11", "127.0.0.12", "127.0.0.13", "127.0.0
 const luaZone = (port: number) => `@ IN SOA ns1 hostmaster 1 7200 1800 1209600 300
 @ NS ns1
 ns1 A 192.0.2.53
-words TXT several words
 $ORIGIN dl.lua.test
 $INCLUDE mirror.zone
 $ORIGIN lua.test

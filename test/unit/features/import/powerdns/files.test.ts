@@ -158,10 +158,10 @@ test("zone files are read as PowerDNS reads them, also by import bind", async (t
       /\$ORIGIN dl.a.test.\n@ A 192.0.2.1 ; mirror\n\$ORIGIN a.test.\nwww/,
     );
   }
-  site.write("a", `${HEAD}x LUA A "'192.0.2.1'"\n  TXT kept\n`);
+  site.write("a", `${HEAD}x LUA A "'192.0.2.1'"\n  TXT kept\ny TXT two words\n`);
   const { code, err, textOf } = await run("bind", "named.conf");
   assert.deepEqual([code, /Lost.*\n.*x.a.test: LUA is left out/.test(err)], [1, true]);
-  assert.match(textOf("a.test"), /^x.a.test. +TXT kept$/m);
+  assert.match(textOf("a.test"), /^x.a.test. +TXT kept\ny.a.test. 60 IN TXT "two words"$/m);
   site.write("a", HEAD);
   assert.equal((await run()).made.zones["a.test"].file, site.path("a"));
 });
