@@ -45,9 +45,9 @@ export const KNOWN_METADATA: ReadonlySet<string> = new Set([
 
 export const listOf = (text = ""): readonly string[] => text.split(/[\s,]+/).filter(Boolean);
 
-/** Some settings have an older name too. */
+/** A switch without a value is on. Some have an older name too. */
 export const isOn = (settings: Settings, ...names: readonly string[]): boolean =>
-  names.some((name) => !["no", "off", ""].includes(settings.get(name) ?? "no"));
+  names.some((name) => !["no", "off"].includes(settings.get(name) ?? "no"));
 
 const valuesOf = ({ metadata }: ZoneSource, kind: string): readonly string[] =>
   (metadata.get(kind) ?? []).flatMap((one) => listOf(one));

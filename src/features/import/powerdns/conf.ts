@@ -76,7 +76,6 @@ function* entriesOf(file: string) {
     const at: Place = { file, line: i + 1 };
     const [, name, sign, value] = /^([\w-]+)\s*(?:(\+?=)\s*(.*))?$/.exec(text) ?? [];
     if (name === undefined) throw new ImportError(at, "this is no setting of a pdns.conf");
-    // A switch is on if it has no value; a backend needs one.
-    yield { at, name, isAdded: sign === "+=", value: value ?? (name === "launch" ? "" : "yes") };
+    yield { at, name, isAdded: sign === "+=", value: value ?? "" };
   }
 }
