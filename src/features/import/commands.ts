@@ -26,7 +26,7 @@ const own = {
     const { withErrors } = await import("./check.ts");
     return withErrors(importConfig(from, file, zonesFolder, view));
   },
-  importPowerDns: async (source: PowerDnsSource, zonesFolder: string) => {
+  importPowerDns: async (source: PowerDnsSource | string, zonesFolder: string) => {
     const { importPowerDns } = await import("./powerdns/convert.ts");
     const { withFiles } = await import("./offline.ts");
     const { withErrors } = await import("./check.ts");
@@ -57,12 +57,12 @@ const verbs: readonly Verb<ImportActions>[] = [
         name: "from",
         required: true,
         values: sources,
-        doc: "Format of the file: `bind` for named.conf, `gdnsd` for the file config of gdnsd, `knot` for knot.conf, `nsd` for nsd.conf, `route53` for a JSON file of `aws route53` or a folder of them. `powerdns` asks a running PowerDNS.",
+        doc: "Format of the file: `bind` for named.conf, `gdnsd` for the file config of gdnsd, `knot` for knot.conf, `nsd` for nsd.conf, `route53` for a JSON file of `aws route53` or a folder of them. `powerdns` takes pdns.conf, or asks a running PowerDNS.",
       },
       {
         name: "file",
         required: true,
-        doc: "Configuration file. Included files are read too. For PowerDNS, the URL of its API.",
+        doc: "Configuration file. Included files are read too. For PowerDNS also the URL of its API.",
       },
     ],
     options: [
@@ -103,6 +103,10 @@ const verbs: readonly Verb<ImportActions>[] = [
         doc: "from NSD; fail if anything is lost",
       },
       {
+        line: "azimuth import powerdns /etc/powerdns/pdns.conf",
+        doc: "from the backends bind and geoip of PowerDNS",
+      },
+      {
         line: "azimuth import powerdns http://127.0.0.1:8081 --key-file pdns.key",
         doc: "from PowerDNS",
       },
@@ -133,7 +137,9 @@ function convert(call: Call<Options, ImportActions>, zones: string): Promise<Imp
       call.options.view,
     );
   }
-  return actions.importPowerDns(sourceOf(call), zones);
+  // An address without `http://` gets the advice of the client.
+  const isUrl = /:\/\/|^[^/]*:\d+(?:\/|$)/.test(where);
+  return actions.importPowerDns(isUrl ? sourceOf(call) : pathOf(call, where), zones);
 }
 
 function sourceOf(call: Call<Options, ImportActions>): PowerDnsSource {

@@ -25,6 +25,7 @@ import {
   zoneRules,
 } from "../draft.ts";
 import { noteUnmapped } from "../harmless.ts";
+import { nativeFile } from "../powerdns/zone-text.ts";
 import { signedZone } from "../signing.ts";
 import { blackholeOf } from "./blackhole.ts";
 import { CLIENT_KEYS, isNo, queryLimit } from "./clients.ts";
@@ -343,6 +344,7 @@ function addZone(
     leave("it has no file");
     return;
   }
+  const path = resolve(base, file);
   const policy = find([own], "update-policy");
   // With a policy of its own a zone ignores the list.
   const update = policy === null ? find(scopes, "allow-update") : null;
@@ -359,7 +361,7 @@ function addZone(
     note(draft, zone.at, text);
   }
   putZone(draft, zone.at, apex, {
-    file: resolve(base, file),
+    file: type === NATIVE ? nativeFile(draft, apex, path, base) : path,
     ...rules,
     ...zoneRules({ allowUpdate }),
   });

@@ -22,17 +22,26 @@ import {
   wireName,
 } from "../draft.ts";
 import { importCommand, policyId } from "../signing.ts";
-import { KNOWN_METADATA, primariesOf, rulesOf, type ZoneSource } from "./access.ts";
+import {
+  isPresigned,
+  KNOWN_METADATA,
+  primariesOf,
+  rulesOf,
+  signerOf,
+  type ZoneSource,
+} from "./access.ts";
 import {
   type Client,
   inPath,
+  keysOf,
+  metadataOf,
   openClient,
   type PowerDnsSource,
   shapes,
   type ZoneData,
   type ZoneEntry,
 } from "./client.ts";
-import { addListeners, isPresigned, signerOf } from "./convert.ts";
+import { addListeners } from "./convert.ts";
 import { acceptedRRsets } from "./copy-records.ts";
 
 /** Asks Azimuth: a POST if there is a body. */
@@ -103,7 +112,7 @@ async function copyKeys(c: Copy): Promise<void> {
   // A version without this route would also ignore the settings of the zones.
   const closed = await refusalOf(c, "/tsigkeys");
   if (closed !== null) throw failure(`the server cannot take an import: ${closed.detail}`);
-  for (const { id } of await client.get("/tsigkeys", shapes.keys)) {
+  for (const { id } of await keysOf(client, draft)) {
     const key = await client.get(`/tsigkeys/${inPath(id)}`, shapes.key);
     const name = wireName(key.name);
     addKey(draft, at, { ...key, secret: key.key });
@@ -130,8 +139,7 @@ async function copyZones(c: Copy, report: CopyReport): Promise<void> {
     const zone = await c.client.get(path, shapes.zone);
     // The catalog will bring its members again.
     if (entry.kind === "Slave" && consumed.has(zone.catalog ?? "")) continue;
-    const rows = await c.client.get(`${path}/metadata`, shapes.metadata);
-    const metadata = new Map(rows.map((row) => [row.kind, row.metadata]));
+    const metadata = await metadataOf(c.client, path);
     const body = requestOf({ ...c, name: wireName(entry.name), metadata, say }, entry, zone);
     const why =
       typeof body === "string" ? body : (await refusalOf(c, "/zones?rrsets=false", body))?.detail;
