@@ -88,7 +88,7 @@ function withOctets(text: string, { encoding }: Export): string {
 
 type Other = PlainRecords & { readonly format: string };
 
-const TINYDNS = /^[.&=+@'^CZ:%36-][^\s:]*:\S|^%\w\w?$/;
+const TINYDNS = /^[.&=+@'^CSZ:%36-][^\s:]*:\S|^%\w\w?$/;
 const YAML = /^([?-] |[^\s:]+:(\s|$))/;
 /** The title above a zone file may look like YAML. */
 const OF_ZONE_FILE = /^\$(ORIGIN|TTL)\s|[ \t]IN[ \t]{1,20}SOA[ \t]/im;

@@ -76,8 +76,8 @@ const CLOUDFLARE: readonly Repair[] = [
   },
 ];
 
-/** Azure takes every name in record data as absolute. */
-const AZURE: readonly Repair[] = [
+/** For providers that take every name in record data as absolute. */
+const FINAL_DOTS: readonly Repair[] = [
   {
     applies: ({ type, data }) => type === "SOA" && /^\S+\s+[^\s.]+\.\S*[^\s.](\s|$)/.test(data),
     change: ({ data }) => ({ data: data.replace(/^\S+\s+\S+/, "$&.") }),
@@ -92,7 +92,7 @@ const AZURE: readonly Repair[] = [
 
 const GODADDY: readonly Repair[] = [
   {
-    applies: ({ type, data }) => type === "A" && /^(Parked|WebsiteBuilder Site)$/i.test(data),
+    applies: ({ type, data }) => type === "A" && /^(Parked|[a-z ]+ Site)$/i.test(data),
     change: null,
     reason: "Left out, because they stand for a site that GoDaddy hosts. Add its address",
   },
@@ -104,7 +104,13 @@ export const PROVIDERS: readonly Provider[] = [
     name: "Azure",
     inSoa: /\.azure-dns\./,
     inText: /Exported zone file from Azure/,
-    repairs: AZURE,
+    repairs: FINAL_DOTS,
+  },
+  // Its older files have no final dots, not even in the SOA.
+  {
+    name: "GoDaddy",
+    inSoa: /\.domaincontrol\.com\.?\s+dns\.jomax\.net(\s|$)/,
+    repairs: [...GODADDY, ...FINAL_DOTS],
   },
   { name: "GoDaddy", inSoa: /\.domaincontrol\.com/, inText: /^_\S+\.@\s/m, repairs: GODADDY },
   { name: "DNSimple", inSoa: /\.dnsimple(-edge)?\./ },

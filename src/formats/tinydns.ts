@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the file `data` of tinydns (tinydns-data of djbdns 1.05), and the lines `3` and `6` of its usual
- * patch for IPv6. One file has all zones of a server, so the records of one zone are picked out.
+ * Reads the file `data` of tinydns (tinydns-data of djbdns 1.05), and the lines of its usual patches: `3`
+ * and `6` for IPv6, `S` for SRV. One file has all zones of a server, so the records of one zone are picked out.
  */
 import { Type, typeText } from "../dns/iana.ts";
 import {
@@ -24,13 +24,15 @@ const STRING_SIZE = 127;
 const TAI_EPOCH = 2n ** 62n + 10n;
 
 /** By the first character of a line: the index of its TTL, which its timestamp and location follow. */
-const TTL_FIELD: Readonly<Record<string, number>> = { ".": 3, "&": 3, "@": 4, ":": 3, Z: 8 };
+const TTL_FIELD: Readonly<Record<string, number>> = { ".": 3, "&": 3, "@": 4, ":": 3, S: 6, Z: 8 };
 
 const DISABLED = "Left out, because they are disabled";
 const LOCATED = "Left out, because only clients in one location got them";
 const UNTIMELY = "Left out, because their time has not come, or is over";
 const ENDLESS = "Served without the end that their timestamp gave them";
 const NO_ADDRESS = "Left out, as tinydns does, because they have no valid address";
+const SRV_ORDER =
+  "Read as port, weight, priority. Check that: some builds of tinydns swap the last two";
 const OF_CHILD = "Left out, because they belong to a zone below this one. Import that too";
 
 type Made = Omit<PlainRecord, "ttl"> & { readonly ttl?: number };
@@ -69,6 +71,8 @@ export function* tinydnsRecords(
       if (!isIn(one.name, apex) || (reason !== null && reason !== ENDLESS)) continue;
       if (one.type === "SOA" && soas.has(one.name)) continue;
       if (one.type === "SOA") soas.add(one.name);
+      if (kind === "S" && (fields[4] || "0") !== (fields[5] || "0") && one.type === "SRV")
+        notes.push({ reason: SRV_ORDER, record: recordText(one) });
       const usual = ".&".includes(kind) ? TTL_NS : kind === "Z" ? TTL_NEGATIVE : TTL_POSITIVE;
       const own = reason === ENDLESS ? 3600 : Number(/^\d+/.exec(ttl)?.[0] ?? usual);
       records.push({ ttl: own, ...one });
@@ -103,6 +107,10 @@ function recordsOf(kind: string, fields: readonly string[]): Made[] | null {
       return [{ name, type: "NS", data: host("ns") }, ...address(host("ns"))];
     case "@":
       return [{ name, type: "MX", data: `${third || 0} ${host("mx")}` }, ...address(host("mx"))];
+    case "S": {
+      const data = `${fields[5] || 0} ${fields[4] || 0} ${third || 0} ${host("srv")}`;
+      return [{ name, type: "SRV", data }, ...address(host("srv"))];
+    }
     case "+":
       return address(name);
     case "=":

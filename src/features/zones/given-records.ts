@@ -52,8 +52,8 @@ export function* givenRecords(
   if (text !== undefined && request.sets?.length) return refuse("cannot go with records");
   const isUnsigned = request.dropSignatures === true;
   const read = text === undefined ? null : yield* readText(apex, text, isUnsigned);
-  const foreign = converted && read?.sets.length === 0 && refuseForeign(apex, read.faults, request);
-  const unread = foreign || refusalOf(read?.faults ?? [], request, strict);
+  const unknown = converted && read?.sets.length === 0 && refuseUnknown(read.faults, request);
+  const unread = unknown || refusalOf(read?.faults ?? [], request, strict);
   if (unread !== null) return unread;
   const { sets = [], dropped = [] } = Object.groupBy(
     (read?.sets ?? request.sets ?? []).filter(({ rdatas }) => rdatas.length > 0),
@@ -68,7 +68,11 @@ export function* givenRecords(
     );
   }
   const notes = dropped.map((set) => noteOn("Signatures and keys are left out", set));
-  return { sets, warnings: read && warningsOf(read.faults, request), notes };
+  const isForeign =
+    read?.sets.length === 0 && read.faults.some(({ key }) => key === "ZONE_OUTSIDE");
+  const foreign = `The file is for another zone: it has no record of ${nameToText(apex)}`;
+  const warnings = read && [...(isForeign ? [foreign] : []), ...warningsOf(read.faults, request)];
+  return { sets, warnings, notes };
 }
 
 export function noteOn(reason: string, { owner, type }: RRset): RecordNote {
@@ -103,16 +107,8 @@ function textsOf(faults: readonly Fault[], { converted }: Given): string[] {
 }
 
 /** For a text without any record of the zone, which would otherwise give a finding for each line. */
-function refuseForeign(
-  apex: Uint8Array,
-  faults: readonly Fault[],
-  request: Given,
-): ZoneFailure | null {
+function refuseUnknown(faults: readonly Fault[], request: Given): ZoneFailure | null {
   const errors = faults.filter((one) => severityOf(one) === "error");
-  if (errors.length === 0 && faults.some(({ key }) => key === "ZONE_OUTSIDE")) {
-    const detail = `The file has no record of ${nameToText(apex)}`;
-    return refused("The file is for another zone", [{ field: "zone", detail }]);
-  }
   const isUnknown = errors.length > 0 && !errors.some(({ key }) => OF_A_RECORD.test(key));
   if (!isUnknown || request.converted!.ownLines === 0) return null;
   return refused(`The file ${UNKNOWN} (${textsOf(errors.slice(0, 1), request)[0]})`);

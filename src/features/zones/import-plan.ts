@@ -59,7 +59,7 @@ export async function readImport(host: Host, zone: string, request: ImportReques
   const file = { text: converted.text, converted, dropSignatures };
   const given = await finishInSlices(givenRecords(nameFromText(zone)!, file, false));
   if ("outcome" in given) return given;
-  if (given.sets.length === 0) return refused("The file has no records");
+  if (given.sets.length === 0) return refused(given.warnings?.[0] ?? "The file has no records");
   return async (): Promise<ImportPlan | ZoneFailure> => {
     const plan = await finishInSlices(compare(host, zone, given.sets, request));
     if ("outcome" in plan) return plan;

@@ -207,9 +207,46 @@ test("an unknown or cut export is refused in one line", async () => {
     await assert.rejects(imported(text), reason);
     await assert.rejects(imported(text), /"errors":\[\]/);
   }
-  await assert.rejects(imported(HEAD.replaceAll("a.test", "c.test")), /for another zone/);
   await assert.rejects(
     imported(route53List(route53Set("w.", "A", "x"))),
     /w\.a\.test\. 60 IN A x: A/,
   );
+});
+
+test("a text without records of the zone makes an empty zone, as in earlier versions", async () => {
+  const more = { nameservers: ["ns.b.test"] };
+  for (const text of ["", "; nothing\n", "$TTL 60\n", HEAD]) {
+    const { records, warnings } = await imported(text, more);
+    assert.deepEqual([records, warnings], [[], []]);
+  }
+  const { records, warnings } = await imported(HEAD.replaceAll("a.test", "c.test"), more);
+  assert.deepEqual(records, []);
+  assert.match(warnings[0]!, /for another zone: it has no record of a\.test/);
+});
+
+test("GoDaddy: names get their final dot only in the older files, which have none", async () => {
+  const file = (dot: string) =>
+    [
+      `A.TEST.\t3600\tIN\tSOA\tns1.domaincontrol.com.\tdns.jomax.net${dot} (\n\t1\n\t2\n\t3\n\t4\n\t5\n\t)`,
+      `@ 60 IN NS ns1.domaincontrol.com${dot}`,
+      "@ 60 IN A GoCentral Published Site",
+      "@ 60 IN MX 5 mx.b.test",
+      "www 60 IN CNAME @\n",
+    ].join("\n");
+  const older = await imported(file(""));
+  assert.deepEqual(older.records, ["@ 60 MX 5 mx.b.test.", "www 60 CNAME a.test."]);
+  assert.match(older.lines[0]!, / dns\.jomax\.net\. /);
+  assert.equal((await imported(file("."))).records[0], "@ 60 MX 5 mx.b.test.a.test.");
+});
+
+test("tinydns: lines of the patch for SRV", async () => {
+  const text =
+    "S_s._tcp.a.test::b.test:80:50:10:60\nS_t._tcp.a.test:192.0.2.1:x:81\n.a.test::ns.b.test\n";
+  const { records, notes } = await imported(text);
+  assert.match(notes.join(), /^Read as port, weight, priority[^,]* SRV 10 50 80 b\.test\.$/);
+  assert.deepEqual(records, [
+    "_s._tcp 60 SRV 10 50 80 b.test.",
+    "_t._tcp 86400 SRV 0 0 81 x.srv._t._tcp.a.test.",
+    "x.srv._t._tcp 86400 A 192.0.2.1",
+  ]);
 });
