@@ -69,9 +69,7 @@ async function judge(s: State, question: Question, depth: number): Promise<reado
   } catch (error) {
     if (!(error instanceof Silent)) throw error;
     const [old, next] = [s.old, s.new].map((side) => (side === error.side ? error.message : "…"));
-    return [
-      { part: 1, cause: "silent", name, type, subnet: ANYBODY.subnet(0), old: old!, new: next! },
-    ];
+    return [{ part: 1, cause: "silent", name, type, subnet: error.subnet, old: old!, new: next! }];
   }
 }
 

@@ -26,8 +26,10 @@ export interface Side {
 
 export class Silent extends Error {
   readonly side: Side;
-  constructor(side: Side) {
+  readonly subnet: string;
+  constructor(side: Side, subnet: string) {
     super("no answer");
+    this.subnet = subnet;
     this.side = side;
   }
 }
@@ -36,6 +38,8 @@ const WAIT_MS = 2000;
 const DEADLINES = { connectMs: WAIT_MS, idleMs: WAIT_MS, wholeMs: WAIT_MS };
 /** After so many failures in a row the server is not asked any more, or for no more zones. */
 const FAILURES_MAX = 20;
+/** Before each new try. A question takes thousands of queries, and a run must outlast a restart of the server. */
+const PAUSES_MS = [500, 2000, 5000];
 
 export function createSide(address: ServerAddress, perSecond: number): Side {
   const server = { remote: remoteAt(printServer(address))!, key: null };
@@ -48,8 +52,7 @@ export function createSide(address: ServerAddress, perSecond: number): Side {
     if (dueAt - now >= 1) await pause(dueAt - now);
     counts.queries += 1;
   };
-  const send = async (query: Uint8Array): Promise<Message | null> => {
-    if (failures.queries >= FAILURES_MAX) return null;
+  const sendOnce = async (query: Uint8Array): Promise<Message | null> => {
     await awaitTurn();
     const accepts = (reply: Uint8Array) => reply.length > 2 && get16(reply, 0) === get16(query, 0);
     let reply = await askUdp(address, query, WAIT_MS, { accepts, againMs: WAIT_MS / 2 });
@@ -63,9 +66,18 @@ export function createSide(address: ServerAddress, perSecond: number): Side {
       });
     }
     const message = reply && readMessage(reply);
-    const isGood = message !== null && isMessage(message) && message.qr;
-    failures.queries = isGood ? 0 : failures.queries + 1;
-    return isGood ? message : null;
+    return message !== null && isMessage(message) && message.qr ? message : null;
+  };
+  const send = async (query: Uint8Array): Promise<Message | null> => {
+    if (failures.queries >= FAILURES_MAX) return null;
+    let message = await sendOnce(query);
+    for (const pauseMs of PAUSES_MS) {
+      if (message !== null || counts.answers === 0) break;
+      await pause(pauseMs);
+      message = await sendOnce(query);
+    }
+    failures.queries = message === null ? failures.queries + 1 : 0;
+    return message;
   };
   const side: Side = {
     address,
@@ -74,7 +86,7 @@ export function createSide(address: ServerAddress, perSecond: number): Side {
       const plain = { name, type, id: randomInt(0x1_0000) };
       let message = await send(composeQuery({ ...plain, ecs, edns: { dnssecOk: true } }));
       if (message?.rcode === Rcode.FORMERR) message = await send(composeQuery(plain));
-      if (message === null) throw new Silent(side);
+      if (message === null) throw new Silent(side, ecs);
       const answer = answerOf(message);
       counts.answers += 1;
       if (answer.scope !== null) counts.withSubnet += 1;
