@@ -31,10 +31,11 @@ const USUAL = {
   serial: 1,
   allowTransfer: ["any"],
   client: "ecs",
+  isSplit: false,
 };
 
 async function start(t: TestContext, changes: Partial<typeof USUAL> = {}) {
-  const { records, european, weight, first, serial, allowTransfer, client } = {
+  const { records, european, weight, first, serial, allowTransfer, client, isSplit } = {
     ...USUAL,
     ...changes,
   };
@@ -44,6 +45,7 @@ async function start(t: TestContext, changes: Partial<typeof USUAL> = {}) {
     maps: { world: { country: "countries.mmdb", default: "NA" } },
     pools: {
       eu: { endpoints: { one: at(1) } },
+      spare: { endpoints: { one: at(5) } },
       us: { endpoints: { one: at(2) } },
       // Another id is another hash.
       mixed: { endpoints: { [first]: at(3, { weight }), z: at(4, { weight: 100 - weight }) } },
@@ -52,13 +54,14 @@ async function start(t: TestContext, changes: Partial<typeof USUAL> = {}) {
       geo: { match: { "EU/DE": "eu", [european]: "eu", default: "us" }, client },
       drawn: { pool: "mixed", picker: "random" },
       sticky: { pool: "mixed" },
+      split: { shares: { "policy:geo": "90%", spare: "10%" } },
     },
     zones: {
       "example.org": {
         file: "zone",
         allowTransfer,
         transferSteered: "flatten",
-        steer: { geo: "geo", drawn: "drawn", sticky: "sticky" },
+        steer: { geo: "geo", drawn: "drawn", sticky: "sticky", ...(isSplit && { split: "split" }) },
       },
     },
   });
@@ -154,6 +157,22 @@ test("compare", async (t) => {
       /^different \(shares, accepted\).*\n {2}dig .*\n {4}old: (7|8)\d % A 192.0.2.3, TTL/m,
     );
   });
+
+  await t.test(
+    "a swapped country is found behind shares, and the order of hints is none",
+    async (t) => {
+      const hints = (list: string) => [...RECORDS, `svc HTTPS 1 . ipv4hint=${list}`];
+      const from = await start(t, { isSplit: true, records: hints("192.0.2.8,192.0.2.9") });
+      const to = await start(t, {
+        isSplit: true,
+        records: hints("192.0.2.9,192.0.2.8"),
+        european: "EU/FR",
+      });
+      to.site.write("queries", "split.example.org A\nsvc.example.org HTTPS\n");
+      const { code, found } = await compare(from, to, "--queries", "queries");
+      assert.deepEqual([code, found], [1, ["moved split.example.org. A"]]);
+    },
+  );
 
   await t.test("what cannot be seen is not called equal", async (t) => {
     const blind = await start(t, { client: "resolver", allowTransfer: [] });

@@ -27,7 +27,10 @@ export interface Answer {
 
 function textOf({ type, rdata }: ResourceRecord): string {
   const data = validRdata(type, rdata) ? canonicalRdata(type, rdata) : rdata;
-  return `${typeText(type)} ${rdataToText(type, data)}`;
+  const text = `${typeText(type)} ${rdataToText(type, data)}`;
+  if (type !== Type.HTTPS && type !== Type.SVCB) return text;
+  // The addresses of a hint are a set (RFC 9460 §7.3).
+  return text.replace(/(?<= ipv[46]hint=)\S+/g, (all) => all.split(",").sort().join());
 }
 
 export function answerOf(message: Message): Answer {

@@ -48,12 +48,18 @@ export function createPlans({ memory, core, loaded, publisher }: Compiled): Plan
       const { ref } = publisher.image.maps.find((one) => one.id === map)!;
       if (!regions.has(map)) regions.set(map, regionsOf(memory.table, ref));
       const planOf = (clients: Clients): string => {
-        const { candidates = [], shares } = ask(name, type, clients.subnet(0)).steering ?? {};
-        // With shares the candidates are those of the branch that this subnet has drawn.
-        const choice = shares?.map(({ branch, share }) => `${branch} ${share}`);
-        return String(
-          choice ?? candidates.flatMap(({ endpoint, kept }) => (kept ? endpoint : [])).sort(),
-        );
+        const {
+          candidates = [],
+          shares,
+          region,
+        } = ask(name, type, clients.subnet(0)).steering ?? {};
+        if (shares === undefined)
+          return String(candidates.flatMap(({ endpoint, kept }) => (kept ? endpoint : [])).sort());
+        // The candidates are only those of the branch that this subnet has drawn.
+        const { plans, structure } = core.policies.get(id)!;
+        const plan = plans[structure.regions.findIndex((one) => one.name === region)];
+        const ways = plan?.branches?.map(({ id, share }) => `${id} ${share}`);
+        return `${ways} ${plan?.entries.map(({ group }) => group).sort()}`;
       };
       return {
         id,

@@ -82,12 +82,17 @@ export function differenceOf(draws: readonly Draw[]): Difference | null {
 /** Answers that are shown of a sample. */
 const SHOWN_MAX = 4;
 
-/** `80 % A 192.0.2.1, TTL 60; 20 % …` */
-export function sampleText(texts: readonly string[]): string {
-  const groups = [...Map.groupBy(texts, (one) => one)].sort((a, b) => b[1].length - a[1].length);
-  if (groups.length === 1) return texts[0]!;
-  const shown = groups
-    .slice(0, SHOWN_MAX)
-    .map(([text, { length }]) => `${Math.round((100 * length) / texts.length)} % ${text}`);
-  return [...shown, ...(groups.length > SHOWN_MAX ? ["…"] : [])].join("; ");
+/** Of the old and the new server: `80 % A 192.0.2.1, TTL 60; 20 % …`. Of many answers those that differ most. */
+export function sampleTexts(old: readonly string[], next: readonly string[]): [string, string] {
+  const [a, b] = [Map.groupBy(old, (one) => one), Map.groupBy(next, (one) => one)];
+  const gap = (text: string) => Math.abs((a.get(text)?.length ?? 0) - (b.get(text)?.length ?? 0));
+  const textOf = (groups: typeof a): string => {
+    const all = [...groups.keys()].sort((x, y) => gap(y) - gap(x) || x.localeCompare(y));
+    if (all.length === 1) return all[0]!;
+    const shown = all
+      .slice(0, SHOWN_MAX)
+      .map((text) => `${Math.round((100 * groups.get(text)!.length) / old.length)} % ${text}`);
+    return [...shown, ...(all.length > SHOWN_MAX ? ["…"] : [])].join("; ");
+  };
+  return [textOf(a), textOf(b)];
 }

@@ -15,7 +15,7 @@ import {
   type Draw,
   differenceOf,
   factsOf,
-  sampleText,
+  sampleTexts,
   sharesOf,
 } from "./statistics.ts";
 import type { Clients, Outcome, Question } from "./types.ts";
@@ -73,12 +73,13 @@ export async function compareSteered(sampler: Sampler, first: readonly Draw[]): 
     }
     const { name, type } = sampler.question;
     const { subnet } = draws.find((one) => !isSame(one))!;
-    const [old, next] = (["old", "new"] as const).map((which) =>
-      sampleText(draws.map((one) => answerText(one[which]))),
+    const [old, next] = sampleTexts(
+      draws.map((one) => answerText(one.old)),
+      draws.map((one) => answerText(one.new)),
     );
     const cause = isMove(difference) ? "moved" : difference.cause;
     outcomes.push(
-      { part: part * difference.size, cause, name, type, subnet, old: old!, new: next! },
+      { part: part * difference.size, cause, name, type, subnet, old, new: next },
       { part: part * (1 - difference.size), cause: null, verdict: "equivalent" },
     );
   }
