@@ -139,6 +139,8 @@ function digLine(
 }
 
 function limitsOf(sides: readonly Side[], untransferred: number, skipped: number): string[] {
+  const lost = sides.find((side) => side.isGivenUp());
+  if (lost) return [`${printServer(lost.address)} stopped answering, so the rest was not asked.`];
   const blind = sides.filter(({ counts }) => counts.withSubnet === 0);
   const zones = untransferred === 1 ? "1 zone" : `${untransferred} zones`;
   return [

@@ -81,6 +81,9 @@ function createSampler(s: State, question: Question): Sampler & { readonly targe
     const turn = turns.get(clients) ?? 0;
     turns.set(clients, turn + 1);
     const subnet = clients.subnet(turn);
+    // Nobody would wait for the other server, so its queries would pile up and outlast the report.
+    const lost = [s.old, s.new].find((side) => side.isGivenUp());
+    if (lost !== undefined) throw new Silent(lost, subnet);
     const [old, next] = await Promise.all([
       s.old.ask(name, type, subnet),
       s.new.ask(name, type, subnet),

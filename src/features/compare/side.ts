@@ -18,6 +18,8 @@ import { type Answer, answerOf } from "./answer.ts";
 export interface Side {
   readonly address: ServerAddress;
   readonly counts: { queries: number; answers: number; withSubnet: number };
+  /** It has failed too often, and is not asked any more. */
+  isGivenUp(): boolean;
   /** Rejects with Silent. */
   ask(name: string, type: number, subnet: string): Promise<Answer>;
   /** False if the server does not give the whole zone. */
@@ -69,7 +71,7 @@ export function createSide(address: ServerAddress, perSecond: number): Side {
     return message !== null && isMessage(message) && message.qr ? message : null;
   };
   const send = async (query: Uint8Array): Promise<Message | null> => {
-    if (failures.queries >= FAILURES_MAX) return null;
+    if (side.isGivenUp()) return null;
     let message = await sendOnce(query);
     for (const pauseMs of PAUSES_MS) {
       if (message !== null || counts.answers === 0) break;
@@ -82,6 +84,7 @@ export function createSide(address: ServerAddress, perSecond: number): Side {
   const side: Side = {
     address,
     counts,
+    isGivenUp: () => failures.queries >= FAILURES_MAX,
     async ask(name, type, ecs) {
       const plain = { name, type, id: randomInt(0x1_0000) };
       let message = await send(composeQuery({ ...plain, ecs, edns: { dnssecOk: true } }));
@@ -93,7 +96,7 @@ export function createSide(address: ServerAddress, perSecond: number): Side {
       return answer;
     },
     async transfer(apex, onRecord) {
-      if (failures.transfers >= FAILURES_MAX) return false;
+      if (side.isGivenUp() || failures.transfers >= FAILURES_MAX) return false;
       await awaitTurn();
       const { kind } = await fetchZone(server, nameFromText(apex)!, null, onRecord);
       failures.transfers = kind === "whole" ? 0 : failures.transfers + 1;

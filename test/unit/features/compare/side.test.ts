@@ -4,7 +4,9 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { test } from "node:test";
 import { Type } from "../../../../src/dns/iana.ts";
+import { createJudge } from "../../../../src/features/compare/judge.ts";
 import { createSide } from "../../../../src/features/compare/side.ts";
+import { freePort } from "../../../support/ports.ts";
 
 test("a server that fails for a moment is asked again, and is not given up", async (t) => {
   const socket = createSocket("udp4").bind(0, "127.0.0.1");
@@ -23,4 +25,13 @@ test("a server that fails for a moment is asked again, and is not given up", asy
   assert.equal(await ask(0), "NODATA");
   const all = await Promise.all(Array.from({ length: 30 }, (_, i) => ask(i + 1)));
   assert.deepEqual([...new Set(all)], ["NODATA"]);
+});
+
+test("when one server is given up, the other is not asked either", async () => {
+  const address = { host: "127.0.0.1", port: await freePort() };
+  const [old, next] = [createSide(address, 10_000), createSide(address, 10_000)];
+  while (!old.isGivenUp()) await assert.rejects(old.ask("a.test.", Type.A, "192.0.2.0/24"));
+  const judge = createJudge({ old, new: next, plans: null, isOwn: false });
+  const [outcome] = await judge({ name: "a.test.", type: Type.A, count: 1, clients: () => [] });
+  assert.deepEqual([outcome!.cause, next.counts.queries], ["silent", 0]);
 });
