@@ -69,9 +69,7 @@ async function judge(s: State, question: Question, depth: number): Promise<reado
   } catch (error) {
     if (!(error instanceof Silent)) throw error;
     const [old, next] = [s.old, s.new].map((side) => (side === error.side ? error.message : "…"));
-    return [
-      { part: 1, cause: "silent", name, type, subnet: ANYBODY.subnet(0), old: old!, new: next! },
-    ];
+    return [{ part: 1, cause: "silent", name, type, subnet: error.subnet, old: old!, new: next! }];
   }
 }
 
@@ -83,6 +81,9 @@ function createSampler(s: State, question: Question): Sampler & { readonly targe
     const turn = turns.get(clients) ?? 0;
     turns.set(clients, turn + 1);
     const subnet = clients.subnet(turn);
+    // Nobody would wait for the other server, so its queries would pile up and outlast the report.
+    const lost = [s.old, s.new].find((side) => side.isGivenUp());
+    if (lost !== undefined) throw new Silent(lost, subnet);
     const [old, next] = await Promise.all([
       s.old.ask(name, type, subnet),
       s.new.ask(name, type, subnet),
