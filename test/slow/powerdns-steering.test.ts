@@ -147,18 +147,10 @@ test("PowerDNS and its import are equivalent, whatever fails", { skip }, async (
       }
     }
   };
-  // PowerDNS gives all records of a service a scope, so `compare` cannot tell that these are fixed.
-  site.write("accepted", "clients geo.test NS\nclients geo.test TXT\n");
   const compare = async (): Promise<void> => {
     await settled((address) => backends.get(address)!.listening);
     const addresses = servers.map((one) => `127.0.0.1:${one.port}`);
-    const { code, out, err } = await runVerb(
-      site,
-      "compare",
-      ...addresses,
-      "--rate=20000",
-      "--accept=accepted",
-    );
+    const { code, out, err } = await runVerb(site, "compare", ...addresses, "--rate=20000");
     assert.equal(code, 0, out + err);
   };
 

@@ -2,6 +2,8 @@
 /** `azimuth compare`: finds the questions, has each one judged, and reports. */
 import { hasError } from "../../base/faults.ts";
 import { typeText } from "../../dns/iana.ts";
+import { covers, type Prefix, parsePrefix } from "../../geo/prefix.ts";
+import { privatePrefixes } from "../../geo/private.ts";
 import { type Compiled, compileAll } from "../../offline/compiled.ts";
 import { printServer, type ServerAddress } from "../../resource/server-address.ts";
 import type { Refusal } from "../../terminal/actions.ts";
@@ -109,7 +111,10 @@ export async function compare(request: CompareRequest): Promise<CompareReport | 
     questions: progress.questions,
     queries: sent(),
     ...totals.result(show),
-    limits: limitsOf([old, next], progress.untransferred, file?.skipped ?? 0),
+    limits: [
+      ...(file && isBehindProxy(file.questions) ? [BEHIND_PROXY] : []),
+      ...limitsOf([old, next], progress.untransferred, file?.skipped ?? 0),
+    ],
   };
 }
 
@@ -136,6 +141,17 @@ function digLine(
 ): string {
   const word = /^\w[\w.-]*$/.test(name) ? name : `-q '${name.replaceAll("'", "\\039")}'`;
   return `dig @${host}${port === 53 ? "" : ` -p ${port}`} ${word} ${typeText(type)} +norec +dnssec +subnet=${subnet}`;
+}
+
+const BEHIND_PROXY =
+  "The clients in the file have private addresses, as behind a proxy. To compare regions, run without --queries.";
+
+/** By the most frequent question. */
+function isBehindProxy([first]: readonly Question[]): boolean {
+  const prefixOf = (text: string) => parsePrefix(text) as Prefix;
+  const networks = [...privatePrefixes, "127.0.0.0/8", "::1/128"].map(prefixOf);
+  const subnets = first!.clients().map((one) => prefixOf(one.subnet(0)));
+  return subnets.length > 0 && subnets.every((one) => networks.some((all) => covers(all, one)));
 }
 
 function limitsOf(sides: readonly Side[], untransferred: number, skipped: number): string[] {

@@ -146,7 +146,8 @@ async function compareOne(
     }
   }
   const hasScope = few.some((one) => one.old.scope || one.new.scope);
-  const lacksClients = known[0] === ANYBODY && hasScope;
+  const regions = known[0] === ANYBODY && hasScope ? (s.plans?.allRegions() ?? []) : known;
+  const lacksClients = regions.length === 0;
   const ignoresSubnets =
     policy?.ignoresSubnets || few.some((one) => one.old.scope === null || one.new.scope === null);
   const key = `${policy?.id} ${type}`;
@@ -163,7 +164,7 @@ async function compareOne(
       ? whole("clients", few[0]!)
       : [{ part: 1, cause: null, verdict: few.every(isSame) ? "equal" : "equivalent" }];
   s.inFull.set(key, done + 1);
-  const clients = policy?.withPlans(known) ?? known;
+  const clients = policy?.withPlans(known) ?? (lacksClients ? known : regions);
   const first = await firstDraws(sampler, clients);
   if (ignoresSubnets && dependsOnClient(clients, first)) return whole("subnets", few[0]!);
   const outcomes = await compareSteered(sampler, first);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the new configuration says: which names are steered, which clients it treats alike, and why. */
 import { policyText } from "../../base/alias-id.ts";
+import { remembered } from "../../base/remembered.ts";
 import { typeText } from "../../dns/iana.ts";
 import { createExplainer } from "../../host/explainer.ts";
 import type { Compiled } from "../../offline/compiled.ts";
@@ -18,6 +19,8 @@ export interface SteeredQuestion {
 export interface Plans {
   /** Null if it is not steered. */
   policyOf(name: string, type: number, subnet: string): SteeredQuestion | null;
+  /** Those of the map that has most, for names that only the old server steers. */
+  allRegions(): readonly Clients[];
   /** One line. */
   explain(name: string, type: number, subnet: string): string;
 }
@@ -27,7 +30,7 @@ const SHOWN_MAX = 6;
 
 export function createPlans({ memory, core, loaded, publisher }: Compiled): Plans {
   const explainer = createExplainer(memory, core, loaded.node.udpPayloadSizeMax);
-  const regions = new Map<string, readonly Clients[]>();
+  const regionsIn = remembered(({ ref }: { readonly ref: number }) => regionsOf(memory.table, ref));
   const ask = (name: string, type: number, subnet: string) => {
     const client = subnet.split("/")[0]!;
     const found = explainer.explain({
@@ -45,8 +48,6 @@ export function createPlans({ memory, core, loaded, publisher }: Compiled): Plan
       const { steering } = ask(name, type, subnet);
       if (steering === null) return null;
       const { policy: id, map } = steering;
-      const { ref } = publisher.image.maps.find((one) => one.id === map)!;
-      if (!regions.has(map)) regions.set(map, regionsOf(memory.table, ref));
       const planOf = (clients: Clients): string => {
         const {
           candidates = [],
@@ -64,10 +65,12 @@ export function createPlans({ memory, core, loaded, publisher }: Compiled): Plan
       return {
         id,
         ignoresSubnets: (resourceOf(core.desired.policies, id)?.client ?? "ecs") !== "ecs",
-        regions: regions.get(map)!,
+        regions: regionsIn(publisher.image.maps.find((one) => one.id === map)!),
         withPlans: (clients) => clients.map((one) => ({ ...one, plan: planOf(one) })),
       };
     },
+    allRegions: () =>
+      publisher.image.maps.map(regionsIn).sort((a, b) => b.length - a.length)[0] ?? [],
     explain(name, type, subnet) {
       const { zone, steering } = ask(name, type, subnet);
       if (steering === null)
