@@ -149,7 +149,7 @@ const BEHIND_PROXY =
 /** By the most frequent question. */
 function isBehindProxy([first]: readonly Question[]): boolean {
   const prefixOf = (text: string) => parsePrefix(text) as Prefix;
-  const networks = [...privatePrefixes, "127.0.0.0/8", "::1/128"].map(prefixOf);
+  const networks = privatePrefixes.map(prefixOf);
   const subnets = first!.clients().map((one) => prefixOf(one.subnet(0)));
   return subnets.length > 0 && subnets.every((one) => networks.some((all) => covers(all, one)));
 }
