@@ -36,9 +36,12 @@ export interface Subject {
   readonly name?: string;
 }
 
-/** `approximated`: some clients get other answers. `lost`: it is not served. `none`: no answer changes. */
+/**
+ * `approximated`: some clients get other answers. `lost`: it is not served. `waiting`: it will be when it has
+ * its keys. `none`: no answer changes.
+ */
 export type Effect =
-  | (Subject & { readonly kind: "approximated" | "lost" })
+  | (Subject & { readonly kind: "approximated" | "lost" | "waiting" })
   | { readonly kind: "none" };
 
 /** A file that the new configuration needs beside itself. */

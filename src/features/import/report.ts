@@ -5,6 +5,7 @@ import type { ImportNote } from "./draft.ts";
 
 const HEADINGS = {
   lost: "Lost: not served",
+  waiting: "Waiting: not served until you import the keys",
   approximated: "Approximated: some clients get other answers",
   other: "To check: clients or other servers may notice",
   none: "Settings that change no answer",
@@ -40,8 +41,11 @@ export function countText(notes: readonly ImportNote[], served: readonly string[
     new Set(some.flatMap(({ zone, name }) => (name ? `${name} ${zone}` : [])));
   const lostZones = zonesOf(lost.filter(({ name }) => name === undefined));
   const noted = zonesOf(effects);
-  const inexact = new Set(served.filter((one) => noted.has(one)));
-  const zones = `${served.length - inexact.size} exact, ${inexact.size} not exact, ${lostZones.size} lost`;
+  const waiting = zonesOf(effects.filter(({ kind }) => kind === "waiting"));
+  const exact = served.filter((one) => !noted.has(one));
+  const inexact = served.filter((one) => noted.has(one) && !waiting.has(one));
+  const signed = waiting.size === 0 ? "" : `, ${waiting.size} waiting for keys`;
+  const zones = `${exact.length} exact, ${inexact.length} not exact, ${lostZones.size} lost${signed}`;
   const [all, lostNames] = [namesOf(effects).size, namesOf(lost).size];
   const names =
     all === 0 ? "" : ` Names in them: ${all - lostNames} approximated, ${lostNames} lost.`;

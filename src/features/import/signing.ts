@@ -60,6 +60,7 @@ export function signedZone(
     draft,
     at,
     `zone ${apex}: it is signed, and is not served until its keys are imported: ${command}`,
+    { kind: "waiting", zone: apex },
   );
   const file = zone.file === undefined ? {} : { file: unsignedFile(draft, at, apex, zone.file) };
   return { ...zone, ...file, dnssec: policyId(draft, signer) };

@@ -190,3 +190,14 @@ test("a file that cannot be read gets one line, without a heading", async (t) =>
   assert.equal(code, 1);
   assert.match(err, /^\S*old.conf:1: acl .* text follows the name of one\n$/);
 });
+
+test("a signed zone does not count as exact before it has its keys", async (t) => {
+  const { code, err } = await importer(
+    t,
+    "bind",
+    zone("a.example", "a", "dnssec-policy default;"),
+  )();
+  assert.equal(code, 0);
+  assert.match(err, /^Waiting.*\n.*a.example: it is signed/);
+  assert.match(err, /Zones: 0 exact, 0 not exact, 0 lost, 1 waiting for keys/);
+});
