@@ -163,6 +163,16 @@ test("PowerDNS and its import are equivalent, whatever fails", { skip }, async (
       Object.values(zones).flatMap(({ steer }) => Object.keys(steer));
     assert.deepEqual(steered(parse(byApi.out).zones).sort(), steered(sections.zones).sort());
   });
+  await t.test("an import into a server reports its scripts and geoip zones as lost", async (t) => {
+    const empty = createSite(t, { zones: {} });
+    await startTestDaemon(empty);
+    const into = ["--key-file", site.path("key"), "--into", empty.configFile];
+    const { code, err } = await runVerb(empty, "import", "powerdns", url, ...into);
+    const lost = err.split("\n\n").find((part) => part.startsWith("Lost")) ?? "";
+    assert.equal(code, 1);
+    assert.match(lost, /a record of split\.lua\.test\. LUA is left out/);
+    assert.match(lost, /zone geo\.test: it is not copied: the API has none of its records/);
+  });
   for (const stopped of [
     [EU, US],
     [EU2, SPARE],

@@ -69,12 +69,14 @@ export function classify<T>(
   const seen = new WeakSet<Question>();
   const run = (key: string, { codes, network = ALL_V4, asn }: Traits) => {
     let depth = 0;
+    let asksAsn = false;
     const ask = (question: Question): string | boolean => {
       if ("place" in question) {
         depth = Math.max(depth, question.place + 1);
         return codes?.()[question.place] || "unknown";
       }
       if ("asns" in question) {
+        asksAsn = true;
         for (const one of question.asns) asns.add(one);
         return question.asns.includes(asn?.() ?? 0);
       }
@@ -86,7 +88,7 @@ export function classify<T>(
       return question.networks.some((one) => covers(one, network));
     };
     const result = evaluate({ key, ask });
-    return { result, depth, key: keyOf(result) };
+    return { result, depth, asksAsn, key: keyOf(result) };
   };
   const usual = run("default", {});
   const rows = new Map([["default", usual.result]]);
@@ -109,11 +111,32 @@ export function classify<T>(
     if (own.depth > 0) differences.add(`all clients of AS${number} count as being nowhere`);
     groups.asn.add(number, `as${number}`, own);
   };
+  const differsByFamily = (key: string, traits: Traits) => {
+    const own = run(`IPv6 ${key}`, { ...traits, network: ALL_V6 });
+    return { depth: own.depth, differs: own.key !== run(key, traits).key };
+  };
+  const hasOwnIpv6 = (outer: Location, asked: number): boolean =>
+    outer.parts.some((place) => {
+      if (asked < place.codes.length) return false;
+      const { depth, differs } = differsByFamily(place.path, { codes: () => place.codes });
+      return differs || hasOwnIpv6(place, depth);
+    });
   const addNetwork = (text: string, network: Prefix): void => {
     const own = run(text, traitsOf(databases, network));
-    if (network === ALL_V6 && own.key === usual.key) return;
-    if (own.depth > 0 && !PRIVATE.some((one) => covers(one, network))) {
-      differences.add(`all clients in ${text} count as being where its first address is`);
+    const usesAsn = own.asksAsn && databases().files.asn !== undefined;
+    if (network === ALL_V6 && own.key === usual.key) {
+      // A row for IPv6 would hide the rows of places and of AS numbers.
+      const isOwn =
+        (own.depth > 0 && hasOwnIpv6(databases().world, own.depth)) ||
+        (usesAsn &&
+          [...asns].some((one) => differsByFamily(`AS${one}`, { asn: () => one }).differs));
+      if (isOwn) differences.add("clients with IPv6 get the answers for those with IPv4");
+      return;
+    }
+    if (!PRIVATE.some((one) => covers(one, network))) {
+      const all = `all clients in ${text} count as being`;
+      if (own.depth > 0) differences.add(`${all} where its first address is`);
+      if (usesAsn) differences.add(`${all} in the AS of its first address`);
     }
     groups.net.add(text, network === ALL_V6 ? "ipv6" : text, own);
   };

@@ -29,6 +29,7 @@ import {
   noteMetadata,
   primariesOf,
   rulesOf,
+  type Settings,
   withSigning,
   type ZoneSource,
 } from "./access.ts";
@@ -41,6 +42,7 @@ import {
   openClient,
   type PowerDnsSource,
   shapes,
+  type ZoneData,
   type ZoneEntry,
 } from "./client.ts";
 import { readSettings } from "./conf.ts";
@@ -207,9 +209,8 @@ async function addZone(
   const zone = await client.get(path, shapes.zone);
   const converted = await convertRecords(server, source, lowerName(apex), zone);
   if (converted === null) {
-    // PowerDNS does not serve a zone whose SOA is disabled; but the backend geoip lists no records.
-    const isServed = zone.rrsets.length === 0 && /geoip/.test(server.settings.get("launch") ?? "");
-    if (isServed) return leave("the API has none of its records");
+    if (isOfGeoip(server.settings, zone)) return leave("the API has none of its records");
+    // PowerDNS does not serve it either.
     return note(draft, at, `zone ${name}: it is left out: it has no SOA, or that is disabled`, {
       kind: "none",
     });
@@ -219,6 +220,10 @@ async function addZone(
   const row = { ...steeredRow(steer), ...rulesOf(source, kind) };
   putZone(draft, at, name, { file, ...(zone.dnssec ? withSigning(source, row) : row) });
 }
+
+/** The backend geoip serves its zones, but lists no records. */
+export const isOfGeoip = (settings: Settings, { rrsets }: ZoneData): boolean =>
+  rrsets.length === 0 && /geoip/.test(settings.get("launch") ?? "");
 
 function addCatalog(source: ZoneSource, members: readonly string[]): void {
   const { draft, at, name } = source;

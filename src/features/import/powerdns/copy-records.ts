@@ -3,8 +3,10 @@
 import { nameFromText } from "../../../dns/names.ts";
 import { Refusal } from "../../powerdns/fields.ts";
 import { readEdits } from "../../powerdns/rrsets.ts";
+import { type Effect, note } from "../draft.ts";
+import { runsLua, type ZoneSource } from "./access.ts";
 import type { ZoneData } from "./client.ts";
-import { addressedNames, SIGNING_TYPES } from "./zone-file.ts";
+import { addressedNames, effectOfLeaving, SIGNING_TYPES } from "./zone-file.ts";
 
 type SentRRset = ZoneData["rrsets"][number];
 
@@ -12,12 +14,14 @@ const isServed = ({ records }: SentRRset): boolean => records.some(({ disabled }
 
 /** Null if the zone has no SOA, with which PowerDNS does not serve it either. */
 export function acceptedRRsets(
+  source: ZoneSource,
   zone: string,
   { rrsets, edited_serial: serial }: ZoneData,
-  say: (text: string) => void,
 ): readonly SentRRset[] | null {
   const apex = nameFromText(zone.toLowerCase());
   if (apex === null) return null;
+  const say = (text: string, effect?: Effect): void =>
+    note(source.draft, source.at, `zone ${source.name}: ${text}`, effect);
   const addressed = addressedNames(rrsets);
   const whyRefused = (rrset: SentRRset): string | null =>
     rrset.type === "ALIAS" && isServed(rrset) && addressed.has(rrset.name)
@@ -34,7 +38,11 @@ export function acceptedRRsets(
       const next = { ...rrset, records: [...rrset.records, record] };
       const why = whyRefused(next);
       if (why === null) rrset = next;
-      else say(`a record of ${whole.name} ${whole.type} is left out: ${why}`);
+      else {
+        const isIdle = record.disabled || (whole.type === "LUA" && !runsLua(source));
+        const effect = effectOfLeaving(source, apex, { ...whole, disabled: isIdle });
+        say(`a record of ${whole.name} ${whole.type} is left out: ${why}`, effect);
+      }
     }
     return rrset.records.length > 0 ? [rrset] : [];
   });

@@ -41,7 +41,7 @@ import {
   type ZoneData,
   type ZoneEntry,
 } from "./client.ts";
-import { addListeners } from "./convert.ts";
+import { addListeners, isOfGeoip } from "./convert.ts";
 import { acceptedRRsets } from "./copy-records.ts";
 
 /** Asks Azimuth: a POST if there is a body. */
@@ -145,7 +145,10 @@ async function copyZones(c: Copy, report: CopyReport): Promise<void> {
       typeof body === "string" ? body : (await refusalOf(c, "/zones?rrsets=false", body))?.detail;
     // A zone that waits for its keys is saved, but not served.
     const isMade = why === undefined || (await exists());
-    if (why !== undefined) say(isMade ? why : `it is not copied: ${why}`);
+    if (!isMade) {
+      const lost = { kind: "lost", zone: wireName(entry.name) } as const;
+      note(c.draft, c.at, `zone ${lost.zone}: it is not copied: ${why}`, lost);
+    } else if (why !== undefined) say(why);
     report[isMade ? "copied" : "failed"] += 1;
   }
 }
@@ -162,7 +165,10 @@ function requestOf(
   const isSecondary = kind === "Slave";
   const primaries = isSecondary ? primariesOf(source, masters) : [];
   if (isSecondary && primaries.length === 0) return "it has no primary that can be used";
-  const rrsets = isSecondary ? [] : acceptedRRsets(name, zone, source.say);
+  const rrsets = isSecondary ? [] : acceptedRRsets(source, name, zone);
+  if (rrsets === null && isOfGeoip(source.settings, zone)) {
+    return "the API has none of its records: import pdns.conf into files";
+  }
   if (rrsets === null) return "it has no SOA, or that is disabled";
   // The signatures of a presigned zone come with its transfers.
   const isSigned = zone.dnssec && !(isSecondary && isPresigned(source));

@@ -167,7 +167,10 @@ export async function convertName(
   const isServed = ({ kind }: SourceRecord): boolean => kind !== "lua" || evaluate !== null;
   const types = new Set(variants.flatMap((all) => all.filter(isServed).map(({ type }) => type)));
   // Such a record is only there to be included.
-  types.delete("LUA");
+  if (types.delete("LUA") && types.size === 0) {
+    const text = `${wireName(name.owner)}: it is left out, since it only has code for other names`;
+    note(converter.draft, name.at, text, { kind: "none" });
+  }
   for (const type of types) {
     const own = (all: readonly SourceRecord[]) =>
       all.filter((one) => one.type === type && isServed(one));

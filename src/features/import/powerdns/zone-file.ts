@@ -19,7 +19,7 @@ import { linesOf } from "../../../zone/master.ts";
 import { soaWithSerial } from "../../../zone/serial.ts";
 import { readDynamic } from "../../powerdns/dynamic.ts";
 import { dynamicRows, OCTODNS, POP_ROW, policyIdOf } from "../../powerdns/dynamic-rows.ts";
-import { type Draft, note, wireName } from "../draft.ts";
+import { type Draft, type Effect, note, wireName } from "../draft.ts";
 import type { ZoneSource } from "./access.ts";
 import type { ZoneData } from "./client.ts";
 import { convertLuaNames } from "./lua/names.ts";
@@ -92,19 +92,24 @@ export async function convertRecords(
       if (why === null) continue;
       lines.push(`; left out: ${JSON.stringify(`${name} ${ttl} ${word} ${content}`)}\n`);
       const what = SIGNING_TYPES.has(word) ? `each ${word}` : `a record of ${name} ${word}`;
-      // PowerDNS does not answer with these either.
-      const isIdle = disabled || !isSubdomain(owner, apex) || SIGNING_TYPES.has(word);
-      const lost = { kind: "lost", zone: zoneName, name: wireName(name) } as const;
-      const effect = word === "ALIAS" ? { ...lost, kind: "approximated" as const } : lost;
-      note(
-        draft,
-        at,
-        `zone ${zoneName}: ${what} is left out: ${why}`,
-        isIdle ? { kind: "none" } : effect,
-      );
+      const effect = effectOfLeaving(source, apex, { name, type: word, disabled });
+      note(draft, at, `zone ${zoneName}: ${what} is left out: ${why}`, effect);
     }
   }
   return { text: [...lines, ...scripts.lines].join(""), steer: { ...scripts.steer, ...steer } };
+}
+
+/** What clients notice if this record is left out. */
+export function effectOfLeaving(
+  source: ZoneSource,
+  apex: Uint8Array,
+  { name, type, disabled }: { name: string; type: string; disabled: boolean },
+): Effect {
+  const isInZone = isSubdomain(lowerName(nameFromText(name) ?? ROOT_NAME), apex);
+  // PowerDNS does not answer with these either.
+  if (disabled || !isInZone || SIGNING_TYPES.has(type)) return { kind: "none" };
+  const kind = type === "ALIAS" ? "approximated" : "lost";
+  return { kind, zone: source.name, name: wireName(name) };
 }
 
 /** These have their pools and rules in a comment. */

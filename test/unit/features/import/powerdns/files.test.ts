@@ -87,7 +87,24 @@ test("E1: tiers follow from what a script does, and a standby is in the last", a
     /^fixed.a.test. 60 IN A 192.0.2.7\nfixed.a.test. 60 IN A 192.0.2.8$/m,
   );
   assert.match(err, /odd.a.test: its answers are not the same while 192.0.2.1 is down/);
+  assert.match(err, /sites.a.test: it is left out, since it only has code for other names/);
   assert.match(err, /Names in them: 2 approximated, 0 lost/);
+});
+
+test("a name that combines networks with places or AS numbers is not called exact", async (t) => {
+  const when = (condition: string) =>
+    `;if ${condition} then return '192.0.2.1' end return '192.0.2.2'`;
+  const scripts = {
+    place: when("netmask({'::/0'}) and country('NO')"),
+    isp: when("netmask({'::/0'}) and asnum(64500)"),
+    net: when("asnum(64500) or netmask({'12.0.0.0/8'})"),
+    exact: when("netmask({'0.0.0.0/0', '::/0'}) and country('NO')"),
+  };
+  const { err } = await siteOf(t, zoneOf(scripts)).run();
+  assert.match(err, /place.a.test: clients with IPv6 get the answers for those with IPv4/);
+  assert.match(err, /isp.a.test: clients with IPv6 get the answers for those with IPv4/);
+  assert.match(err, /net.a.test: all clients in 12.0.0.0.8 count as being in the AS of its first/);
+  assert.match(err, /Names in them: 3 approximated, 0 lost/);
 });
 
 test("S1 to S3, N1: a script that cannot be evaluated is a lost name with its reason", async (t) => {
