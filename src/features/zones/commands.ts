@@ -63,7 +63,7 @@ const actionTexts: Readonly<Record<ZoneAction, Pick<Verb, "summary" | "doc" | "e
     examples: [{ line: "azimuth zone reload example.org", doc: "load the changed file" }],
   },
   refresh: {
-    summary: "ask the primaries of a zone for a newer version",
+    summary: "ask the primaries for a newer version",
     doc: "Compares serials now and fetches the zone if the primary has a newer one. This also happens at each NOTIFY and after the refresh time.",
     examples: [
       {

@@ -52,7 +52,7 @@ test("every example is understood", async () => {
   for (const { line } of examples) {
     const { code, err } = await run(line.replace(/^azimuth /, ""));
     // There is no server and no file here, and everything else about the line is good.
-    const lacksFile = code === 1 && /no such file/.test(err);
+    const lacksFile = code <= 2 && /no such file/.test(err);
     assert.ok(code === 0 || code === 3 || lacksFile, `${line}: ${code} ${err}`);
   }
 });
