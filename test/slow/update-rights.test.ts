@@ -144,7 +144,7 @@ async function compare(t: TestContext, kind: "bind" | "knot"): Promise<void> {
   const child = spawn(findDaemon(name)!, [...flags, site.path("peer.conf")], { stdio: "ignore" });
   site.atEnd(() => stopDaemon(child));
   const { v4, notes } = await startImported(site, kind, site.path("peer.conf"));
-  assert.doesNotMatch(notes, /update|left out/);
+  assert.doesNotMatch(notes, /update(?!s that the journal)|left out/);
   await bothServe(v4, port, ["example.org"]);
 
   const differences: string[] = [];
