@@ -52,7 +52,9 @@ test("every example is understood", async () => {
   for (const { line } of examples) {
     const { code, err } = await run(line.replace(/^azimuth /, ""));
     // There is no server and no file here, and everything else about the line is good.
-    const lacksFile = code <= 2 && /no such file/.test(err);
+    // For `compare`, 1 means that the servers differ.
+    const failure = line.startsWith("azimuth compare ") ? 2 : 1;
+    const lacksFile = code === failure && /no such file/.test(err);
     assert.ok(code === 0 || code === 3 || lacksFile, `${line}: ${code} ${err}`);
   }
 });
