@@ -155,14 +155,14 @@ interface Listing {
 const CLOCK_STEP_MS = 2000;
 
 /** A start lists each folder again once it is watched, and so does each reload. Most have not changed. */
-const listed = new Map<string, { readonly stamp: string; readonly files: WeakRef<string[]> }>();
+const listings = new Map<string, { readonly stamp: string; readonly files: WeakRef<string[]> }>();
 
 function listFolder(folder: string, mayBeMissing: boolean): Listing {
   const start = join(folder, sep);
   try {
     const { dev, ino, ctimeMs } = statSync(folder);
     const stamp = `${dev} ${ino} ${ctimeMs}`;
-    const known = listed.get(folder)?.stamp === stamp && listed.get(folder)!.files.deref();
+    const known = listings.get(folder)?.stamp === stamp && listings.get(folder)!.files.deref();
     if (known) return { files: known, folders: [folder], error: null };
     const isSettled = Date.now() - ctimeMs > CLOCK_STEP_MS;
     const files = readdirSync(folder, { withFileTypes: true })
@@ -170,7 +170,7 @@ function listFolder(folder: string, mayBeMissing: boolean): Listing {
       .filter((entry) => !entry.isDirectory() && !LEFTOVER.test(entry.name))
       .map((entry) => start + entry.name)
       .sort();
-    if (isSettled) listed.set(folder, { stamp, files: new WeakRef(files) });
+    if (isSettled) listings.set(folder, { stamp, files: new WeakRef(files) });
     return { files, folders: [folder], error: null };
   } catch (error) {
     const isEmpty = mayBeMissing && (error as NodeJS.ErrnoException).code === "ENOENT";

@@ -120,7 +120,7 @@ const notifyNsFields = z
       description: "Local addresses from which it is sent: one for IPv4, one for IPv6.",
       "x-type": "list of IP addresses",
     }),
-    resolvers: z.array(serverAddress).min(1).max(LIST_MAX.forward).optional().meta({
+    resolvers: z.array(serverAddress).min(1).max(8).optional().meta({
       description: "Resolvers for names outside of the own zones; `node.resolvers` if not given.",
       "x-type": "list of address:port",
     }),
@@ -168,7 +168,7 @@ export const transferShape = {
 
 /** Of a zone whose queries are answered by others. */
 export const forwardShape = {
-  forward: z.array(serverAddress).min(1).max(8).optional().meta({
+  forward: z.array(serverAddress).min(1).max(LIST_MAX.forward).optional().meta({
     description:
       "Resolvers that answer queries for the zone, instead of a file. The first one that works is asked. The default port is 53.",
     "x-type": "list of address:port",

@@ -6,7 +6,7 @@ import type { CompareReport, ShownExample } from "./compare.ts";
 const EXAMPLES_MAX = 5;
 
 /** Never 0 or 100 by rounding: a small region can be a whole country. */
-export function percent(part: number): string {
+function percent(part: number): string {
   if (part > 0 && part < 0.001) return "< 0.1 %";
   return part > 0.999 && part < 1 - 1e-9 ? "> 99.9 %" : `${(100 * part).toFixed(1)} %`;
 }
