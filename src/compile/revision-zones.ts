@@ -154,11 +154,11 @@ function isServedFrom(
 }
 
 function* overriddenBy(reader: StoreReader, apex: string, file: string): Generator<string> {
-  const { zone, digest } = readZone({ apex, file, steered: [] });
+  const { zone, ...changed } = readZone({ apex, file, steered: [] });
   // A file with errors is not loaded, and so overrides nothing.
   if (zone === null) return;
   const scope = zoneScope(apex);
-  const [rows, past] = [readRRsetRows(reader, scope), readZonePast(reader, scope, digest)];
+  const [rows, past] = [readRRsetRows(reader, scope), readZonePast(reader, scope, changed)];
   for (const verdict of judgeRows(zone, rows, past)) {
     if (verdict.fate === "overridden") yield lineOf(verdict.row);
     else if (isOverride(verdict)) yield overrideText(verdict);

@@ -3,7 +3,7 @@
 import type { Rebase } from "../dataplane/transfer-link.ts";
 import type { StoreReader } from "../store/reader.ts";
 import type { Put } from "../store/transaction.ts";
-import { putTaken, putTtls, readZonePast } from "../store/zone-past.ts";
+import { type ChangedFile, putTaken, putTtls, readZonePast } from "../store/zone-past.ts";
 import { putRRset, type RRsetRow, rowKey } from "../store/zone-rows.ts";
 import {
   isOverride,
@@ -16,7 +16,7 @@ import {
 export interface RebaseInput {
   readonly reader: StoreReader;
   readonly scope: string;
-  readonly file: ScannedFile & { readonly digest: string };
+  readonly file: ScannedFile & ChangedFile;
   /** The file was written by a flush, which hands the changes over for good. */
   readonly isFlushed: boolean;
 }
@@ -32,7 +32,7 @@ const TAKEN_SIZE_MAX = 6 * 1024 * 1024;
 /** `rows` are read twice, since there may be too many to be held. */
 export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): Rebased {
   const { reader, scope, file, isFlushed } = input;
-  const past = readZonePast(reader, scope, file.digest);
+  const past = readZonePast(reader, scope, file);
   const merged: RRsetRow[] = [];
   const [dropped, overridden]: [string[], string[]] = [[], []];
   const [changed, added]: [Put[], Put[]] = [[], []];

@@ -19,6 +19,7 @@ import { Type } from "../dns/iana.ts";
 import { STORE_FILE } from "../store/database.ts";
 import { openServedStore, type StoreReader } from "../store/reader.ts";
 import { nextCount } from "../store/transaction.ts";
+import type { ChangedFile } from "../store/zone-past.ts";
 import { readRRsetRows, readZoneHead, type ZoneHead, zoneScope } from "../store/zone-rows.ts";
 import {
   isSignedFile,
@@ -83,10 +84,8 @@ export function peekRows({ stateFolder }: StoreJob, apex: string): ZoneHead & { 
   });
 }
 
-export interface OverlayInput extends ScannedFile {
+export interface OverlayInput extends ScannedFile, ChangedFile {
   readonly apex: string;
-  /** As in a FileRow. */
-  readonly digest: string;
   readonly steered: Steered;
 }
 

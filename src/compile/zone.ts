@@ -15,6 +15,7 @@ import type { ZoneBasis } from "../dataplane/transfer-link.ts";
 import { lowerName, nameFromText } from "../dns/names.ts";
 import type { SteeredNames } from "../resource/types.ts";
 import { STORE_FILE } from "../store/database.ts";
+import { type ZoneExport, zoneExportOf } from "../store/zone-export.ts";
 import { NO_FILE } from "../store/zone-rows.ts";
 import { sha256 } from "../system/digest.ts";
 import { FILE_SIZE_MAX, readRegular, sizeOf } from "../system/file.ts";
@@ -293,13 +294,13 @@ function checkAsServed(written: Omit<Indexed, "known">, reading: Reading): reado
 /** What was scanned, with the changes that were made at run time. */
 function withChanges(
   scanned: Scanned,
-  { job, digests }: Reading,
+  { job, digests, text }: Reading,
   { changes, steered, onSlow }: { changes: Changes; steered: SteeredIndex; onSlow: () => void },
 ): (Scanned & { readonly standing?: Pick<ZoneResult, "basis" | "overridden"> }) | Fault {
   if (!changes.needsDigest || hasError(scanned.faults)) return scanned;
   const digest = job.isFromStore ? NO_FILE : digestOfFiles(digests);
   const file = { apex: job.apex, value: scanned.zone, index: scanned.index, digest, steered };
-  const changed = applyChanges(job, changes, file, onSlow);
+  const changed = applyChanges(job, changes, { ...file, exported: zoneExportOf(text) }, onSlow);
   if ("key" in changed) return changed;
   const { value, index, ...standing } = changed;
   return { ...scanned, zone: value, index, standing };
@@ -329,6 +330,7 @@ export function readZone(job: Omit<ZoneJob, "known" | "strict">): {
   readonly faults: readonly Fault[];
   /** Of the file, as the store has it. */
   readonly digest: string;
+  readonly exported?: ZoneExport | undefined;
 } {
   const reading = openReading({ ...job, known: null }, [], null, true);
   if ("key" in reading) return { zone: null, faults: [reading], digest: "" };
@@ -337,7 +339,8 @@ export function readZone(job: Omit<ZoneJob, "known" | "strict">): {
   const { zone, index, faults: cut } = fitZone(scanned.zone, scanned.index, steered);
   const faults = [...scanned.faults, ...cut, ...checkAsServed({ zone, index, steered }, reading)];
   const digest = digestOfFiles(reading.digests);
-  return { zone: hasError(faults) ? null : { value: zone, index }, faults, digest };
+  const exported = zoneExportOf(reading.text);
+  return { zone: hasError(faults) ? null : { value: zone, index }, faults, digest, exported };
 }
 
 /** Opens the file of a job, which becomes the first of `files`. */

@@ -29,7 +29,7 @@ import {
   sectionsAfter,
   sectionsIn,
 } from "./edited-rows.ts";
-import { exportMarkOf } from "./export-mark.ts";
+import { exportMarkOf, isSameExport } from "./export-mark.ts";
 import { expandFolders, updateFiles, zoneOfFile } from "./folders.ts";
 import { type Loaded, SAVED_ZONES_FOLDER } from "./load.ts";
 import { signingOf } from "./node/section.ts";
@@ -72,7 +72,7 @@ export function loadEdit(
   if (old === null || text === null || sections === null) return null;
   const rows = old.equals(text) ? undefined : editedRows(old, text, sections);
   if (rows === null || (rows !== undefined && !isSmall(rows, text))) return null;
-  if (rows && exportMarkOf(octets).exportNumber !== loaded.state.exportNumber) return null;
+  if (rows && !isSameExport(exportMarkOf(octets), loaded.state)) return null;
 
   const reading = createReading(file, old, sections);
   const edited = editedState(file, loaded, reading, rows, members);

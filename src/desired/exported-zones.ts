@@ -11,6 +11,7 @@ import { hasOwnFile, isSecondary } from "../resource/roles.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
 import { canonicalText } from "../resource/written.ts";
 import { decodeSettings, hasPrimaries, type ZoneSettings } from "../resource/zone-settings.ts";
+import type { LaterZone } from "./after-export.ts";
 
 /** The part of a zone's row that says where its settings are. */
 export interface ZoneHome {
@@ -185,6 +186,21 @@ function exportedAgain(
     return { field, base, said: { [wasExported.exportNumber]: base } };
   });
   return { ...wasExported, settings, changes };
+}
+
+/** The row of a zone that was changed after these files were exported, as if they had been in force then. */
+export function withLater<T extends ZoneHome>(files: DesiredState, row: T, later: LaterZone): T {
+  const { exportNumber = 0 } = files;
+  const { settings, wasDeleted } = later;
+  if (wasDeleted) return { ...row, deletedUntil: exportNumber, wasDeleted: undefined };
+  if (row.settings !== null)
+    return { ...row, wasExported: { exportNumber, settings, changes: [] } };
+  if (row.exported === undefined) return row;
+  const seen = decodeSettings(settings, files);
+  const changes = row.exported.changes.map((one) => {
+    return { ...one, said: withSaid(one.said, exportNumber, fieldText(files, seen, one.field)) };
+  });
+  return { ...row, exported: { ...row.exported, changes } };
 }
 
 const lastOf = ({ exportNumber, lastNumber }: Exported): number => lastNumber ?? exportNumber;

@@ -16,6 +16,7 @@ import { openStoreReader, type StoreReader } from "../store/reader.ts";
 import { readOverrides } from "../store/steering-rows.ts";
 import { defaultCountryFile } from "../system/default-country.ts";
 import type { LastGood } from "../threads/messages.ts";
+import { createOverridesAfterExport } from "./after-export.ts";
 import { type Exported, isDeleted } from "./exported-zones.ts";
 import { withStoredKeys } from "./stored-keys.ts";
 import { createStoredZones } from "./stored-zones.ts";
@@ -73,7 +74,7 @@ export function readStored(configFile: string, loaded: LastGood, reader: StoreRe
       .filter((apex) => isDeleted(loaded.state, zones.rowOf(apex))),
     overridden: [...zones.unsettled.keys()].flatMap(zones.overriddenOf),
   };
-  const overrides = readOverrides(reader);
+  const overrides = createOverridesAfterExport(() => reader)(readOverrides(reader), state);
   if (overrides.rows.size === 0) return { state, merged: null, ...ofZones };
   const context = combineContext(configFile, () => node);
   const merged = merge(viewOfFiles(state), overrides, revision, context);

@@ -18,10 +18,12 @@ import { reasonOf } from "../base/reason.ts";
 import { remembered } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
 import { withChanges } from "../base/sorted-list.ts";
+import { isSameExport } from "../config/export-mark.ts";
 import { packLists, unpackLists } from "../resource/added-lists.ts";
 import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
 import { savedFile } from "../resource/decode-zones.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
+import { canonicalText } from "../resource/written.ts";
 import {
   type DecodedSettings,
   decodeSettings,
@@ -31,11 +33,13 @@ import {
 import type { StoreReader } from "../store/reader.ts";
 import { type Write } from "../store/transaction.ts";
 import type { Log } from "../telemetry/log.ts";
+import { type LaterZone, zonesAfterExport } from "./after-export.ts";
 import {
   changedFields,
   overriddenIn,
   settleHome,
   withFields,
+  withLater,
   type ZoneHome,
   zoneOfFiles,
 } from "./exported-zones.ts";
@@ -119,10 +123,14 @@ interface State extends StoredZonesOptions {
   /** By the text of the settings: zones with equal ones share the result. */
   readonly decoded: Map<string, DecodedSettings>;
   readonly unsettled: Map<string, StoredZone>;
+  /** By apex: changes that the export in force has not seen, until their rows are settled. */
+  later: Map<string, LaterZone>;
   /** By apex: a reference that the configuration lacks by now. */
   readonly broken: Map<string, string>;
   readonly forgotten: string[];
 }
+
+const NO_ROW: StoredZone = { settings: null, attributes: {} };
 
 const CLOSED: StoredZone = {
   settings: { allowTransfer: [], allowUpdate: [], notify: [] },
@@ -138,6 +146,7 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
     last: null,
     decoded: new Map(),
     unsettled: new Map(),
+    later: new Map(),
     broken: new Map(),
     forgotten: [],
   };
@@ -152,7 +161,7 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
     },
     rowOf: (apex) => s.unsettled.get(apex) ?? s.rows.get(apex),
     unsettled: s.unsettled,
-    overriddenOf: (apex) => overriddenIn(s.last!.given, apex, s.rows.get(apex)!),
+    overriddenOf: (apex) => overriddenIn(s.last!.given, apex, rowBeside(s, s.last!.given, apex)!),
     preview: (next) => preview(s, next),
     handedOn: () => s.forgotten.splice(0),
     brokenBy: (next) => brokenBy(s, next),
@@ -166,12 +175,15 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
 }
 
 function preview(s: State, next: DesiredState): ReturnType<StoredZones["preview"]> {
-  const trial: State = { ...s, decoded: new Map(), unsettled: new Map(), broken: new Map() };
-  const rows = [...s.rows].filter(
-    ([apex, row]) =>
-      (row.exported ?? row.wasExported ?? row.removed ?? row.deletedUntil ?? row.wasDeleted) !==
-        undefined || s.unsettled.has(apex),
-  );
+  const later = laterZones(s, next);
+  const trial: State = { ...s, decoded: new Map(), unsettled: new Map(), broken: new Map(), later };
+  const rows = [...new Set([...s.rows.keys(), ...later.keys()])]
+    .map((apex) => [apex, rowBeside(trial, next, apex) ?? NO_ROW] as const)
+    .filter(
+      ([apex, row]) =>
+        (row.exported ?? row.wasExported ?? row.removed ?? row.deletedUntil ?? row.wasDeleted) !==
+          undefined || s.unsettled.has(apex),
+    );
   const overridden = rows.flatMap(([apex, row]) => {
     const wasDeleted =
       row.settings === null &&
@@ -188,6 +200,21 @@ function preview(s: State, next: DesiredState): ReturnType<StoredZones["preview"
     rows.map(([apex]) => apex),
   );
   return { state: { ...next, zones: withChanges(next.zones, changes, apexOf) }, overridden };
+}
+
+function laterZones(s: State, files: DesiredState): Map<string, LaterZone> {
+  try {
+    return zonesAfterExport(s.reader(), files, ZONES_SCOPE);
+  } catch {
+    // A3
+    return new Map();
+  }
+}
+
+function rowBeside(s: State, files: DesiredState, apex: string): StoredZone | undefined {
+  const [row, later] = [s.rows.get(apex), s.later.get(apex)];
+  if (later === undefined || (row === undefined && !later.wasDeleted)) return row;
+  return withLater(files, row ?? NO_ROW, later);
 }
 
 function brokenBy(s: State, next: DesiredState): readonly string[] {
@@ -252,6 +279,7 @@ function put(s: State, apex: string, row: StoredZone | null): boolean {
   if (row === null) s.rows.delete(apex);
   else s.rows.set(apex, row);
   s.unsettled.delete(apex);
+  if (s.later.has(apex) && !laterZones(s, s.last!.given).has(apex)) s.later.delete(apex);
   s.fresh.add(apex);
   return true;
 }
@@ -279,6 +307,11 @@ function forgetStrays(s: State): void {
 function extend(s: State, given: DesiredState): DesiredState {
   if (s.reading === "none") readAll(s);
   const { last, fresh } = s;
+  if (!isSameExport(last?.given ?? {}, given)) {
+    const before = s.later;
+    s.later = laterZones(s, given);
+    for (const apex of [...before.keys(), ...s.later.keys()]) fresh.add(apex);
+  }
   if (last === null && fresh.size === 0) return given;
   if (last?.given === given && fresh.size === 0) return last.state;
   if (last !== null) noteChanges(s, last.given, given);
@@ -316,13 +349,14 @@ function ownSettings(given: DesiredState, apex: string, row: StoredZone): ZoneSe
 }
 
 function zoneOf(s: State, given: DesiredState, apex: string): Zone | undefined {
-  const stored = s.rows.get(apex);
+  const stored = rowBeside(s, given, apex);
   const ofFiles = zoneOfFiles(given, apex, stored);
   s.unsettled.delete(apex);
   s.broken.delete(apex);
   if (stored === undefined) return ofFiles;
   const row = stored === CLOSED ? stored : settleHome(given, apex, stored);
-  if (row !== stored) s.unsettled.set(apex, row);
+  const inStore = s.rows.get(apex);
+  if (row !== inStore && canonicalText(row) !== canonicalText(inStore)) s.unsettled.set(apex, row);
   const settings = ownSettings(given, apex, row);
   if (settings === null) return ofFiles;
   const decoded = decodeOnce(s, settings, given);

@@ -21,10 +21,10 @@ export function reviewAliases(
   counts: (apex: string) => boolean = () => true,
 ): string[] {
   const byTarget = services.aliasTargets();
-  const lost = [...effects.ended, ...effects.unserved];
-  const apexes = new Set(lost.values().flatMap((target) => byTarget.get(target) ?? []));
+  const zonesOf = (lost: ReadonlySet<string>) =>
+    new Set(lost.values().flatMap((target) => byTarget.get(target) ?? [])).values().filter(counts);
   const table = { views: memory.table, root: currentRoot(memory.control) };
-  return strandedAliases(table, apexes.values().filter(counts), effects);
+  return strandedAliases(table, zonesOf, effects);
 }
 
 /** The same for a change of zones or steered names that leaves all records as they are served. */

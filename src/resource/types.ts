@@ -563,6 +563,8 @@ export interface DesiredState {
   readonly written?: readonly WrittenRow[];
   /** Of the export that the files come from. Not given: of none. */
   readonly exportNumber?: number;
+  /** Of the store, when that export was made. */
+  readonly exportVersion?: number;
   /** The cluster has returned to the files of an earlier revision. */
   readonly isRollback?: boolean;
   /** Not given: none. */

@@ -29,22 +29,30 @@ export function addEffects(all: AliasEffects, { ended, unserved, targets }: Alia
   for (const [owner, target] of targets) all.targets.set(owner, target);
 }
 
-/** Those whose target ends. Only the zones `apexes` are read, from the table before or after the change. */
+/**
+ * Those whose target ends, or is one of them. Only the zones that `zonesOf` gives for these targets are read, from the
+ * table before or after the change.
+ */
 export function strandedAliases(
   { views, root }: Table,
-  apexes: Iterable<string>,
+  zonesOf: (targets: ReadonlySet<string>) => Iterable<string>,
   { ended, unserved, targets }: AliasEffects,
 ): string[] {
-  const isLost = (target = ""): boolean => ended.has(target) || unserved.has(target);
   const owners = new Map<string, Set<string>>();
-  for (const apex of ended.size + unserved.size === 0 ? [] : apexes) {
-    const zone = sourceZone(views, root, nameFromText(apex)!);
-    if (!zone?.aliases?.some((id) => isLost(aliasOf(id)?.target))) continue;
-    for (const { owner, policy } of aliasOwners(views, zone, zone.aliases)) {
-      const { target } = aliasOf(policy)!;
-      if (isLost(target) && !targets.has(owner))
+  for (let lost = new Set([...ended, ...unserved]); lost.size > 0; ) {
+    const next = new Set<string>();
+    for (const apex of zonesOf(lost)) {
+      const zone = sourceZone(views, root, nameFromText(apex)!);
+      if (!zone?.aliases?.some((id) => lost.has(aliasOf(id)?.target ?? ""))) continue;
+      for (const { owner, policy } of aliasOwners(views, zone, zone.aliases)) {
+        const { target } = aliasOf(policy)!;
+        if (!lost.has(target) || targets.has(owner)) continue;
         owners.set(target, (owners.get(target) ?? new Set<string>()).add(owner));
+        // A zone that leaves may be served elsewhere.
+        if (!unserved.has(target)) next.add(owner);
+      }
     }
+    lost = new Set(next.values().filter((name) => !owners.has(name)));
   }
   return Array.from(owners, ([target, names]) => {
     const harm = unserved.has(target)

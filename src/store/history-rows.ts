@@ -33,6 +33,8 @@ export interface FormerResource extends ResourceKey {
   /** Null if it did not exist. */
   readonly value: unknown;
   readonly note?: string | undefined;
+  /** What the files said, if that was something else. */
+  readonly inFiles?: unknown;
   /** After the change; null if that has deleted it. */
   readonly etag: string | null;
 }
@@ -51,6 +53,8 @@ export interface FormerZone {
 export interface HistoryEntry extends Author {
   /** Changes that share a transaction count from 1. Entries without it are parts of one change. */
   readonly part?: number | undefined;
+  /** Of the files in force, for a change of zones or resources. */
+  readonly exportNumber?: number;
   readonly apex?: string;
   readonly zone?: FormerZone;
   readonly sets?: readonly FormerSet[];
@@ -134,8 +138,9 @@ function nextKey(reader: StoreReader, writer: string, ring: (typeof RINGS)[numbe
 }
 
 /** The latest first. Each is read when it is asked for. */
-export function* readHistory(reader: StoreReader): Generator<PastChange> {
+export function* readHistory(reader: StoreReader, afterVersion = 0): Generator<PastChange> {
   for (const { scope, key, version } of reader.newest(HISTORY_SCOPE, "")) {
+    if (version <= afterVersion) return;
     const rows = reader.consistently(() => [
       reader.get({ scope, key }),
       ...reader.list(PIECES_SCOPE, `${key} `),

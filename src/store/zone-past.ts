@@ -9,6 +9,7 @@
  */
 import type { StoreReader } from "./reader.ts";
 import type { Put } from "./transaction.ts";
+import { changedAfter, type ZoneExport } from "./zone-export.ts";
 import { decodeRRset, encodeRRset, NO_FILE, type RRsetRow, readZoneHead } from "./zone-rows.ts";
 
 const TTL_KEYS = "ttl ";
@@ -41,6 +42,8 @@ export interface ZonePast {
   readonly ttls: readonly number[];
   /** Keys of the RRsets that were changed while the file was being rolled out. */
   readonly later: ReadonlySet<string>;
+  /** The same for those that were changed after the file was exported, deleted ones too. */
+  readonly afterExport: ReadonlySet<string>;
   /** By the key of the RRset, the oldest first. */
   readonly taken: ReadonlyMap<string, readonly Taken[]>;
   /** Of the rows of `taken`, without those that are undone. Octets. */
@@ -53,14 +56,21 @@ export interface ZonePast {
 export const NO_PAST: ZonePast = {
   ttls: COMMON_TTLS,
   later: new Set(),
+  afterExport: new Set(),
   taken: new Map(),
   takenSize: 0,
   undoneSize: 0,
   fileSerial: undefined,
 };
 
-/** `digest`: that of the changed file. Throws if a row is damaged. */
-export function readZonePast(reader: StoreReader, scope: string, digest?: string): ZonePast {
+export interface ChangedFile {
+  /** As in a FileRow. */
+  readonly digest: string;
+  readonly exported?: ZoneExport | undefined;
+}
+
+/** Throws if a row is damaged. */
+export function readZonePast(reader: StoreReader, scope: string, changed?: ChangedFile): ZonePast {
   const list = (prefix: string) =>
     reader.list(scope, prefix).map(({ key, value }) => {
       return { key: key.slice(prefix.length), text: Buffer.from(value).toString() };
@@ -73,7 +83,10 @@ export function readZonePast(reader: StoreReader, scope: string, digest?: string
   const { file } = readZoneHead(reader, scope);
   return {
     ttls: [...list(TTL_KEYS).map(({ key }) => Number(key)), ...COMMON_TTLS],
-    later: new Set(list(STAGED_KEYS).flatMap(({ key, text }) => (text === digest ? key : []))),
+    later: new Set(
+      list(STAGED_KEYS).flatMap(({ key, text }) => (text === changed?.digest ? key : [])),
+    ),
+    afterExport: changedAfter(reader, scope, changed?.exported),
     taken: new Map(taken.map(({ key, changes }) => [key, changes])),
     takenSize: sizeOf(false),
     undoneSize: sizeOf(true),

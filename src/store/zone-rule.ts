@@ -4,7 +4,7 @@
  *
  * Invariants
  *   file-wins-conflicts  Also if a row cannot stand beside a CNAME of the file, or is a CNAME beside its
- *       records. Only a row that was written during the rollout of that file wins its own RRset.
+ *       records. Only a row that was written after that file, during its rollout or since its export, wins its own RRset.
  *   unseen-stays  A change that a file has taken up, as an export does, returns with a file whose serial is
  *       lower: the author of that one has not seen it, and so has not removed it. If a later file has taken it
  *       back, it returns only with a serial from before the export, since a serial may also fall by accident.
@@ -50,7 +50,10 @@ interface Judging extends ZonePast {
 
 /** Changes of one RRset that are remembered apart. The oldest ones become one. */
 const TAKEN_MAX = 8;
-/** Above this, changes that files have taken back are forgotten, and so are exports that were rolled back. Octets. */
+/**
+ * Above this, changes that files have taken back are forgotten. So are exports that were rolled back: their first line
+ * protects later deletions then (zone-export.ts). Octets.
+ */
 const UNDONE_SIZE_MAX = 1024 * 1024;
 
 /** What becomes of each change beside a changed file. Rows of one owner come next to each other. */
@@ -60,7 +63,8 @@ export function* judgeRows(
   past = NO_PAST,
 ): Generator<Verdict> {
   const j: Judging = { ...past, file, isSigned: isSignedFile(file), serial: serialIn(file) };
-  const takenAt = Map.groupBy(past.taken.keys(), (key) => key.slice(0, key.lastIndexOf(" ") + 1));
+  const known = new Set([...past.taken.keys(), ...past.afterExport]);
+  const takenAt = Map.groupBy(known, (key) => key.slice(0, key.lastIndexOf(" ") + 1));
   for (const group of byOwner(rows)) {
     const prefix = ownerKeys(group[0]!.owner);
     yield* judgeOwner(j, group, takenAt.get(prefix) ?? []);
@@ -124,7 +128,8 @@ function judgeRRset(j: Judging, key: string, stored: RRsetRow | undefined, inFil
   const unseen = before.filter((one) => isUnseen(one, serial));
   const verdict =
     reached === 0
-      ? judgeChanges(j, key, { before, unseen, stored }, inFile)
+      ? (judgeAfterExport(j, key, { before, unseen, stored }, inFile) ??
+        judgeChanges(j, key, { before, unseen, stored }, inFile))
       : {
           ...judgeChange({ ...(stored ?? older!), base: said }, inFile, j.ttls, true),
           stored,
@@ -148,6 +153,29 @@ interface Changes {
   /** Those of `before` that return. */
   readonly unseen: readonly Taken[];
   readonly stored: RRsetRow | undefined;
+}
+
+/** The file has an earlier state of this change, which is its base then. Null if the usual merge keeps it. */
+function judgeAfterExport(
+  j: Judging,
+  key: string,
+  { before, unseen, stored }: Changes,
+  inFile: RRset,
+): Verdict | null {
+  if (!j.afterExport.has(key) || j.serial === null || unseen.length > 0) return null;
+  const row = stored ?? { ...inFile, rdatas: [], base: "" };
+  const base = baseOf(inFile);
+  const isMerged = baseOf(row) !== row.base && !mergeRRset(row, inFile, j.ttls, "row").conflict;
+  if (base === row.base || isMerged) return null;
+  const seen = { serial: j.serial, row: { ...inFile, base: row.base }, replaced: j.fileSerial };
+  const taken = withinLimit([...before, seen], j.ttls);
+  return { ...judgeChange({ ...row, base }, inFile, j.ttls, true), stored, taken };
+}
+
+function withinLimit(taken: readonly Taken[], ttls: readonly number[]): readonly Taken[] {
+  if (taken.length <= TAKEN_MAX) return taken;
+  const [first, second, ...rest] = taken as [Taken, Taken, ...Taken[]];
+  return withinLimit([{ ...first, row: squashRows([first.row, second.row], ttls) }, ...rest], ttls);
 }
 
 function judgeChanges(
@@ -176,10 +204,7 @@ function judgeChanges(
   if (isTaken && serial !== null && baseOf(change) !== change.base)
     taken.push({ serial, row: change, replaced: j.fileSerial });
   else if (unseen.length === 0) return { ...verdict, stored };
-  while (taken.length > TAKEN_MAX) {
-    taken.splice(0, 2, { ...taken[0]!, row: squashRows([taken[0]!.row, taken[1]!.row], ttls) });
-  }
-  return { ...verdict, stored, taken };
+  return { ...verdict, stored, taken: withinLimit(taken, ttls) };
 }
 
 function isUnseen({ serial, replaced, isUndone }: Taken, inFile: number | null): boolean {

@@ -116,7 +116,11 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader) {
   if (merged !== null) addSteering(draft, merged);
   const resources =
     merged === null ? 0 : [...merged.rows.values().filter(isChange)].length + merged.held.size;
-  const mark = hasZones || resources > 0 ? { exportNumber: (state.exportNumber ?? 0) + 1 } : state;
+  const next = {
+    exportNumber: (state.exportNumber ?? 0) + 1,
+    exportVersion: reader.head().version,
+  };
+  const mark = hasZones || resources > 0 ? next : state;
   return {
     text: withExportMark(editYaml(before, raw, draft.result()), mark),
     files: zones.files,

@@ -19,6 +19,7 @@ import type { Written } from "../../resource/written.ts";
 import { isInside } from "../../revision/revision.ts";
 import { updatesFinder } from "../../state/updates-file.ts";
 import type { StoreReader } from "../../store/reader.ts";
+import { zoneExportLine, zoneExportOf } from "../../store/zone-export.ts";
 import { baseOf, readRRsetRows, zoneScope } from "../../store/zone-rows.ts";
 import { rrsetsAt } from "../../store/zone-rule.ts";
 import { readRegular } from "../../system/file.ts";
@@ -101,9 +102,16 @@ export function zoneFiles(
       soa,
       rrsets.map((one) => withOpaque(one, faults)),
     );
-    files.set(own, Buffer.concat(Array.from(pieces, (piece) => Buffer.from(piece))));
+    const texts = [firstLine(reader, zone), ...pieces];
+    files.set(own, Buffer.concat(texts.map((piece) => Buffer.from(piece))));
   }
   return { files, changed: changed.size, warnings };
+}
+
+function firstLine(reader: StoreReader, { apex, file, isFromStore }: Zone): string {
+  const text = isFromStore ? "" : readRegular(file);
+  const earlier = typeof text === "string" ? undefined : zoneExportOf(text);
+  return zoneExportLine(reader, zoneScope(apex), earlier);
 }
 
 /** Written as ALIAS, a record that is only served as data would be an error. */

@@ -112,7 +112,7 @@ function compare(
   const recordTypes = (owner: string) =>
     types.get(owner) ?? (zoneAbove(after, owner) ? served.recordTypes(owner) : []);
   addEffects(aliases, lost.effects(recordTypes));
-  harms.push(...strandedAliases(table, apexes, aliases));
+  harms.push(...strandedAliases(table, () => apexes, aliases));
   const old = { state: before, recordTypes: served.recordTypes };
   return [...harms, ...reviewAddresses(old, { state: after, recordTypes }, ALL_UP, Date.now())];
 }

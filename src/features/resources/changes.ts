@@ -7,6 +7,8 @@ import { reviewAliasesOfZones } from "../../host/review-aliases.ts";
 import type { Host } from "../../host/service.ts";
 import { createTurns } from "../../http/turns.ts";
 import { zoneAt } from "../../resource/changes.ts";
+import { isSame } from "../../resource/overlay/three-way.ts";
+import { valueIn } from "../../resource/overlay/view.ts";
 import { namesAt } from "../../resource/steered-names.ts";
 import { type FormerResource, pendingEntry, withHistory } from "../../store/history-rows.ts";
 import { rrsetText } from "../../store/zone-rule.ts";
@@ -66,7 +68,9 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
     if ("refusal" in checked) return checked;
     const revision = data.node.cluster ? { revision: now.revision ?? 0 } : {};
     const isKept = checked.writes.length > 0 || options.author?.undoes !== undefined;
-    const entry = { by: "", ...options.author, resources: formerResources(now, checked) };
+    const { exportNumber = 0 } = now.merged.files.state;
+    const resources = formerResources(now, checked);
+    const entry = { by: "", ...options.author, exportNumber, resources };
     const history = isKept ? [pendingEntry(entry)] : [];
     return {
       ...checked,
@@ -123,7 +127,9 @@ function stranded(host: Host, { states: [before], steered: changed }: Checked): 
 function formerResources({ merged }: Present, { resources }: Checked): FormerResource[] {
   return resources.map((after) => {
     const { kind, parent, id, value, note } = resourceIn(merged, after);
-    return { kind, parent, id, value, note, etag: after.value === null ? null : after.etag };
+    const inFiles = valueIn(merged.files, after);
+    const etag = after.value === null ? null : after.etag;
+    return { kind, parent, id, value, note, etag, ...(!isSame(inFiles, value) && { inFiles }) };
   });
 }
 

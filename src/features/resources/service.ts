@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Steering resources in the control thread: adds those of the store to the desired state, reads and changes them. */
 import { warned } from "../../control/symptom.ts";
+import { createOverridesAfterExport } from "../../desired/after-export.ts";
 import type { StoreChanges } from "../../desired/store.ts";
 import { defineService, type Service } from "../../host/service.ts";
 import type { ResourceKey, ResourceKind } from "../../resource/overlay/keys.ts";
@@ -68,10 +69,14 @@ export const service = defineService("resources", (host): Resources => {
     onStore,
     storeLags: stored.lags,
     previewRevision(next) {
-      const present = stored.hasRows() ? stored.present() : null;
+      const mayHaveRows = stored.hasRows() || next.state.exportVersion !== undefined;
+      const present = mayHaveRows ? stored.present() : null;
       if (present === null) return { overridden: [], broken: [] };
+      const beside = createOverridesAfterExport(() => host.store.reader);
+      const overrides = beside(present.overrides, next.state);
       const state = host.storedZones.preview(next.state).state;
-      return previewRevision(present, configuration.state.loaded.state, { ...next, state });
+      const loaded = configuration.state.loaded.state;
+      return previewRevision({ ...present, overrides }, loaded, { ...next, state });
     },
     stopping: () => stop.abort(),
     close: lastRows.close,

@@ -9,6 +9,7 @@
 
 import { reasonOf } from "../../base/reason.ts";
 import { signingOf } from "../../config/node/section.ts";
+import { createOverridesAfterExport } from "../../desired/after-export.ts";
 import type { StoreChanges } from "../../desired/store.ts";
 import { combineContext } from "../../desired/stored-steering.ts";
 import type { Host } from "../../host/service.ts";
@@ -61,6 +62,8 @@ export function createStored({ configuration, data, store, loop, memory }: Host)
   const contextOf = () => combineContext(data.configFile, () => configuration.state.loaded.node);
   const context = contextOf();
   const [overlay, stagedOverlay] = [createOverlay(context), createOverlay(contextOf())];
+  const afterExport = () => createOverridesAfterExport(() => store.reader);
+  const [beside, besideStaged] = [afterExport(), afterExport()];
   const lags = createLags(loop.serving);
   let overrides = NO_OVERRIDES;
   let trouble: string | null = null;
@@ -84,18 +87,20 @@ export function createStored({ configuration, data, store, loop, memory }: Host)
     },
     trouble: () => trouble,
     rows: () => (trouble === null ? overrides : null),
-    hasRows: () => overrides.rows.size + overrides.copies.size > 0,
+    hasRows: () => beside(overrides, files ?? {}).rows.size + overrides.copies.size > 0,
     lags() {
       if (trouble !== null) return [{ scope: STEERING_SCOPE, since: 1, reason: trouble }];
       return lags.list(loop.core, () => stored.present()?.merged ?? null);
     },
     extend(state) {
       files = state;
-      return overlay.extend(state, overrides, configuration.state.loaded.revision);
+      return overlay.extend(state, beside(overrides, state), configuration.state.loaded.revision);
     },
     stage(next) {
       staged = next;
-      return next && { ...next, state: stagedOverlay.extend(next.state, overrides, next.revision) };
+      if (next === null) return null;
+      const rows = besideStaged(overrides, next.state);
+      return { ...next, state: stagedOverlay.extend(next.state, rows, next.revision) };
     },
     present() {
       // It calls `extend`, whose last argument may have been a configuration that was refused.
@@ -103,7 +108,7 @@ export function createStored({ configuration, data, store, loop, memory }: Host)
       const { isConfigured, loaded } = configuration.state;
       if (files?.written === undefined || !isConfigured || trouble !== null) return null;
       const { revision } = loaded;
-      const merged = overlay.merged(files, overrides, revision);
+      const merged = overlay.merged(files, beside(overrides, files), revision);
       const next = staged && { revision: staged.revision, files: viewOfFiles(staged.state, []) };
       const { variantsMax } = signingOf(loaded.node);
       const { core } = loop;

@@ -15,7 +15,7 @@ import { canonicalText } from "../written.ts";
 import { isChange, keyOf, keyText, type Override, type ResourceKey, resourceText } from "./keys.ts";
 import { RowMap } from "./row-map.ts";
 import { isSame, type Rebased, rebase, rowValueIn } from "./three-way.ts";
-import { baseOf, type View, writtenName } from "./view.ts";
+import { baseOf, endpointsOf, settingsOf, type View, valueIn, writtenName } from "./view.ts";
 
 export interface Settled {
   /** The rows that count. */
@@ -66,7 +66,7 @@ export function settle(
     const isWithPool = pool?.value === null && pool.base !== null;
     const isOver = isWithPool && lines.has(poolOf(key));
     const { row, update, line, isEarly, isMixed } = settleRow(
-      { files, key, revision, fits: hasPool(key) && !unfit.has(text) && !isOver },
+      { files, key, revision, fits: hasPool(key) && !unfit.has(text) && !isOver, rows: all },
       before,
     );
     const rests =
@@ -90,6 +90,8 @@ interface Setting {
   readonly revision: number | undefined;
   /** False: the files win, whatever they say. */
   readonly fits: boolean;
+  /** All rows, for those of a pool's endpoints. */
+  readonly rows?: ReadonlyMap<string, Override>;
 }
 
 interface Outcome {
@@ -121,9 +123,33 @@ export function settleRow(setting: Setting, row: Override): Outcome {
   const rebased = rebase(files, key, { ...row, base });
   // The revision that was being rolled out has come into force.
   if (isOther) return outcomeOf(setting, row, { ...rebased, value, conflicts: [] });
+  if (fits && rebased.conflicts.length > 0 && staysDeleted(setting, row)) {
+    const { exportNumber = 0 } = files.state;
+    const taken = (row.taken ?? []).map(({ isAhead: _, ...one }) =>
+      one.exportNumber > exportNumber ? { ...one, isAhead: true } : one,
+    );
+    return outcomeOf(setting, row, { value: null, wanted: null, conflicts: [], taken });
+  }
   const theirs = rowValueIn(files, key);
   if (fits || isSame(rebased.value, theirs)) return outcomeOf(setting, row, rebased);
   return outcomeOf(setting, row, { ...rebased, value: theirs, conflicts: [[]] });
+}
+
+/** Whether a deleted pool differs in these files only by what the API itself has done to it before. */
+function staysDeleted({ files, key, rows }: Setting, row: Override): boolean {
+  if (key.kind !== "pools" || row.value !== null) return false;
+  const [before, now] = [row.base ? JSON.parse(row.base) : null, valueIn(files, key)];
+  const isKnown = (own: Override | undefined, was: unknown, is: unknown): boolean =>
+    isSame(was, is) ||
+    (own?.taken ?? []).some(({ base, value }) => base === canonicalText(is) || isSame(value, is));
+  const [had, has] = [endpointsOf(before), endpointsOf(now)];
+  const isOwn = (id: string): boolean => {
+    const own = rows?.get(keyText({ kind: "endpoints", parent: key.id, id }));
+    return isKnown(own, had.get(id) ?? null, has.get(id) ?? null);
+  };
+  return (
+    isKnown(row, settingsOf(before), settingsOf(now)) && [...had.keys(), ...has.keys()].every(isOwn)
+  );
 }
 
 /** Whether the files have seen just those changes that the row takes them to have. */

@@ -244,3 +244,35 @@ for (const revision of [undefined, 1]) {
     assert.equal(world.value(POOL), null);
   });
 }
+
+for (const revision of [undefined, 1]) {
+  const where = revision ? "in a cluster" : "on one server";
+  test(`a deleted pool stays deleted between exports with other endpoints ${where}`, () => {
+    const [POOL, D] = ["pools  spare", "endpoints spare d"];
+    const d = { pop: "fra", v4: "192.0.2.4" };
+    const exports = [
+      {},
+      { pools: { spare: { endpoints: { d } } } },
+      { pools: { spare: { minUpRatio: 0.25, endpoints: { c: null, d: { ...d, weight: 7 } } } } },
+    ];
+    for (const steps of ["x012", "0x1202", "1x2010", "0x20"]) {
+      const world = createWorld({}, revision);
+      world.change(changeOf(D, { value: d }));
+      world.edit(exports[1], 1);
+      world.change(
+        changeOf(POOL, { set: { minUpRatio: 0.25 } }),
+        changeOf(D, { set: { weight: 7 } }),
+        changeOf("endpoints spare c", { value: null }),
+      );
+      world.edit(exports[2], 2);
+      for (const step of steps) {
+        if (step === "x") world.change(changeOf(POOL, { value: null }));
+        else {
+          const { overridden } = world.edit(exports[step], Number(step), revision !== undefined);
+          assert.deepEqual(overridden, [], `${steps} at ${step}`);
+        }
+      }
+      assert.equal(world.value(POOL), null, steps);
+    }
+  });
+}

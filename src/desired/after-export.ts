@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Changes of zones and resources that were made after an export was written, and before it came into force. The
+ * export has what they have replaced, and the history says what that was. Their rows are read as if that export had
+ * been in force and was rolled back, so the usual merge keeps them and writes them to the store.
+ */
+import { type ExportMark, isSameExport } from "../config/export-mark.ts";
+import {
+  keyText,
+  type Override,
+  type Overrides,
+  type TakenChange,
+} from "../resource/overlay/keys.ts";
+import { RowMap } from "../resource/overlay/row-map.ts";
+import { isSame } from "../resource/overlay/three-way.ts";
+import { endpointsOf, settingsOf } from "../resource/overlay/view.ts";
+import { canonicalText } from "../resource/written.ts";
+import type { ZoneSettings } from "../resource/zone-settings.ts";
+import { type FormerResource, type PastChange, readHistory } from "../store/history-rows.ts";
+import type { StoreReader } from "../store/reader.ts";
+import { STEERING_SCOPE } from "../store/steering-rows.ts";
+import type { Key } from "../store/transaction.ts";
+
+interface Later {
+  /** The oldest first. */
+  readonly changes: readonly PastChange[];
+  /** False once the row was written beside the export. */
+  isOpen(row: Key): boolean;
+}
+
+function readLater(reader: StoreReader, { exportNumber = 0, exportVersion }: ExportMark): Later {
+  const all = exportVersion === undefined ? [] : [...readHistory(reader, exportVersion)].reverse();
+  const known = all.filter((one) => one.exportNumber !== undefined);
+  const end = known.findIndex((one) => one.exportNumber! >= exportNumber);
+  const changes = end < 0 ? known : known.slice(0, end);
+  const lastVersion = Number.parseInt(changes.at(-1)?.id ?? "0", 10);
+  return { changes, isOpen: (row) => (reader.get(row)?.version ?? 0) <= lastVersion };
+}
+
+export interface LaterZone {
+  /** As the export has seen them. */
+  readonly settings: ZoneSettings;
+  readonly wasDeleted: boolean;
+}
+
+/** By apex. `scope`: that of their rows. */
+export function zonesAfterExport(
+  reader: StoreReader,
+  mark: ExportMark,
+  scope: string,
+): Map<string, LaterZone> {
+  const { changes, isOpen } = readLater(reader, mark);
+  const zones = new Map<string, LaterZone>();
+  for (const [key, all] of Map.groupBy(changes, ({ zone, apex }) => zone && apex)) {
+    const settings = all[0]!.zone?.properties?.settings;
+    if (key === undefined || settings === undefined || !isOpen({ scope, key })) continue;
+    zones.set(key, { settings, wasDeleted: all.some(({ zone }) => zone!.tag === null) });
+  }
+  return zones;
+}
+
+/** By the key of its row: the change that the export has. */
+function takenByExport(reader: StoreReader, mark: ExportMark): Map<string, TakenChange> {
+  const { changes, isOpen } = readLater(reader, mark);
+  const { exportNumber = 0 } = mark;
+  const seen = new Set<string>();
+  const taken = new Map<string, TakenChange>();
+  for (const former of changes.flatMap(({ resources = [] }) => resources)) {
+    // What a pool had is known for all of its endpoints.
+    const pool = keyText({ kind: "pools", parent: "", id: former.parent });
+    if (former.kind === "endpoints" && seen.has(pool)) continue;
+    if (seen.has(keyText(former))) continue;
+    for (const [key, value, inFiles] of rowsOf(former)) {
+      const isFirst = !seen.has(key) && seen.add(key);
+      if (isFirst && !isSame(value, inFiles) && isOpen({ scope: STEERING_SCOPE, key }))
+        taken.set(key, { exportNumber, base: canonicalText(inFiles), value, isAhead: true });
+    }
+  }
+  return taken;
+}
+
+type Former = readonly [key: string, value: unknown, inFiles: unknown];
+
+function rowsOf(former: FormerResource): Former[] {
+  const { value, inFiles = value } = former;
+  if (former.kind !== "pools") return [[keyText(former), value, inFiles]];
+  const [ours, theirs] = [endpointsOf(value), endpointsOf(inFiles)];
+  const endpoints = [...new Set([...ours.keys(), ...theirs.keys()])].map((id): Former => {
+    const key = keyText({ kind: "endpoints", parent: former.id, id });
+    return [key, ours.get(id) ?? null, theirs.get(id) ?? null];
+  });
+  return [[keyText(former), settingsOf(value), settingsOf(inFiles)], ...endpoints];
+}
+
+/** Gives the overrides as they count beside files with this mark: mostly the same object. */
+export function createOverridesAfterExport(
+  reader: () => StoreReader,
+): (overrides: Overrides, mark: ExportMark) => Overrides {
+  let known: { readonly mark: ExportMark; readonly taken: Map<string, TakenChange> } | undefined;
+  let last: { readonly given: Overrides; readonly result: Overrides } | undefined;
+  return (given, mark) => {
+    if (known === undefined || !isSameExport(known.mark, mark)) {
+      last = undefined;
+      try {
+        known = { mark, taken: takenByExport(reader(), mark) };
+      } catch {
+        // A store that cannot be read is reported where its rows are read.
+        return given;
+      }
+    }
+    if (last?.given !== given) last = { given, result: withTaken(given, known.taken) };
+    return last.result;
+  };
+}
+
+/** Removes from `taken` what the rows have by now. */
+function withTaken(overrides: Overrides, taken: Map<string, TakenChange>): Overrides {
+  const rows = new Map<string, Override>();
+  for (const [key, change] of taken) {
+    const { base, exportNumber } = change;
+    const row: Override = overrides.rows.get(key) ?? {
+      base,
+      value: base === "" ? null : JSON.parse(base),
+    };
+    const before = row.taken ?? [];
+    const isDone = before.some((one) => !one.isAhead && one.exportNumber >= exportNumber);
+    if (isDone || row.base === null) taken.delete(key);
+    else rows.set(key, { ...row, taken: [...before, change] });
+  }
+  return rows.size === 0
+    ? overrides
+    : { ...overrides, rows: RowMap.from(overrides.rows).with(rows) };
+}
