@@ -6,13 +6,15 @@
  */
 import { type ExportMark, isSameExport } from "../config/export-mark.ts";
 import {
+  keyOf,
   keyText,
   type Override,
   type Overrides,
   type TakenChange,
 } from "../resource/overlay/keys.ts";
+import { wholeOf } from "../resource/overlay/merge.ts";
 import { RowMap } from "../resource/overlay/row-map.ts";
-import { isSame } from "../resource/overlay/three-way.ts";
+import { isSame, parseBase } from "../resource/overlay/three-way.ts";
 import { endpointsOf, settingsOf } from "../resource/overlay/view.ts";
 import { canonicalText } from "../resource/written.ts";
 import type { ZoneSettings } from "../resource/zone-settings.ts";
@@ -118,9 +120,11 @@ function withTaken(overrides: Overrides, taken: Map<string, TakenChange>): Overr
   const rows = new Map<string, Override>();
   for (const [key, change] of taken) {
     const { base, exportNumber } = change;
+    const pool = overrides.rows.get(keyText(wholeOf(keyOf(key))));
+    const isGone = pool?.value === null && pool.base !== null;
     const row: Override = overrides.rows.get(key) ?? {
       base,
-      value: base === "" ? null : JSON.parse(base),
+      value: isGone ? null : parseBase(base),
     };
     const before = row.taken ?? [];
     const isDone = before.some((one) => !one.isAhead && one.exportNumber >= exportNumber);

@@ -30,7 +30,7 @@ export interface ZoneHome {
 
 interface Deletion {
   readonly until: number;
-  /** The number of the files that lack it. Later ones, up to `until`, were written before the deletion. */
+  /** The number of the files that lack it. Other exports, up to `until`, were written before the deletion. */
   readonly after: number;
 }
 
@@ -112,7 +112,9 @@ export function isDeleted(files: DesiredState, row: ZoneHome | undefined): boole
   const { exportNumber = 0, isRollback = false } = files;
   if (row?.wasDeleted === undefined) return exportNumber <= (row?.deletedUntil ?? -1);
   const { after, until } = row.wasDeleted;
-  return exportNumber <= until && (isRollback || exportNumber > after);
+  // Files may lose their number by accident.
+  const isOther = exportNumber !== after && exportNumber > 0;
+  return exportNumber <= until && (isRollback || isOther);
 }
 
 /** The zone of the files, unless the API has deleted it. */
@@ -204,6 +206,12 @@ export function withLater<T extends ZoneHome>(files: DesiredState, row: T, later
 }
 
 const lastOf = ({ exportNumber, lastNumber }: Exported): number => lastNumber ?? exportNumber;
+
+/** The highest number of an export that the row knows. */
+export function lastExportIn(row: ZoneHome): number {
+  const all = [row.exported, row.removed, row.wasExported].map((one) => (one ? lastOf(one) : 0));
+  return Math.max(...all, row.deletedUntil ?? 0, row.wasDeleted?.until ?? 0);
+}
 
 /** What is kept of a zone that the API deletes: no export that has had it brings it back. */
 export function afterDeletion(

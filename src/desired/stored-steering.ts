@@ -49,6 +49,8 @@ export interface Stored {
   readonly deleted: readonly string[];
   /** Settings of zones that give way to these files. */
   readonly overridden: readonly string[];
+  /** The highest number that an export has had, one that was rolled back too. */
+  readonly lastExport: number;
 }
 
 /** Throws if the store cannot be read. */
@@ -66,7 +68,13 @@ export function readStored(configFile: string, loaded: LastGood, reader: StoreRe
   });
   const state = plainState(withStoredKeys(zones, () => reader).extend(loaded.state));
   const settingsOf = (apex: string) => zones.rowOf(apex)?.settings ?? null;
+  const overrides = createOverridesAfterExport(() => reader)(readOverrides(reader), state);
+  const lastExport = overrides.rows
+    .values()
+    .flatMap(({ taken = [] }) => taken)
+    .reduce((last, one) => Math.max(last, one.exportNumber), zones.lastExport());
   const ofZones = {
+    lastExport: Math.max(lastExport, state.exportNumber ?? 0),
     settingsOf,
     exportedOf: (apex: string) => zones.rowOf(apex)?.exported,
     deleted: loaded.state.zones
@@ -74,7 +82,6 @@ export function readStored(configFile: string, loaded: LastGood, reader: StoreRe
       .filter((apex) => isDeleted(loaded.state, zones.rowOf(apex))),
     overridden: [...zones.unsettled.keys()].flatMap(zones.overriddenOf),
   };
-  const overrides = createOverridesAfterExport(() => reader)(readOverrides(reader), state);
   if (overrides.rows.size === 0) return { state, merged: null, ...ofZones };
   const context = combineContext(configFile, () => node);
   const merged = merge(viewOfFiles(state), overrides, revision, context);

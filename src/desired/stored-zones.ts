@@ -36,6 +36,7 @@ import type { Log } from "../telemetry/log.ts";
 import { type LaterZone, zonesAfterExport } from "./after-export.ts";
 import {
   changedFields,
+  lastExportIn,
   overriddenIn,
   settleHome,
   withFields,
@@ -91,6 +92,8 @@ export interface StoredZones {
   rowOf(apex: string): StoredZone | undefined;
   /** By apex: the rows that the files have changed, as the store is to get them. */
   readonly unsettled: ReadonlyMap<string, StoredZone>;
+  /** The highest number of an export that any row knows. */
+  lastExport(): number;
   /** What the files override of a row that is unsettled. */
   overriddenOf(apex: string): readonly string[];
   /** Other files with the exported zones as they would be, and what they would override. */
@@ -161,6 +164,7 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
     },
     rowOf: (apex) => s.unsettled.get(apex) ?? s.rows.get(apex),
     unsettled: s.unsettled,
+    lastExport: () => s.rows.values().reduce((last, row) => Math.max(last, lastExportIn(row)), 0),
     overriddenOf: (apex) => overriddenIn(s.last!.given, apex, rowBeside(s, s.last!.given, apex)!),
     preview: (next) => preview(s, next),
     handedOn: () => s.forgotten.splice(0),

@@ -117,7 +117,7 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader) {
   const resources =
     merged === null ? 0 : [...merged.rows.values().filter(isChange)].length + merged.held.size;
   const next = {
-    exportNumber: (state.exportNumber ?? 0) + 1,
+    exportNumber: stored.lastExport + 1,
     exportVersion: reader.head().version,
   };
   const mark = hasZones || resources > 0 ? next : state;

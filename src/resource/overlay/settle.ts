@@ -14,7 +14,7 @@ import type { SteeredNames } from "../types.ts";
 import { canonicalText } from "../written.ts";
 import { isChange, keyOf, keyText, type Override, type ResourceKey, resourceText } from "./keys.ts";
 import { RowMap } from "./row-map.ts";
-import { isSame, type Rebased, rebase, rowValueIn } from "./three-way.ts";
+import { isSame, parseBase, type Rebased, rebase, rowValueIn } from "./three-way.ts";
 import { baseOf, endpointsOf, settingsOf, type View, valueIn, writtenName } from "./view.ts";
 
 export interface Settled {
@@ -138,17 +138,21 @@ export function settleRow(setting: Setting, row: Override): Outcome {
 /** Whether a deleted pool differs in these files only by what the API itself has done to it before. */
 function staysDeleted({ files, key, rows }: Setting, row: Override): boolean {
   if (key.kind !== "pools" || row.value !== null) return false;
-  const [before, now] = [row.base ? JSON.parse(row.base) : null, valueIn(files, key)];
-  const isKnown = (own: Override | undefined, was: unknown, is: unknown): boolean =>
-    isSame(was, is) ||
-    (own?.taken ?? []).some(({ base, value }) => base === canonicalText(is) || isSame(value, is));
-  const [had, has] = [endpointsOf(before), endpointsOf(now)];
+  const now = valueIn(files, key);
+  const versionsOf = (own?: Override): unknown[] =>
+    (own?.taken ?? []).flatMap(({ base, value }) => [parseBase(base), value]);
+  const pools = [parseBase(row.base!), ...versionsOf(row)];
+  // The value of a pool's row has no endpoints.
+  const wholes = pools.filter((one) => endpointsOf(one).size > 0).map(endpointsOf);
+  const has = endpointsOf(now);
   const isOwn = (id: string): boolean => {
     const own = rows?.get(keyText({ kind: "endpoints", parent: key.id, id }));
-    return isKnown(own, had.get(id) ?? null, has.get(id) ?? null);
+    const known = [...wholes.map((one) => one.get(id) ?? null), ...versionsOf(own)];
+    return known.some((one) => isSame(one, has.get(id) ?? null));
   };
   return (
-    isKnown(row, settingsOf(before), settingsOf(now)) && [...had.keys(), ...has.keys()].every(isOwn)
+    pools.some((one) => isSame(settingsOf(one), settingsOf(now))) &&
+    [has, ...wholes].every((one) => one.keys().every(isOwn))
   );
 }
 

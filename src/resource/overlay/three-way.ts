@@ -22,7 +22,7 @@ export interface MergedValue {
 
 export const isSame = (a: unknown, b: unknown): boolean => canonicalText(a) === canonicalText(b);
 
-const parse = (base: string): unknown => (base === "" ? null : JSON.parse(base));
+export const parseBase = (base: string): unknown => (base === "" ? null : JSON.parse(base));
 
 /** `winner` decides conflicts. */
 export function mergeValues(base: unknown, winner: unknown, other: unknown): MergedValue {
@@ -85,7 +85,7 @@ function baseWith(
   { base, value }: Change,
   changes: readonly Change[],
 ): string | null {
-  const from = key.kind === "pools" ? settingsOf(parse(base)) : parse(base);
+  const from = key.kind === "pools" ? settingsOf(parseBase(base)) : parseBase(base);
   const seen = squash([{ base, value: from }, ...changes]).value;
   const theirs = rowValueIn(files, key);
   if (isSame(seen, theirs)) return baseOf(files, key, value);
@@ -131,7 +131,7 @@ function mergeChange(files: View, key: ResourceKey, { base, value }: Change): Me
   if (base === baseOf(files, key, value)) return { value, conflicts: [] };
   // The base of a deleted pool has its endpoints, so an edit of one is a conflict.
   if (value === null && base !== "" && theirs !== null) return whole;
-  const from = key.kind === "pools" ? settingsOf(parse(base)) : parse(base);
+  const from = key.kind === "pools" ? settingsOf(parseBase(base)) : parseBase(base);
   const merged = mergeValues(from, theirs, value);
   if (base !== "" || value === null) return merged;
   // Two new resources may share nothing but their id. An export may lack fields that were set after it.
@@ -150,6 +150,6 @@ function takenPart(change: Change, theirs: unknown, { value, conflicts }: Merged
 /** Changes that were made one after the other, as one. What files did between them is left out. */
 function squash(changes: readonly Change[]): Change {
   return changes.reduce((sum, { base, value }) => {
-    return { base: sum.base, value: mergeValues(parse(base), value, sum.value).value };
+    return { base: sum.base, value: mergeValues(parseBase(base), value, sum.value).value };
   });
 }
