@@ -45,17 +45,19 @@ export interface LaterZone {
   readonly wasDeleted: boolean;
 }
 
-/** By apex. `scope`: that of their rows. */
+/** By apex. `scope`: that of their rows. `isOlder`: whether a row is known to be from before the export. */
 export function zonesAfterExport(
   reader: StoreReader,
   mark: ExportMark,
   scope: string,
+  isOlder: (apex: string) => boolean,
 ): Map<string, LaterZone> {
   const { changes, isOpen } = readLater(reader, mark);
   const zones = new Map<string, LaterZone>();
   for (const [key, all] of Map.groupBy(changes, ({ zone, apex }) => zone && apex)) {
     const settings = all[0]!.zone?.properties?.settings;
-    if (key === undefined || settings === undefined || !isOpen({ scope, key })) continue;
+    if (key === undefined || settings === undefined) continue;
+    if (!isOpen({ scope, key }) && !isOlder(key)) continue;
     zones.set(key, { settings, wasDeleted: all.some(({ zone }) => zone!.tag === null) });
   }
   return zones;

@@ -207,8 +207,12 @@ function preview(s: State, next: DesiredState): ReturnType<StoredZones["preview"
 }
 
 function laterZones(s: State, files: DesiredState): Map<string, LaterZone> {
+  const isOlder = (apex: string): boolean => {
+    const last = lastExportIn(s.rows.get(apex) ?? NO_ROW);
+    return last > 0 && last < (files.exportNumber ?? 0);
+  };
   try {
-    return zonesAfterExport(s.reader(), files, ZONES_SCOPE);
+    return zonesAfterExport(s.reader(), files, ZONES_SCOPE, isOlder);
   } catch {
     // A3
     return new Map();

@@ -20,7 +20,7 @@ zones:
   example.org: { file: org.zone, steer: { www: web } }
 `;
 const ZONES = ["example.org", "api.example"];
-const SEEDS = process.env["SEEDS"]?.split(",").map(Number) ?? [12, 15, 18, 20];
+const SEEDS = process.env["SEEDS"]?.split(",").map(Number) ?? [12, 15, 18, 43, 49, 67];
 const STEPS = 70;
 /** The server writes the merged rows a moment later, which must change nothing either. */
 const SETTLE_MS = 400;

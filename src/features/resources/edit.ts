@@ -213,11 +213,11 @@ function poolValues(
   ]);
   const endpoints = [...ids].map((id) => ({ kind: "endpoints", parent: key.id, id }) as const);
   if (pool === null) {
-    // What an export has taken up is needed if the pool is added again.
-    const isExported = (text: string) => (input.rows.get(text) ?? input.resting.get(text))?.taken;
-    const rows = endpoints.map(
-      (one) => [one, isExported(keyText(one)) ? null : undefined] as const,
-    );
+    // If an export takes the deletion up and the pool is added again, older files must not bring these back.
+    const isWritten = (one: ResourceKey): boolean =>
+      valueIn(input.files, one) !== null ||
+      (input.rows.get(keyText(one)) ?? input.resting.get(keyText(one)))?.taken !== undefined;
+    const rows = endpoints.map((one) => [one, isWritten(one) ? null : undefined] as const);
     return [[key, null], ...rows];
   }
   const isWhole = before === null || input.held.has(keyText(key)) || asked.get(keyText(key))?.reset;

@@ -70,8 +70,8 @@ export function settle(
       before,
     );
     const rests =
-      row?.taken !== undefined &&
-      (isWithPool || !isChange(row)) &&
+      row !== undefined &&
+      (isWithPool || (row.taken !== undefined && !isChange(row))) &&
       !(row.value !== null && (key.kind === "names" || row.note));
     counting.set(text, rests ? undefined : row);
     if (rests) resting.set(text, row);
