@@ -14,7 +14,7 @@ import {
 } from "../resource/overlay/keys.ts";
 import { wholeOf } from "../resource/overlay/merge.ts";
 import { RowMap } from "../resource/overlay/row-map.ts";
-import { isSame, parseBase } from "../resource/overlay/three-way.ts";
+import { parseBase } from "../resource/overlay/three-way.ts";
 import { endpointsOf, settingsOf } from "../resource/overlay/view.ts";
 import { canonicalText } from "../resource/written.ts";
 import type { ZoneSettings } from "../resource/zone-settings.ts";
@@ -76,7 +76,7 @@ function takenByExport(reader: StoreReader, mark: ExportMark): Map<string, Taken
     if (seen.has(keyText(former))) continue;
     for (const [key, value, inFiles] of rowsOf(former)) {
       const isFirst = !seen.has(key) && seen.add(key);
-      if (isFirst && !isSame(value, inFiles) && isOpen({ scope: STEERING_SCOPE, key }))
+      if (isFirst && isOpen({ scope: STEERING_SCOPE, key }))
         taken.set(key, { exportNumber, base: canonicalText(inFiles), value, isAhead: true });
     }
   }
@@ -130,8 +130,11 @@ function withTaken(overrides: Overrides, taken: Map<string, TakenChange>): Overr
     };
     const before = row.taken ?? [];
     const isDone = before.some((one) => !one.isAhead && one.exportNumber >= exportNumber);
-    if (isDone || row.base === null) taken.delete(key);
-    else rows.set(key, { ...row, taken: [...before, change] });
+    // An export that was rolled back leads elsewhere, and this one goes on from there.
+    const ahead = before.findLast((one) => one.isAhead && one.exportNumber <= exportNumber);
+    const from = ahead ? canonicalText(ahead.value) : base;
+    if (isDone || row.base === null || from === canonicalText(change.value)) taken.delete(key);
+    else rows.set(key, { ...row, taken: [...before, { ...change, base: from }] });
   }
   return rows.size === 0
     ? overrides
