@@ -7,11 +7,11 @@
 import { hasError, mainFault } from "../base/faults.ts";
 import { mapValues } from "../base/packed-map.ts";
 import { Type } from "../dns/iana.ts";
-import { nameToText } from "../dns/names.ts";
 import { equalRdata } from "../dns/rdata.ts";
 import { packedNames } from "../resource/steered-names.ts";
 import type { Steering, Zone } from "../resource/types.ts";
 import { openStoreReader, type StoreReader } from "../store/reader.ts";
+import { isChallengeName } from "../store/zone-export.ts";
 import { mergeRRset } from "../store/zone-merge.ts";
 import { readZonePast } from "../store/zone-past.ts";
 import {
@@ -112,7 +112,7 @@ function mergedWith(own: RRsetRow, served: RRset, ttls: readonly number[]): RRse
   const copy = { owner, type, ttl: rrset.ttl, rdatas: rrset.rdatas.map((one) => one.slice()) };
   if (conflict === null) return copy;
   // Each challenge stands for itself, and its order still waits for it.
-  const isChallenge = type === Type.TXT && nameToText(owner).startsWith("_acme-challenge.");
+  const isChallenge = type === Type.TXT && isChallengeName(owner);
   if (!isChallenge || own.base !== "") return null;
   const more = own.rdatas.filter(
     (one) => !copy.rdatas.some((other) => equalRdata(type, one, other)),

@@ -19,6 +19,8 @@ import { isOverride, judgeRows, overrideText, rrsetText } from "../store/zone-ru
 import { readRegular } from "../system/file.ts";
 import { reviewNextZone, type ServedTable } from "./next-zone.ts";
 import { fetchZone, nextRevision } from "./revision-files.ts";
+import { steeredIndex } from "./steered-owners.ts";
+import { unexportedIn } from "./stored-rows.ts";
 import { compileZone, type FileStamp, readZone, stampOf, type ZoneJob } from "./zone.ts";
 
 export interface NextZone extends Pick<Zone, "apex" | "steered" | "aliases"> {
@@ -158,7 +160,11 @@ function* overriddenBy(reader: StoreReader, apex: string, file: string): Generat
   // A file with errors is not loaded, and so overrides nothing.
   if (zone === null) return;
   const scope = zoneScope(apex);
-  const [rows, past] = [readRRsetRows(reader, scope), readZonePast(reader, scope, changed)];
+  const isUnexported = unexportedIn(steeredIndex([]));
+  const [rows, past] = [
+    readRRsetRows(reader, scope),
+    readZonePast(reader, scope, { ...changed, isUnexported }),
+  ];
   for (const verdict of judgeRows(zone, rows, past)) {
     if (verdict.fate === "overridden") yield lineOf(verdict.row);
     else if (isOverride(verdict)) yield overrideText(verdict);

@@ -19,6 +19,7 @@ import { Type } from "../dns/iana.ts";
 import { STORE_FILE } from "../store/database.ts";
 import { openServedStore, type StoreReader } from "../store/reader.ts";
 import { nextCount } from "../store/transaction.ts";
+import { isChallengeName } from "../store/zone-export.ts";
 import type { ChangedFile } from "../store/zone-past.ts";
 import { readRRsetRows, readZoneHead, type ZoneHead, zoneScope } from "../store/zone-rows.ts";
 import {
@@ -109,7 +110,10 @@ export function overlayRows(
     }
     const isFlushed = head.file?.flushed === file.digest;
     const { counted, overridden, ...writes }: Rebased = isChanged
-      ? rebaseRows({ reader, scope, file, isFlushed }, rows)
+      ? rebaseRows(
+          { reader, scope, file: { ...file, isUnexported: unexportedIn(file.steered) }, isFlushed },
+          rows,
+        )
       : { counted: rows(), overridden: [], dropped: [] };
     const next = isSignedFile(file) ? fileSerial : serialFor(head, file.digest, fileSerial, job);
     // merged-serial
@@ -122,6 +126,15 @@ export function overlayRows(
     const isSettled = !isChanged && (counter ?? serial) === serial;
     return { value, index, overridden, basis: isSettled ? basis : { ...basis, rebase } };
   });
+}
+
+/** Rows that rest beside a policy, and ACME challenges. */
+export function unexportedIn(steered: Steered): (row: RRset) => boolean {
+  let types: ReturnType<typeof createSteeredTypes> | undefined;
+  return ({ owner, type }) => {
+    types ??= createSteeredTypes(steered);
+    return isChallengeName(owner) || isSteeredAway(types.typesOf(owner), type);
+  };
 }
 
 export function withRows(file: OverlayInput, rows: Iterable<RRset>, serial: number): ScannedFile {

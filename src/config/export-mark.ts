@@ -8,11 +8,11 @@
 import type { DesiredState } from "../resource/types.ts";
 
 const START = "# azimuth export ";
-const LINE = /^# azimuth export (\d{1,9}):(?:.* up to (\d{1,15})\.)?.*\r?\n?/m;
+const LINE = /^# azimuth export (\d{1,9}):(?:.* up to (\d{1,15}(?:\.[\da-f]{8})?)\.)?.*\r?\n?/m;
 /** Of the rest of the line. Octets. */
 const REST_SIZE_MAX = 200;
 
-export type ExportMark = Pick<DesiredState, "exportNumber" | "exportVersion" | "isRollback">;
+export type ExportMark = Pick<DesiredState, "exportNumber" | "exportPoint" | "isRollback">;
 
 export function exportMarkOf(octets: Uint8Array): ExportMark {
   const text = Buffer.from(octets.buffer, octets.byteOffset, octets.length);
@@ -20,17 +20,17 @@ export function exportMarkOf(octets: Uint8Array): ExportMark {
     const end = at + START.length + REST_SIZE_MAX;
     const found = LINE.exec(text.toString("latin1", Math.max(0, at - 1), end));
     if (found === null) continue;
-    return { exportNumber: Number(found[1]), ...(found[2] && { exportVersion: Number(found[2]) }) };
+    return { exportNumber: Number(found[1]), ...(found[2] && { exportPoint: found[2] }) };
   }
   return {};
 }
 
-export function withExportMark(text: string, { exportNumber, exportVersion }: ExportMark): string {
+export function withExportMark(text: string, { exportNumber, exportPoint }: ExportMark): string {
   if (exportNumber === undefined) return text;
-  const which = exportVersion === undefined ? "" : `: those up to ${exportVersion}`;
+  const which = exportPoint === undefined ? "" : `: those up to ${exportPoint}`;
   const reason = `keep this line. It says which changes by API these files have${which}.`;
   return `${START}${exportNumber}: ${reason}\n${text.replace(/^\ufeff/, "").replace(LINE, "")}`;
 }
 
 export const isSameExport = (a: ExportMark, b: ExportMark): boolean =>
-  a.exportNumber === b.exportNumber && a.exportVersion === b.exportVersion;
+  a.exportNumber === b.exportNumber && a.exportPoint === b.exportPoint;

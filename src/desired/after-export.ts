@@ -3,9 +3,12 @@
  * Changes of zones and resources that were made after an export was written, and before it came into force. The
  * export has what they have replaced, and the history says what that was. Their rows are read as if that export had
  * been in force and was rolled back, so the usual merge keeps them and writes them to the store.
+ *
+ * The export has all earlier changes, so one that it lacks was taken out by its editor.
  */
 import { type ExportMark, isSameExport } from "../config/export-mark.ts";
 import {
+  isChange,
   keyOf,
   keyText,
   type Override,
@@ -14,11 +17,18 @@ import {
 } from "../resource/overlay/keys.ts";
 import { wholeOf } from "../resource/overlay/merge.ts";
 import { RowMap } from "../resource/overlay/row-map.ts";
-import { parseBase } from "../resource/overlay/three-way.ts";
-import { endpointsOf, settingsOf } from "../resource/overlay/view.ts";
+import { isSame, parseBase } from "../resource/overlay/three-way.ts";
+import { baseOf, endpointsOf, settingsOf, viewOfFiles } from "../resource/overlay/view.ts";
+import type { DesiredState } from "../resource/types.ts";
 import { canonicalText } from "../resource/written.ts";
 import type { ZoneSettings } from "../resource/zone-settings.ts";
-import { type FormerResource, type PastChange, readHistory } from "../store/history-rows.ts";
+import {
+  type FormerResource,
+  isOwnPoint,
+  type PastChange,
+  readHistory,
+  versionAt,
+} from "../store/history-rows.ts";
 import type { StoreReader } from "../store/reader.ts";
 import { STEERING_SCOPE } from "../store/steering-rows.ts";
 import type { Key } from "../store/transaction.ts";
@@ -30,8 +40,9 @@ interface Later {
   isOpen(row: Key): boolean;
 }
 
-function readLater(reader: StoreReader, { exportNumber = 0, exportVersion }: ExportMark): Later {
-  const all = exportVersion === undefined ? [] : [...readHistory(reader, exportVersion)].reverse();
+function readLater(reader: StoreReader, { exportNumber = 0, exportPoint }: ExportMark): Later {
+  const all =
+    exportPoint === undefined ? [] : [...readHistory(reader, versionAt(exportPoint))].reverse();
   const known = all.filter((one) => one.exportNumber !== undefined);
   const end = known.findIndex((one) => one.exportNumber! >= exportNumber);
   const changes = end < 0 ? known : known.slice(0, end);
@@ -39,10 +50,22 @@ function readLater(reader: StoreReader, { exportNumber = 0, exportVersion }: Exp
   return { changes, isOpen: (row) => (reader.get(row)?.version ?? 0) <= lastVersion };
 }
 
+/** The keys of the rows that are as this store's export has seen them. */
+export function keysInExport(
+  reader: StoreReader,
+  { exportPoint }: ExportMark,
+  scope: string,
+): string[] {
+  if (exportPoint === undefined || !isOwnPoint(reader, exportPoint)) return [];
+  return reader.keysBetween(scope, "", 0, versionAt(exportPoint));
+}
+
 export interface LaterZone {
   /** As the export has seen them. */
   readonly settings: ZoneSettings;
   readonly wasDeleted: boolean;
+  /** Not by the API: the export was edited. */
+  readonly isTakenOut?: true;
 }
 
 /** By apex. `scope`: that of their rows. `isOlder`: whether a row is known to be from before the export. */
@@ -96,26 +119,76 @@ function rowsOf(former: FormerResource): Former[] {
   return [[keyText(former), settingsOf(value), settingsOf(inFiles)], ...endpoints];
 }
 
-/** Gives the overrides as they count beside files with this mark: mostly the same object. */
+/** Gives the overrides as they count beside these files: mostly the same object. */
 export function createOverridesAfterExport(
   reader: () => StoreReader,
-): (overrides: Overrides, mark: ExportMark) => Overrides {
-  let known: { readonly mark: ExportMark; readonly taken: Map<string, TakenChange> } | undefined;
+): (overrides: Overrides, files: DesiredState) => Overrides {
+  let known:
+    | {
+        readonly mark: ExportMark;
+        readonly taken: Map<string, TakenChange>;
+        readonly lacking: Map<string, Override>;
+      }
+    | undefined;
   let last: { readonly given: Overrides; readonly result: Overrides } | undefined;
-  return (given, mark) => {
-    if (known === undefined || !isSameExport(known.mark, mark)) {
+  return (given, files) => {
+    if (known === undefined || !isSameExport(known.mark, files)) {
       last = undefined;
       try {
-        known = { mark, taken: takenByExport(reader(), mark) };
+        known = {
+          mark: files,
+          taken: takenByExport(reader(), files),
+          lacking: lackingIn(reader(), files, given),
+        };
       } catch {
         // A store that cannot be read is reported where its rows are read.
         return given;
       }
     }
-    if (last?.given !== given) last = { given, result: withTaken(given, known.taken) };
+    if (last?.given !== given)
+      last = { given, result: withTaken(withoutLacking(given, known.lacking, files), known.taken) };
     return last.result;
   };
 }
+
+/** The changes that the export had, and of which its files have nothing now. */
+function lackingIn(
+  reader: StoreReader,
+  state: DesiredState,
+  { rows }: Overrides,
+): Map<string, Override> {
+  const lacking = new Map<string, Override>();
+  if (state.written === undefined) return lacking;
+  for (const key of keysInExport(reader, state, STEERING_SCOPE)) {
+    const row = rows.get(key);
+    if (row && isChange(row) && row.base === baseOf(viewOfFiles(state, []), keyOf(key), row.value))
+      lacking.set(key, row);
+  }
+  return lacking;
+}
+
+/** As if the export had been in force before its edit. Removes from `lacking` what was written since. */
+function withoutLacking(
+  overrides: Overrides,
+  lacking: Map<string, Override>,
+  { exportNumber = 0 }: ExportMark,
+): Overrides {
+  const rows = new Map<string, Override>();
+  for (const [key, row] of lacking) {
+    const { value, base, taken = [] } = row;
+    const seen = [
+      ...taken.map(({ isAhead: _, ...one }) => one),
+      { exportNumber, base: base!, value },
+    ];
+    if (isSame(overrides.rows.get(key), row))
+      rows.set(key, { ...row, base: canonicalText(value), taken: seen });
+    else lacking.delete(key);
+  }
+  return withRows(overrides, rows);
+}
+
+const withRows = (overrides: Overrides, rows: ReadonlyMap<string, Override>): Overrides =>
+  rows.size === 0 ? overrides : { ...overrides, rows: RowMap.from(overrides.rows).with(rows) };
 
 /** Removes from `taken` what the rows have by now. */
 function withTaken(overrides: Overrides, taken: Map<string, TakenChange>): Overrides {
@@ -136,7 +209,5 @@ function withTaken(overrides: Overrides, taken: Map<string, TakenChange>): Overr
     if (isDone || row.base === null || from === canonicalText(change.value)) taken.delete(key);
     else rows.set(key, { ...row, taken: [...before, { ...change, base: from }] });
   }
-  return rows.size === 0
-    ? overrides
-    : { ...overrides, rows: RowMap.from(overrides.rows).with(rows) };
+  return withRows(overrides, rows);
 }

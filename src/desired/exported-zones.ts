@@ -193,7 +193,9 @@ function exportedAgain(
 /** The row of a zone that was changed after these files were exported, as if they had been in force then. */
 export function withLater<T extends ZoneHome>(files: DesiredState, row: T, later: LaterZone): T {
   const { exportNumber = 0 } = files;
-  const { settings, wasDeleted } = later;
+  const { settings, wasDeleted, isTakenOut } = later;
+  if (isTakenOut)
+    return { ...row, settings: null, removed: { exportNumber, settings, changes: [] } };
   if (wasDeleted) return { ...row, deletedUntil: exportNumber, wasDeleted: undefined };
   if (row.settings !== null)
     return { ...row, wasExported: { exportNumber, settings, changes: [] } };

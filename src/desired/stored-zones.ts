@@ -33,7 +33,7 @@ import {
 import type { StoreReader } from "../store/reader.ts";
 import { type Write } from "../store/transaction.ts";
 import type { Log } from "../telemetry/log.ts";
-import { type LaterZone, zonesAfterExport } from "./after-export.ts";
+import { keysInExport, type LaterZone, zonesAfterExport } from "./after-export.ts";
 import {
   changedFields,
   lastExportIn,
@@ -212,7 +212,13 @@ function laterZones(s: State, files: DesiredState): Map<string, LaterZone> {
     return last > 0 && last < (files.exportNumber ?? 0);
   };
   try {
-    return zonesAfterExport(s.reader(), files, ZONES_SCOPE, isOlder);
+    const later = zonesAfterExport(s.reader(), files, ZONES_SCOPE, isOlder);
+    for (const apex of keysInExport(s.reader(), files, ZONES_SCOPE)) {
+      const { settings } = s.rows.get(apex) ?? NO_ROW;
+      if (settings !== null && zoneAt(files, apex) === undefined)
+        later.set(apex, { settings, wasDeleted: false, isTakenOut: true });
+    }
+    return later;
   } catch {
     // A3
     return new Map();

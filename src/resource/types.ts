@@ -563,8 +563,8 @@ export interface DesiredState {
   readonly written?: readonly WrittenRow[];
   /** Of the export that the files come from. Not given: of none. */
   readonly exportNumber?: number;
-  /** Of the store, when that export was made. */
-  readonly exportVersion?: number;
+  /** The `StorePoint` at which that export was made. */
+  readonly exportPoint?: string;
   /** The cluster has returned to the files of an earlier revision. */
   readonly isRollback?: boolean;
   /** Not given: none. */

@@ -7,6 +7,7 @@
  *   own-rings          Each writing thread of each server overwrites its oldest row. So writers do not conflict,
  *                      nothing has to be purged, and a flood of UPDATEs does not push out a deleted zone.
  */
+import { hash } from "node:crypto";
 import { keyText, type ResourceKey } from "../resource/overlay/keys.ts";
 import type { ZoneSettings } from "../resource/zone-settings.ts";
 import type { ZoneDiff } from "../zone/diff.ts";
@@ -150,6 +151,22 @@ export function* readHistory(reader: StoreReader, afterVersion = 0): Generator<P
     for (const [part, all] of [...Map.groupBy(entries, ({ part }) => part)].reverse())
       yield { ...all.reduce(joined), atMs, id: `${version}${part ? `.${part}` : ""}` };
   }
+}
+
+/** A version of the store, as an export names it: `12.9f3a01bc`. The rest tells this store from others. */
+export type StorePoint = string;
+
+export const versionAt = (point: StorePoint): number => Number.parseInt(point, 10);
+
+export function pointAt(reader: StoreReader, version: number): StorePoint {
+  const last = reader.newest(HISTORY_SCOPE, "").find((row) => row.version <= version);
+  const value = last && reader.get(last)?.value;
+  return value ? `${version}.${hash("sha256", value).slice(0, 8)}` : String(version);
+}
+
+/** False also if the history no longer reaches back to it. */
+export function isOwnPoint(reader: StoreReader, point: StorePoint): boolean {
+  return point.includes(".") && pointAt(reader, versionAt(point)) === point;
 }
 
 function joined(a: HistoryEntry, b: HistoryEntry): HistoryEntry {

@@ -32,8 +32,8 @@ export interface StoreReader {
   list(scope: string, prefix?: string, page?: { after: string; limit: number }): LiveRow[];
   /** The same without pages, and with the deleted rows. */
   range(scope: string, prefix: string): Row[];
-  /** The keys of `range` that were written after this version. */
-  keysAfter(scope: string, prefix: string, version: number): string[];
+  /** The keys of `range` whose version is above `after`, and at most `upTo`. */
+  keysBetween(scope: string, prefix: string, after: number, upTo?: number): string[];
   /** The keys that were written last, the latest first. */
   latest(limit: number): Omit<Row, "value">[];
   /** The keys of `list`, the latest first. */
@@ -65,7 +65,8 @@ const COLUMNS = "SELECT scope, key, value, version FROM rows";
 const CHANGES = `${COLUMNS} WHERE (version, scope, key) > (?, ?, ?)
   ORDER BY version, scope, key LIMIT ?`;
 
-const KEYS_AFTER = "SELECT key FROM rows WHERE scope = ? AND key >= ? AND key < ? AND +version > ?";
+const KEYS_BETWEEN = `SELECT key FROM rows
+  WHERE scope = ? AND key >= ? AND key < ? AND +version > ? AND +version <= ?`;
 
 const NEWEST = `SELECT scope, key, version FROM rows
   WHERE scope = ? AND key >= ? AND key < ? AND value IS NOT NULL ORDER BY +version DESC`;
@@ -172,8 +173,8 @@ function createReader(
     },
     range: (scope, prefix) =>
       select(`${COLUMNS} WHERE scope = ? AND key >= ? AND key < ?`, scope, prefix, endOf(prefix)),
-    keysAfter: (scope, prefix, version) =>
-      select<Key>(KEYS_AFTER, scope, prefix, endOf(prefix), version).map(({ key }) => key),
+    keysBetween: (scope, prefix, after, upTo = Number.MAX_SAFE_INTEGER) =>
+      select<Key>(KEYS_BETWEEN, scope, prefix, endOf(prefix), after, upTo).map(({ key }) => key),
     latest: (limit) =>
       select("SELECT scope, key, version FROM rows ORDER BY version DESC LIMIT ?", limit),
     newest: (scope, prefix) => select(NEWEST, scope, prefix, endOf(prefix)),

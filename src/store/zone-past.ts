@@ -9,7 +9,7 @@
  */
 import type { StoreReader } from "./reader.ts";
 import type { Put } from "./transaction.ts";
-import { changedAfter, type ZoneExport } from "./zone-export.ts";
+import { type BesideExport, besideExport, NO_EXPORT, type ZoneExport } from "./zone-export.ts";
 import { decodeRRset, encodeRRset, NO_FILE, type RRsetRow, readZoneHead } from "./zone-rows.ts";
 
 const TTL_KEYS = "ttl ";
@@ -42,8 +42,9 @@ export interface ZonePast {
   readonly ttls: readonly number[];
   /** Keys of the RRsets that were changed while the file was being rolled out. */
   readonly later: ReadonlySet<string>;
-  /** The same for those that were changed after the file was exported, deleted ones too. */
-  readonly afterExport: ReadonlySet<string>;
+  readonly exported: BesideExport;
+  /** Whether an export leaves this row out. */
+  readonly isUnexported: (row: RRsetRow) => boolean;
   /** By the key of the RRset, the oldest first. */
   readonly taken: ReadonlyMap<string, readonly Taken[]>;
   /** Of the rows of `taken`, without those that are undone. Octets. */
@@ -56,7 +57,8 @@ export interface ZonePast {
 export const NO_PAST: ZonePast = {
   ttls: COMMON_TTLS,
   later: new Set(),
-  afterExport: new Set(),
+  exported: NO_EXPORT,
+  isUnexported: () => true,
   taken: new Map(),
   takenSize: 0,
   undoneSize: 0,
@@ -67,6 +69,7 @@ export interface ChangedFile {
   /** As in a FileRow. */
   readonly digest: string;
   readonly exported?: ZoneExport | undefined;
+  readonly isUnexported?: ZonePast["isUnexported"];
 }
 
 /** Throws if a row is damaged. */
@@ -86,7 +89,8 @@ export function readZonePast(reader: StoreReader, scope: string, changed?: Chang
     later: new Set(
       list(STAGED_KEYS).flatMap(({ key, text }) => (text === changed?.digest ? key : [])),
     ),
-    afterExport: changedAfter(reader, scope, changed?.exported),
+    exported: besideExport(reader, scope, changed?.exported),
+    isUnexported: changed?.isUnexported ?? NO_PAST.isUnexported,
     taken: new Map(taken.map(({ key, changes }) => [key, changes])),
     takenSize: sizeOf(false),
     undoneSize: sizeOf(true),

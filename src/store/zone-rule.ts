@@ -4,7 +4,7 @@
  *
  * Invariants
  *   file-wins-conflicts  Also if a row cannot stand beside a CNAME of the file, or is a CNAME beside its
- *       records. Only a row that was written after that file, during its rollout or since its export, wins its own RRset.
+ *       records. Only a row that was written during the rollout of that file wins its own RRset.
  *   unseen-stays  A change that a file has taken up, as an export does, returns with a file whose serial is
  *       lower: the author of that one has not seen it, and so has not removed it. If a later file has taken it
  *       back, it returns only with a serial from before the export, since a serial may also fall by accident.
@@ -63,7 +63,7 @@ export function* judgeRows(
   past = NO_PAST,
 ): Generator<Verdict> {
   const j: Judging = { ...past, file, isSigned: isSignedFile(file), serial: serialIn(file) };
-  const known = new Set([...past.taken.keys(), ...past.afterExport]);
+  const known = new Set([...past.taken.keys(), ...past.exported.later.keys()]);
   const takenAt = Map.groupBy(known, (key) => key.slice(0, key.lastIndexOf(" ") + 1));
   for (const group of byOwner(rows)) {
     const prefix = ownerKeys(group[0]!.owner);
@@ -155,20 +155,29 @@ interface Changes {
   readonly stored: RRsetRow | undefined;
 }
 
-/** The file has an earlier state of this change, which is its base then. Null if the usual merge keeps it. */
+/** What an export was written with is the base of its merge. Null if the usual merge applies. */
 function judgeAfterExport(
   j: Judging,
   key: string,
   { before, unseen, stored }: Changes,
   inFile: RRset,
 ): Verdict | null {
-  if (!j.afterExport.has(key) || j.serial === null || unseen.length > 0) return null;
+  if (j.serial === null || unseen.length > 0) return null;
+  const { later, hasOthers } = j.exported;
   const row = stored ?? { ...inFile, rdatas: [], base: "" };
   const base = baseOf(inFile);
-  const isMerged = baseOf(row) !== row.base && !mergeRRset(row, inFile, j.ttls, "row").conflict;
-  if (base === row.base || isMerged) return null;
-  const seen = { serial: j.serial, row: { ...inFile, base: row.base }, replaced: j.fileSerial };
-  const taken = withinLimit([...before, seen], j.ttls);
+  const takenAs = (seen: RRsetRow) =>
+    withinLimit([...before, { serial: j.serial!, row: seen, replaced: j.fileSerial }], j.ttls);
+  if (!later.has(key)) {
+    const isEdited = hasOthers && baseOf(row) !== row.base && baseOf(row) !== base;
+    if (!isEdited || j.isUnexported(row)) return null;
+    return { row, fate: "absorbed", stored, taken: takenAs(row) };
+  }
+  const had = later.get(key) ?? base;
+  if (had !== base && !j.isUnexported(row))
+    return { ...judgeChange({ ...row, base: had }, inFile, j.ttls, false), stored };
+  if (base === row.base) return null;
+  const taken = takenAs({ ...inFile, base: row.base });
   return { ...judgeChange({ ...row, base }, inFile, j.ttls, true), stored, taken };
 }
 

@@ -175,6 +175,8 @@ export const WEEK_STEPS: Work = {
     const revision = await inForce(week);
     const folder = join(week.world.folder, `export${week.dice.seed()}`);
     await week.expect({}, () => week.run(`export ${folder}`));
+    // What is changed between an export and its apply stays, also in the rollback.
+    if (week.dice.chance(0.5)) await setRecord(week, week.dice.pick(["mail", "old", "app"]));
     await week.change({}, `apply ${folder}/azimuth.yaml --yes`);
     const hasCustomer = week.answers[CUSTOMER] !== "REFUSED";
     let done: Done = null;

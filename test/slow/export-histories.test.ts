@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { exportFiles } from "../../src/features/export/export.ts";
 import { createSite, startTestDaemon, zoneText } from "../support/daemon.ts";
+import { ask } from "../support/daemon-client.ts";
 
 const SECTIONS = `pops:
   fra: { latitude: 50, longitude: 8 }
@@ -20,7 +21,7 @@ zones:
   example.org: { file: org.zone, steer: { www: web } }
 `;
 const ZONES = ["example.org", "api.example"];
-const SEEDS = process.env["SEEDS"]?.split(",").map(Number) ?? [12, 15, 18, 43, 49, 67];
+const SEEDS = process.env["SEEDS"]?.split(",").map(Number) ?? [1, 2, 3, 4, 6, 14];
 const STEPS = 70;
 /** The server writes the merged rows a moment later, which must change nothing either. */
 const SETTLE_MS = 400;
@@ -35,7 +36,8 @@ function createDice(seed) {
 
 /** Some are refused, which changes nothing. */
 function anyRequest(pick) {
-  const record = `zones/${pick(ZONES)}/records/${pick(["r", "s"])}/A`;
+  const zone = pick(["example.org", ...ZONES]);
+  const record = `zones/${zone}/records/${pick(["r", "s"])}.${zone}/A`;
   const pool = pick(["edge", "spare", "new"]);
   const id = `${pool}/${pick(["a", "b"])}`;
   const address = `192.0.2.${pick([2, 11, 12])}`;
@@ -46,6 +48,8 @@ function anyRequest(pick) {
   return pick([
     [record, "PUT", { ttl: pick([60, 300]), data: [address] }],
     [record, "PUT", { ttl: 60, data: [address] }],
+    [record, "PUT", { ttl: 60, data: [address] }],
+    [record, "DELETE"],
     [record, "DELETE"],
     change({ kind: "endpoints", id, value: kept }),
     change({ kind: "endpoints", id, set: { weight: pick([2, 3]) } }),
@@ -120,5 +124,30 @@ for (const seed of SEEDS) {
         await bring(line[inForce]);
       }
     }
+    for (const kind of [/^PUT .*records/m, /^POST resources/m, /^apply/m])
+      assert.match(log.join("\n"), kind);
   });
 }
+
+test("the export of another server takes nothing from this one", async (t) => {
+  const [ours, theirs] = [createSite(t, {}), createSite(t, {})];
+  const servers = [];
+  for (const [site, labels] of [
+    [ours, ["own"]],
+    [theirs, ["a", "b", "c"]],
+  ]) {
+    site.write("azimuth.yaml", readFileSync(site.configFile, "utf8") + SECTIONS);
+    site.write("org.zone", zoneText(1, "r 60 A 192.0.2.2"));
+    const server = await startTestDaemon(site);
+    for (const label of labels)
+      await server.api(`/api/v1/zones/example.org/records/${label}.example.org/A`, "PUT", {
+        data: ["192.0.2.9"],
+      });
+    servers.push(server);
+  }
+  exportFiles(theirs.configFile, theirs.path("out"), false);
+  cpSync(theirs.path("out/org.zone"), ours.path("org.zone"));
+  await servers[0].api("/api/v1/reload", "POST");
+  for (const name of ["own.example.org", "a.example.org"])
+    assert.deepEqual(await ask(servers[0].v4, name), ["192.0.2.9"]);
+});

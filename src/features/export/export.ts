@@ -33,6 +33,7 @@ import { valueAt } from "../../resource/place.ts";
 import { isPrimary } from "../../resource/roles.ts";
 import type { Written } from "../../resource/written.ts";
 import { isInside, SHARED_CONFIG_NAME, SHARED_FOLDER } from "../../revision/revision.ts";
+import { pointAt } from "../../store/history-rows.ts";
 import { openStoreReader, type StoreReader } from "../../store/reader.ts";
 import { defaultCountryFile } from "../../system/default-country.ts";
 import type { Refusal } from "../../terminal/actions.ts";
@@ -110,7 +111,8 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader) {
   const primaries = state.zones.filter(
     (zone) => isPrimary(zone) && (zone.isFromApi || !zone.isFromStore),
   );
-  const zones = zoneFiles(primaries, { folder, stateFolder, reader, raw }, draft);
+  const point = pointAt(reader, reader.head().version);
+  const zones = zoneFiles(primaries, { folder, stateFolder, reader, point, raw }, draft);
   if ("error" in zones) return zones;
   const keyWarnings = addKeys(draft, raw, state.keys);
   if (merged !== null) addSteering(draft, merged);
@@ -118,7 +120,7 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader) {
     merged === null ? 0 : [...merged.rows.values().filter(isChange)].length + merged.held.size;
   const next = {
     exportNumber: stored.lastExport + 1,
-    exportVersion: reader.head().version,
+    exportPoint: point,
   };
   const mark = hasZones || resources > 0 ? next : state;
   return {

@@ -18,8 +18,9 @@ import type { Zone } from "../../resource/types.ts";
 import type { Written } from "../../resource/written.ts";
 import { isInside } from "../../revision/revision.ts";
 import { updatesFinder } from "../../state/updates-file.ts";
+import { type StorePoint, versionAt } from "../../store/history-rows.ts";
 import type { StoreReader } from "../../store/reader.ts";
-import { zoneExportLine, zoneExportOf } from "../../store/zone-export.ts";
+import { isChallengeName, zoneExportLine, zoneExportOf } from "../../store/zone-export.ts";
 import { baseOf, readRRsetRows, zoneScope } from "../../store/zone-rows.ts";
 import { rrsetsAt } from "../../store/zone-rule.ts";
 import { readRegular } from "../../system/file.ts";
@@ -39,6 +40,7 @@ export interface ZoneSources {
   readonly folder: string;
   readonly stateFolder: string;
   readonly reader: StoreReader;
+  readonly point: StorePoint;
   readonly raw: Written;
 }
 
@@ -102,16 +104,25 @@ export function zoneFiles(
       soa,
       rrsets.map((one) => withOpaque(one, faults)),
     );
-    const texts = [firstLine(reader, zone), ...pieces];
+    const texts = [firstLine(sources, zone, lasting), ...pieces];
     files.set(own, Buffer.concat(texts.map((piece) => Buffer.from(piece))));
   }
   return { files, changed: changed.size, warnings };
 }
 
-function firstLine(reader: StoreReader, { apex, file, isFromStore }: Zone): string {
+function firstLine(
+  { reader, point }: ZoneSources,
+  { apex, file, isFromStore }: Zone,
+  lasting: (apex: string, rrset: RRset) => RRset,
+): string {
   const text = isFromStore ? "" : readRegular(file);
   const earlier = typeof text === "string" ? undefined : zoneExportOf(text);
-  return zoneExportLine(reader, zoneScope(apex), earlier);
+  const scope = zoneScope(apex);
+  // What a challenge has put at other names is left out too, and must not look like an edit.
+  const isWhole = readRRsetRows(reader, scope).every(
+    (row) => isChallengeName(row.owner) || lasting(apex, row).rdatas.length === row.rdatas.length,
+  );
+  return zoneExportLine(reader, scope, isWhole ? point : String(versionAt(point)), earlier);
 }
 
 /** Written as ALIAS, a record that is only served as data would be an error. */

@@ -6,6 +6,7 @@ import type { StoreChanges } from "../../desired/store.ts";
 import { defineService, type Service } from "../../host/service.ts";
 import type { ResourceKey, ResourceKind } from "../../resource/overlay/keys.ts";
 import type { Staged } from "../../resource/staged.ts";
+import { writtenRows } from "../../resource/written.ts";
 import type { Changes } from "./changes.ts";
 import { createLastRows } from "./last-rows.ts";
 import { previewRevision } from "./preview.ts";
@@ -69,12 +70,12 @@ export const service = defineService("resources", (host): Resources => {
     onStore,
     storeLags: stored.lags,
     previewRevision(next) {
-      const mayHaveRows = stored.hasRows() || next.state.exportVersion !== undefined;
+      const mayHaveRows = stored.hasRows() || next.state.exportPoint !== undefined;
       const present = mayHaveRows ? stored.present() : null;
       if (present === null) return { overridden: [], broken: [] };
       const beside = createOverridesAfterExport(() => host.store.reader);
-      const overrides = beside(present.overrides, next.state);
       const state = host.storedZones.preview(next.state).state;
+      const overrides = beside(present.overrides, { ...state, written: writtenRows(next.raw) });
       const loaded = configuration.state.loaded.state;
       return previewRevision({ ...present, overrides }, loaded, { ...next, state });
     },

@@ -87,7 +87,8 @@ export function createStored({ configuration, data, store, loop, memory }: Host)
     },
     trouble: () => trouble,
     rows: () => (trouble === null ? overrides : null),
-    hasRows: () => beside(overrides, files ?? {}).rows.size + overrides.copies.size > 0,
+    hasRows: () =>
+      (files ? beside(overrides, files) : overrides).rows.size + overrides.copies.size > 0,
     lags() {
       if (trouble !== null) return [{ scope: STEERING_SCOPE, since: 1, reason: trouble }];
       return lags.list(loop.core, () => stored.present()?.merged ?? null);
