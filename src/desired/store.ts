@@ -140,7 +140,7 @@ export function createControlStore(options: ControlStoreOptions): ControlStore {
 
 /**
  * Holds a report with lags back for a moment. Most end with the next publication, and each report
- * goes to all servers.
+ * wakes the transfer thread and goes to all servers.
  */
 export function withoutPassingLags(send: (progress: Progress) => void): typeof send {
   let latest: Progress;

@@ -145,7 +145,6 @@ function openSources(
   );
   const handlers = createTransferHandlers(host, now, () => post({ kind: "transfers" }));
   const transfer = openTransfer(configuration, log, handlers);
-  const toCluster = withoutPassingLags((progress) => post({ kind: "store-progress", progress }));
   const sources = { ...basics, catalogs, storedZones, composer, joining, configuration, transfer };
   return {
     ...sources,
@@ -175,10 +174,10 @@ function openSources(
       },
       transfer: () => transfer,
       isServing: () => configuration.state.isConfigured,
-      onProgress(progress) {
+      onProgress: withoutPassingLags((progress) => {
         transfer.progressed(progress);
-        if (data.node.cluster) toCluster(progress);
-      },
+        if (data.node.cluster) post({ kind: "store-progress", progress });
+      }),
     }),
   };
 }
