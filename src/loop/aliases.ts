@@ -38,6 +38,8 @@ export interface Aliases {
   admit(apex: string, policies: readonly string[]): Fault | null;
   /** A version of a zone with these policies waits now, or the zone has changed in the table. False: nothing is to be done. */
   touch(apex: string, policies: readonly string[]): boolean;
+  /** Whether the chain of an ALIAS passes through this zone. */
+  isPassed(apex: string): boolean;
   /** Whether `expand` may give something else for equal arguments. */
   isOutdated(nowMs: number): boolean;
   expand(state: DesiredState, world: AliasWorld): DesiredState;
@@ -129,6 +131,7 @@ export function createAliases(
       if (s.room.has(apex) || s.passing.has(apex) || policies.some(isHidden)) s.touched.add(apex);
       return s.touched.size > 0 || s.isChanged;
     },
+    isPassed: (apex) => s.passing.has(apex),
     isOutdated(nowMs) {
       takeTouched(s);
       const hasOtherMaps = s.last !== null && !sameMaps(s.last.maps, image().maps);

@@ -2,7 +2,7 @@
 /** Exports of providers into new and existing zones, by command and by API. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
+import { createSite, startTestDaemon, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { EXPORTS, route53List, route53Set, shortRecords } from "../support/exports.ts";
 import { requesterOf, tokensOf } from "../support/limited.ts";
@@ -143,8 +143,7 @@ test("zones are imported, and imported again", async (t) => {
     );
     await run("zone import signed.test export");
     assert.deepEqual(await ask(server.v4, "www.signed.test"), ["192.0.2.2"]);
-    // An ALIAS follows its target with the next table.
-    await until("it follows", async () => `${await ask(server.v4, "signed.test")}` === "192.0.2.2");
+    assert.deepEqual(await ask(server.v4, "signed.test"), ["192.0.2.2"]);
     assert.notDeepEqual(await ask(server.v4, "signed.test", "DNSKEY"), []);
   });
 

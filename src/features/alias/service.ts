@@ -6,6 +6,7 @@
 import type { Lookup } from "../../discovery/types.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
 import { createAliases } from "../../loop/aliases.ts";
+import { zoneScope } from "../../store/zone-rows.ts";
 import { service as discoveryService } from "../discovery/service.ts";
 import { createReport, type Report } from "./report.ts";
 import { createSerials } from "./serials.ts";
@@ -32,19 +33,37 @@ export const service = defineService("alias", (host: Host): Service & Pick<Repor
     if (aliases.isOutdated(Date.now()) || isUnapplied) discovery.refresh();
   };
 
+  /** By apex: zones with a changed target, and the first version of the store that its ALIAS records lack. */
+  const unfollowed = new Map<string, number>();
+  let changed = new Map<string, number>();
+
+  const follow = (): void => {
+    const [zones, before] = [changed, aliases.resolved()];
+    [isDue, changed] = [false, new Map()];
+    // Of many zones the last one, or a tick, calls for it. The reply to a change does not wait for that.
+    if (core.zones.compiling.size === 0 || zones.size > 0) check();
+    const after = aliases.resolved();
+    if (after === before || after.entries().every(([id, one]) => before.get(id) === one)) return;
+    for (const [apex, since] of zones) unfollowed.set(apex, unfollowed.get(apex) ?? since);
+  };
+
   loop.watchZones((apex, policies) => {
+    const basis = aliases.isPassed(apex) && loop.rows.served(apex);
+    if (basis) changed.set(apex, basis.version + 1);
     if (!aliases.touch(apex, policies) || isDue) return;
     isDue = true;
-    // Before the publication at the end of this turn. Of many zones the last one, or a tick, calls for it.
-    queueMicrotask(() => {
-      isDue = false;
-      if (core.zones.compiling.size === 0) check();
-    });
+    // Before the publication at the end of this turn.
+    queueMicrotask(follow);
   }, aliases.admit);
 
   return {
     configured() {
       isUnapplied = false;
+    },
+    // New steering waits for signatures and plans, so it may be published after the zone of the target.
+    storeLags() {
+      if (unfollowed.size > 0 && loop.serving.ofSteering().kind !== "pending") unfollowed.clear();
+      return Array.from(unfollowed, ([apex, since]) => ({ scope: zoneScope(apex), since }));
     },
     tick() {
       check();
