@@ -26,6 +26,7 @@ const FAMILIES = ["A", "AAAA"];
 const CONVERTIBLE = `${ROUTED}. \`azimuth import route53\` converts the policies`;
 const TRAFFIC_POLICY = "Left out, because a traffic policy answers them, which the list lacks";
 const ALIASED = "Aliases become ALIAS records, which answer both A and AAAA";
+export const DANGLING = "These aliases give no address, because the zone lacks their target";
 const COPIED = "Aliases within the zone become copies of their targets";
 const UNFIT =
   "Left out, because only the addresses of a name can be an ALIAS, and only all of them";
@@ -60,7 +61,8 @@ export function plainRecords(sets: Sets): PlainRecords {
       if (type === "A" || !find(name, "A"))
         records.push({ name, type: "ALIAS", ttl: end[0]!.ttl, data: target });
       const isAlike = alias?.target === target || end[0]!.alias?.target === target;
-      note(isAlike ? ALIASED : UNFIT, own);
+      const isDangling = isMissing(end[0]!.alias?.target, find);
+      note(isAlike ? (isDangling ? DANGLING : ALIASED) : UNFIT, own);
     } else if (end[0]!.alias) note(UNFIT, own);
     else {
       if (alias) note(COPIED, own);
@@ -70,6 +72,16 @@ export function plainRecords(sets: Sets): PlainRecords {
     }
   }
   return { records, notes };
+}
+
+/** Whether a target belongs into the zone of these sets, which has no address for it. */
+export function isMissing(target: string | undefined, find: Find): boolean {
+  if (target === undefined || FAMILIES.some((type) => find(target, type))) return false;
+  for (let name = target; name !== ""; name = name.slice(name.indexOf(".") + 1 || name.length)) {
+    if (find(name, "SOA")) return true;
+    if (find(name, "NS")) return false;
+  }
+  return false;
 }
 
 /** The sets of one name and type that all clients are to get. */

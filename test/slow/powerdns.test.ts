@@ -146,21 +146,17 @@ async function copyInto(t: TestContext, theirs: Awaited<ReturnType<typeof startP
   site.write("key", KEY);
   const server = await startTestDaemon(site);
   const ours = clientOf(server.daemon.api[0]!);
-  const done = runAzimuth(site, [
-    "import",
-    "powerdns",
-    theirs.url,
-    "--key-file",
-    "key",
-    "--into",
-    site.configFile,
-  ]);
+  const args = ["import", "powerdns", theirs.url, "--key-file", "key", "--into", site.configFile];
+  const done = runAzimuth(site, args);
   assert.deepEqual(
     [await done.ended, done.stdout()],
     [1, "Zones copied: 5, not copied: 2\n"],
     done.stderr(),
   );
   assert.match(done.stderr(), /lua\.b.* left out.*runs no Lua/);
+  const again = runAzimuth(site, args);
+  assert.deepEqual([await again.ended, again.stdout()], [1, "Zones copied: 0, not copied: 2\n"]);
+  assert.match(again.stderr(), /lua\.b.* left out.*runs no Lua/);
   const read = async (pdns: Ask) => {
     const rrsets = new Map(await rrsetsOf(pdns, "a.test."));
     rrsets.delete("lua.b.a.test. LUA");

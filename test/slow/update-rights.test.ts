@@ -144,7 +144,8 @@ async function compare(t: TestContext, kind: "bind" | "knot"): Promise<void> {
   const child = spawn(findDaemon(name)!, [...flags, site.path("peer.conf")], { stdio: "ignore" });
   site.atEnd(() => stopDaemon(child));
   const { v4, notes } = await startImported(site, kind, site.path("peer.conf"));
-  assert.doesNotMatch(notes, /update(?!s that the journal)|left out/);
+  const journal = "its file may lack updates that the journal has: run knotc -f zone-flush first";
+  assert.doesNotMatch(notes.replaceAll(journal, ""), /update|left out/);
   await bothServe(v4, port, ["example.org"]);
 
   const differences: string[] = [];

@@ -46,6 +46,7 @@ export const EXPORTS = {
     text: route53List(
       route53Alias("", "A", "lb.b.test."),
       route53Alias("", "AAAA", "lb.b.test."),
+      route53Alias("lost.", "A", "gone.a.test."),
       route53Set("\\052.", "CNAME", "c.b.test"),
       route53Set("t.", "TXT", '"a\\100b; c"'),
       route53Set("fo.", "A", "192.0.2.2", { SetIdentifier: "b", Failover: "SECONDARY" }),
@@ -53,8 +54,18 @@ export const EXPORTS = {
       route53Set("w.", "A", "192.0.2.3", { SetIdentifier: "a", Weight: 100 }),
       route53Set("w.", "A", "192.0.2.4", { SetIdentifier: "b", Weight: 0 }),
     ),
-    records: ["@ 60 ALIAS lb.b.test.", "* 60 CNAME c.b.test.", 't 60 TXT "a@b; c"', ...ROUTED],
-    notes: [...ROUTED_NOTES, /become ALIAS.*: a\.test\. AAAA alias lb\.b\.test\./],
+    records: [
+      "@ 60 ALIAS lb.b.test.",
+      "lost 60 ALIAS gone.a.test.",
+      "* 60 CNAME c.b.test.",
+      't 60 TXT "a@b; c"',
+      ...ROUTED,
+    ],
+    notes: [
+      ...ROUTED_NOTES,
+      /lacks their target: lost\.a\.test\. A alias/,
+      /become ALIAS.*: a\.test\. AAAA alias lb\.b\.test\./,
+    ],
   },
   cli53: {
     format: "Route 53 (cli53)",

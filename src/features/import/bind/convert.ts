@@ -27,6 +27,7 @@ import {
 import { noteUnmapped } from "../harmless.ts";
 import { nativeFile } from "../powerdns/zone-text.ts";
 import { signedZone } from "../signing.ts";
+import { addedZones } from "./added-zones.ts";
 import { blackholeOf } from "./blackhole.ts";
 import { CLIENT_KEYS, isNo, queryLimit } from "./clients.ts";
 import { addForwarded, FORWARDED_TYPES, isOfResolver, noteResolver } from "./forward.ts";
@@ -51,11 +52,7 @@ export function importBind(
   zonesFolder?: string,
   view?: string,
 ): Imported {
-  return imported(
-    file,
-    (draft) => fill(draft, bindStatements(file, read), folderOf(file), view),
-    zonesFolder,
-  );
+  return imported(file, (draft) => fill(draft, file, read, view), zonesFolder);
 }
 
 /** Statements at the top that do not affect answers. */
@@ -82,18 +79,16 @@ const SILENT_OPTIONS = new Set([
   "notify",
   "notify-to-soa",
   "catalog-zones",
+  "allow-new-zones",
+  "new-zones-directory",
   ...CLIENT_KEYS,
   ...SETTING_KEYS,
   ...SIGNING_KEYS,
   ...SOURCE_KEYS,
 ]);
 
-function fill(
-  draft: Draft,
-  statements: readonly Statement[],
-  folder: string,
-  wanted?: string,
-): void {
+function fill(draft: Draft, file: string, read: ReadText, wanted?: string): void {
+  const [statements, folder] = [bindStatements(file, read), folderOf(file)];
   const named = (...names: string[]) =>
     new Map(
       statements
@@ -137,7 +132,8 @@ function fill(
   fillSettings(draft, [inner, options], lists);
   const directory = wordOf(find([options], "directory")?.parts[1]);
   const base = directory === "" ? folder : resolve(folder, directory);
-  const zones = all.filter((one) => keyword(one) === "zone");
+  const added = addedZones(draft, { view: view.name, scopes: [inner, options], base, read });
+  const zones = [...all.filter((one) => keyword(one) === "zone"), ...added];
   for (const zone of zones) addZone(draft, zone, [blockOf(zone), inner, options], { lists, base });
   const listing = find([inner, options], "catalog-zones");
   if (listing !== null) addCatalogs(draft, listing, [inner, options], lists);

@@ -12,6 +12,7 @@ import { type BindLists, isOpen } from "./lists.ts";
 import { blockOf, find, keyword, listText, type Statement, wordOf } from "./text.ts";
 
 export interface View {
+  readonly name: string;
   readonly statements: readonly Statement[];
   /** Its number, from 1, if it is not for all clients. */
   readonly apart?: number;
@@ -50,25 +51,25 @@ export function viewOf(
   }
   for (const view of wanted === undefined ? all : [])
     if (view !== shown) noteOther(draft, view, lists);
-  if (shown === undefined) return { statements: [] };
+  if (shown === undefined) return { name: IMPLICIT, statements: [] };
   const own = blockOf(shown).map((one) => (keyword(one) === "zone" ? sharedZone(views, one) : one));
-  if (shown === open) return { statements: own };
+  if (shown === open) return { name: nameOf(shown), statements: own };
   const apart = 1 + views.indexOf(shown);
   const before = views.slice(0, apart - 1).map(nameOf);
   const rest = before.length === 0 ? [] : `not the clients of ${before.join(", ")}`;
   const conditions = [conditionsOf(shown, lists), rest].flat().join("; ");
   note(draft, shown.at, `view ${wanted} ${apartText(apart)}: ${conditions}`);
-  return { statements: own, apart, audience: find([own], "match-clients") };
+  return { name: nameOf(shown), statements: own, apart, audience: find([own], "match-clients") };
 }
 
 /** A server that answers only some clients is like a view with that condition. */
 function implicitView(draft: Draft, statements: readonly Statement[], lists: BindLists): View {
   const options = statements.filter((one) => keyword(one) === "options").map(blockOf);
   const audience = find(options, "allow-query");
-  if (audience === null || isOpen(lists, audience)) return { statements: [] };
+  if (audience === null || isOpen(lists, audience)) return { name: IMPLICIT, statements: [] };
   const text = `view ${IMPLICIT} ${apartText(1)}: allow-query ${listText(audience)}`;
   note(draft, audience.at, text);
-  return { statements: [], apart: 1, audience };
+  return { name: IMPLICIT, statements: [], apart: 1, audience };
 }
 
 const apartText = (number: number): string =>

@@ -132,15 +132,18 @@ async function copyZones(c: Copy, report: CopyReport): Promise<void> {
       note(c.draft, c.at, `zone ${wireName(entry.name)}: ${text}`);
     const path = `/zones/${inPath(entry.id)}`;
     const exists = async () => (await refusalOf(c, `${path}?rrsets=false`)) === null;
-    if (await exists()) {
-      say("the server has it already, and it stays as it is");
-      continue;
-    }
+    const isKnown = await exists();
     const zone = await c.client.get(path, shapes.zone);
     // The catalog will bring its members again.
     if (entry.kind === "Slave" && consumed.has(zone.catalog ?? "")) continue;
-    const metadata = await metadataOf(c.client, path);
-    const body = requestOf({ ...c, name: wireName(entry.name), metadata, say }, entry, zone);
+    const source = { ...c, name: wireName(entry.name), metadata: await metadataOf(c.client, path) };
+    if (isKnown) {
+      say("the server has it already, and it stays as it is");
+      // For its notes: what the first copy has left out is still missing.
+      if (entry.kind !== "Slave") acceptedRRsets(source, entry.name, zone);
+      continue;
+    }
+    const body = requestOf({ ...source, say }, entry, zone);
     const why =
       typeof body === "string" ? body : (await refusalOf(c, "/zones?rrsets=false", body))?.detail;
     // A zone that waits for its keys is saved, but not served.

@@ -168,8 +168,8 @@ export async function convertName(
   const types = new Set(variants.flatMap((all) => all.filter(isServed).map(({ type }) => type)));
   // Such a record is only there to be included.
   if (types.delete("LUA") && types.size === 0) {
-    const text = `${wireName(name.owner)}: it is left out, since it only has code for other names`;
-    note(converter.draft, name.at, text, { kind: "none" });
+    const text = "it only has code for other names, so it gets NXDOMAIN instead of an empty answer";
+    say(converter, zone, name, "approximated", text);
   }
   for (const type of types) {
     const own = (all: readonly SourceRecord[]) =>

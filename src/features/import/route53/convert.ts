@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { nameFromText } from "../../../dns/names.ts";
 import { lineOf } from "../../../formats/records.ts";
 import type { Route53Set } from "../../../formats/route53.ts";
-import { plainRecords } from "../../../formats/route53-plain.ts";
+import { DANGLING, plainRecords } from "../../../formats/route53-plain.ts";
 import { zoneFileName } from "../../../keys/key-folder.ts";
 import {
   type Draft,
@@ -86,8 +86,10 @@ function addZone(zone: Zone, groups: readonly Sets[]): void {
   const steer = writeSteering(draft, apex, names);
   const { records, notes } = plainRecords(groups.filter((sets) => !steered.has(sets)).flat());
   for (const { reason, record = "" } of notes) {
-    if (!reason.startsWith("Left out")) continue;
     const name = wireName(record.split(" ")[0]!);
+    if (reason === DANGLING)
+      note(draft, at, `${record} gives no address: the zone lacks its target`);
+    if (!reason.startsWith("Left out")) continue;
     note(draft, at, `${record} is l${reason.slice(1)}`, { kind: "lost", zone: apex, name });
   }
   for (const { name, type, data } of records) {

@@ -3,7 +3,9 @@
  * Converts the routing policies of one zone to tiers. An alias within the zone stands for the tiers of
  * its target, so a tree of aliases becomes routes within routes.
  */
+
 import type { Route53Set } from "../../../formats/route53.ts";
+import { isMissing } from "../../../formats/route53-plain.ts";
 import { continentOf, continents } from "../../../geo/countries.ts";
 import { ancestors } from "../../../geo/location.ts";
 import { ANSWERS_MAX } from "../../../layout/limits.ts";
@@ -151,11 +153,12 @@ function tiersOfSet(context: RoutingContext, set: Route53Set, depth: number, isC
   return [{ ...plain, ...label, members: plain.members.map(withCheck), ttlSecs: ttl }];
 }
 
-function hostSet({ differs }: RoutingContext, set: Route53Set, isChosen: boolean): RecordSet {
+function hostSet({ differs, find }: RoutingContext, set: Route53Set, isChosen: boolean): RecordSet {
   const { target, evaluatesHealth } = set.alias!;
   if (set.type !== "A" && set.type !== "AAAA") {
     throw new Unservable(`its alias ${target} is not in the zone, and is not for addresses`);
   }
+  if (isMissing(target, find)) differs(`the zone lacks ${target}, so that alias gives no address`);
   if (isCloudFront(target)) differs(CLOUDFRONT);
   const isJudged = isChosen && evaluatesHealth && set.healthCheckId === undefined;
   if (isJudged) differs(`only AWS knows the health of ${target}: add a probe; ${PUSH_ADVICE}`);

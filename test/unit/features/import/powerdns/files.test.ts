@@ -87,8 +87,8 @@ test("E1: tiers follow from what a script does, and a standby is in the last", a
     /^fixed.a.test. 60 IN A 192.0.2.7\nfixed.a.test. 60 IN A 192.0.2.8$/m,
   );
   assert.match(err, /odd.a.test: its answers are not the same while 192.0.2.1 is down/);
-  assert.match(err, /sites.a.test: it is left out, since it only has code for other names/);
-  assert.match(err, /Names in them: 2 approximated, 0 lost/);
+  assert.match(err, /sites.a.test: it only has code for other names, so it gets NXDOMAIN/);
+  assert.match(err, /Names in them: 3 approximated, 0 lost/);
 });
 
 test("a name that combines networks with places or AS numbers is not called exact", async (t) => {
