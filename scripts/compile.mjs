@@ -10,7 +10,7 @@
  * Plain JavaScript, because `npm install` may run it with a Node that cannot read types.
  */
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 
@@ -77,6 +77,33 @@ function requireInstead(_statement, list, from) {
   return `const { ${values.join(", ").replaceAll(" as ", ": ")} } = require(${from});`;
 }
 
+/** By entry: its core, the module that it imports on demand and that has most of its program. */
+const CORES = {
+  "src/server/main.ts": "src/server/actions.ts",
+  "workers/control/index.ts": "workers/control/run.ts",
+};
+
+/**
+ * The bundler makes one file of the modules that the same `import()` calls lead to. Each call uses another
+ * part of the core, which would be cut into nearly two hundred files. So each call leads to all of it:
+ * it is loaded by then anyway.
+ */
+function keepTogether(entry) {
+  const setup = ({ onLoad, onResolve }) => {
+    if (!(entry in CORES)) return;
+    onResolve({ filter: /^\..*\.ts$/ }, ({ kind, importer, path, resolveDir }) => {
+      // The entry itself chooses whether the core is needed.
+      if (kind !== "dynamic-import" || importer === join(root, entry)) return null;
+      return { path: relative(root, join(resolveDir, path)), namespace: "on-demand" };
+    });
+    onLoad({ filter: /./, namespace: "on-demand" }, ({ path }) => ({
+      contents: `import "./${CORES[entry]}"; export * from "./${path}";`,
+      resolveDir: root,
+    }));
+  };
+  return { name: "keep-together", setup };
+}
+
 /** Writes the compiled program into `folder`; what was there before goes away. */
 export async function compile(folder = join(root, "dist")) {
   // What is left of deleted sources would go along.
@@ -97,7 +124,6 @@ export async function compile(folder = join(root, "dist")) {
     // Names stay, for stacks and profiles.
     minifyWhitespace: true,
     lineLimit: 160,
-    plugins: [requireBuiltins],
     platform: "node",
     format: "esm",
     target: `node${engines.node.replace(/[^\d.]/g, "")}`,
@@ -105,7 +131,11 @@ export async function compile(folder = join(root, "dist")) {
   };
   // One by one: what several threads need would else be in a hundred small files, and a thread takes
   // longer to find and open these than to read what they hold.
-  const built = await Promise.all(ENTRIES.map((one) => build({ ...options, entryPoints: [one] })));
+  const built = await Promise.all(
+    ENTRIES.map((one) =>
+      build({ ...options, entryPoints: [one], plugins: [requireBuiltins, keepTogether(one)] }),
+    ),
+  );
   cpSync(join(root, "data"), join(folder, "data"), { recursive: true });
   const inputs = built.flatMap(({ metafile }) => Object.keys(metafile.inputs));
   writeFileSync(join(folder, BUNDLED), `${packageFolders(inputs).join("\n")}\n`);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { MessageChannel, Worker } from "node:worker_threads";
 import { loadConfig } from "../../../../src/config/load.ts";
@@ -8,6 +9,22 @@ import { currentRoot } from "../../../../src/table/publish.ts";
 import type { ControlData, ControlReport } from "../../../../src/threads/messages.ts";
 import { createSite, until, zoneText } from "../../../support/daemon.ts";
 import { workerEntry } from "../../../support/program.ts";
+
+/** The file and all that it imports at once. */
+function filesOf(file: URL, found = new Set<string>()): ReadonlySet<string> {
+  if (found.has(file.href)) return found;
+  found.add(file.href);
+  for (const [, path] of readFileSync(file, "utf8").matchAll(/(?:from|import)\s*"(\.[^"]+\.js)"/g))
+    filesOf(new URL(path!, file), found);
+  return found;
+}
+
+test("the compiled control thread starts from a few files", () => {
+  const entry = workerEntry("control/index");
+  const [, run] = /import\(\s*"([^"]+\/run-\w+\.js)"/.exec(readFileSync(entry, "utf8"))!;
+  const { size } = filesOf(new URL(run!, entry));
+  assert.ok(size > 1 && size <= 5, `${size} files`);
+});
 
 test("the control thread publishes, reports, and ends when it is told to", async (t) => {
   const site = createSite(t, { zones: { "example.org": { file: "example.org.zone" } } });
