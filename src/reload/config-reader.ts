@@ -57,11 +57,11 @@ export function readFirst(configFile: string): {
   };
 }
 
-/** `known`: what another thread has read, or this one before it ended. */
+/** `known`: what was read before. It has its places only if it comes from `readFirst` in this thread. */
 export function createConfigReader(
   file: string,
   options: LoadOptions,
-  known: LastGood | null,
+  known: (LastGood & Partial<Pick<Loaded, "placeOf">>) | null,
 ): ConfigReader {
   /** Without octets until its text was seen here. */
   let last: (Omit<LoadedText, "octets"> & Partial<LoadedText>) | null = null;
@@ -70,7 +70,7 @@ export function createConfigReader(
   if (known !== null) {
     const { faults = [], readAt = 0, ...rest } = known;
     if (known.folders.every((folder) => isUnchangedSince(folder, readAt))) unread = new Set();
-    const placeOf = placesWhenAsked(() => placesOfKnown(file, known));
+    const placeOf = known.placeOf ?? placesWhenAsked(() => placesOfKnown(file, known));
     last = { value: { ...rest, placeOf }, faults };
   }
   /** C3. */

@@ -28,6 +28,12 @@ test("a text is read once, as long as it says the same, by whomever it was read"
   assert.equal(read().value, second.value);
 });
 
+test("a text that this thread has read is not parsed again for its places", (t) => {
+  const file = createFolder(t).write("azimuth.yaml", CONFIG);
+  const known = loadConfig(file, options).value!;
+  assert.equal(createConfigReader(file, options, known)().value!.placeOf, known.placeOf);
+});
+
 test("after a start on what another thread has read, an edit keeps all other rows", (t) => {
   const { write } = createFolder(t);
   const file = write("azimuth.yaml", CONFIG);
