@@ -12,7 +12,6 @@ import { parentPort, workerData } from "node:worker_threads";
 import { isOneBatch } from "../../src/compile/batches.ts";
 import { beginPool, HELPER_SIZE_MIN } from "../../src/compile/pool.ts";
 import { KNOWN_ZONES_NAME } from "../../src/state/known-zones.ts";
-import { collectAfterStart } from "../../src/system/garbage.ts";
 import { setKeepPriorities } from "../../src/system/priority.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
 import type {
@@ -40,7 +39,6 @@ setKeepPriorities(data.node.keepPriorities ?? false);
 const { control } = data.memory;
 if (needsCompilerPool(data)) beginPool(compiler, control);
 const { runControl } = await import("./run.ts");
-collectAfterStart();
 await runControl(
   data,
   { compiler, strategy, database, trial, impact, discovery },

@@ -10,10 +10,12 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { MessagePort } from "node:worker_threads";
 import { service as apiService, viewOf } from "../../src/api/service.ts";
+import { trimMemory } from "../../src/dataplane/spare-memory.ts";
 import { TICK_MS } from "../../src/failover/runner.ts";
 import { services as featureServices } from "../../src/features/gen/service.ts";
 import { defineService, type Host, type ThreadEntries } from "../../src/host/service.ts";
 import { reloadAll } from "../../src/host/settled.ts";
+import { collectWhenCalm } from "../../src/system/garbage.ts";
 import { engineGivesWay, giveWay, NICE_CONTROL, ownTask } from "../../src/system/priority.ts";
 import type { ControlCommand, ControlData, KnownHealth } from "../../src/threads/messages.ts";
 import { type ControlHost, openHost } from "./host.ts";
@@ -77,6 +79,8 @@ export async function runControl(
     if (failover.silentMs() < FAILOVER_SILENCE_MS_MAX) showLife();
   });
   post({ kind: "ready", api: api.addresses, task: ownTask() });
+  // The start leaves some 50 MiB here. Once queries keep the process busy, they would stay.
+  void host.firstTable.then(() => collectWhenCalm(trimMemory));
 
   await new Promise<void>((stop) => {
     takeCommands((command) => {
