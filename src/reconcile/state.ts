@@ -40,6 +40,7 @@ export interface ZoneRecord {
 export interface MapRecord extends MapFacts {
   /** What it was compiled from: the map's own fields, and the places of the POPs. */
   readonly source: readonly [GeoMap, readonly PlacedPop[]];
+  /** Its octets are freed once the table has them (src/loop/publish.ts). */
   readonly built: BuiltMap | null;
   readonly faults: readonly Fault[];
   readonly compiling: boolean;

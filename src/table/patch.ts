@@ -84,7 +84,7 @@ export interface TableChange {
   readonly hold?: readonly Uint8Array[];
   /** Apexes of zones to be dropped. */
   readonly remove?: readonly Uint8Array[];
-  /** All maps. */
+  /** All maps. One that the table has needs no octets. */
   readonly maps?: readonly BuiltMap[];
   /** All steering; null for none. */
   readonly steering?: BuiltSteering | null;
@@ -283,6 +283,8 @@ function placeMaps(draft: Draft): void {
       present.delete(built.id);
       return old;
     }
+    if (built.octets.length === 0)
+      throw new Refused("TABLE_REFERENCE", `the map ${built.id} is not in the table`);
     return { ...place(draft, built), id: built.id, regionCount: built.regionCount };
   });
   draft.retired.push(...present.values());

@@ -10,7 +10,7 @@ import { createLoop } from "../../../src/loop/loop.ts";
 import { currentRoot } from "../../../src/table/publish.ts";
 import { createLog } from "../../../src/telemetry/log.ts";
 import { createTransitionRing } from "../../../src/telemetry/transitions.ts";
-import { createFolder, desiredState } from "../../support/control.ts";
+import { CONFIG, createFolder, desiredState } from "../../support/control.ts";
 import { until, zoneText } from "../../support/daemon.ts";
 
 test("events go in, and the world changes: a table, targets of the prober, transitions", async (t) => {
@@ -94,6 +94,30 @@ test("a touch publishes nothing; a change does, in one line of the log", async (
   const cut = { apex: zones[0]!, built: null, faults: [] };
   loop.feed({ kind: "zone-compiled", now: 3, ...cut });
   assert.equal(zoneOf(zones[0]!).phase, "loaded");
+});
+
+test("only the table keeps the octets of a map, also when other steering is published", async (t) => {
+  const { folder } = createFolder(t);
+  const loop = createLoop({
+    publisher: createPublisher(createMemory(64)),
+    compilerEntry: new URL("../../../workers/compiler.ts", import.meta.url),
+    log: createLog({ thread: "test", level: "silent" }),
+    transitions: createTransitionRing({}),
+    now: () => performance.now(),
+    onTableChanged: () => {},
+    onFiles: () => {},
+  });
+  t.after(() => loop.close());
+  const { image } = loop.publisher;
+  loop.feed({ kind: "configured", now: 0, state: desiredState(folder), tableInForce: false });
+  await until("it is published", () => image.maps.length === 1);
+  assert.equal(loop.core.maps.get("world")!.built!.octets.length, 0);
+  const { maps, steering } = image;
+  const text = CONFIG.replace("policies:", "policies:\n  other: { map: world, pool: web }");
+  const state = desiredState(folder, text);
+  loop.feed({ kind: "configured", now: 1, state, tableInForce: true });
+  await until("the other steering is published", () => image.steering !== steering);
+  assert.deepEqual(image.maps, maps);
 });
 
 test("a zone is compiled if a received text is checked when the search for known zones ends", async (t) => {
