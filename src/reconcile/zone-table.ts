@@ -61,6 +61,8 @@ interface Columns {
   /** By row. */
   readonly faults: Map<number, readonly Fault[]>;
   readonly counts: Int32Array;
+  /** The row that was found last. */
+  lastRow: number;
 }
 
 type Table = ZoneTable & { readonly columns: Columns };
@@ -102,10 +104,26 @@ class List implements ZoneList {
   }
 
   #rowOf(apex: string): number {
-    const row = this.size === 0 ? undefined : this.columns.rows.get(apex);
+    const row = this.size === 0 ? undefined : findRow(this.columns, apex);
     if (row === undefined) return -1;
     return this.columns.blocks[row >> BLOCK_BITS]!.bits[placeOf(row)]! & this.#bit ? row : -1;
   }
+}
+
+/**
+ * Work on many zones asks for each several times, in the order of the rows. Two neighbours are in the
+ * processor's cache, and the entries of a large map are not.
+ */
+function findRow(columns: Columns, apex: string): number | undefined {
+  const { blocks, lastRow } = columns;
+  if (apexOfRow(blocks, lastRow) === apex) return lastRow;
+  const row = apexOfRow(blocks, lastRow + 1) === apex ? lastRow + 1 : columns.rows.get(apex);
+  if (row !== undefined) columns.lastRow = row;
+  return row;
+}
+
+function apexOfRow(blocks: readonly Block[], row: number): string | undefined {
+  return blocks[row >> BLOCK_BITS]?.zones[placeOf(row)]?.apex;
 }
 
 function* rowsWith({ blocks }: Columns, bit: number): Generator<number> {
@@ -138,7 +156,14 @@ function recordAt({ blocks, faults }: Columns, row: number): ZoneRecord {
 
 export function createZoneTable(): ZoneTable {
   const counts = new Int32Array(LIST_COUNT);
-  const columns: Columns = { rows: new Map(), blocks: [], freeRows: [], faults: new Map(), counts };
+  const columns: Columns = {
+    rows: new Map(),
+    blocks: [],
+    freeRows: [],
+    faults: new Map(),
+    counts,
+    lastRow: 0,
+  };
   return Object.assign(new List(columns, USED), {
     compiling: new List(columns, COMPILING),
     waiting: new List(columns, WAITING),
@@ -154,7 +179,7 @@ export function createZoneTable(): ZoneTable {
 
 export function putZone(table: ZoneTable, apex: string, record: ZoneRecord): void {
   const { columns } = table as Table;
-  const row = columns.rows.get(apex) ?? addRow(columns, apex);
+  const row = findRow(columns, apex) ?? addRow(columns, apex);
   const block = columns.blocks[row >> BLOCK_BITS]!;
   const i = placeOf(row);
   block.zones[i] = record.zone;
