@@ -192,10 +192,16 @@ export function putDraft(work: Work, draft: Draft): void {
 }
 
 function workOf({ works, backlog }: State, apex: string): Work {
-  const work = works.get(apex) ?? {
+  const known = works.get(apex);
+  if (known !== undefined) {
+    // Only outdated zones are in the backlog, and a look into a long one is slow.
+    if (known.isOutdated) backlog.delete(apex);
+    return known;
+  }
+  const work: Work = {
     apex,
     running: null,
-    isOutdated: backlog.has(apex),
+    isOutdated: backlog.delete(apex),
     isEditRefused: false,
     rows: null,
     checks: [],
@@ -209,7 +215,6 @@ function workOf({ works, backlog }: State, apex: string): Work {
     superseded: 0,
   };
   works.set(apex, work);
-  backlog.delete(apex);
   return work;
 }
 
