@@ -2,8 +2,11 @@
 /**
  * Records which files were read for each zone or map. So after an edit, only the zones and maps
  * that use the file are visited, not all of them.
+ *
+ * Most files are named after their zone. The name leads to that reader, so only others are indexed.
  */
 import type { FileStamp } from "../compile/zone.ts";
+import { zoneOfFile } from "../config/folders.ts";
 
 export interface FilesRead {
   /** Files of the last job for `id`; undefined before the first. */
@@ -23,9 +26,10 @@ export function createFilesRead(): FilesRead {
     const found = files.get(id);
     return found && listOf(found);
   };
-  /** By file; a text and no set where there is one reader, as there is of nearly all. */
+  /** By file, without its namesake; a text and no set where there is one reader. */
   const readers = new Map<string, string | Set<string>>();
   const add = (file: string, id: string): void => {
+    if (namesakeOf(file) === id) return;
     const known = readers.get(file);
     if (known === undefined || known === id) readers.set(file, id);
     else if (typeof known === "string") readers.set(file, new Set([known, id]));
@@ -54,6 +58,8 @@ export function createFilesRead(): FilesRead {
     readersOf(changed) {
       const found = new Set<string>();
       for (const file of changed) {
+        const namesake = namesakeOf(file);
+        if (get(namesake)?.some((one) => one.file === file)) found.add(namesake);
         const known = readers.get(file);
         if (typeof known === "string") found.add(known);
         else for (const id of known ?? []) found.add(id);
@@ -63,6 +69,8 @@ export function createFilesRead(): FilesRead {
     all: () => files.values().map(listOf),
   };
 }
+
+const namesakeOf = (file: string): string => `${zoneOfFile(file)}.`;
 
 const listOf = (found: FileStamp | readonly FileStamp[]): readonly FileStamp[] =>
   "file" in found ? [found] : found;

@@ -27,3 +27,14 @@ test("what was read for a removed zone is forgotten, and given back", () => {
   assert.deepEqual(read.forget(["a", "unknown"]), stamps("a.zone", "common"));
   assert.deepEqual([read.get("a"), read.readersOf(["a.zone", "common"])], [undefined, ["b"]]);
 });
+
+test("a file that is named after a zone belongs to it only if it was read for it", () => {
+  const read = createFilesRead();
+  const own = { file: "/zones/a.example.zone", stamp: "1" };
+  read.set("a.example.", [own]);
+  read.set("b.example.", [own]);
+  assert.deepEqual(read.readersOf([own.file]), ["a.example.", "b.example."]);
+  assert.deepEqual(read.readersOf(["/other/a.example.zone"]), []);
+  read.forget(["a.example."]);
+  assert.deepEqual(read.readersOf([own.file]), ["b.example."]);
+});
