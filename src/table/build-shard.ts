@@ -90,8 +90,8 @@ export interface ShardInput {
   readonly known?: Uint8Array;
 }
 
-/** Octets of a range that are copied out of the room they were written in. */
-const COPY_SIZE_MAX = 256 * 1024;
+/** Octets of a range that are copied out of the room they were written in: less than a full one has. */
+const COPY_SIZE_MAX = 64 * 1024;
 
 /** Octets that a zone's shards mostly take: more is made room for when it is needed. */
 export function roomFor(records: number, nodes: number): number {

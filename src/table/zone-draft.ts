@@ -30,8 +30,8 @@ import { shardOf, sortByHash } from "./slots.ts";
 import { bitsFor } from "./writer.ts";
 import { poolOf, type SteeredType, type ZoneNodes } from "./zone-nodes.ts";
 
-/** Nodes of a range: with names and records they fill the inner caches of one processor. */
-const RANGE_NODES_MEAN = 16 * 1024;
+/** Nodes of a range: with names, records and their shards they fit the inner caches of one processor. */
+const RANGE_NODES_MEAN = 4 * 1024;
 
 /** What the writing wants of the nodes. */
 export type DraftNodes = Omit<ZoneNodes, "apex" | "parent">;
