@@ -41,8 +41,9 @@ export function createLineWriter(onPiece: (piece: Uint8Array) => void): LineWrit
     flushed += sink.at;
     sink.at = 0;
   };
-  // Neighbours mostly have the same.
-  let [lastTtl, lastType, middle] = [-1, -1, ""];
+  // Neighbours mostly have the same, and octets are copied faster than characters.
+  let [lastTtl, lastType] = [-1, -1];
+  const middle = createSink(new Uint8Array(1), 64);
   return {
     flush,
     size: () => flushed + sink.at,
@@ -53,10 +54,11 @@ export function createLineWriter(onPiece: (piece: Uint8Array) => void): LineWrit
       if (fields === undefined || !isValid) putText(sink, lineOfReceived(record));
       else {
         if (ttl !== lastTtl || type !== lastType) {
-          [lastTtl, lastType, middle] = [ttl, type, ` ${ttl} IN ${typeText(type)} `];
+          [lastTtl, lastType, middle.at] = [ttl, type, 0];
+          putText(middle, ` ${ttl} IN ${typeText(type)} `);
         }
         putName(sink, owner, 0);
-        putText(sink, middle);
+        putWritten(sink, middle);
         putFields(sink, fields, rdata);
       }
       if (sink.at >= PIECE_SIZE) flush();
@@ -88,6 +90,13 @@ function putText(sink: Sink, text: string): void {
   const { octets, at } = sink;
   for (let i = 0; i < text.length; i += 1) octets[at + i] = text.charCodeAt(i);
   sink.at = at + text.length;
+}
+
+function putWritten(sink: Sink, { octets: from, at: size }: Sink): void {
+  reserve(sink, size + 1);
+  const { octets, at } = sink;
+  for (let i = 0; i < size; i += 1) octets[at + i] = from[i]!;
+  sink.at = at + size;
 }
 
 function putName(sink: Sink, name: Uint8Array, from: number): void {
