@@ -29,8 +29,10 @@ export interface FileWriter {
   write(piece: string | Uint8Array): void;
   /** Forces the content to disk, and returns the temporary name of the file. */
   finish(): string;
-  /** The same without blocking the thread. Nothing else may be called until it has ended. */
-  finishInBackground(): Promise<string>;
+  /** Makes the content readable under the temporary name, which it returns. */
+  flush(): string;
+  /** Forces that to disk without blocking the thread. Nothing else may be called until it has ended. */
+  syncInBackground(): Promise<void>;
   /** Gives it this mode, and this owner and group as far as the process may. */
   takeRights(of: Pick<Stats, "mode" | "uid" | "gid">): void;
   /** Forces it to disk, and replaces the old version. */
@@ -89,11 +91,11 @@ export function beginFile(file: string, mode = 0o600, aside = `${file}.new`): Fi
       }
     },
     finish,
-    async finishInBackground() {
+    flush() {
       flush();
-      await promisify(fsync)(fd);
       return temporary;
     },
+    syncInBackground: () => promisify(fsync)(fd),
     takeRights: (of) => setRights(fd, of),
     commit() {
       finish();

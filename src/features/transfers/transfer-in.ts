@@ -138,9 +138,14 @@ async function receive(
   if (applied?.edit) return { ...end, edit: applied.edit };
 
   const value = whole.end();
-  const text = await draft.finish();
-  if (typeof text === "string" && applied === null && records <= SMALL_ZONE_MAX) job.onFetched();
-  const wrong = await checkReceived(context, zone, text, value);
+  const text = draft.finish();
+  const isSmall = typeof text === "string" && applied === null && records <= SMALL_ZONE_MAX;
+  // The check need not wait for the disk. Both use the file, so both end before it can be discarded.
+  const synced = draft.sync().then(isSmall ? job.onFetched : null);
+  const checked = checkReceived(context, zone, text, value);
+  await Promise.allSettled([synced, checked]);
+  await synced;
+  const wrong = await checked;
   server.signal?.throwIfAborted();
   if (wrong !== null) return failed(wrong);
   await draft.commit(server.signal);

@@ -9,8 +9,11 @@ import { FILE_SIZE_MAX } from "../../system/file.ts";
 export interface ZoneDraft {
   /** Appends octets, or ASCII text. */
   write(piece: string | Uint8Array): void;
-  finish(): ReceivedText | Promise<ReceivedText>;
-  /** Puts a finished file in the place of the zone's file, unless the signal comes first. */
+  /** Ends the text, which can be read from then on. */
+  finish(): ReceivedText;
+  /** Forces a finished file to disk. Nothing else may be called until it has ended. */
+  sync(): Promise<void>;
+  /** Puts a synced file in the place of the zone's file, unless the signal comes first. */
   commit(signal?: AbortSignal): Promise<void>;
   /** Removes what was not committed. Never throws. */
   discard(): void;
@@ -31,13 +34,14 @@ export function draftOnDisk(file: string): ZoneDraft {
         failOnDisk(error);
       }
     },
-    async finish() {
+    finish() {
       try {
-        return await open().finishInBackground();
+        return open().flush();
       } catch (error) {
         return failOnDisk(error);
       }
     },
+    sync: () => open().syncInBackground().catch(failOnDisk),
     async commit(signal) {
       const replace = (): void => {
         if (!signal?.aborted) open().commitUnsynced();
@@ -111,6 +115,7 @@ export function draftInMemory(): ZoneDraft {
       text.set(buffer.subarray(0, size));
       return text;
     },
+    async sync() {},
     async commit() {},
     discard() {},
   };

@@ -13,7 +13,8 @@ test("of drafts that are committed together, one that fails or is cancelled spoi
   const drafts = [join(folder, "blocked"), cancelled, good].map(draftOnDisk);
   for (const draft of drafts) {
     draft.write("new");
-    await draft.finish();
+    draft.finish();
+    await draft.sync();
   }
   const abort = new AbortController();
   const commits = drafts.map((draft, i) => draft.commit(i === 1 ? abort.signal : undefined));
