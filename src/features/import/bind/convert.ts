@@ -27,7 +27,7 @@ import {
 import { noteUnmapped } from "../harmless.ts";
 import { nativeFile } from "../powerdns/zone-text.ts";
 import { signedZone } from "../signing.ts";
-import { addedZones } from "./added-zones.ts";
+import { addedZones, noteAddedZones } from "./added-zones.ts";
 import { blackholeOf } from "./blackhole.ts";
 import { CLIENT_KEYS, isNo, queryLimit } from "./clients.ts";
 import { addForwarded, FORWARDED_TYPES, isOfResolver, noteResolver } from "./forward.ts";
@@ -133,6 +133,8 @@ function fill(draft: Draft, file: string, read: ReadText, wanted?: string): void
   const directory = wordOf(find([options], "directory")?.parts[1]);
   const base = directory === "" ? folder : resolve(folder, directory);
   const added = addedZones(draft, { view: view.name, scopes: [inner, options], base, read });
+  for (const other of view.others ?? [])
+    noteAddedZones(draft, { view: other.name, scopes: [other.statements, options], base, read });
   const zones = [...all.filter((one) => keyword(one) === "zone"), ...added];
   for (const zone of zones) addZone(draft, zone, [blockOf(zone), inner, options], { lists, base });
   const listing = find([inner, options], "catalog-zones");

@@ -17,6 +17,8 @@ export interface View {
   /** Its number, from 1, if it is not for all clients. */
   readonly apart?: number;
   readonly audience?: Statement | null;
+  /** The views whose zones are reported as lost. */
+  readonly others?: readonly View[];
 }
 
 /** The view of number n listens on this port plus n. */
@@ -49,11 +51,14 @@ export function viewOf(
       `there is no view ${wanted}: ${known}`,
     );
   }
-  for (const view of wanted === undefined ? all : [])
-    if (view !== shown) noteOther(draft, view, lists);
-  if (shown === undefined) return { name: IMPLICIT, statements: [] };
+  const others: View[] = [];
+  for (const view of wanted === undefined ? all : []) {
+    if (view !== shown && noteOther(draft, view, lists))
+      others.push({ name: nameOf(view), statements: blockOf(view) });
+  }
+  if (shown === undefined) return { name: IMPLICIT, statements: [], others };
   const own = blockOf(shown).map((one) => (keyword(one) === "zone" ? sharedZone(views, one) : one));
-  if (shown === open) return { name: nameOf(shown), statements: own };
+  if (shown === open) return { name: nameOf(shown), statements: own, others };
   const apart = 1 + views.indexOf(shown);
   const before = views.slice(0, apart - 1).map(nameOf);
   const rest = before.length === 0 ? [] : `not the clients of ${before.join(", ")}`;
@@ -80,15 +85,16 @@ export function setApart(draft: Draft, number: number): void {
   draft.node.set("state", `./state-${number}`).set("api", "off");
 }
 
-function noteOther(draft: Draft, view: Statement, lists: BindLists): void {
+/** Returns whether its zones count as lost. */
+function noteOther(draft: Draft, view: Statement, lists: BindLists): boolean {
   const title = `view ${nameOf(view)} is not mapped`;
   if (!isInternet(view)) {
     note(draft, view.at, `${title}: class ${wordOf(view.parts[2]).toLowerCase()}`);
-    return;
+    return false;
   }
   if (conditionsOf(view, lists).some((one) => /^match-clients \{ none; \}$/i.test(one))) {
     note(draft, view.at, `${title}: no client sees it`, { kind: "none" });
-    return;
+    return false;
   }
   const why =
     conditionsOf(view, lists).length === 0
@@ -102,6 +108,7 @@ function noteOther(draft: Draft, view: Statement, lists: BindLists): void {
     const zone = `${wireName(nameOf(one))} of the view ${nameOf(view)}`;
     note(draft, one.at, `zone ${zone} is left out`, { kind: "lost", zone });
   }
+  return true;
 }
 
 function conditionsOf(view: Statement, lists: BindLists): readonly string[] {
