@@ -147,6 +147,15 @@ test("zones are imported, and imported again", async (t) => {
     assert.notDeepEqual(await ask(server.v4, "signed.test", "DNSKEY"), []);
   });
 
+  await t.test("each reply in a series of changes waits for the ALIAS", async () => {
+    // More than are applied without a pause.
+    for (let i = 11; i <= 17; i += 1) {
+      const data = [`192.0.2.${i}`];
+      await server.api("/api/v1/zones/signed.test/records/www.signed.test/A", "PUT", { data });
+      assert.deepEqual(await ask(server.v4, "signed.test"), data);
+    }
+  });
+
   await t.test("a file without records of the zone does not empty it", async () => {
     site.write("export", "; nothing\n");
     assert.match(await run("zone import a.test export --force", 1), /has no records/);

@@ -13,8 +13,10 @@ import type { Running } from "./running.ts";
 export interface Discovery extends Service {
   /** Adds a step after the expansion of pools. Its `find` gives only addresses that are allowed. */
   use(expansion: Expansion): void;
-  /** An expansion has other inputs: makes the state again, and applies it. */
+  /** An expansion has other inputs: makes the state again, and applies it. In a stream of changes, that may be later. */
   refresh(): void;
+  /** Rises each time that the state is made again. */
+  generation(): number;
   /** What is served of a lookup. Unlike the `find` of an expansion, it starts no watch. */
   readonly find: FindLookup;
   /** Also of a lookup that has never had an answer. Null if it works, or was not tried yet. */
@@ -56,6 +58,7 @@ export const service = defineService("discovery", (host): Discovery => {
   return {
     use: expander.use,
     refresh: () => answers.apply(true),
+    generation: answers.generation,
     find: (lookup) => onlyAllowed(served, expander.state()?.allowAddresses)(lookup),
     failureOf: (lookup) => answers.known(lookupKey(lookup))?.state.failure ?? null,
     isWriter: () => duty() === "leader",
