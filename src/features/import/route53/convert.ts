@@ -94,11 +94,22 @@ function addZone(zone: Zone, groups: readonly Sets[]): void {
   }
   for (const { name, type, data } of records) {
     if (type === "ALIAS" && isCloudFront(data)) differs(zone, name, CLOUDFRONT);
+    if (type === "ALIAS") noteOtherFamily(zone, name, data);
   }
   const file = join(draft.zonesFolder, `${zoneFileName(`${apex}.`)}.zone`);
   const lines = records.toSorted((a, b) => Number(b.type === "SOA") - Number(a.type === "SOA"));
   draft.files.push({ path: file, text: lines.map((one) => `${lineOf(one)}\n`).join("") });
   draft.zones.set(apex, { file, ...(names.length > 0 && { steer }) });
+}
+
+/** Route 53 has an alias for each type, but an ALIAS record answers both. */
+function noteOtherFamily(zone: Zone, name: string, target: string): void {
+  const { find } = zone.source;
+  const isInZone = `.${target}`.endsWith(`.${zone.apex}.`);
+  for (const type of ["A", "AAAA"]) {
+    if (find(name, type) || (isInZone && !find(target, type))) continue;
+    differs(zone, name, `it had no ${type} alias, but now gets the ${type} records of ${target}`);
+  }
 }
 
 /** The groups with a routing policy, and the aliases that lead to them. */

@@ -237,3 +237,16 @@ test("a cut or unknown file is named in one line, and nothing is written", async
     assert.equal(err.match(/odd\.json: the file is /g)?.length, 1, err);
   }
 });
+
+test("an alias of one address family is reported, since its ALIAS answers both", async (t) => {
+  const { err } = await convert(t, [
+    alias("one.", "lb.example.net.", false),
+    alias("both.", "lb.example.net.", false),
+    alias("both.", "lb.example.net.", false, { Type: "AAAA" }),
+    plain("web.", "A", "192.0.2.1"),
+    alias("own.", "web.example.org.", false),
+  ]);
+  assert.deepEqual(err.match(/\S+ it had no \S+ alias/g), [
+    "one.example.org: it had no AAAA alias",
+  ]);
+});
