@@ -157,6 +157,7 @@ async function copyInto(t: TestContext, theirs: Awaited<ReturnType<typeof startP
   const again = runAzimuth(site, args);
   assert.deepEqual([await again.ended, again.stdout()], [1, "Zones copied: 0, not copied: 2\n"]);
   assert.match(again.stderr(), /lua\.b.* left out.*runs no Lua/);
+  assert.doesNotMatch(again.stderr(), /zone a\.test: its serial/);
   const read = async (pdns: Ask) => {
     const rrsets = new Map(await rrsetsOf(pdns, "a.test."));
     rrsets.delete("lua.b.a.test. LUA");
@@ -167,6 +168,9 @@ async function copyInto(t: TestContext, theirs: Awaited<ReturnType<typeof startP
   assert.deepEqual(await ask(server.v4, "geo.b.a.test"), ["192.0.2.6"]);
   await sendAll(ours, [[204, `PATCH ${ZONE}`, { rrsets: [replace("geo.b.a.test.", "LUA")] }]]);
   assert.ok(!(await ask(server.v4, "geo.b.a.test")).includes("192.0.2.6"));
+  const later = runAzimuth(site, args);
+  await later.ended;
+  assert.match(later.stderr(), /zone a\.test: its serial is \d+ there and \d+ here/);
   await sendAll(ours, [[204, `DELETE ${ZONE}`]]);
 
   assert.deepEqual(await ask(server.v4, "signed.test", "SOA"), []);

@@ -6,7 +6,6 @@
 import type { Lookup } from "../../discovery/types.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
 import { createAliases } from "../../loop/aliases.ts";
-import type { Lag } from "../../store/progress.ts";
 import { zoneScope } from "../../store/zone-rows.ts";
 import { service as discoveryService } from "../discovery/service.ts";
 import { createReport, type Report } from "./report.ts";
@@ -29,30 +28,23 @@ export const service = defineService("alias", (host: Host): Service & Pick<Repor
     return aliases.expand(state, { find, failureOf, nowMs: Date.now() });
   });
 
-  /** Returns whether it has asked for a new state. */
-  const check = (): boolean => {
-    if (!configuration.state.isConfigured) return false;
-    const isNeeded = aliases.isOutdated(Date.now()) || isUnapplied;
-    if (isNeeded) discovery.refresh();
-    return isNeeded;
+  const check = (isAwaited = false): void => {
+    if (!configuration.state.isConfigured) return;
+    if (aliases.isOutdated(Date.now()) || isUnapplied) discovery.refresh(isAwaited);
   };
 
-  /** Zones with a changed target, and the generation of the state in which its ALIAS records follow. */
-  let unfollowed: (Lag & { readonly generation: number })[] = [];
-  /** By apex: the first version of the store that the ALIAS records may lack. */
+  /** By apex: zones with a changed target, and the first version of the store that its ALIAS records lack. */
+  const unfollowed = new Map<string, number>();
   let changed = new Map<string, number>();
 
   const follow = (): void => {
-    const [zones, before, generation] = [changed, aliases.resolved(), discovery.generation() + 1];
+    const [zones, before] = [changed, aliases.resolved()];
     [isDue, changed] = [false, new Map()];
     // Of many zones the last one, or a tick, calls for it. The reply to a change does not wait for that.
-    const isAsked = (core.zones.compiling.size === 0 || zones.size > 0) && check();
-    const isDeferred = isAsked && discovery.generation() < generation;
+    if (core.zones.compiling.size === 0 || zones.size > 0) check(zones.size > 0);
     const after = aliases.resolved();
-    const isSame = after === before || after.entries().every(([id, one]) => before.get(id) === one);
-    if (!isAsked || (isSame && !isDeferred)) return;
-    for (const [apex, since] of zones)
-      unfollowed.push({ scope: zoneScope(apex), since, generation });
+    if (after === before || after.entries().every(([id, one]) => before.get(id) === one)) return;
+    for (const [apex, since] of zones) unfollowed.set(apex, unfollowed.get(apex) ?? since);
   };
 
   loop.watchZones((apex, policies) => {
@@ -70,9 +62,8 @@ export const service = defineService("alias", (host: Host): Service & Pick<Repor
     },
     // New steering waits for signatures and plans, so it may be published after the zone of the target.
     storeLags() {
-      if (unfollowed.length > 0 && loop.serving.ofSteering().kind !== "pending")
-        unfollowed = unfollowed.filter(({ generation }) => generation > discovery.generation());
-      return unfollowed.map(({ scope, since }) => ({ scope, since }));
+      if (unfollowed.size > 0 && loop.serving.ofSteering().kind !== "pending") unfollowed.clear();
+      return Array.from(unfollowed, ([apex, since]) => ({ scope: zoneScope(apex), since }));
     },
     tick() {
       check();

@@ -33,7 +33,7 @@ export interface Answers {
   /** These lookups may have other answers. */
   changed(keys: Iterable<string>): void;
   /** Applies changes if it is time, or else later by itself. `isForced`: also without any. */
-  apply(isForced?: boolean): void;
+  apply(isForced?: boolean, isAtOnce?: boolean): void;
   /** Changes wait for their turn. */
   isWaiting(): boolean;
   /** Another number after each change. */
@@ -68,10 +68,10 @@ export function createAnswers(
   const changed: Answers["changed"] = (keys) => {
     for (const key of keys) waiting.add(key);
   };
-  const apply: Answers["apply"] = (isForced = false) => {
+  const apply: Answers["apply"] = (isForced = false, isAtOnce = false) => {
     isDue ||= isForced || waiting.size > 0;
-    if (!isDue || timer !== undefined) return;
-    const waitMs = pace.waitMs(now());
+    if (!isDue || (timer !== undefined && !isAtOnce)) return;
+    const waitMs = isAtOnce ? 0 : pace.waitMs(now());
     if (waitMs > 0) {
       timer = setTimeout(() => {
         timer = undefined;
@@ -82,7 +82,7 @@ export function createAnswers(
     const keys = withEdited([...waiting], expander);
     waiting.clear();
     [isDue, generation] = [false, generation + 1];
-    if (bringIntoForce(host, expander, keys)) pace.taken(now());
+    if (bringIntoForce(host, expander, keys) && !isAtOnce) pace.taken(now());
   };
   const take: Answers["take"] = (changes) => {
     if (changes !== null && trouble === null) {

@@ -13,10 +13,8 @@ import type { Running } from "./running.ts";
 export interface Discovery extends Service {
   /** Adds a step after the expansion of pools. Its `find` gives only addresses that are allowed. */
   use(expansion: Expansion): void;
-  /** An expansion has other inputs: makes the state again, and applies it. In a stream of changes, that may be later. */
-  refresh(): void;
-  /** Rises each time that the state is made again. */
-  generation(): number;
+  /** An expansion has other inputs: makes the state again, and applies it. `isAwaited`: by a reply, so at once. */
+  refresh(isAwaited?: boolean): void;
   /** What is served of a lookup. Unlike the `find` of an expansion, it starts no watch. */
   readonly find: FindLookup;
   /** Also of a lookup that has never had an answer. Null if it works, or was not tried yet. */
@@ -57,8 +55,7 @@ export const service = defineService("discovery", (host): Discovery => {
   });
   return {
     use: expander.use,
-    refresh: () => answers.apply(true),
-    generation: answers.generation,
+    refresh: (isAwaited) => answers.apply(true, isAwaited),
     find: (lookup) => onlyAllowed(served, expander.state()?.allowAddresses)(lookup),
     failureOf: (lookup) => answers.known(lookupKey(lookup))?.state.failure ?? null,
     isWriter: () => duty() === "leader",

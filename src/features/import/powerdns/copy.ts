@@ -139,6 +139,7 @@ async function copyZones(c: Copy, report: CopyReport): Promise<void> {
     const source = { ...c, name: wireName(entry.name), metadata: await metadataOf(c.client, path) };
     if (isKnown) {
       say("the server has it already, and it stays as it is");
+      await compareSerials(c, path, entry, zone);
       // For its notes: what the first copy has left out is still missing.
       if (entry.kind !== "Slave") acceptedRRsets(source, entry.name, zone);
       continue;
@@ -154,6 +155,17 @@ async function copyZones(c: Copy, report: CopyReport): Promise<void> {
     } else if (why !== undefined) say(why);
     report[isMade ? "copied" : "failed"] += 1;
   }
+}
+
+/** Either side may have changed the zone since its copy. A secondary catches up by itself. */
+async function compareSerials(c: Copy, path: string, entry: ZoneEntry, zone: ZoneData) {
+  const reply = await c.send(`${SERVER}${path}?rrsets=false`);
+  if (entry.kind === "Slave" || reply.kind !== "document") return;
+  const [ours, theirs] = [(reply.document as { serial?: number }).serial, zone.edited_serial];
+  if (!ours || !theirs || ours === theirs) return;
+  const name = wireName(entry.name);
+  const text = `zone ${name}: its serial is ${theirs} there and ${ours} here, so records may differ: delete it here to copy it again`;
+  note(c.draft, c.at, text, { kind: "approximated", zone: name });
 }
 
 type Source = ZoneSource & { readonly say: (text: string) => void };
