@@ -266,8 +266,9 @@ struct Lane {
   uint32_t picked[16];
   uint32_t last_member;  // Of the endpoint that was picked last, in words of plan memory.
   uint32_t homes[2 * answers_max];  // Members at the places of a name, then their substitutes.
-  uint32_t member[choices_max];
-  uint32_t weight[choices_max];
+  // With room for a group beyond the limit, which is checked after each group.
+  uint32_t member[2 * choices_max];
+  uint32_t weight[2 * choices_max];
   uint64_t cost[choices_max];
 
   Hints hints;

@@ -37,8 +37,7 @@ AZIMUTH_INLINE uint32_t counter_of(uint32_t rcode) {
 }
 
 // What was asked and found; also of what is dropped for a limit.
-AZIMUTH_STEP count_query(Lane* lane, uint32_t size_in) {
-  if (lane == nullptr) return 0;
+AZIMUTH_INLINE void count_query(Lane* lane, uint32_t size_in) {
   count(lane, offsetof(Counters, queries_udp), 1);
   count(lane, offsetof(Counters, octets_in), size_in);
   lane->types[below<type_places>(lane->type < type_words_size ? lane->type : 0)] += 1;
@@ -53,14 +52,13 @@ AZIMUTH_STEP count_query(Lane* lane, uint32_t size_in) {
     count(lane, offsetof(Counters, alias), lane->aliases);
     count(lane, offsetof(Counters, synthesized), lane->made);
   }
-  if (lane->steered == 0) return 0;
+  if (lane->steered == 0) return;
   count(lane, offsetof(Counters, steered), 1);
   if (lane->all_down != 0) count(lane, offsetof(Counters, steered_all_down), 1);
-  if (lane->tally == 0) return 0;
+  if (lane->tally == 0) return;
   if (lane->tally > lane->tally_end) lane->tally_end = lane->tally;
   auto* tally = octets_at<MapNumber::tallies, tallies_octets>(uint64_t{lane->tally - 1} * 8);
   __sync_fetch_and_add(reinterpret_cast<uint64_t*>(tally), 1);
-  return 0;
 }
 
 AZIMUTH_INLINE uint32_t count_answer(Lane* lane, uint32_t size_out) {

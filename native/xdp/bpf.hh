@@ -12,6 +12,8 @@
 //   V4  A loop has no branch but its exits, or its body is a step. The verifier of Linux 6.1 walks both
 //       ways in each round, and gives up after a million instructions. That of Linux 7 does not, so the
 //       count that a test sees there says nothing about older ones.
+//   V5  The usual answer calls few steps. Where Linux guards returns against speculation, each one is
+//       mispredicted. A step that others need, too, has its body in a function named `…_inline`.
 #pragma once
 #include "gen/layout.hh"
 #include "gen/limits.hh"

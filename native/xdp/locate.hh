@@ -9,7 +9,7 @@
 
 namespace azimuth::xdp {
 
-AZIMUTH_STEP locate_v4(uint32_t map, uint32_t address) {
+AZIMUTH_INLINE uint32_t locate_v4(uint32_t map, uint32_t address) {
   const auto& head = segment_at<Map>(map);
   const uint32_t keys = map + head.v4_keys;
   const uint32_t key = address & 0xffff;

@@ -51,8 +51,7 @@ constexpr uint32_t star_label = star << 8 | 1;
 
 // The node of the suffix that begins with `label`, in the zone found, or with `stars` 1 the wildcard
 // below it; 0 for none.
-AZIMUTH_STEP probe_node(Lane* lane, uint32_t label, uint32_t stars) {
-  if (lane == nullptr) return 0;
+AZIMUTH_INLINE uint32_t probe_node_inline(Lane* lane, uint32_t label, uint32_t stars) {
   const auto& zone = segment_at<Zone>(lane->zone);
   const uint32_t parent = lane->hash[below<32>(label)];
   const uint32_t hash = stars == 0 ? parent : ((parent ^ 1) * fnv_prime ^ star) * fnv_prime;
@@ -80,6 +79,10 @@ AZIMUTH_STEP probe_node(Lane* lane, uint32_t label, uint32_t stars) {
     if (is_equal(lane, owner, name_at, size) != 0) return shard + target;
   }
   return 0;
+}
+
+AZIMUTH_STEP probe_node(Lane* lane, uint32_t label, uint32_t stars) {
+  return lane == nullptr ? 0 : probe_node_inline(lane, label, stars);
 }
 
 // The longest apex that the name ends in; 0 for none.
@@ -117,7 +120,7 @@ AZIMUTH_INLINE Reason find_zone(Lane* lane) {
 }
 
 // RRsetRef of `type` at a node; 0 for none.
-AZIMUTH_STEP find_rrset(uint32_t node, uint32_t type) {
+AZIMUTH_INLINE uint32_t find_rrset_inline(uint32_t node, uint32_t type) {
   const uint32_t count = table_at<Node>(node).rrset_count;
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < rrsets_max; i += 1) {
@@ -127,6 +130,8 @@ AZIMUTH_STEP find_rrset(uint32_t node, uint32_t type) {
   }
   return 0;
 }
+
+AZIMUTH_STEP find_rrset(uint32_t node, uint32_t type) { return find_rrset_inline(node, type); }
 
 // The closest encloser of a name that is not there; 0 for none.
 AZIMUTH_STEP find_encloser(Lane* lane) {
@@ -172,7 +177,7 @@ AZIMUTH_STEP find_cut(Lane* lane) {
 AZIMUTH_INLINE uint32_t find_source(Lane* lane) {
   lane->encloser = 0;
   lane->is_made = 0;
-  lane->node = probe_node(lane, 0, 0);
+  lane->node = probe_node_inline(lane, 0, 0);
   lane->home = lane->shard;
   if (lane->node != 0) return is_below_cut(lane->node) ? find_cut(lane) : go_on;
   const uint32_t node = find_encloser(lane);

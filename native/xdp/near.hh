@@ -12,7 +12,7 @@ namespace azimuth::xdp {
 
 // Whether `size` octets of the name from `at` on are those in the table at `ref`. The loop compares
 // eight at once; of the last eight only those that belong to it.
-AZIMUTH_STEP is_equal(Lane* lane, uint32_t ref, uint32_t at, uint32_t size) {
+AZIMUTH_STEP is_equal_long(Lane* lane, uint32_t ref, uint32_t at, uint32_t size) {
   if (lane == nullptr) return 0;
   const uint8_t* octets = lane->name + below<256>(at);
   AZIMUTH_ROLLED
@@ -20,11 +20,19 @@ AZIMUTH_STEP is_equal(Lane* lane, uint32_t ref, uint32_t at, uint32_t size) {
     if (i >= size) break;
     const uint64_t ours = *reinterpret_cast<const uint64_t*>(octets + i);
     const uint64_t theirs = table_at<uint64_t>(ref + i);
-    const uint32_t left = size - i;
-    const uint32_t beyond = left >= 8 ? 0 : 64 - left * 8;
-    if (((ours ^ theirs) << (beyond & 63)) != 0) return 0;
+    if (((ours ^ theirs) & first_octets(size - i)) != 0) return 0;
   }
   return 1;
+}
+
+// The same. Most apexes, and most names without their apex, fit into two words and need no step (V5).
+AZIMUTH_INLINE uint32_t is_equal(Lane* lane, uint32_t ref, uint32_t at, uint32_t size) {
+  if (size - 1 >= 16) return is_equal_long(lane, ref, at, size);
+  const auto* ours = reinterpret_cast<const uint64_t*>(lane->name + below<256>(at));
+  const uint64_t* theirs = &table_at<uint64_t>(ref);
+  const uint64_t beyond = (0 - size * 8) & 63;
+  const uint64_t first = ours[0] ^ theirs[0];
+  return (size <= 8 ? first << beyond : first | (ours[1] ^ theirs[1]) << beyond) == 0;
 }
 
 // Whether the name at hand is in the zone of the last one, and no other apex can be in between.

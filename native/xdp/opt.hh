@@ -67,8 +67,7 @@ AZIMUTH_STEP write_identity(Lane* lane, uint32_t at) {
 }
 
 // How long an answer with OPT may be (RFC 6891 §6.2.3), and what OPT takes of it.
-AZIMUTH_STEP set_opt_limit(Lane* lane) {
-  if (lane == nullptr) return 0;
+AZIMUTH_INLINE void set_opt_limit(Lane* lane) {
   const uint32_t most = load<Constants>(value_of<MapNumber::constants>()).answer_size_max;
   const uint32_t offer =
       lane->payload_size < udp_plain_size_max ? udp_plain_size_max : lane->payload_size;
@@ -81,7 +80,6 @@ AZIMUTH_STEP set_opt_limit(Lane* lane) {
   const uint32_t cookie = lane->cookie_size == 0 ? 0 : 4 + cookie_size;
   const uint32_t identity = lane->nsid_size == 0 ? 0 : 4 + lane->nsid_size;
   lane->reserve = opt_head_size + subnet + cookie + identity;
-  return 0;
 }
 
 AZIMUTH_INLINE void set_limit(Lane* lane) {

@@ -61,34 +61,36 @@ AZIMUTH_INLINE uint32_t cost_of(uint32_t member, uint32_t key) {
   return negative_log2(mix_hash(key ^ seed * golden));
 }
 
-// Adds the members of a group that answer, or with `dead` all that have the family.
-AZIMUTH_STEP gather_group(Lane* lane, uint32_t entry, uint32_t dead) {
-  if (lane == nullptr) return passed_steering;
-  const uint32_t bit = (dead != 0 ? own_shift : answers_shift) + lane->kind;
+// Adds the members of a group that answer, or with `dead` all that have the family. Each is written behind
+// the choices, and counted only if it belongs to them (V4).
+AZIMUTH_INLINE Reason gather_group_inline(Lane* lane, uint32_t entry, uint32_t dead) {
+  const uint32_t bit = ((dead != 0 ? own_shift : answers_shift) + lane->kind) & 31;
   const uint32_t part = entry >> part_shift;
   const uint32_t group = (entry & row_mask) * row_words;
   const uint32_t size = plan_word(group);
   if (size > group_scan_max) return passed_steering;
+  const uint32_t kept = dead != 0 ? 0 : weight_mask;
   uint32_t member = group + sizeof(Group) / 4;
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < group_scan_max; i += 1, member += sizeof(GroupMember) / 4) {
     if (i >= size) break;
     const uint32_t share = share_of(member);
-    if ((share >> (bit & 31) & 1) == 0) continue;
-    const uint32_t count = lane->choices;
-    if (count >= choices_max) return passed_steering;
-    const uint32_t own = dead != 0 ? 1 : share & weight_mask;
-    lane->member[below<choices_max>(count)] = member;
-    lane->weight[below<choices_max>(count)] = part_of(own, part);
-    lane->choices = count + 1;
+    const uint64_t count = below<2 * choices_max>(lane->choices);
+    lane->member[count] = member;
+    lane->weight[count] = part_of((share & kept) | dead, part);
+    lane->choices = count + (share >> bit & 1);
   }
-  return go_on;
+  return lane->choices > choices_max ? passed_steering : go_on;
 }
 
-// Fills the choices from the groups that serve.
+AZIMUTH_STEP gather_group(Lane* lane, uint32_t entry, uint32_t dead) {
+  return lane == nullptr ? passed_steering : gather_group_inline(lane, entry, dead);
+}
+
+// Fills the choices from the groups that serve. As a rule there is one (V5).
 AZIMUTH_INLINE Reason gather(Lane* lane, uint32_t dead) {
-  if (lane == nullptr) return passed_steering;
   lane->choices = 0;
+  if (dead == 0 && lane->group_count == 1) return gather_group_inline(lane, lane->groups[0], 0);
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < plan_entries_max; i += 1) {
     if (i >= lane->group_count) break;

@@ -68,12 +68,10 @@ AZIMUTH_INLINE uint32_t find_region(Lane* lane, const Policy& policy) {
 }
 
 // Finds region and row of the client for a policy.
-AZIMUTH_STEP enter_policy(Lane* lane, uint32_t number) {
-  if (lane == nullptr) return 0;
+AZIMUTH_INLINE void enter_policy(Lane* lane, uint32_t number) {
   lane->policy = policy_ref(lane, number);
   lane->region = find_region(lane, table_at<Policy>(lane->policy));
   lane->row = first_row(lane, number) + lane->region;
-  return 0;
 }
 
 // D5: `stage` is the share and the policy of the row that was found.

@@ -32,8 +32,7 @@ AZIMUTH_INLINE uint64_t lower_eight(uint64_t octets) {
 }
 
 // Extends the hash of a parent by the label at `at` of the name.
-AZIMUTH_STEP hash_one_label(Lane* lane, uint32_t parent, uint32_t at) {
-  if (lane == nullptr) return 0;
+AZIMUTH_INLINE uint32_t hash_one_label(Lane* lane, uint32_t parent, uint32_t at) {
   const uint8_t* octets = lane->name + below<256>(at);
   const uint32_t length = octets[0] & 63;
   uint32_t hash = (parent ^ length) * fnv_prime;
@@ -47,8 +46,7 @@ AZIMUTH_STEP hash_one_label(Lane* lane, uint32_t parent, uint32_t at) {
 
 // The hash of each suffix of the name at hand, from the root inwards; in the zone of the last name only
 // from its apex.
-AZIMUTH_STEP hash_labels(Lane* lane) {
-  if (lane == nullptr) return 0;
+AZIMUTH_INLINE void hash_labels_inline(Lane* lane) {
   const uint32_t count = lane->label_count;
   lane->is_near = is_near(lane);
   uint32_t hash = lane->is_near != 0 ? lane->near_hash : name_hash_root;
@@ -61,6 +59,10 @@ AZIMUTH_STEP hash_labels(Lane* lane) {
     hash = hash_one_label(lane, hash, lane->label_at[label]);
     lane->hash[label] = hash;
   }
+}
+
+AZIMUTH_STEP hash_labels(Lane* lane) {
+  if (lane != nullptr) hash_labels_inline(lane);
   return 0;
 }
 
@@ -91,7 +93,7 @@ AZIMUTH_INLINE Reason read_name(Lane* lane) {
     if (i >= name_size) break;
     load<uint64_t>(lane->name + i) = lower_eight(load<uint64_t>(message_at(lane, header_size + i)));
   }
-  hash_labels(lane);
+  hash_labels_inline(lane);
   return go_on;
 }
 
@@ -157,14 +159,11 @@ AZIMUTH_INLINE Reason read_subnet(Lane* lane, uint32_t at, uint32_t size) {
   if (source > (family == 1 ? ecs_v4_bits_max : ecs_v6_bits_max)) return passed_option;
   const uint32_t octets = (source + 7) >> 3;
   if (message_u8(lane, at + 3) != 0 || size != 4 + octets) return passed_option;
-  uint64_t high = swap64(load<uint64_t>(message_at(lane, at + 4)));
-  uint64_t low = swap64(load<uint64_t>(message_at(lane, at + 12)));
-  // What lies behind the last octet is not of the address; bits behind the prefix must be zero.
-  const uint32_t known = octets * 8;
-  high &= first_bits(known);
-  low &= known > 64 ? first_bits(known - 64) : 0;
-  if ((high & ~first_bits(source)) != 0) return passed_option;
-  if ((low & ~(source > 64 ? first_bits(source - 64) : 0)) != 0) return passed_option;
+  // Bits behind the prefix must be zero. They are all in the last octet.
+  if ((message_u8(lane, at + 3 + octets) & ((1u << (-source & 7)) - 1)) != 0) return passed_option;
+  const uint64_t high = swap64(load<uint64_t>(message_at(lane, at + 4))) & first_bits(source);
+  const uint64_t low =
+      source > 64 ? swap64(load<uint64_t>(message_at(lane, at + 12))) & first_bits(source - 64) : 0;
   lane->ecs_high = high;
   lane->ecs_low = low;
   lane->ecs_family = family;
@@ -174,8 +173,7 @@ AZIMUTH_INLINE Reason read_subnet(Lane* lane, uint32_t at, uint32_t size) {
 
 // Reads the option at `at`; gives the place of the next one, or 0 if it is for the others: because it is
 // malformed or stands twice, or because the answer would have to say more.
-AZIMUTH_STEP read_option(Lane* lane, uint32_t at) {
-  if (lane == nullptr) return 0;
+AZIMUTH_INLINE uint32_t read_option(Lane* lane, uint32_t at) {
   const uint32_t code = message_u16(lane, at);
   const uint32_t size = message_u16(lane, at + 2);
   const uint32_t next = at + 4 + size;
@@ -199,6 +197,19 @@ AZIMUTH_STEP read_option(Lane* lane, uint32_t at) {
   return next;
 }
 
+// Reads the options from the second on, which is at `at`.
+AZIMUTH_STEP read_more_options(Lane* lane, uint32_t at) {
+  if (lane == nullptr) return passed_option;
+  uint32_t next = at;
+  AZIMUTH_ROLLED
+  for (uint32_t i = 1; i < options_known; i += 1) {
+    next = read_option(lane, next);
+    if (next == 0) return passed_option;
+    if (next >= lane->size) return go_on;
+  }
+  return passed_option;
+}
+
 // The one record that may stand behind a question: OPT.
 AZIMUTH_INLINE Reason read_opt(Lane* lane) {
   if (lane == nullptr) return passed_message;
@@ -211,14 +222,10 @@ AZIMUTH_INLINE Reason read_opt(Lane* lane) {
   lane->edns = 1;
   lane->payload_size = message_u16(lane, at + 3);
   lane->dnssec_ok = (message_u8(lane, at + 7) & 0x80) << 8;
-  uint32_t next = at + opt_head_size;
-  AZIMUTH_ROLLED
-  for (uint32_t i = 0; i < options_known; i += 1) {
-    if (next >= lane->size) return go_on;
-    next = read_option(lane, next);
-    if (next == 0) return passed_option;
-  }
-  return next >= lane->size ? go_on : passed_option;
+  if (data_size == 0) return go_on;
+  const uint32_t next = read_option(lane, at + opt_head_size);
+  if (next == 0) return passed_option;
+  return next >= lane->size ? go_on : read_more_options(lane, next);
 }
 
 // Types whose answers are made otherwise than by one RRset: those that ask for others, and some that

@@ -2,10 +2,10 @@
 //
 // From the question to the whole answer, in the lane: src/answer/answer.ts and respond.ts.
 //
-//   resolve ► find_answer, then steer or answer_static ► answer_hinted, write_servers or write_soa
-//      ▲ load_name ◄──┘ once more for each alias             ► proofs ► add_addresses
+//   resolve ► answer_name: find_answer, then steer or answer_static ► answer_hinted, write_servers or write_soa
+//      ▲ load_name ◄──┘ once more for each alias                      ► proofs ► add_addresses
 //
-// Eight functions may call one another, and `pick` needs five of them: so steps stand side by side in
+// Eight functions may call one another, and picking needs five of them: so steps stand side by side in
 // resolve, and tell each other in the lane what is to be done.
 #pragma once
 #include "xdp/hints.hh"
@@ -163,8 +163,7 @@ AZIMUTH_INLINE Reason take_referral(Lane* lane) {
 }
 
 // Zone, node and RRset of the name at hand, and so what is to be written.
-AZIMUTH_STEP find_answer(Lane* lane) {
-  if (lane == nullptr) return passed_zone;
+AZIMUTH_INLINE uint32_t find_answer(Lane* lane) {
   lane->next = 0;
   lane->task = task_none;
   const Reason known = find_zone(lane);
@@ -186,7 +185,7 @@ AZIMUTH_STEP find_answer(Lane* lane) {
     return go_on;
   }
   if (table_at<Node>(node).rrset_count > rrsets_max) return passed_answer;
-  const uint32_t found = find_rrset(node, lane->type);
+  const uint32_t found = find_rrset_inline(node, lane->type);
   if (found != 0) return take_answer(lane, found, 0);
   if (has(table_at<Node>(node).flags, NodeFlag::Alias)) {
     const uint32_t alias = find_rrset(node, type_cname);
@@ -226,14 +225,19 @@ AZIMUTH_INLINE Reason write_answer(Lane* lane) {
   return lane->is_secure != 0 ? secure_answer(lane, from) : go_on;
 }
 
+// Finds and writes the answer for the name at hand. A step, or the verifier would walk it for each alias.
+AZIMUTH_STEP answer_name(Lane* lane) {
+  if (lane == nullptr) return passed_zone;
+  const Reason looked = find_answer(lane);
+  return looked != go_on || lane->task < task_copy ? looked : write_answer(lane);
+}
+
 // The question, and each alias that answers it.
 AZIMUTH_INLINE Reason follow(Lane* lane) {
   AZIMUTH_ROLLED
   for (uint32_t depth = 0; depth <= aliases_max; depth += 1) {
     lane->depth = depth;
-    const Reason looked = find_answer(lane);
-    if (looked != go_on || lane->task < task_copy) return looked;
-    const Reason written = write_answer(lane);
+    const Reason written = answer_name(lane);
     if (written != go_on || lane->next == 0) return written;
     const Reason loaded = load_name(lane, lane->next);
     if (loaded != go_on) return loaded;
@@ -281,8 +285,7 @@ AZIMUTH_INLINE void truncate(Lane* lane) {
 }
 
 // Sections of the answer, or why there is none.
-AZIMUTH_STEP resolve(Lane* lane) {
-  if (lane == nullptr) return passed_zone;
+AZIMUTH_INLINE uint32_t resolve(Lane* lane) {
   lane->at = lane->end;
   lane->answers = 0;
   lane->authorities = 0;

@@ -89,8 +89,7 @@ AZIMUTH_STEP drop_repeated(Lane* lane) {
 }
 
 // Writes the picked endpoints; `ttl` is in wire order.
-AZIMUTH_STEP write_picked(Lane* lane, uint32_t ttl) {
-  if (lane == nullptr) return passed_answer;
+AZIMUTH_INLINE uint32_t write_picked(Lane* lane, uint32_t ttl) {
   if (lane->picked_count > 1) drop_repeated(lane);
   const uint32_t count = lane->picked_count;
   const uint32_t type = lane->kind == 0 ? type_a : type_aaaa;
@@ -155,8 +154,7 @@ AZIMUTH_INLINE Reason choose_by_client(Lane* lane, uint32_t picker, uint32_t key
 
 // Picks endpoints of `lane->kind` by the zone's policy number `local`, for the name with this hash; none if
 // the policy has nothing for this client.
-AZIMUTH_STEP pick(Lane* lane, uint32_t local, uint32_t hash) {
-  if (lane == nullptr) return passed_steering;
+AZIMUTH_INLINE uint32_t pick_inline(Lane* lane, uint32_t local, uint32_t hash) {
   const uint32_t steering = segment_at<Directory>(lane->root).steering;
   const uint32_t number = table_word(lane->zone + segment_at<Zone>(lane->zone).policies, local);
   lane->endpoints = steering + segment_at<Steering>(steering).endpoints;
@@ -176,6 +174,10 @@ AZIMUTH_STEP pick(Lane* lane, uint32_t local, uint32_t hash) {
   return chosen;
 }
 
+AZIMUTH_STEP pick(Lane* lane, uint32_t local, uint32_t hash) {
+  return lane == nullptr ? passed_steering : pick_inline(lane, local, hash);
+}
+
 // Answers from the zone's policy number `local`. One policy for an answer: what the lane keeps of it is
 // counted at the end. If it has nothing for this client, nothing is written and `lane->has_cap` is set.
 AZIMUTH_INLINE Reason steer(Lane* lane, uint32_t local) {
@@ -185,7 +187,7 @@ AZIMUTH_INLINE Reason steer(Lane* lane, uint32_t local) {
   if (type != type_a && type != type_aaaa && type != type_cname) return passed_steering;
   lane->kind = type == type_a ? 0 : type == type_aaaa ? 1 : kind_cname;
   lane->steered = 1;
-  const Reason picked = pick(lane, local, lane->hash[0]);
+  const Reason picked = pick_inline(lane, local, lane->hash[0]);
   if (picked != go_on) return picked;
   if (lane->picked_count == 0) {
     lane->scope = 0;
