@@ -238,6 +238,7 @@ struct Lane {
   uint32_t owner_hash;  // Of the labels that were read from the key of an entry.
 
   // Steering.
+  uint32_t buckets[2];  // Of the map that had the last subnet, by family; for fetching alone.
   uint32_t client_family;
   uint32_t client_high;
   uint32_t client_low;

@@ -92,6 +92,11 @@ AZIMUTH_INLINE uint32_t table_word(uint32_t list, uint32_t index) {
   return table_at<uint32_t>(list + index * 4);
 }
 
+// A program cannot prefetch. But the processor goes on behind a load whose result nobody needs.
+AZIMUTH_INLINE void fetch_word(uint32_t list, uint32_t index) {
+  [[maybe_unused]] const uint32_t word = table_at<volatile uint32_t>(list + index * 4);
+}
+
 // Other threads store these words one by one: each is loaded once and whole.
 AZIMUTH_INLINE uint32_t plan_word(uint32_t at) {
   const auto* word = octets_at<MapNumber::plans, plans_octets>(uint64_t{at} * 4);

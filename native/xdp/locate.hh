@@ -15,6 +15,8 @@ AZIMUTH_INLINE uint32_t locate_v4(uint32_t map, uint32_t address) {
   const uint32_t key = address & 0xffff;
   uint64_t low = table_word(map + head.v4_buckets, address >> 16) - 1u;
   uint64_t high = table_word(map + head.v4_buckets, (address >> 16) + 1) - 1u;
+  // Most buckets have their leaves in one line, which then arrives together with the keys.
+  fetch_word(map + head.v4_leaves, static_cast<uint32_t>(high));
   AZIMUTH_ROLLED
   for (uint32_t step = 0; step < map_search_steps_max; step += 1) {
     if (static_cast<int32_t>(low) >= static_cast<int32_t>(high)) break;
@@ -32,6 +34,7 @@ AZIMUTH_STEP locate_v6(uint32_t map, uint32_t client_high, uint32_t client_low) 
   const uint64_t last = client_low & 1;
   uint64_t low = table_word(map + head.v6_buckets, client_high >> 16) - 1u;
   uint64_t high = table_word(map + head.v6_buckets, (client_high >> 16) + 1) - 1u;
+  fetch_word(map + head.v6_leaves, static_cast<uint32_t>(high));
   AZIMUTH_ROLLED
   for (uint32_t step = 0; step < map_search_steps_max; step += 1) {
     if (static_cast<int32_t>(low) >= static_cast<int32_t>(high)) break;
@@ -91,6 +94,8 @@ AZIMUTH_INLINE uint32_t locate_subnet(Lane* lane, uint32_t map) {
   if (lane == nullptr) return 0;
   const uint32_t family = lane->ecs_family == 1 ? 4 : 6;
   set_client(lane, lane->ecs_high, lane->ecs_low, family, lane->ecs_source);
+  lane->buckets[0] = map + segment_at<Map>(map).v4_buckets;
+  lane->buckets[1] = map + segment_at<Map>(map).v6_buckets;
   if (lane->client_family == 4) return locate_v4(map, lane->client_high);
   return locate_v6(map, lane->client_high, lane->client_low);
 }
