@@ -247,18 +247,28 @@ void fetch_slot(const Table& table, const Lane& lane) noexcept {
 
 void fetch_node(const Table& table, Lane& lane) noexcept {
   if (lane.shard == 0) return;
-  const uint32_t mask = table.segment<ZoneShard>(lane.shard).slot_count - 1;
-  const auto& slot =
-      table.at<Slot>(lane.shard + slots_of_zone + (lane.mixed & mask) * slot_size);
-  lane.target = slot.target == 0 || slot.hash != lane.name.hash[0] ? 0 : lane.shard + slot.target;
-  if (lane.target != 0) __builtin_prefetch(table.octets + lane.target);
+  const auto& header = table.segment<ZoneShard>(lane.shard);
+  const uint32_t mask = header.slot_count - 1;
+  lane.target = 0;
+  for (uint32_t i = 0; i < header.probe_max; i += 1) {
+    const auto& slot =
+        table.at<Slot>(lane.shard + slots_of_zone + ((lane.mixed + i) & mask) * slot_size);
+    if (slot.target == 0) return;
+    if (slot.hash != lane.name.hash[0]) continue;
+    lane.target = lane.shard + slot.target;
+    // Its RRsetRefs and its owner often reach into the next line.
+    __builtin_prefetch(table.octets + lane.target);
+    __builtin_prefetch(table.octets + lane.target + cache_line_size - 1);
+    return;
+  }
 }
 
-// The first RRset of the node, which is the only one as a rule.
 void fetch_rrset(const Table& table, const Lane& lane) noexcept {
   if (lane.shard == 0 || lane.target == 0) return;
-  if (table.at<Node>(lane.target).rrset_count == 0) return;
-  const auto& ref = table.at<RRsetRef>(lane.target + static_cast<uint32_t>(sizeof(Node)));
+  const Ref found = find_rrset(table, lane.target, lane.question.type);
+  // Without that type an alias or a delegation may answer, and they stand first as a rule.
+  if (found == 0 && table.at<Node>(lane.target).rrset_count == 0) return;
+  const auto& ref = table.at<RRsetRef>(found != 0 ? found : lane.target + uint32_t{sizeof(Node)});
   if (!has(ref.flags, RRsetFlag::Steered)) __builtin_prefetch(table.octets + lane.shard + ref.data);
 }
 
