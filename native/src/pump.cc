@@ -184,12 +184,19 @@ Batch* Pump::spin() noexcept {
 }
 
 Batch* Pump::sleep(uint32_t wait_ms) noexcept {
-  // Without the event loop, whose descriptor is readable as soon as the first reply is there.
-  const int count = is_gathering()
-                        ? poll(polled_.data(), socket_count_,
-                               static_cast<int>(std::min(wait_ms, gather_ms)))
-                        : poll(polled_.data(), socket_count_ + 1, static_cast<int>(wait_ms));
-  if (count <= 0) return nullptr;
+  uint32_t count = socket_count_;
+  uint32_t most_ms = wait_ms;
+  if (is_gathering()) {
+    // Without the event loop, whose descriptor is readable as soon as the first reply is there.
+    most_ms = std::min(wait_ms, gather_ms);
+  } else if (warm_ && due_ == 0) {
+    most_ms = std::min<uint32_t>(wait_ms, warm_wait_ms);
+    // Unless something comes.
+    warm_ = false;
+  } else {
+    count += 1;
+  }
+  if (poll(polled_.data(), count, static_cast<int>(most_ms)) <= 0) return nullptr;
   for (uint32_t i = 0; i < socket_count_; i += 1) ready_[i] = polled_[i].revents != 0;
   Batch* batch = receive_ready();
   warm_ = batch != nullptr;

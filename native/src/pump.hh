@@ -10,8 +10,9 @@
 // How it waits, and why there are two ways
 //   warm   One socket with traffic: a single call sleeps until a datagram is there and takes all that
 //          are (MSG_WAITFORONE). A poll before each batch would be one system call more, and so would
-//          a read that finds the queue empty.
-//   cold   Nothing came for a while, several sockets, or slow requests under way: poll on all sockets
+//          a read that finds the queue empty. Several sockets need poll, which costs for each descriptor,
+//          so the event loop is left out.
+//   cold   Nothing came for a while, or slow requests are under way: poll on all sockets
 //          and on the event loop of this thread. So an idle thread hears a message at once, and a busy one after a turn.
 //
 // What it does when it is late

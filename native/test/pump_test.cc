@@ -287,6 +287,17 @@ void a_message_wakes_a_cold_pump() {
   CHECK(world.run(3'600'000).received == 0);
 }
 
+// A warm pump does not wait on the event loop, so it must become cold.
+void a_message_wakes_a_pump_with_two_sockets_after_its_traffic() {
+  World world;
+  world.listen("127.0.0.1");
+  const Client client("127.0.0.1", world.listen("127.0.0.1"));
+  client.send("warm");
+  world.run_until(1);
+  CHECK(eventfd_write(world.loop_fd, 1) == 0);
+  for (int i = 0; i < 2; i += 1) CHECK(world.run(3'600'000).received == 0);
+}
+
 // Would else be slept on for as long as a warm pump waits for more traffic, or for an hour.
 void a_slow_request_and_its_reply_wait_for_nobody() {
   World world;
@@ -558,6 +569,7 @@ int main() {
   warm_reads_and_cold_ones_serve_alike();
   spinning_serves_too();
   a_message_wakes_a_cold_pump();
+  a_message_wakes_a_pump_with_two_sockets_after_its_traffic();
   a_message_ends_a_busy_turn();
   the_reader_is_offline_while_a_turn_waits();
   a_breach_ends_the_turn_and_sends_nothing();
