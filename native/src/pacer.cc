@@ -61,7 +61,7 @@ bool Pacer::is_crowded() noexcept {
   const int64_t others_ran = others - others_ns_;
   own_ns_ = own;
   others_ns_ = others;
-  return !is_first && ran >= busy_ns && others_ran > ran / others_divisor;
+  return !is_first && ran >= busy_ns && others_ran >= (beats_ == 0 ? long_turn_ns : paced_turn_ns);
 }
 
 bool Pacer::start() noexcept {

@@ -8,8 +8,8 @@
 // the size of the pieces (docs/internals/decisions/0025-one-processor.md).
 //
 // Invariants
-//   C1  The pacer sleeps unless the process has one processor, and the pump and another thread both
-//       have work. Its thread is started when that first happens.
+//   C1  The pacer sleeps unless the process has one processor, the pump has work, and another thread
+//       has had a long turn. Its thread is started when that first happens.
 //   C2  If the system refuses the thread, the pump works as it does without it.
 #pragma once
 #include <pthread.h>
@@ -29,8 +29,11 @@ constexpr uint32_t beats_max = 128;
 constexpr uint64_t sample_ns = 500'000;
 // A pump that has run for less between two samples is far below its share, and is not interrupted.
 constexpr int64_t busy_ns = sample_ns / 4;
-// The other threads have work if they ran for this part of its time: a busy pump leaves them little more.
-constexpr int64_t others_divisor = 64;
+// The other threads have lasting work if they ran that long between two samples. Probes and ticks are over
+// sooner, and beats that follow them would only interrupt the pump.
+constexpr int64_t long_turn_ns = 1'000'000;
+// While the pacer runs, such work shows as turns of about a beat.
+constexpr int64_t paced_turn_ns = beat_ns / 2;
 // How often the processors are counted: taskset and cpusets change them at any time.
 constexpr uint64_t count_ns = 1'000'000'000;
 

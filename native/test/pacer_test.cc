@@ -52,7 +52,7 @@ uint32_t batch(Pacer& pacer, int64_t own, int64_t others) {
 void with_a_second_processor_it_never_starts() {
   if (cpu_count() < 2) return;
   Pacer pacer;
-  for (int i = 0; i < 5; i += 1) CHECK(batch(pacer, sample_ns, sample_ns) == 0);
+  for (int i = 0; i < 5; i += 1) CHECK(batch(pacer, sample_ns, 2 * long_turn_ns) == 0);
   CHECK(sleeps_of_pacer() == -1);
 }
 
@@ -62,17 +62,37 @@ void a_pump_alone_needs_none() {
   CHECK(sleeps_of_pacer() == -1);
 }
 
+void short_turns_of_others_need_none() {
+  // One thread for all turns, since starting one can take as long as a long turn.
+  std::atomic<int> turns = 1;
+  std::thread other([&] {
+    for (; turns >= 0; turns.wait(0)) {
+      work(long_turn_ns / 10);
+      turns = 0;
+      turns.notify_one();
+    }
+  });
+  Pacer pacer;
+  for (int i = 0; i < 5; i += 1) {
+    turns.wait(1);
+    CHECK(batch(pacer, sample_ns, 0) == 0);
+    turns = i < 4 ? 1 : -1;
+    turns.notify_one();
+  }
+  other.join();
+}
+
 void it_wakes_while_others_work_and_then_rests() {
   Pacer pacer;
   batch(pacer, sample_ns, 0);
   for (int round = 1; round <= 2; round += 1) {
-    batch(pacer, sample_ns, sample_ns);
+    batch(pacer, sample_ns, 2 * long_turn_ns);
     while (pacer.beats_left() > 0) std::this_thread::yield();
     CHECK(sleeps_of_pacer() >= round * static_cast<long>(beats_more) / 2);
     // Its own work is no reason to go on.
     CHECK(batch(pacer, 4 * sample_ns, 0) == 0);
   }
-  for (int i = 0; i < 20; i += 1) CHECK(batch(pacer, sample_ns, sample_ns / 4) <= beats_max);
+  for (int i = 0; i < 20; i += 1) CHECK(batch(pacer, sample_ns, long_turn_ns) <= beats_max);
 }
 
 }  // namespace
@@ -83,6 +103,7 @@ int main() {
   with_a_second_processor_it_never_starts();
   CHECK(pin_thread(cpu_at(0)) == 0);
   a_pump_alone_needs_none();
+  short_turns_of_others_need_none();
   it_wakes_while_others_work_and_then_rests();
   std::puts("pacer: all holds");
   return 0;
