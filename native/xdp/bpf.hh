@@ -12,6 +12,8 @@
 //   V4  A loop has no branch but its exits, or its body is a step. The verifier of Linux 6.1 walks both
 //       ways in each round, and gives up after a million instructions. That of Linux 7 does not, so the
 //       count that a test sees there says nothing about older ones.
+//   V5  The usual answer calls few steps. Where Linux guards returns against speculation, each one is
+//       mispredicted. A step that others need, too, has its body in a function named `…_inline`.
 #pragma once
 #include "gen/layout.hh"
 #include "gen/limits.hh"
@@ -88,6 +90,11 @@ AZIMUTH_INLINE const T& segment_at(uint32_t ref) {
 
 AZIMUTH_INLINE uint32_t table_word(uint32_t list, uint32_t index) {
   return table_at<uint32_t>(list + index * 4);
+}
+
+// A program cannot prefetch. But the processor goes on behind a load whose result nobody needs.
+AZIMUTH_INLINE void fetch_word(uint32_t list, uint32_t index) {
+  [[maybe_unused]] const uint32_t word = table_at<volatile uint32_t>(list + index * 4);
 }
 
 // Other threads store these words one by one: each is loaded once and whole.
