@@ -50,6 +50,11 @@ function served() {
   return { image, sources };
 }
 
+/** A whole compilation writes its shards in several parts. */
+function inOnePart({ shards: { parts, at, digests }, ...rest }) {
+  return { ...rest, at, digests, octets: Buffer.concat(parts) };
+}
+
 test("edit after edit gives what the whole compilation gives", () => {
   write(lines());
   const { image, sources } = served();
@@ -81,8 +86,8 @@ test("edit after edit gives what the whole compilation gives", () => {
     const expected = whole(force.header.shardDigests);
     if (edit !== null) {
       plain += 1;
-      const { shards } = expected.built!;
-      assert.deepEqual(edit.built, { ...expected.built, shards: { ...shards, verified: false } });
+      assert.deepEqual(inOnePart(edit.built), inOnePart(expected.built!));
+      assert.equal(edit.built.shards.verified, false);
       assert.equal(edit.source.recordCount, expected.recordCount);
       assert.deepEqual(edit.source.text.octets, new Uint8Array(expected.source!.text.octets));
     } else sources.keep(APEX, expected.source);
