@@ -26,12 +26,15 @@ export function wantMaps(core: ControlCore): ControlEffect[] {
 
 export function wantMap(core: ControlCore, map: GeoMap): ControlEffect {
   const old = core.maps.get(map.id);
+  const source = sourceOf(core, map);
+  const isSame = old !== undefined && sameValue(old.source, source);
   core.maps.set(map.id, {
-    source: sourceOf(core, map),
+    source,
     built: old?.built ?? null,
     regions: old?.regions ?? [],
     latencies: old?.latencies ?? new Map(),
-    faults: [],
+    // A database stays refused until it has been read again, or alerts would flap.
+    faults: isSame ? old.faults : [],
     compiling: true,
     bare: false,
   });
@@ -64,7 +67,7 @@ export function onMapCompiled(core: ControlCore, event: MapCompiled): readonly C
       return [{ kind: "compile-map", map: bare, pops: placedPops(core) }];
     }
   } else {
-    const kept = old.built === null ? [...old.faults, ...faults] : faults;
+    const kept = old.bare ? [...old.faults, ...faults] : faults;
     core.maps.set(event.id, {
       ...old,
       built,
