@@ -42,10 +42,10 @@ export const PARTS = {
   tcp: { command: "tcp.ts", full: "3 0.4", smoke: "1 0.1", peers: true, seconds: 50 },
   "one-processor": {
     command: "one-processor.ts",
-    full: "2 3",
+    full: "5 3",
     smoke: "1 0.3",
     peers: true,
-    seconds: 80,
+    seconds: 160,
   },
   overload: {
     command: "overload.ts",
