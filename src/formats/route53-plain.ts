@@ -27,6 +27,7 @@ const CONVERTIBLE = `${ROUTED}. \`azimuth import route53\` converts the policies
 const TRAFFIC_POLICY = "Left out, because a traffic policy answers them, which the list lacks";
 const ALIASED = "Aliases become ALIAS records, which answer both A and AAAA";
 export const DANGLING = "These aliases give no address, because the zone lacks their target";
+const CIRCLE = "Left out, because these aliases lead in a circle";
 const COPIED = "Aliases within the zone become copies of their targets";
 const UNFIT =
   "Left out, because only the addresses of a name can be an ALIAS, and only all of them";
@@ -56,12 +57,13 @@ export function plainRecords(sets: Sets): PlainRecords {
     const { name, type, alias } = own[0]!;
     const pointer = FAMILIES.includes(type) ? addressAlias(name, find) : null;
     const end = follow(own, find);
-    if (pointer !== null) {
+    if (end[0]!.alias && find(end[0]!.alias.target, type)) note(CIRCLE, own);
+    else if (pointer !== null) {
       const { target } = pointer.alias!;
       if (type === "A" || !find(name, "A"))
         records.push({ name, type: "ALIAS", ttl: end[0]!.ttl, data: target });
       const isAlike = alias?.target === target || end[0]!.alias?.target === target;
-      const isDangling = isMissing(end[0]!.alias?.target, find);
+      const isDangling = end[0]!.alias && familiesAt(end[0]!.alias.target, find)?.length === 0;
       note(isAlike ? (isDangling ? DANGLING : ALIASED) : UNFIT, own);
     } else if (end[0]!.alias) note(UNFIT, own);
     else {
@@ -74,14 +76,18 @@ export function plainRecords(sets: Sets): PlainRecords {
   return { records, notes };
 }
 
-/** Whether a target belongs into the zone of these sets, which has no address for it. */
-export function isMissing(target: string | undefined, find: Find): boolean {
-  if (target === undefined || FAMILIES.some((type) => find(target, type))) return false;
+/** The address families that a target has; null if that is not known from the zone of these sets. */
+export function familiesAt(target: string, find: Find): string[] | null {
+  const at = (name: string) => FAMILIES.filter((type) => find(name, type));
+  let found = at(target);
+  let isCname = find(target, "CNAME") !== undefined;
   for (let name = target; name !== ""; name = name.slice(name.indexOf(".") + 1 || name.length)) {
-    if (find(name, "SOA")) return true;
-    if (find(name, "NS")) return false;
+    if (name !== target && found.length === 0 && !isCname)
+      [found, isCname] = [at(`*.${name}`), find(`*.${name}`, "CNAME") !== undefined];
+    if (find(name, "SOA")) return isCname ? null : found;
+    if (find(name, "NS")) return null;
   }
-  return false;
+  return null;
 }
 
 /** The sets of one name and type that all clients are to get. */

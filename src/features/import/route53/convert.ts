@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { nameFromText } from "../../../dns/names.ts";
 import { lineOf } from "../../../formats/records.ts";
 import type { Route53Set } from "../../../formats/route53.ts";
-import { DANGLING, plainRecords } from "../../../formats/route53-plain.ts";
+import { DANGLING, familiesAt, plainRecords } from "../../../formats/route53-plain.ts";
 import { zoneFileName } from "../../../keys/key-folder.ts";
 import {
   type Draft,
@@ -105,9 +105,8 @@ function addZone(zone: Zone, groups: readonly Sets[]): void {
 /** Route 53 has an alias for each type, but an ALIAS record answers both. */
 function noteOtherFamily(zone: Zone, name: string, target: string): void {
   const { find } = zone.source;
-  const isInZone = `.${target}`.endsWith(`.${zone.apex}.`);
-  for (const type of ["A", "AAAA"]) {
-    if (find(name, type) || (isInZone && !find(target, type))) continue;
+  for (const type of familiesAt(target, find) ?? ["A", "AAAA"]) {
+    if (find(name, type)) continue;
     differs(zone, name, `it had no ${type} alias, but now gets the ${type} records of ${target}`);
   }
 }

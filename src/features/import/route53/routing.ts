@@ -5,7 +5,7 @@
  */
 
 import type { Route53Set } from "../../../formats/route53.ts";
-import { isMissing } from "../../../formats/route53-plain.ts";
+import { familiesAt } from "../../../formats/route53-plain.ts";
 import { continentOf, continents } from "../../../geo/countries.ts";
 import { ancestors } from "../../../geo/location.ts";
 import { ANSWERS_MAX } from "../../../layout/limits.ts";
@@ -158,7 +158,8 @@ function hostSet({ differs, find }: RoutingContext, set: Route53Set, isChosen: b
   if (set.type !== "A" && set.type !== "AAAA") {
     throw new Unservable(`its alias ${target} is not in the zone, and is not for addresses`);
   }
-  if (isMissing(target, find)) differs(`the zone lacks ${target}, so that alias gives no address`);
+  if (familiesAt(target, find)?.includes(set.type) === false)
+    differs(`the zone lacks ${target} ${set.type}, so that alias gives no address`);
   if (isCloudFront(target)) differs(CLOUDFRONT);
   const isJudged = isChosen && evaluatesHealth && set.healthCheckId === undefined;
   if (isJudged) differs(`only AWS knows the health of ${target}: add a probe; ${PUSH_ADVICE}`);
