@@ -817,6 +817,11 @@ export const faults = {
     severity: "error",
     text: "a name and type can be either steered or in the zone file, not both",
   },
+  ZONE_EXPORT_STALE: {
+    severity: "warning",
+    text: "an exported zone file should be applied before other files are, and while the history reaches back to it",
+    see: "docs/resources.md",
+  },
   ZONE_STEERED_LEFT_OUT: {
     severity: "warning",
     text: "a name that was steered by API gives way to later records of the zone that do not fit it",

@@ -3,8 +3,14 @@
 import type { Rebase } from "../dataplane/transfer-link.ts";
 import type { StoreReader } from "../store/reader.ts";
 import type { Put } from "../store/transaction.ts";
-import { type ChangedFile, putTaken, putTtls, readZonePast } from "../store/zone-past.ts";
-import { putRRset, type RRsetRow, rowKey } from "../store/zone-rows.ts";
+import {
+  type ChangedFile,
+  putApplied,
+  putTaken,
+  putTtls,
+  readZonePast,
+} from "../store/zone-past.ts";
+import { baseOf, putRRset, type RRsetRow, rowKey } from "../store/zone-rows.ts";
 import {
   isOverride,
   judgeRows,
@@ -24,6 +30,8 @@ export interface RebaseInput {
 export interface Rebased extends Omit<Rebase, "fileSerial"> {
   readonly counted: Iterable<RRsetRow>;
   readonly overridden: readonly string[];
+  /** The file is an export, and the merge may have gone wrong. */
+  readonly isStale?: boolean;
 }
 
 /** What files have taken up comes and goes in one transaction, which a cluster must accept. Octets. */
@@ -37,10 +45,14 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
   const [dropped, overridden]: [string[], string[]] = [[], []];
   const [changed, added]: [Put[], Put[]] = [[], []];
   let kept = 0;
+  let { isStale } = past.exported;
+  const mayBeTakenOut = (row: RRsetRow): boolean =>
+    !past.exported.later.has(rowKey(row)) && !past.isUnexported(row) && baseOf(row) !== row.base;
   let size = past.takenSize;
   for (const verdict of judgeRows(file, rows(), past)) {
     const { row, fate, stored, taken } = verdict;
     if (isOverride(verdict)) overridden.push(overrideText(verdict));
+    if (past.exported.mayBeEdited && fate === "counts") isStale ||= mayBeTakenOut(row);
     if (fate === "counts") kept += 1;
     else if (stored !== undefined) dropped.push(rowKey(row));
     if (fate === "counts" && row !== stored) merged.push(row);
@@ -56,6 +68,7 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
   const puts = [
     ...merged.map((row) => putRRset(scope, row)),
     ...putTtls(reader, scope, ttls),
+    ...putApplied(reader, scope, file.exported),
     ...changed,
     ...(size <= TAKEN_SIZE_MAX ? added : []),
   ];
@@ -68,6 +81,7 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
   return {
     counted: counted(),
     overridden,
+    isStale,
     dropped: kept === 0 ? "all" : dropped,
     puts: puts.map(({ key, value }) => [key, value && Buffer.from(value).toString("base64")]),
     isMerged: merged.length > 0,

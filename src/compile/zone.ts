@@ -15,7 +15,7 @@ import type { ZoneBasis } from "../dataplane/transfer-link.ts";
 import { lowerName, nameFromText } from "../dns/names.ts";
 import type { SteeredNames } from "../resource/types.ts";
 import { STORE_FILE } from "../store/database.ts";
-import { type ZoneExport, zoneExportOf } from "../store/zone-export.ts";
+import { staleExportText, type ZoneExport, zoneExportOf } from "../store/zone-export.ts";
 import { NO_FILE } from "../store/zone-rows.ts";
 import { sha256 } from "../system/digest.ts";
 import { FILE_SIZE_MAX, readRegular, sizeOf } from "../system/file.ts";
@@ -302,8 +302,11 @@ function withChanges(
   const file = { apex: job.apex, value: scanned.zone, index: scanned.index, digest, steered };
   const changed = applyChanges(job, changes, { ...file, exported: zoneExportOf(text) }, onSlow);
   if ("key" in changed) return changed;
-  const { value, index, ...standing } = changed;
-  return { ...scanned, zone: value, index, standing };
+  const { value, index, isStale, ...standing } = changed;
+  const place = { file: job.file, line: 1, column: 1 };
+  const detail = staleExportText(`this export of ${job.apex}`);
+  const stale = isStale ? [fault("ZONE_EXPORT_STALE", place, detail)] : [];
+  return { ...scanned, zone: value, index, faults: [...scanned.faults, ...stale], standing };
 }
 
 /** Of a file with all that it includes, from the digests of each in the order in which they are read. */

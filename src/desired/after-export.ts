@@ -24,6 +24,7 @@ import { canonicalText } from "../resource/written.ts";
 import type { ZoneSettings } from "../resource/zone-settings.ts";
 import {
   type FormerResource,
+  hasGapAfter,
   isOwnPoint,
   type PastChange,
   readHistory,
@@ -32,6 +33,7 @@ import {
 import type { StoreReader } from "../store/reader.ts";
 import { STEERING_SCOPE } from "../store/steering-rows.ts";
 import type { Key } from "../store/transaction.ts";
+import { staleExportText } from "../store/zone-export.ts";
 
 interface Later {
   /** The oldest first. */
@@ -48,6 +50,19 @@ function readLater(reader: StoreReader, { exportNumber = 0, exportPoint }: Expor
   const changes = end < 0 ? known : known.slice(0, end);
   const lastVersion = Number.parseInt(changes.at(-1)?.id ?? "0", 10);
   return { changes, isOpen: (row) => (reader.get(row)?.version ?? 0) <= lastVersion };
+}
+
+/** A harm if `next` is a new export, and the history does not tell all that was changed after it. */
+export function staleExport(reader: StoreReader, inForce: ExportMark, next: ExportMark): string[] {
+  const { exportNumber = 0, exportPoint, isRollback } = next;
+  const ahead = exportNumber - (inForce.exportNumber ?? 0);
+  if (exportPoint === undefined || isRollback || ahead < 0 || isSameExport(inForce, next))
+    return [];
+  const version = versionAt(exportPoint);
+  const isOvertaken = (): boolean =>
+    readHistory(reader, version).some((one) => (one.exportNumber ?? -1) >= exportNumber);
+  const isStale = ahead === 0 || hasGapAfter(reader, version) || isOvertaken();
+  return isStale && reader.head().version > version ? [staleExportText("this export")] : [];
 }
 
 /** The keys of the rows that are as this store's export has seen them. */

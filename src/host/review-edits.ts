@@ -18,6 +18,7 @@ import { isSameSteering } from "../control/core.ts";
 import type { ZoneStatus } from "../control/documents.ts";
 import { presentHealth } from "../control/lost-addresses.ts";
 import type { Memory } from "../dataplane/memory.ts";
+import { staleExport } from "../desired/after-export.ts";
 import { faultLine } from "../desired/unserved-text.ts";
 import { resentZones } from "../desired/wanted-transfers.ts";
 import { nameToText } from "../dns/names.ts";
@@ -36,6 +37,7 @@ import { childrenOf } from "../review/children.ts";
 import { servedNames } from "../review/served-names.ts";
 import { reviewBuilt, typesInTable } from "../review/versions.ts";
 import { reviewZones, staleSecondaries } from "../review/zones.ts";
+import type { StoreReader } from "../store/reader.ts";
 import { unpackZone } from "../table/packed-zone.ts";
 import { currentRoot } from "../table/publish.ts";
 import { sourceZone } from "../table/zone-records.ts";
@@ -70,7 +72,11 @@ interface Surroundings {
   readonly stateFolder: string;
 }
 
-export function createEditReview(parts: Surroundings, loop: () => Loop): EditReview {
+export function createEditReview(
+  parts: Surroundings,
+  loop: () => Loop,
+  reader: () => StoreReader,
+): EditReview {
   const { memory, log } = parts;
   /** Each line with its zone, if a zone file has brought it. */
   let unreported = { lines: new Map<string, string | undefined>(), more: 0, at: 0 };
@@ -173,6 +179,8 @@ export function createEditReview(parts: Surroundings, loop: () => Loop): EditRev
       try {
         const before = previous ? core.desired : beforeStart(parts, core.desired, loaded, state);
         if (before === null) return;
+        if (loaded.revision === undefined)
+          keep(staleExport(reader(), previous?.state ?? before, loaded.state));
         const changes = zoneChanges(before, state);
         // Zone folders bring other zones with the same text.
         const isSameText = previous?.digest === loaded.digest;
@@ -264,5 +272,7 @@ function beforeStart(
   if (files === null || files.digest === loaded.digest) return null;
   const { removed, put } = zoneChanges(loaded.state, files.state);
   const changed = put.filter((zone) => !sameValue(zone, zoneAt(loaded.state, zone.apex)));
-  return { ...rules, zones: withChanges(state.zones, { removed, put: changed }, apexOf) };
+  const zones = withChanges(state.zones, { removed, put: changed }, apexOf);
+  const { exportNumber, exportPoint } = files.state;
+  return { ...rules, zones, ...(exportNumber && exportPoint && { exportNumber, exportPoint }) };
 }

@@ -169,6 +169,17 @@ export function isOwnPoint(reader: StoreReader, point: StorePoint): boolean {
   return point.includes(".") && pointAt(reader, versionAt(point)) === point;
 }
 
+/** Whether changes after this version may be missing: a ring has gone round since, or one was too large. */
+export function hasGapAfter(reader: StoreReader, version: number): boolean {
+  const later = reader.keysBetween(HISTORY_SCOPE, "", version);
+  const rings = Map.groupBy(later, (key) => key.slice(0, key.lastIndexOf(" ")));
+  const isRound = ([ring, keys]: [string, string[]]): boolean =>
+    RINGS.some(({ name, rows }) => ring.endsWith(` ${name}`) && keys.length >= rows);
+  return (
+    rings.entries().some(isRound) || readHistory(reader, version).some((one) => one.isTooLarge)
+  );
+}
+
 function joined(a: HistoryEntry, b: HistoryEntry): HistoryEntry {
   const all = [...(a.resources ?? []), ...(b.resources ?? [])];
   const resources = [...new Map(all.map((one) => [keyText(one), one])).values()];

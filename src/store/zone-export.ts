@@ -6,7 +6,14 @@
  * Edits keep the line. So it counts only while the rows belong to a file that the export was made from.
  */
 import { nameToText } from "../dns/names.ts";
-import { isOwnPoint, readHistory, rrsetOf, type StorePoint, versionAt } from "./history-rows.ts";
+import {
+  hasGapAfter,
+  isOwnPoint,
+  readHistory,
+  rrsetOf,
+  type StorePoint,
+  versionAt,
+} from "./history-rows.ts";
 import type { StoreReader } from "./reader.ts";
 import { apexOfScope, baseOf, NO_FILE, RRSET_KEYS, readZoneHead } from "./zone-rows.ts";
 
@@ -50,14 +57,34 @@ export interface BesideExport {
   readonly later: ReadonlyMap<string, string | undefined>;
   /** It was written with all other rows, and has not been in force yet. */
   readonly hasOthers: boolean;
+  /** The zone was changed after it, in a way that `later` does not tell. */
+  readonly isStale: boolean;
+  /** It is not known which rows it was written with, so a row that it lacks may have been taken out. */
+  readonly mayBeEdited?: boolean;
 }
 
-export const NO_EXPORT: BesideExport = { later: new Map(), hasOthers: false };
+export const NO_EXPORT: BesideExport = { later: new Map(), hasOthers: false, isStale: false };
 
-export function besideExport(reader: StoreReader, scope: string, made?: ZoneExport): BesideExport {
+export const staleExportText = (what: string): string =>
+  `${what} cannot be merged with all changes made at run time: what was deleted since the export can return, and what you have removed from it can stay. Export again`;
+
+/** `applied`: the exports that have been in force, whose edits are like those of any file. */
+export function besideExport(
+  reader: StoreReader,
+  scope: string,
+  made: ZoneExport | undefined,
+  applied: readonly StorePoint[],
+): BesideExport {
   const { file, fileVersion } = readZoneHead(reader, scope);
-  if (!made || !file || !made.sources.includes(shortDigest(file.digest))) return NO_EXPORT;
+  if (!made || !file) return NO_EXPORT;
   const version = versionAt(made.point);
+  const isNew = !applied.includes(made.point);
+  if (!made.sources.includes(shortDigest(file.digest))) {
+    const isChanged = (): boolean =>
+      isOwnPoint(reader, made.point) &&
+      readHistory(reader, version).some(({ apex }) => apex === apexOfScope(scope));
+    return { ...NO_EXPORT, isStale: isNew && (isChanged() || hasGapAfter(reader, version)) };
+  }
   const keys = reader.keysBetween(scope, RRSET_KEYS, Math.max(version, fileVersion));
   const later = new Map<string, string | undefined>(keys.map((key) => [key, undefined]));
   const hasOthers = fileVersion <= version && isOwnPoint(reader, made.point);
@@ -65,5 +92,6 @@ export function besideExport(reader: StoreReader, scope: string, made?: ZoneExpo
   for (const change of hasOthers && keys.length > 0 ? readHistory(reader, version) : [])
     for (const set of change.apex === apexOfScope(scope) ? (change.sets ?? []) : [])
       if (later.has(set[0])) later.set(set[0], baseOf(rrsetOf(set)));
-  return { later, hasOthers };
+  const isStale = isNew && keys.length > 0 && hasGapAfter(reader, version);
+  return { later, hasOthers, isStale, mayBeEdited: isNew && !hasOthers };
 }

@@ -6,6 +6,7 @@
  *   ttl <seconds>              an uncommon TTL of a base. A base is a digest, so its TTL is found by trying
  *   staged r <owner> <type>    the digest of the file that was being rolled out when this RRset was changed
  *   taken r <owner> <type>     the changes of this RRset that files have taken up
+ *   exports                    the last exports that have been in force
  */
 import type { StoreReader } from "./reader.ts";
 import type { Put } from "./transaction.ts";
@@ -15,6 +16,8 @@ import { decodeRRset, encodeRRset, NO_FILE, type RRsetRow, readZoneHead } from "
 const TTL_KEYS = "ttl ";
 export const STAGED_KEYS = "staged ";
 const TAKEN_KEYS = "taken ";
+const EXPORTS_KEY = "exports";
+const EXPORTS_MAX = 16;
 
 /** These need no row, so none may leave the list. They also serve the bases that version 0.3.0 wrote. */
 const COMMON_TTLS: readonly number[] = [
@@ -89,13 +92,24 @@ export function readZonePast(reader: StoreReader, scope: string, changed?: Chang
     later: new Set(
       list(STAGED_KEYS).flatMap(({ key, text }) => (text === changed?.digest ? key : [])),
     ),
-    exported: besideExport(reader, scope, changed?.exported),
+    exported: besideExport(reader, scope, changed?.exported, appliedExports(reader, scope)),
     isUnexported: changed?.isUnexported ?? NO_PAST.isUnexported,
     taken: new Map(taken.map(({ key, changes }) => [key, changes])),
     takenSize: sizeOf(false),
     undoneSize: sizeOf(true),
     fileSerial: file?.digest === NO_FILE ? null : file?.serial,
   };
+}
+
+function appliedExports(reader: StoreReader, scope: string): string[] {
+  const value = reader.get({ scope, key: EXPORTS_KEY })?.value;
+  return value ? Buffer.from(value).toString().split(" ") : [];
+}
+
+export function putApplied(reader: StoreReader, scope: string, made?: ZoneExport): Put[] {
+  const applied = appliedExports(reader, scope);
+  if (made === undefined || applied.includes(made.point)) return [];
+  return [putText(scope, EXPORTS_KEY, [made.point, ...applied].slice(0, EXPORTS_MAX).join(" "))];
 }
 
 export const areUndone = (taken: readonly Taken[]): boolean => taken.every((one) => one.isUndone);

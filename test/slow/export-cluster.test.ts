@@ -169,6 +169,28 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     await step([rollback(1)]);
   });
 
+  test("an export that the history cannot vouch for gets a warning", async (t) => {
+    const { run, step, cluster, apply: applyFiles } = await changeAroundExport(t);
+    const review = (folder: string) => run(`${apply(folder)} --dry-run`);
+    const [ofConfig, ofZone] = [/this export cannot be merged/, /export of example.org. cannot be/];
+    assert.doesNotMatch(await review("out"), /cannot be merged/);
+    await applyFiles("one", 2, `old A ${ip(9)}`, `file A ${ip(9)}`, `more A ${ip(9)}`);
+    await step([], { more: "9" });
+    assert.match(await review("out"), ofZone, "other files came between");
+    await run("export second", remove("same"));
+    const socket = join(stateFolder(cluster, "two"), "control.sock");
+    for (let i = 0; i < 500; i += 1) {
+      const changes = [{ name: `n${i}.example.org`, type: "A", ttl: 60, data: [ip(7)] }];
+      const url = "http://localhost/api/v1/zones/example.org/records";
+      assert.equal((await httpRequest(url, "POST", socket, { changes })).status, 200);
+    }
+    const text = await review("second");
+    for (const warning of [ofConfig, ofZone]) assert.match(text, warning, "the history has a gap");
+    assert.doesNotMatch(await run("export third", apply("third")), /cannot be merged/);
+    await step([remove("n1")], { n1: "", n2: "7", same: "" });
+    assert.match(await review("second"), ofConfig, "another export came between");
+  });
+
   test("edits of an export count", async (t) => {
     const { run, serve, editZone, editConfig } = await changeAroundExport(t);
     editZone("out/zone", { same: 50, hand: 51, spare: 0, changed: 52, deleted: 53 });
@@ -191,7 +213,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
       editZone("out/zone", { changed: 60, deleted: 61, old: 62, file: 63, same: 0 });
       editZone(`out/${SHOP}`, { a: 64, b: 65 });
       editConfig("out", { "pools img endpoints a v4": ip(66), "pools web endpoints a v4": ip(67) });
-      await run(apply("out"));
+      assert.doesNotMatch(await run(apply("out")), /cannot be merged/);
       await serve({ changed: "60", deleted: "61", old: "62", file: "63", same: "" });
       await serve({ "a.shop": "64", "b.shop": "65", img: "66", www: "67" });
     });

@@ -138,7 +138,11 @@ function openSources(
   composer.use("members of catalogs", { extend: catalogs.extend });
   const canHold = (): boolean => Boolean(data.node.cluster) && currentRoot(memory.control) !== 0;
   const joining = createJoining({ stateFolder, now, canHold });
-  const review = createEditReview(basics, () => host().loop);
+  const review = createEditReview(
+    basics,
+    () => host().loop,
+    () => host().store.reader,
+  );
   const configuration = traced(
     openConfiguration({ ...basics, composer, joining, onApply }),
     basics,

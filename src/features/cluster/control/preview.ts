@@ -17,6 +17,7 @@ import {
 } from "../../../compile/revision-zones.ts";
 import { presentHealth } from "../../../control/lost-addresses.ts";
 import { releaseHold, takeHold } from "../../../dataplane/publisher.ts";
+import { staleExport } from "../../../desired/after-export.ts";
 import { settleHome, zoneOfFiles } from "../../../desired/exported-zones.ts";
 import { faultLine } from "../../../desired/unserved-text.ts";
 import { resentZones } from "../../../desired/wanted-transfers.ts";
@@ -116,6 +117,7 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
   const served: States | null = steering && [preview(steering[0]), preview(steering[1])];
   const stale = served ? staleHarms(host, served, zones.edited) : [];
   const harms = [...(next ? await zoneHarms(host, next) : []), ...stale, ...zones.harms];
+  if (next) harms.push(...staleExport(host.store.reader, loaded.state, next.state));
   const types = typesAfter(host, withApi ?? before, zones);
   const losses = served ? lossesOf(host, served, types) : [];
   addEffects(zones.aliases, lost.effects(types));
