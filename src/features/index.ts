@@ -41,6 +41,7 @@ export const features = [
   "overview",
   "steering",
   "troubles",
+  "setup",
   "upgrade",
   "recovery",
   "import",

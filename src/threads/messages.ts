@@ -237,6 +237,8 @@ export interface RolloutMoved {
 export interface RaftData {
   readonly name: string;
   readonly cluster: ClusterConfig;
+  /** A voter that joins gets its content. */
+  readonly signingSecretFile?: string;
   readonly stateFolder: string;
   readonly logLevel: NodeConfig["logLevel"];
   /** URL of the thread that writes the store. Without it the cluster thread writes. */

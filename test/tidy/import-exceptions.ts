@@ -24,6 +24,8 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   "features/latency": ["features/cluster"],
   // Leases do not end while the cluster could not renew them.
   "features/verdicts": ["features/cluster"],
+  // It makes the identity of a server, and edits its configuration as an export does.
+  "features/setup": ["features/cluster", "features/export"],
   // A backup has the revisions of a cluster, and a recovery is ordered over its socket.
   "features/recovery": ["features/cluster"],
   // Signers exchange keys by way of the cluster thread. A rollover waits for all servers, and for secondaries.

@@ -4,9 +4,12 @@
  * follows such a cluster (src/features/cluster). Logs and metrics call it `raft`.
  */
 import { parentPort, workerData } from "node:worker_threads";
+import { keepRenewed } from "../../src/features/cluster/identity/renewal.ts";
+import { withRoster } from "../../src/features/cluster/identity/roster.ts";
 import { runRaft } from "../../src/features/cluster/raft/run.ts";
 import { collectAfterStartIfIdle } from "../../src/system/garbage.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
+import { createLog } from "../../src/telemetry/log.ts";
 import type { RaftCommand, RaftData, RaftReport } from "../../src/threads/messages.ts";
 
 guardThread("raft");
@@ -14,7 +17,10 @@ guardThread("raft");
 const port = parentPort!;
 collectAfterStartIfIdle();
 const data = workerData as RaftData;
-const { cluster } = data;
+const cluster = withRoster(data.cluster, data);
+const { roster } = cluster;
+if (roster)
+  keepRenewed({ ...data, roster, log: createLog({ thread: "raft", level: data.logLevel }) });
 const post = (report: RaftReport): void => port.postMessage(report);
 const onCommand = (handle: (command: RaftCommand) => void): void => void port.on("message", handle);
 if ("etcd" in cluster) {

@@ -28,6 +28,7 @@ import { readRegular } from "../../system/file.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 import { serverIn } from "../../threads/claim.ts";
 import { lookAhead } from "../../zone/ahead.ts";
+import type { InviteQuestion } from "./identity/enrolment.ts";
 import type { VaultQuestion } from "./keys/vault.ts";
 import type { RecoverQuestion } from "./raft/recover.ts";
 
@@ -43,7 +44,7 @@ export interface SharedFiles {
 /** One question, one answer. `controlSocket` lies in the same folder. */
 export function askCluster(
   controlSocket: string,
-  question: ClusterQuestion | VaultQuestion | RecoverQuestion,
+  question: ClusterQuestion | VaultQuestion | RecoverQuestion | InviteQuestion,
 ): Promise<ClusterReply> {
   const path = join(dirname(controlSocket), CLUSTER_SOCKET_NAME);
   return new Promise((done) => {

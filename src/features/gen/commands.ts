@@ -14,6 +14,7 @@ import { commands as dnssec_commands } from "../dnssec/commands.ts";
 import { commands as redirect_commands } from "../redirect/commands.ts";
 import { commands as overview_commands } from "../overview/commands.ts";
 import { commands as troubles_commands } from "../troubles/commands.ts";
+import { commands as setup_commands } from "../setup/commands.ts";
 import { commands as upgrade_commands } from "../upgrade/commands.ts";
 import { commands as recovery_commands } from "../recovery/commands.ts";
 import { commands as import_commands } from "../import/commands.ts";
@@ -36,6 +37,7 @@ export const commands = [
   redirect_commands,
   overview_commands,
   troubles_commands,
+  setup_commands,
   upgrade_commands,
   recovery_commands,
   import_commands,

@@ -9,7 +9,7 @@ import { KEYS_FOLDER } from "../../keys/key-folder.ts";
 
 /** The files and folders that a backup takes as they are. The store and `cluster` need more care. */
 const COPIED = [
-  /^(updates|updates\.taken|unmerged|zones|cluster\.joined)$/,
+  /^(updates|updates\.taken|unmerged|zones|identity|cluster\.joined)$/,
   /^(forced|delays|challenges|catalogs|latencies|regulars)\.json$/,
   /^builtin\.mmdb(\.json|\.previous)?$/,
   /^api\.(crt|key)$/,

@@ -23,6 +23,7 @@ import { HISTORY_SCOPE, PIECES_SCOPE } from "../../store/history-rows.ts";
 import { MARK_SCOPE } from "../../store/journal-rows.ts";
 import { KEY_SCOPES } from "../../store/key-rows.ts";
 import { LOOKUP_SCOPE } from "../../store/lookup-rows.ts";
+import { INVITATIONS_SCOPE, MEMBERS_SCOPE } from "../../store/member-rows.ts";
 import { type LiveRow, openStoreReader, type StoreReader } from "../../store/reader.ts";
 import { readOverrides, STEERING_SCOPE } from "../../store/steering-rows.ts";
 import { ZONE_SCOPES } from "../../store/zone-rows.ts";
@@ -93,6 +94,8 @@ async function takeAll(m: Merge): Promise<void> {
     HISTORY_SCOPE,
     PIECES_SCOPE,
     TSIG_SCOPE,
+    MEMBERS_SCOPE,
+    INVITATIONS_SCOPE,
   ];
   for (const scope of old.scopes("")) {
     const isDone = scope.startsWith(ZONE_SCOPES) || scope.startsWith(KEY_SCOPES);

@@ -31,7 +31,7 @@ export interface RaftThread {
 
 export function createRaftThread(
   entries: Pick<Entries, "raft" | "store">,
-  { name, cluster = null, stateFolder, logLevel }: NodeConfig,
+  { name, cluster = null, stateFolder, logLevel, signing }: NodeConfig,
   supervised: SupervisedThreads,
   sendToControl: (command: ControlCommand) => void,
 ): RaftThread {
@@ -46,7 +46,15 @@ export function createRaftThread(
   };
   const create = (): Worker => {
     const storeEntry = entries.store.href;
-    const data: RaftData = { name, cluster: cluster!, stateFolder, logLevel, storeEntry };
+    const signingSecretFile = signing?.secretFile ?? "";
+    const data: RaftData = {
+      name,
+      cluster: cluster!,
+      stateFolder,
+      logLevel,
+      storeEntry,
+      signingSecretFile,
+    };
     const worker = new Worker(entries.raft, { workerData: data, name: "raft" });
     worker.on("message", (report: RaftReport) => {
       if (report.kind === "rollout-moved" || report.kind === "store-changed") sendToControl(report);

@@ -5,6 +5,7 @@ import type { NamedAddress } from "../../../config/listen.ts";
 import { receiveFrames, sendFrame } from "../../../net/frames.ts";
 import { createPending } from "../../../net/pending.ts";
 import type { FollowerStatus } from "../../../revision/followers.ts";
+import { keyIn, NOT_LISTED, type Roster } from "../identity/roster.ts";
 import type { LoadNote } from "../load/notes.ts";
 import { certificateTrouble, FRAME_MAX, PROTOCOL, SILENCE_MS } from "../raft/link.ts";
 import type { FollowerFrame, FollowerQuestion, ProgressReport, PublisherFrame } from "./frames.ts";
@@ -25,6 +26,7 @@ export interface FollowLinkOptions {
   /** Of the revision that it has. */
   readonly index: number;
   readonly context: SecureContext;
+  readonly roster?: Roster | undefined;
   readonly onFrame: (frame: Exclude<PublisherFrame, { kind: "answer" }>) => void;
   /** The problem with the certificate of this server; "" for nothing. */
   readonly ownTrouble: () => string;
@@ -35,9 +37,12 @@ export interface FollowLinkOptions {
 const UNANSWERED =
   "it has ended the connection without an answer: its file `ca` may lack the authority of this server, or it has not yet reached its cluster";
 
+const NOT_ACCEPTED =
+  "it has ended the connection without an answer: this server may have been removed, and needs `azimuth join` again, or that one has not yet reached its cluster";
+
 export function openFollowLink(
   { name: server, address }: NamedAddress,
-  { name, index, context, onFrame, ownTrouble, onEnd }: FollowLinkOptions,
+  { name, index, context, onFrame, ownTrouble, onEnd, roster }: FollowLinkOptions,
 ): FollowLink {
   const pending = createPending();
   const unreachable = `${server} cannot be reached`;
@@ -58,6 +63,10 @@ export function openFollowLink(
   socket.setNoDelay(true);
   socket.setTimeout(SILENCE_MS, () => socket.destroy());
   socket.on("secureConnect", () => {
+    // A new follower knows only the voters. A relay cannot forge anything.
+    const key = keyIn(socket.getPeerX509Certificate());
+    if (roster?.members.has(server) && !roster.accepts(server, key, false))
+      return void socket.destroy(new Error(NOT_LISTED));
     // From here on the silence of tables counts, and not that of the connection (sources.ts).
     socket.setTimeout(0);
     isOpen = true;
@@ -68,7 +77,7 @@ export function openFollowLink(
   });
   socket.on("close", () => {
     // With TLS 1.3 a server refuses a certificate after the handshake, and gives no reason.
-    if (isOpen && !hasAnswered) reason = ownTrouble() || UNANSWERED;
+    if (isOpen && !hasAnswered) reason = ownTrouble() || (roster ? NOT_ACCEPTED : UNANSWERED);
     isOpen = false;
     pending.settleAll({ value: null, error: unreachable });
     onEnd(reason);

@@ -21,6 +21,7 @@ import type {
   RaftData,
   RaftReport,
 } from "../../../threads/messages.ts";
+import type { WithRoster } from "../identity/roster.ts";
 import { createLoadRelay, type LoadRelay } from "../load/follower.ts";
 import { createIdentity, listenToFollowers } from "../publish/follower-port.ts";
 import {
@@ -77,7 +78,7 @@ const SAVE_MS = 60_000;
 
 /** Runs until the command `stop`. */
 export async function runFollow(
-  data: RaftData & { readonly cluster: FollowCluster },
+  data: RaftData & { readonly cluster: WithRoster<FollowCluster> },
   post: (report: RaftReport) => void,
   onCommand: (handle: (command: RaftCommand) => void) => void,
 ): Promise<void> {
@@ -185,7 +186,7 @@ async function assemble(
   await inTurn(notifier.begin);
   receiver.begin();
   offer.begin();
-  const closeRelay = await listenToFollowers(data.name, data.cluster.listen, context, board.add);
+  const closeRelay = await listenToFollowers(data.name, data.cluster, context, board.add);
   const sources = connect(data, { saved, receiver, context }, (text) => {
     trouble = text;
     if (text !== "") offer.release();
@@ -235,7 +236,7 @@ function openUpward(data: Parameters<typeof runFollow>[0], link: () => FollowLin
 }
 
 function connect(
-  { name, cluster: { follow, relays, files } }: Parameters<typeof runFollow>[0],
+  { name, cluster }: Parameters<typeof runFollow>[0],
   {
     saved,
     receiver,
@@ -245,14 +246,17 @@ function connect(
 ): Sources {
   return openSources({
     name,
-    relays,
-    follow,
+    relays: cluster.relays,
+    get follow() {
+      return cluster.follow;
+    },
+    roster: cluster.roster,
     context,
     onTrouble,
     onFrame: receiver.take,
     newerThanNow: receiver.newerThanNow,
     index: () => saved.marks().index,
-    ownTrouble: () => identityTrouble(name, files),
+    ownTrouble: () => identityTrouble(name, cluster.files),
   });
 }
 
@@ -262,16 +266,19 @@ function openRows(
   parts: Pick<RowsOptions, "saved" | "link" | "board" | "onRefused">,
 ): Rows {
   const authors = cluster.follow.map((one) => one.name);
+  const { roster } = cluster;
+  const file = openStoreFile({ stateFolder, storeEntry, post, log });
+  if (roster) file.onChange(gathered(() => roster.read(file.reader)));
   return createRows({
     ...parts,
-    file: openStoreFile({ stateFolder, storeEntry, post, log }),
-    verify: createVerifier({ authors, ca: cluster.files.ca }, "page"),
+    file,
+    verify: createVerifier({ authors, ca: cluster.files.ca, roster }, "page"),
     onTrouble: (text) => (text === "" ? log.info("changes are saved again") : log.error(text)),
   });
 }
 
 function openReceiver(
-  { follow, files }: FollowCluster,
+  { follow, files, roster }: WithRoster<FollowCluster>,
   { store, post, log }: Pick<ThreadContext, "store" | "post" | "log">,
   intake: Pick<ReceiverOptions, "saved" | "install" | "forward" | "rows">,
   sources: () => Sources,
@@ -279,7 +286,7 @@ function openReceiver(
   return createReceiver({
     ...intake,
     announce: post,
-    verify: createVerifier({ authors: follow.map((one) => one.name), ca: files.ca }),
+    verify: createVerifier({ authors: follow.map((one) => one.name), ca: files.ca, roster }),
     alive: () => sources().alive(),
     revision: () => currentNumber(store.state),
     onTime: followClock(post, log),
@@ -381,20 +388,20 @@ function createAnswers(
   store: Store,
   document: () => ClusterDocument,
 ): (question: unknown) => Promise<unknown> {
-  const names = cluster.follow.map((one) => one.name);
-  const servers = names.join(" or ");
-  const refusal = `${name} only follows the cluster: run this on ${servers}`;
-  const refuse = (): Promise<never> => Promise.reject(new Error(refusal));
+  const names = (): string[] => cluster.follow.map((one) => one.name);
+  const servers = (): string => names().join(" or ");
+  const refuse = (): Promise<never> =>
+    Promise.reject(new Error(`${name} only follows the cluster: run this on ${servers()}`));
   const agreement: Agreement = { confirmed: refuse, submit: refuse };
   const changes = createChangeService(store, agreement, null);
   return async (question) => {
     const asked = question as ClusterQuestion | ReplicaQuestion;
     if (asked.kind === "store") {
-      throw new Error(`${name} only follows the cluster: send changes to ${servers}`);
+      throw new Error(`${name} only follows the cluster: send changes to ${servers()}`);
     }
     if (asked.kind === "fleet") {
       const own = document();
-      return { ...own, following: { ...own.following, servers: names } };
+      return { ...own, following: { ...own.following, servers: names() } };
     }
     const isKept = (revision: number | null): boolean => revision === currentNumber(store.state);
     if (asked.kind === "files") return isKept(asked.revision) ? changes.answer(asked) : refuse();

@@ -27,9 +27,10 @@ export interface Sources {
 }
 
 export interface SourcesOptions
-  extends Pick<FollowLinkOptions, "name" | "onFrame" | "ownTrouble">,
+  extends Pick<FollowLinkOptions, "name" | "onFrame" | "ownTrouble" | "roster">,
     Pick<RelayCheckOptions, "newerThanNow"> {
   readonly relays: readonly NamedAddress[];
+  /** Read again for each connection: voters join and leave. */
   readonly follow: readonly NamedAddress[];
   /** Of the revision that is here. */
   readonly index: () => number;
@@ -40,7 +41,8 @@ export interface SourcesOptions
 }
 
 export function openSources(options: SourcesOptions): Sources {
-  const order = [...turned(options.relays), ...turned(options.follow)];
+  let { follow } = options;
+  let order = [...turned(options.relays), ...turned(follow)];
   let at = 0;
   let link: FollowLink | null = null;
   let timer: NodeJS.Timeout | null = null;
@@ -70,6 +72,11 @@ export function openSources(options: SourcesOptions): Sources {
   };
   const call = callerFor(options);
   const open = (): void => {
+    if (options.follow !== follow) {
+      ({ follow } = options);
+      order = [...order.slice(0, options.relays.length), ...turned(follow)];
+      at %= order.length;
+    }
     updatedAt = performance.now();
     try {
       const own: FollowLink = call(order[at]!, {
@@ -118,9 +125,10 @@ function callerFor({
   ownTrouble,
   index,
   context,
+  roster,
 }: SourcesOptions): RelayCheckOptions["open"] {
   return (server, handlers) => {
-    const own = { name, index: index(), context: context(), ownTrouble };
+    const own = { name, index: index(), context: context(), ownTrouble, roster };
     return openFollowLink(server, { ...own, ...handlers });
   };
 }

@@ -6,6 +6,7 @@
 import type { SecureContext } from "node:tls";
 import type { ListenAddress } from "../../../config/listen.ts";
 import { createAuthorities } from "../../../net/authorities.ts";
+import type { WithRoster } from "../identity/roster.ts";
 import { listen } from "../raft/peers.ts";
 import type { FollowerBoard } from "./followers.ts";
 
@@ -31,10 +32,10 @@ export function createIdentity({ ca, certificate, key }: ServerFiles): () => Sec
   };
 }
 
-/** Gives what closes it; `address` null: there is none. */
+/** Gives what closes it; `listen` null: there is none. */
 export async function listenToFollowers(
   name: string,
-  address: ListenAddress | null,
+  { listen: address, roster }: WithRoster<{ readonly listen: ListenAddress | null }>,
   context: () => SecureContext,
   onFollower: FollowerBoard["add"],
   servers?: OtherServers,
@@ -44,7 +45,7 @@ export async function listenToFollowers(
   context();
   const options = {
     name,
-    cluster: { listen: address },
+    cluster: { listen: address, roster },
     onFollower,
     onMessage: () => {},
     onLeft: () => {},

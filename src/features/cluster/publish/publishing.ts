@@ -222,7 +222,7 @@ export async function publishByEtcd(
   });
   const close = await listenToFollowers(
     name,
-    listen,
+    { listen },
     createIdentity(files),
     publishing.add,
     servers,

@@ -15,6 +15,7 @@ import { encode } from "@msgpack/msgpack";
 import { isCertificateFor, isValidNow, PEM_SIZE_MAX } from "../../../net/tls-files.ts";
 import { readRegular } from "../../../system/file.ts";
 import type { PlacedPage, Published, Signed } from "../follow/frames.ts";
+import { keyIn, NOT_LISTED, type Roster } from "../identity/roster.ts";
 import type { OfferPage } from "../signed/messages.ts";
 
 /**
@@ -53,22 +54,25 @@ export interface VerifierOptions {
   /** Y1. */
   readonly authors: readonly string[];
   readonly ca: string;
+  /** Its voters replace `authors`. */
+  readonly roster?: Roster | undefined;
 }
 
 /** Gives why a message does not count; "" if it does. */
 export function createVerifier(
-  { authors, ca }: VerifierOptions,
+  { authors, ca, roster }: VerifierOptions,
   purpose: Purpose = "message",
 ): (signed: Signed) => string {
   const trusted = createReader([ca], ([text = ""]) => certificatesIn(text));
   return ({ author, certificates, signature, payload }) => {
-    if (!authors.includes(author)) return `${author} is not in node.cluster.follow`;
+    if (!roster && !authors.includes(author)) return `${author} is not in node.cluster.follow`;
     try {
       const chain = certificates.slice(0, CHAIN_MAX).map((one) => new X509Certificate(one));
       const [own] = chain;
       if (own === undefined || !isCertificateFor(own, author)) {
         return `its certificate is not for ${author}`;
       }
+      if (roster?.accepts(author, keyIn(own), true) === false) return `${author}: ${NOT_LISTED}`;
       if (!isValidNow(own)) return `the certificate of ${author} is not valid at this time`;
       if (!isTrusted(chain, trusted())) {
         return `the file ca does not accept the certificate of ${author}`;

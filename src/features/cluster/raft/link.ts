@@ -8,6 +8,7 @@ import { encodeFrame, receiveFrames, sendFrame } from "../../../net/frames.ts";
 import { createPending } from "../../../net/pending.ts";
 import type { Message } from "../../../raft/types.ts";
 import type { FollowHello } from "../follow/frames.ts";
+import { keyIn, NOT_LISTED, type Roster } from "../identity/roster.ts";
 import { everySecond } from "../thread/pulse.ts";
 import type { ClusterServer } from "./servers.ts";
 
@@ -59,6 +60,7 @@ export interface LinkOptions {
   readonly statusQuestion: unknown;
   /** Throws what is wrong with the certificate. */
   readonly context: () => SecureContext;
+  readonly roster?: Roster | undefined;
   readonly onTrouble: (name: string, text: string) => void;
   /** Gets each answer to `statusQuestion`, and null when the server cannot be reached any more. */
   readonly onStatus: (name: string, status: unknown) => void;
@@ -129,6 +131,10 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
     own.setNoDelay(true);
     own.setTimeout(SILENCE_MS, () => own.destroy());
     own.on("secureConnect", () => {
+      if (options.roster?.accepts(name, keyIn(own.getPeerX509Certificate()), true) === false) {
+        notify(NOT_LISTED);
+        return void own.destroy();
+      }
       own.setTimeout(0);
       socket = own;
       trouble = "";

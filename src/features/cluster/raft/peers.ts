@@ -8,7 +8,7 @@
  *
  * Invariants
  *   C1  The name of a server is accepted only with a certificate for it from the cluster's
- *       authority.
+ *       authority. With a roster (../identity) the key must be listed there too.
  *   C2  The latest connection from a server is the one that counts: once it is open, no message of
  *       an older one is accepted. Founding a cluster depends on this (run.ts).
  *   C3  A server is asked for its status every second. One that does not answer counts as
@@ -21,6 +21,7 @@ import { receiveFrames, sendFrame } from "../../../net/frames.ts";
 import type { Message } from "../../../raft/types.ts";
 import { refuseAddress } from "../../../threads/claim.ts";
 import type { FollowerFrame } from "../follow/frames.ts";
+import { keyIn, type WithRoster } from "../identity/roster.ts";
 import { FOLLOWERS_MAX, type FollowerBoard } from "../publish/followers.ts";
 import { everySecond } from "../thread/pulse.ts";
 import {
@@ -61,7 +62,11 @@ export interface Peers {
 }
 
 export interface PeersOptions extends Pick<LinkOptions, "name" | "statusQuestion" | "onTrouble"> {
-  readonly cluster: RaftCluster;
+  readonly cluster: WithRoster<RaftCluster>;
+  /** Gets callers without a valid certificate. Not given: they are refused. */
+  readonly onEnrol?: ((socket: TLSSocket) => void) | undefined;
+  /** A voter of the roster has called, and was refused as a stranger. */
+  readonly onNewVoter?: (name: string) => void;
   readonly onMessage: (message: Message) => void;
   /** A server of the cluster has opened a connection. */
   readonly onCall?: (name: string) => void;
@@ -78,7 +83,7 @@ export interface PeersOptions extends Pick<LinkOptions, "name" | "statusQuestion
 
 /** The options for incoming connections. */
 export type ListenerOptions = Omit<PeersOptions, "cluster" | "statusQuestion" | "onTrouble"> & {
-  readonly cluster: Pick<RaftCluster, "listen">;
+  readonly cluster: WithRoster<Pick<RaftCluster, "listen">>;
 };
 
 /** Rejects if the certificate cannot be used, or the address cannot be had. */
@@ -123,7 +128,17 @@ export async function openPeers(options: PeersOptions): Promise<Peers> {
     for (const one of wanted.values()) {
       if (links.has(one.name)) continue;
       since.set(one.name, Date.now());
-      links.set(one.name, createLink(one, { ...options, context, onStatus, onRefused, onTrouble }));
+      links.set(
+        one.name,
+        createLink(one, {
+          ...options,
+          roster: cluster.roster,
+          context,
+          onStatus,
+          onRefused,
+          onTrouble,
+        }),
+      );
     }
     server.dismissStrangers();
   };
@@ -186,13 +201,13 @@ export async function listen(
   isKnown: (name: string) => boolean,
 ): Promise<Listener> {
   const callers = new Map<string, TLSSocket>();
-  /** All connections, and whether each is silent. */
+  /** All connections, and whether each is to end. */
   const sockets = new Map<TLSSocket, () => boolean>();
   const server = createServer({
     minVersion: "TLSv1.3",
     handshakeTimeout: SILENCE_MS,
     requestCert: true,
-    rejectUnauthorized: true,
+    rejectUnauthorized: options.onEnrol === undefined,
     // The only one that the server has: a certificate that was renewed counts for the next connection,
     // and a client that names no server gets none.
     SNICallback: (_, done) => done(null, context()),
@@ -200,12 +215,19 @@ export async function listen(
   server.maxConnections = CALLERS_MAX;
   server.on("tlsClientError", () => {});
   server.on("secureConnection", (socket) => {
-    sockets.set(socket, watchSilence(socket));
+    socket.on("error", () => {});
     socket.on("close", () => sockets.delete(socket));
-    receiveCalls(socket, options, callers, isKnown);
+    if (socket.authorized) {
+      const isSilent = watchSilence(socket);
+      const isRemoved = receiveCalls(socket, options, callers, isKnown);
+      sockets.set(socket, () => isSilent() || isRemoved());
+    } else {
+      sockets.set(socket, () => false);
+      options.onEnrol!(socket);
+    }
   });
   const stopPolling = everySecond(() => {
-    for (const [socket, isSilent] of sockets) if (isSilent()) socket.destroy();
+    for (const [socket, isOver] of sockets) if (isOver()) socket.destroy();
   });
   const { address: host, port, family } = options.cluster.listen;
   await new Promise<void>((resolve, reject) => {
@@ -230,18 +252,19 @@ function dismiss(socket: TLSSocket, { recoveredTerm }: ListenerOptions): void {
   socket.end();
 }
 
-/** Takes what one server sends. `callers`: the latest connection of each. */
+/** Takes what one server sends. `callers`: the latest connection of each. Gives whether it has left the roster. */
 function receiveCalls(
   socket: TLSSocket,
   options: ListenerOptions,
   callers: Map<string, TLSSocket>,
   isKnown: (name: string) => boolean,
-): void {
+): () => boolean {
+  const { roster } = options.cluster;
+  let isListed = (): boolean => true;
   const { name, onMessage, onCall, onLeft, onQuestion, onFollower } = options;
   let caller = "";
   let follower: ReturnType<FollowerBoard["add"]> = null;
   socket.setNoDelay(true);
-  socket.on("error", () => {});
   socket.on("close", () => {
     if (callers.get(caller) !== socket) return;
     callers.delete(caller);
@@ -249,12 +272,16 @@ function receiveCalls(
   });
   const greet = (frame: Extract<Frame, { kind: "hello" | "follow" }>): void => {
     const isItself = checkServerIdentity(frame.name, socket.getPeerCertificate()) === undefined;
+    const key = keyIn(socket.getPeerX509Certificate());
+    isListed = () => roster?.accepts(frame.name, key, frame.kind === "hello") ?? true;
     if (frame.protocol !== PROTOCOL || frame.name === name || !isItself) socket.destroy();
     else if (frame.kind === "follow") {
-      follower = onFollower(socket, frame);
+      follower = isListed() ? onFollower(socket, frame) : null;
       if (follower === null) socket.destroy();
-    } else if (!isKnown(frame.name)) dismiss(socket, options);
-    else {
+    } else if (!isKnown(frame.name) || !isListed()) {
+      if (isListed()) options.onNewVoter?.(frame.name);
+      dismiss(socket, options);
+    } else {
       caller = frame.name;
       // C2.
       callers.get(caller)?.destroy();
@@ -277,6 +304,7 @@ function receiveCalls(
     else if (frame.kind === "tell") onQuestion(caller, frame.question).catch(() => {});
     else if (frame.kind === "ask") void answer(socket, frame, onQuestion(caller, frame.question));
   });
+  return () => !isListed();
 }
 
 async function answer(

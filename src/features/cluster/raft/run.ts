@@ -10,6 +10,7 @@
  */
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import type { TLSSocket } from "node:tls";
 import { decode } from "@msgpack/msgpack";
 import type { RaftCluster } from "../../../config/node/cluster.ts";
 import { lastIndex, membersOf, snapshotAt, termAt } from "../../../raft/log.ts";
@@ -20,6 +21,9 @@ import type { Entry, Message, Timing } from "../../../raft/types.ts";
 import { type Command, finishedIndex } from "../../../revision/changes.ts";
 import type { Log } from "../../../telemetry/log.ts";
 import type { RaftCommand, RaftData } from "../../../threads/messages.ts";
+import { type Admission, createAdmission, MEMBERS_QUESTION } from "../identity/admission.ts";
+import { receiveEnrolment } from "../identity/enrolment.ts";
+import type { WithRoster } from "../identity/roster.ts";
 import { openRaftVault } from "../keys/raft-vault.ts";
 import { type Publishing, publishAsLed } from "../publish/publishing.ts";
 import {
@@ -29,6 +33,7 @@ import {
 } from "../store/raft-replica.ts";
 import { storeStanding } from "../store/replica.ts";
 import { type CatchUp, createCatchUp, createDrainFetcher, isBehind } from "../thread/catch-up.ts";
+import type { ChangeService } from "../thread/changes.ts";
 import { createClusterClock, createPeerTime } from "../thread/clock.ts";
 import { createDisk, type Disk } from "../thread/disk.ts";
 import type { Figures } from "../thread/figures.ts";
@@ -81,7 +86,7 @@ const TIMINGS: Readonly<Record<RaftCluster["profile"], Timing>> = {
 
 const now = (): number => performance.now();
 
-type Data = RaftData & { readonly cluster: RaftCluster };
+type Data = RaftData & { readonly cluster: WithRoster<RaftCluster> };
 
 /** Runs until the command `stop`. */
 export async function runRaft(data: Data, post: Post, onCommand: OnCommand): Promise<void> {
@@ -111,7 +116,7 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
   const { store, log, post } = context;
   const savedAtStart = store.state.index;
   const parts = await assemble(data, context);
-  const { services, knowledge, driver, peers, disk, replica } = parts;
+  const { services, knowledge, driver, peers, disk, replica, admission } = parts;
   const { view } = knowledge;
   const fetchDrains = createDrainFetcher(peers.ask, post, services.rollout.unload);
   return {
@@ -126,7 +131,8 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
     document: () => clusterDocument(view()),
     trouble: () => clusterDocument(view()).trouble,
     isConnected: () => driver.raft.leader !== "",
-    changeServer: (options) => changeServer(options, services.changes, view()),
+    admission,
+    changeServer: admission?.changeServer ?? ((one) => changeServer(one, services.changes, view())),
     async planRecovery(revisionMin) {
       const waitMs = Math.min(view().startedAtMs + CONNECTED_MS - Date.now(), CONNECTED_MS);
       if (waitMs > 0) await pause(waitMs);
@@ -135,6 +141,7 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
     startTimer: everySecond,
     poll() {
       const present = view();
+      admission?.poll(peers);
       peers.follow(knowledge.connected(present));
       knowledge.checkHistory(present);
       resumeIfLost(driver, present, savedAtStart, log);
@@ -222,7 +229,8 @@ async function assemble(data: Data, context: ThreadContext) {
   resumeIfLost(driver, view(), state.index, log);
   const parts = { driver, gather, store, vantages, view, own, publishing, replica, bulk };
   const answering = { ...context, ...parts, vault: openRaftVault(data.stateFolder, view, ask) };
-  const connecting = { knowledge, publishing, install, log, catchUp, disk, notifier };
+  const joins = openJoins(data, context, { replica, view }, services.changes);
+  const connecting = { ...joins, knowledge, publishing, install, log, catchUp, disk, notifier };
   peers = await connect(data, answering, connecting);
   peers.follow(knowledge.connected());
   later.resolve(peers);
@@ -230,7 +238,29 @@ async function assemble(data: Data, context: ThreadContext) {
     knowledge.take(served);
     if (served.kind === "loaded") void inTurn(() => notifier.loaded(served));
   };
-  return { ...answering, services, knowledge, peers, disk, onServed };
+  return { ...answering, ...joins, services, knowledge, peers, disk, onServed };
+}
+
+/** Empty if the certificates are the operator's. */
+function openJoins(
+  { name, stateFolder, signingSecretFile = "", cluster: { roster } }: Data,
+  { storeFile, log }: ThreadContext,
+  parts: { readonly replica: RaftReplica; readonly view: () => ClusterView },
+  changes: ChangeService,
+): Joins {
+  if (roster === undefined) return {};
+  const reader = () => storeFile.reader;
+  const enrolling = { ...parts, name, stateFolder, signingSecretFile, roster, reader, log };
+  roster.read(reader());
+  return {
+    admission: createAdmission(enrolling, (one) => changeServer(one, changes, parts.view())),
+    onEnrol: (socket) => void receiveEnrolment(enrolling, socket),
+  };
+}
+
+interface Joins {
+  readonly admission?: Admission;
+  readonly onEnrol?: (socket: TLSSocket) => void;
 }
 
 function openReplica(
@@ -242,7 +272,7 @@ function openReplica(
   return createRaftReplica({ ...parts, stateFolder, file, log, persist });
 }
 
-interface Connecting {
+interface Connecting extends Joins {
   readonly knowledge: ReturnType<typeof createKnowledge>;
   readonly publishing: Publishing;
   /** Takes the state of the server that has sent this snapshot. */
@@ -257,12 +287,14 @@ interface Connecting {
 function connect(
   { name, cluster }: Data,
   answering: Answering,
-  { knowledge, publishing, install, log, catchUp, disk, notifier }: Connecting,
+  { knowledge, publishing, install, log, catchUp, disk, notifier, admission, onEnrol }: Connecting,
 ): Promise<Peers> {
   const { driver } = answering;
   return openPeers({
     name,
     cluster,
+    onEnrol,
+    onNewVoter: (voter) => admission?.called(voter),
     onCall: driver.called,
     onLeft: driver.left,
     recoveredTerm: () => answering.store.state.recoveredTerm ?? 0,
@@ -276,7 +308,10 @@ function connect(
       else if (disk.trouble() === "")
         install(message).catch((error) => log.warn(`no state from ${message.from}: ${error}`));
     },
-    onQuestion: (from, question) => answerPeer(from, question as PeerQuestion, answering),
+    onQuestion: async (from, question) =>
+      (question as typeof MEMBERS_QUESTION).kind === MEMBERS_QUESTION.kind
+        ? [...(cluster.roster?.members.values() ?? [])]
+        : answerPeer(from, question as PeerQuestion, answering),
     onFollower: (socket, hello) => {
       const isCurrent = knowledge.belongs() && !notifier.isHeld() && !isBehind(knowledge.view());
       return isCurrent ? publishing.add(socket, hello) : null;

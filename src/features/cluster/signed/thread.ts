@@ -8,6 +8,7 @@ import type { FollowCluster } from "../../../config/node/follow.ts";
 import type { RaftData } from "../../../threads/messages.ts";
 import type { Signed } from "../follow/frames.ts";
 import type { FollowLink } from "../follow/link.ts";
+import type { WithRoster } from "../identity/roster.ts";
 import { UNKNOWN_FILE } from "../publish/followers.ts";
 import { createSigner, createVerifier } from "../publish/signatures.ts";
 import type { BulkQuestion } from "../thread/bulk.ts";
@@ -62,11 +63,14 @@ export function openMemberPost(
 
 /** A relay cannot sign offers. It fetches them for its followers, which verify them. */
 export function openFollowerPost(
-  { stateFolder, cluster }: { readonly stateFolder: string; readonly cluster: FollowCluster },
+  {
+    stateFolder,
+    cluster,
+  }: { readonly stateFolder: string; readonly cluster: WithRoster<FollowCluster> },
   link: () => Pick<FollowLink, "server" | "ask" | "close"> | null,
 ): ZonesPost {
   const authors = cluster.follow.map((one) => one.name);
-  const verify = createVerifier({ authors, ca: cluster.files.ca }, "offer");
+  const verify = createVerifier({ authors, ca: cluster.files.ca, roster: cluster.roster }, "offer");
   const answer = shareAnswers(async (question: ZonesQuestion) => {
     const server = link();
     if (server === null) throw new Error("the cluster cannot be reached");

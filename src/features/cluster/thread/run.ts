@@ -17,6 +17,8 @@ import { CLUSTER_SOCKET_NAME } from "../../../revision/revision.ts";
 import { createLog, type Log } from "../../../telemetry/log.ts";
 import type { RaftCommand, RaftData, RaftReport } from "../../../threads/messages.ts";
 import { openPassing, type PassOn } from "../follow/passed.ts";
+import type { Admission } from "../identity/admission.ts";
+import type { InviteQuestion } from "../identity/enrolment.ts";
 import { answerVault, type Vault, type VaultQuestion } from "../keys/vault.ts";
 import { createLoadBoard, type LoadBoard } from "../load/board.ts";
 import type { LoadNote } from "../load/notes.ts";
@@ -88,6 +90,8 @@ export interface Backend extends Services {
   /** Null if this server has no port for followers. */
   readonly publishing: Publishing | null;
   readonly signers: Signers;
+  /** Only if the cluster issues its own certificates. */
+  readonly admission?: Admission | undefined;
   /** To all other servers that can be reached. */
   sendLoadNote(note: LoadNote): void;
   /** The cluster for operators, without followers. */
@@ -202,7 +206,12 @@ function openLoad(name: string, opened: Promise<Backend>, notify: Post) {
   };
 }
 
-type Question = VaultQuestion | ClusterQuestion | ReplicaQuestion | RecoverQuestion;
+type Question =
+  | VaultQuestion
+  | ClusterQuestion
+  | ReplicaQuestion
+  | RecoverQuestion
+  | InviteQuestion;
 
 /** A rollback names its files by a revision, so that the control thread need not handle their list. */
 async function withFiles(changes: ChangeService, question: Question): Promise<Question> {
@@ -228,14 +237,20 @@ async function answerOperator(
   question: Question,
   recover: (recovery: Recovery) => void,
 ): Promise<unknown> {
-  const { publishing, document, rollout } = backend;
+  const { publishing, document, rollout, admission } = backend;
   if (question.kind === "store") return answerCall(backend.replica, question.call);
   if (question.kind === "vault") return answerVault(backend.vault, question);
   if (question.kind === "recover") return answerRecover(backend, question, recover);
+  if (question.kind === "invite" || question.kind === "revoke-invitations")
+    return (
+      admission?.invite(question) ?? Promise.reject(new Error("this cluster has no join tokens"))
+    );
   if (isAboutForced(question)) return backend.forced.answer(question);
   switch (question.kind) {
-    case "fleet":
-      return withDifferences((await publishing?.withFollowers(document)) ?? document());
+    case "fleet": {
+      const fleet = withDifferences((await publishing?.withFollowers(document)) ?? document());
+      return admission?.present(fleet) ?? fleet;
+    }
     case "rollout":
       return rollout.document(backend.trouble());
     case "move":

@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The side of a voter: makes join tokens, and gives certificates to those who have one. */
+import { createPublicKey } from "node:crypto";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { connect } from "node:net";
+import type { TLSSocket } from "node:tls";
+import { reasonOf } from "../../../base/reason.ts";
+import { lastAddress, listenText } from "../../../config/listen.ts";
+import { receiveFrames, sendFrame } from "../../../net/frames.ts";
+import {
+  decodeRow,
+  encodeRow,
+  INVITATIONS_SCOPE,
+  type Invitation,
+  type Member,
+  type Role,
+} from "../../../store/member-rows.ts";
+import type { Write } from "../../../store/transaction.ts";
+import type { Log } from "../../../telemetry/log.ts";
+import { readIdentity } from "./files.ts";
+import type { EnrolQuestion, Welcome } from "./messages.ts";
+import { putMember, type Voting, writeRows } from "./rows.ts";
+import { makeToken, secretHash, tokenText } from "./token.ts";
+
+/** Over the socket of the cluster. */
+export type InviteQuestion =
+  | { readonly kind: "invite"; readonly role: Role; readonly lifetimeMs: number }
+  | { readonly kind: "revoke-invitations" };
+
+export interface Invited {
+  readonly token: string;
+  readonly address: string;
+  readonly expiresMs: number;
+}
+
+export interface Enrolling extends Voting {
+  readonly log: Log;
+  /** "" if this server does not sign. */
+  readonly signingSecretFile: string;
+}
+
+type Join = Extract<EnrolQuestion, { readonly kind: "join" }>;
+
+/** The longest that a caller without a certificate stays connected. Milliseconds. */
+const CALL_MS = 30_000;
+const CALL_BACK_MS = 3000;
+/** So long an expired token is told from a wrong one. Milliseconds. */
+const KEPT_MS = 7 * 86_400_000;
+const REMEDY = "run `azimuth invite` on a voter for a new one";
+
+/** Gives `Invited`, or the number of tokens that were revoked. */
+export async function answerInvite(e: Enrolling, question: InviteQuestion): Promise<unknown> {
+  const scope = INVITATIONS_SCOPE;
+  const expiryOf = (value: Uint8Array): number => decodeRow<Invitation>(value).expiresMs;
+  if (question.kind === "revoke-invitations") {
+    let count = 0;
+    await writeRows(e, () => {
+      count = e
+        .reader()
+        .list(scope)
+        .filter(({ value }) => expiryOf(value) > Date.now()).length;
+      return [{ kind: "clear", scope }];
+    });
+    e.log.info({ count }, "join tokens were revoked");
+    return count;
+  }
+  const { role, lifetimeMs } = question;
+  const token = makeToken(role, readIdentity(e.stateFolder, "ca"));
+  const expiresMs = Date.now() + lifetimeMs;
+  await writeRows(e, () => {
+    const old = e
+      .reader()
+      .list(scope)
+      .filter(({ value }) => expiryOf(value) + KEPT_MS < Date.now());
+    return [
+      ...old.map(({ key }): Write => ({ kind: "put", scope, key, value: null })),
+      { kind: "put", scope, key: secretHash(token.secret), value: encodeRow({ role, expiresMs }) },
+    ];
+  });
+  e.log.info({ role }, "a join token was made");
+  const { address } = e.view().servers.find(({ name }) => name === e.name)!;
+  return { token: tokenText(token), address: listenText(address), expiresMs } satisfies Invited;
+}
+
+/** Answers one question of a caller without a valid certificate. */
+export async function receiveEnrolment(e: Enrolling, socket: TLSSocket): Promise<void> {
+  const timer = setTimeout(() => socket.destroy(), CALL_MS).unref();
+  socket.on("close", () => clearTimeout(timer));
+  const { enrolQuestion, QUESTION_SIZE_MAX } = await import("./messages.ts");
+  let isAsked = false;
+  const respond = (reply: { value: unknown; error: string }): void => {
+    if (!socket.writable) return;
+    sendFrame(socket, reply);
+    socket.end();
+  };
+  receiveFrames(socket, QUESTION_SIZE_MAX, (frame) => {
+    const { data } = enrolQuestion.safeParse(frame);
+    if (isAsked || data === undefined) socket.destroy();
+    else
+      answer(e, data).then(
+        (value) => respond({ value, error: "" }),
+        (error) => respond({ value: null, error: reasonOf(error) }),
+      );
+    isAsked = true;
+  });
+}
+
+async function answer(e: Enrolling, question: EnrolQuestion): Promise<unknown> {
+  if (question.kind === "authority") return readIdentity(e.stateFolder, "ca");
+  if (question.kind === "join") return welcome(e, question);
+  if (!e.roster.accepts(question.name, question.key, false))
+    throw new Error("this server does not belong to the cluster: run `azimuth join` again");
+  return certify(e.stateFolder, e.roster.members.get(question.name)!);
+}
+
+/** With the authority that this server has. */
+export async function certify(stateFolder: string, member: Member): Promise<string> {
+  const { issue } = await import("./certificates.ts");
+  const [ca, caKey] = [readIdentity(stateFolder, "ca"), readIdentity(stateFolder, "caKey")];
+  return issue({ ca, caKey }, member);
+}
+
+/** All that can fail comes before the row is written. */
+async function welcome(e: Enrolling, join: Join): Promise<Welcome> {
+  await e.replica.confirm();
+  e.roster.read(e.reader());
+  let member = memberFor(e, join);
+  createPublicKey({ key: Buffer.from(join.key, "base64"), type: "spki", format: "der" });
+  if (member.role === "voter") await callBack(e, member.address);
+  const secrets = member.role === "voter" ? secretsOf(e) : {};
+  const certificate = await certify(e.stateFolder, member);
+  await writeRows(e, () => {
+    member = memberFor(e, join);
+    return [putMember(member)];
+  });
+  e.log.info({ server: member.name, role: member.role }, "a server has used a join token");
+  const isNeeded = ({ name, role }: Member): boolean => role === "voter" || name === member.name;
+  return { certificate, members: [...e.roster.members.values()].filter(isNeeded), ...secrets };
+}
+
+function secretsOf({ name, stateFolder, signingSecretFile }: Enrolling) {
+  try {
+    const caKey = readIdentity(stateFolder, "caKey");
+    return { caKey, signingSecret: readFileSync(signingSecretFile, "utf8") };
+  } catch (error) {
+    const why = signingSecretFile === "" ? "it has no node.signing.secretFile" : reasonOf(error);
+    throw new Error(`${name} cannot read its secrets (${why}): repair that, or use another voter`);
+  }
+}
+
+/** Throws why that server may not join. */
+function memberFor({ reader, roster, view }: Enrolling, join: Join): Member {
+  const { name, key, secret } = join;
+  const row = reader().get({ scope: INVITATIONS_SCOPE, key: secretHash(secret) })?.value;
+  if (!row) throw new Error(`the token is wrong, or was revoked: ${REMEDY}`);
+  const { role, expiresMs } = decodeRow<Invitation>(row);
+  if (expiresMs <= Date.now()) throw new Error(`the token has expired: ${REMEDY}`);
+  if ((role === "voter") !== (join.address !== ""))
+    throw new Error(`the token is for a ${role}, and was altered: ${REMEDY}`);
+  const { servers, state } = view();
+  const known = roster.members.get(name);
+  const isOther = known !== undefined && (known.key !== key || known.role !== role);
+  const voter = servers.find((one) => one.name === name);
+  if (known?.isRemoved || (known?.isPending && isOther) ? voter !== undefined : isOther)
+    throw new Error(
+      `the cluster has another server ${name}: use --name, or \`azimuth fleet remove ${name}\``,
+    );
+  const rival = servers.find((one) => one !== voter && listenText(one.address) === join.address);
+  if (rival) throw new Error(`${rival.name} has the address ${join.address}: use --address`);
+  const removal = state.servers.find((one) => one.name === name && one.removed);
+  const generation = (known?.generation ?? 0) + 1;
+  const address = voter ? listenText(voter.address) : join.address;
+  const pending = role === "voter" && !voter ? ({ isPending: true } as const) : {};
+  return {
+    name,
+    role,
+    key,
+    address,
+    generation,
+    ...pending,
+    ...(removal && { afterMs: removal.atMs }),
+  };
+}
+
+/** A voter that the others cannot reach would never get a vote. It listens there while it asks. */
+async function callBack({ name }: Enrolling, text: string): Promise<void> {
+  const { address: host = "", port = 0, every = true } = lastAddress(text) ?? {};
+  if (every || port === 0) throw new Error(`${text} is not an address that others can reach`);
+  const socket = connect({ host, port, signal: AbortSignal.timeout(CALL_BACK_MS) });
+  try {
+    await once(socket, "connect");
+  } catch {
+    throw new Error(
+      `${name} cannot reach this server at ${text}: open that TCP port, or use --address`,
+    );
+  } finally {
+    socket.on("error", () => {}).destroy();
+  }
+}

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What a server without a valid certificate may ask a voter. One question on each connection. */
+import * as z from "zod";
+import type { Member } from "../../../store/member-rows.ts";
+import { SERVER_NAME } from "./token.ts";
+
+/** Octets. */
+export const QUESTION_SIZE_MAX = 2048;
+
+const server = { name: z.string().regex(SERVER_NAME), key: z.base64().max(256) };
+
+export const enrolQuestion = z.discriminatedUnion("kind", [
+  z.object({ kind: z.literal("authority") }),
+  z.object({ kind: z.literal("join"), ...server, secret: z.string(), address: z.string() }),
+  // A certificate is of no use without its private key, so this needs no proof.
+  z.object({ kind: z.literal("renew"), ...server }),
+]);
+
+export type EnrolQuestion = z.infer<typeof enrolQuestion>;
+
+export interface Welcome {
+  readonly certificate: string;
+  /** The voters, and the new server. */
+  readonly members: readonly Member[];
+  /** These two are for voters only. */
+  readonly caKey?: string;
+  readonly signingSecret?: string;
+}
+
+export interface EnrolAnswers {
+  readonly authority: string;
+  readonly join: Welcome;
+  readonly renew: string;
+}

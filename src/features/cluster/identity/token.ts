@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+/** A join token: `voter.CLUSTER.SECRET`. The new server checks the second part, and the cluster the third. */
+import { hash, randomBytes, X509Certificate } from "node:crypto";
+import type { Role } from "../../../store/member-rows.ts";
+
+export interface JoinToken {
+  /** Only a hint: the cluster has its own record of it. */
+  readonly role: Role;
+  readonly cluster: string;
+  readonly secret: string;
+}
+
+/** It has to be a host name in a certificate, and an id in the configuration. */
+export const SERVER_NAME = /^[a-z\d][a-z\d_.-]{0,62}$/i;
+
+const TOKEN = /^(voter|follower)\.([\da-f]{32})\.([\da-f]{32})$/;
+
+/** `ca`: PEM. Throws if it is no certificate. */
+export const clusterIdOf = (ca: string): string =>
+  hash("sha256", new X509Certificate(ca).raw).slice(0, 32);
+
+export const makeToken = (role: Role, ca: string): JoinToken => {
+  return { role, cluster: clusterIdOf(ca), secret: randomBytes(16).toString("hex") };
+};
+
+export const tokenText = ({ role, cluster, secret }: JoinToken): string =>
+  `${role}.${cluster}.${secret}`;
+
+export function parseToken(text: string): JoinToken | null {
+  const [, role, cluster, secret] = TOKEN.exec(text.trim().toLowerCase()) ?? [];
+  return cluster && secret ? { role: role as Role, cluster, secret } : null;
+}
+
+export const secretHash = (secret: string): string => hash("sha256", secret);

@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The commands that set up a server and a cluster. They work on this machine. */
+import { parseListen } from "../../config/listen.ts";
+import { durationCheck, must } from "../../terminal/checks.ts";
+import { type Call, type Commands, type Verb, withConfig } from "../../terminal/command.ts";
+import { refuse } from "../../terminal/context.ts";
+import { config, json, type OptionRow } from "../../terminal/verb-rows.ts";
+import { SERVER_NAME } from "../cluster/identity/token.ts";
+import type { SetupOptions } from "./site.ts";
+
+const address: OptionRow = {
+  flags: "--address <address>",
+  doc: "IP address at which the other servers reach this voter, with a TCP port if that is not 5301. Default: the address that this machine sends from.",
+};
+
+const ofNewServer: readonly OptionRow[] = [
+  {
+    flags: "--name <name>",
+    check: must((text) => SERVER_NAME.test(text), "It must be a host name, such as ns1."),
+    doc: "Name of this server. Default: the first label of its host name.",
+  },
+  {
+    flags: "--listen <addresses>",
+    check: must(
+      (text) => text.split(",").every((one) => typeof parseListen(one.trim()) !== "string"),
+      "It must be addresses with ports, such as 192.0.2.53:53,[2001:db8::53]:53.",
+    ),
+    doc: "Where to answer queries, separated by commas. Default: `*:53`, or `*:5300` for a user who may not use port 53.",
+  },
+  address,
+  {
+    flags: "--api <address>",
+    check: must(
+      (text) => typeof parseListen(text) !== "string",
+      "It must be an address with a port.",
+    ),
+    doc: "Where the console and the API listen. Default: 127.0.0.1:8443.",
+  },
+  {
+    flags: "--start <how>",
+    choices: ["service", "background", "no"],
+    doc: "How to start the server. Default: `service` for root on a machine with systemd, otherwise `background`.",
+  },
+  {
+    flags: "--state <folder>",
+    doc: "State folder. Default: /var/lib/azimuth for a configuration in /etc/azimuth, otherwise `state` beside it.",
+  },
+  {
+    ...config,
+    doc: "Configuration to write. Default: /etc/azimuth/azimuth.yaml for root, otherwise ./azimuth.yaml.",
+  },
+];
+
+const verbs: readonly Verb[] = [
+  {
+    name: "init",
+    summary: "set up and start a new server",
+    doc: "Writes a short configuration with safe settings, starts the server, and prints the address of its console. An existing configuration is left alone, unless it is the empty one of the Debian package.",
+    arguments: [],
+    options: [
+      {
+        flags: "--cluster",
+        doc: "Make it the first server of a cluster, and print the command with which others join.",
+      },
+      ...ofNewServer,
+    ],
+    negative: "there is a configuration already, a port is in use, or the server did not start",
+    examples: [
+      { line: "azimuth init", doc: "a single server" },
+      { line: "azimuth init --cluster", doc: "the first of several" },
+    ],
+    run: (call: Call<SetupOptions>) =>
+      attempt(call, async () => (await import("./init.ts")).runInit(call)),
+  },
+  {
+    name: "invite",
+    summary: "print the command with which another server joins",
+    doc: "Makes a join token. Any number of servers can use it until it expires. A single server first becomes a cluster of one, without losing a query: its files become revision 1, and later edits need `azimuth apply`.",
+    arguments: [
+      {
+        name: "role",
+        required: false,
+        values: ["voter", "follower"],
+        doc: "A `voter`, the default, accepts changes and has the DNSSEC keys. A `follower` only answers queries.",
+      },
+    ],
+    options: [
+      {
+        flags: "--expires <duration>",
+        check: durationCheck,
+        default: "1h",
+        doc: "How long the token is valid.",
+      },
+      { flags: "--revoke", doc: "Revoke all join tokens instead. Servers that have joined stay." },
+      { flags: "-q, --quiet", doc: "Print only the token." },
+      address,
+      config,
+      json,
+    ],
+    negative:
+      "this server is a follower, its cluster has your own certificates or etcd, or there is no majority",
+    examples: [
+      { line: "azimuth invite", doc: "for another voter" },
+      { line: "azimuth invite follower --expires 7d", doc: "for edge servers" },
+    ],
+    run: (call: Call<SetupOptions>) =>
+      withConfig(call, undefined, (file) =>
+        attempt(call, async () => (await import("./invite.ts")).runInvite(call, file)),
+      ),
+  },
+  {
+    name: "join",
+    summary: "set up this server as a part of a cluster",
+    doc: "Gets a certificate from a voter, writes the configuration, starts the server, and waits until it serves what the cluster does. The token decides whether it becomes a voter or a follower. The command can be repeated.",
+    arguments: [
+      { name: "address", required: true, doc: "Any voter, with a port if that is not 5301." },
+      { name: "token", required: true, doc: "From `azimuth invite`, or `-` for standard input." },
+    ],
+    options: [
+      ...ofNewServer,
+      {
+        flags: "--force",
+        doc: "Join although the configuration has zones. Those that the cluster lacks are no longer served.",
+      },
+    ],
+    negative:
+      "the token is wrong, expired or revoked, the name or a port is taken, or the servers cannot reach each other",
+    examples: [
+      { line: "azimuth join 192.0.2.53 TOKEN", doc: "as `azimuth invite` has printed it" },
+    ],
+    run: (call: Call<SetupOptions>) =>
+      attempt(call, async () => (await import("./join.ts")).runJoin(call)),
+  },
+];
+
+export const commands: Commands = { heading: "Run", verbs };
+
+/** These commands fail by an error with words for people, or by one of the system. */
+async function attempt(call: Call, run: () => Promise<number>): Promise<number> {
+  try {
+    return await run();
+  } catch (error) {
+    if (error instanceof TypeError) throw error;
+    const { message, code } = error as NodeJS.ErrnoException;
+    const remedy = code === "EACCES" ? ". Run this as root, or as the user of the server" : "";
+    return refuse(call, { error: message + remedy });
+  }
+}

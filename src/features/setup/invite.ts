@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+/** `azimuth invite`, and the step from a single server to a cluster of one. */
+import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { parseDuration } from "../../control/forced-order.ts";
+import type { ClusterDocument } from "../../revision/documents.ts";
+import type { Member, Role } from "../../store/member-rows.ts";
+import type { Call } from "../../terminal/command.ts";
+import { jsonText } from "../../terminal/context.ts";
+import { printable } from "../../terminal/table.ts";
+import { exitCodes } from "../../terminal/verb-rows.ts";
+import { askCluster, sharedFiles } from "../cluster/client.ts";
+import { issue, makeAuthority, makeKey, publicKeyOf } from "../cluster/identity/certificates.ts";
+import type { Invited } from "../cluster/identity/enrolment.ts";
+import { isIssued } from "../cluster/identity/files.ts";
+import { membersText } from "../cluster/identity/roster.ts";
+import {
+  isOwnAddress,
+  requireFree,
+  splitAddress,
+  usualAddress,
+  voterAddress,
+} from "./addresses.ts";
+import { findSite, type SetupOptions, type Site, saveIdentity, withCluster } from "./site.ts";
+import { bringUp, isRunning, prepare, runVerb, socketOf, waitFor } from "./start.ts";
+
+export async function runInvite(call: Call<SetupOptions>, file: string): Promise<number> {
+  const { terminal, options, json } = call;
+  const role = (call.args[0] ?? "voter") as Role;
+  let site = await findSite(call, file);
+  const { cluster, stateFolder } = site.loaded.node;
+  if (cluster && "follow" in cluster)
+    throw new Error("this server is a follower: run this on a voter");
+  if (cluster) requireIssued(site);
+  // In a container the server has another process number, so only its socket shows it.
+  if (!existsSync(socketOf(site)) || (!cluster && !isRunning(site))) {
+    terminal.err(`azimuth: ${printable(`no server runs in ${stateFolder}: start it first`)}\n`);
+    return exitCodes.UNREACHABLE;
+  }
+  if (options.revoke) {
+    const revoked = cluster ? await ask(site, { kind: "revoke-invitations" }) : 0;
+    terminal.out(json ? jsonText({ revoked }) : `Join tokens revoked: ${revoked}.\n`);
+    return exitCodes.GOOD;
+  }
+  if (!cluster) {
+    const shared = sharedFiles(file);
+    if ("error" in shared) throw new Error(shared.error);
+    await prepare(call, site);
+    site = await asFounder(site, options.address);
+  }
+  // Also after a command that was interrupted between the two steps.
+  if (!cluster || (isRunning(site) && !existsSync(join(stateFolder, "cluster"))))
+    await bringUp(call, site);
+  const invited = await invitation(call, site, role, parseDuration(options.expires!)!);
+  if (!cluster)
+    terminal.err("This server is now a cluster of one. Edits of its files need `azimuth apply`.\n");
+  if (json) terminal.out(jsonText({ role, ...invited }));
+  else terminal.out(options.quiet ? `${invited.token}\n` : invitationText(role, invited));
+  return exitCodes.GOOD;
+}
+
+export function requireIssued({ loaded: { node } }: Site): void {
+  if (node.cluster && "etcd" in node.cluster)
+    throw new Error("this cluster uses etcd: a server joins it by the same node.cluster.etcd");
+  if (node.cluster && !isIssued(node.stateFolder, node.cluster.files))
+    throw new Error("this cluster has your own certificates: add servers with `azimuth fleet add`");
+}
+
+/** Makes the secrets of a new cluster. */
+export async function asFounder(site: Site, wanted: string | undefined): Promise<Site> {
+  const { name, stateFolder } = site.loaded.node;
+  requireNoCluster(stateFolder);
+  const address = voterAddress(wanted ?? (await usualAddress()));
+  const { host, port } = splitAddress(address);
+  await requireFree("--address", (await isOwnAddress(host)) ? host : "0.0.0.0", port);
+  const [authority, key] = [await makeAuthority(), makeKey()];
+  const own: Member = { name, role: "voter", key: publicKeyOf(key), address, generation: 1 };
+  const founder = await withCluster(site, own, [own]);
+  saveIdentity(site, {
+    ...authority,
+    key,
+    certificate: await issue(authority, own),
+    members: membersText([own]),
+    signingSecret: `${randomBytes(32).toString("base64")}\n`,
+  });
+  return founder;
+}
+
+export function requireNoCluster(stateFolder: string): void {
+  const folder = join(stateFolder, "cluster");
+  if (existsSync(folder))
+    throw new Error(`${folder} is of an earlier cluster: move it away, or use --state`);
+}
+
+async function ask(site: Site, question: Parameters<typeof askCluster>[1]): Promise<unknown> {
+  const reply = await askCluster(socketOf(site), question);
+  if (reply.kind !== "answer") throw new Error(reply.detail);
+  return reply.value;
+}
+
+/** A server that joins needs a revision, so a new cluster gets the files of this one. */
+export async function invitation(
+  call: Call,
+  site: Site,
+  role: Role,
+  lifetimeMs: number,
+): Promise<Invited> {
+  let revision = 0;
+  const trouble = await waitFor(async () => {
+    const reply = await askCluster(socketOf(site), { kind: "fleet" });
+    if (reply.kind !== "answer") return reply.detail;
+    const fleet = reply.value as ClusterDocument;
+    ({ revision } = fleet);
+    return revision === 0 ? fleet.trouble : "";
+  });
+  if (trouble !== "") throw new Error(trouble);
+  if (revision === 0)
+    await runVerb(
+      call,
+      "apply",
+      site.file,
+      "--config",
+      site.file,
+      "--yes",
+      "--reason",
+      "the files of the first server",
+    );
+  return (await ask(site, { kind: "invite", role, lifetimeMs })) as Invited;
+}
+
+export function invitationText(role: Role, { address, token, expiresMs }: Invited): string {
+  const until = `${new Date(expiresMs).toISOString().slice(0, 16).replace("T", " ")} UTC`;
+  const place = address.includes("[") ? `'${address}'` : address;
+  return `To add a ${role}, run this on it before ${until}:\n\n  azimuth join ${place} ${token}\n`;
+}

@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+/** `azimuth join`. The key is kept from the first attempt, so the cluster knows a repeated one for the same server. */
+import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { existsSync, readFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { reasonOf } from "../../base/reason.ts";
+import { listenText } from "../../config/listen.ts";
+import type { ClusterDocument } from "../../revision/documents.ts";
+import { progressOf } from "../../revision/progress.ts";
+import type { Role } from "../../store/member-rows.ts";
+import type { Call } from "../../terminal/command.ts";
+import { request } from "../../terminal/request.ts";
+import { printable } from "../../terminal/table.ts";
+import { exitCodes } from "../../terminal/verb-rows.ts";
+import { askCluster } from "../cluster/client.ts";
+import { askVoter, Refused, type Voter } from "../cluster/identity/caller.ts";
+import { makeKey, publicKeyOf } from "../cluster/identity/certificates.ts";
+import { identityPath, readIdentity } from "../cluster/identity/files.ts";
+import { membersText } from "../cluster/identity/roster.ts";
+import { clusterIdOf, type JoinToken, parseToken, SERVER_NAME } from "../cluster/identity/token.ts";
+import { isOwnAddress, requireFree, splitAddress, voterAddress } from "./addresses.ts";
+import { summary } from "./init.ts";
+import { requireIssued, requireNoCluster } from "./invite.ts";
+import { findSite, type SetupOptions, type Site, saveIdentity, withCluster } from "./site.ts";
+import { bringUp, isRunning, logOf, prepare, socketOf, waitFor } from "./start.ts";
+
+export async function runJoin(call: Call<SetupOptions>): Promise<number> {
+  const { terminal, options } = call;
+  const [place, text] = call.args as [string, string];
+  const token = parseToken(text === "-" ? readFileSync(0, "utf8") : text);
+  if (token === null)
+    throw new Error("that is not a whole join token: `azimuth invite` on a voter prints one");
+  const found = await findSite(call);
+  const name = options.name ?? found.loaded.node.name;
+  refuseSite(found, token, name, options);
+  const { ownHost, ...voter } = await findCluster(place, token);
+  await prepare(call, found);
+  const { stateFolder, cluster } = found.loaded.node;
+  if (!existsSync(identityPath(stateFolder, "key"))) saveIdentity(found, { key: makeKey() });
+  const key = publicKeyOf(readIdentity(stateFolder, "key"));
+  const address =
+    token.role === "voter" ? voterAddress(options.address ?? addressIn(found) ?? ownHost) : "";
+  const close = address === "" || (cluster && isRunning(found)) ? null : await listenAt(address);
+  const { value: welcome } = await askVoter(voter, {
+    kind: "join",
+    name,
+    key,
+    address,
+    secret: token.secret,
+  })
+    .catch((error) => refuseCall(place, error))
+    .finally(close);
+  const { members, ...texts } = welcome;
+  const own = members.find((one) => one.name === name)!;
+  const site = await withCluster(found, own, members);
+  const { certificate, caKey, signingSecret } = texts;
+  saveIdentity(site, {
+    certificate,
+    caKey,
+    signingSecret,
+    ca: voter.ca,
+    members: membersText(members),
+  });
+  await bringUp(call, site);
+  const lack = site.start === "no" ? "" : await waitFor(() => lackOf(call, site, token.role));
+  if (lack !== "")
+    throw new Error(
+      `${name} has joined and keeps trying, but ${lack}. See \`azimuth fleet\` and ${logOf(site)}`,
+    );
+  const state =
+    site.start === "no"
+      ? `joins as a ${token.role} when it starts`
+      : `has joined as a ${token.role}, and is up to date`;
+  terminal.out(`${printable(`${name} ${state}.`)}\n${await summary(site)}`);
+  return exitCodes.GOOD;
+}
+
+function addressIn({ loaded: { node } }: Site): string | undefined {
+  const servers = node.cluster && "servers" in node.cluster ? node.cluster.servers : [];
+  const own = servers.find(({ name }) => name === node.name);
+  return own && listenText(own.address);
+}
+
+function refuseSite(site: Site, token: JoinToken, name: string, options: SetupOptions): void {
+  const { file, loaded, isNew } = site;
+  const { cluster, stateFolder, signing } = loaded.node;
+  const anew = `to begin anew, stop it, and move ${file} and ${stateFolder} away`;
+  const hasCa = existsSync(identityPath(stateFolder, "ca"));
+  const isSame = hasCa && clusterIdOf(readIdentity(stateFolder, "ca")) === token.cluster;
+  if (!SERVER_NAME.test(name))
+    throw new Error(`${name} cannot be the name of a server: use --name`);
+  requireIssued(site);
+  if (cluster && hasCa && !isSame)
+    throw new Error(`this server belongs to another cluster; ${anew}`);
+  if (!isSame && (hasCa || !cluster)) requireNoCluster(stateFolder);
+  if (cluster && "follow" in cluster !== (token.role === "follower"))
+    throw new Error(`the token is for a ${token.role}, which this server is not; ${anew}`);
+  if (cluster && name !== loaded.node.name)
+    throw new Error(`this server is ${loaded.node.name}; ${anew}`);
+  if (cluster || isNew) return;
+  if (options.listen ?? options.api ?? options.state)
+    throw new Error(
+      `${file} exists, and has its own addresses and state folder: leave those options out`,
+    );
+  if (token.role === "voter" && signing?.secretFile)
+    throw new Error(
+      `remove node.signing.secretFile from ${file}: a voter gets the secret of its cluster`,
+    );
+  if (loaded.state.zones.length > 0 && !options.force)
+    throw new Error(
+      `${file} has zones, and those that the cluster lacks would end: apply them there and use --force, or run \`azimuth invite\` here instead`,
+    );
+}
+
+/** The secret goes only to a server of the authority that the token names. */
+async function findCluster(
+  place: string,
+  token: JoinToken,
+): Promise<Required<Voter> & { ownHost: string }> {
+  const voter = splitAddress(place);
+  if (voter.port > 65_535) throw new Error(`${place} is not an address with a port`);
+  const { value, ownHost } = await askVoter(voter, { kind: "authority" }).catch((error) =>
+    refuseCall(place, error),
+  );
+  // Only the first certificate of the text is checked, so only that is trusted.
+  const ca = new X509Certificate(value).toString();
+  if (clusterIdOf(ca) !== token.cluster)
+    throw new Error(
+      `the token is not for the cluster at ${place}: check the address, or run \`azimuth invite\` there`,
+    );
+  return { ...voter, ca, ownHost };
+}
+
+function refuseCall(place: string, error: unknown): never {
+  if (error instanceof Refused) throw error;
+  const reason = (error as NodeJS.ErrnoException).code ?? reasonOf(error);
+  throw new Error(
+    `no voter answers at ${place} (${reason}): check the address, and that its TCP port is open`,
+  );
+}
+
+/** For the voter, which tries the address. Gives what closes it. */
+async function listenAt(address: string): Promise<() => Promise<unknown>> {
+  const { host: wanted, port } = splitAddress(address);
+  const host = (await isOwnAddress(wanted)) ? wanted : wanted.includes(":") ? "::" : "0.0.0.0";
+  await requireFree("--address", host, port);
+  const server = createServer((socket) => socket.destroy());
+  await once(server.listen({ host, port }), "listening");
+  return () => once(server.close(), "close");
+}
+
+/** "" when it serves what the cluster has. */
+async function lackOf(call: Call, site: Site, role: Role): Promise<string> {
+  const socketPath = socketOf(site);
+  const reply = await askCluster(socketPath, { kind: "fleet" });
+  if (reply.kind !== "answer") return reply.detail;
+  const { name, members, revision, trouble, following } = reply.value as ClusterDocument;
+  if (trouble !== "") return trouble;
+  const own = members.find((one) => one.name === name);
+  if (role === "voter" && own?.role !== "leader" && own?.role !== "follower")
+    return "it has no vote yet";
+  const serves = own ? progressOf(own, revision) === "serves" : following?.inForce === revision;
+  if (revision === 0 || !serves)
+    return [`it does not serve revision ${revision}`, ...((own ?? following)?.reasons ?? [])].join(
+      ": ",
+    );
+  const status = await request({ ...call, socketPath }, "/api/v1/status");
+  const { status: read } = await call.actions.readers();
+  const ready = status.kind === "document" ? read(status.document)?.ready : undefined;
+  return ready?.ok ? "" : `it is not ready: ${ready?.reasons.join("; ") ?? "it does not answer"}`;
+}

@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The configuration and the state folder of this machine: as they are, and with a cluster. */
+import { chownSync, existsSync, readFileSync, statSync } from "node:fs";
+import { hostname } from "node:os";
+import { dirname, resolve } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { stringify } from "yaml";
+import { errorsOf } from "../../base/faults.ts";
+import { textOf } from "../../base/text.ts";
+import { listenText } from "../../config/listen.ts";
+import { type Loaded, loadConfigText } from "../../config/load.ts";
+import { parseYaml } from "../../config/yaml.ts";
+import { faultText } from "../../desired/unserved-text.ts";
+import type { Written } from "../../resource/written.ts";
+import type { Member } from "../../store/member-rows.ts";
+import { defaultCountryFile } from "../../system/default-country.ts";
+import { makeFolder } from "../../system/folder.ts";
+import { type Call, pathOf } from "../../terminal/command.ts";
+import { type IdentityFile, identityPath, writeIdentity } from "../cluster/identity/files.ts";
+import { votersIn } from "../cluster/identity/roster.ts";
+import { editYaml } from "../export/yaml-edit.ts";
+import { chooseListen, isOwnAddress, splitAddress } from "./addresses.ts";
+import { canUseSystemd, SYSTEM_CONFIG, SYSTEM_STATE, serviceUser } from "./systemd.ts";
+
+export interface SetupOptions {
+  readonly name?: string;
+  readonly listen?: string;
+  readonly address?: string;
+  readonly api?: string;
+  readonly state?: string;
+  readonly start?: Site["start"];
+  readonly cluster?: true;
+  readonly force?: true;
+  readonly expires?: string;
+  readonly revoke?: true;
+  readonly quiet?: true;
+}
+
+export interface Site {
+  readonly file: string;
+  /** What the file has now; null if there is none. */
+  readonly before: Uint8Array | null;
+  /** `text` is not made from `before`. */
+  readonly isNew: boolean;
+  readonly text: string;
+  /** Of `text`. */
+  readonly loaded: Loaded;
+  readonly start: "service" | "background" | "no";
+}
+
+/** deploy/debian/azimuth.yaml, which nobody has written. */
+const OF_PACKAGE = {
+  node: { state: SYSTEM_STATE, listen: ["127.0.0.1:53", "[::1]:53"] },
+  zones: {},
+};
+
+const isRoot = (): boolean => process.geteuid?.() === 0;
+
+/** Changes nothing. `file`: the configuration, if it has to exist. */
+export async function findSite(call: Call<SetupOptions>, file?: string): Promise<Site> {
+  const { options, terminal } = call;
+  const local = pathOf(call, "azimuth.yaml");
+  const usual = isRoot() && !terminal.exists(local) ? SYSTEM_CONFIG : local;
+  const path = file ?? pathOf(call, options.config ?? usual);
+  const before = file !== undefined || existsSync(path) ? readFileSync(path) : null;
+  const isSystem = path === SYSTEM_CONFIG && options.state === undefined;
+  const start = options.start ?? (isSystem && canUseSystemd() ? "service" : "background");
+  if (start === "service" && !(isSystem && canUseSystemd()))
+    throw new Error(
+      `a service needs root, systemd, ${SYSTEM_CONFIG} and ${SYSTEM_STATE}: use --start background`,
+    );
+  const isOfPackage =
+    before !== null && isDeepStrictEqual(parseYaml(path, before).value, OF_PACKAGE);
+  const isNew = before === null || (isOfPackage && file === undefined);
+  const text = isNew ? await newText(call, path) : textOf(before);
+  return { file: path, before, isNew, text, loaded: load(path, text), start };
+}
+
+async function newText(call: Call<SetupOptions>, file: string): Promise<string> {
+  const { name = hostname().split(".")[0]!.toLowerCase(), listen, state, api } = call.options;
+  const usual = dirname(file) === dirname(SYSTEM_CONFIG) ? SYSTEM_STATE : "state";
+  const scalar = (text: string): string => stringify(text, { lineWidth: 0 }).trim();
+  const addresses = listen?.split(",").map((one) => one.trim()) ?? [await chooseListen()];
+  return `# \`azimuth check\` finds errors. All options: docs/reference/gen/config.md
+node:
+  name: ${scalar(name)}
+  listen: ${JSON.stringify(addresses)}
+  state: ${scalar(state === undefined ? usual : pathOf(call, state))}
+  api: ${JSON.stringify(api ?? "127.0.0.1:8443")}
+  # Changes by API or in the console need a token.
+  apiAccess: { loopbackRole: read }
+  # A change that takes answers away from clients needs --force.
+  requireForce: true
+
+zones: {}
+`;
+}
+
+/** Throws the first error. */
+function load(file: string, text: string): Loaded {
+  const options = { defaultCountryFile: defaultCountryFile() };
+  const { value, faults } = loadConfigText(file, Buffer.from(text), options);
+  if (value === null) throw new Error(faultText(errorsOf(faults)[0]!));
+  return value;
+}
+
+/** `own` and `members`: as the roster has them. */
+export async function withCluster(
+  site: Site,
+  own: Member,
+  members: readonly Member[],
+): Promise<Site> {
+  const raw = parseYaml(site.file, Buffer.from(site.text)).value as Written;
+  const node = (raw["node"] ?? {}) as Written;
+  const pathTo = (file: IdentityFile): string =>
+    identityPath(String(node["state"] ?? "state"), file);
+  const voters = Object.fromEntries(
+    votersIn(members).map((one) => [one.name, listenText(one.address)]),
+  );
+  const isVoter = own.role === "voter";
+  const { host, port } = splitAddress(own.address);
+  const cluster = {
+    ...(node["cluster"] as Written | undefined),
+    // Name servers are usually far apart.
+    ...(isVoter
+      ? { servers: { ...voters, [own.name]: own.address }, profile: "wan" }
+      : { follow: voters }),
+    ...(isVoter && !(await isOwnAddress(host)) && { listen: `*:${port}` }),
+    certificate: pathTo("certificate"),
+    key: pathTo("key"),
+    ca: pathTo("ca"),
+  };
+  const signing = {
+    secretFile: pathTo("signingSecret"),
+    ...(node["signing"] as Written | undefined),
+  };
+  const next = { ...node, name: own.name, cluster, ...(isVoter && { signing }) };
+  // A server that joins gets the other sections from its cluster.
+  const isJoining = site.isNew && members.length > 1;
+  const text = editYaml(site.text, raw, { ...(!isJoining && raw), node: next });
+  return { ...site, text, loaded: load(site.file, text) };
+}
+
+/** Makes the state folder, for the user that the server will run as. */
+export function makeState({ loaded, start, file }: Site): void {
+  const folder = resolve(loaded.node.stateFolder);
+  makeFolder(dirname(file), 0o755);
+  const user = start === "service" ? serviceUser() : null;
+  if (existsSync(folder)) return;
+  makeFolder(dirname(folder), 0o755);
+  makeFolder(folder, 0o700);
+  if (user !== null) chownSync(folder, user.uid, user.gid);
+}
+
+/** As the owner of the state folder: so the server can read them, and root follows no link that it has put there. */
+export function saveIdentity({ loaded }: Site, texts: Parameters<typeof writeIdentity>[1]): void {
+  const { stateFolder } = loaded.node;
+  const { uid, gid } = statSync(stateFolder);
+  if (!isRoot() || uid === 0) {
+    writeIdentity(stateFolder, texts);
+    return;
+  }
+  process.setegid!(gid);
+  process.seteuid!(uid);
+  try {
+    writeIdentity(stateFolder, texts);
+  } finally {
+    process.seteuid!(0);
+    process.setegid!(process.getgid!());
+  }
+}

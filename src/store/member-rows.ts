@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The rows of a cluster that issues its own certificates (src/features/cluster/identity). */
+
+/** The key of a row is the name of a server. */
+export const MEMBERS_SCOPE = "members";
+/** The key of a row is the SHA-256 of the secret in a join token. */
+export const INVITATIONS_SCOPE = "invitations";
+
+export const ROLES = ["voter", "follower"] as const;
+export type Role = (typeof ROLES)[number];
+
+export interface Member {
+  readonly name: string;
+  readonly role: Role;
+  /** Its public key: SPKI in base 64. */
+  readonly key: string;
+  /** Where the others reach a voter; "" for a follower. */
+  readonly address: string;
+  /** Rises with each change of this name, so that copies of any age can be merged. */
+  readonly generation: number;
+  readonly isRemoved?: true;
+  /** A voter that has its certificate, and has not called yet. */
+  readonly isPending?: true;
+  /** The time of the `fleet remove` that came before it joined again. */
+  readonly afterMs?: number;
+}
+
+export interface Invitation {
+  readonly role: Role;
+  /** UNIX time. */
+  readonly expiresMs: number;
+}
+
+export const encodeRow = (row: Member | Invitation): Uint8Array => Buffer.from(JSON.stringify(row));
+
+export const decodeRow = <T extends Member | Invitation>(value: Uint8Array): T =>
+  JSON.parse(Buffer.from(value).toString());
