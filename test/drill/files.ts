@@ -241,6 +241,10 @@ export function nodeSection(world: World, server: Server): string {
   const { shape, folder } = world;
   const { name, host } = server;
   const identity = { certificate: join(folder, `${name}.pem`), key: join(folder, `${name}.key`) };
+  const issued = (file: string): string => join(server.state, "identity", file);
+  const files = shape.hasTokens
+    ? { certificate: issued("server.pem"), key: issued("server.key"), ca: issued("ca.pem") }
+    : { ...identity, ca: join(folder, "servers.pem") };
   const isAnnounced = shape.hasAnycast && server === world.servers[0];
   const addresses = [host.v4, ...(isAnnounced ? [ANYCAST.v4, `[${ANYCAST.v6}]`] : [])];
   const anycast = {
@@ -272,15 +276,12 @@ export function nodeSection(world: World, server: Server): string {
     limits: { tcpConnectionsPerClient: 1000, tcpConnectionsPerPrefix: 1000 },
     strategies: shape.hasStrategies ? join(folder, "strategies") : undefined,
     signing:
-      shape.isSigned && server.kind === "member"
+      (shape.isSigned || shape.hasTokens) && server.kind === "member"
         ? { secretFile: join(folder, "signing-secret") }
         : undefined,
     databases: server.kind === "single" ? undefined : { country: { file: databaseFile(server) } },
     anycast: isAnnounced ? anycast : undefined,
-    cluster:
-      server.kind === "single"
-        ? undefined
-        : { ...identity, ca: join(folder, "servers.pem"), ...membership(world, server) },
+    cluster: server.kind === "single" ? undefined : { ...files, ...membership(world, server) },
   };
   return stringify({ node });
 }

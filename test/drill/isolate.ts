@@ -70,8 +70,9 @@ export function buildPrograms(checkout: string, folder: string): Program[] {
   execFileSync(process.execPath, [join(checkout, "scripts/compile.mjs"), dist], { stdio: "pipe" });
   const manifest = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8"));
   const later = manifest.version.replace(/\d+$/, (patch: string) => Number(patch) + 1);
-  const canUndo = existsSync(join(checkout, "docs/undo.md"));
-  const canImport = existsSync(join(checkout, "docs/import-zones.md"));
+  const [canUndo, canImport, canJoin] = ["features/undo", "formats", "features/setup"].map((one) =>
+    existsSync(join(checkout, "src", one)),
+  );
   return [manifest.version, later].map((version) => {
     const root = join(folder, version);
     mkdirSync(join(root, "native/build"), { recursive: true });
@@ -81,7 +82,7 @@ export function buildPrograms(checkout: string, folder: string): Program[] {
     symlinkSync(join(checkout, "node_modules"), join(root, "node_modules"));
     const addon = "native/build/azimuth.node";
     if (existsSync(join(checkout, addon))) cpSync(join(checkout, addon), join(root, addon));
-    return { launcher: join(root, "bin/azimuth.mjs"), version, canUndo, canImport };
+    return { launcher: join(root, "bin/azimuth.mjs"), version, canUndo, canImport, canJoin };
   });
 }
 

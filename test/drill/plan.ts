@@ -21,6 +21,7 @@ import { streamActions } from "./actions-streams.ts";
 import { DEMANDS, trafficActions } from "./actions-traffic.ts";
 import { zoneActions } from "./actions-zones.ts";
 import { createDice, type Dice } from "./dice.ts";
+import { identityActions } from "./identities.ts";
 import type { Row } from "./row.ts";
 import { keyActions } from "./signatures.ts";
 import { machineTroubles } from "./troubles-machine.ts";
@@ -47,6 +48,7 @@ export const ACTIONS: readonly Row[] = [
   ...outsideActions,
   ...secondaryActions,
   ...databaseActions,
+  ...identityActions,
 ];
 export const TROUBLES: readonly Row[] = [
   ...processTroubles,
@@ -67,6 +69,8 @@ export interface Shape {
   readonly hasManyZones: boolean;
   /** Writers work on all servers during all steps. */
   readonly hasWriters?: boolean;
+  /** With Raft: the cluster issues its certificates, and servers join by token. */
+  readonly hasTokens?: boolean;
   /** Four zones have `dnssec`. */
   readonly isSigned?: boolean;
   /** The kind of the source of outside.example, which also has a `host` and ALIAS records. */
@@ -103,7 +107,7 @@ const SCENES = 4;
 /** `outsideRatio`: the chance that the world has outside.example. */
 export function drawPlan(seed: number, outsideRatio: number): Plan {
   const dice = createDice(seed);
-  const shape = drawShape(dice, outsideRatio);
+  const shape = withTokens(drawShape(dice, outsideRatio), seed);
   // A world that has outside.example gives half of its rows to it.
   const enable = (rows: readonly Row[], favoured: readonly Row[], count: number) => {
     const fitting = rows.filter(({ fits }) => fits?.(shape) ?? true);
@@ -143,8 +147,12 @@ export function drawWeek(seed: number): Plan {
   const names = Object.keys(WEEK_STEPS);
   const rows = [...names, ...dice.some(names, WEEK_REPEATS)];
   const steps = dice.some(rows, rows.length).map((row) => ({ row, seed: dice.seed() }));
-  return { shape, isWeek: true, scenes: [steps] };
+  return { shape: withTokens(shape, seed), isWeek: true, scenes: [steps] };
 }
+
+const withTokens = (shape: Shape, seed: number): Shape => {
+  return { ...shape, hasTokens: shape.kind === "raft" && seed % 2 === 0 };
+};
 
 function drawShape(dice: Dice, outsideRatio: number): Shape {
   const load = {

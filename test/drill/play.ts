@@ -132,7 +132,12 @@ async function play(world: World): Promise<void> {
   }
 }
 
-const world = await createWorld({ shape: plan.shape, folder, programs, note });
+const world = await createWorld({
+  shape: { ...plan.shape, hasTokens: plan.shape.hasTokens && programs[0].canJoin },
+  folder,
+  programs,
+  note,
+});
 try {
   if (plan.isWeek) await playWeek(world, WEEK_STEPS, plan.scenes.flat(), report);
   else await Promise.race([play(world), watch(world, report)]);

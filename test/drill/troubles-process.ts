@@ -50,8 +50,10 @@ export function damaged(damage: (server: Server, dice: Dice, world: World) => vo
   });
 }
 
+/** Certificates stay, wherever they are. */
 function empty(folder: string): void {
-  for (const name of readdirSync(folder)) rmSync(join(folder, name), { recursive: true });
+  for (const name of readdirSync(folder))
+    if (name !== "identity") rmSync(join(folder, name), { recursive: true });
 }
 
 async function upgrade(world: World, server: Server): Promise<void> {

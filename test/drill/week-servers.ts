@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { stringify } from "yaml";
 import { ask, show } from "./dns.ts";
 import { nodeSection } from "./files.ts";
+import { joinByToken } from "./identities.ts";
 import { api, command, createServer, type Server, start, stop } from "./server.ts";
 import { NEW_SERVER, type Week } from "./week.ts";
 import { writeTexts, zoneText } from "./week-files.ts";
@@ -49,14 +50,17 @@ export async function joinCluster(week: Week, address: string): Promise<void> {
   }
   await stop(server, "SIGTERM");
   world.servers.push(server);
-  configure("member");
+  const joined = world.shape.hasTokens
+    ? await joinByToken(world, server, world.servers[0], "--force")
+    : null;
+  if (joined === null) configure("member");
   const done = await week.expect({ "www.brought.example A": address }, async () => {
     await start(world, server);
     // With etcd the start is enough.
     const words = ["fleet", "add", server.name, `${server.host.v4}:5301`];
-    const added = world.etcd
-      ? { code: 0, text: "" }
-      : await command(world, world.servers[0], words);
+    const added =
+      joined ??
+      (world.etcd ? { code: 0, text: "" } : await command(world, world.servers[0], words));
     await week.holds("the cluster gets the zone of the new server", async () => {
       const seen = show(await ask(world.servers[0].host.v4, "www.brought.example", "A"));
       return seen === address ? null : seen;

@@ -3,7 +3,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse, parseDocument } from "yaml";
-import { sh } from "./system.ts";
+import { ageCertificate, lacksRenewal } from "./identities.ts";
+import { canShiftClock, sh } from "./system.ts";
 import { type Done, NEW_SERVER, type Week, type Work, warningsOf } from "./week.ts";
 import { DEPLOYMENTS } from "./week-deployments.ts";
 import { type Files, writeTexts, zoneText } from "./week-files.ts";
@@ -205,6 +206,14 @@ export const WEEK_STEPS: Work = {
     if (week.world.servers.some(({ name }) => name === NEW_SERVER)) return;
     await setRecord(week, "app");
     await joinCluster(week, anyAddress(week));
+  },
+  async "a certificate is renewed"(week) {
+    const { world, dice } = week;
+    if (!world.shape.hasTokens || !canShiftClock) return;
+    const server = dice.pick(world.servers);
+    ageCertificate(world, server);
+    await week.holds("it is renewed", async () => lacksRenewal(server));
+    await setRecord(week, "mail");
   },
   async "upgrade, and go back"(week) {
     const server = week.dice.pick(week.world.servers);

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { type Endpoints, startEndpoints } from "./endpoints.ts";
 import { type Etcd, startEtcd } from "./etcd.ts";
 import { API_TOKEN, ETCD_PASSWORD, nodeSection, sharedSections, zoneFiles } from "./files.ts";
+import { writeIdentities } from "./identities.ts";
 import { prepareKilling } from "./killer.ts";
 import { createModel, latest, type Model } from "./model.ts";
 import { addAnycast, createNetwork, PEERS } from "./network.ts";
@@ -22,6 +23,7 @@ export interface Program {
   readonly canUndo: boolean;
   /** It has `zone import`. */
   readonly canImport: boolean;
+  readonly canJoin: boolean;
 }
 
 export interface World {
@@ -145,6 +147,7 @@ function writeCredentials(world: World): void {
   writeFileSync(join(folder, "signing-secret"), "5e".repeat(32), { mode: 0o600 });
   writeFileSync(join(folder, "etcd-password"), ETCD_PASSWORD, { mode: 0o600 });
   for (const { name } of servers) certify(world, name);
+  if (world.shape.hasTokens) writeIdentities(world);
 }
 
 /** Makes the certificate of a server, which all others trust. */

@@ -29,12 +29,13 @@ function packageOf(folder: string, revision: string): string {
 }
 
 /** Runs in the layer; each line that it prints is a step that is done. */
-const script = (port: number, first: string, second: string): string => `
+const script = ([port, api, cluster]: readonly number[], first: string, second: string): string => `
 set -e
 export DEBIAN_FRONTEND=noninteractive PATH=/usr/sbin:/usr/bin:/sbin:/bin
 dpkg --install ${first} >&2
 stat -c '%U %a' /var/lib/azimuth
 grep -ho '^ExecStart=/usr/bin/azimuth [a-z]*' /lib/systemd/system/azimuth*.service | sort
+cp /etc/azimuth/azimuth.yaml /empty.yaml
 cat > /etc/azimuth/azimuth.yaml <<'EOF'
 node:
   listen: ["127.0.0.1:${port}"]
@@ -61,6 +62,18 @@ echo the old one has ended
 azimuth status >/dev/null
 read go
 azimuth stop
+# No systemd runs here. This starts the command of the unit as its user.
+cat > /usr/sbin/systemctl <<'EOF'
+#!/bin/sh
+unit=/lib/systemd/system/azimuth.service
+[ "$1" != restart ] || setpriv --reuid=$(sed -n s/^User=//p $unit) $(sed -n s/^ExecStart=//p $unit) >/dev/null 2>&1 &
+EOF
+chmod +x /usr/sbin/systemctl && mkdir -p /run/systemd/system
+cp /empty.yaml /etc/azimuth/azimuth.yaml && rm -r /var/lib/azimuth/*
+(umask 077; azimuth init --cluster --name ns1 --listen 127.0.0.1:${port} --api 127.0.0.1:${api} --address 127.0.0.1:${cluster})
+stat -c '%U %a' /etc/azimuth/azimuth.yaml /var/lib/azimuth/identity/signing.secret
+azimuth stop
+rmdir /run/systemd/system
 dpkg --purge azimuth >&2
 ls -d /usr/lib/azimuth /var/lib/azimuth 2>/dev/null || echo nothing is left
 `;
@@ -87,7 +100,14 @@ test("a newer package takes over without a lost query", { skip }, async (t) => {
   const layer = mkdtempSync(join(folder, "layer-"));
   const port = await freePort();
   const namespaces = ["--mount", "--pid", "--fork", "--kill-child", "--propagation", "private"];
-  const run = ["sh", "-c", LAYER, layer, packages, script(port, files[0]!, files[1]!)];
+  const run = [
+    "sh",
+    "-c",
+    LAYER,
+    layer,
+    packages,
+    script([port, await freePort(), await freePort()], files[0]!, files[1]!),
+  ];
   const child = spawn("unshare", [...namespaces, ...run], { stdio: ["pipe", "pipe", "pipe"] });
   const closed = once(child, "close");
   t.after(() => child.kill("SIGKILL"));
@@ -121,5 +141,6 @@ test("a newer package takes over without a lost query", { skip }, async (t) => {
     said,
     /^azimuth 700\nExecStart=\S+ agent\nExecStart=\S+ announce\nExecStart=\S+ serve\nserving\n\/usr\/lib\/azimuth\/[\d.]+-2\n3\nthe old/,
   );
+  assert.match(said, /as the service azimuth.*azimuth join .*\nroot 644\nazimuth 600\n/s);
   assert.match(said, /nothing is left\n$/);
 });

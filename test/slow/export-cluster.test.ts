@@ -172,7 +172,10 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
   test("an export that the history cannot vouch for gets a warning", async (t) => {
     const { run, step, cluster, apply: applyFiles } = await changeAroundExport(t);
     const review = (folder: string) => run(`${apply(folder)} --dry-run`);
-    const [ofConfig, ofZone] = [/this export cannot be merged/, /export of example.org. cannot be/];
+    const [ofConfig, ofZone] = [
+      /this export cannot be merged/,
+      /ZONE_EXPORT_STALE.* of example.org. cannot be/,
+    ];
     assert.doesNotMatch(await review("out"), /cannot be merged/);
     await applyFiles("one", 2, `old A ${ip(9)}`, `file A ${ip(9)}`, `more A ${ip(9)}`);
     await step([], { more: "9" });
