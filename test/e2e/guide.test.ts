@@ -10,12 +10,11 @@ const check = { line: "azimuth check", output: ["…", "No findings."] };
 const PAGES = {
   "docs/configure.md": "docs/configure.md",
   "docs/steer.md": "docs/steer.md",
-  "docs/records.md": "docs/steer.md",
   "docs/explain.md": "docs/steer.md",
   "docs/drain.md": "docs/steer.md",
-  "docs/https-records.md": "docs/https-records.md",
+  "docs/steered-types.md": "docs/steered-types.md",
   "docs/alias.md": "docs/alias.md",
-  "docs/resolvers.md": "docs/steer.md",
+  "docs/maps.md": "docs/steer.md",
 };
 
 test("the commands of the manual print the documented output", { skip: noDig }, async (t) => {

@@ -223,9 +223,7 @@ test("what-if and test go by name", async (t) => {
 test("the examples of the manual print what it says", { skip: noDig }, async (t) => {
   const stage = await openStage(t);
   const zone = zoneOf(readPage("docs/steer.md"));
-  const examples = ["docs/shares.md", "docs/affinity.md"].flatMap((path) =>
-    examplesOf(readPage(path)),
-  );
+  const examples = examplesOf(readPage("docs/policies.md"));
   assert.equal(examples.length, 2);
   for (const example of examples) {
     const commands = [
