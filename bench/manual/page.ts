@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Generates the figures of docs/benchmarks.md and README.md from the published results. Each block
+ * Generates the figures of docs/reference/benchmarks.md and README.md from the published results. Each block
  * between `<!-- figures: NAME -->` and `<!-- end -->` is replaced; the text around it is written by hand.
  */
 import { readFileSync } from "node:fs";
@@ -25,7 +25,7 @@ import { type Results, readPublished } from "./results.ts";
 import { countText, mediansOf, peerRows, SERVER_OF, transferRows, updateRows } from "./rows.ts";
 import { signedSteeringTable, signingTable } from "./signing-tables.ts";
 
-const PAGES = ["README.md", "docs/benchmarks.md"];
+const PAGES = ["README.md", "docs/reference/benchmarks.md"];
 const BLOCK = /(<!-- figures: ([\w-]+) -->\n)[\s\S]*?(<!-- end -->)/g;
 
 /** Text of the pages by path. Throws if a result is incomplete. */
@@ -100,7 +100,7 @@ const notMeasured = (part: string): string =>
 
 function scriptText(results: Results): string {
   const script = mediansOf(results, "W1").find(({ server }) => server === "azimuth-ts");
-  return `Without the [addon](install.md), Azimuth gives ${figureText(script?.highestRate ?? Number.NaN)} answers per second from the small zone.`;
+  return `Without the [addon](../install.md#platforms), Azimuth gives ${figureText(script?.highestRate ?? Number.NaN)} answers per second from the small zone.`;
 }
 
 const percentText = (part: number): string => `${figureText(100 * part)} %`;

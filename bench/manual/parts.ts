@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The benchmarks behind docs/benchmarks.md and `npm run bench:peers`, in the order in which they run. */
+/** The benchmarks behind docs/reference/benchmarks.md and `npm run bench:peers`, in the order in which they run. */
 
 export interface Part {
   /** Script in bench/ and its arguments. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `npm run bench:manual`: runs the benchmarks of docs/benchmarks.md and writes its tables.
+ * `npm run bench:manual`: runs the benchmarks of docs/reference/benchmarks.md and writes its tables.
  *
  * A part is published as soon as it ends. An incomplete result does not replace a former one. With
  * `--smoke` the page is printed and not written.
@@ -25,7 +25,7 @@ process.exitCode = await runSuite({
     const files = benchmarkFiles(updated);
     results = updated;
     if (smoke) {
-      smokePage = files["docs/benchmarks.md"]!;
+      smokePage = files["docs/reference/benchmarks.md"]!;
       return;
     }
     publish(name, file);

@@ -70,8 +70,8 @@ export function buildPrograms(checkout: string, folder: string): Program[] {
   execFileSync(process.execPath, [join(checkout, "scripts/compile.mjs"), dist], { stdio: "pipe" });
   const manifest = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8"));
   const later = manifest.version.replace(/\d+$/, (patch: string) => Number(patch) + 1);
-  const canUndo = existsSync(join(checkout, "docs/undo.md"));
-  const canImport = existsSync(join(checkout, "docs/import-zones.md"));
+  const canUndo = existsSync(join(checkout, "src/features/undo"));
+  const canImport = existsSync(join(checkout, "src/formats"));
   return [manifest.version, later].map((version) => {
     const root = join(folder, version);
     mkdirSync(join(root, "native/build"), { recursive: true });

@@ -63,7 +63,10 @@ test("unsound packets: each is answered, and with the RCODE of three", { skip },
 });
 
 test("every listed difference is documented with its RFC, and no other", () => {
-  const page = readFileSync(join(import.meta.dirname, "../../docs/differences.md"), "utf8");
+  const page = readFileSync(
+    join(import.meta.dirname, "../../docs/reference/differences.md"),
+    "utf8",
+  );
   const rows = [...page.matchAll(/^\| `([a-z-]+)` \| ([^|]+) \|/gm)].map(
     ([, id, rfc]) => `${id}: ${rfc!.trim()}`,
   );

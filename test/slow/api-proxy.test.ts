@@ -34,7 +34,7 @@ test("behind a proxy a person drains a POP, and sees that as the reason", { skip
   site.write("country.mmdb", countryMmdb({ "85.0.0.0/8": "DE" }));
   const { api, daemon } = await startTestDaemon(site);
   const own = daemon.api.find((one) => one.startsWith("http://"))!;
-  const location = blockOf("docs/api-access.md", "nginx").replace("http://127.0.0.1:8443", own);
+  const location = blockOf("docs/api.md", "nginx").replace("http://127.0.0.1:8443", own);
   const publicUrl = `http://127.0.0.1:${(await startNginx(t, location)).port}/dns/`;
   site.configure({ ...world, node: { apiAccess: { publicUrl } } });
   assert.equal((await api("/api/v1/reload", "POST")).status, 200);
@@ -67,7 +67,7 @@ test("tokens, commands and the API of PowerDNS work below the path of a proxy", 
   for (const name of Object.keys(tokens)) site.write(`${name}.token`, name);
   const { daemon } = await startTestDaemon(site);
   const own = daemon.api.find((one) => one.startsWith("http://"))!;
-  const location = blockOf("docs/api-access.md", "nginx").replace("http://127.0.0.1:8443", own);
+  const location = blockOf("docs/api.md", "nginx").replace("http://127.0.0.1:8443", own);
   const publicUrl = `http://127.0.0.1:${(await startNginx(t, location)).port}/dns/`;
   site.configure({ node: { apiAccess: { ...apiAccess, publicUrl } }, zones });
   const send = (token: string, path: string, method = "GET", origin = new URL(publicUrl).origin) =>

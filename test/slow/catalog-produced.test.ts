@@ -35,7 +35,7 @@ database:
 log:
   - target: stderr
     any: info
-${blockOf("docs/catalogs.md", "knot")
+${blockOf("docs/transfers.md", "knot")
   .replace("address: 192.0.2.1", `address: 127.0.0.1@${ours}`)
   .replace("address: 192.0.2.1", "address: 127.0.0.1")
   .replace("  - id: member\n", `$&    storage: ${folder}\n`)}`,

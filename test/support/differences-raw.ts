@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Where the RCODE of Azimuth to an unsound packet differs from that of three others, and why.
- * docs/differences.md tells the same; test/e2e/peers.test.ts compares the two lists.
+ * docs/reference/differences.md tells the same; test/e2e/peers.test.ts compares the two lists.
  */
 import { EdnsOption } from "../../src/dns/iana.ts";
 import { isMessage, readClientSubnet, readMessage } from "../../src/dns/message.ts";

@@ -3,7 +3,7 @@
  * Where Azimuth knowingly says something else than three of the four, each with its reason.
  *
  * A row is a predicate as narrow as it can be made: a new fault must not hide behind an old reason.
- * docs/differences.md tells the same to operators; test/e2e/peers.test.ts compares the two lists.
+ * docs/reference/differences.md tells the same to operators; test/e2e/peers.test.ts compares the two lists.
  */
 import { Type } from "../../src/dns/iana.ts";
 import { lowerName, nameToText } from "../../src/dns/names.ts";

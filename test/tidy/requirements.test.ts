@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * docs/features.md: each feature has a test in docs/internals/feature-tests.md, and no requirement is
+ * docs/reference/features.md: each feature has a test in docs/internals/feature-tests.md, and no requirement is
  * forgotten.
  *
  * Requirements have ids by which they are discussed. The page does not show them, so they are tied here
@@ -120,7 +120,7 @@ const PLANNED: Readonly<Record<string, string>> = {
   "defence against attacks": "H10",
 };
 
-const [features = "", roadmap = ""] = read("docs/features.md").split("\n## Planned\n");
+const [features = "", roadmap = ""] = read("docs/reference/features.md").split("\n## Planned\n");
 
 /** The cells of all rows of a page, without the heads of its tables. */
 const rowsOf = (text: string) =>

@@ -106,7 +106,7 @@ test("every source folder has a README", () => {
   assert.deepEqual(missing, []);
 });
 
-test("what is left to do stands in docs/features.md and not in comments", () => {
+test("what is left to do stands in docs/reference/features.md and not in comments", () => {
   const word = new RegExp(`\\b(${["TO" + "DO", "FIX" + "ME", "HA" + "CK"].join("|")})\\b`);
   const wrong = ours.filter((path) => word.test(read(path)));
   assert.equal(wrong.length, 0, list(wrong));

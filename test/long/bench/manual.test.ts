@@ -48,7 +48,7 @@ test("a result without a figure of Azimuth is refused", () => {
 test("a part that was never run is named, and its rows appear when it has been", () => {
   const { tcp: _, forward: _forward, ...others } = readPublished();
   const without = benchmarkFiles(others as Results);
-  assert.match(without["docs/benchmarks.md"]!, /Not measured yet: run `[^`]+ -- tcp`/);
+  assert.match(without["docs/reference/benchmarks.md"]!, /Not measured yet: run `[^`]+ -- tcp`/);
   assert.doesNotMatch(without["README.md"]!, /TCP query/);
   const rows = { kept: { "azimuth-native": 5, before: 1, gdnsd: 10 } };
   const files = benchmarkFiles({ ...others, tcp: { ...others.answers, results: { rows } } });

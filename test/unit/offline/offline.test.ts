@@ -166,7 +166,7 @@ test("a server that has just started tells the same story as the files alone", a
   assert.ok("steering" in live && "steering" in offline);
   assert.deepEqual(live.steering, offline.steering);
   assert.equal(live.replyText, offline.replyText);
-  // What docs/cli.md says of it.
+  // What docs/changes.md says of it.
   const { ttlSecs, candidates } = offline.steering!;
   assert.equal(ttlSecs, state.policies[0]!.ttlDegradedSecs);
   assert.match(candidates[0]!.notes.join(), /^unknown/);

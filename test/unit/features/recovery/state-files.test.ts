@@ -5,7 +5,10 @@ import { test } from "node:test";
 import { isCopied, isReplaced } from "../../../../src/features/recovery/state-files.ts";
 
 test("a backup takes the files that the manual says", () => {
-  const page = readFileSync(new URL("../../../../docs/state.md", import.meta.url), "utf8");
+  const page = readFileSync(
+    new URL("../../../../docs/reference/operation-state.md", import.meta.url),
+    "utf8",
+  );
   const rows = page.split("\n## ")[0]!.matchAll(/^\| `([^`/]+)[^|]*\|.*\| (yes|no)\b[^|]*\|$/gm);
   // These are taken by other means than a copy.
   const plain = [...rows].filter(([, name]) => name !== "cluster" && name !== "store.db");
