@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * `node bench/balance.ts`: how full the fullest POP gets with each way to share clients. Prints the table of
- * docs/balance.md and draws its chart.
+ * docs/load.md and draws its chart.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

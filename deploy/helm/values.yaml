@@ -50,7 +50,7 @@ api:
   withoutToken: metrics
 
 # A service account that may list and watch, for sources of the kind `kubernetes`:
-# docs/discovery-sources.md.
+# docs/discovery.md.
 discovery:
   enabled: false
   # Empty: that of the release. ["*"]: all.

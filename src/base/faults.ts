@@ -120,12 +120,12 @@ export const faults = {
   CONFIG_API_RIGHTS_OPEN: {
     severity: "warning",
     text: "rights protect nothing on a loopback address while requests without a token may operate",
-    see: "docs/rights.md",
+    see: "docs/api.md",
   },
   CONFIG_API_READ_REPORTS: {
     severity: "warning",
     text: "the role read may report latencies until a token or a client has the role report",
-    see: "docs/api-access.md",
+    see: "docs/api.md",
   },
   TLS_CERTIFICATE: {
     severity: "error",
@@ -149,7 +149,7 @@ export const faults = {
   CONFIG_STRATEGY: {
     severity: "error",
     text: "all strategies must load and return a number for each POP",
-    see: "docs/balance.md",
+    see: "docs/load.md",
   },
   CONFIG_LIMIT: {
     severity: "error",
@@ -219,7 +219,7 @@ export const faults = {
   DNSSEC_NOT_VERIFIED: {
     severity: "error",
     text: "new signatures must verify; restore the key file from a backup, and the last signed version stays in service meanwhile",
-    see: "docs/dnssec-key-files.md",
+    see: "docs/dnssec-keys.md",
   },
   DNSSEC_FOREIGN_KEY: {
     severity: "warning",
@@ -239,22 +239,22 @@ export const faults = {
   DNSSEC_KEY_MISSING: {
     severity: "error",
     text: "each key that signs a zone must have its file; the key is not replaced, and the last signed version stays in service",
-    see: "docs/dnssec-key-files.md",
+    see: "docs/dnssec-keys.md",
   },
   DNSSEC_KEY_UNREADABLE: {
     severity: "error",
     text: "the server must be able to read the files of a zone's keys; until it can, the last signed version stays in service",
-    see: "docs/dnssec-key-files.md",
+    see: "docs/dnssec-keys.md",
   },
   DNSSEC_KEY_DAMAGED: {
     severity: "error",
     text: "a key file must have the private key of its DNSKEY record; until it has, the last signed version stays in service",
-    see: "docs/dnssec-key-files.md",
+    see: "docs/dnssec-keys.md",
   },
   DNSSEC_KEY_UNSAVED: {
     severity: "error",
     text: "a new key is used only when it is on disk, and in a cluster when the other servers have it",
-    see: "docs/dnssec-key-files.md",
+    see: "docs/dnssec-keys.md",
   },
   DNSSEC_STATE_UNREADABLE: {
     severity: "error",
@@ -289,7 +289,7 @@ export const faults = {
   DATABASE_CA: {
     severity: "error",
     text: "the file `ca` of a geographic database must contain PEM certificates; until it does, no new version is downloaded",
-    see: "docs/databases.md",
+    see: "docs/maps.md",
   },
   REMOTE_CA: {
     severity: "error",
@@ -314,7 +314,7 @@ export const faults = {
   PROBE_COMMAND: {
     severity: "warning",
     text: "the program of a `command` probe should be an executable file in the folder `node.commands`; until then it is not run",
-    see: "docs/verdicts.md",
+    see: "docs/probes.md",
   },
   LOAD_CERTIFICATE: {
     severity: "error",
@@ -395,7 +395,7 @@ export const faults = {
   CONFIG_HOST_CIRCLE: {
     severity: "error",
     text: "the `host` of an endpoint must not be a name that its own pool answers",
-    see: "docs/hosts.md",
+    see: "docs/discovery.md",
   },
   CONFIG_STEER_KIND: {
     severity: "error",
@@ -445,7 +445,7 @@ export const faults = {
   CONFIG_SHARES: {
     severity: "error",
     text: "the shares of a policy, with those of the policies that it names, must stay within the limits",
-    see: "docs/shares.md",
+    see: "docs/policies.md",
   },
   CONFIG_SKIP: {
     severity: "error",
@@ -463,12 +463,12 @@ export const faults = {
   DNSSEC_BUDGET: {
     severity: "error",
     text: "the steered names of all signed zones may need at most node.signing.variantsMax signatures",
-    see: "docs/dnssec-steering.md",
+    see: "docs/dnssec.md",
   },
   DNSSEC_HINT_TARGETS: {
     severity: "warning",
     text: "in a zone with `dnssec: on`, the auto hints of an RRset are filled in for one steered target only",
-    see: "docs/dnssec-steering.md",
+    see: "docs/dnssec.md",
   },
   DNSSEC_NO_DELEGATION: {
     severity: "warning",
@@ -971,17 +971,17 @@ export const faults = {
   MAP_LATENCY: {
     severity: "warning",
     text: "the list of latencies should have an address, a POP and milliseconds in each line; other lines are left out",
-    see: "docs/balance.md",
+    see: "docs/load.md",
   },
   MAP_RESOLVERS: {
     severity: "warning",
     text: "the list of resolvers should have a network and the location of its users in each line, or the addresses of a resolver and a user; other lines are left out",
-    see: "docs/resolvers.md",
+    see: "docs/maps.md",
   },
   MAP_LIST_REFUSED: {
     severity: "error",
     text: "a geofeed, or a list of resolvers or latencies, must be a file with usable entries; its last good version stays in use",
-    see: "docs/resolvers.md",
+    see: "docs/maps.md",
   },
   MAP_DATABASE_NO_IPV6: {
     severity: "warning",

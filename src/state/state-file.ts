@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * A JSON file of the state folder. All of them are read and written here, so that damage and errors
- * are handled alike (docs/state.md).
+ * are handled alike (docs/reference/operation-state.md).
  *
  * A schema is a function and not a zod type, so that a reader need not import zod.
  *

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a backup and a restore do with each name in the state folder (docs/state.md). Other names are
+ * What a backup and a restore do with each name in the state folder (docs/reference/operation-state.md). Other names are
  * left alone: the folder may be that of the configuration.
  */
 import { existsSync, readdirSync } from "node:fs";
