@@ -23,6 +23,7 @@ const generators = [
   "log2",
   "cli",
   "agent",
+  "metrics",
   "notices",
   "page",
   "proto",

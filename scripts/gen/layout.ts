@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Generated layout: TypeScript offsets, C++ structs, the memory and limits pages, the metrics page. */
+/** Generated layout: TypeScript offsets, C++ structs, the memory and limits pages. */
 import { controlStructs, readerStates } from "../../src/layout/control.ts";
 import { counters, DURATION_BOUNDS_MICROS, histograms, typeCounters } from "../../src/layout/counters.ts";
 import { forwardFlags, forwardStructs } from "../../src/layout/forward.ts";
 import { limits } from "../../src/layout/limits.ts";
-import { baseUnitOf, legacyHelp } from "../../src/layout/metric-units.ts";
 import { overloadStructs } from "../../src/layout/overload.ts";
 import { allDownRules, pickers, planStates, planStructs } from "../../src/layout/plan.ts";
 import { constantCase, offsets, sizeOf, snakeCase, type Struct } from "../../src/layout/schema.ts";
@@ -271,25 +270,6 @@ function limitsPage(): string {
 }
 
 /** One line per metric of the data plane, with the labels that its samples carry. */
-function metricsPage(): string {
-  let out = `${PAGE}# Metrics of the data plane\n\nCounters of the threads that answer. The label \`worker\` names the thread.\n\n`;
-  out += "| metric | labels | meaning |\n|---|---|---|\n";
-  const byMetric = Map.groupBy(Object.values(counters), (row) => row.metric);
-  for (const [metric, rows] of byMetric) {
-    const labels = rows.map((row) => (row.labels === "" ? "" : `\`${row.labels}\``)).join(" ");
-    const { help } = rows[0]!;
-    const unit = baseUnitOf(metric);
-    if (unit !== null) out += `| \`${unit.name}\` | ${labels} | ${help} |\n`;
-    const said = unit === null ? help : legacyHelp(help, unit);
-    out += `| \`${metric}\` | ${labels} | ${said} |\n`;
-  }
-  out += "\n## Histograms\n\n| metric | labels | meaning |\n|---|---|---|\n";
-  for (const { metric, help } of Object.values(histograms)) {
-    out += `| \`${metric}\` | \`worker\` | ${help} |\n`;
-  }
-  return out;
-}
-
 export function layoutFiles(): Record<string, string> {
   const files: Record<string, string> = {
     "src/layout/gen/enums.ts": typescriptEnums(),
@@ -299,7 +279,6 @@ export function layoutFiles(): Record<string, string> {
     "native/gen/counters.hh": cppCounters(),
     "docs/reference/gen/memory.md": memoryPage(),
     "docs/reference/gen/limits.md": limitsPage(),
-    "docs/reference/gen/metrics.md": metricsPage(),
   };
   for (const [group, structs] of Object.entries(groups)) {
     files[`src/layout/gen/${group}.ts`] = typescriptOf(structs);

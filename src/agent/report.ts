@@ -31,24 +31,28 @@ export function jsonReport({ at, draining, load, capacity, latencies }: Report):
   return `${JSON.stringify({ at, draining, load, capacity, latencies })}\n`;
 }
 
+/** The metrics of the agent. All are gauges. */
+export const agentMetrics = {
+  azimuth_agent_load: {
+    labels: ["name"],
+    help: "Load of this machine: `cpu` and `memory` from 0 to 1, `requests` per second, `bandwidth` in bits per second.",
+  },
+  azimuth_agent_capacity: { labels: ["name"], help: "Capacity of the machine for this load." },
+  azimuth_agent_draining: { labels: [], help: "1 while the machine wants no new clients." },
+} as const;
+
 /** Times are left out: Prometheus takes that of the request. */
 export function metricsReport({ draining, load, capacity }: Report): string {
-  const family = (
-    name: string,
-    help: string,
-    samples: Readonly<Record<string, number>>,
-  ): string => {
-    const lines = Object.entries(samples).map(
-      ([key, value]) => `${name}{name="${key}"} ${value}\n`,
-    );
-    return lines.length === 0
-      ? ""
-      : `# HELP ${name} ${help}\n# TYPE ${name} gauge\n${lines.join("")}`;
+  const byName = (samples: Readonly<Record<string, number>>): readonly string[] =>
+    Object.entries(samples).map(([key, value]) => `{name="${key}"} ${value}`);
+  const family = (name: keyof typeof agentMetrics, samples: readonly string[]): string => {
+    if (samples.length === 0) return "";
+    const lines = samples.map((sample) => `${name}${sample}\n`).join("");
+    return `# HELP ${name} ${agentMetrics[name].help}\n# TYPE ${name} gauge\n${lines}`;
   };
   return [
-    family("azimuth_agent_load", "Load of this machine by name.", load),
-    family("azimuth_agent_capacity", "How much of this load the machine can take.", capacity),
-    "# HELP azimuth_agent_draining 1 while the machine wants no new clients.\n",
-    `# TYPE azimuth_agent_draining gauge\nazimuth_agent_draining ${draining ? 1 : 0}\n`,
+    family("azimuth_agent_load", byName(load)),
+    family("azimuth_agent_capacity", byName(capacity)),
+    family("azimuth_agent_draining", [` ${draining ? 1 : 0}`]),
   ].join("");
 }

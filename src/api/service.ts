@@ -18,7 +18,7 @@ import type { ControlView } from "../http/view.ts";
 import { finishInSlices } from "../http/work-queue.ts";
 import type { ConfigurationState } from "../reload/configuration.ts";
 import type { Log } from "../telemetry/log.ts";
-import type { Family } from "../telemetry/metrics.ts";
+import { type Family, family } from "../telemetry/metrics.ts";
 import type { AppOptions } from "./app.ts";
 import { openAuditFile } from "./audit-file.ts";
 import { createAuditQueue } from "./audit-queue.ts";
@@ -121,12 +121,10 @@ export function createApiService({ node, configuration, log }: ApiServiceOptions
       return { api: { url, certificate: credentials.certificate() } };
     },
     metrics: () => [
-      {
-        name: "azimuth_api_refused_total",
-        help: "Requests to the HTTP API that were refused before their route, by reason.",
-        type: "counter",
-        samples: [...refused].map(([reason, value]) => ({ labels: { reason }, value })),
-      },
+      family(
+        "azimuth_api_refused_total",
+        [...refused].map(([reason, value]) => ({ labels: { reason }, value })),
+      ),
     ],
   };
 }

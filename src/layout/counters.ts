@@ -24,27 +24,33 @@ const row = (metric: string, labels: string, help: string): CounterRow => ({
   help,
 });
 const QUERIES = "Requests received.";
-const TYPES =
-  "Requests received, by the type of their question; `other` also has those that are no queries.";
+const TYPES = "Requests received, by query type. `other` includes requests that are not queries.";
 const ANSWERS = "Answers sent, by result of the lookup.";
 const RCODES = "Answers sent, by RCODE.";
-const LIMITED = "Requests and answers over a limit, by class; `stream` is for TCP, TLS and HTTPS.";
+const LIMITED =
+  "Requests and answers over a rate limit, by class, even in a dry run. `stream` is for TCP, TLS and HTTPS.";
 const COOKIES = "Requests with a cookie (RFC 7873), by the server cookie in it.";
 const TLS = "TLS handshakes of DNS over TLS and over HTTPS.";
 const PROXY = "Connections and datagrams of PROXY listeners.";
-const PASSED = "Queries that the program at XDP passed on to the sockets, by reason.";
-const DNSTAP = "Messages for the receiver of dnstap; dropped if it is missing or too slow.";
+const PASSED =
+  "Queries that the XDP program passed on to the sockets, by reason: `settings` (no table yet, or an EDNS option that it cannot send), `message` (malformed, another class, or over 16 labels), `option` (unsupported EDNS option), `type` (ANY, DS, signatures, transfers), `zone` (unknown, forwarded or expired), `signed` (NSEC3, or a proof or signature that it lacks), `name` (DNAME, long alias chain, alias to a delegation), `answer` (too large, or too many hints), `steering` (a choice that it cannot make), `room` (no room in the frame).";
+const DNSTAP = "Messages for the dnstap receiver. They are dropped if it is missing or too slow.";
 const FORWARDED =
   "Queries for forwarded zones: answered from the cache, by a resolver, from an expired entry, not at all, or refused.";
 const FIRST = "Queries that were answered ahead of others in an overload, by reason.";
-const REFUSED = "Requests that were not answered from data, by reason.";
+const REFUSED =
+  "Requests that were dropped, by reason: `limited` (rate limit), `short` (no full header), `response` (not a request), `port` (source port 0), `send` (the answer could not be sent), `late` (overload).";
+const TCP =
+  "TCP, TLS and HTTPS connections, by event: `accepted`, `refused` (limit per client or network), `timed-out` (idle or too old), `malformed`, `evicted` (closed to make room), `stalled` (the client reads nothing), `limited` (`streamMode`).";
 
 const TSIG_BAD = "Requests with a wrong TSIG signature, by error (RFC 8945).";
-const TRANSFERS_OUT = "Requested transfers, by result.";
+const TRANSFERS_OUT =
+  "Outgoing transfers, by result: `axfr`, `ixfr`, `soa` (nothing newer), `refused`, `busy`, `aborted` (by the client).";
 const UPDATES =
-  "Changes of records: appended to the store, folded into a changed zone file, flushed, or failed.";
-const JOURNAL = "Changes of the journals for IXFR.";
-const NOTIFY_OUT = "NOTIFY messages to other servers, by result.";
+  "Record changes, on the server that did the work: `appended` (stored), `folded` (the store followed an edited or flushed file), `flushed` (a file was written), `failed` (could not be stored).";
+const JOURNAL = "Events of the IXFR journals.";
+const NOTIFY_OUT =
+  "NOTIFY messages to other servers, by result. One has `failed` after five attempts.";
 
 export const counters = {
   queriesUdp: row("azimuth_queries_total", 'transport="udp"', QUERIES),
@@ -67,10 +73,14 @@ export const counters = {
   steeredAllDown: row(
     "azimuth_steered_all_down_total",
     "",
-    "Steered answers while no endpoint of the policy worked (`allDown`).",
+    "Steered answers while no endpoint of the policy was healthy (`allDown`).",
   ),
   ecs: row("azimuth_client_subnet_total", "", "Requests with a client subnet option (RFC 7871)."),
-  ecsUsed: row("azimuth_client_subnet_used_total", "", "Answers whose scope is longer than 0."),
+  ecsUsed: row(
+    "azimuth_client_subnet_used_total",
+    "",
+    "Answers with a client subnet scope above 0.",
+  ),
   edns: row("azimuth_edns_total", "", "Requests with EDNS (RFC 6891)."),
   truncated: row("azimuth_truncated_total", "", "Answers with TC set."),
   noerror: row("azimuth_rcode_total", 'rcode="NOERROR"', RCODES),
@@ -122,10 +132,10 @@ export const counters = {
   droppedLate: row("azimuth_dropped_total", 'reason="late"', REFUSED),
   firstRegular: row("azimuth_overload_priority_total", 'reason="regular"', FIRST),
   firstCookie: row("azimuth_overload_priority_total", 'reason="cookie"', FIRST),
-  tcpAccepted: row("azimuth_tcp_connections_total", 'event="accepted"', "TCP connections."),
-  tcpRefused: row("azimuth_tcp_connections_total", 'event="refused"', "TCP connections."),
-  tcpTimedOut: row("azimuth_tcp_connections_total", 'event="timed-out"', "TCP connections."),
-  tcpMalformed: row("azimuth_tcp_connections_total", 'event="malformed"', "TCP connections."),
+  tcpAccepted: row("azimuth_tcp_connections_total", 'event="accepted"', TCP),
+  tcpRefused: row("azimuth_tcp_connections_total", 'event="refused"', TCP),
+  tcpTimedOut: row("azimuth_tcp_connections_total", 'event="timed-out"', TCP),
+  tcpMalformed: row("azimuth_tcp_connections_total", 'event="malformed"', TCP),
   tsigMalformed: row("azimuth_tsig_bad_total", 'error="FORMERR"', TSIG_BAD),
   tsigBadKey: row("azimuth_tsig_bad_total", 'error="BADKEY"', TSIG_BAD),
   tsigBadSig: row("azimuth_tsig_bad_total", 'error="BADSIG"', TSIG_BAD),
@@ -148,15 +158,15 @@ export const counters = {
   receivedUnsound: row(
     "azimuth_transfers_in_unsound_total",
     "",
-    "Received zones that failed checks.",
+    "Received zones that had errors. The previous version is still served.",
   ),
   notifySent: row("azimuth_notify_out_total", 'event="sent"', NOTIFY_OUT),
   notifyAcknowledged: row("azimuth_notify_out_total", 'event="acknowledged"', NOTIFY_OUT),
   notifyRefused: row("azimuth_notify_out_total", 'event="refused"', NOTIFY_OUT),
   notifyFailed: row("azimuth_notify_out_total", 'event="failed"', NOTIFY_OUT),
-  tcpEvicted: row("azimuth_tcp_connections_total", 'event="evicted"', "TCP connections."),
-  tcpStalled: row("azimuth_tcp_connections_total", 'event="stalled"', "TCP connections."),
-  tcpLimited: row("azimuth_tcp_connections_total", 'event="limited"', "TCP connections."),
+  tcpEvicted: row("azimuth_tcp_connections_total", 'event="evicted"', TCP),
+  tcpStalled: row("azimuth_tcp_connections_total", 'event="stalled"', TCP),
+  tcpLimited: row("azimuth_tcp_connections_total", 'event="limited"', TCP),
   streamMicros: row(
     "azimuth_stream_work_microseconds_total",
     "",
@@ -172,7 +182,7 @@ export const counters = {
   xdpAnswers: row(
     "azimuth_xdp_answers_total",
     "",
-    "Answers of the program at XDP. They are in the other counters as well.",
+    "Answers sent by the XDP program. The other counters include them, with the worker `xdp`.",
   ),
   xdpPassedSettings: row("azimuth_xdp_passed_total", 'reason="settings"', PASSED),
   xdpPassedMessage: row("azimuth_xdp_passed_total", 'reason="message"', PASSED),
@@ -245,7 +255,7 @@ export interface HistogramRow {
 export const histograms = {
   answerTime: {
     metric: "azimuth_answer_duration_seconds",
-    help: "Time from the receipt of a request to the departure of its answer, by worker.",
+    help: "Time from reading a request from the socket to sending its answer. Excludes answers at XDP, transfers and updates.",
   },
 } as const satisfies Record<string, HistogramRow>;
 

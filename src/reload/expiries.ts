@@ -10,7 +10,8 @@ import type { Symptom } from "../control/symptom.ts";
 import { PEM_SIZE_MAX } from "../net/tls-files.ts";
 import { readRegular } from "../system/file.ts";
 import type { Log } from "../telemetry/log.ts";
-import type { Family } from "../telemetry/metrics.ts";
+import type { MetricName } from "../telemetry/metric-rows/index.ts";
+import { type Family, family } from "../telemetry/metrics.ts";
 
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
@@ -44,7 +45,10 @@ interface Use {
   readonly name: string;
   /** What happens after the expiry. */
   readonly harm: string;
-  readonly metric: Pick<Family, "name" | "help">;
+  readonly metric: Extract<
+    MetricName,
+    `azimuth_${"tls" | "api" | "cluster"}_certificate_${string}`
+  >;
   filesOf(node: CertificateConfig): readonly CertificateFiles[];
 }
 
@@ -52,28 +56,19 @@ const USES = {
   dns: {
     name: "DNS over TLS and HTTPS",
     harm: "clients of DNS over TLS and HTTPS reject it",
-    metric: {
-      name: "azimuth_tls_certificate_expiry_timestamp_seconds",
-      help: "When the certificate for DNS over TLS and HTTPS expires.",
-    },
+    metric: "azimuth_tls_certificate_expiry_timestamp_seconds",
     filesOf: ({ tls }) => (tls.files ? [{ ...tls.files, ca: "" }] : []),
   },
   api: {
     name: "the API",
     harm: "clients of the API reject it",
-    metric: {
-      name: "azimuth_api_certificate_expiry_timestamp_seconds",
-      help: "When the configured certificate of the API expires.",
-    },
+    metric: "azimuth_api_certificate_expiry_timestamp_seconds",
     filesOf: ({ apiAccess }) => (apiAccess?.files ? [{ ...apiAccess.files, ca: "" }] : []),
   },
   cluster: {
     name: "the cluster",
     harm: "new connections in the cluster fail",
-    metric: {
-      name: "azimuth_cluster_certificate_expiry_timestamp_seconds",
-      help: "When the certificate of this server for the cluster expires, or that of its authority.",
-    },
+    metric: "azimuth_cluster_certificate_expiry_timestamp_seconds",
     filesOf({ cluster }) {
       if (!cluster) return [];
       if (!("etcd" in cluster)) return [cluster.files];
@@ -124,7 +119,7 @@ export function watchCertificates(
     families() {
       const byFile = new Map(read().map(({ file, atMs }) => [file, atMs / 1000]));
       const samples = [...byFile].map(([file, value]) => ({ labels: { file }, value }));
-      return samples.length === 0 ? [] : [{ ...use.metric, type: "gauge", samples }];
+      return samples.length === 0 ? [] : [family(use.metric, samples)];
     },
   };
 }

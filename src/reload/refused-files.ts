@@ -9,7 +9,7 @@
 import { severityOf } from "../base/faults.ts";
 import { credentialFiles, mapFiles } from "../config/load.ts";
 import type { CoreView } from "../reconcile/state.ts";
-import type { Family } from "../telemetry/metrics.ts";
+import { type Family, family } from "../telemetry/metrics.ts";
 import type { ConfigurationState } from "./configuration.ts";
 
 /** By file, what is wrong with it; empty for a sound one. */
@@ -39,13 +39,11 @@ export function refusedFileWarnings(files: RefusedFiles): readonly string[] {
 }
 
 export function refusedFileFamily(files: RefusedFiles): Family {
-  return {
-    name: "azimuth_file_refused",
-    help: "1 if this certificate, secret, database or list is missing or cannot be used.",
-    type: "gauge",
-    samples: [...files].map(([file, details]) => ({
+  return family(
+    "azimuth_file_refused",
+    [...files].map(([file, details]) => ({
       labels: { file },
       value: details.length === 0 ? 0 : 1,
     })),
-  };
+  );
 }

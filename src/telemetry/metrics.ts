@@ -13,6 +13,7 @@
  *   M3  A counter of the data plane is exposed exactly if it has a row in src/layout/counters.ts.
  *   M4  A metric in octets or microseconds also has a version in bytes or seconds, which comes
  *       first.
+ *   M5  Any other metric takes its type and help from its row in metric-rows/, as the reference does.
  *
  * Source: Prometheus exposition formats, text format 0.0.4.
  */
@@ -20,6 +21,8 @@ import { assert } from "../base/assert.ts";
 import { counters, DURATION_BOUNDS_MICROS } from "../layout/counters.ts";
 import { COUNTER_BLOCK_WORDS, HISTOGRAM_WORDS } from "../layout/gen/counters.ts";
 import { baseUnitOf, legacyHelp } from "../layout/metric-units.ts";
+import { type LabelsOf, type MetricName, metricRows } from "./metric-rows/index.ts";
+import type { MetricRow } from "./metric-rows/row.ts";
 
 export type Labels = Readonly<Record<string, string | number>>;
 
@@ -30,12 +33,32 @@ export interface Sample {
   readonly suffix?: "_bucket" | "_sum" | "_count";
 }
 
-/** One metric. The name ends with its unit (`_seconds`, `_bytes`); a counter's ends with `_total`. */
+/** One metric with its samples. `family` and `single` make it from its row (M5). */
 export interface Family {
   readonly name: string;
   readonly help: string;
-  readonly type: "counter" | "gauge" | "histogram";
+  readonly type: MetricRow["type"];
   readonly samples: readonly Sample[];
+}
+
+export type SampleOf<Name extends MetricName> = Sample & { readonly labels: LabelsOf<Name> };
+
+export function family<Name extends MetricName>(
+  name: Name,
+  samples: readonly SampleOf<Name>[],
+): Family {
+  const { type, help } = metricRows[name];
+  return { name, help, type, samples };
+}
+
+/** A metric of one sample. */
+export function single<Name extends MetricName>(
+  name: Name,
+  value: number,
+  ...[labels]: keyof LabelsOf<Name> extends never ? [] : [LabelsOf<Name>]
+): Family {
+  const { type, help } = metricRows[name];
+  return { name, help, type, samples: [{ labels: labels ?? {}, value }] };
 }
 
 /** One worker's counters: a view of COUNTER_BLOCK_WORDS f64 words. */
@@ -97,9 +120,9 @@ export interface Durations {
   readonly words: Float64Array;
 }
 
-/** Histograms of one name, in seconds. Prometheus wants each bucket to hold the lower ones as well. */
-export function durationFamily(name: string, help: string, all: readonly Durations[]): Family {
-  const samples = all.flatMap(({ labels, words }) => {
+/** Samples of histograms, in seconds. Prometheus wants each bucket to hold the lower ones as well. */
+export function durationSamples(all: readonly Durations[]): readonly Sample[] {
+  return all.flatMap(({ labels, words }) => {
     let count = 0;
     const buckets = BOUNDS_SECS.map((le, i): Sample => {
       count += words[i]!;
@@ -112,21 +135,10 @@ export function durationFamily(name: string, help: string, all: readonly Duratio
       { labels, value: count, suffix: "_count" as const },
     ];
   });
-  return { name, help, type: "histogram", samples };
 }
 
 /** As labels; the last bucket has no bound. */
 const BOUNDS_SECS = [...DURATION_BOUNDS_MICROS.map((micros) => String(micros / 1e6)), "+Inf"];
-
-/** A gauge of one sample: the commonest family. */
-export function gauge(name: string, help: string, value: number, labels: Labels = {}): Family {
-  return { name, help, type: "gauge", samples: [{ labels, value }] };
-}
-
-/** A counter of one sample. */
-export function counter(name: string, help: string, value: number, labels: Labels = {}): Family {
-  return { name, help, type: "counter", samples: [{ labels, value }] };
-}
 
 const METRIC_NAME = /^[a-zA-Z_:][a-zA-Z0-9_:]*$/;
 const LABEL_NAME = /^[a-zA-Z_][a-zA-Z0-9_]*$/;

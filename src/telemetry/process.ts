@@ -8,7 +8,7 @@
  */
 import { availableParallelism } from "node:os";
 import { failureCount } from "./failure-counts.ts";
-import { counter, type Family, gauge } from "./metrics.ts";
+import { type Family, single } from "./metrics.ts";
 
 /** Facts that only the composition root knows. */
 export interface BuildFacts {
@@ -24,40 +24,20 @@ export function processFamilies(build: BuildFacts): readonly Family[] {
   const memory = process.memoryUsage();
   const startedSecs = (Date.now() - process.uptime() * 1000) / 1000;
   return [
-    gauge("azimuth_build_info", "Always 1; the labels have the versions.", 1, {
+    single("azimuth_build_info", 1, {
       version: build.version,
       commit: build.commit ?? "",
       kernel: build.kernel,
       pump: build.pump,
       node: process.version,
     }),
-    counter(
-      "process_cpu_seconds_total",
-      "User and system CPU time of all threads.",
-      (cpu.user + cpu.system) / 1e6,
-    ),
-    gauge("process_resident_memory_bytes", "Resident memory.", memory.rss),
-    gauge("process_start_time_seconds", "Start of the process, UNIX time.", startedSecs),
-    gauge(
-      "azimuth_heap_used_octets",
-      "JavaScript heap of the thread that collects the metrics.",
-      memory.heapUsed,
-    ),
-    gauge(
-      "azimuth_external_octets",
-      "Memory outside the heap of the thread that collects the metrics, shared memory included.",
-      memory.external,
-    ),
-    gauge("azimuth_cpus", "Processors that this process may use.", availableParallelism()),
-    counter(
-      "azimuth_log_lines_dropped_total",
-      "Log lines that could not be written, because the disk was full or the reader too slow.",
-      failureCount("droppedLines"),
-    ),
-    counter(
-      "azimuth_unhandled_errors_total",
-      "Errors that the program did not expect, and survived. The log has them.",
-      failureCount("unhandledErrors"),
-    ),
+    single("process_cpu_seconds_total", (cpu.user + cpu.system) / 1e6),
+    single("process_resident_memory_bytes", memory.rss),
+    single("process_start_time_seconds", startedSecs),
+    single("azimuth_heap_used_octets", memory.heapUsed),
+    single("azimuth_external_octets", memory.external),
+    single("azimuth_cpus", availableParallelism()),
+    single("azimuth_log_lines_dropped_total", failureCount("droppedLines")),
+    single("azimuth_unhandled_errors_total", failureCount("unhandledErrors")),
   ];
 }

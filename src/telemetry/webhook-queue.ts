@@ -11,7 +11,7 @@
  *       block the others.
  *   W3  At most WAITING_MAX transitions wait, and the oldest are dropped first. All are in the log.
  */
-import { counter, type Family, gauge } from "./metrics.ts";
+import { type Family, single } from "./metrics.ts";
 import type { Transition, TransitionKind } from "./transitions.ts";
 
 export const WAITING_MAX = 1000;
@@ -132,25 +132,14 @@ function doubled(tries: number): number {
 }
 
 function familiesOf({ id, delivered, failed, dropped, waiting, batch }: QueueState): Family[] {
-  const requests = "Requests to webhooks, by result. A failed one is sent again.";
   const labels = { webhook: id };
   return [
-    counter("azimuth_webhook_requests_total", requests, delivered, {
+    single("azimuth_webhook_requests_total", delivered, {
       ...labels,
       result: "delivered",
     }),
-    counter("azimuth_webhook_requests_total", requests, failed, { ...labels, result: "failed" }),
-    counter(
-      "azimuth_webhook_dropped_total",
-      "Changes that were never sent to a webhook, because too many were waiting or all attempts failed.",
-      dropped,
-      labels,
-    ),
-    gauge(
-      "azimuth_webhook_waiting",
-      "Changes that wait for a webhook.",
-      waiting.length + batch.length,
-      labels,
-    ),
+    single("azimuth_webhook_requests_total", failed, { ...labels, result: "failed" }),
+    single("azimuth_webhook_dropped_total", dropped, labels),
+    single("azimuth_webhook_waiting", waiting.length + batch.length, labels),
   ];
 }

@@ -117,6 +117,22 @@ test("every metric of the dashboard, the alerts and their table is one of the se
     assert.equal(isRate, /_(total|bucket)\b/.test(expr), expr);
   }
 
+  await t.test("the reference has each metric, with its type and labels", async () => {
+    const reference = readFileSync(join(folder, "../docs/reference/gen/metrics.md"), "utf8");
+    const page = (await server.api("/metrics?legacy=false")).text;
+    for (const part of page.split("# TYPE ").slice(1)) {
+      const [name, type] = part.split(/\s/);
+      const row = reference.split("\n").find((one) => one.startsWith(`| \`${name}\` | ${type} |`));
+      assert.ok(row !== undefined, `${name} ${type}`);
+      for (const [, label] of part.matchAll(/[{,](\w+)="/g)) {
+        assert.ok(
+          label === "le" || row.split("|")[3]!.includes(`\`${label}\``),
+          `${name} ${label}`,
+        );
+      }
+    }
+  });
+
   await t.test("promtool accepts the page without the legacy names", { skip }, async () => {
     assert.ok(types.has("azimuth_stream_work_microseconds_total"));
     const input = (await server.api("/metrics?legacy=false")).text;

@@ -78,7 +78,7 @@ const KINDS: Readonly<Record<string, (commit?: string) => readonly string[]>> = 
         const flags = part.matchAll(/^\| `(?:-\w, )?(--[\w-]+)/gm).map(([, flag]) => flag);
         return verb === undefined ? [] : [verb, ...flags.map((flag) => `${verb} ${flag}`)];
       }),
-  // The reference has only the metrics of the data plane.
+  // The reference of a release may have only the metrics of the data plane.
   metrics: (commit) =>
     git("grep", "-ohE", '"azimuth_[a-z0-9_]+"', ...(commit ? [commit] : []), "--", "src", "workers")
       .split("\n")

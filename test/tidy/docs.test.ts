@@ -138,16 +138,13 @@ test("metrics, commands and options of the node in the manual exist", () => {
   const [metrics, cli, config] = ["metrics", "cli", "config"].map((name) =>
     read(`docs/reference/gen/${name}.md`),
   );
-  const program = [...filesIn("src", ".ts"), ...filesIn("workers", ".ts")].map(read).join("\n");
   const options = /^## node$([\s\S]*?)^## /m.exec(config!)![1]!;
   const isKnown = (text: string): boolean => {
-    const [, metric, family] = /^azimuth_(catalog_)?(\w+)$/.exec(text) ?? [];
-    if (metric !== undefined) return program.includes(`family("${family}"`);
-    // Of a metric in bytes the program names the older one, in octets.
     // The series of a histogram have names of their own.
-    const whole = text.replace(/_(bucket|sum|count)$/, "");
-    const names = [whole, text.replace("_bytes", "_octets")];
-    if (family !== undefined) return names.some((one) => `${metrics}${program}`.includes(one));
+    const metric = text.replace(/_(bucket|sum|count)$/, "");
+    // A name that ends with `_` stands for all that begin with it.
+    if (text.startsWith("azimuth_"))
+      return metrics!.includes(`\`${metric}${text.endsWith("_") ? "" : "`"}`);
     if (text.startsWith("node.")) return options.includes(`| \`${text.slice(5)}`);
     return new RegExp(`^##+ ${text.slice("azimuth ".length)}\\b`, "m").test(cli!);
   };

@@ -5,7 +5,7 @@
  */
 import { addDurations } from "../../src/dataplane/durations.ts";
 import { HISTOGRAM_WORDS } from "../../src/layout/gen/counters.ts";
-import { durationFamily, type Family } from "../../src/telemetry/metrics.ts";
+import { durationSamples, type Family, family } from "../../src/telemetry/metrics.ts";
 
 export interface Ticks {
   /** Calls `work` every `periodMs`, until `stop`. */
@@ -30,16 +30,11 @@ export function createTicks(): Ticks {
       }, periodMs);
     },
     families: () => [
-      durationFamily(
+      family(
         "azimuth_control_tick_duration_seconds",
-        "Time that the control thread spends on a tick: plans, schedules and what has changed.",
-        [{ labels: {}, words: taken }],
+        durationSamples([{ labels: {}, words: taken }]),
       ),
-      durationFamily(
-        "azimuth_control_tick_delay_seconds",
-        "How late a tick of the control thread begins, because the thread is busy.",
-        [{ labels: {}, words: late }],
-      ),
+      family("azimuth_control_tick_delay_seconds", durationSamples([{ labels: {}, words: late }])),
     ],
     stop: () => clearInterval(timer),
   };

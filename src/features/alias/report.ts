@@ -6,6 +6,7 @@ import type { ZoneStatus } from "../../control/documents.ts";
 import type { Host, Service } from "../../host/service.ts";
 import type { Ranked } from "../../http/ranked.ts";
 import type { Aliases } from "../../loop/aliases.ts";
+import { family } from "../../telemetry/metrics.ts";
 
 type AliasStatus = NonNullable<ZoneStatus["aliases"]>[number];
 type State = Resolved["state"];
@@ -86,8 +87,7 @@ export function createReport(
       noteChanges();
       if (targets.size === 0) return [];
       const samples = STATES.map((state) => ({ labels: { state }, value: inState(state).length }));
-      const help = "Targets of ALIAS records by state: ok, waiting, stale or failed.";
-      return [{ name: "azimuth_alias_targets", help, type: "gauge", samples }];
+      return [family("azimuth_alias_targets", samples)];
     },
   };
 }

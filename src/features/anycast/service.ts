@@ -14,7 +14,7 @@ import type {
 import { warned } from "../../control/symptom.ts";
 import { defineService } from "../../host/service.ts";
 import type { CoreView } from "../../reconcile/state.ts";
-import { type Family, gauge } from "../../telemetry/metrics.ts";
+import { type Family, single } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
 import { service as statusService } from "../status/service.ts";
 
@@ -89,16 +89,8 @@ export function createAnycastService(options: AnycastServiceOptions): AnycastSer
     metrics: () =>
       hasAnycast
         ? [
-            gauge(
-              "azimuth_anycast_announced",
-              "1 if the anycast prefixes of the server are announced, 0 if not or if that is unknown.",
-              Number(last.state === "announced"),
-            ),
-            gauge(
-              "azimuth_anycast_unknown",
-              "1 if `azimuth announce` does not report, or the BGP daemon takes no orders.",
-              Number(last.state === "unknown"),
-            ),
+            single("azimuth_anycast_announced", Number(last.state === "announced")),
+            single("azimuth_anycast_unknown", Number(last.state === "unknown")),
           ]
         : [],
   };

@@ -32,7 +32,7 @@ import type { GeoMap } from "../../resource/types.ts";
 import { defaultCountryFile } from "../../system/default-country.ts";
 import { receiveFile } from "../../system/receive-file.ts";
 import type { Log } from "../../telemetry/log.ts";
-import type { Family } from "../../telemetry/metrics.ts";
+import { type Family, family } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
 import type { LastGood } from "../../threads/messages.ts";
 import { service as clusterService } from "../cluster/service.ts";
@@ -271,38 +271,33 @@ function oldOnes({ samples }: Family): readonly string[] {
 }
 
 function familiesOf(notes: ReadonlyMap<string, DatabaseNote>): readonly Family[] {
-  const samples = (value: (note: DatabaseNote) => number): Family["samples"] =>
+  const samples = (value: (note: DatabaseNote) => number) =>
     [...notes].map(([database, note]) => ({ labels: { database }, value: value(note) }));
   return [
-    {
-      name: "azimuth_database_update_failures",
-      help: "Failed looks for a new version of this geographic database since the last that worked.",
-      type: "gauge",
-      samples: samples(({ failures }) => failures),
-    },
-    {
-      name: "azimuth_database_refused",
-      help: "1 if the newest version of this geographic database was refused.",
-      type: "gauge",
-      samples: samples(({ state }) => (state === "refused" ? 1 : 0)),
-    },
+    family(
+      "azimuth_database_update_failures",
+      samples(({ failures }) => failures),
+    ),
+    family(
+      "azimuth_database_refused",
+      samples(({ state }) => (state === "refused" ? 1 : 0)),
+    ),
   ];
 }
 
 /** The age of each database file. A file is opened again only when it has changed. */
 function createAges(): (files: readonly string[], now: number) => Family {
   const known = new Map<string, { readonly stamp: string; readonly builtAt: number | null }>();
-  return (files, now) => ({
-    name: "azimuth_database_age_seconds",
-    help: "Time since the vendor built this geographic database.",
-    type: "gauge",
-    samples: files.flatMap((file) => {
-      const stamp = databaseStamp(file);
-      const before = known.get(file);
-      const found = before?.stamp === stamp ? before : { stamp, builtAt: buildTime(file) };
-      known.set(file, found);
-      if (found.builtAt === null) return [];
-      return [{ labels: { file }, value: Math.max(0, Math.round((now - found.builtAt) / 1000)) }];
-    }),
-  });
+  return (files, now) =>
+    family(
+      "azimuth_database_age_seconds",
+      files.flatMap((file) => {
+        const stamp = databaseStamp(file);
+        const before = known.get(file);
+        const found = before?.stamp === stamp ? before : { stamp, builtAt: buildTime(file) };
+        known.set(file, found);
+        if (found.builtAt === null) return [];
+        return [{ labels: { file }, value: Math.max(0, Math.round((now - found.builtAt) / 1000)) }];
+      }),
+    );
 }

@@ -10,7 +10,8 @@ import type { Found, Lookup } from "../../discovery/types.ts";
 import type { DesiredState } from "../../resource/types.ts";
 import type { DiscoverySource } from "../../resource/types-sources.ts";
 import type { Writer } from "../../store/lookup-rows.ts";
-import { type Family, gauge } from "../../telemetry/metrics.ts";
+import type { MetricName } from "../../telemetry/metric-rows/index.ts";
+import { type Family, family, single } from "../../telemetry/metrics.ts";
 import type { TransitionInput } from "../../telemetry/transitions.ts";
 import type { LookupStatus, SourceStatus } from "./schemas.ts";
 
@@ -164,45 +165,22 @@ export function sourceSymptoms(one: SourceStatus): readonly Symptom[] {
 
 export function familiesOf({ sources, hosts }: Report, isOwn: boolean): readonly Family[] {
   const used = sources.filter(({ pools }) => pools.length > 0);
-  const bySource = (name: string, help: string, of: (one: SourceStatus) => number): Family => {
+  const bySource = (
+    name: Extract<MetricName, `azimuth_source_${string}`>,
+    of: (one: SourceStatus) => number,
+  ): Family => {
     const samples = used.map((one) => ({ labels: { source: one.source }, value: of(one) }));
-    return { name, help, type: "gauge", samples };
+    return family(name, samples);
   };
   return [
-    bySource("azimuth_source_up", "1 if the last request to the source has worked.", (one) =>
-      Number(one.status === "ok" || one.status === "held"),
-    ),
-    bySource(
-      "azimuth_source_targets",
-      "Targets of the source, with those that are held.",
-      (one) => one.targets,
-    ),
-    bySource(
-      "azimuth_source_held_targets",
-      "Targets that stay although the source does not list them.",
-      (one) => one.held,
-    ),
-    bySource(
-      "azimuth_source_left_out_targets",
-      "Targets without an endpoint, because of a label, an address or a limit.",
-      (one) => one.leftOut,
-    ),
-    gauge("azimuth_host_lookups", "Host names that are looked up.", hosts.total),
-    gauge(
-      "azimuth_host_lookups_failing",
-      "Host names whose last lookup has failed.",
-      hosts.failing,
-    ),
-    gauge(
-      "azimuth_host_addresses_refused",
-      "Addresses of host names that `allowAddresses` does not allow.",
-      hosts.refused,
-    ),
-    gauge(
-      "azimuth_lookups_unshared",
-      "1 while this server serves the results of its own lookups, because the store does not take or bring them.",
-      Number(isOwn),
-    ),
+    bySource("azimuth_source_up", (one) => Number(one.status === "ok" || one.status === "held")),
+    bySource("azimuth_source_targets", (one) => one.targets),
+    bySource("azimuth_source_held_targets", (one) => one.held),
+    bySource("azimuth_source_left_out_targets", (one) => one.leftOut),
+    single("azimuth_host_lookups", hosts.total),
+    single("azimuth_host_lookups_failing", hosts.failing),
+    single("azimuth_host_addresses_refused", hosts.refused),
+    single("azimuth_lookups_unshared", Number(isOwn)),
   ];
 }
 

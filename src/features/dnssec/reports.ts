@@ -3,7 +3,7 @@
 import type { Symptom } from "../../control/symptom.ts";
 import type { ServerReport } from "../../revision/served.ts";
 import { dateText } from "../../sign/key-status.ts";
-import { counter, type Family, gauge } from "../../telemetry/metrics.ts";
+import { type Family, family, single } from "../../telemetry/metrics.ts";
 import type { Doubt } from "./clock.ts";
 import { CONDITIONS, NO_OPTION, type Standing, ZONE_PHASES } from "./standing.ts";
 import type { Watch } from "./watch.ts";
@@ -87,42 +87,25 @@ export function dnssecFamilies({ watch, named, signatures, doubt }: Figures): re
   }
   const steps = named.flatMap((zone) => {
     const value = watch.zones.get(zone)?.servedStep;
-    return value === undefined ? [] : [[zone, value] as const];
+    return value === undefined ? [] : [{ labels: { zone }, value }];
   });
-  const expiry = gauge(
-    "azimuth_dnssec_expiry_timestamp_seconds",
-    "UNIX time at which the first signature of any zone expires, unless it is renewed.",
-    expiresAt,
-  );
+  const expiry = single("azimuth_dnssec_expiry_timestamp_seconds", expiresAt);
   return [
     expiresAt === Infinity ? { ...expiry, samples: [] } : expiry,
-    gauges("azimuth_dnssec_zones", "Signed zones by their condition.", "condition", conditions),
-    gauges("azimuth_dnssec_phase_zones", "Signed zones by the phase of keys.", "phase", phases),
-    gauges(
-      "azimuth_dnssec_step",
-      "The step of its keys that a zone is served with.",
-      "zone",
-      steps,
+    family(
+      "azimuth_dnssec_zones",
+      Array.from(conditions, ([condition, value]) => ({ labels: { condition }, value })),
     ),
-    gauge("azimuth_dnssec_awaiting_parent_zones", "Zones whose DS has to be changed.", actions),
-    counter("azimuth_dnssec_signatures_total", "Signatures made.", signatures),
-    counter("azimuth_dnssec_failures_total", "Times that a zone began to fail.", watch.failures()),
-    gauge(
-      "azimuth_dnssec_clock_offset_seconds",
-      "What the clock seems to be ahead, or behind if negative; 0 while signing follows it.",
-      doubt?.offsetSecs ?? 0,
+    family(
+      "azimuth_dnssec_phase_zones",
+      Array.from(phases, ([phase, value]) => ({ labels: { phase }, value })),
     ),
+    family("azimuth_dnssec_step", steps),
+    single("azimuth_dnssec_awaiting_parent_zones", actions),
+    single("azimuth_dnssec_signatures_total", signatures),
+    single("azimuth_dnssec_failures_total", watch.failures()),
+    single("azimuth_dnssec_clock_offset_seconds", doubt?.offsetSecs ?? 0),
   ];
-}
-
-function gauges(
-  name: string,
-  help: string,
-  label: string,
-  values: Iterable<readonly [string, number]>,
-): Family {
-  const samples = Array.from(values, ([key, value]) => ({ labels: { [label]: key }, value }));
-  return { name, help, type: "gauge", samples };
 }
 
 /** It visits all zones, and each change goes to all servers. Milliseconds. */

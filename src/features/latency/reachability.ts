@@ -29,7 +29,7 @@ import { createLeases, type LeaseHost, type Leases } from "../../host/leases.ts"
 import type { Service } from "../../host/service.ts";
 import type { Loop } from "../../loop/loop.ts";
 import type { Reachability } from "../../resource/types.ts";
-import type { Family } from "../../telemetry/metrics.ts";
+import { type Family, family, single } from "../../telemetry/metrics.ts";
 import type { User } from "./users.ts";
 
 export const REACHABILITY_SCOPE = "reachability";
@@ -250,18 +250,11 @@ function listOf(state: State): readonly ReachabilityStatus[] {
 
 function familiesOf({ leftOut, heldBack }: Decision): readonly Family[] {
   return [
-    {
-      name: "azimuth_browsers_left_out",
-      help: "1 for a POP or CDN that is left out for a region, because its browsers cannot reach it.",
-      type: "gauge",
-      samples: leftOut.map((one) => ({ labels: { ...one }, value: 1 })),
-    },
-    {
-      name: "azimuth_browsers_held_back",
-      help: "Pairs of region and POP or CDN that browsers report as unreachable, and that serve because of a bound.",
-      type: "gauge",
-      samples: [{ labels: {}, value: heldBack.length }],
-    },
+    family(
+      "azimuth_browsers_left_out",
+      leftOut.map((one) => ({ labels: { ...one }, value: 1 })),
+    ),
+    single("azimuth_browsers_held_back", heldBack.length),
   ];
 }
 

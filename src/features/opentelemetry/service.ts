@@ -7,7 +7,7 @@
 import { otlpOf } from "../../host/node-settings.ts";
 import { defineService, type Service } from "../../host/service.ts";
 import type { Log } from "../../telemetry/log.ts";
-import { counter, type Family } from "../../telemetry/metrics.ts";
+import { type Family, single } from "../../telemetry/metrics.ts";
 import type { OtlpSettings } from "../../telemetry/otlp.ts";
 import { createOtlpSender } from "../../telemetry/otlp-exporter.ts";
 import { createTracer, type Tracer } from "../../telemetry/tracer.ts";
@@ -62,12 +62,7 @@ export function createOtlpService(
     },
     metrics: () =>
       Object.entries(results).map(([result, value]) =>
-        counter(
-          "azimuth_otlp_requests_total",
-          "Requests with metrics to a collector of OpenTelemetry, by result.",
-          value,
-          { result },
-        ),
+        single("azimuth_otlp_requests_total", value, { result }),
       ),
     close() {
       clearInterval(timer);

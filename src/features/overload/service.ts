@@ -15,7 +15,7 @@ import { writePriority, writeRegulars } from "../../dataplane/overload.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
 import { logProblem } from "../../state/state-file.ts";
 import { scheduleWrites } from "../../state/write-schedule.ts";
-import { type Family, gauge } from "../../telemetry/metrics.ts";
+import { type Family, family, single } from "../../telemetry/metrics.ts";
 import { watchBusiest } from "./busiest.ts";
 import type { Cause } from "./causes.ts";
 import { REGULARS_FILE_NAME, readRegularsFile, writeRegularsFile } from "./file.ts";
@@ -149,25 +149,22 @@ function symptomOf({
 function familiesOf(watch: OverloadWatch, regulars: number): readonly Family[] {
   const isActive = watch.isActive();
   const { zones, networks } = isActive ? watch.causes() : { zones: [], networks: [] };
-  const samplesOf = (label: string, causes: readonly Cause[]): Family["samples"] =>
-    causes.map(({ name, queriesPerSecond }) => ({
-      labels: { [label]: name },
-      value: queriesPerSecond,
-    }));
   return [
-    gauge("azimuth_overload", "1 if an overload has dropped queries in the last 10 s.", +isActive),
-    gauge("azimuth_overload_regular_networks", "Networks of regular resolvers.", regulars),
-    {
-      name: "azimuth_overload_zone_queries_per_second",
-      help: "Estimated queries during an overload, for the largest zones and `other`.",
-      type: "gauge",
-      samples: samplesOf("zone", zones),
-    },
-    {
-      name: "azimuth_overload_network_queries_per_second",
-      help: "Estimated queries during an overload, from the largest networks and `other`.",
-      type: "gauge",
-      samples: samplesOf("network", networks),
-    },
+    single("azimuth_overload", +isActive),
+    single("azimuth_overload_regular_networks", regulars),
+    family(
+      "azimuth_overload_zone_queries_per_second",
+      zones.map(({ name, queriesPerSecond }) => ({
+        labels: { zone: name },
+        value: queriesPerSecond,
+      })),
+    ),
+    family(
+      "azimuth_overload_network_queries_per_second",
+      networks.map(({ name, queriesPerSecond }) => ({
+        labels: { network: name },
+        value: queriesPerSecond,
+      })),
+    ),
   ];
 }

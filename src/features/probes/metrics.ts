@@ -15,8 +15,10 @@ import type { Track } from "../../health/track.ts";
 import { healthStatuses } from "../../health/types.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { shownEndpoints } from "../../steer/endpoints.ts";
-import type { Family, Labels, Sample } from "../../telemetry/metrics.ts";
+import { type Family, family } from "../../telemetry/metrics.ts";
 import type { Transition } from "../../telemetry/transitions.ts";
+
+type EndpointLabels = Readonly<Record<"endpoint" | "pool" | "pop", string>>;
 
 export function endpointFamilies(core: CoreView): readonly Family[] {
   const { endpoints, verdicts } = served(core);
@@ -25,14 +27,12 @@ export function endpointFamilies(core: CoreView): readonly Family[] {
     verdict: verdicts[i]!,
   }));
   return [
-    gauges(
+    family(
       "azimuth_endpoint_up",
-      "1 if the endpoint is up, 0 if not.",
       rows.map(({ labels, verdict }) => ({ labels, value: verdict.status === "up" ? 1 : 0 })),
     ),
-    gauges(
+    family(
       "azimuth_endpoint_status",
-      "1 for the status that the endpoint has, 0 for the others.",
       rows.flatMap(({ labels, verdict }) =>
         healthStatuses.map((status) => ({
           labels: { ...labels, status },
@@ -40,16 +40,14 @@ export function endpointFamilies(core: CoreView): readonly Family[] {
         })),
       ),
     ),
-    gauges(
+    family(
       "azimuth_endpoint_forced",
-      "1 for an endpoint whose status an operator forces.",
       rows.flatMap(({ labels, verdict: { forced } }) =>
         forced === null ? [] : [{ labels: { ...labels, state: forced.state }, value: 1 }],
       ),
     ),
-    gauges(
+    family(
       "azimuth_endpoint_down_for_region",
-      "1 for a region whose name servers find the endpoint down, while it serves other regions.",
       rows.flatMap(({ labels, verdict }) =>
         downForOf(verdict)
           .filter(({ browsers }) => !browsers)
@@ -60,18 +58,16 @@ export function endpointFamilies(core: CoreView): readonly Family[] {
       core,
       rows.map(({ labels }) => labels),
     ),
-    gauges(
+    family(
       "azimuth_endpoint_probe_rtt_seconds",
-      "Smoothed time from request to answer of the probes that passed.",
       rows.flatMap(({ labels }) => {
         // Of several probes of one address the slowest.
         const ofAddress = perAddress(core, labels, ({ rttMs }) => rttMs, Math.max);
         return ofAddress.map((one) => ({ ...one, value: one.value / 1000 }));
       }),
     ),
-    gauges(
+    family(
       "azimuth_endpoint_certificate_expiry_timestamp_seconds",
-      "UNIX time at which the certificate that the probe received from the endpoint expires.",
       rows.flatMap(({ labels }) => {
         const endOf = ({ certificate }: Track) => certificate?.toSecs ?? null;
         return perAddress(core, labels, endOf, Math.min);
@@ -92,23 +88,19 @@ export function countChanges(core: CoreView) {
       if (counts.size <= 2 * served(core).endpoints.endpoints.length) return;
       counts = new Map(shown().map(({ id }) => [id, counts.get(id) ?? 0]));
     },
-    family: (): Family => ({
-      name: "azimuth_endpoint_changes_total",
-      help: "Changes of the status of the endpoint.",
-      type: "counter",
-      samples: shown().map(({ id: endpoint, pool, pop }) => ({
-        labels: { endpoint, pool, pop: pop.id },
-        value: counts.get(endpoint) ?? 0,
-      })),
-    }),
+    family: (): Family =>
+      family(
+        "azimuth_endpoint_changes_total",
+        shown().map(({ id: endpoint, pool, pop }) => ({
+          labels: { endpoint, pool, pop: pop.id },
+          value: counts.get(endpoint) ?? 0,
+        })),
+      ),
   };
 }
 
 /** An unknown load has no series: a sum must not count it as zero. */
-function loadFamilies(
-  core: CoreView,
-  all: readonly (Labels & { readonly endpoint: string })[],
-): readonly Family[] {
+function loadFamilies(core: CoreView, all: readonly EndpointLabels[]): readonly Family[] {
   const asked = all.flatMap((labels) => {
     const found = loadOf(core.loadTable, labels.endpoint);
     return found === null ? [] : [{ labels, ...found }];
@@ -120,14 +112,12 @@ function loadFamilies(
     ),
   );
   const ofResources = [
-    gauges(
+    family(
       "azimuth_endpoint_resource_load",
-      "Use of a further resource that the endpoint reports, smoothed; there is no series while it is unknown.",
       further.map(({ labels, load }) => ({ labels, value: load })),
     ),
-    gauges(
+    family(
       "azimuth_endpoint_resource_capacity",
-      "How much of that resource the endpoint has; there is no series while it is unknown.",
       further.flatMap(({ labels, capacity }) =>
         capacity === 0 ? [] : [{ labels, value: capacity }],
       ),
@@ -135,21 +125,18 @@ function loadFamilies(
   ];
   return [
     ...(further.length === 0 ? [] : ofResources),
-    gauges(
+    family(
       "azimuth_endpoint_load",
-      "Load that the endpoint reports, smoothed; there is no series while it is unknown.",
       asked.flatMap(({ labels, fact }) => (fact === null ? [] : [{ labels, value: fact.load }])),
     ),
-    gauges(
+    family(
       "azimuth_endpoint_load_capacity",
-      "Load that the endpoint can take, in the same unit; there is no series while it is unknown.",
       asked.flatMap(({ labels, fact }) =>
         fact === null || fact.capacity === 0 ? [] : [{ labels, value: fact.capacity }],
       ),
     ),
-    gauges(
+    family(
       "azimuth_endpoint_load_unknown",
-      "1 for an endpoint that is asked for its load while the load is unknown, by cause.",
       asked.flatMap(({ labels, fact, refusal }) =>
         fact === null
           ? [{ labels: { ...labels, cause: refusal?.cause ?? "waiting" }, value: 1 }]
@@ -159,17 +146,13 @@ function loadFamilies(
   ];
 }
 
-function gauges(name: string, help: string, samples: readonly Sample[]): Family {
-  return { name, help, type: "gauge", samples };
-}
-
 /** One for each address with a value; `choose` decides between several probes of it. */
 function perAddress(
   core: CoreView,
-  labels: Labels & { readonly endpoint: string },
+  labels: EndpointLabels,
   measure: (track: Track) => number | null,
   choose: (a: number, b: number) => number,
-): readonly Sample[] {
+) {
   const { v4, v6, whole } = served(core).targets.endpoints.get(labels.endpoint)!;
   const chosen = new Map<string, number>();
   for (const key of [...(v4 ?? []), ...(v6 ?? []), ...whole]) {

@@ -6,7 +6,7 @@
 import { addressWithPort, probeIdOf, type TargetPlan } from "../../health/targets.ts";
 import { expireTrack, newTrack, observeOutcome, periodOf, type Track } from "../../health/track.ts";
 import type { Outcome, ProbeTarget } from "../../health/types.ts";
-import type { Family } from "../../telemetry/metrics.ts";
+import { type Family, family } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
 
 export interface Observation {
@@ -81,17 +81,13 @@ function familiesOf(
       }),
     );
   return [
-    {
-      name: "azimuth_observed_probe_up",
-      help: "1 if a probe that only observes passes, 0 if it fails; there is no series while that is unknown.",
-      type: "gauge",
-      samples: samplesOf(({ status }) => (status === "up" ? 1 : 0)),
-    },
-    {
-      name: "azimuth_observed_probe_rtt_seconds",
-      help: "Smoothed time from request to answer of a probe that only observes.",
-      type: "gauge",
-      samples: samplesOf(({ rttMs }) => (rttMs === null ? null : rttMs / 1000)),
-    },
+    family(
+      "azimuth_observed_probe_up",
+      samplesOf(({ status }) => (status === "up" ? 1 : 0)),
+    ),
+    family(
+      "azimuth_observed_probe_rtt_seconds",
+      samplesOf(({ rttMs }) => (rttMs === null ? null : rttMs / 1000)),
+    ),
   ];
 }

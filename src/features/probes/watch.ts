@@ -12,7 +12,7 @@
 import { addressWithPort } from "../../health/targets.ts";
 import type { CertificateDates, ProberStats, ProbeTarget } from "../../health/types.ts";
 import type { CoreView } from "../../reconcile/state.ts";
-import { type Family, gauge } from "../../telemetry/metrics.ts";
+import { type Family, family, single } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
 
 export interface ProbeWatch {
@@ -134,11 +134,9 @@ function earliestByName({
 }
 
 function proberFamilies(stats: ProberStats | null): readonly Family[] {
-  const abstains = ([4, 6] as const).map((family) => {
-    const value = stats?.cutFamilies.includes(family) ? 1 : 0;
-    const help =
-      "1 while the prober judges no endpoint of the address family, because it reaches none, or fails its control targets.";
-    return gauge("azimuth_prober_abstains", help, value, { family: `ipv${family}` });
+  const abstains = ([4, 6] as const).map((version) => {
+    const value = stats?.cutFamilies.includes(version) ? 1 : 0;
+    return single("azimuth_prober_abstains", value, { family: `ipv${version}` });
   });
   const { probes = 0, failures = 0, abstained = 0, late = 0 } = stats ?? {};
   const results = { passed: probes - failures - abstained, failed: failures, abstained };
@@ -146,28 +144,14 @@ function proberFamilies(stats: ProberStats | null): readonly Family[] {
     labels: { address },
     value: passed ? 1 : 0,
   }));
-  const help = "1 for a control target that accepts connections, 0 for one that does not.";
   return [
     ...abstains,
-    gauge(
-      "azimuth_probe_obstacles",
-      "Missing files and rights that keep probes from being sent; `azimuth status` names them.",
-      stats?.obstacles?.length ?? 0,
+    single("azimuth_probe_obstacles", stats?.obstacles?.length ?? 0),
+    ...(controls.length === 0 ? [] : [family("azimuth_control_target_up", controls)]),
+    family(
+      "azimuth_probe_attempts_total",
+      Object.entries(results).map(([result, value]) => ({ labels: { result }, value })),
     ),
-    ...(controls.length === 0
-      ? []
-      : [{ name: "azimuth_control_target_up", help, type: "gauge", samples: controls } as const]),
-    {
-      name: "azimuth_probe_attempts_total",
-      help: "Attempts of all probes, including retries, by result.",
-      type: "counter",
-      samples: Object.entries(results).map(([result, value]) => ({ labels: { result }, value })),
-    },
-    {
-      name: "azimuth_probe_rounds_late_total",
-      help: "Rounds of probes that were skipped because they could not begin in time.",
-      type: "counter",
-      samples: [{ labels: {}, value: late }],
-    },
+    single("azimuth_probe_rounds_late_total", late),
   ];
 }

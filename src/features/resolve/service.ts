@@ -4,7 +4,7 @@
 import { warned } from "../../control/symptom.ts";
 import { type UpstreamStatus, upstreamStatuses } from "../../control/upstreams.ts";
 import { defineService, type Service } from "../../host/service.ts";
-import type { Family } from "../../telemetry/metrics.ts";
+import { type Family, family } from "../../telemetry/metrics.ts";
 
 export const service = defineService("resolve", ({ loop }): Service => {
   let reported: readonly UpstreamStatus[] = [];
@@ -33,19 +33,12 @@ function upstreamFamilies(all: readonly UpstreamStatus[]): readonly Family[] {
     { labels: { upstream, result: "failed" }, value: failed },
   ]);
   return [
-    {
-      name: "azimuth_upstream_up",
-      help: "1 if the resolver of a forwarded zone is asked, 0 if it is left alone after failures.",
-      type: "gauge",
-      samples: all.map(({ upstream, state }) => {
+    family(
+      "azimuth_upstream_up",
+      all.map(({ upstream, state }) => {
         return { labels: { upstream }, value: state === "closed" ? 1 : 0 };
       }),
-    },
-    {
-      name: "azimuth_upstream_queries_total",
-      help: "Queries to resolvers of forwarded zones, by result.",
-      type: "counter",
-      samples: queries,
-    },
+    ),
+    family("azimuth_upstream_queries_total", queries),
   ];
 }

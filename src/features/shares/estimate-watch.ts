@@ -3,7 +3,7 @@
 import type { Status } from "../../control/documents.ts";
 import { type DoubtedSite, doubtedSites, doubtText } from "../../control/estimate.ts";
 import type { CoreView } from "../../reconcile/state.ts";
-import type { Family } from "../../telemetry/metrics.ts";
+import { type Family, family, single } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
 
 /** Doubts that are warnings of their own. */
@@ -52,21 +52,14 @@ export function watchEstimate(core: CoreView, transitions: Pick<TransitionRing, 
       if (core.loadTable.plan.endpoints.size === 0) return [];
       const sites = [...doubted.values()];
       return [
-        {
-          name: "azimuth_load_doubted",
-          help: "1 for the endpoints of a pool at a POP whose load reports contradict the answers, by cause.",
-          type: "gauge",
-          samples: sites.map(({ pool, pop, cause }) => ({
+        family(
+          "azimuth_load_doubted",
+          sites.map(({ pool, pop, cause }) => ({
             labels: { pool, pop, cause },
             value: 1,
           })),
-        },
-        {
-          name: "azimuth_load_estimate_servers",
-          help: "Servers and followers whose answers are counted in the estimate of demand that is in use.",
-          type: "gauge",
-          samples: [{ labels: {}, value: servers() }],
-        },
+        ),
+        single("azimuth_load_estimate_servers", servers()),
       ];
     },
   };

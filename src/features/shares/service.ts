@@ -19,7 +19,8 @@ import { answersByCell, answersByPart, watchTallies } from "../../dataplane/tall
 import { defineService, type Service } from "../../host/service.ts";
 import { COUNTER_DROPPED_LATE } from "../../layout/gen/counters.ts";
 import type { Loop } from "../../loop/loop.ts";
-import type { Family } from "../../telemetry/metrics.ts";
+import type { MetricName } from "../../telemetry/metric-rows/index.ts";
+import { type Family, family } from "../../telemetry/metrics.ts";
 import type { ControlData } from "../../threads/messages.ts";
 import { watchEstimate } from "./estimate-watch.ts";
 import { createOverloadWatch } from "./overload.ts";
@@ -100,28 +101,19 @@ function symptomsOf(differences: readonly PopShare[]): readonly Symptom[] {
 }
 
 function familiesOf(shares: readonly PopShare[]): readonly Family[] {
-  const gauge = (name: string, help: string, figure: (share: PopShare) => number): Family => {
+  const byPop = (
+    name: Extract<MetricName, `azimuth_steered_share_${string}`>,
+    figure: (share: PopShare) => number,
+  ): Family => {
     const samples = shares.map((share) => {
       const { policy, pop } = share;
       return { labels: { policy, pop }, value: figure(share) };
     });
-    return { name, help, type: "gauge", samples };
+    return family(name, samples);
   };
   return [
-    gauge(
-      "azimuth_steered_share_ratio",
-      "Part of the policy's answers of the last ten minutes that name the POP first.",
-      ({ given }) => given,
-    ),
-    gauge(
-      "azimuth_steered_share_wanted_ratio",
-      "The part that weights, health and load want for the POP.",
-      ({ wanted }) => wanted,
-    ),
-    gauge(
-      "azimuth_steered_share_differs",
-      "1 if the two parts differ by more than chance explains, 0 if not.",
-      ({ differs }) => (differs ? 1 : 0),
-    ),
+    byPop("azimuth_steered_share_ratio", ({ given }) => given),
+    byPop("azimuth_steered_share_wanted_ratio", ({ wanted }) => wanted),
+    byPop("azimuth_steered_share_differs", ({ differs }) => (differs ? 1 : 0)),
   ];
 }

@@ -20,7 +20,13 @@ import { isBranch, policyOfBranch, wayOfBranch } from "../../resource/shares.ts"
 import { socketDrops } from "../../system/socket-drops.ts";
 import { version } from "../../system/version.ts";
 import { currentEpoch } from "../../table/publish.ts";
-import { counterFamilies, durationFamily, type Family, gauge } from "../../telemetry/metrics.ts";
+import {
+  counterFamilies,
+  durationSamples,
+  type Family,
+  family,
+  single,
+} from "../../telemetry/metrics.ts";
 import { processFamilies } from "../../telemetry/process.ts";
 import type { ListeningReport } from "../../threads/messages.ts";
 import { byInterface } from "./xdp.ts";
@@ -56,99 +62,64 @@ export function serverMetrics(host: Host, { threads, xdp, listen }: Reported): r
     ...processFamilies({ version, ...data.dataPlane }),
     ...byInterface(counterFamilies(blocks, { perWorker: true }), xdp),
     answerTimes(host),
-    gauge("azimuth_table_epoch", "Publications of this process.", currentEpoch(memory.control)),
-    gauge("azimuth_table_revision", "Revision in force.", loop.publisher.image.revision),
-    gauge("azimuth_table_octets", "Octets of table memory.", use.total - use.free, {
-      state: "used",
-    }),
-    gauge("azimuth_table_octets", "Octets of table memory.", use.free, { state: "free" }),
-    gauge("azimuth_table_octets", "Octets of table memory.", use.retired, { state: "retired" }),
-    gauge(
-      "azimuth_table_stale_since_seconds",
-      "UNIX time of the saved table that is served; 0 if the table is live.",
-      staleSince(memory),
-    ),
-    gauge("azimuth_zones", "Zones served.", servedZones(host)),
-    gauge(
-      "azimuth_zones_failed",
-      "Zones without any valid version, which return SERVFAIL.",
-      failed,
-    ),
-    gauge(
-      "azimuth_zones_stale",
-      "Zones that are served in an older version, because the new one was refused.",
-      stale,
-    ),
-    gauge(
-      "azimuth_configuration_refused",
-      "1 if the configuration was refused and the last good one is used.",
-      state.isRefused ? 1 : 0,
-    ),
-    gauge(
-      "azimuth_table_unsaved",
-      "1 if the table could not be saved, so that a restart serves an older one.",
-      host.unsaved() === null ? 0 : 1,
-    ),
+    single("azimuth_table_epoch", currentEpoch(memory.control)),
+    single("azimuth_table_revision", loop.publisher.image.revision),
+    single("azimuth_table_octets", use.total - use.free, { state: "used" }),
+    single("azimuth_table_octets", use.free, { state: "free" }),
+    single("azimuth_table_octets", use.retired, { state: "retired" }),
+    single("azimuth_table_stale_since_seconds", staleSince(memory)),
+    single("azimuth_zones", servedZones(host)),
+    single("azimuth_zones_failed", failed),
+    single("azimuth_zones_stale", stale),
+    single("azimuth_configuration_refused", state.isRefused ? 1 : 0),
+    single("azimuth_table_unsaved", host.unsaved() === null ? 0 : 1),
     refusedFileFamily(refusedFiles(state, loop.core)),
-    total("azimuth_publications_total", "Tables published.", loop.last.publications),
-    total("azimuth_publications_refused_total", "Tables refused.", loop.last.refused),
-    total("azimuth_plan_words_written_total", "Words of plans changed.", loop.last.wordsWritten),
+    single("azimuth_publications_total", loop.last.publications),
+    single("azimuth_publications_refused_total", loop.last.refused),
+    single("azimuth_plan_words_written_total", loop.last.wordsWritten),
     popFamily(host),
     regionFamily(host),
     zoneFamily(host),
     dropFamily(listen),
-    {
-      name: "azimuth_thread_restarts_total",
-      help: "Number of restarts of the thread.",
-      type: "counter",
-      samples: threads.map(({ name, restarts }) => ({ labels: { thread: name }, value: restarts })),
-    },
+    family(
+      "azimuth_thread_restarts_total",
+      threads.map(({ name, restarts }) => ({ labels: { thread: name }, value: restarts })),
+    ),
   ];
 }
 
 function answerTimes({ memory, data: { readers } }: Host): Family {
   const { metric, help } = histograms.answerTime;
-  return durationFamily(
-    metric,
-    help,
+  const samples = durationSamples(
     readers.map(({ name, reader }) => ({
       labels: { worker: name },
       words: counterBlock(memory.shared, reader).subarray(HISTOGRAM_ANSWER_TIME),
     })),
   );
+  return { name: metric, help, type: "histogram", samples };
 }
 
 function dropFamily(listen: readonly string[]): Family {
-  return {
-    name: "azimuth_socket_drops_total",
-    help: "Datagrams that the system dropped, because the buffers of the UDP sockets were full.",
-    type: "counter",
-    samples: [...socketDrops(listen)].map(([address, value]) => ({ labels: { address }, value })),
-  };
-}
-
-function total(name: string, help: string, value: number): Family {
-  return { name, help, type: "counter", samples: [{ labels: {}, value }] };
+  return family(
+    "azimuth_socket_drops_total",
+    [...socketDrops(listen)].map(([address, value]) => ({ labels: { address }, value })),
+  );
 }
 
 /** A policy with shares has a series for each branch. */
-function policyLabels(id: string): Record<string, string> {
+function policyLabels(id: string): { policy: string; branch?: string } {
   return isBranch(id) ? { policy: policyOfBranch(id), branch: wayOfBranch(id) } : { policy: id };
 }
 
 function popFamily(host: Host): Family {
   const { loop } = host;
-  return {
-    name: "azimuth_steered_answers_total",
-    help: "Answers from a policy, by the POP of the first endpoint in them.",
-    type: "counter",
-    samples: answersByPop(loop.publisher.tallies, readersEnd(host.data)).map(
-      ({ policy, pop, answers }) => ({
-        labels: { ...policyLabels(policy), pop },
-        value: answers,
-      }),
-    ),
-  };
+  return family(
+    "azimuth_steered_answers_total",
+    answersByPop(loop.publisher.tallies, readersEnd(host.data)).map(({ policy, pop, answers }) => ({
+      labels: { ...policyLabels(policy), pop },
+      value: answers,
+    })),
+  );
 }
 
 /** Zones without a counter of their own have one series together, if anybody asks for them. */
@@ -158,12 +129,10 @@ function zoneFamily(host: Host): Family {
     labels: { zone: nameToText(apex) },
     value: answers,
   }));
-  return {
-    name: "azimuth_zone_answers_total",
-    help: "Answers by the zone of the question. Zones without a counter of their own are `other`.",
-    type: "counter",
-    samples: others === 0 ? samples : [...samples, { labels: { zone: "other" }, value: others }],
-  };
+  return family(
+    "azimuth_zone_answers_total",
+    others === 0 ? samples : [...samples, { labels: { zone: "other" }, value: others }],
+  );
 }
 
 /** Series of regions that a policy may have: a map of cities has thousands of regions. */
@@ -192,10 +161,5 @@ function regionFamily(host: Host): Family {
       return { labels: { ...policyLabels(policy), region }, value };
     }).filter(({ value }) => value > 0);
   });
-  return {
-    name: "azimuth_steered_region_answers_total",
-    help: "Answers from a policy by the region of the client, since the last change of policies or POPs.",
-    type: "counter",
-    samples,
-  };
+  return family("azimuth_steered_region_answers_total", samples);
 }

@@ -16,7 +16,7 @@ import { type Symptom, warned } from "../../control/symptom.ts";
 import { defineService } from "../../host/service.ts";
 import type { Loop } from "../../loop/loop.ts";
 import type { Log } from "../../telemetry/log.ts";
-import type { Family } from "../../telemetry/metrics.ts";
+import { type Family, family } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
 import { STRATEGY_ANSWER_MS, strategyFiles } from "../../threads/strategy-thread.ts";
 import {
@@ -201,11 +201,9 @@ function familiesOf({ files, missing }: State): readonly Family[] {
     failed.set(strategy, (refusal ?? error) === null ? (failed.get(strategy) ?? 0) : 1);
   }
   return [
-    {
-      name: "azimuth_strategy_failed",
-      help: "1 while the strategy is missing, its file is put aside, or it fails for a region.",
-      type: "gauge",
-      samples: [...failed].map(([strategy, value]) => ({ labels: { strategy }, value })),
-    },
+    family(
+      "azimuth_strategy_failed",
+      [...failed].map(([strategy, value]) => ({ labels: { strategy }, value })),
+    ),
   ];
 }

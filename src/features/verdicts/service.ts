@@ -13,7 +13,7 @@ import { probeIdOf, type TargetPlan } from "../../health/targets.ts";
 import type { Outcome, ProbeTarget } from "../../health/types.ts";
 import { createLeases, type Leases, leaseHost } from "../../host/leases.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
-import type { Family } from "../../telemetry/metrics.ts";
+import { type Family, family } from "../../telemetry/metrics.ts";
 import { service as clusterService } from "../cluster/service.ts";
 import { createUnshared, type UnsharedVerdicts } from "./unshared.ts";
 import type { StoredVerdict, Writer, Written } from "./writer.ts";
@@ -187,13 +187,11 @@ function familyOf(leases: UnsharedVerdicts): Family {
     const labels = keyOf(key.slice(0, key.indexOf(" ")), value.state);
     counts.set(labels, (counts.get(labels) ?? 0) + 1);
   }
-  return {
-    name: "azimuth_verdicts",
-    help: "Verdicts that were sent by API and have not ended, by probe and state.",
-    type: "gauge",
-    samples: Array.from(counts, ([labels, value]) => {
+  return family(
+    "azimuth_verdicts",
+    Array.from(counts, ([labels, value]) => {
       const [probe = "", state = ""] = labels.split(" ");
       return { labels: { probe, state }, value };
     }),
-  };
+  );
 }

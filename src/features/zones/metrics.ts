@@ -4,7 +4,8 @@ import type { SecondaryStatus } from "../../dataplane/transfer-link.ts";
 import type { CatalogStatus } from "../../desired/catalogs.ts";
 import { nameToText } from "../../dns/names.ts";
 import type { Host } from "../../host/service.ts";
-import type { Family } from "../../telemetry/metrics.ts";
+import type { MetricName } from "../../telemetry/metric-rows/index.ts";
+import { type Family, family } from "../../telemetry/metrics.ts";
 
 /** Of the zones whose answers are counted one by one, which bounds the number of series. */
 export function zoneFamilies(
@@ -12,26 +13,25 @@ export function zoneFamilies(
   secondaries: ReadonlyMap<string, SecondaryStatus>,
 ): readonly Family[] {
   const zones = Array.from(loop.publisher.zoneTallies.zones.values(), (apex) => nameToText(apex));
-  const family = (name: string, help: string, of: (zone: string) => number | null): Family => {
+  const byZone = (
+    name: Extract<MetricName, `azimuth_zone_${string}`>,
+    of: (zone: string) => number | null,
+  ): Family => {
     const samples = zones.flatMap((zone) => {
       const value = of(zone);
       return value === null ? [] : [{ labels: { zone }, value }];
     });
-    return { name, help, type: "gauge", samples };
+    return family(name, samples);
   };
   return [
-    family("azimuth_zone_serial", "Serial of the version that is served.", (zone) => {
+    byZone("azimuth_zone_serial", (zone) => {
       const record = loop.core.zones.get(zone);
       return record?.inForce && !record.expired ? record.serial : null;
     }),
-    family(
-      "azimuth_zone_expiry_timestamp_seconds",
-      "UNIX time at which a secondary zone expires.",
-      (zone) => {
-        const expiresAt = secondaries.get(zone)?.expiresAt;
-        return expiresAt ? Math.floor(expiresAt / 1000) : null;
-      },
-    ),
+    byZone("azimuth_zone_expiry_timestamp_seconds", (zone) => {
+      const expiresAt = secondaries.get(zone)?.expiresAt;
+      return expiresAt ? Math.floor(expiresAt / 1000) : null;
+    }),
   ];
 }
 
@@ -41,14 +41,17 @@ export function catalogFamilies({ catalogs }: Host): readonly Family[] {
     const status = catalogs.statusOf(apex);
     return status === null ? [] : [{ labels: { catalog: apex }, status }];
   });
-  const family = (name: string, help: string, of: (status: CatalogStatus) => number): Family => {
+  const byCatalog = (
+    name: Extract<MetricName, `azimuth_catalog_${string}`>,
+    of: (status: CatalogStatus) => number,
+  ): Family => {
     const samples = rows.map(({ labels, status }) => ({ labels, value: of(status) }));
-    return { name: `azimuth_catalog_${name}`, help, type: "gauge", samples };
+    return family(name, samples);
   };
   if (rows.length === 0) return [];
   return [
-    family("members", "Zones that are served because a catalog lists them.", (s) => s.members),
-    family("clashes", "Listed zones that already exist elsewhere.", (s) => s.clashes.length),
-    family("broken", "1 if the catalog cannot be used.", (s) => (s.broken === null ? 0 : 1)),
+    byCatalog("azimuth_catalog_members", (s) => s.members),
+    byCatalog("azimuth_catalog_clashes", (s) => s.clashes.length),
+    byCatalog("azimuth_catalog_broken", (s) => (s.broken === null ? 0 : 1)),
   ];
 }

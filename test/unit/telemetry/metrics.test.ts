@@ -14,14 +14,14 @@ import {
   HISTOGRAM_WORDS,
 } from "../../../src/layout/gen/counters.ts";
 import {
-  counter,
   counterFamilies,
-  durationFamily,
+  durationSamples,
   exposition,
   type Family,
-  gauge,
+  single,
   withBaseUnits,
 } from "../../../src/telemetry/metrics.ts";
+import { counter, gauge } from "../../support/families.ts";
 
 const block = (worker: string, hit: number) => {
   const words = new Float64Array(COUNTER_BLOCK_WORDS);
@@ -31,7 +31,7 @@ const block = (worker: string, hit: number) => {
 
 test("a page follows the text format", () => {
   const families: Family[] = [
-    gauge("azimuth_zones", "Zones served.", 3),
+    single("azimuth_zones", 3),
     counter("azimuth_probes_total", "Probes.", 7, { kind: "http", outcome: "pass" }),
   ];
   assert.equal(
@@ -94,7 +94,8 @@ test("a histogram in seconds: each bucket holds the lower ones, the last one all
   addDurations(words, 0, 0.007, 2);
   addDurations(words, 0, 3, 1);
   addDurations(words, 0, 5000, 1);
-  const text = exposition([durationFamily("a_seconds", "A.", [{ labels: { w: "x" }, words }])]);
+  const samples = durationSamples([{ labels: { w: "x" }, words }]);
+  const text = exposition([{ name: "a_seconds", help: "A.", type: "histogram", samples }]);
   assert.match(text, /^# TYPE a_seconds histogram$/m);
   const buckets = [...text.matchAll(/^a_seconds_bucket\{w="x",le="(.*)"\} (\d+)$/gm)];
   assert.equal(buckets.length, HISTOGRAM_WORDS - 1);

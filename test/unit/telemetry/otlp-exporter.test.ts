@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import type { ServerResponse } from "node:http";
 import { type TestContext, test } from "node:test";
-import { gauge } from "../../../src/telemetry/metrics.ts";
 import { createOtlpSender, WAITING_MAX } from "../../../src/telemetry/otlp-exporter.ts";
 import { contextIn } from "../../../src/telemetry/tracer.ts";
 import { createFolder } from "../../support/control.ts";
 import { until } from "../../support/daemon.ts";
+import { gauge } from "../../support/families.ts";
 import { startReceiver } from "../../support/receiver.ts";
 
 const span = (name: string) => ({

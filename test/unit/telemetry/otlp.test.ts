@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { addDurations } from "../../../src/dataplane/durations.ts";
 import { HISTOGRAM_WORDS } from "../../../src/layout/gen/counters.ts";
-import { counter, durationFamily, gauge } from "../../../src/telemetry/metrics.ts";
+import { durationSamples } from "../../../src/telemetry/metrics.ts";
 import { otlpMetrics, otlpSpans } from "../../../src/telemetry/otlp.ts";
+import { counter, gauge } from "../../support/families.ts";
 
 const source = { instance: "ns1", version: "1.2" };
 const attribute = (key: string, stringValue: string) => ({ key, value: { stringValue } });
@@ -16,7 +17,12 @@ test("metrics in base units, with the kind that they are of", () => {
   const families = [
     counter("a_octets_total", "A.", 7, { side: "in" }),
     gauge("b_seconds", "B.", 1.5),
-    durationFamily("c_seconds", "C.", [{ labels: { worker: "x" }, words }]),
+    {
+      name: "c_seconds",
+      help: "C.",
+      type: "histogram" as const,
+      samples: durationSamples([{ labels: { worker: "x" }, words }]),
+    },
   ];
   const [{ resource, scopeMetrics }] = JSON.parse(
     otlpMetrics(source, families, 1000, 2000.5),

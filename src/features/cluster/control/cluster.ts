@@ -24,7 +24,7 @@ import {
 import type { Loop } from "../../../loop/loop.ts";
 import type { CoreView } from "../../../reconcile/state.ts";
 import type { ClusterQuestion, ClusterReply } from "../../../revision/documents.ts";
-import type { Family } from "../../../telemetry/metrics.ts";
+import { type Family, single } from "../../../telemetry/metrics.ts";
 import type { TransitionInput, TransitionRing } from "../../../telemetry/transitions.ts";
 import type {
   ClusterReport,
@@ -165,21 +165,11 @@ function createStageMeter(options: ClusterServiceOptions) {
 }
 
 function doubtedFamily({ following }: Pick<CoreView, "following">): Family {
-  return {
-    name: "azimuth_cluster_doubted_targets",
-    help: "Failures reported by the cluster that this server does not believe yet, and probes itself.",
-    type: "gauge",
-    samples: [{ labels: {}, value: following?.doubted.size ?? 0 }],
-  };
+  return single("azimuth_cluster_doubted_targets", following?.doubted.size ?? 0);
 }
 
 function ownProbesFamily({ following }: Pick<CoreView, "following">): Family {
-  return {
-    name: "azimuth_cluster_own_probes",
-    help: "1 while this server probes all endpoints itself, because the health from the cluster is old.",
-    type: "gauge",
-    samples: [{ labels: {}, value: following?.alone ? 1 : 0 }],
-  };
+  return single("azimuth_cluster_own_probes", following?.alone ? 1 : 0);
 }
 
 function turnOf({ revision, from, to, reason }: RolloutMoved): TransitionInput {

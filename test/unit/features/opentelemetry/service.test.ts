@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createOtlpService } from "../../../../src/features/opentelemetry/service.ts";
-import { exposition, gauge } from "../../../../src/telemetry/metrics.ts";
+import { exposition } from "../../../../src/telemetry/metrics.ts";
 import { until } from "../../../support/daemon.ts";
+import { gauge } from "../../../support/families.ts";
 import { startReceiver } from "../../../support/receiver.ts";
 
 test("an outage of the collector is one line of the log, and counted", async (t) => {

@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Metrics without a row, for tests of the formats. */
+import type { Family, Labels } from "../../src/telemetry/metrics.ts";
+
+const familyOf =
+  (type: Family["type"]) =>
+  (name: string, help: string, value: number, labels: Labels = {}): Family => ({
+    name,
+    help,
+    type,
+    samples: [{ labels, value }],
+  });
+
+export const counter = familyOf("counter");
+export const gauge = familyOf("gauge");
