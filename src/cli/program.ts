@@ -19,12 +19,12 @@ import {
   type ArgumentRow,
   argumentText,
   type Check,
-  type ExampleRow,
   exitCodes,
   type OptionRow,
   type VerbRow,
 } from "../terminal/verb-rows.ts";
-import { commandSets, exitRows, programExamples, verbGroups, verbs } from "./verbs.ts";
+import { helpFooter, shortHelp } from "./help.ts";
+import { commandSets, exitRows, verbGroups, verbs } from "./verbs.ts";
 
 /**
  * The program; `await createProgram(actions).parseAsync()` runs it on this process, sets the exit
@@ -32,21 +32,18 @@ import { commandSets, exitRows, programExamples, verbGroups, verbs } from "./ver
  */
 export function createProgram(actions: Actions, terminal: Terminal = processTerminal()): Command {
   const program = new Command("azimuth")
-    .description(
-      "An authoritative DNS server that sends each client to the nearest edge that works.",
-    )
     .version(actions.version, "-v, --version", "print the version")
     .helpOption("-h, --help", "print this help")
-    .commandsGroup("Help:")
-    .helpCommand("help [command]", "print the help of a command")
+    .helpCommand(false)
     .configureOutput({
       writeOut: terminal.out,
       writeErr: terminal.err,
       outputError: (text, write) => write(text.replace(/^error: /, "azimuth: ")),
     })
     .showHelpAfterError("(--help lists commands and options)")
-    .exitOverride((error) => terminal.exit(error.exitCode === 0 ? exitCodes.GOOD : exitCodes.USAGE))
-    .addHelpText("after", `\nExamples:\n${examplesOf(programExamples)}${exitHelp(exitRows)}`);
+    .exitOverride((error) =>
+      terminal.exit(error.exitCode === 0 ? exitCodes.GOOD : exitCodes.USAGE),
+    );
   // As some programs spell it.
   program.addOption(new Option("-V").hideHelp()).on("option:V", () => {
     terminal.out(`${actions.version}\n`);
@@ -56,16 +53,17 @@ export function createProgram(actions: Actions, terminal: Terminal = processTerm
   for (const row of verbs) {
     const [first, second] = row.name.split(" ") as [string, string?];
     if (second === undefined) {
-      const command = program.command(first).helpGroup(`${row.heading}:`);
+      const command = program.command(first);
       groups.set(first, command);
       addVerb(command, row, actions, terminal);
     } else {
-      const group = groups.get(first) ?? addGroup(program, first).helpGroup(`${row.heading}:`);
+      const group = groups.get(first) ?? addGroup(program, first);
       groups.set(first, group);
       addVerb(group.command(second), row, actions, terminal);
     }
   }
-  return program;
+  // Last, because commands inherit the settings that the program has when they are added.
+  return program.configureHelp({ formatHelp: () => shortHelp({ verbs, groups: verbGroups }) });
 }
 
 /**
@@ -91,14 +89,11 @@ export async function runProgram(
   return code;
 }
 
-/**
- * `help zone check` as `zone check --help`: commander's own verb takes only one word, and does
- * not report an unknown command.
- */
+/** `help zone check` as `zone check --help`. The parser reports an unknown command. */
 function helpWords(args: readonly string[]): readonly string[] {
   const [first, ...rest] = args;
-  if (first !== "help" || rest.length === 0) return args;
   const name = rest.join(" ");
+  if (first !== "help" || name === "" || name === "all" || name.startsWith("-")) return args;
   const isKnown = verbs.some((verb) => verb.name === name || verb.name.startsWith(`${name} `));
   return isKnown ? [...rest, "--help"] : rest;
 }
@@ -119,7 +114,7 @@ function addVerb(command: Command, row: Verb, actions: Actions, terminal: Termin
   for (const each of row.arguments) command.addArgument(argumentOf(each));
   for (const each of row.options) command.addOption(optionOf(each));
   const codes = exitRows.map(([code, doc]) => [code, meaning(row, code, doc)] as const);
-  command.addHelpText("after", `\nExamples:\n${examplesOf(row.examples)}${exitHelp(codes)}`);
+  command.addHelpText("after", helpFooter(row.examples, codes));
   command.action(async () => {
     // `fleet` takes the options of `fleet add`, too, wherever they stand.
     const options = command.optsWithGlobals<Call["options"]>();
@@ -165,15 +160,6 @@ function optionOf(row: OptionRow): Option {
   if (row.check !== undefined) option.argParser(parserOf(row.check));
   if (row.choices !== undefined) option.choices(row.choices);
   return option;
-}
-
-function examplesOf(rows: readonly ExampleRow[]): string {
-  return rows.map(({ line, doc }) => `  ${line}\n      ${doc}\n`).join("");
-}
-
-function exitHelp(rows: readonly (readonly [number, string])[]): string {
-  const lines = rows.map(([code, doc]) => `  ${String(code).padEnd(4)}${doc}\n`);
-  return `\nExit codes:\n${lines.join("")}`;
 }
 
 /** What an exit code means at a verb. */

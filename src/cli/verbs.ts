@@ -10,6 +10,7 @@ import { type ExampleRow, exitCodes, json } from "../terminal/verb-rows.ts";
 import { completionScript, type Shell, shells } from "./completion.ts";
 import { configCommands } from "./config-commands.ts";
 import { explainCommands } from "./explain-commands.ts";
+import { fullHelp, helpFooter, shortHelp } from "./help.ts";
 import { processCommands } from "./process-commands.ts";
 import { statusCommands } from "./status-commands.ts";
 
@@ -55,6 +56,27 @@ const helpVerbs: readonly Verb[] = [
       return exitCodes.GOOD;
     },
   },
+  {
+    name: "help",
+    summary: "print the help of a command, or list all commands",
+    doc: "Without an argument, prints the everyday commands.",
+    arguments: [
+      { name: "command", required: false, isRepeated: true, doc: "A command, or `all`." },
+    ],
+    options: [],
+    negative: null,
+    examples: [
+      { line: "azimuth help all", doc: "list all commands" },
+      { line: "azimuth help zone add", doc: "the same as `azimuth zone add --help`" },
+    ],
+    // `runProgram` turns the help of a single command into its `--help`.
+    run: ({ terminal, args }) => {
+      const table = { verbs, groups: verbGroups };
+      const footer = helpFooter(programExamples, exitRows);
+      terminal.out(args[0] === "all" ? fullHelp(table) + footer : shortHelp(table));
+      return exitCodes.GOOD;
+    },
+  },
 ];
 
 export const commandSets: readonly Commands[] = [
@@ -68,9 +90,9 @@ export const commandSets: readonly Commands[] = [
 
 /** Order of the help and the reference, by first word. `*` is every command that is not named. */
 const ORDER =
-  `serve agent announce check explain what-if test select compile status troubles top zones zone acme
+  `init invite join serve agent announce check explain what-if test select compile status troubles top zones zone acme
   database endpoints endpoint pool policy steer resource drain undrain resume force apply rollback rollout history diff fleet transitions
-  audit reload stop upgrade backup restore import export * completion version`.split(/\s+/);
+  audit reload stop upgrade backup restore import export * completion version help`.split(/\s+/);
 
 function inOrder<Row extends { readonly name: string }>(rows: readonly Row[]): readonly Row[] {
   const rank = ({ name }: Row): number => {

@@ -37,7 +37,7 @@ export interface Verb<Own = unknown> extends VerbRow {
 
 /** The type of `export const commands` in the `commands.ts` of a feature. */
 export interface Commands {
-  /** Heading in `azimuth --help`. Features may share one. */
+  /** Heading in `azimuth help all`. Features may share one. */
   readonly heading: string;
   readonly groups?: readonly GroupRow[];
   readonly verbs: readonly Verb[];

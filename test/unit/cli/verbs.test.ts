@@ -59,8 +59,21 @@ test("every example is understood", async () => {
   }
 });
 
-test("the help lists each command below the heading of its feature", async () => {
-  const sections = (await run("--help")).out.split("\n\n");
+test("the help fits a screen, begins with everyday commands, and names all", async () => {
+  const { out } = await run("--help");
+  const lines = out.trimEnd().split("\n");
+  assert.ok(lines.length <= 24, out);
+  for (const line of lines) assert.ok(line.length <= 80, line);
+  const [everyday = "", others = ""] = out.split(/^Other commands.*/m);
+  assert.match(everyday, /^ {2}status +show the state of the running server$/m);
+  const named = [...everyday.match(/(?<=^ {2})\S+/gm)!, ...others.trim().split(/\s+/)];
+  const all = new Set(verbs.map(({ name }) => name.split(" ")[0]));
+  assert.deepEqual(named.toSorted(), [...all].sort());
+  assert.equal((await run("help")).out, out);
+});
+
+test("the full help lists each command below the heading of its feature", async () => {
+  const sections = (await run("help all")).out.split("\n\n");
   for (const { name } of verbs) {
     // One line stands for all commands with the same first word.
     const { heading } = verbs.find((one) => one.name.split(" ")[0] === name.split(" ")[0])!;
