@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The page of the command line from its verbs, and the description of the API from its routes. */
 import { openApiDocument } from "../../src/api/openapi.ts";
-import { argumentText, type ArgumentRow, type OptionRow, type VerbRow } from "../../src/terminal/verb-rows.ts";
+import { argumentText, type ArgumentRow, ofServer, type OptionRow, type VerbRow } from "../../src/terminal/verb-rows.ts";
 import { exitRows, verbGroups, verbs } from "../../src/cli/verbs.ts";
 
 const PAGE = "<!-- Generated from src/cli/verbs.ts by scripts/gen.ts. Not edited. -->\n\n";
 
 const INTRODUCTION = `# Command line
 
-\`azimuth <verb> [arguments] [options]\`. \`azimuth <verb> --help\` prints the same text.
+\`azimuth <command> [arguments] [options]\`. \`azimuth <command> --help\` prints the same text.
 `;
+
+const COMMON: readonly OptionRow[] = ofServer;
+const TABLE_HEAD = "| parameter | meaning | default |\n|---|---|---|\n";
 
 export function files(): Record<string, string> {
   return {
@@ -21,7 +24,8 @@ export function files(): Record<string, string> {
 function page(): string {
   const exits = exitRows.map(([code, doc]) => `| ${code} | ${doc} |\n`).join("");
   const sections = verbs.map((row, i) => groupHead(row, verbs[i - 1]) + section(row)).join("");
-  return `${PAGE}${INTRODUCTION}\n## Exit codes\n\n| code | meaning |\n|---|---|\n${exits}${sections}`;
+  const common = `\n## Common options\n\nEach command below says which of these it takes.\n\n${TABLE_HEAD}${COMMON.map(optionLine).join("")}`;
+  return `${PAGE}${INTRODUCTION}${common}\n## Exit codes\n\n| code | meaning |\n|---|---|\n${exits}${sections}`;
 }
 
 /** The head of a group in front of its first verb, with all of them. */
@@ -31,8 +35,8 @@ function groupHead({ name }: VerbRow, before: VerbRow | undefined): string {
   if (second === undefined || group === undefined || before?.name.startsWith(`${first} `)) return "";
   const rows = (verbs as readonly VerbRow[]).filter((row) => row.name.startsWith(`${first} `));
   const lines = rows.map((row) => `| [\`${row.name}\`](#${anchor(row)}) | ${cell(row.summary)} |\n`);
-  return `\n## ${first}\n\n\`azimuth ${first} <verb> …\`: ${group.summary}.\n\n${group.doc}\n
-| verb | does |\n|---|---|\n${lines.join("")}`;
+  return `\n## ${first}\n\n\`azimuth ${first} <command> …\`: ${group.summary}.\n\n${group.doc}\n
+| command | purpose |\n|---|---|\n${lines.join("")}`;
 }
 
 function anchor({ name }: VerbRow): string {
@@ -46,9 +50,18 @@ function section(row: VerbRow): string {
   const trouble = row.trouble === undefined ? "" : ` Exit code 2: ${row.trouble}.`;
   const depth = row.name.includes(" ") ? "###" : "##";
   const examples = row.examples.map(({ line, doc }) => `${line}   # ${doc}\n`).join("");
-  const parameters = [...row.arguments.map(argumentLine), ...row.options.map(optionLine)].join("");
+  const own = row.options.filter((option) => !COMMON.includes(option));
+  const parameters = [...row.arguments.map(argumentLine), ...own.map(optionLine)].join("");
+  const table = parameters === "" ? "" : `${TABLE_HEAD}${parameters}\n`;
   return `\n${depth} ${row.name}\n\n\`${call}\`: ${row.summary}.\n\n${row.doc}${negative}${trouble}\n
-| parameter | meaning | default |\n|---|---|---|\n${parameters}\n\`\`\`\n${examples}\`\`\`\n`;
+${table}${commonLine(row)}\`\`\`\n${examples}\`\`\`\n`;
+}
+
+function commonLine({ options }: VerbRow): string {
+  const taken = COMMON.filter((option) => options.includes(option));
+  if (taken.length === 0) return "";
+  const flags = taken.map(({ flags }) => `\`${/--[\w-]+/.exec(flags)![0]}\``);
+  return `[Common options](#common-options): ${taken.length === COMMON.length ? "all" : flags.join(", ")}.\n\n`;
 }
 
 function argumentLine(row: ArgumentRow): string {

@@ -70,14 +70,18 @@ const KINDS: Readonly<Record<string, (commit?: string) => readonly string[]>> = 
   },
   routes: (commit) => routesOf(JSON.parse(page("openapi.json", commit))),
   "gRPC fields": (commit) => fieldsOf(protobuf.parse(page("azimuth.proto", commit)).root),
-  "verbs and flags": (commit) =>
-    page("cli.md", commit)
-      .split(/^#+ /m)
-      .flatMap((part) => {
-        const [, verb] = /^(.*)\n+`azimuth /.exec(part) ?? [];
-        const flags = part.matchAll(/^\| `(?:-\w, )?(--[\w-]+)/gm).map(([, flag]) => flag);
-        return verb === undefined ? [] : [verb, ...flags.map((flag) => `${verb} ${flag}`)];
-      }),
+  "verbs and flags"(commit) {
+    const parts = page("cli.md", commit).split(/^#+ /m);
+    const flagsIn = (part: string) => part.match(/(?<=^\| `(?:-\w, )?)--[\w-]+/gm) ?? [];
+    const common = flagsIn(parts.find((part) => part.startsWith("Common options")) ?? "");
+    return parts.flatMap((part) => {
+      const [, verb] = /^(.*)\n+`azimuth /.exec(part) ?? [];
+      const [, taken = ""] = /^\[Common options\]\S+ (.*)\.$/m.exec(part) ?? [];
+      const shared = common.filter((flag) => taken === "all" || taken.includes(`\`${flag}\``));
+      const flags = [...flagsIn(part), ...shared];
+      return verb === undefined ? [] : [verb, ...flags.map((flag) => `${verb} ${flag}`)];
+    });
+  },
   // The reference of a release may have only the metrics of the data plane.
   metrics: (commit) =>
     git("grep", "-ohE", '"azimuth_[a-z0-9_]+"', ...(commit ? [commit] : []), "--", "src", "workers")
