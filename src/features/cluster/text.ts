@@ -23,7 +23,8 @@ export function clusterText(cluster: ClusterDocument, colour: boolean): string {
   const rows = members.map((one): Cell[] => [
     cell(one.name, one.name === cluster.name ? "bold" : "plain"),
     ...(hasAddress ? [cell(one.address)] : []),
-    cell(one.role, ROLES[one.role]),
+    // Raft's word "follower" would be taken for a server that follows the cluster.
+    cell(one.role === "follower" ? "voter" : one.role, ROLES[one.role]),
     cell(one.since === null ? "" : timeText(one.since)),
     one.role === "unreachable" ? cell("") : revisionCell(one, revision),
     cell(one.revisionSince === null || partialRevision(one) ? "" : timeText(one.revisionSince)),

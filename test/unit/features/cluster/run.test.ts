@@ -110,7 +110,7 @@ test("rollback, diff, history and fleet", async () => {
   assert.match(history.out, /REVISION .*\n +3 .*ada +more\n +2 /);
   const fleet = await run("fleet --socket s", cluster.actions);
   assert.equal(fleet.code, 0);
-  assert.match(fleet.out, /ns2 +192\.0\.2\.1:5301 +follower +2026-12-20 10:00:00Z +3\n/);
+  assert.match(fleet.out, /ns2 +192\.0\.2\.1:5301 +voter +2026-12-20 10:00:00Z +3\n/);
   const none = await run("fleet --socket s");
   assert.deepEqual([none.code, none.err], [3, "azimuth: no cluster\n"]);
 });
@@ -172,7 +172,7 @@ test("the same verbs ask a server on another machine over its API", async (t) =>
   const change = cluster.asked.findLast(({ kind }) => kind === "change");
   assert.equal(change?.kind === "change" && change.author, "ops (token ci)");
   assert.match((await there("history")).out, / 2 .*ada +more\n/);
-  assert.match((await there("fleet")).out, /ns2 +192\.0\.2\.1:5301 +follower/);
+  assert.match((await there("fleet")).out, /ns2 +192\.0\.2\.1:5301 +voter/);
   cluster.texts.push("d");
   await there("apply --yes --staged --stages 7,100");
   assert.match((await there("rollout")).out, /^Revision 9 is in force for 7 %/);
