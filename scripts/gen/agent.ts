@@ -9,7 +9,7 @@ const HEAD = `<!-- Generated from src/agent/options.ts by scripts/gen.ts. Not ed
 The configuration of \`azimuth agent\` is YAML. Paths are relative to its folder. [Report
 load](../../load.md#the-agent) has an example.
 
-\`ports\`, \`interfaces\` and \`push\` are lists, or values with spaces between. \`number.a\` and \`capacity.a\` can also be
+\`ports\`, \`interfaces\` and \`push\` are lists, or values separated by spaces. \`number.a\` and \`capacity.a\` can also be
 written as nested keys. If the file has only lines of \`key: value\`, a command is taken as it is written, without the escapes
 of YAML. Begin the file with \`---\` to have them.
 

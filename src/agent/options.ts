@@ -85,7 +85,7 @@ export const agentRows = [
   {
     key: "pushResources",
     default: "",
-    doc: "Further loads that are sent as resources of the same names, such as `bandwidth`.",
+    doc: "Additional loads that are sent as resources of the same names, such as `bandwidth`.",
   },
   {
     key: "pushTokenFile",
@@ -241,9 +241,12 @@ function decodeOptions(
   const written = textOf("listen") || (isGuarded ? "*:8080" : "127.0.0.1:8080");
   const listen = parseAddress(written);
   if (listen === null) refuse("listen", "must be an address and a port, such as *:8080");
-  if (!options.ports.every(isPort)) refuse("ports", "must be port numbers with spaces between");
+  if (!options.ports.every(isPort)) refuse("ports", "must be port numbers separated by spaces");
   if ((options.certificate === "") !== (options.key === "")) {
-    refuse(options.key === "" ? "certificate" : "key", "certificate and key need each other");
+    refuse(
+      options.key === "" ? "certificate" : "key",
+      "certificate and key must be given together",
+    );
   }
   if (options.clientCa !== "" && options.certificate === "")
     refuse("clientCa", "needs certificate");

@@ -74,7 +74,7 @@ export async function outputOf(
     execFile("/bin/sh", ["-c", command], how, (error, stdout) => {
       if (error === null) resolve(stdout);
       else if (error.killed === true) reject(new Error("the command took too long"));
-      else reject(new Error(`the command ended with ${error.code ?? error.signal}`));
+      else reject(new Error(`the command exited with ${error.code ?? error.signal}`));
     });
   });
 }

@@ -114,7 +114,7 @@ function stepAt(
     };
   }
   if (steered.some((one) => one.type === Type.CNAME)) {
-    const reason = `${nameToText(name)} is a steered CNAME; give its endpoints a host in the place of a target`;
+    const reason = `${nameToText(name)} is a steered CNAME; give its endpoints a host instead of a target`;
     return { kind: "broken", reason };
   }
   const cname = rrsets.get(Type.CNAME);

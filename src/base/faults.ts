@@ -47,17 +47,17 @@ export const faults = {
   },
   CONFIG_OVERRIDE: {
     severity: "warning",
-    text: "the files should fit the steering resources that were changed by API; where both have changed the same field, the files win",
+    text: "the files should be consistent with the steering resources that were changed by API; where both have changed the same field, the files win",
     see: "docs/resources.md",
   },
   CONFIG_NOT_LOOKED_UP: {
     severity: "warning",
-    text: "commands without a server know only those endpoints from outside that a server has stored",
+    text: "commands without a server know only the discovered endpoints that a server has stored",
     see: "docs/discovery.md",
   },
   CONFIG_TOO_LARGE: {
     severity: "error",
-    text: "a configuration must keep within the limits for size, depth and aliases",
+    text: "a configuration must stay within the limits for size, depth and aliases",
   },
   CONFIG_KEY_TWICE: {
     severity: "error",
@@ -171,7 +171,7 @@ export const faults = {
   },
   CONFIG_RECORD: {
     severity: "error",
-    text: "a record must be written as in a zone file, with complete names",
+    text: "a record must be written as in a zone file, with fully qualified names",
     see: "docs/steer.md",
   },
   CONFIG_PROBE_SLOW: {
@@ -472,7 +472,7 @@ export const faults = {
   },
   DNSSEC_NO_DELEGATION: {
     severity: "warning",
-    text: "a signed zone must delegate each zone below it, also one on the same server",
+    text: "a signed zone must delegate each zone below it, even one on the same server",
     see: "RFC 4035 §5.2",
   },
   DNSSEC_SOA_EXPIRE: {
@@ -594,7 +594,7 @@ export const faults = {
   },
   ZONE_TOO_LARGE: {
     severity: "error",
-    text: "a zone must keep within the limits for records and bytes",
+    text: "a zone must stay within the limits for records and bytes",
   },
   ZONE_FAULTS_MANY: {
     severity: "error",
@@ -730,7 +730,7 @@ export const faults = {
   },
   ZONE_ALIAS_LIMIT: {
     severity: "error",
-    text: "the different ALIAS records of a zone, and of all zones, must keep within their limits",
+    text: "the different ALIAS records of a zone, and of all zones, must stay within their limits",
     see: "docs/alias.md",
   },
   ZONE_ALIAS_OPAQUE: {
@@ -824,7 +824,7 @@ export const faults = {
   },
   ZONE_STEERED_LEFT_OUT: {
     severity: "warning",
-    text: "a name that was steered by API gives way to later records of the zone that do not fit it",
+    text: "a name that was steered by API gives way to later records of the zone that conflict with it",
     see: "docs/resources.md",
   },
   ZONE_STEERED_CNAME: {
@@ -990,7 +990,7 @@ export const faults = {
   // failover
   STEER_FAMILY: {
     severity: "warning",
-    text: "shares and the order of pools should hold for both address families",
+    text: "shares and the order of pools should apply to both address families",
     see: "docs/failover.md",
   },
   STEER_ONE_POP: {
@@ -1000,7 +1000,7 @@ export const faults = {
   },
   STEER_ROW_UNUSED: {
     severity: "warning",
-    text: "a row should name a place that the database of its map knows",
+    text: "a rule should name a place that the database of its map knows",
     see: "docs/maps.md",
   },
   STEER_POP_PASSED: {

@@ -15,7 +15,7 @@ export function fileFields(octets: Uint8Array): { text: string; encoding?: "lati
   if (octets[0] === 0x1f && octets[1] === 0x8b)
     throw new Error("it is compressed: unpack it first");
   const fields = decoded(octets);
-  if (fields.text.includes("\0")) throw new Error("it is no text: export the zone as a text file");
+  if (fields.text.includes("\0")) throw new Error("it is not text: export the zone as a text file");
   return fields;
 }
 

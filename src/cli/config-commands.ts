@@ -33,10 +33,10 @@ const verbs: readonly Verb<ConfigActions>[] = [
   {
     name: "check",
     summary: "check a configuration for errors",
-    doc: "Reads the configuration, its zones and its maps like a server, and prints all errors and warnings. Of zones with `dnssec` it prints the signatures, memory and time that they need. Changes nothing.",
+    doc: "Reads the configuration, its zones and its maps like a server, and prints all errors and warnings. For zones with `dnssec`, it prints the signatures, memory and time that they need. Changes nothing.",
     arguments: [configArgument],
     options: [config, json, color],
-    negative: "there is an error; warnings do not count",
+    negative: "there is an error; warnings are ignored",
     examples: [
       { line: "azimuth check", doc: "check the configuration of this machine" },
       { line: "azimuth check --json new.yaml", doc: "print errors and warnings as JSON" },

@@ -73,7 +73,7 @@ const verbs: readonly Verb<ExplainActions>[] = [
       {
         flags: "--at <time>",
         check: timeCheck,
-        doc: "The answer at that time: in the past from the tables in the state folder, in the future as the configuration has planned it. In UTC if no time zone is given.",
+        doc: "The answer at that time: in the past from the tables in the state folder, in the future as the configuration schedules it. In UTC if no time zone is given.",
       },
       ...ofServer,
     ],
@@ -82,7 +82,7 @@ const verbs: readonly Verb<ExplainActions>[] = [
       { line: "azimuth explain www.example.org", doc: "the answer for a client on this machine" },
       {
         line: "azimuth explain www.example.org --client 192.0.2.1 --at 2026-12-20T14:02",
-        doc: "what this client got two minutes past two",
+        doc: "what this client got at 14:02",
       },
       {
         line: "azimuth explain www.example.org AAAA --client 198.51.100.7 --subnet 192.0.2.0/24",

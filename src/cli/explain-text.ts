@@ -68,7 +68,7 @@ function steeringRows(steering: Steering | null): (readonly [string, Cell])[] {
   const list = steering.list === undefined ? "" : `, listed in ${steering.list}`;
   const layer =
     steering.layer === "site"
-      ? "site: the query has no client subnet, so the location of this server counts"
+      ? "site: the query has no client subnet, so the location of this server is used"
       : `${steering.layer}, a network of ${steering.networkBits} bits${list}`;
   const plan = `row ${steering.planRow}, ${steering.planState}`;
   const planStyle = steering.allDownRule ? "bad" : "plain";

@@ -68,7 +68,7 @@ const verbs: readonly Verb<ProcessActions>[] = [
   },
   {
     name: "reload",
-    summary: "read the configuration and the zone files again",
+    summary: "reload the configuration and the zone files",
     doc: "Waits until the new version is in force or has been refused, and prints errors.",
     arguments: [],
     options: ofServer,

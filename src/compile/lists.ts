@@ -118,7 +118,7 @@ function cutIn(text: string, savedFile: string): string | null {
   const earlier = typeof before === "string" ? "" : textOf(before);
   const isCut = /[\r\n]$/.test(earlier) && text.length < earlier.length;
   return isCut
-    ? "it seems to be cut: it has become shorter, and its last line has no line end"
+    ? "it seems to be truncated: it has become shorter, and its last line has no line end"
     : null;
 }
 

@@ -55,7 +55,7 @@ const logFields = z
   .strictObject({
     level: oneOf(
       ["trace", "debug", "info", "warn", "error", "silent"],
-      "Lines of this and higher severity are written.",
+      "Lowest severity that is logged.",
     ).default("info"),
   })
   .meta({ description: "Logs." });
@@ -99,12 +99,12 @@ const limitFields = z
       min: 16,
       max: 65_536,
       unit: "KiB",
-      doc: "Size of the unread answers of a connection from which the server stops reading its queries.",
+      doc: "The server stops reading the queries of a connection once its unread answers reach this size.",
     }).default(128),
     tcpInFlight: integer({
       min: 1,
       max: 1024,
-      doc: "Transfers and other slow requests of one connection at the same time.",
+      doc: "Maximum concurrent transfers and other slow requests on one connection.",
     }).default(16),
     tcpIdleSecs: integer({
       min: 1,
@@ -116,7 +116,7 @@ const limitFields = z
       min: 1,
       max: 86_400,
       unit: "seconds",
-      doc: "At this age a TCP connection takes no more queries, and is closed after its last answer.",
+      doc: "At this age a TCP connection accepts no more queries, and is closed after its last answer.",
     }).default(600),
   })
   .meta({ description: "Limits of this server." });
@@ -138,13 +138,13 @@ const udpFields = z
       min: 0,
       max: 1_000_000,
       unit: "microseconds",
-      doc: "SO_BUSY_POLL: time for which the system polls the network card before a thread sleeps. Native pump only.",
+      doc: "SO_BUSY_POLL: how long the system polls the network card before a thread sleeps. Native pump only.",
     }).default(0),
     spinMicros: integer({
       min: 0,
       max: 1_000_000,
       unit: "microseconds",
-      doc: "Time for which an idle thread polls its socket before it sleeps. Lowers latency, and keeps a processor busy. Native pump only.",
+      doc: "How long an idle thread polls its socket before it sleeps. Lowers latency, and keeps a processor busy. Native pump only.",
     }).default(0),
   })
   .meta({ description: "UDP sockets and their threads." });
@@ -216,7 +216,7 @@ export const nodeFields = z
     name: text({ max: 63, doc: "Name of this server; the host name if not given." }).optional(),
     location: text({
       max: 200,
-      doc: "Place of this server: the id of a POP, or a location path such as EU/DE. Policies with `client: site` need it, and probes measure the latency of its region.",
+      doc: "Location of this server: the id of a POP, or a location path such as EU/DE. Policies with `client: site` need it, and probes measure the latency of its region.",
     }).optional(),
     listen: z
       .array(listenField("Address and port.", "53"))
@@ -225,7 +225,7 @@ export const nodeFields = z
       .default(["127.0.0.1:53", "[::1]:53"])
       .meta({
         description:
-          "Addresses for queries over UDP and TCP. `*:53` means all addresses of the machine, also those that come later.",
+          "Addresses for queries over UDP and TCP. `*:53` means all addresses of the machine, including those added later.",
         "x-type": "list of address:port",
       }),
     workers: integer({
@@ -247,7 +247,7 @@ export const nodeFields = z
       doc: "Number of threads for TCP, TLS and HTTPS.",
     }).default(1),
     requireForce: flag(
-      "Refuse changes by API and command that end zones, names or addresses, hide names, cut off secondaries or stop signing, unless they have `force`.",
+      "Refuse changes by API and command that remove zones, names or addresses, hide names, cut off secondaries or stop signing, unless they have `force`.",
     ).default(false),
     keepPriorities: flag(
       "Do not lower the priority of the threads that compile, transfer and control. For a machine that other programs keep busy.",
@@ -284,7 +284,7 @@ export const nodeFields = z
       min: 0,
       max: 1_048_576,
       unit: "MiB",
-      doc: "Disk space for tables of the past, which `azimuth explain --at` reads; 0 for none.",
+      doc: "Disk space for earlier tables, which `azimuth explain --at` reads; 0 for none.",
     }).default(256),
     strategies: pathField(
       "Folder with strategies of your own: TypeScript or JavaScript files that score POPs.",
@@ -299,12 +299,12 @@ export const nodeFields = z
       .default([])
       .meta({
         description:
-          'Addresses in other networks that this server always reaches while its own connection works: `["192.0.2.1:443", "[2001:db8::1]:443"]`. While half or more of an address family accept no connection, the server does not judge endpoints of that family.',
+          'Addresses in other networks that this server always reaches while its own connection works: `["192.0.2.1:443", "[2001:db8::1]:443"]`. While half or more of an address family accept no connection, the server ignores its probe results for that family.',
         "x-type": "list of address:port",
       }),
     resolvers: z.array(serverAddress).max(8).default([]).meta({
       description:
-        "Resolvers for the names that this server looks up, such as `host` of endpoints, in the order of choice; those of /etc/resolv.conf if empty.",
+        "Resolvers for the names that this server looks up, such as `host` of endpoints, in order of preference; those of /etc/resolv.conf if empty.",
       "x-type": "list of address or address:port",
     }),
     cluster: clusterFields.prefault({}),

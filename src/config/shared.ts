@@ -105,7 +105,7 @@ export function sharedSections(
   if (hasError(found)) return nothing;
   const hasOthers = Object.keys(own.raw).some((key) => key !== "node");
   if (staged === "" && hasOthers && withoutNode(textOf(own.octets)) !== textOf(octets)) {
-    const detail = "the sections beside node are not those in force";
+    const detail = "the sections other than node differ from those in force";
     faults.push(fault("CONFIG_SHARED", { file: own.file, line: 0, column: 0 }, detail));
   }
   const sections: Sections = {

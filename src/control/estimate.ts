@@ -71,6 +71,6 @@ export function doubtText({ pop, cause, estimate }: DoubtedSite): string {
   const report =
     cause === "low"
       ? "reports next to no load, but gets many of the answers"
-      : "reports the same load for long, but gets more of the answers";
+      : "has long reported the same load, but gets more of the answers";
   return `${pop} ${report}: a load of ${Number(estimate.toPrecision(3))} is assumed`;
 }

@@ -146,7 +146,14 @@ function checkAge(core: SteeringCore, now: number): readonly TransitionNote[] {
   forgetAskedLoads(core.loadTable, now);
   return isOld
     ? [{ ...ABOUT, from: "current", to: "old", reason: "this server probes all endpoints itself" }]
-    : [{ ...ABOUT, from: "old", to: "current", reason: "this server goes by the cluster again" }];
+    : [
+        {
+          ...ABOUT,
+          from: "old",
+          to: "current",
+          reason: "this server uses the health data of the cluster again",
+        },
+      ];
 }
 
 function doubtNote(core: SteeringCore): TransitionNote {

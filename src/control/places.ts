@@ -159,6 +159,6 @@ export function placeWarnings({ vantages }: Pick<SteeringCore, "vantages">): rea
   return listSpeakers(vantages).flatMap(({ place, servers }) =>
     servers.length > 1 || place === ELSEWHERE
       ? []
-      : [`only one server speaks for ${place}, so the common status of endpoints counts there`],
+      : [`only one server speaks for ${place}, so the common status of endpoints applies there`],
   );
 }

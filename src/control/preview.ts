@@ -259,7 +259,7 @@ function clientsText(
   if (isPart) return `the clients of ${losing.length} region${losing.length === 1 ? "" : "s"}`;
   if (rows.length === policy.match.length) return "all clients";
   const places = rows.filter((row) => row !== "default").join(", ");
-  const others = rows.includes("default") ? ["all other clients (`match` row `default`)"] : [];
+  const others = rows.includes("default") ? ["all other clients (`match` rule `default`)"] : [];
   return [...(places === "" ? [] : [`the clients of ${places}`]), ...others].join(" and ");
 }
 

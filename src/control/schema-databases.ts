@@ -3,7 +3,7 @@
 import * as z from "zod";
 
 const text = z.string();
-const part = z.number().min(0).describe("Part of all clients, 0 to 1.");
+const part = z.number().min(0).describe("Fraction of all clients, 0 to 1.");
 const time = z.string().nullable().describe("ISO 8601 in UTC.");
 
 export const databaseShape = z.looseObject({

@@ -14,11 +14,11 @@ export const endpointLoadShape = z.looseObject({
   doubt: z
     .string()
     .optional()
-    .describe("Why the reports of its POP are not believed; not given if they are."),
+    .describe("Why the reports of its POP are doubted; absent if they are trusted."),
   resources: z
     .array(z.looseObject({ name: z.string(), ...amounts }))
     .optional()
-    .describe("Further resources of its source."),
+    .describe("Additional resources of its source."),
 });
 
 export const sharedPopShape = z.looseObject({

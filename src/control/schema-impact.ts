@@ -14,7 +14,7 @@ const sumShape = z.looseObject({
 const placeShape = z.looseObject({
   pop: text,
   pool: text,
-  part: z.number().describe("Part of the clients of these regions, 0 to 1."),
+  part: z.number().describe("Fraction of the clients of these regions, 0 to 1."),
 });
 
 const moveShape = z.looseObject({
@@ -53,7 +53,7 @@ export const impactShape = z.looseObject({
   queriesPerSecond: rate.describe("All steered queries."),
   moved: sumShape.describe("Clients that go to another POP or pool."),
   lost: sumShape.describe(
-    "Clients that are left without an endpoint in service, be it in one address family.",
+    "Clients that are left without an endpoint in service, even if only in one address family.",
   ),
   moves: z
     .array(moveShape)

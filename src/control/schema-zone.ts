@@ -61,7 +61,7 @@ export const zoneShape = z.looseObject({
   dnssec: z
     .looseObject({ phase: text, condition: text, expiresAt: time.nullable() })
     .optional()
-    .describe("Of a zone that Azimuth signs. Its route `dnssec` has the details."),
+    .describe("Only for a zone that Azimuth signs. Its route `dnssec` has the details."),
   access: z
     .enum(["read", "write", "manage"])
     .optional()

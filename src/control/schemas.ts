@@ -39,7 +39,7 @@ export const forcedShape = z.looseObject({
   emptyAt: time
     .nullable()
     .optional()
-    .describe("Of a gradual drain: when its last clients have left."),
+    .describe("For a gradual drain: when its last clients have left."),
   configured: z.boolean().describe("False if the subject has left the configuration."),
   endpoints: count.describe("Number of endpoints that have this forced state."),
   shared: z.boolean().optional().describe("True if all servers of the cluster have it."),
@@ -80,14 +80,14 @@ export const forcedResultShape = z.looseObject({
     .array(z.looseObject({ policy: text, why: text }))
     .describe(
       "Policies whose clients get only draining endpoints, only endpoints that are down, or none, " +
-        "and had better ones before; also if that is so for IPv4 or IPv6 alone.",
+        "and had better ones before; even if only for IPv4 or IPv6 alone.",
     ),
-  impact: impactShape.optional().describe("Of a dry run: the effect on the present traffic."),
+  impact: impactShape.optional().describe("In a dry run: the effect on the present traffic."),
   present: z
     .array(forcedShape)
     .optional()
-    .describe("Of a dry run: up to five states that endpoints of the subject go by now."),
-  waiting: count.optional().describe("Of a dry run: endpoints that `resume` would let return."),
+    .describe("In a dry run: up to five states that endpoints of the subject are under now."),
+  waiting: count.optional().describe("In a dry run: endpoints that `resume` would let return."),
 });
 
 const probedAddress = z.looseObject({
@@ -121,7 +121,7 @@ export const endpointShape = z.looseObject({
       phase: z
         .enum(["failing", "waiting"])
         .describe(
-          "failing: down, but with clients yet. waiting: healthy, but without clients yet.",
+          "failing: down, but still has clients. waiting: healthy, but has no clients yet.",
         ),
       until: time.nullable().describe("Null if only `resume` ends it."),
     })
@@ -199,7 +199,7 @@ export const destinationShape = z.looseObject({
     .array(
       z.looseObject({
         pop: text,
-        part: z.number().describe("Part of the clients, 0 to 1."),
+        part: z.number().describe("Fraction of the clients, 0 to 1."),
         family: z
           .enum(["IPv4", "IPv6"])
           .nullable()
@@ -246,7 +246,7 @@ export const latencyShape = z.looseObject({
   pop: text,
   source: z
     .enum(latencySources)
-    .describe("Who has measured it: browsers of users, agents, or probes of name servers."),
+    .describe("Who measured it: browsers of users, agents, or probes of name servers."),
   ms: z.number().nullable().describe("Median of the networks; null with fewer than 20."),
   networks: count.describe(
     "Client networks that were measured within a day, counted up to 64; 0 for probes.",
@@ -263,7 +263,7 @@ export const callerShape = z.looseObject({
     .describe("The `operationId` of each route that its role allows, and this server carries out."),
   follows: z
     .array(text)
-    .describe("On a follower: the servers that take the changes which it refuses. Else empty."),
+    .describe("On a follower: the servers that accept the changes which it refuses. Else empty."),
 });
 
 export const threadShape = z.looseObject({
@@ -287,9 +287,7 @@ export const upstreamShape = z.looseObject({
   upstream: text.describe("Address and port."),
   state: z
     .enum(["closed", "open", "half-open"])
-    .describe(
-      "closed: it is asked. open: it has failed and is left alone. half-open: it is tried.",
-    ),
+    .describe("closed: it is asked. open: it has failed and is skipped. half-open: it is tried."),
   /** Queries since the transfer thread began. */
   answered: count,
   failed: count,
@@ -444,7 +442,7 @@ export const steeringShape = z.looseObject({
         rank: count,
         distanceKm: count.nullable(),
         latencyMs: z.number().optional().describe("If the policy compares latencies."),
-        latencyBy: text.optional().describe("Who has measured it; or `distance`."),
+        latencyBy: text.optional().describe("Who measured it; or `distance`."),
         standby: z.boolean(),
         otherRow: z.boolean(),
         endpoints: count,
@@ -548,13 +546,13 @@ export const recordSetShape = z.looseObject({
 export const zoneVersionShape = z.looseObject({
   zone: text,
   serial: count,
-  servedSerial: count.optional().describe("Of a zone with `dnssec`: the serial in its SOA."),
+  servedSerial: count.optional().describe("For a zone with `dnssec`: the serial in its SOA."),
   unchanged: z.boolean().optional().describe("The zone was as requested already."),
   absent: texts
     .optional()
     .describe("Servers that could not be reached. They get the change when they are back."),
-  removed: z.array(recordSetShape).optional().describe("Of a dry run: RRsets before the change."),
-  added: z.array(recordSetShape).optional().describe("Of a dry run: RRsets after the change."),
+  removed: z.array(recordSetShape).optional().describe("In a dry run: RRsets before the change."),
+  added: z.array(recordSetShape).optional().describe("In a dry run: RRsets after the change."),
   tags: texts.optional().describe("If a change has `ifTag`: the new tag of each of `changes`."),
   warnings: texts
     .optional()
@@ -576,7 +574,7 @@ export const challengeShape = z.looseObject({
 export const upgradeShape = z.looseObject({
   state: z
     .enum(["none", "running", "done", "failed"])
-    .describe("`failed`: the old program goes on."),
+    .describe("`failed`: the old program keeps running."),
   id: text.describe("Of this upgrade; the new program gives the same."),
   from: text.describe("Version of the old program."),
   to: text.describe("Version of the new program; empty until it is known."),

@@ -43,7 +43,7 @@ const STILL_ANSWERS = "Queries are answered as before.";
 const SEE_DNSSEC = "Remove the cause; `azimuth dnssec status` has the details.";
 const SIGN_AGAIN =
   "Have the zone signed again. If Azimuth signs it, `azimuth dnssec status` has the cause.";
-const RENEW = "Renew the certificate. The file is read again by itself.";
+const RENEW = "Renew the certificate. The file is reloaded automatically.";
 
 const critical = {
   "pop-down": {
@@ -63,7 +63,7 @@ const critical = {
   "not-ready": {
     title: "Server {id} is not ready",
     effect: "Health checks fail, so load balancers and anycast take it out of service.",
-    advice: "After a start this ends by itself. Otherwise read the log of the server.",
+    advice: "After a start this clears without any action. Otherwise read the log of the server.",
   },
   "zone-failed": {
     of: "zone",
@@ -88,8 +88,8 @@ const critical = {
   },
   "ds-mismatch": {
     of: "zone",
-    title: "The DS of {id} fits none of its keys",
-    many: "The DS of {n} zones fits none of their keys",
+    title: "The DS of {id} matches none of its keys",
+    many: "The DS of {n} zones matches none of their keys",
     effect: "Validating resolvers reject the answers.",
     advice: "Have the parent correct the DS, or import its key; see `azimuth dnssec status`.",
   },
@@ -127,7 +127,7 @@ const critical = {
   },
   "no-leader": {
     of: "cluster",
-    title: "The cluster takes no changes on this server",
+    title: "The cluster accepts no changes on this server",
     effect: STILL_ANSWERS,
     advice: "Bring back a majority of the servers, or the connections to them.",
     afterSecs: 5,
@@ -142,7 +142,7 @@ const critical = {
   "store-unreadable": {
     title: "The store cannot be read",
     effect: "Changes are refused, and the last state is served.",
-    advice: "Check the disk and the rights of the state folder, or restore a backup.",
+    advice: "Check the disk and the permissions of the state folder, or restore a backup.",
   },
   "table-refused": {
     title: "New data cannot be put into service",
@@ -211,7 +211,7 @@ const warning = {
   "server-unreachable": {
     title: "Server {id} cannot be reached",
     many: "{n} servers cannot be reached",
-    effect: "Changes do not arrive there. Without a majority, the cluster takes none.",
+    effect: "Changes do not arrive there. Without a majority, the cluster accepts none.",
     advice: "Check the machine and its network, or take it out of the cluster.",
     afterSecs: 5,
   },
@@ -245,7 +245,7 @@ const warning = {
   "rollout-held": {
     of: "rollout",
     title: "A guard holds the rollout of revision {id}",
-    effect: "A part of the clients gets the revision. It is withdrawn if the guard keeps failing.",
+    effect: "Some clients get the revision. It is withdrawn if the guard keeps failing.",
     advice: "Look at the guards, and abort the rollout if the revision is the cause.",
   },
   "rollout-withdrawn": {
@@ -257,7 +257,7 @@ const warning = {
   disk: {
     title: "The state folder cannot be written",
     effect: "Changes may be refused, and a restart would serve older data.",
-    advice: "Free space on the disk, or correct the rights of the folder.",
+    advice: "Free space on the disk, or correct the permissions of the folder.",
   },
   "signatures-overdue": {
     of: "zone",
@@ -279,7 +279,7 @@ const warning = {
     of: "zone",
     title: "Zone {id} is signed, but lacks the option dnssec",
     many: "{n} signed zones lack the option dnssec",
-    effect: "Signing goes on.",
+    effect: "Signing continues.",
     advice: "Write `dnssec: on` to keep it signed, or `dnssec: off` to stop signing safely.",
   },
   signing: {
@@ -297,8 +297,8 @@ const warning = {
   },
   "endpoint-certificate": {
     of: "endpoint",
-    title: "The certificate of endpoint {id} runs out",
-    many: "The certificates of {n} endpoints run out",
+    title: "The certificate of endpoint {id} expires soon",
+    many: "The certificates of {n} endpoints expire soon",
     effect: "Clients reject an endpoint with an expired certificate.",
     advice: "Renew the certificate on the machine.",
   },
@@ -362,7 +362,7 @@ const warning = {
   probes: {
     title: "Probes do not work as configured",
     effect: "Failures of endpoints may go unnoticed.",
-    advice: "Check the network, the files and the rights of this server.",
+    advice: "Check the network, the files and the permissions of this server.",
   },
   "probe-observes": {
     of: "endpoint",
@@ -415,12 +415,12 @@ const warning = {
   "stored-changes": {
     title: "Changes made at run time need attention",
     effect: "Some of them may not be served.",
-    advice: "Bring the configuration and these changes into agreement.",
+    advice: "Make the configuration consistent with these changes.",
   },
   listeners: {
     title: "Server {id} does not listen as configured",
     effect: "Clients of a missing address get no answer. Without XDP the sockets answer.",
-    advice: "Check the addresses, ports and rights of the process.",
+    advice: "Check the addresses, ports and permissions of the process.",
   },
   "saved-table": {
     title: "Server {id} still serves its saved data",
@@ -507,7 +507,7 @@ const notice = {
   "zones-loading": {
     title: "Zones are being loaded: {count}",
     effect: "Their saved versions are served, if there are any.",
-    advice: "This ends by itself.",
+    advice: "This clears without any action.",
   },
   "ds-awaited": {
     of: "zone",

@@ -186,5 +186,5 @@ async function commit<T>(
       return { ...result, unserved: await store({ method: "served", change }) };
     }
   }
-  return { kind: "unavailable", reason: "other changes were faster every time: try again" };
+  return { kind: "unavailable", reason: "it kept conflicting with other changes: try again" };
 }

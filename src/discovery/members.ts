@@ -79,11 +79,11 @@ function memberOf(source: DiscoverySource, target: Target): Endpoint | string {
   const usual = Math.min(WEIGHT_MAX, source.weight * (target.weightFactor ?? 1));
   const weight = numberOf(label(labels.weight), usual);
   if (!Number.isInteger(weight) || weight > WEIGHT_MAX) {
-    return `the weight ${shown(label(labels.weight)!)} is no integer from 0 to ${WEIGHT_MAX}`;
+    return `the weight ${shown(label(labels.weight)!)} is not an integer from 0 to ${WEIGHT_MAX}`;
   }
   const capacity = numberOf(label(labels.capacity), source.capacity);
   if (!(capacity <= CAPACITY_MAX)) {
-    return `the capacity ${shown(label(labels.capacity)!)} is no number from 0 to ${CAPACITY_MAX}`;
+    return `the capacity ${shown(label(labels.capacity)!)} is not a number from 0 to ${CAPACITY_MAX}`;
   }
   const phase = phaseOf(target);
   return {

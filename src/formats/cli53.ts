@@ -25,7 +25,7 @@ export function cli53Records(entries: readonly Entry[]): PlainRecords & { replac
   );
   if (odd !== undefined)
     throw new Unreadable(
-      `is an export of cli53, but line ${odd.line + 1} is no whole record with a TTL`,
+      `is an export of cli53, but line ${odd.line + 1} is not a complete record with a TTL`,
     );
   const { records, notes } = plainRecords(sets);
   return { records: records.filter((one) => keys.has(keyOf(one))), notes, replaced };

@@ -44,14 +44,14 @@ export function shaped<T>(shape: z.ZodType<T>, value: unknown, what: string): T 
   if (error === undefined) return data;
   const { path, message } = error.issues[0]!;
   const where = path.length > 0 ? ` at ${path.join(".")}` : "";
-  throw new Unreadable(`is ${what} that is cut or damaged${where}: ${message}`);
+  throw new Unreadable(`is ${what} that is truncated or damaged${where}: ${message}`);
 }
 
 export function parseJson(text: string): unknown {
   try {
     return JSON.parse(text.replace(/^\ufeff/, ""));
   } catch {
-    throw new Unreadable("is JSON that is cut or damaged");
+    throw new Unreadable("is JSON that is truncated or damaged");
   }
 }
 

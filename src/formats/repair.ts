@@ -113,7 +113,7 @@ function commentedRecords(lines: readonly string[], zone: Zone, isDnsimple: bool
     if (!isDnsimple) {
       if (!hasAddress) note("Left out, because they are comments. These names have no address");
     } else if (type !== "ALIAS") note("Left out, because their type is a service of DNSimple");
-    else if (hasAddress) note("Left out, because an ALIAS cannot stand beside addresses");
+    else if (hasAddress) note("Left out, because an ALIAS cannot coexist with addresses");
     else {
       note("DNSimple writes ALIAS records as comments. They are imported");
       records.push({ ...record, data: absolute(data) });

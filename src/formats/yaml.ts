@@ -29,7 +29,7 @@ export function* yamlDocuments(text: string): Generator<void, unknown[]> {
     for (const token of parser.end()) take(composer.next(token));
     take(composer.end());
   } catch (error) {
-    throw new Unreadable(`is YAML that is cut or damaged: ${reasonOf(error).split("\n")[0]}`);
+    throw new Unreadable(`is YAML that is truncated or damaged: ${reasonOf(error).split("\n")[0]}`);
   }
   return values.filter((value) => value !== "" && value !== null);
 }

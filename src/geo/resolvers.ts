@@ -129,7 +129,7 @@ function readLine(
     return { resolver: networkAround(resolver), user: networkAround(user) };
   return second === ""
     ? `${shorten(first)} has no location`
-    : `${shorten(second)} is no location such as EU/DE`;
+    : `${shorten(second)} is not a location such as EU/DE`;
 }
 
 /** A location path, in whatever case its codes are written; null if it is none. */

@@ -337,7 +337,7 @@ function accept(gauge: Gauge, value: number, at: number, smooth: boolean): Gauge
     const count = isAgain ? jump.count + 1 : 1;
     if (count === JUMP_COUNT) return accepted(value);
     const times = Math.round(value / Math.max(1, last));
-    const reason = `${value} is ${times} times the last value, and is believed when it is seen ${JUMP_COUNT} times`;
+    const reason = `${value} is ${times} times the last value, and is accepted once it is seen ${JUMP_COUNT} times`;
     return { ...gauge, refusal: { cause: "jump", reason }, jump: { value, count } };
   }
   if (!smooth) return accepted(value);

@@ -21,7 +21,7 @@ export const pageQuery = z.strictObject({
     .max(LIMIT_MAX)
     .optional()
     .describe("Number of entries to return. The header Link leads to the next ones."),
-  cursor: z.string().max(4096).default("").describe("Where to go on: from the header Link."),
+  cursor: z.string().max(4096).default("").describe("Where to continue: from the header Link."),
 });
 
 export type PageQuery = z.infer<typeof pageQuery>;

@@ -109,7 +109,7 @@ export function createUpstream(
       }
       noteFailure(breaker, now());
       if (wasClosed && breaker.state === "open") {
-        log.warn({ upstream, reason: answer }, "a resolver is left alone after several failures");
+        log.warn({ upstream, reason: answer }, "a resolver is skipped after several failures");
       }
       failed += 1;
       error = answer;

@@ -66,7 +66,7 @@ export function checkSkip(policy: Policy, context: CheckContext): void {
     if (known.some((pool) => pool!.discover !== undefined)) continue;
     const pops = new Set(known.flatMap((pool) => pool!.endpoints.map(({ pop }) => pop)));
     if (pops.size > skip) continue;
-    const detail = `policy ${id}, row ${row.location}: skip leaves out ${[...pops].join(", ")}, and no other POP is left`;
+    const detail = `policy ${id}, rule ${row.location}: skip leaves out ${[...pops].join(", ")}, and no other POP is left`;
     add(context, "CONFIG_SKIP", ["policies", id, "skip"], detail);
   }
 }

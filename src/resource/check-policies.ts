@@ -64,7 +64,7 @@ export function checkPolicy(policy: Policy, context: CheckContext): void {
       // What has a share may come again, for the clients of the other branches.
       if (alone.has(entry)) {
         const what = named === null ? `pool ${entry}` : entry;
-        const detail = `policy ${policy.id}, row ${row.location}: ${what} is listed twice`;
+        const detail = `policy ${policy.id}, rule ${row.location}: ${what} is listed twice`;
         add(context, "CONFIG_POOL_TWICE", written, detail);
       }
       if (!isShared) alone.add(entry);
@@ -267,7 +267,7 @@ function checkFamilies(
   const wanted = types.includes("A") ? "A" : types[0]!;
   const row = missing.includes(wanted) ? undefined : rowWithout(policy, wanted, context);
   if (row !== undefined) {
-    const detail = `${owner}: clients of row ${row} get no answer for ${wanted}, because no endpoint of its pools has one`;
+    const detail = `${owner}: clients of rule ${row} get no answer for ${wanted}, because no endpoint of its pools has one`;
     add(context, "CONFIG_STEER_NO_ADDRESS", typesPath ?? policyPath, detail);
   }
   if (missing.length === 0 || (typesPath === null && missing.length < types.length)) return;

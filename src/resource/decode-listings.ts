@@ -55,7 +55,7 @@ function decodeHttp(fields: UrlFields | ConsulFields, context: ListingContext): 
     const detail = "address may not contain a user or password; use tokenFile";
     add(context, "CONFIG_VALUE", ["address"], detail);
   } else if (url.protocol === "http:" && ofTls !== undefined) {
-    add(context, "CONFIG_KEYS_EXCLUSIVE", [ofTls], `${ofTls} has no use without https://`);
+    add(context, "CONFIG_KEYS_EXCLUSIVE", [ofTls], `${ofTls} has no effect without https://`);
   }
   if ((fields.certificate === undefined) !== (fields.key === undefined)) {
     const [given, other] =
@@ -115,7 +115,7 @@ export function decodeKubernetes(
   if (isNamed && name === undefined) {
     add(context, "CONFIG_KEY_MISSING", ["role"], `name is missing: that of the ${role}`);
   } else if (!isNamed && name !== undefined) {
-    add(context, "CONFIG_KEYS_EXCLUSIVE", ["name"], `name has no use with the role ${role}`);
+    add(context, "CONFIG_KEYS_EXCLUSIVE", ["name"], `name has no effect with the role ${role}`);
   }
   if (fields.context !== undefined && fields.kubeconfig === undefined) {
     add(context, "CONFIG_KEY_MISSING", ["context"], "context is given without kubeconfig");

@@ -39,9 +39,9 @@ export function decodeLoad(id: string, fields: LoadFields, context: RowContext):
   const ofTls = ["ca", "certificate", "key"] as const;
   const unused = ofTls.find((key) => fields[key] !== undefined) ?? (verify ? null : "verify");
   if (!tls && unused !== null) {
-    add("CONFIG_KEYS_EXCLUSIVE", unused, `${unused} has no use without tls: true`);
+    add("CONFIG_KEYS_EXCLUSIVE", unused, `${unused} has no effect without tls: true`);
   } else if (!verify && ca !== undefined) {
-    const detail = "ca has no use with verify: false, because the certificate is not verified";
+    const detail = "ca has no effect with verify: false, because the certificate is not verified";
     add("CONFIG_KEYS_EXCLUSIVE", "ca", detail);
   }
   if ((fields.certificate === undefined) !== (fields.key === undefined)) {

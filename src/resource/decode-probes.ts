@@ -74,7 +74,7 @@ export function decodeProbe(id: string, fields: ProbeFields, context: ProbeConte
     report("CONFIG_KEYS_EXCLUSIVE", ["method"], detail);
   }
   if (!verify && fields.ca !== undefined) {
-    const detail = "ca has no use with verify: false, because the certificate is not verified";
+    const detail = "ca has no effect with verify: false, because the certificate is not verified";
     report("CONFIG_KEYS_EXCLUSIVE", ["ca"], detail);
   }
   const statuses = decodeStatuses(fields.statuses, report);

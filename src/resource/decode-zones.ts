@@ -308,7 +308,9 @@ function decodeAliases(
     const owner = ownerOf(written, origin);
     const place = placeOf([...path, written], "key");
     if (owner === null || !isSubdomain(owner, origin)) {
-      faults.push(fault("CONFIG_NAME", place, `${JSON.stringify(written)} is no name in the zone`));
+      faults.push(
+        fault("CONFIG_NAME", place, `${JSON.stringify(written)} is not a name in the zone`),
+      );
       return [];
     }
     if (primaries !== undefined) {

@@ -50,7 +50,7 @@ export const loadFields = z
       .record(resourceName, resourceFields)
       .optional()
       .meta({
-        description: `Up to ${RESOURCES_MAX} further resources by name, such as \`bandwidth\`. The fullest one decides.`,
+        description: `Up to ${RESOURCES_MAX} additional resources by name, such as \`bandwidth\`. The fullest one decides.`,
       }),
     port: integer({ min: 1, max: 65_535, doc: "Port on the endpoint." }).default(8080),
     path: text({

@@ -37,7 +37,7 @@ const sni = text({
 
 /** Values are checked by decode-probes.ts, which never quotes them. */
 const headers = z.record(z.string(), z.union([z.string(), z.number()])).register(z.globalRegistry, {
-  description: "HTTP and gRPC: further headers, by name. They are not secret.",
+  description: "HTTP and gRPC: additional headers, by name. They are not secret.",
   "x-type": "texts by name",
 });
 
@@ -85,10 +85,10 @@ const query = z
       }),
     data: z.array(z.string().min(1).max(1024)).max(16).default([]).register(z.globalRegistry, {
       description:
-        "Records that the answer must all contain, written as in a zone file but with complete names.",
+        "Records that the answer must all contain, written as in a zone file but with fully qualified names.",
       "x-type": "list of record data",
     }),
-    recurse: flag("Ask for recursion, as a resolver needs it.").default(true),
+    recurse: flag("Request recursion, which is needed to probe a resolver.").default(true),
     tcp: flag("Ask over TCP. Otherwise TCP is used only after a truncated answer.").default(false),
   })
   .register(z.globalRegistry, {
@@ -110,11 +110,11 @@ export const probeFields = z
     ).default("HEAD"),
     path: text({ max: 2048, doc: "HTTP only: path of the request." }).default("/"),
     host: hostField(
-      "HTTP, gRPC and TLS: Host header. With TLS, the certificate must be valid for this name. If empty, the endpoint's address is used. An endpoint with a `host` is asked by that name, and so is a `target` if this is empty instead.",
+      "HTTP, gRPC and TLS: Host header. With TLS, the certificate must be valid for this name. If empty, the endpoint's address is used. An endpoint with a `host` is probed under that name. So is a `target`, if this option is empty.",
       true,
     ).default(""),
     sni: sni.optional(),
-    forceHost: flag("Use `host` and `sni` also for endpoints that have a `host`.").optional(),
+    forceHost: flag("Use `host` and `sni` even for endpoints that have a `host`.").optional(),
     headers: headers.optional(),
     headerFiles: z.record(z.string(), pathField("File.")).optional().register(z.globalRegistry, {
       description: "HTTP and gRPC: secret headers, by name: the file with the value of each.",
@@ -135,7 +135,7 @@ export const probeFields = z
     ).optional(),
     sendHex: hex("Bytes to send, instead of `send`.").optional(),
     expect: octetText(
-      "HTTP, TCP, TLS and UDP: text that the first 64 KiB of the body or answer must contain. If empty, every one is accepted.",
+      "HTTP, TCP, TLS and UDP: text that the first 64 KiB of the body or answer must contain. If empty, any reply is accepted.",
     ).default(""),
     expectHex: hex(
       "TCP, TLS and UDP: bytes that the answer must contain, instead of `expect`.",
@@ -172,7 +172,7 @@ export const probeFields = z
     retries: integer({
       min: 0,
       max: 10,
-      doc: "Number of further attempts in a round when one fails.",
+      doc: "Number of retries in a round when one fails.",
     }).default(2),
     rise: integer({
       min: 1,
@@ -223,7 +223,7 @@ export const PROBE_KEY_KINDS: Readonly<Record<string, readonly ProbeKind[]>> = {
 export const probesUpMinField = integer({
   min: 1,
   max: PROBES_MAX,
-  doc: "Number of `probes` that must pass; all if not given. Probes with `observe` do not count.",
+  doc: "Number of `probes` that must pass; all if not given. Probes with `observe` are ignored.",
 }).optional();
 
 const endpointProbeFields = z

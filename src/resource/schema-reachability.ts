@@ -8,7 +8,7 @@ export const reachabilityFields = z
     failureRatio: decimal({
       min: 0.1,
       max: 1,
-      doc: "Part of a region's networks that must fail to reach a POP. It returns below half of this.",
+      doc: "Fraction of a region's networks that must fail to reach a POP. It returns below half of this.",
     }).default(0.5),
     networksMin: integer({
       min: 4,
@@ -18,24 +18,24 @@ export const reachabilityFields = z
     samplesMin: integer({
       min: 4,
       max: 150,
-      doc: "Results that must be there. The last three of each network count.",
+      doc: "Number of results that are needed. The last three of each network are used.",
     }).default(30),
     windowSecs: integer({
       min: 10,
       max: 3600,
       unit: "seconds",
-      doc: "Time for which the results of a network count.",
+      doc: "How long the results of a network are used.",
     }).default(300),
     popsMax: integer({
       min: 1,
       max: 100,
       unit: "POPs",
-      doc: "Largest number of POPs and CDNs that are left out for one region.",
+      doc: "Maximum number of POPs and CDNs that are left out for one region.",
     }).default(2),
     regionsMaxRatio: decimal({
       min: 0,
       max: 1,
-      doc: "Largest part of the map's regions for which something is left out. One region is always allowed.",
+      doc: "Largest fraction of the map's regions for which something is left out. One region is always allowed.",
     }).default(0.1),
     pools: z.array(reference("Id.")).min(1).optional().meta({
       description: "Pools whose endpoints may be left out; all if not given.",

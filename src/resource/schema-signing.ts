@@ -33,7 +33,7 @@ export const signingFields = z
     ),
     renewDays: days(
       365,
-      "Age at which a signature is replaced. If not given, 4 of 14 days, and the same part of another validity.",
+      "Age at which a signature is replaced. If not given, 4 of 14 days, and the same fraction of another validity.",
     ).optional(),
     zskDays: days(
       36_500,

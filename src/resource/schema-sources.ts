@@ -60,13 +60,13 @@ export const sourceFields = z
     holdBelowRatio: decimal({
       min: 0,
       max: 1,
-      doc: "If the list falls below this part of its largest size of the last five minutes, the missing targets stay. 0 turns this off.",
+      doc: "If the list falls below this fraction of its largest size of the last five minutes, the missing targets stay. 0 turns this off.",
     }).default(0.3),
     holdSecs: integer({
       min: 1,
       max: 30 * 86_400,
       unit: "seconds",
-      doc: "Time for which these targets stay, unless probes find them down or `azimuth sources accept` removes them.",
+      doc: "How long these targets are kept, unless probes find them down or `azimuth source accept` removes them.",
     }).default(3600),
   })
   .meta({ description: "A list of endpoints that is kept elsewhere." });

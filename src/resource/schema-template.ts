@@ -26,12 +26,12 @@ export const zoneTemplateFields = z
     ),
     refreshSecs: seconds("Time after which a secondary compares its serial.").default(10_800),
     retrySecs: seconds("Time after which a secondary repeats a failed attempt.").default(3600),
-    expireSecs: seconds("Time for which a secondary serves the zone without a primary.").default(
+    expireSecs: seconds("How long a secondary serves the zone without a primary.").default(
       1_209_600,
     ),
     negativeTtlSecs: seconds("TTL of negative answers.", 0).default(300),
   })
   .meta({
     description:
-      "The SOA and NS records of a zone that is made by API without them. A change does not affect existing zones.",
+      "The SOA and NS records of a zone that is created by API without them. A change does not affect existing zones.",
   });

@@ -121,7 +121,8 @@ const notifyNsFields = z
       "x-type": "list of IP addresses",
     }),
     resolvers: z.array(serverAddress).min(1).max(8).optional().meta({
-      description: "Resolvers for names outside of the own zones; `node.resolvers` if not given.",
+      description:
+        "Resolvers for names outside this server's zones; `node.resolvers` if not given.",
       "x-type": "list of address:port",
     }),
   })
@@ -205,7 +206,7 @@ const memberFields = (doc: string) =>
 export const catalogFields = z
   .strictObject({
     members: memberFields(
-      "Settings of all members. Those not given are taken from the row of the catalog.",
+      "Settings of all members. Those not given are taken from the entry of the catalog.",
     ).default({}),
     groups: z
       .record(

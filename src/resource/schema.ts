@@ -71,11 +71,11 @@ const longitude = decimal({
 const capacity = decimal({
   min: 0,
   max: CAPACITY_MAX,
-  doc: "Largest load, in the same unit for all POPs and endpoints. 0 means not set.",
+  doc: "Maximum load, in the same unit for all POPs and endpoints. 0 means not set.",
 });
 
 const capacities = z.record(resourceName, capacity).meta({
-  description: "Largest use of further `resources` of a source of load, such as `bandwidth`.",
+  description: "Maximum use of the additional `resources` of a load, such as `bandwidth`.",
   "x-type": "numbers by name",
 });
 
@@ -141,7 +141,7 @@ export const endpointFields = z
     ).optional(),
     target: nameField("CNAME target for answers.").optional(),
     records: recordsField(
-      "Records for answers of other types, such as `TXT`, `MX`, `SRV` and `HTTPS`: one or a list for each type, written as in a zone file but with complete names.",
+      "Records for answers of other types, such as `TXT`, `MX`, `SRV` and `HTTPS`: one or a list for each type, written as in a zone file but with fully qualified names.",
     ).optional(),
     weight: integer({
       min: 0,
@@ -176,14 +176,14 @@ export const endpointFields = z
 export const poolFields = z
   .strictObject({
     probes: z.array(reference("Id.")).max(16).default([]).meta({
-      description: "Probes of each endpoint. Without probes, endpoints count as up.",
+      description: "Probes of each endpoint. Without probes, endpoints are considered up.",
       "x-type": "list of ids",
     }),
     probesUpMin: probesUpMinField,
     targetRatio: decimal({
       min: 0.05,
       max: 1,
-      doc: "Part of its capacity up to which a POP is filled before clients get the next one; 0.7 if not given.",
+      doc: "Fraction of its capacity up to which a POP is filled before clients get the next one; 0.7 if not given.",
     }).optional(),
     load: reference(
       "How endpoints report their load: an id of `loads`. If not given, they are not asked.",
@@ -191,19 +191,19 @@ export const poolFields = z
     minUpRatio: decimal({
       min: 0,
       max: 1,
-      doc: "Part of the pool's weight that must be up. If less is up, the next pools of a `match` row come first.",
+      doc: "Fraction of the pool's weight that must be up. If less is up, the next pools of a `match` rule come first.",
     }).optional(),
     failoverDelaySecs: integer({
       min: 0,
       max: FAILOVER_DELAY_SECS_MAX,
       unit: "seconds",
-      doc: "Time for which all endpoints of the pool at a POP must be down before their clients get another POP; 0 if not given.",
+      doc: "How long all endpoints of the pool at a POP must be down before their clients get another POP; 0 if not given.",
     }).optional(),
     failbackDelaySecs: integer({
       min: 0,
       max: DAY_SECS,
       unit: "seconds",
-      doc: "Time for which an endpoint that was down must be up before it gets clients again; 0 if not given.",
+      doc: "How long an endpoint that was down must be up before it gets clients again; 0 if not given.",
     }).optional(),
     manualResume: flag(
       "An endpoint that was down gets clients again only after `azimuth resume`.",
@@ -220,7 +220,7 @@ export const poolFields = z
 
 const location = text({
   max: 200,
-  doc: "Place of these clients, from which distances are measured: a location path or a POP.",
+  doc: "Location of these clients, from which distances are measured: a location path or a POP.",
 });
 
 export const networkFields = z
@@ -235,7 +235,7 @@ export const networkFields = z
   })
   .meta({
     description:
-      "Your own networks. They have priority over everything else in the map. Each row is the region `net/<id>`.",
+      "Your own networks. They have priority over everything else in the map. Each entry is the region `net/<id>`.",
   });
 
 const asn = z.union([
@@ -255,7 +255,7 @@ export const asnFields = z
   })
   .meta({
     description:
-      "Clients by the AS number of their network. Each row is the region `asn/<id>`. Needs `asn`.",
+      "Clients by the AS number of their network. Each entry is the region `asn/<id>`. Needs `asn`.",
   });
 
 export const mapFields = z
@@ -265,7 +265,7 @@ export const mapFields = z
     ).optional(),
     geofeeds: z.array(pathField("File.")).max(64).optional().meta({
       description:
-        "Files in which operators say where their networks are (RFC 8805). They override the database, and later ones earlier ones.",
+        "Files in which operators say where their networks are (RFC 8805). They override the database, and later files override earlier ones.",
     }),
     country: pathField(
       "Country database (MMDB), instead of `database`. Distances are great circles. `default` is the included one, with data of the NRO (nro.net) under CC BY 4.0.",
@@ -278,7 +278,7 @@ export const mapFields = z
     latencySmoothing: decimal({
       min: 0,
       max: 0.999,
-      doc: "Part of the old latency of a region that is left after a minute of other measurements (the λ of an EWMA); 0.85 if not given, 0 for none.",
+      doc: "Fraction of the old latency of a region that is left after a minute of other measurements (the λ of an EWMA); 0.85 if not given, 0 for none.",
     }).optional(),
     reachability: reachabilityFields.optional(),
     resolvers: pathField(
@@ -400,7 +400,7 @@ export const policyFields = z
     answers: integer({
       min: 1,
       max: ANSWERS_MAX,
-      doc: "Largest number of records in an answer.",
+      doc: "Maximum number of records in an answer.",
     }).default(1),
     allDown: oneOf(
       ["all", "none", "servfail"],
@@ -412,13 +412,13 @@ export const policyFields = z
     ).default("apart"),
     fence: z.boolean().default(false).meta({
       description:
-        "Never send the clients of one row of `match` to the pools of another row, even if all their own endpoints are down.",
+        "Never send the clients of one `match` rule to the pools of another rule, even if all their own endpoints are down.",
       "x-type": "true or false",
     }),
     moveMaxRatio: decimal({
       min: 0.001,
       max: 1,
-      doc: "Largest part of a region's clients that may move to another working POP in a minute, for any reason; all if not given.",
+      doc: "Largest fraction of a region's clients that may move to another working POP in a minute, for any reason; all if not given.",
     }).optional(),
     popsOutMax: integer({
       min: 1,
@@ -429,12 +429,12 @@ export const policyFields = z
     ttlSecs: ttl("TTL in normal operation.").default(300),
     ttlDegradedSecs: ttl("TTL after the failure of an endpoint at a POP in use.").default(60),
     ttlMinSecs: ttl(
-      "The TTL falls before an endpoint goes out of service by its `active`, and to that of a `host`, but not below this; `ttlDegradedSecs` if not given.",
+      "Lowest TTL. The TTL is lowered before an endpoint's `active` takes it out of service, and to match the TTL of a `host`; `ttlDegradedSecs` if not given.",
     ).optional(),
     ttlMaxSecs: ttl(
       "Highest TTL while no endpoint fails. The TTL doubles with each hour in which all probes pass, and with each minute in which the server gets more queries than it can answer. `ttlSecs` if not given.",
     ).optional(),
-    ttlHoldSecs: span("Time for which `ttlDegradedSecs` stays after a recovery.").default(120),
+    ttlHoldSecs: span("How long `ttlDegradedSecs` applies after a recovery.").default(120),
     slowStartSecs: span("Time from the recovery of an endpoint to its full weight.").default(60),
     sticky: stickyFields.prefault({}),
     client: oneOf(

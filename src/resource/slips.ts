@@ -27,7 +27,10 @@ export function slipIn(line: string): Slip | null {
   if (space !== null) {
     const number = space[0].charCodeAt(0).toString(16).toUpperCase().padStart(4, "0");
     const name = number === "00A0" ? "a no-break space" : "a special space";
-    return { at: space.index, text: `${name} (U+${number}) stands here: type an ordinary space` };
+    return {
+      at: space.index,
+      text: `${name} (U+${number}) is not allowed here: type an ordinary space`,
+    };
   }
   const joined = JOINED.exec(code);
   if (joined === null) return null;

@@ -47,7 +47,7 @@ export function timeZoneRefusal(name: string): string | null {
   const city = cities.get(name.toUpperCase());
   if (city !== undefined) return `${name} is not clear enough: write the name of a city, ${city}`;
   if (/^Etc\/GMT[+-]/i.test(name)) {
-    return `${name} has its sign turned round: write a name such as Europe/Berlin, or UTC`;
+    return `${name} has its sign reversed: write a name such as Europe/Berlin, or UTC`;
   }
   try {
     clockOf(name);

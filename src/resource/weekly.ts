@@ -63,7 +63,7 @@ function parseTimes(text: string): Pick<Span, "from" | "until"> | string {
   const [fromHour, fromMinute, hour, minute] = found.slice(1).map(Number);
   const [from, until] = [fromHour! * 60 + fromMinute!, hour! * 60 + minute!];
   if (fromMinute! > 59 || minute! > 59 || from >= DAY_MINUTES || until > DAY_MINUTES) {
-    return `${text} has a time that no clock shows`;
+    return `${text} has an invalid time`;
   }
   if (from === until) return `${text} begins when it ends: write 00:00-24:00 for a whole day`;
   return { from, until: until < from ? until + DAY_MINUTES : until };

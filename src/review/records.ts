@@ -60,7 +60,7 @@ export function createRecordReview({
     },
     compareDs(owner, before, after) {
       if (children.isBogus(owner, after) && !children.isBogus(owner, before))
-        note(owner, "validators reject the zone, because no DS fits its keys");
+        note(owner, "validators reject the zone, because no DS matches its keys");
     },
     add(owner, types, left) {
       const gone = children.has(owner) ? types.filter((type) => !isAnswer(type)) : types;

@@ -35,12 +35,12 @@ const report = z
     localForced: z
       .array(z.looseObject({ subject: text, state: z.enum(["draining", "down", "up"]) }))
       .optional()
-      .describe("Forced states that count on this server alone; 20 at most."),
+      .describe("Forced states that apply to this server alone; 20 at most."),
     serials: z
       .array(z.looseObject({ zone: text, serial: count }))
       .optional()
       .describe(
-        "Of a follower: serials from before its upgrade that the cluster has not passed yet.",
+        "For a follower: serials from before its upgrade that the cluster has not passed yet.",
       ),
     signing: z
       .enum(["signer", "receiver"])
@@ -53,7 +53,7 @@ const report = z
     ownZones: texts
       .optional()
       .describe("Before the first revision: up to 100 zones of its own files."),
-    ended: texts.optional().describe("What its first revision has ended of its own files."),
+    ended: texts.optional().describe("What its first revision removed from its own files."),
   })
   .optional()
   .describe("Not given by earlier versions.");
@@ -76,7 +76,7 @@ const standing = {
   progress: z
     .enum(["serves", "refuses", "pending", "unreachable"])
     .optional()
-    .describe("How it stands to the latest revision. `pending`: it does not serve it yet."),
+    .describe("Its state relative to the latest revision. `pending`: it does not serve it yet."),
 };
 
 export const clusterShape = z.looseObject({
@@ -100,7 +100,7 @@ export const clusterShape = z.looseObject({
   rollout: z
     .looseObject({ revision: count, percent: percent.describe("Of the clients.") })
     .nullish()
-    .describe("A revision that only a part of the clients gets."),
+    .describe("A revision that only some clients get."),
   subscribers: z
     .array(
       z.looseObject({
@@ -126,7 +126,7 @@ export const clusterShape = z.looseObject({
       server: text.nullable().describe("Null while it reaches none."),
       generation: text.describe("Of the last health of endpoints that it has accepted."),
       ageSecs: count.nullable().describe("How old that is; null if there is none."),
-      doubted: count.describe("Failures that it does not believe yet, and probes itself."),
+      doubted: count.describe("Failures that it has not confirmed yet, and probes itself."),
       refused: count.describe("Messages that it has refused since its start."),
       refusal: text.describe("Why it refuses them now; empty if it does not."),
       inForce: inForce.optional(),
@@ -135,7 +135,7 @@ export const clusterShape = z.looseObject({
       servers: texts.optional().describe("The servers of the cluster, where changes are made."),
     })
     .optional()
-    .describe("Only of a server that follows a cluster."),
+    .describe("Only for a server that follows a cluster."),
   warnings: texts.optional().describe("What needs attention, and concerns no single server."),
   followers: z
     .looseObject({
@@ -145,7 +145,7 @@ export const clusterShape = z.looseObject({
       next: text.describe("The cursor of the next followers; empty after the last one."),
     })
     .optional()
-    .describe("Of all followers, also those that the query leaves out."),
+    .describe("Of all followers, including those that the query leaves out."),
 });
 
 export const rolloutShape = z.looseObject({
@@ -200,7 +200,7 @@ export const revisionShape = z.looseObject({
       why: text,
     })
     .optional()
-    .describe("Only of a revision that is or was rolled out in stages."),
+    .describe("Only for a revision that is or was rolled out in stages."),
   files: z
     .array(z.looseObject({ path: text, digest: text.describe("SHA-256.") }))
     .optional()

@@ -54,7 +54,7 @@ const ROWS: Readonly<Record<Exclude<Phase, "steady" | "off">, PhaseRow>> = {
   "zsk-active": {
     waits: ["zone"],
     next: "steady",
-    text: "the rollover ends, and keys without a job are removed",
+    text: "the rollover ends, and unused keys are removed",
     change: finish,
   },
   "ksk-published": {

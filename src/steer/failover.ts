@@ -167,7 +167,7 @@ function onePopFaults(
     const pop = all[pops![0]!]!.id;
     const regions = regionCount === 1 ? example : `${regionCount} regions such as ${example}`;
     const detail =
-      `policy ${policy.id}, row ${location}: ` +
+      `policy ${policy.id}, rule ${location}: ` +
       `all endpoints for these clients are at one POP, ${pop} (${regions})`;
     // The short forms `pool` and `pools` have no row: the place is that of the policy.
     const place = input.placeOf(["policies", policy.id, "match", location], "key");

@@ -98,7 +98,7 @@ function detailOf(policy: Policy, row: GeoMatch, family: Family, found: Overturn
   const { lacking, taking, isHost } = found;
   const condition = isHost ? `, if its host has ${family.name}` : "";
   return (
-    `policy ${policy.id}, row ${row.location}: ${lacking} has no ${family.name} address, so its clients get ` +
+    `policy ${policy.id}, rule ${row.location}: ${lacking} has no ${family.name} address, so its clients get ` +
     `${family.type} from ${taking}${condition}. Write \`families: together\` in policy ` +
     `${namedPolicy(lacking) ?? policy.id}, or give ${lacking} ${family.name} addresses`
   );

@@ -38,7 +38,7 @@ export async function receiveFile(
         await handle.writeFile(part);
       }
       const found = sum.digest("hex");
-      return found === sha256 ? null : `what came has the SHA-256 digest ${found}`;
+      return found === sha256 ? null : `the received data has the SHA-256 digest ${found}`;
     } finally {
       await handle.close();
     }

@@ -30,7 +30,7 @@ export function guardThread(thread: string): void {
     if (message === last.message && atMs - last.atMs < REPEAT_MS) return;
     last = { message, atMs };
     const err = { type: name, message, stack };
-    writeStderr(logLine("error", { err }, "an error was not handled; the thread goes on"));
+    writeStderr(logLine("error", { err }, "an error was not handled; the thread continues"));
   };
   process.on("unhandledRejection", (error) => {
     if (error instanceof Breach) throw error;

@@ -28,6 +28,6 @@ export async function askForChange<T>(
   };
   if (warnings.length === 0) return ask(server, { ...question, path: pathOf(flags) });
   for (const line of warnings) terminal.err(`azimuth: warning: ${printable(line)}\n`);
-  if (!(await isConfirmed(terminal, "Make the change all the same?"))) return exitCodes.NEGATIVE;
+  if (!(await isConfirmed(terminal, "Make the change anyway?"))) return exitCodes.NEGATIVE;
   return ask(server, { ...question, path: pathOf({ force: true }) });
 }

@@ -244,6 +244,6 @@ export function firstMessage<T>(worker: Worker, isIt: (message: unknown) => T | 
       if (found !== null) resolve(found);
     });
     worker.once("error", reject);
-    worker.once("exit", (code) => reject(new Error(`the thread ended with code ${code}`)));
+    worker.once("exit", (code) => reject(new Error(`the thread exited with code ${code}`)));
   });
 }

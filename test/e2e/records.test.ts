@@ -146,8 +146,8 @@ test("records over the API", async (t) => {
       [row("b", "CNAME", "@"), 400, /relative name @/],
       [{ ...row("b", "A", "192.0.2.1"), name: "@.example.org" }, 400, /@ as a label/],
       [row("bücher", "A", "192.0.2.1"), 400, /xn--bcher-kva\.example\.org/],
-      [row("app.own", "A", "192.0.2.1"), 422, /belongs into the zone own\.example\.org\./],
-      [row("own", "TXT", "a"), 422, /belongs into the zone own\.example\.org\./],
+      [row("app.own", "A", "192.0.2.1"), 422, /belongs in the zone own\.example\.org\./],
+      [row("own", "TXT", "a"), 422, /belongs in the zone own\.example\.org\./],
       [row("a.sub", "TXT", "a"), 422, /sub\.example\.org\. is delegated/],
     ];
     for (const [change, status, reason] of cases) {

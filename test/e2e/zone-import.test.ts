@@ -62,7 +62,7 @@ test("zones are imported, and imported again", async (t) => {
     site.write("export", EXPORTS.route53.text.slice(0, 500));
     assert.equal(
       await run("zone add a.test --file export", 1),
-      "azimuth: The file is JSON that is cut or damaged.\n",
+      "azimuth: The file is JSON that is truncated or damaged.\n",
     );
     assert.match(await again({}, "", 1), /There is no zone a\.test/);
   });

@@ -30,7 +30,7 @@ test("with a damaged log or a port in use it stays ready, and commands give the 
   const { v4, api, stop } = await startTestDaemon(site);
   const fleetSays = (form: RegExp) =>
     until(`fleet says ${form}`, async () => form.test((await runVerb(site, "fleet")).err));
-  await fleetSays(/takes no part in the cluster: .* is damaged at byte 0: stop the server/);
+  await fleetSays(/is not participating in the cluster: .* is damaged at byte 0: stop the server/);
   await until("it is ready, with a warning", async () => {
     const { status, text } = await api("/readyz");
     return status === 200 && text.includes("raft is being restarted");

@@ -139,7 +139,7 @@ test("reports of a cluster are true", { skip: skipTls }, async (t) => {
     await cluster.until("ns1", ({ subscribers }) => subscribers?.[0]?.differs?.join() === "zones");
     assert.match(
       await fails(verb("ns1", "fleet")),
-      /^edge differs from the rest: other zone data/m,
+      /^edge differs from the others: other zone data/m,
     );
     replace(sound);
     await isSound();

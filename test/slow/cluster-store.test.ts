@@ -182,7 +182,7 @@ test("a server with a full disk refuses changes, is named, and catches up", asyn
   await cluster.until("ns3", ({ trouble }) => trouble.includes("cannot be written"));
   const refused = await write("ns3");
   assert.equal(refused.status, 503);
-  assert.match(refused.text, /ns3 takes no changes/);
+  assert.match(refused.text, /ns3 accepts no changes/);
   rmSync(join(disk, "filler"));
   await written("ns3");
   await allServe();

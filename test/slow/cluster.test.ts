@@ -193,7 +193,7 @@ test("with an etcd too the others know of a full disk, and the server catches up
   }
   await assert.rejects(
     changeFiles(threads, "ns2", 1, { "azimuth.yaml": "two" }),
-    /takes no changes/,
+    /accepts no changes/,
   );
   rmSync(join(disk, "filling"));
   await threads.agree(threads.names);

@@ -155,7 +155,7 @@ test("pools follow Services in two clusters", { skip }, async (t) => {
     await answers("pods", [1]);
     await says(
       "us",
-      /dns needs the right to list endpointslices.discovery.k8s.io in the namespace edge/,
+      /dns needs permission to list endpointslices.discovery.k8s.io in the namespace edge/,
     );
     await allow(us, "dns", ["endpointslices"]);
     await answers("pods", [1, 51]);

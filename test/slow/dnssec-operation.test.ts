@@ -229,7 +229,7 @@ test("the commands lead from the first key to the DS, and to a rollover", { skip
   });
 
   await t.test("a zone whose parent has a foreign DS gets no key, and says so", async () => {
-    await warns(site, /fits none of their keys: 1, such as taken.test. .*DS/);
+    await warns(site, /matches none of their keys: 1, such as taken.test. .*DS/);
     await until("it is served", async () => (await ask(server.v4, "ns1.taken.test")).length === 1);
     assert.equal((await dnssec("status")).code, 1);
   });
@@ -277,7 +277,7 @@ test("the commands lead from the first key to the DS, and to a rollover", { skip
         async () => (await askSigned(server.v4, "file.test", "DNSKEY")).data.length === 2,
       );
       assert.equal((await dnssec("roll", "file.test", "ksk")).code, 1);
-      assert.match((await dnssec("confirm", "absent", "ns9")).err, /ns9 is no server/);
+      assert.match((await dnssec("confirm", "absent", "ns9")).err, /ns9 is not a server/);
       assert.equal((await dnssec("confirm", "ds")).code, 2);
       await reaches("ksk-ds");
       const { out: ds } = await dnssec("ds", "file.test");

@@ -55,7 +55,7 @@ test("each state of keys has a way out", { skip: noSigner, concurrency: true }, 
       const { code, out } = await runVerb(site, "dnssec", "status");
       assert.equal(code, 1);
       assert.match(out, /typo.test.: validators reject .* wrong digest/);
-      assert.match((await server.api("/readyz")).text, /DS fits none/);
+      assert.match((await server.api("/readyz")).text, /DS matches none/);
       await setDs("typo.test", right);
       await becomes(own, "typo.test", "ok");
     }),

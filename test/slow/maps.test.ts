@@ -71,7 +71,7 @@ test("the built-in map", async (t) => {
     assert.match(await run("reload"), /MAP_GEOFEED .*line 4/);
     assert.deepEqual([await popOf(MIT), await popOf(STANFORD)], ["sjc", "lhr"]);
     site.replace("feed.csv", lines[0]);
-    assert.match(await run("reload"), /MAP_LIST_REFUSED it seems to be cut/);
+    assert.match(await run("reload"), /MAP_LIST_REFUSED it seems to be truncated/);
     assert.equal(await popOf(STANFORD), "lhr");
   });
 
@@ -171,11 +171,11 @@ test("the built-in map", async (t) => {
         until(
           "it is free",
           async () =>
-            /no usable geofeed|would move/.exec(await run("database", "update", "cloud"))?.[0] ??
+            /not a usable geofeed|would move/.exec(await run("database", "update", "cloud"))?.[0] ??
             false,
         );
       text = "<html>Not found</html>";
-      assert.equal(await update(), "no usable geofeed");
+      assert.equal(await update(), "not a usable geofeed");
       text = [3, 4, 6, 7, 11, 12].map((first) => `${first}.0.0.0/8,IN`).join("\n");
       assert.equal(await update(), "would move");
       assert.equal(await popOf(MIT), "sjc");

@@ -74,7 +74,7 @@ const HARMS = [
     command: "record set a.example ftp CNAME none.a.example.",
   },
   {
-    finding: "kid.a.example.: validators reject the zone, because no DS fits its keys",
+    finding: "kid.a.example.: validators reject the zone, because no DS matches its keys",
     more: `kid DS 1 13 2 ${"ab".repeat(32)}`,
     command: `record set a.example kid DS 1\t13\t2\t${"ab".repeat(32)}`,
   },

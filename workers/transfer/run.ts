@@ -233,6 +233,6 @@ function guard(log: Log, work: () => void): void {
     work();
   } catch (error) {
     if (error instanceof Breach) throw error;
-    log.error({ err: error }, "an order to the transfer thread failed");
+    log.error({ err: error }, "a request to the transfer thread failed");
   }
 }

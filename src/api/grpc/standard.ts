@@ -30,7 +30,7 @@ const SERVICE_UNKNOWN = 3;
 const WATCH_STEP_MS = 1000;
 /** At a time, of all clients. */
 const WATCHES_MAX = 256;
-const NO_REQUEST = problemReply(400, "The message is no HealthCheckRequest.");
+const NO_REQUEST = problemReply(400, "The message is not a HealthCheckRequest.");
 
 /** The status of the service that a request names; null if it is no request. */
 function statusOf(octets: Buffer, isReady: () => boolean): (() => number) | null {

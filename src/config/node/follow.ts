@@ -35,7 +35,8 @@ export function decodeFollow(
   if (missing !== undefined) faults.push(fault("CONFIG_KEY_MISSING", at(), missing[0]));
   const others = Object.keys(cluster.servers).length + cluster.etcd.endpoints.length;
   if (others > 0) {
-    const detail = "a server that follows a cluster is no part of one: remove `servers` and `etcd`";
+    const detail =
+      "a server that follows a cluster is not a member of one: remove `servers` and `etcd`";
     faults.push(fault("CONFIG_VALUE", at("follow"), detail));
   }
   // With `verdicts: own` it is an error already.

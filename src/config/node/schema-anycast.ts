@@ -39,7 +39,7 @@ export const anycastFields = z
     api: reachableField("GoBGP: address of its API.").default("127.0.0.1:50051"),
     nextHopV6: addressField(
       6,
-      "GoBGP, ExaBGP: next hop of the IPv6 prefixes, for a BGP session over IPv4. The own address in the session if not given.",
+      "GoBGP, ExaBGP: next hop of the IPv6 prefixes, for a BGP session over IPv4. The local address of the session if not given.",
     ).optional(),
     command: pathField(
       "Program that is called with `announce` or `withdraw` and the prefixes, and again every 10 seconds.",
@@ -51,20 +51,20 @@ export const anycastFields = z
       min: 0,
       max: 3600,
       unit: "seconds",
-      doc: "Time for which the test must fail before the address is withdrawn.",
+      doc: "How long the test must fail before the address is withdrawn.",
     }).default(3),
     upSecs: integer({
       min: 0,
       max: 86_400,
       unit: "seconds",
-      doc: "Time for which the test must succeed before the address is announced again.",
+      doc: "How long the test must succeed before the address is announced again.",
     }).default(10),
     sites: z
       .record(idField, reachableField("Where the site tells the others whether it is announced."))
       .default({})
       .meta({
         description:
-          "All servers with these prefixes, including this one: `{ ns1: 192.0.2.1:5302, ns2: 198.51.100.1:5302 }`. Equal on all servers. The names are those in `node.name`.",
+          "All servers with these prefixes, including this one: `{ ns1: 192.0.2.1:5302, ns2: 198.51.100.1:5302 }`. Must be the same on all servers. The names are those in `node.name`.",
         "x-type": "mapping of names to address:port",
       }),
     keepAnnounced: integer({

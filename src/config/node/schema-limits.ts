@@ -14,14 +14,14 @@ const rate = (doc: string) => integer({ min: 1, max: 1_000_000, unit: "per secon
 
 export const rateLimitFields = z
   .strictObject({
-    mode: mode("Limit equal answers to the same network. `dry-run` only counts them."),
+    mode: mode("Limit identical answers to the same network. `dry-run` only counts them."),
     answersPerSecond: rate(
-      "Equal answers to one IPv4 address; larger networks have multiples.",
+      "Identical answers to one IPv4 address; larger networks get a multiple.",
     ).default(50),
     answersAtOnce: integer({
       min: 1,
       max: 1_000_000,
-      doc: "Equal answers to one address at once, after a pause; at most as many as `answersPerSecond` allows in 60 seconds.",
+      doc: "Burst of identical answers to one address; at most what `answersPerSecond` allows in 60 seconds.",
     }).default(125),
     slip: integer({
       min: 0,
@@ -29,22 +29,22 @@ export const rateLimitFields = z
       doc: "Every nth answer over the limit is truncated, the others are dropped: 1 truncates all, 0 drops all.",
     }).default(1),
     streamMode: mode(
-      "Limit the time that one network takes of the threads for TCP, TLS and HTTPS. `dry-run` only counts.",
+      "Limit the time that the TCP, TLS and HTTPS threads spend on one network. `dry-run` only counts.",
     ),
     streamMicrosPerSecond: integer({
       min: 1,
       max: 1_000_000,
       unit: "µs per second",
-      doc: "Time of these threads for one IPv4 address, including TLS handshakes; larger networks have multiples.",
+      doc: "Time of these threads for one IPv4 address, including TLS handshakes; larger networks get a multiple.",
     }).default(5000),
     streamMicrosAtOnce: integer({
       min: 1,
       max: 60_000_000,
       unit: "µs",
-      doc: "Time for one address at once, after a pause; at most as much as `streamMicrosPerSecond` allows in 60 seconds.",
+      doc: "Burst of time for one address; at most what `streamMicrosPerSecond` allows in 60 seconds.",
     }).default(50_000),
     allow: z.array(prefixField).max(LIMIT_ALLOW_MAX).default([]).meta({
-      description: "Networks without limits.",
+      description: "Networks that are exempt from the limits.",
       "x-type": "list of prefixes",
     }),
     requestMode: mode("Limit requests before they are answered. `dry-run` only counts them."),

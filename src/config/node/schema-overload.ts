@@ -33,7 +33,7 @@ export const overloadFields = z
     networksMax: integer({
       min: 0,
       max: 65_536,
-      doc: "Networks that are learned, each a /24 or /48; 0 learns none.",
+      doc: "Maximum number of learned networks, each a /24 or /48; 0 learns none.",
     }).default(20_000),
     regular: z.array(regularField).max(256).default([]).meta({
       description:
@@ -44,7 +44,7 @@ export const overloadFields = z
       min: 0,
       max: 100_000_000,
       unit: "per second",
-      doc: "Queries that one processor takes at XDP before it drops those of unknown clients. 0 derives the rate from the frames that the network card loses.",
+      doc: "Queries that one processor accepts at XDP before it drops those of unknown clients. 0 derives the rate from the frames that the network card loses.",
     }).default(0),
   })
   .meta({ description: "Priority when more queries arrive over UDP than the server can answer." });

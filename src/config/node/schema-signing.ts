@@ -12,7 +12,7 @@ export const nodeSigningFields = z
     variantsMax: integer({
       min: 0,
       max: 100_000_000,
-      doc: "Largest number of signatures for the steered answers of all zones together, for one key. A change that needs more is refused.",
+      doc: "Maximum number of signatures for the steered answers of all zones together, for one key. A change that needs more is refused.",
     }).default(NODE_SIGNING_DEFAULT.variantsMax),
   })
   .meta({ description: "DNSSEC signing on this server." });

@@ -61,7 +61,7 @@ export const dnstapFields = z
     sample: integer({
       min: 1,
       max: 1_000_000_000,
-      doc: "One in this number of requests is sent, with its answer; 1 for all.",
+      doc: "Send one in this many requests, with its answer; 1 sends all.",
     }).default(100),
   })
   .meta({ description: "Samples of queries and answers for a receiver of dnstap." });
@@ -83,7 +83,7 @@ export const otlpFields = z
     sample: integer({
       min: 0,
       max: 1_000_000_000,
-      doc: "One in this number of queries becomes a span; 0 for none.",
+      doc: "One in this many queries becomes a span; 0 for none.",
     }).default(0),
   })
   .meta({ description: "Metrics and traces for a collector of OpenTelemetry." });

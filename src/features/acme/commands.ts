@@ -14,7 +14,7 @@ const PATH = "/api/v1/acme";
 const group: GroupRow = {
   name: "acme",
   summary: "answer DNS challenges of certificate authorities",
-  doc: "Adds and removes the TXT records of ACME challenges (dns-01). A record that nobody removes expires.",
+  doc: "Adds and removes the TXT records of ACME challenges (dns-01). A record expires unless it is removed first.",
 };
 
 const domain: ArgumentRow = {
@@ -77,7 +77,7 @@ const verbs: readonly Verb[] = [
   {
     name: "acme list",
     summary: "show the records of challenges",
-    doc: "Prints name, value and end of each record.",
+    doc: "Prints the name, value and expiry of each record.",
     arguments: [],
     options: ofServer,
     negative: null,

@@ -113,7 +113,7 @@ export const routes: readonly RouteRow[] = [
     role: "operate",
     rights: "own",
     path: "/api/v1/acme/cleanup",
-    doc: "Removes the TXT record of an ACME challenge before its time.",
+    doc: "Removes the TXT record of an ACME challenge before it expires.",
     query: noQuery,
     body: cleanupBody,
     replies: [one("Challenge", "The record is gone."), ...problems],

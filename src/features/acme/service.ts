@@ -249,7 +249,7 @@ function untilDecided(c: Challenges, zone: string, attempt: Attempt): Promise<Ch
       const reply = await attempt(version);
       if (reply !== null) return reply;
     }
-    throw new Error("other changes were faster every time: try again");
+    throw new Error("it kept conflicting with other changes: try again");
   });
 }
 

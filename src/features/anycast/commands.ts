@@ -14,8 +14,8 @@ export type AnycastActions = typeof own;
 const verbs: readonly Verb<AnycastActions>[] = [
   {
     name: "announce",
-    summary: "announce the anycast address while the server works",
-    doc: "Runs beside the server and tests it once a second. A BGP daemon announces or withdraws the prefixes of node.anycast. SIGHUP makes it read the configuration again.",
+    summary: "announce the anycast address while the server is healthy",
+    doc: "Runs alongside the server and tests it once a second. A BGP daemon announces or withdraws the prefixes of node.anycast. SIGHUP makes it read the configuration again.",
     arguments: [configArgument],
     options: [config],
     negative: "it could not start",

@@ -99,7 +99,7 @@ async function enforce(s: State, decision: Decision): Promise<void> {
 function noteCorrection(s: State, announced: boolean): void {
   const reason = announced
     ? "the BGP daemon has dropped a route, as after a reload or a restart"
-    : "the BGP daemon has announced a route without an order";
+    : "the BGP daemon has announced a route without being told to";
   s.log("warn", `${reason}; this is corrected`);
   s.corrected = { announced: !announced, reason, trouble: "" };
   s.inForce = !announced;
@@ -116,14 +116,14 @@ async function confirm(route: Route, wanted: Holding): Promise<void> {
   }
   throw new Error(
     wanted === "all"
-      ? "the BGP daemon has taken the order, but lacks a route of node.anycast.prefixes"
-      : "the BGP daemon has taken the order to withdraw, but still has a route",
+      ? "the BGP daemon accepted the command, but lacks a route of node.anycast.prefixes"
+      : "the BGP daemon accepted the command to withdraw, but still has a route",
   );
 }
 
 /** The decision is in force. */
 function accept(s: State, { announced, reason }: Decision): void {
-  if (s.trouble !== "") s.log("info", "the BGP daemon takes orders again");
+  if (s.trouble !== "") s.log("info", "the BGP daemon accepts commands again");
   if (announced !== s.inForce || reason !== s.reason) {
     s.log("info", `${announced ? "announced" : "withdrawn"}${reason === "" ? "" : `: ${reason}`}`);
   }

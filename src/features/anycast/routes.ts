@@ -9,8 +9,11 @@ const route = routeOf(service);
 
 const reportBody = z.strictObject({
   announced: z.boolean().describe("Whether the anycast prefixes are announced."),
-  reason: z.string().max(1000).describe("Why, if that is not plain."),
-  trouble: z.string().max(1000).describe("Why the BGP daemon takes no orders; empty if it does."),
+  reason: z.string().max(1000).describe("The reason, if it is not obvious."),
+  trouble: z
+    .string()
+    .max(1000)
+    .describe("Why the BGP daemon does not accept commands; empty if it does."),
 });
 
 export const routes: readonly RouteRow[] = [
@@ -23,7 +26,7 @@ export const routes: readonly RouteRow[] = [
     query: noQuery,
     body: reportBody,
     replies: [
-      one("AnycastOrder", "What the server thinks of itself."),
+      one("AnycastOrder", "The result of the server's own health check."),
       one("Problem", "The server was started without `node.anycast`.", 404),
     ],
     handle: (anycast, _, __, report) => {

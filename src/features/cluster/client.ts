@@ -68,7 +68,7 @@ function absenceIn(folder: string): string {
   const failure = readRegular(join(folder, CLUSTER_FAILURE_NAME));
   return typeof failure === "string" || serverIn(folder) === null
     ? "no server with node.cluster runs there"
-    : `the server takes no part in the cluster: ${textOf(failure)}`;
+    : `the server is not participating in the cluster: ${textOf(failure)}`;
 }
 
 /** The shared part of a configuration, and the zone files and geofeeds that it names. */
@@ -123,7 +123,7 @@ function refuseText(file: string, octets: Uint8Array, shared: string): string | 
   }
   // Too large to be written anew.
   if (shared.trim() === "{}") {
-    return "section node cannot be told from the others: write it as an indented block";
+    return "section node cannot be separated from the others: write it as an indented block";
   }
   const zones = Object.values((wanted["zones"] ?? {}) as Record<string, unknown>);
   const folders = (wanted["zoneFolders"] ?? []) as unknown;
@@ -134,5 +134,5 @@ function refuseText(file: string, octets: Uint8Array, shared: string): string | 
   });
   const absolute = paths.find((path) => isAbsolute(path));
   if (absolute === undefined) return null;
-  return `${absolute} is another file on each server: give its path from the folder of the configuration`;
+  return `${absolute} is a different file on each server: give its path from the folder of the configuration`;
 }

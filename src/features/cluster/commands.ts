@@ -29,7 +29,7 @@ import {
 import { type ClusterActions, ownActions } from "./run-context.ts";
 import { runRollout, runRolloutMove } from "./run-rollout.ts";
 
-const yes: OptionRow = { flags: "-y, --yes", doc: "Do not ask." };
+const yes: OptionRow = { flags: "-y, --yes", doc: "Do not ask for confirmation." };
 const reason: OptionRow = {
   flags: "--reason <text>",
   check: reasonCheck,
@@ -42,7 +42,7 @@ const keepAddresses: OptionRow = {
 };
 const force: OptionRow = {
   flags: "--force",
-  doc: "Go on even if names lose addresses, or resources of the API lose what they use.",
+  doc: "Proceed even if names lose addresses, or resources of the API lose what they use.",
 };
 
 const numberCheck = must(
@@ -76,12 +76,12 @@ interface ClusterOptions extends ChangeOptions {
 type ClusterCall = Call<ClusterOptions, ClusterActions>;
 
 const refused =
-  "the configuration has an error, names would lose addresses (with --keep-addresses or --staged), resources of the API would break, somebody else has changed it meanwhile, or no majority of the servers can be reached";
+  "the configuration has an error, names would lose addresses (with --keep-addresses or --staged), resources of the API would break, someone else changed it first, or no majority of the servers can be reached";
 
 const verbs: readonly Verb<ClusterActions>[] = [
   {
     name: "apply",
-    summary: "bring a configuration into force on all servers of a cluster",
+    summary: "apply a configuration to all servers of a cluster",
     doc: "Checks the configuration, shows what would change, asks for confirmation, and sends it to all servers with its zone files. The section `node` is left out, because it differs on each machine. The command works on any server of the cluster.",
     arguments: [
       {
@@ -99,7 +99,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
       force,
       {
         flags: "--staged",
-        doc: "Give it to a part of the clients first. `azimuth rollout` shows how it proceeds.",
+        doc: "Give it to some clients first. `azimuth rollout` shows how it proceeds.",
       },
       {
         flags: "--stages <percentages>",
@@ -130,7 +130,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
   },
   {
     name: "rollback",
-    summary: "bring an earlier revision into force again",
+    summary: "return to an earlier revision",
     doc: "Makes a new revision with the files of an earlier one. A revision that is being rolled out is withdrawn first.",
     arguments: [
       {
@@ -148,7 +148,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
   },
   {
     name: "rollout",
-    summary: "show the revision that is rolled out in stages",
+    summary: "show the progress of a staged rollout",
     doc: "Prints how many clients have it, when the next stage begins, and what the guards of each server measure. Without a rollout, prints how the last one ended.",
     arguments: [],
     options: ofServer,
@@ -159,7 +159,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
   {
     name: "rollout promote",
     summary: "give the revision to more clients now",
-    doc: "Begins the next stage at once. The guards go on. With --after a command that is repeated, or that two people give, skips no stage.",
+    doc: "Begins the next stage at once. The guards stay active. With --after, a repeated command cannot skip a stage.",
     arguments: [],
     options: [
       {
@@ -248,7 +248,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
   {
     name: "fleet",
     summary: "show the servers of the cluster",
-    doc: "Prints which server leads, which can be reached, and which revision each has in force. Then come the servers that follow the cluster. On one of those the command prints whom it follows, and how old its health of endpoints is.",
+    doc: "Prints the leader and the other voters, whether they can be reached, and the revision that each serves. The followers come next. On a follower, it prints which server it follows, and how old its health data is.",
     arguments: [],
     options: ofServer,
     negative:
@@ -282,11 +282,11 @@ const verbs: readonly Verb<ClusterActions>[] = [
   {
     name: "fleet remove",
     summary: "remove a server from the cluster",
-    doc: "The server goes on answering with its last revision, but gets no more changes.",
+    doc: "The server keeps answering with its last revision, but gets no more changes.",
     arguments: [{ name: "member", required: true, check: memberCheck, doc: "Name of the server." }],
     options: ofServer,
     negative: "there is no such server, or the others would not be a majority without it",
-    examples: [{ line: "azimuth fleet remove ns2", doc: "go on without ns2" }],
+    examples: [{ line: "azimuth fleet remove ns2", doc: "continue without ns2" }],
     run: (call) => withServer(call, (server) => runMembership(server, call.args[0]!, null)),
   },
 ];

@@ -65,8 +65,8 @@ export function followingText(
   const whom = server === null ? "reaches no server that it could follow" : `follows ${server}`;
   const health =
     ageSecs === null
-      ? "It has no health of endpoints yet."
-      : `The health of endpoints is ${ageSecs} s old (generation ${generation}).`;
+      ? "It has no health data yet."
+      : `The health data is ${ageSecs} s old (generation ${generation}).`;
   const doubts = doubted === 0 ? "" : `It doubts ${doubted} failures, and probes them itself.\n`;
   const refusals = refused === 0 ? "" : `It has refused ${refused} messages since its start.\n`;
   const has = (inForce ?? revision) === revision ? "has" : "does not serve all of";

@@ -40,7 +40,7 @@ const changesQuery = z.strictObject({
     .string()
     .regex(/^\d{0,9}$/, "is not `next` of a reply")
     .default("")
-    .describe("Where to go on: `next` of the previous reply."),
+    .describe("Where to continue: `next` of the previous reply."),
 });
 
 const rollbackBody = z.strictObject({
@@ -51,7 +51,7 @@ const rollbackBody = z.strictObject({
     .min(1)
     .optional()
     .describe("The revision that is being rolled out. It is withdrawn first."),
-  force: z.boolean().optional().describe("Go on even if the files break changes by API."),
+  force: z.boolean().optional().describe("Proceed even if the files break changes by API."),
 });
 
 export const historyRoutes: readonly RouteRow[] = [
@@ -134,7 +134,7 @@ async function withRevision(
 ): Promise<Reply> {
   const text = request.params["revision"]!;
   if (text !== "latest" && !/^[1-9]\d{0,8}$/.test(text)) {
-    return fieldReply("revision", `${JSON.stringify(text)} is no number of a revision.`);
+    return fieldReply("revision", `${JSON.stringify(text)} is not a revision number.`);
   }
   return answer(view.get(service), { kind: "history" }, (history) => {
     const found =

@@ -83,7 +83,7 @@ async function compareHere(context: ClusterContext, revisions: Revisions) {
   const status = readers.status(await get("status"));
   if (endpoints === null && status !== null)
     context.terminal.err(
-      "azimuth: the server reports no health, so all endpoints count as healthy\n",
+      "azimuth: the server reports no health, so all endpoints are assumed healthy\n",
     );
   return context.actions.localLosses(revisions, {
     endpoints: endpoints ?? [],

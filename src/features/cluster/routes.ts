@@ -57,7 +57,7 @@ const stagedBody = z
       .optional()
       .describe("Percentages of the clients in ascending order, such as `[5, 30, 100]`."),
     stageSecs: z.int().min(1).max(STAGE_SECS_MAX).optional().describe("Seconds for each stage."),
-    force: z.boolean().optional().describe("Go on even if steered names lose addresses."),
+    force: z.boolean().optional().describe("Proceed even if steered names lose addresses."),
   })
   .describe(
     "Roll the revision out in stages. What is not given is in `node.cluster.rollout` of the server.",
@@ -72,9 +72,11 @@ const fleetQuery = z.strictObject({
     .max(255)
     .default("")
     .describe("Only followers with this in their name, or in that of the server that they follow."),
-  limit: pageQuery.shape.limit.describe("Followers at most, those that need attention first."),
+  limit: pageQuery.shape.limit.describe(
+    "Maximum number of followers, those that need attention first.",
+  ),
   cursor: pageQuery.shape.cursor.describe(
-    "Where to go on: `followers.next` of the previous reply.",
+    "Where to continue: `followers.next` of the previous reply.",
   ),
 });
 
@@ -106,7 +108,7 @@ const revisionBody = z.strictObject({
     .array(z.strictObject({ path: z.string().min(1).max(4096), digest }))
     .min(1)
     .describe("All files of the revision, `azimuth.yaml` among them."),
-  force: z.boolean().optional().describe("Go on even if the files break changes by API."),
+  force: z.boolean().optional().describe("Proceed even if the files break changes by API."),
 });
 
 const previewBody = z.strictObject({
@@ -190,7 +192,7 @@ export const routes: readonly RouteRow[] = [
     method: "PUT",
     role: "admin",
     path: "/api/v1/fleet/:server",
-    doc: "Takes a server into the cluster, or gives it another address.",
+    doc: "Adds a server to the cluster, or gives it another address.",
     params: serverParam,
     query: noQuery,
     body: serverBody,
@@ -208,7 +210,7 @@ export const routes: readonly RouteRow[] = [
     method: "DELETE",
     role: "admin",
     path: "/api/v1/fleet/:server",
-    doc: "Removes a server from the cluster. It goes on answering with its last revision.",
+    doc: "Removes a server from the cluster. It keeps answering with its last revision.",
     params: serverParam,
     query: z.strictObject({ author }),
     replies: [one("Condition", "The servers have agreed."), noCluster, refused],
@@ -286,7 +288,7 @@ export const routes: readonly RouteRow[] = [
     handle(cluster, _, { params }) {
       const text = params["revision"]!;
       if (text !== "latest" && !/^[1-9]\d{0,8}$/.test(text)) {
-        return fieldReply("revision", `${JSON.stringify(text)} is no number of a revision.`);
+        return fieldReply("revision", `${JSON.stringify(text)} is not a revision number.`);
       }
       const revision = text === "latest" ? null : Number(text);
       return answer(
@@ -343,7 +345,7 @@ function changeServer(
   request: { readonly address: string; readonly removed: boolean; readonly author: string },
 ): Reply | Promise<Reply> {
   if (!idField.safeParse(name).success) {
-    return fieldReply("server", `${JSON.stringify(name)} is no name of a server.`);
+    return fieldReply("server", `${JSON.stringify(name)} is not a server name.`);
   }
   return answer(cluster, { kind: "server", name, ...request }, doneReply, 422);
 }

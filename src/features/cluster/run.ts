@@ -201,7 +201,7 @@ function serverText(name: string, removed: boolean, isDone: boolean): string {
   if (removed) return `${name} does not belong to the cluster any more.`;
   return isDone
     ? `${name} has joined and is up to date.`
-    : `${name} is taken in as soon as it can be reached.`;
+    : `${name} will join as soon as it can be reached.`;
 }
 
 export function runDiff(

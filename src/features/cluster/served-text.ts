@@ -33,7 +33,7 @@ export function differenceLines({
       differs?.some((one) => one === part),
     );
     if (odd.length === 0) return [];
-    return `${namesText(odd)} ${odd.length === 1 ? "differs" : "differ"} from the rest: ${text}`;
+    return `${namesText(odd)} ${odd.length === 1 ? "differs" : "differ"} from the others: ${text}`;
   });
 }
 
@@ -63,7 +63,7 @@ export function warningLines(cluster: ClusterDocument): readonly string[] {
   );
   const copying = servers
     .filter(({ store }) => store?.isShared === false)
-    .map((one) => `${one.name}: waits for a copy of the store, and takes no changes until then`);
+    .map((one) => `${one.name}: waits for a copy of the store, and accepts no changes until then`);
   return [
     ...firstOf([...warnings, ...copying]),
     ...commonWarningLines(cluster),

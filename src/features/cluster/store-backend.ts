@@ -24,7 +24,7 @@ export function createClusterBackend(stateFolder: string): StoreBackend {
       if (batch.length <= BATCH_SIZE_MAX) return call({ method: "apply", batch });
       const size = `${Math.ceil(batch.length / MIB)} MiB after compression`;
       throw new TooLarge(
-        `the change has ${size}, and a cluster takes ${BATCH_SIZE_MAX / MIB} MiB at a time: divide it`,
+        `the change has ${size}, and a cluster takes ${BATCH_SIZE_MAX / MIB} MiB at a time: split it`,
       );
     },
     confirm: coalesce(() => call({ method: "confirm" })),

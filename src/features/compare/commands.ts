@@ -36,7 +36,7 @@ const verbs: readonly Verb<typeof own>[] = [
   {
     name: "compare",
     summary: "ask two name servers the same questions, and show what differs",
-    doc: "Asks for all names of the configuration, or for those of --queries, as clients of every region. Of steered names it compares the possible answers and their shares. Nothing but the two servers is contacted.",
+    doc: "Asks for all names of the configuration, or for those of --queries, as clients of every region. For steered names, it compares the possible answers and their shares. Nothing but the two servers is contacted.",
     arguments: [
       { name: "old", required: true, check, doc: "Address of the server that is replaced." },
       { name: "new", required: true, check, doc: "Address of its successor." },
@@ -54,13 +54,13 @@ const verbs: readonly Verb<typeof own>[] = [
         flags: "--rate <n>",
         check: must((text) => Number(text) > 0, "It must be a positive number."),
         default: "100",
-        doc: "Most queries per second to each server.",
+        doc: "Maximum queries per second to each server.",
       },
       {
         flags: "--max-moved <percent>",
         check: percentCheck,
         default: "0",
-        doc: "Part of the queries that may get an endpoint which the other server gives to other clients.",
+        doc: "Fraction of the queries that may get an endpoint which the other server gives to other clients.",
       },
       {
         flags: "--accept <file>",

@@ -55,7 +55,7 @@ export function readQueryFile(file: string, onRead: (part: number) => void): Que
     const isList = count > 0 && count >= found.skipped / 2;
     return isList
       ? found
-      : `${file} is no packet capture, no dnstap file, and no list of names and types`;
+      : `${file} is not a packet capture, a dnstap file, or a list of names and types`;
   } catch (error) {
     return `${file}: ${reasonOf(error)}`;
   } finally {

@@ -279,7 +279,7 @@ function examine(
     const text = typeof octets === "string" ? "" : textOf(octets);
     const error =
       typeof octets === "string" ? octets : problemIn(text, GEOFEED.read(text), GEOFEED, file);
-    return error === null ? { hasV6: true } : { error: `it is no usable geofeed: ${error}` };
+    return error === null ? { hasV6: true } : { error: `it is not a usable geofeed: ${error}` };
   }
   const { value, faults } = readMmdb(candidate);
   return value === null || hasError(faults)
@@ -317,7 +317,7 @@ async function compare(
   if ("error" in found) return { ...found, isReadable: false };
   const inUse = isBuiltin ? builtinFile({ listFolder: dirname(file) }) : file;
   if (isBuiltin && buildTime(candidate)! <= buildTime(packagedFile())!)
-    return { report: null, moves: "the one that comes with Azimuth is as new" };
+    return { report: null, moves: "the built-in one is just as recent" };
   if (!existsSync(inUse)) return { report: null, moves: "it is the first version" };
   const same = { before: config, after: config, queries: null, load: null, down: [], atMs: null };
   const report = await whatIf({ ...same, databases: new Map([[file, candidate]]) });

@@ -86,7 +86,7 @@ export const routes: readonly RouteRow[] = [
     method: "POST",
     role: "operate",
     path: `${PATH}/:database/rollback`,
-    doc: "Returns to the previous version of a geographic database. A second time undoes the first.",
+    doc: "Returns to the previous version of a geographic database. A second call undoes the first.",
     params,
     query: noQuery,
     replies: [

@@ -81,7 +81,7 @@ export const commands: Commands = {
     {
       name: "source",
       summary: "try a source of endpoints, or accept its list",
-      doc: "Works on the rows of `sources`.",
+      doc: "Works on the entries of `sources`.",
     },
   ],
   verbs: withActions(ownActions, verbs),

@@ -124,8 +124,8 @@ function warningsOf(whyOwn: string | null, signed: SignedKeeper): readonly strin
   const [zones, sharing] = [signed.zones(), signed.sharing()];
   const others = sharing.length > 0 ? `${some(sharing)} by the same pools, and for ` : "";
   const kept =
-    `new endpoints from outside are not served in ${some(zones)}: their signatures have not come. ` +
-    `This also holds for ${others}zones with the same ALIAS records`;
+    `new endpoints from outside are not served in ${some(zones)}: their signatures have not arrived. ` +
+    `This also applies to ${others}zones with the same ALIAS records`;
   return [...(whyOwn === null ? [] : [own]), ...(zones.length === 0 ? [] : [kept])];
 }
 

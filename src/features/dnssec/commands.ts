@@ -30,7 +30,7 @@ const verbs: readonly Verb[] = [
   {
     name: "dnssec ds",
     summary: "print the DS records for the registrar",
-    doc: "Prints the DS records that the parent zone should have now. Until caches have dropped the unsigned zone there are none.",
+    doc: "Prints the DS records that the parent zone should have now. There are none until the unsigned zone has expired from caches.",
     arguments: [zone],
     options: ofServer,
     negative: "the zone is not signed by Azimuth, or the parent must not have a DS now",
@@ -39,7 +39,7 @@ const verbs: readonly Verb[] = [
   },
   {
     name: "dnssec roll",
-    summary: "begin to replace a key",
+    summary: "start a key rollover",
     doc: "The further steps are automatic. After a rollover of the KSK or the algorithm, `azimuth dnssec status` says when the parent needs the new DS.",
     arguments: [
       zone,
@@ -58,7 +58,7 @@ const verbs: readonly Verb[] = [
   {
     name: "dnssec abort",
     summary: "return to the keys from before a rollover",
-    doc: "New keys leave at once if no resolver can need them yet. Otherwise the rollover runs backwards, and `azimuth dnssec status` says whether the parent needs the former DS again.",
+    doc: "New keys are removed at once if no resolver can need them yet. Otherwise the rollover runs backwards, and `azimuth dnssec status` says whether the parent needs the former DS again.",
     arguments: [zone],
     options: ofServer,
     negative: "no rollover is under way, or it is in its last phase",
@@ -73,7 +73,7 @@ const verbs: readonly Verb[] = [
     options: [
       {
         flags: "--force",
-        doc: "Also before the zone has the version of the other signer. Until then its last signed version is served, and is neither changed nor renewed.",
+        doc: "Proceed even before the zone has the version of the other signer. Until then its last signed version is served, and is neither changed nor renewed.",
       },
       ...ofServer,
     ],
@@ -83,8 +83,8 @@ const verbs: readonly Verb[] = [
   },
   {
     name: "dnssec confirm",
-    summary: "state what the server cannot find out",
-    doc: "The server believes it without a check, and a wrong statement can make validators reject a zone.",
+    summary: "confirm a fact that the server cannot check",
+    doc: "The server accepts it without checking, and a wrong statement can make validators reject a zone.",
     arguments: [
       {
         name: "what",
@@ -112,7 +112,7 @@ const verbs: readonly Verb[] = [
   {
     name: "dnssec import",
     summary: "take over the keys of BIND, Knot or PowerDNS",
-    doc: "The zone keeps its DNSKEY records, and each key what it signs, so the DS stays. The zone may be added later. The files of the other signer are not changed.",
+    doc: "The zone keeps its DNSKEY records and each key keeps its role, so the DS stays valid. The zone may be added later. The files of the other signer are not changed.",
     arguments: [
       zone,
       {
@@ -160,7 +160,7 @@ const verbs: readonly Verb[] = [
     options: [
       {
         flags: "--private <folder>",
-        doc: "Instead, write the keys with their private halves as BIND's files. This reads the state folder, so it works only on a server that has the keys; that need not be running.",
+        doc: "Instead, write the public and private keys in the format of BIND. This reads the state folder, so it works only on a server that has the keys; the server need not be running.",
       },
       ...ofServer,
     ],

@@ -10,7 +10,7 @@ import type { Watch } from "./watch.ts";
 
 const HEADINGS = {
   expired: "zones whose signatures have expired",
-  bogus: "zones whose DS fits none of their keys",
+  bogus: "zones whose DS matches none of their keys",
   critical: "zones whose signatures expire soon",
   expiring: "zones whose signatures are overdue for renewal",
   failing: "zones that cannot be signed",
@@ -64,7 +64,7 @@ export function doubtText({ witness, offsetSecs }: Doubt): string {
   const hours = Math.round(Math.abs(offsetSecs) / 360) / 10;
   const size = hours > 48 ? `${Math.round(hours / 2.4) / 10} days` : `${hours} hours`;
   const difference = `the clock is ${size} ${offsetSecs > 0 ? "ahead of" : "behind"} ${WITNESSES[witness]}`;
-  return `${difference}, so signing does not follow it, and keys make no steps: correct it, or run \`azimuth dnssec confirm clock\` if it is right`;
+  return `${difference}, so signing does not follow it, and key rollovers are paused: correct it, or run \`azimuth dnssec confirm clock\` if it is right`;
 }
 
 export interface Figures {

@@ -103,7 +103,7 @@ export const routes: readonly RouteRow[] = [
       force: z
         .enum(["true", "false"])
         .optional()
-        .describe("With `true`, also before the zone has the version of the other signer."),
+        .describe("With `true`, proceed even before the zone has the version of the other signer."),
     }),
     replies: [one("Condition", "The zone has no keys."), ...refusals],
     async handle(dnssec, { force }, request) {

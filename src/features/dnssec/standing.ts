@@ -114,7 +114,7 @@ function problemOf(condition: ZoneCondition, cause: string, expiresAt: number): 
   if (condition === "unsigned") return `it is served unsigned: ${cause}`;
   if (expiresAt === Infinity) return cause;
   const [why, date] = [cause || NOT_RENEWED, dateText(expiresAt)];
-  if (condition === "expired") return `${why}. Validators reject the zone since ${date}`;
+  if (condition === "expired") return `${why}. Validators have rejected the zone since ${date}`;
   return `${why}. The last signed version is served, and its signatures expire at ${date}`;
 }
 

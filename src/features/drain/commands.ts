@@ -93,7 +93,7 @@ const verbs: readonly Verb[] = [
       {
         flags: "--rate <percent>",
         check: must((text) => parseRate(text) !== null, `It must be a rate ${RATE_WORDS}.`),
-        doc: "Let clients leave bit by bit, such as 5%/min or 20%/h, and return at the same pace. Without it they leave at once.",
+        doc: "Move clients away gradually, such as 5%/min or 20%/h, and return at the same pace. Without it they leave at once.",
       },
       ...begins,
     ],
@@ -121,7 +121,7 @@ const verbs: readonly Verb[] = [
   },
   {
     name: "resume",
-    summary: "put endpoints that wait after a failure back into service",
+    summary: "return recovered endpoints to service without further delay",
     doc: "In pools with `manualResume` or `failbackDelaySecs`, an endpoint that was down gets no clients at first when it is healthy again. This command ends the wait.",
     arguments: [subjectArgument],
     options: ends,

@@ -84,7 +84,7 @@ const drainQuery = forcedQuery.extend({
     .string()
     .refine((text) => parseRate(text) !== null, `is not a rate ${RATE_WORDS}`)
     .optional()
-    .describe("Clients leave bit by bit, such as 5%/min or 20%/h. Without it, they leave at once."),
+    .describe("Clients leave gradually, such as 5%/min or 20%/h. Without it, they leave at once."),
   emptyAt: z.iso
     .datetime(TIME)
     .refine((text) => Date.parse(text) >= 0, "is before 1970")
@@ -138,7 +138,7 @@ function forcedRoute(action: ForcedAction): RouteRow {
     auto: ["forceAuto", "Ends any forced state. The probes decide again."],
     resume: [
       "resume",
-      "Lets endpoints have clients again that wait for it after a failure (`manualResume`, `failbackDelaySecs`).",
+      "Returns recovered endpoints to service without further delay (`manualResume`, `failbackDelaySecs`).",
     ],
   } as const;
   const [id, doc] = rows[action];

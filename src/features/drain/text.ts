@@ -28,7 +28,7 @@ export function forcedResultText(result: ForcedResult, colour: boolean): string 
   const { done, saved, shared, warnings, moves, lastLiving } = result;
   const [head, ...rest] = [...headOf(result), ...warnings.map((one) => printable(`${one}.`))];
   const lines = [paint(head ?? "", "bold", colour), ...rest];
-  if (shared === true) lines.push("This counts on all servers of the cluster.");
+  if (shared === true) lines.push("This applies to all servers of the cluster.");
   if (!saved)
     lines.push(paint("The state could not be saved and is lost at a restart.", "bad", colour));
   const losses = lastLiving.map(({ policy, why }) => `policy ${policy}: ${why}`);

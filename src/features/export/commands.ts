@@ -24,7 +24,7 @@ type ExportCall = Call<{ readonly force?: true }, ExportActions>;
 const verbs: readonly Verb<ExportActions>[] = [
   {
     name: "export",
-    summary: "write all that is served as files",
+    summary: "export the served configuration and zones as files",
     doc: "Writes azimuth.yaml and the zone files with all changes by API and UPDATE. Comments and order of azimuth.yaml are kept. Run it on a server: it reads the state folder, and changes nothing there.",
     arguments: [{ name: "folder", required: true, doc: "Where the files are written." }],
     options: [

@@ -68,7 +68,7 @@ const verbs: readonly Verb<ImportActions>[] = [
     options: [
       {
         flags: "--strict",
-        doc: "End with exit code 1 if anything differs that clients or other servers may notice.",
+        doc: "Exit with code 1 if anything differs that clients or other servers may notice.",
       },
       {
         flags: "--view <name>",

@@ -67,7 +67,7 @@ export function setHexNsid(origin: Origin, digits: string): void {
 export function setUdpSize(origin: Origin, v4: number, v6: number): void {
   setOption(origin, "udpPayloadSizeMax", Math.min(v4, v6));
   if (Math.min(v4, v6) < Math.max(v4, v6)) {
-    note(origin.draft, origin.at, `${origin.what}: the smaller size holds for IPv4 and IPv6`);
+    note(origin.draft, origin.at, `${origin.what}: the smaller size applies to IPv4 and IPv6`);
   }
 }
 

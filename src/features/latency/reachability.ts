@@ -272,7 +272,7 @@ function warningsOf(state: State): readonly string[] {
     warnings.push(`browsers in ${region} cannot reach ${destination}, but ${why}`);
   }
   if (state.trouble !== "" && state.rules.size > 0) {
-    warnings.push(`the failures that browsers report here do not count: ${state.trouble}`);
+    warnings.push(`the failures that browsers report here are ignored: ${state.trouble}`);
   }
   return warnings;
 }

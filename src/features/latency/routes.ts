@@ -46,7 +46,7 @@ const measuredFields = z.strictObject({
         .describe("POPs and CDNs that it has tried and could not reach."),
     })
     .optional()
-    .describe("Given if the report lists all failures. Without it, only the latencies count."),
+    .describe("Given if the report lists all failures. Without it, only the latencies are used."),
 });
 
 const measuredBody = measuredFields.refine(
@@ -62,7 +62,7 @@ const reachabilityDocument = {
     destination: z.string().describe("Id of the POP, or `pool/endpoint` of a CDN."),
     networks: z.number().int().describe("Client networks in the result, at most 64."),
     samples: z.number().int().describe("Results in it, at most three of each network."),
-    failureRatio: z.number().describe("Part of the networks that fail."),
+    failureRatio: z.number().describe("Fraction of the networks that fail."),
     state: z
       .enum(["serves", "left out", "held back"])
       .describe(
@@ -115,15 +115,18 @@ export const routes: readonly RouteRow[] = [
     body: measuredBody,
     replies: [
       one("Condition", "It has arrived."),
-      one("Problem", "There is none of the POPs.", 404),
-      one("Problem", "A latency is less than light needs. The report is ignored.", 422),
+      one("Problem", "None of the POPs exists.", 404),
+      one("Problem", "A latency is physically impossible. The report is ignored.", 422),
     ],
     handle(latency, { client }, _, { reachability, ...report }) {
       const outcome = latency.measured(client, { ...report, failed: reachability?.failed });
       if (outcome === "taken") return jsonReply({ ok: true, reasons: [] });
       return outcome === "unknown"
-        ? problemReply(404, "There is none of these POPs.")
-        : problemReply(422, "A latency is less than light needs from this client to the POP.");
+        ? problemReply(404, "None of these POPs exists.")
+        : problemReply(
+            422,
+            "A latency is below the travel time of light from this client to the POP.",
+          );
     },
   }),
 ];

@@ -11,7 +11,7 @@ export const routes: readonly RouteRow[] = [
     method: "GET",
     role: "read",
     path: "/api/v1/busiest",
-    doc: "The zones, names and networks with the most queries at this server in the last minute, estimated from samples. The estimates get closer while they are asked for.",
+    doc: "The zones, names and networks with the most queries at this server in the last minute, estimated from samples. The estimates improve while this route is polled.",
     query: z.strictObject({
       limit: z.coerce.number().int().min(1).max(100).default(10).describe("Entries of each list."),
     }),

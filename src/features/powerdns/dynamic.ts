@@ -124,7 +124,7 @@ function valuesOf(payload: Payload, pool: string, type: string): readonly Dynami
       type === "CNAME"
         ? value.endsWith(".") && isNameText(value)
         : address?.family === (type === "A" ? 4 : 6);
-    if (!isValid) throw new Invalid(`pool ${pool}: ${value} is no value of ${type}`);
+    if (!isValid) throw new Invalid(`pool ${pool}: ${value} is not a value of ${type}`);
     const plain = type === "CNAME" ? value.toLowerCase() : addressText(address!.octets);
     return { value: plain, weight, isDown: status === "down" };
   });

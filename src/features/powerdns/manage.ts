@@ -51,7 +51,7 @@ export async function createZone(call: Call): Promise<Reply> {
   const edits = await finishInSlices(readEdits(rrsets, name, true));
   if (edits.length > 0) call.audited["rrsets"] = auditedEdits(edits);
   const text = isMissing(document["zone"]) ? "" : textAt(document["zone"], "zone");
-  if (text !== "" && edits.length > 0) throw new Refusal("zone: cannot go with rrsets");
+  if (text !== "" && edits.length > 0) throw new Refusal("zone: cannot be combined with rrsets");
   const isSecondary = properties.settings.primaries !== undefined;
   if (isSecondary && edits.length > 0) throw new Refusal("rrsets: a secondary zone takes none");
   if (properties.settings.catalog && nameserversOf(document).length > 0) {

@@ -142,7 +142,8 @@ export function typeOf(text: string): number {
 function typeAt(value: unknown, path: string): number {
   const text = textAt(value, path);
   const type = typeOf(text);
-  if (type <= 0 || isMetaType(type)) throw new Refusal(`${path}: ${quoted(text)} is no RR type`);
+  if (type <= 0 || isMetaType(type))
+    throw new Refusal(`${path}: ${quoted(text)} is not an RR type`);
   return type;
 }
 

@@ -47,7 +47,7 @@ const loadBody = z.strictObject({
     )
     .max(RESOURCES_MAX)
     .optional()
-    .describe("Further resources. Those that the source does not name are ignored."),
+    .describe("Additional resources. Those that the source does not name are ignored."),
   latencies: z
     .strictObject({
       at: z.number().describe("When they were measured: UNIX time, milliseconds."),

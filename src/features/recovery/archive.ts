@@ -109,7 +109,7 @@ export async function readArchive(file: string, take: AddMember): Promise<Manife
   const digests = new Map<string, string>();
   let manifest: Manifest | null = null;
   for await (const { header, content } of entriesOf(file)) {
-    if (manifest !== null) throw new BadArchive(`${header.name} is no part of the backup`);
+    if (manifest !== null) throw new BadArchive(`${header.name} is not part of the backup`);
     if (header.name === MANIFEST && (header.size ?? 0) <= MANIFEST_SIZE_MAX) {
       manifest = parseManifest(await contentOf(content));
       continue;
@@ -120,7 +120,7 @@ export async function readArchive(file: string, take: AddMember): Promise<Manife
     digests.set(header.name, hash.digest("hex"));
   }
   if (manifest === null)
-    throw new BadArchive(`it has no ${MANIFEST}: it is incomplete, or no backup`);
+    throw new BadArchive(`it has no ${MANIFEST}: it is incomplete, or not a backup`);
   for (const name of new Set([...Object.keys(manifest.digests), ...digests.keys()])) {
     if (digests.get(name) === manifest.digests[name]) continue;
     throw new BadArchive(`${name} is ${digests.has(name) ? "damaged" : "missing"}`);
@@ -164,7 +164,7 @@ async function* unlessDamaged(content: AsyncIterable<Uint8Array>) {
 
 function damage(error: unknown): BadArchive {
   const isOfSystem = (error as NodeJS.ErrnoException).syscall !== undefined;
-  const what = isOfSystem ? "it cannot be read" : "it is damaged, or no backup";
+  const what = isOfSystem ? "it cannot be read" : "it is damaged, or not a backup";
   return new BadArchive(`${what}: ${reasonOf(error)}`);
 }
 

@@ -37,9 +37,9 @@ function serialRows(step: number): readonly OptionRow[] {
       flags: "--serials-from <addresses>",
       check: must(
         (text) => serversIn(text).every((one) => typeof one !== "string"),
-        "It must be IP addresses with commas between them, such as 192.0.2.1,192.0.2.2:5353.",
+        "It must be IP addresses separated by commas, such as 192.0.2.1,192.0.2.2:5353.",
       ),
-      doc: "Name servers that may have later serials, beside those that the zones notify. Each zone continues above them.",
+      doc: "Name servers that may have later serials, besides those that the zones notify. Each zone continues above them.",
     },
     {
       flags: "--raise-serials <number>",
@@ -68,7 +68,7 @@ const verbs: readonly Verb[] = [
   },
   {
     name: "restore",
-    summary: "put the files of a backup in place",
+    summary: "restore the files of a backup",
     doc: "Checks the whole backup, and then writes the configuration, the zone files and the state. The server must be stopped. On a single server, serials continue above those that it and its secondaries have served since.",
     arguments: [{ name: "file", required: true, doc: "File that `azimuth backup` has written." }],
     options: [
@@ -77,7 +77,7 @@ const verbs: readonly Verb[] = [
         flags: "--outside",
         doc: "Also write files outside the folders of the configuration and the state, at the paths that they had.",
       },
-      { flags: "--dry-run", doc: "Only check the backup, and show which answers it would end." },
+      { flags: "--dry-run", doc: "Only check the backup, and show which answers would be lost." },
       ...serialRows(0),
       {
         ...config,
@@ -97,10 +97,10 @@ const verbs: readonly Verb[] = [
   {
     name: "fleet recover",
     summary: "make this server a cluster again, after the majority is lost",
-    doc: "Run it on one running server that is left, or that was restored from a backup. It keeps its history, records and drains, removes the lost servers, and takes changes again. Followers continue with it by themselves.",
+    doc: "Run it on one surviving server, or on one that was restored from a backup. It keeps its history, records and drains, removes the lost servers, and accepts changes again. Followers continue with it automatically.",
     arguments: [],
     options: [
-      { flags: "-y, --yes", doc: "Do not ask." },
+      { flags: "-y, --yes", doc: "Do not ask for confirmation." },
       { flags: "--dry-run", doc: "Only show what would happen." },
       {
         flags: "--revision <number>",
@@ -114,7 +114,7 @@ const verbs: readonly Verb[] = [
     ],
     negative:
       "a majority of the servers can be reached, another server has later changes, or the cluster uses etcd",
-    examples: [{ line: "azimuth fleet recover", doc: "go on without the lost servers" }],
+    examples: [{ line: "azimuth fleet recover", doc: "continue without the lost servers" }],
     run: recover,
   },
 ];

@@ -41,7 +41,7 @@ export const routes: readonly RouteRow[] = [
     role: "read",
     openAs: "health",
     path: "/healthz",
-    doc: "Whether the process works. If it does not, restart it.",
+    doc: "Whether the process is alive. If it is not, restart it.",
     query: noQuery,
     replies: [one("Condition", "It works."), one("Condition", "It does not work.", 503)],
     handle: (server, _, request) => conditionReply(server.live(), request),

@@ -36,7 +36,7 @@ export async function write({ host, loaded }: Merge, prepare: () => Step): Promi
     if (kind === "done") return void (transaction.writes.length > 0 && joining.progressed());
     await pause(Math.random() * 100);
   }
-  throw new Error("other changes were faster, or the revision in force is not here yet");
+  throw new Error("it conflicted with other changes, or the revision in force is not here yet");
 }
 
 /** Rows and octets after which a transaction takes no more. */

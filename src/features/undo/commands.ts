@@ -18,7 +18,7 @@ export const commands: Commands = {
         { flags: "--zone <apex>", doc: "Only the changes of this zone.", check: nameCheck },
         {
           flags: "--limit <count>",
-          doc: "Changes at most; 50 unless given.",
+          doc: "Maximum number of changes. Default: 50.",
           check: must((text) => /^([1-9]\d{0,2}|1000)$/.test(text), "It must be from 1 to 1000."),
         },
         ...ofServer,
@@ -31,20 +31,20 @@ export const commands: Commands = {
     },
     {
       name: "undo",
-      summary: "take back a change by API, UPDATE or command",
+      summary: "revert a change made by API, UPDATE or command",
       doc: "Shows what the change has replaced, asks, and restores it on all servers. Each further call goes one change back.",
       arguments: [
         {
           name: "change",
           required: false,
-          doc: "Its id in `azimuth changes`; the last one unless given.",
+          doc: "Id from `azimuth changes`. Default: the last change.",
           check: must((text) => /^\d+(\.\d+)?$/.test(text), "It is not the id of a change."),
         },
       ],
       options: [
-        { flags: "--yes", doc: "Do not ask." },
+        { flags: "--yes", doc: "Do not ask for confirmation." },
         { flags: "--dry-run", doc: "Only show what it would do." },
-        { flags: "--force", doc: "Overwrite what was changed again since." },
+        { flags: "--force", doc: "Overwrite later changes to the same data." },
         ...ofServer,
       ],
       negative: "there is no such change, or its undo was refused",

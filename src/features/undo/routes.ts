@@ -23,7 +23,7 @@ const PAST_CHANGE = { name: "PastChange", shape: pastChangeShape };
 const flag = z.enum(["true", "false"]).default("false");
 const undoQuery = z.strictObject({
   dryRun: flag.describe("Change nothing, only check the undo."),
-  force: flag.describe("Overwrite what was changed again since."),
+  force: flag.describe("Overwrite later changes to the same data."),
 });
 
 export const routes: readonly RouteRow[] = [
@@ -35,7 +35,13 @@ export const routes: readonly RouteRow[] = [
     doc: "The last changes of records, zones and steering by API, UPDATE or command, the latest first.",
     query: z.strictObject({
       zone: questionName.optional().describe("Only the changes of this zone."),
-      limit: z.coerce.number().int().min(1).max(1000).default(50).describe("Changes at most."),
+      limit: z.coerce
+        .number()
+        .int()
+        .min(1)
+        .max(1000)
+        .default(50)
+        .describe("Maximum number of changes."),
     }),
     replies: [list(PAST_CHANGE, "The changes."), one("Problem", "The store cannot be read.", 503)],
     handle({ host: { store } }, { zone, limit }) {
@@ -53,13 +59,15 @@ export const routes: readonly RouteRow[] = [
     role: "operate",
     path: "/api/v1/changes/:change/undo",
     doc: "Restores what a change has replaced. The reply is sent when that is served.",
-    params: { change: "Its id, or `latest` for the last one that is in effect and is no undo." },
+    params: {
+      change: "Its id, or `latest` for the last one that is in effect and is not an undo.",
+    },
     query: undoQuery,
     replies: [
       one(PAST_CHANGE, "The change that is undone."),
       one("Problem", "The history has no such change.", 404),
       one("Problem", "It is undone already, or a later change would be overwritten.", 409),
-      one("Problem", "The earlier state does not fit any more, see `reasons`.", 422),
+      one("Problem", "The earlier state is no longer valid, see `reasons`.", 422),
       one("Problem", "The undo cannot be stored, or a server does not serve it.", 503),
     ],
     handle: ({ host }, query, request) => undoReply(host, query, request),

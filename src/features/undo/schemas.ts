@@ -10,7 +10,7 @@ export const pastChangeShape = z.looseObject({
   restores: z
     .array(z.string())
     .describe("What its undo does, in at most 21 lines. Empty if it was too large to be kept."),
-  undoes: z.string().optional().describe("The change that this one has taken back."),
+  undoes: z.string().optional().describe("The change that this one reverted."),
   undoneBy: z.string().optional(),
   warnings: z.array(z.string()).optional().describe("Of its undo."),
 });

@@ -134,7 +134,7 @@ async function undoRecords(u: Undo, apex: string): Promise<Undone> {
       return { warnings: [...others.warnings, ...(done.warnings ?? [])] };
     if (!done.isOutdated) return { status: STATUSES[done.outcome], reasons: [done.reason] };
   }
-  return { status: 503, reasons: ["other changes were faster every time: try again"] };
+  return { status: 503, reasons: ["it kept conflicting with other changes: try again"] };
 }
 
 async function undoZone(u: Undo, apex: string): Promise<ZoneOutcome> {

@@ -27,8 +27,8 @@ const SPARE_MS = 60_000;
 const verbs: readonly Verb[] = [
   {
     name: "upgrade",
-    summary: "have this version take over from the running server",
-    doc: "The running server starts the program that this command belongs to, and hands its sockets over when the new program is ready. No query is lost. If the new program does not become ready, the old one goes on. To change to a version in another folder, run the command there.",
+    summary: "replace the running server with this version",
+    doc: "The running server starts the program that this command belongs to, and hands its sockets over when the new program is ready. No query is lost. If the new program does not become ready, the old one keeps running. To change to a version in another folder, run the command there.",
     arguments: [],
     options: [
       {
@@ -37,12 +37,12 @@ const verbs: readonly Verb[] = [
           (text) => /^[1-9]\d{0,3}$/.test(text) && Number(text) <= 3600,
           "It must be 1 to 3600.",
         ),
-        doc: "Time that the new program has to become ready.",
+        doc: "How long to wait for the new program to become ready.",
         default: String(UPGRADE_WAIT_SECS),
       },
       ...ofServer,
     ],
-    negative: "the new program did not become ready, and the old one goes on",
+    negative: "the new program did not become ready, and the old one keeps running",
     examples: [
       { line: "azimuth upgrade", doc: "after the installation of a new version" },
       { line: "azimuth upgrade --wait 300", doc: "a version that has to build its table first" },

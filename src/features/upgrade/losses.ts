@@ -98,7 +98,7 @@ const FINDERS: Readonly<Record<Ability, Finder>> = {
       const settings = storedZones.rowOf(apex)?.settings ?? {};
       return sameValue(withDefaults(settings, zoneDefaults), withDefaults(settings)) ? [] : apex;
     });
-    const remedy = `write them in the place of ${DEFAULTS} in the settings`;
+    const remedy = `write them instead of ${DEFAULTS} in the settings`;
     return [{ what: "the secondaries of zoneDefaults in", names, remedy }];
   },
   health: (host) => [lostVerdicts(host, () => true)],

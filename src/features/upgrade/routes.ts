@@ -29,7 +29,7 @@ const upgradeQuery = z.strictObject({
     .min(1)
     .max(WAIT_SECS_MAX)
     .default(UPGRADE_WAIT_SECS)
-    .describe("Seconds that the new program has to become ready."),
+    .describe("Seconds to wait for the new program to become ready."),
 });
 
 export const routes: readonly RouteRow[] = [
@@ -38,7 +38,7 @@ export const routes: readonly RouteRow[] = [
     method: "POST",
     role: "admin",
     path: "/api/v1/upgrade",
-    doc: "Starts the installed program, which takes over without a lost query. The reply is sent at once; GET shows what comes of it.",
+    doc: "Starts the installed program, which takes over without a lost query. The reply is sent at once; GET shows the outcome.",
     query: upgradeQuery,
     replies: [
       one("Upgrade", "The new program is being started."),

@@ -12,7 +12,7 @@ const PATH = "/api/v1/verdicts";
 const group: GroupRow = {
   name: "verdict",
   summary: "report endpoints as up or down from your own monitoring",
-  doc: "Sends and shows the verdicts of probes of the kind push. A verdict that nobody renews ends.",
+  doc: "Sends and shows the verdicts of probes of the kind push. A verdict expires unless it is renewed.",
 };
 
 interface Options {
@@ -30,14 +30,14 @@ const verbs: readonly Verb[] = [
   {
     name: "verdict send",
     summary: "report endpoints as up or down for some time",
-    doc: "The verdict counts on all servers of a cluster. Send it again to renew it.",
+    doc: "The verdict applies to all servers of a cluster. Send it again to renew it.",
     arguments: [
       { name: "probe", required: true, doc: "Id of a probe of the kind push." },
       {
         name: "state",
         required: true,
         check: must((text) => /^(up|down|none)$/.test(text), "It must be up, down or none."),
-        doc: "Either up or down; none ends a verdict before its time.",
+        doc: "Either up or down; none cancels a verdict early.",
       },
       {
         name: "subjects",
@@ -49,7 +49,7 @@ const verbs: readonly Verb[] = [
       {
         flags: "--for <duration>",
         check: durationCheck,
-        doc: "The verdict ends after this time, such as 90s or 2h.",
+        doc: "The verdict expires after this time, such as 90s or 2h.",
         default: "5m",
       },
       { flags: "--reason <text>", check: reasonCheck, doc: "Shown with the status." },
@@ -68,11 +68,11 @@ const verbs: readonly Verb[] = [
   {
     name: "verdict list",
     summary: "show the verdicts that were sent",
-    doc: "Prints probe, subject, state and end of each verdict.",
+    doc: "Prints the probe, subject, state and expiry of each verdict.",
     arguments: [],
     options: ofServer,
     negative: null,
-    examples: [{ line: "azimuth verdict list", doc: "all that have not ended" }],
+    examples: [{ line: "azimuth verdict list", doc: "all that have not expired" }],
     run: (call) => withServer(call, runList),
   },
 ];

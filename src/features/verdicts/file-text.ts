@@ -23,7 +23,7 @@ export function parseVerdicts(octets: Uint8Array): Verdicts | string {
   try {
     for (const [key, value] of entriesOf(decode(octets))) {
       const subject = subjectOf(String(key).trim());
-      if (subject === null) return `${quoted(key)} is no pool/endpoint, address or host name`;
+      if (subject === null) return `${quoted(key)} is not a pool/endpoint, address or host name`;
       const verdict = verdictOf(value);
       if (verdict === null) return `${subject} must be up or down, not ${quoted(value)}`;
       if (verdicts.get(subject)?.state !== "down") verdicts.set(subject, verdict);

@@ -32,7 +32,7 @@ const body = z.strictObject({
     .array(
       z.strictObject({
         subject,
-        state: z.enum(["up", "down", "none"]).describe("`none` ends a verdict before its time."),
+        state: z.enum(["up", "down", "none"]).describe("`none` cancels a verdict early."),
         reason: z
           .string()
           .max(REASON_MAX)
@@ -48,7 +48,7 @@ const body = z.strictObject({
     .string()
     .refine((text) => parseDuration(text) !== null, `is not a duration ${DURATION_WORDS}`)
     .default("5m")
-    .describe("The lease: after this time the verdicts end, unless they are sent again."),
+    .describe("The lease: after this time the verdicts expire, unless they are sent again."),
 });
 
 const verdictDocument = {
@@ -80,7 +80,7 @@ export const routes: readonly RouteRow[] = [
     method: "GET",
     role: "read",
     path: PATH,
-    doc: "The verdicts that were sent by API and have not ended.",
+    doc: "The verdicts that were sent by API and have not expired.",
     query: pageQuery,
     replies: [list(verdictDocument, "The verdicts.")],
     handle: (verdicts, page) =>
@@ -110,7 +110,8 @@ export const routes: readonly RouteRow[] = [
       const errors = sent.verdicts.flatMap(({ state, reason, subject: text }, i) => {
         const field = `verdicts.${i}.subject`;
         const found = subjectOf(text);
-        if (found === null) return { field, detail: "is no pool/endpoint, address or host name" };
+        if (found === null)
+          return { field, detail: "is not a pool/endpoint, address or host name" };
         if (verdicts.has(found)) return { field, detail: "is in the list twice" };
         verdicts.set(found, state === "none" ? null : { state, reason });
         return [];

@@ -56,7 +56,7 @@ const verbs: readonly Verb<WhatIfActions>[] = [
       {
         flags: "--load <n>",
         check: must((text) => Number(text) > 0, "It must be a positive number."),
-        doc: "Load of all clients together, in the unit of `capacity`. Shows how full the POPs get.",
+        doc: "Total load of all clients, in the unit of `capacity`. Shows how full the POPs get.",
       },
       {
         flags: "--resources <amounts>",
@@ -64,9 +64,12 @@ const verbs: readonly Verb<WhatIfActions>[] = [
           (text) => Object.values(amountsOf(text)).every((one) => one > 0 && Number.isFinite(one)),
           "It must be names with positive numbers, such as bandwidth=4e10.",
         ),
-        doc: "With `--load`: what these clients use of further resources, such as `bandwidth=4e10`, with commas. The fullest resource of each POP is shown.",
+        doc: "With `--load`: what these clients use of additional resources, such as `bandwidth=4e10`, separated by commas. The fullest resource of each POP is shown.",
       },
-      { flags: "--down <subjects>", doc: "POPs, pools or endpoints that are down, with commas." },
+      {
+        flags: "--down <subjects>",
+        doc: "POPs, pools or endpoints that are down, separated by commas.",
+      },
       {
         flags: "--at <time>",
         check: timeCheck,
@@ -75,7 +78,7 @@ const verbs: readonly Verb<WhatIfActions>[] = [
       {
         flags: "--max-moved <percent>",
         check: percentCheck,
-        doc: "End with exit code 1 if more clients than this would move.",
+        doc: "Exit with code 1 if more clients than this would move.",
       },
       config,
       json,
@@ -97,7 +100,7 @@ const verbs: readonly Verb<WhatIfActions>[] = [
   },
   {
     name: "test",
-    summary: "check the expectations that belong to a configuration",
+    summary: "test a configuration against its expectations",
     doc: "Reads expectations such as `clients of EU/DE are served from fra` from a file beside the configuration, and checks each. It needs no running server and changes nothing.",
     arguments: [configArgument],
     options: [

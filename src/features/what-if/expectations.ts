@@ -133,7 +133,7 @@ async function judge(trial: Trial, one: Expectation): Promise<TestResult> {
   const addresses = site === null ? addressesOf(trial, steered, client) : [null];
   if (addresses.length === 0) {
     const meant = meantRegion(client, trial.networks(steered.policy)?.regions ?? []);
-    return fail(`${client} is no address, network or region of its map${meant}`);
+    return fail(`${client} is not an address, network or region of its map${meant}`);
   }
   for (const word of [...down, ...from]) {
     const refusal = trial.refuse(word);

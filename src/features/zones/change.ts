@@ -330,7 +330,7 @@ function findHidden(
       const servers = after.rrset(cut, Type.NS)?.rdatas ?? [];
       if (isZone(cut)) {
         if (isAddress && servers.some((one) => equalName(lowerName(one), owner))) continue;
-        const reason = `${rrsetText(set)} belongs into the zone ${nameToText(cut)} of this server`;
+        const reason = `${rrsetText(set)} belongs in the zone ${nameToText(cut)} of this server`;
         return refuseSet(set, "name", reason);
       }
       // Any address may be glue, for another delegation too.

@@ -58,7 +58,7 @@ const steering: OptionRow = {
 /** The help of each action that the server can start on a zone. */
 const actionTexts: Readonly<Record<ZoneAction, Pick<Verb, "summary" | "doc" | "examples">>> = {
   reload: {
-    summary: "read the file of a zone again",
+    summary: "reload the file of a zone",
     doc: "Waits until the new version is in force or has been refused. Only needed if `node.watch` is false.",
     examples: [{ line: "azimuth zone reload example.org", doc: "load the changed file" }],
   },

@@ -205,7 +205,7 @@ function whyNever({ store }: TransferContext, prepared: Prepared): string {
   // Only the revision conflicts while the store stands still.
   return store.head().version === prepared.transaction.base
     ? "this server has not loaded the revision in force; see `azimuth fleet`"
-    : "other changes were faster every time: try again";
+    : "it kept conflicting with other changes: try again";
 }
 
 /** `done` is null if nothing was written. */

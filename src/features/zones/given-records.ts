@@ -49,7 +49,7 @@ export function* givenRecords(
 ): Generator<void, GivenRecords | ZoneFailure> {
   const { text, converted } = request;
   const refuse = (detail: string) => refused(INVALID, [{ field: fieldOf(request), detail }]);
-  if (text !== undefined && request.sets?.length) return refuse("cannot go with records");
+  if (text !== undefined && request.sets?.length) return refuse("cannot be combined with records");
   const isUnsigned = request.dropSignatures === true;
   const read = text === undefined ? null : yield* readText(apex, text, isUnsigned);
   const unknown = converted && read?.sets.length === 0 && refuseUnknown(read.faults, request);

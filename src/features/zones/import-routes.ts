@@ -34,7 +34,7 @@ export const importRoutes: readonly RouteRow[] = [
     needsMember: true,
     method: "POST",
     path: "/api/v1/zones/:zone/import",
-    doc: "Gives a zone the records of a file, and deletes those that the file lacks, as one change. Its SOA, name servers and steered names stay.",
+    doc: "Replaces the records of a zone with those of a file, as one change. Its SOA, name servers and steered names stay.",
     params: zoneParam,
     body: importBody,
     bodyMax: NEW_ZONE_BODY_MAX,
@@ -88,5 +88,5 @@ async function importInto(
     if (harms !== undefined) return errorsReply(`${done.reason}.`, harms, 422);
     return problemReply(STATUSES[done.outcome], `${done.reason}.`);
   }
-  return problemReply(503, "Other changes of the zone were faster every time. Try again.");
+  return problemReply(503, "It kept conflicting with other changes to the zone. Try again.");
 }

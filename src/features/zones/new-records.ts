@@ -146,7 +146,7 @@ function withTemplate(
   };
   const own = atApex(Type.NS);
   if (own !== undefined && nameservers.length > 0) {
-    return refuse("nameservers", "cannot go with NS records at the apex");
+    return refuse("nameservers", "cannot be combined with NS records at the apex");
   }
   for (const [i, name] of nameservers.entries()) {
     if (nameFromText(name) === null) return refuse(`nameservers.${i}`, "is not a domain name");

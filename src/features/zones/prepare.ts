@@ -137,7 +137,7 @@ function historyOf(
 }
 
 const OUTDATED: Applied = {
-  ...refuse(Rcode.SERVFAIL, "another change was faster", "conflict"),
+  ...refuse(Rcode.SERVFAIL, "another change came first", "conflict"),
   isOutdated: true,
 };
 

@@ -8,7 +8,7 @@ import { apex, dryRun, force } from "./resource-commands.ts";
 export const recordGroup: GroupRow = {
   name: "record",
   summary: "show or change the records of a zone",
-  doc: "A change is checked and stored, and the command ends when all servers that can be reached serve it.",
+  doc: "A change is checked and stored, and the command returns when all servers that can be reached serve it.",
 };
 
 const name: ArgumentRow = {
@@ -81,7 +81,7 @@ export const recordVerbs: readonly Verb[] = [
   {
     name: "record add",
     summary: "add records to those of a name and type",
-    doc: "A record that exists already is no error.",
+    doc: "Adding a record that already exists is not an error.",
     arguments: [apex, name, type, data],
     options: changing,
     negative: "there is no such zone, or the change was refused",

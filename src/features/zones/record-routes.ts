@@ -115,7 +115,7 @@ export const changing = {
       "`If-Match` is not the serial of the zone, `ifTag` is not that of a set, or a set exists and `If-None-Match` is `*`.",
       412,
     ),
-    one("Problem", "The zone cannot be changed so, see `detail`. Nothing has changed.", 422),
+    one("Problem", "This change is not possible, see `detail`. Nothing has changed.", 422),
     one("Problem", "The zone cannot be changed at the moment. Try again.", 503),
   ],
 } as const;
@@ -148,7 +148,7 @@ export const recordRoutes: readonly RouteRow[] = [
     needsMember: true,
     method: "POST",
     path: "/api/v1/zones/:zone/records",
-    doc: "Replaces and deletes RRsets: all of them or none. The reply is sent when the change is served.",
+    doc: "Replaces and deletes RRsets atomically. The reply is sent when the change is served.",
     params: zoneParam,
     canCreateOnly: true,
     body: changesBody,
@@ -213,7 +213,7 @@ export const recordRoutes: readonly RouteRow[] = [
     needsMember: true,
     method: "POST",
     path: `${SET_PATH}/add`,
-    doc: "Adds records to those of a name and type. Clients that do so at the same time do not lose each other's.",
+    doc: "Adds records to those of a name and type. Concurrent additions do not overwrite each other.",
     params: setParams,
     body: addBody,
     handle: (zones, query, request, body) =>

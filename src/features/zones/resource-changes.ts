@@ -103,7 +103,7 @@ export function createZone(
     if (!hasPrimaries(settings)) return planPrimary(host, checked, records);
     const field = (["sets", "text", "nameservers"] as const).find((key) => records[key]?.length);
     if (field === undefined) return planSecondary(host, checked);
-    const detail = "cannot go with primaries, from which a secondary gets its records";
+    const detail = "cannot be combined with primaries, from which a secondary gets its records";
     return refused(INVALID, [{ field: field === "sets" ? "records" : field, detail }]);
   });
 }
@@ -195,7 +195,7 @@ function refuseForeign(host: Host, { zone, origin }: ZoneResource, what: string)
     );
   }
   const { catalog } = host.catalogs.memberOf(zone)!;
-  const where = `at the primary of that catalog, or change the row ${catalog} in section zones of ${file}`;
+  const where = `at the primary of that catalog, or change the entry ${catalog} in section zones of ${file}`;
   return refused(`The zone ${zone} comes from the catalog ${catalog}: ${what} ${where}`);
 }
 

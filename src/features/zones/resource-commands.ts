@@ -15,7 +15,7 @@ export const apex: ArgumentRow = {
 export const dryRun: OptionRow = { flags: "--dry-run", doc: "Only check the change, and show it." };
 export const force: OptionRow = {
   flags: "--force",
-  doc: "Make a harmful change, under `node.requireForce`.",
+  doc: "Make a harmful change even if `node.requireForce` is set.",
 };
 
 const FILE = "Zone file or export of a provider, or `-` for standard input.";
@@ -76,8 +76,8 @@ export const resourceVerbs: readonly Verb<ZoneActions>[] = [
   },
   {
     name: "zone import",
-    summary: "give an existing zone the records of a file",
-    doc: "Writes only the differences, as one change that `azimuth undo` takes back. Records that the file lacks are deleted. The zone keeps its SOA, its name servers and its steered names.",
+    summary: "replace the records of a zone with those of a file",
+    doc: "Writes only the differences, as one change that `azimuth undo` can revert. Records that the file lacks are deleted. The zone keeps its SOA, its name servers and its steered names.",
     arguments: [apex, { name: "file", required: true, doc: FILE }],
     options: [...ofFile, dryRun, force, ...ofServer],
     negative: "there is no such zone, or the file or the change was refused",
@@ -89,19 +89,20 @@ export const resourceVerbs: readonly Verb<ZoneActions>[] = [
   {
     name: "zone set",
     summary: "change the settings of a zone that was added",
-    doc: "Settings that are not given stay. An empty list allows nobody, whatever `zoneDefaults` has.",
+    doc: "Other settings are not changed. An empty list allows nobody, regardless of `zoneDefaults`.",
     arguments: [apex],
     options: [
       ...settings,
       {
         flags: "--unset <list>",
-        doc: "Settings that are to come from `zoneDefaults` again, such as `notify,allowTransfer`.",
+        doc: "Settings to reset to `zoneDefaults`, such as `notify,allowTransfer`.",
       },
       dryRun,
       force,
       ...ofServer,
     ],
-    negative: "there is no such zone, it is one of the configuration, or the change was refused",
+    negative:
+      "there is no such zone, it is defined in the configuration, or the change was refused",
     examples: [
       {
         line: "azimuth zone set example.net --notify 192.0.2.7 --allow-transfer 192.0.2.7",
@@ -123,10 +124,10 @@ export const resourceVerbs: readonly Verb<ZoneActions>[] = [
   {
     name: "zone remove",
     summary: "delete a zone that was added",
-    doc: "Deletes its records too. A zone of the configuration is removed there instead.",
+    doc: "Deletes its records too. To remove a zone that the configuration defines, edit the configuration.",
     arguments: [apex],
     options: [dryRun, force, ...ofServer],
-    negative: "there is no such zone, or it is one of the configuration",
+    negative: "there is no such zone, or it is defined in the configuration",
     examples: [{ line: "azimuth zone remove example.net", doc: "stop serving the zone" }],
     run: lazy(async () => (await handlers()).runZoneRemove),
   },

@@ -74,10 +74,7 @@ const newBody = z.strictObject({
 });
 
 const editBody = propertiesBody.extend({
-  unset: z
-    .array(settingsShape.keyof())
-    .optional()
-    .describe("Settings that are to come from `zoneDefaults` again."),
+  unset: z.array(settingsShape.keyof()).optional().describe("Settings to reset to `zoneDefaults`."),
 });
 
 const FAILURES = [
@@ -167,7 +164,7 @@ export const resourceRoutes: readonly RouteRow[] = [
     id: "putZoneSettings",
     needsMember: true,
     method: "PUT",
-    doc: "Replaces all `settings`, all `attributes`, or both. Of a zone of the configuration only the attributes can be changed.",
+    doc: "Replaces all `settings`, all `attributes`, or both. For a zone from the configuration, only the attributes can be changed.",
     body: propertiesBody,
     handle: (zones, query, request, { settings, attributes }) =>
       change(zones, request, query, (now) => ({

@@ -37,7 +37,7 @@ const listQuery = pageQuery.extend({
     .int()
     .min(0)
     .optional()
-    .describe("List at most so many steered names of each zone. Default: all."),
+    .describe("Maximum number of steered names of each zone. Default: all."),
 });
 
 const steeredQuery = pageQuery.extend({
@@ -62,7 +62,7 @@ export const routes: readonly RouteRow[] = [
     role: "read",
     rights: "own",
     path: "/api/v1/zone-search",
-    doc: "Finds zones by name, state and kind, and counts them. The zone of that very name comes first, then those with trouble.",
+    doc: "Finds zones by name, state and kind, and counts them. An exact match comes first, then those with trouble.",
     query: searchQuery,
     replies: [one(searchDocument, "One page of the zones.")],
     async handle(zones, query, request) {

@@ -31,7 +31,7 @@ export const settingsShape = z
     ...transferShape,
     notify: servers(LIST_MAX.notify, "Servers that receive a NOTIFY when the zone has changed."),
   })
-  .meta(asJson("As in a row of `zones`. What is not given comes from `zoneDefaults`."));
+  .meta(asJson("As in an entry of `zones`. What is not given comes from `zoneDefaults`."));
 
 export const attributesShape = z
   .record(z.string().regex(/^[A-Za-z][\w.-]{0,63}$/), z.string().max(1024))
@@ -75,7 +75,7 @@ export const resourceDocument = {
       .int()
       .nonnegative()
       .optional()
-      .describe("Of a zone with `dnssec`: the serial in its SOA."),
+      .describe("For a zone with `dnssec`: the serial in its SOA."),
     settings: z.looseObject({}).meta(asJson("Empty unless the zone was made by API.")),
     attributes: z.record(z.string(), z.string()),
     absent: texts
@@ -91,7 +91,7 @@ export const resourceDocument = {
         lines: texts.describe("The first records as lines of a zone file, the apex first."),
       })
       .optional()
-      .describe("Of a dry run that makes a primary: what it would serve."),
+      .describe("In a dry run that creates a primary: what it would serve."),
     imported: importedShape.optional(),
   }),
 };

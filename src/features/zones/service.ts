@@ -218,7 +218,7 @@ function failingTargets(
 
 function logStranded(host: Host, zone: string, effects: AliasEffects): void {
   for (const harm of reviewAliases(host, effects))
-    host.log.warn({ zone, harm }, "a change has ended the target of an ALIAS");
+    host.log.warn({ zone, harm }, "a change has removed the target of an ALIAS");
 }
 
 function recordReaders({ memory, loop, configuration, data }: Host) {

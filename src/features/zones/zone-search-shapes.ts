@@ -27,7 +27,7 @@ export const searchQuery = z.strictObject({
     .max(4096)
     .regex(/^([0-3]|$)/, "is not `next` of a reply")
     .default("")
-    .describe("Where to go on: `next` of the previous reply."),
+    .describe("Where to continue: `next` of the previous reply."),
 });
 
 export type SearchQuery = z.infer<typeof searchQuery>;
@@ -42,7 +42,7 @@ const summaryShape = z.looseObject({
   owners: shape.owners,
   steeredCount: count,
   answers: count.nullable().describe("As in the status of the zone."),
-  warnings: count.describe("Findings of the last load that are no errors."),
+  warnings: count.describe("Findings of the last load that are not errors."),
   dnssec: shape.dnssec,
   trouble: z
     .looseObject({ severity: z.enum(["error", "warning"]), text: z.string() })

@@ -153,7 +153,7 @@ export function createControlThread(
       const isAwaited = handBack !== undefined || (before?.state.probes.length ?? 0) > 0;
       const worker = startWorker(entries.control, data, spare, isServing && !isAwaited);
       if (isServing && isAwaited) failover.start();
-      unsaved = "the control thread did not end in order";
+      unsaved = "the control thread did not stop cleanly";
       silentMs = 0;
       worker.on("message", (report: ControlReport) => {
         silentMs = 0;

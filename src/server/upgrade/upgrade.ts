@@ -131,7 +131,7 @@ export function createUpgrader(options: DaemonOptions, estate: Estate): Upgrader
         successor = null;
         await goOn(options, estate);
         const reason = reasonOf(error);
-        log.error({ reason }, "the upgrade failed, and this program goes on");
+        log.error({ reason }, "the upgrade failed, and this program keeps running");
         setStatus({ state: "failed", reason });
         return;
       }

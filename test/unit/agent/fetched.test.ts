@@ -50,7 +50,7 @@ test("a command may refuse the file, and another is run after a change", async (
   const own = { check: 'grep -q good "$FILE"', hook: 'cp "$FILE" "$FILE.seen"' };
   const { file, page, fetched } = await start(t, own);
   writeFileSync(file, "good old\n", { mode: 0o640 });
-  await assert.rejects(fetched.poll(), /the command ended with 1/);
+  await assert.rejects(fetched.poll(), /the command exited with 1/);
   assert.equal(readFileSync(file, "utf8"), "good old\n");
   page.text = "good new\n";
   await fetched.poll();
@@ -60,7 +60,7 @@ test("a command may refuse the file, and another is run after a change", async (
 
 test("F3: a hook that fails changes nothing, and is reported", async (t) => {
   const { file, fetched } = await start(t, { hook: "exit 4" });
-  assert.deepEqual(await fetched.poll(), { hookError: "the command ended with 4" });
+  assert.deepEqual(await fetched.poll(), { hookError: "the command exited with 4" });
   assert.equal(readFileSync(file, "utf8"), "one\n");
   assert.equal(await fetched.poll(), null);
 });

@@ -83,11 +83,11 @@ fetch: http://127.0.0.1.example/x
     "6 intervalMs: must be a whole number from 500 to 60000",
     "7 requests: must be `file PATH`, `command …` or `metric URL NAME`",
     "8 listen: must be an address and a port, such as *:8080",
-    "9 certificate: certificate and key need each other",
+    "9 certificate: certificate and key must be given together",
     "10 fetch: must be a URL with https, or with http on this machine",
   ]);
   assert.deepEqual(faults("clientCa: ca.pem"), ["1 clientCa: needs certificate"]);
-  assert.deepEqual(faults("ports: http"), ["1 ports: must be port numbers with spaces between"]);
+  assert.deepEqual(faults("ports: http"), ["1 ports: must be port numbers separated by spaces"]);
 });
 
 test("each row has a description", () => {

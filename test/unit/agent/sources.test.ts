@@ -30,7 +30,7 @@ test("a file has a number and nothing else", async (t) => {
 test("a command prints a number, and ends in time", async () => {
   const run = async (command: string) => messageOf(await readSource({ kind: "command", command }));
   assert.equal(await run("echo 3 | tr 3 4"), 4);
-  assert.equal(await run("echo 3; exit 2"), "the command ended with 2");
+  assert.equal(await run("echo 3; exit 2"), "the command exited with 2");
   assert.equal(await run("echo none"), NO_NUMBER);
   await assert.rejects(outputOf("exec sleep 30", {}, 50), /took too long/);
   assert.equal(await outputOf('printf "$FILE"', { FILE: "a b" }), "a b");

@@ -43,7 +43,7 @@ test("a list of resolvers moves their networks; lines that say nothing are a war
   const { regions, faults, files } = compileMap({ map: maps[0]!, pops });
   assert.ok(regions.some(({ name }) => name === "OC/AU"));
   assert.deepEqual([faults[0]!.key, faults[0]!.place.line], ["MAP_RESOLVERS", 2]);
-  assert.match(faults[0]!.detail, /left out: 1; the first is line 2: Sydney is no location/);
+  assert.match(faults[0]!.detail, /left out: 1; the first is line 2: Sydney is not a location/);
   assert.equal(files.at(-1)!.file, join(folder, "resolvers.csv"));
 });
 

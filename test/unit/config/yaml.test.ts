@@ -70,7 +70,7 @@ test("typing errors are named, without follow-up faults", () => {
   const told = (text: string) =>
     parse(text).faults.map((f) => `${f.place.line}:${f.place.column} ${f.detail}`);
   const missing = (key: string) => `a space is missing after the colon: write "${key}: …"`;
-  const space = "a no-break space (U+00A0) stands here: type an ordinary space";
+  const space = "a no-break space (U+00A0) is not allowed here: type an ordinary space";
   assert.deepEqual(told("p:\n  fra:{ a: 1, b: 2 }\n  c: 1\n"), [`2:7 ${missing("fra")}`]);
   assert.deepEqual(told("p:\n  fra:{ a: 1 }\n"), [`2:7 ${missing("fra")}`]);
   assert.deepEqual(told("p:\n  a:1\n  b: 2\n"), [`2:5 ${missing("a")}`]);

@@ -150,7 +150,7 @@ test("with a fence clients of one row have no other pools: their last endpoint c
   const core = created(folder, text.replace("match: {", "fence: true, match: {"));
   const drained = "only draining endpoints";
   assert.deepEqual(preview(core, "drain", "fra").lastLiving, told(drained, "the clients of EU"));
-  const others = "all other clients (`match` row `default`)";
+  const others = "all other clients (`match` rule `default`)";
   assert.deepEqual(preview(core, "drain", "iad").lastLiving, told(drained, others));
   assert.deepEqual(
     preview(core, "down", "fra").lastLiving,

@@ -67,7 +67,7 @@ test("Latin-1 keeps its octets where a server would serve them", async () => {
       'w 60 TXT "gr\\252n"',
     ]);
   assert.throws(() => fileFields(Buffer.of(0x1f, 0x8b)), /compressed/);
-  assert.throws(() => fileFields(Buffer.of(0, 0, 0, 2)), /no text/);
+  assert.throws(() => fileFields(Buffer.of(0, 0, 0, 2)), /not text/);
 });
 
 test("the SOA names the zone, or else $ORIGIN", async () => {
@@ -189,10 +189,10 @@ test("text-stays-text: a value cannot bring a line or a comment", async () => {
 test("an unknown or cut export is refused in one line", async () => {
   const { route53, google, octodns, tinydns, cli53 } = EXPORTS;
   const cases: [string, RegExp][] = [
-    [route53.text.slice(0, -40), /JSON that is cut/],
+    [route53.text.slice(0, -40), /JSON that is truncated/],
     [route53.text.replace("{", '{"NextToken": "x",'), /only one page/],
-    [google.text.slice(0, -9), /Google Cloud DNS that is cut/],
-    [octodns.text.slice(0, -5), /YAML that is cut/],
+    [google.text.slice(0, -9), /Google Cloud DNS that is truncated/],
+    [octodns.text.slice(0, -5), /YAML that is truncated/],
     [`${octodns.text}more: !include more.yaml\n`, /line 2\d: .*!include/],
     [`${octodns.text}no: *same\n`, /appears twice/],
     [octodns.text.replace("type: MX", "type: XM"), /XM does not take/],

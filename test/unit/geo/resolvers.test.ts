@@ -66,7 +66,7 @@ test("other lines are counted, and the error of the first is reported", () => {
     [
       "8.8.8.9 has no location",
       "8.8.8.1/24: host bits set",
-      "DE is no location such as EU/DE",
+      "DE is not a location such as EU/DE",
       "x: not an address",
       "8.8.8.0/33: length out of range",
     ],
@@ -150,5 +150,5 @@ test("if nothing shows which column has the resolvers, a title is asked for", ()
 });
 
 test("a city that is not in UTF-8 is named, since no policy could name it", () => {
-  assert.match(readResolvers("8.8.8.8,EU/CH/ZH/Z\ufffdrich").why, /is no location/);
+  assert.match(readResolvers("8.8.8.8,EU/CH/ZH/Z\ufffdrich").why, /is not a location/);
 });

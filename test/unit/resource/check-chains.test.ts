@@ -86,6 +86,6 @@ test("a policy that leaves out POPs needs others in each row", () => {
   assert.deepEqual(second("{ pools: [policy:first], skip: 1 }"), []);
   assert.deepEqual(second("{ match: { EU: eu, default: us }, skip: 1 }"), []);
   const fenced = "{ match: { EU: eu, default: [us, eu] }, fence: true, skip: <CONFIG_SKIP>1 }";
-  assert.match(second(fenced).join(), /row EU: skip leaves out fra, and no other POP is left/);
+  assert.match(second(fenced).join(), /rule EU: skip leaves out fra, and no other POP is left/);
   assert.equal(second("{ pools: [eu, us], order: weight, <CONFIG_NO_EFFECT>skip: 1 }").length, 1);
 });

@@ -118,7 +118,7 @@ test("a row whose pools have only IPv6 leaves its IPv4 clients without an answer
       }),
     );
   const [detail] = rows("{ EU: six, default: four }", "<CONFIG_STEER_NO_ADDRESS>www");
-  assert.match(detail!, /clients of row EU get no answer for A, because no endpoint of its pools/);
+  assert.match(detail!, /clients of rule EU get no answer for A, because no endpoint of its pools/);
   rows("{ EU: policy:inner, default: four }", "<CONFIG_STEER_NO_ADDRESS>www");
   assert.deepEqual(rows("{ EU: [six, four], default: four }", "www"), []);
 });
@@ -146,7 +146,7 @@ test("a pool named twice in a row, and options without effect, are warnings", ()
   );
   assert.deepEqual(details.toSorted(), [
     "policy api: latencyWeight has no effect without scorer: geo-latency-inverse",
-    "policy www, row default: pool eu is listed twice",
+    "policy www, rule default: pool eu is listed twice",
     "policy www: spread has no effect with order: weight",
   ]);
 });

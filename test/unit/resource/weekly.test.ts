@@ -33,8 +33,8 @@ test("what is unclear is refused, with the way out", () => {
     "Mon 18-23": /write it as 18:00-23:00/,
     "Mon 6pm-11pm": /write it as 18:00-23:00/,
     "Mon 18:00-18:00": /write 00:00-24:00/,
-    "Mon 18:00-25:00": /no clock shows/,
-    "Mon 24:00-03:00": /no clock shows/,
+    "Mon 18:00-25:00": /has an invalid time/,
+    "Mon 24:00-03:00": /has an invalid time/,
     "Mon 09:00-12:00, Tue 10:00-12:00": /write it as/,
   };
   for (const [text, wanted] of Object.entries(rows)) {

@@ -51,7 +51,7 @@ test("clients whose endpoints all stand at one POP are a finding of their row", 
   const pools = [at("eu", "fra"), at("us", "iad")];
   const fenced = { match, fence: true };
   assert.deepEqual(found([fenced], pools), [
-    "STEER_ONE_POP key policies.policy.match.EU: policy policy, row EU: " +
+    "STEER_ONE_POP key policies.policy.match.EU: policy policy, rule EU: " +
       "all endpoints for these clients are at one POP, fra (2 regions such as EU/DE)",
   ]);
   assert.deepEqual(found([fenced], [at("eu", "fra", "lhr"), at("us", "iad")]), []);
@@ -156,8 +156,11 @@ test("a policy that only others name is judged in these, since its clients go on
   const pools = [at("caches", "fra"), at("www", "iad", "lhr")];
   const caches = policy({ id: "caches", match: [{ location: "default", pools: ["caches"] }] });
   const whole = policy({ match: [{ location: "default", pools: ["policy:caches", "www"] }] });
-  assert.match(found([caches], pools).join(), /^STEER_ONE_POP .*policy caches, row default/);
+  assert.match(found([caches], pools).join(), /^STEER_ONE_POP .*policy caches, rule default/);
   assert.deepEqual(found([caches, whole], pools), []);
   const alone = { ...whole, match: [{ location: "default", pools: ["policy:caches"] }] };
-  assert.match(found([caches, alone], pools).join(), /^STEER_ONE_POP .*policy policy, row default/);
+  assert.match(
+    found([caches, alone], pools).join(),
+    /^STEER_ONE_POP .*policy policy, rule default/,
+  );
 });

@@ -23,7 +23,7 @@ zones: { plain.example: { file: plain.example.zone, steer: { cdn: ${steer} } } }
   };
   assert.equal(
     found("shares: { own: 90%, rented: 10% }"),
-    "STEER_FAMILY policy www, row default: own has no IPv6 address, so its clients get AAAA from rented, " +
+    "STEER_FAMILY policy www, rule default: own has no IPv6 address, so its clients get AAAA from rented, " +
       "if its host has IPv6. Write `families: together` in policy www, or give own IPv6 addresses",
   );
   assert.match(found("pools: [own, old, dual]"), /get AAAA from dual\. Write/);

@@ -106,7 +106,7 @@ test("M3: who dies before his first word is the reason why", async () => {
   await assert.rejects(first, /told to die/);
   await supervised.terminate();
   const silent = new Worker("process.exit(3)", { eval: true });
-  await assert.rejects(firstMessage(silent, up), /ended with code 3/);
+  await assert.rejects(firstMessage(silent, up), /exited with code 3/);
 });
 
 test("a restart that throws is tried again, and ends nothing else", async () => {

@@ -75,7 +75,7 @@ export function createSharedForced(options: SharedForcedOptions): SharedForcedSe
   return {
     order(request) {
       if (request.dryRun && follows.length > 0 && request.subject !== SERVER.id) {
-        const warning = `this would count on ${options.name} alone, which only follows the cluster`;
+        const warning = `this would apply to ${options.name} alone, which only follows the cluster`;
         return withWarnings(forced.order(request), [warning]);
       }
       if (ask === null || request.dryRun || request.action === "resume")
@@ -197,7 +197,9 @@ async function orderForAll(context: Context, request: ForcedRequest): Promise<Fo
       common.author = "";
     }
   }
-  return refuse("nothing was changed, because other changes of the cluster were faster: try again");
+  return refuse(
+    "nothing was changed, because it conflicted with other changes in the cluster: try again",
+  );
 }
 
 type Others = ClusterAnswers["forced-list"]["others"];
@@ -292,7 +294,7 @@ const without = (states: States, subject: string): States =>
 const refuse = (refusal: string): ForcedReply => ({ refusal, reasons: [], unknown: false });
 
 function countsHere({ name }: Context, reply: ForcedReply, why: string): ForcedReply {
-  return withScope(reply, false, [`this counts on ${name} alone, because ${why}`]);
+  return withScope(reply, false, [`this applies to ${name} alone, because ${why}`]);
 }
 
 /** Adds whether it counts on all servers. */

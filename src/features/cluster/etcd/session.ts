@@ -180,7 +180,7 @@ async function beat(
   let isLate = false;
   for (; ; onGood()) {
     await pause(BEAT_MS, null, { signal });
-    if (!(await client.keepAlive(lease))) throw new Error("etcd was away for too long");
+    if (!(await client.keepAlive(lease))) throw new Error("etcd was unreachable for too long");
     const [found] = (await client.list(key, true)).keys;
     const isBehind = (found?.modified ?? 0) !== seen.modified;
     if (isBehind && isLate) throw new Error("etcd does not report changes");

@@ -154,7 +154,7 @@ export function createEtcdState(options: EtcdStateOptions): EtcdState {
   };
 }
 
-const BUSY = "other changes in etcd were faster every time: try again";
+const BUSY = "it kept conflicting with other changes in etcd: try again";
 
 type EtcdFiles = ReturnType<typeof createEtcdFiles>;
 
@@ -232,7 +232,7 @@ function keepTrying(
       trouble = "";
     } catch (error) {
       if (!isDiskError(error)) throw error;
-      if (trouble === "") log.error(`this server takes no changes, because ${diskReason(error)}`);
+      if (trouble === "") log.error(`this server accepts no changes, because ${diskReason(error)}`);
       trouble = diskReason(error);
     } finally {
       retryAt = performance.now() + DISK_RETRY_MS;
@@ -271,7 +271,7 @@ async function writeBack(
   if (!(await client.change({ compare: { key, modified }, puts }))) return null;
   const about = { revision: currentNumber(next), revisionInEtcd: currentNumber(stored) };
   if (later === "own") log.warn(about, "etcd had lost changes; they were written back");
-  else log.warn(about, "etcd had lost changes, and has got others since; both were merged");
+  else log.warn(about, "etcd had lost changes, and has received others since; both were merged");
   return next;
 }
 

@@ -238,7 +238,7 @@ function createOrder(
     // Before anything is accepted, which would write the file again.
     if (saved.checkReset()) onReset();
     const order = compare();
-    const wayOut = `A server that is behind catches up by itself. Only if the cluster was set up anew or restored from a backup, remove ${saved.marksFile}`;
+    const wayOut = `A server that is behind catches up automatically. Only if the cluster was rebuilt or restored from a backup, remove ${saved.marksFile}`;
     const kind = about === "configuration" ? "older" : about;
     if (order < 0) refusals.add(about, `${what} is older than ${than}. ${wayOut}`, kind);
     else if (kind === "older") refusals.clear(kind);

@@ -13,7 +13,7 @@ const NAME = /^[0-9a-f]{1,64}$/;
 export function openFileVault(stateFolder: string): Vault {
   const top = join(stateFolder, "cluster/keys");
   const pathOf = (...names: string[]): string => {
-    if (!names.every((name) => NAME.test(name))) throw new Error("that is no name of a key");
+    if (!names.every((name) => NAME.test(name))) throw new Error("that is not a key name");
     return join(top, ...names);
   };
   const namesIn = async (folder: string): Promise<string[]> =>

@@ -209,7 +209,7 @@ async function answer(
       );
     if (isPassed(question)) {
       const from = (socket as Socket).remoteAddress ?? "";
-      return passOn?.({ ...question, from }) ?? Promise.reject(new Error("it takes no changes"));
+      return passOn?.({ ...question, from }) ?? Promise.reject(new Error("it accepts no changes"));
     }
     if (!store.has(question.digest)) throw new Error(UNKNOWN_FILE);
     return store.piece(question.digest, question.at, PIECE_SIZE);

@@ -68,7 +68,7 @@ function refusalOf(view: ClusterView): string {
   if (view.diskTrouble) return `${name} cannot be recovered, because ${view.diskTrouble}`;
   const isLeftOut = view.refusedBy.size > 0 || !servers.some((one) => one.name === name);
   if (isLeftOut || isOutsider(view))
-    return `the other servers go on without it: ${troubleOf(view)}`;
+    return `the other servers continue without it: ${troubleOf(view)}`;
   const members = [[name, own] as const, ...statuses].filter(([, one]) => one.isMember);
   if (raft.leader !== "" || members.length * 2 > servers.length) {
     const names = members.map(([one]) => one).sort();

@@ -308,7 +308,7 @@ async function openRaft(
 function resumeIfLost(driver: Driver, view: ClusterView, savedAtStart: number, log: Log): void {
   const snapshot = isOutsider(view) ? null : resumePoint(view, savedAtStart);
   if (snapshot === null) return;
-  log.warn("no server has the lost end of the log; it goes on with the saved revisions");
+  log.warn("no server has the lost end of the log; it continues with the saved revisions");
   driver.resumeAt(snapshot);
 }
 

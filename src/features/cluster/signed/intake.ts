@@ -294,7 +294,7 @@ function settleAwaited(s: State): void {
 
 function faultOf({ isSaved, since, reachedAt }: Awaited, trouble: string, now: number): string {
   if (isSaved) return now - (reachedAt ?? now) > TIMES.behind ? "no server has signed it" : "";
-  return trouble || (now - since > TIMES.awaited ? "its signatures have not come yet" : "");
+  return trouble || (now - since > TIMES.awaited ? "its signatures have not arrived yet" : "");
 }
 
 /** T2. One zone is enough, and its next offer replaces the fault. */

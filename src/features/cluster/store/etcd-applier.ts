@@ -178,7 +178,10 @@ async function replaceFile(options: EtcdApplierOptions, history: string, stored:
   file.setShared(false);
   options.onReplaced();
   if (!isForked) return installSnapshot(options, snapshot);
-  log.error({ version }, "etcd lacks changes of this server's store, and has got others since");
+  log.error(
+    { version },
+    "etcd lacks changes of this server's store, and has received others since",
+  );
   await file.setAside();
   await options.leaveFork();
 }

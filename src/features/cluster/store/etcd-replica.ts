@@ -123,9 +123,9 @@ function createFileTurns({ file, removal, log }: EtcdReplicaOptions, applier: Et
       } catch (error) {
         if (!isDiskError(error)) throw error;
         if (diskTrouble === "")
-          log.error(`this server takes no changes, because ${diskReason(error)}`);
+          log.error(`this server accepts no changes, because ${diskReason(error)}`);
         diskTrouble = diskReason(error);
-        throw new Error(`this server takes no changes, because ${diskTrouble}`);
+        throw new Error(`this server accepts no changes, because ${diskTrouble}`);
       }
     });
   // What fails is done again with the next beat.

@@ -73,7 +73,7 @@ export function createSeeker(options: SeekerOptions, applier: Applier) {
     // A single server brings its store along, which no other has seen.
     const isFirst = (applier.isNew() && position === 0) || !applier.hadChanges();
     const next = isFirst ? version : raisedVersion(version);
-    if (!isFirst) log.warn({ version }, "no store fits the log; the one of this server is used");
+    if (!isFirst) log.warn({ version }, "no store matches the log; the one of this server is used");
     const elapsed = stopwatch();
     const entry = beginEntry({ seen, head: { version, digest }, version: next });
     await unless(leadership.propose(leader, [entry]), () => elapsed() > REFUSAL_MS);
@@ -102,7 +102,7 @@ export function createSeeker(options: SeekerOptions, applier: Applier) {
 
 function troubleOf(source: Source, others: readonly Other[], isDamaged: boolean): string {
   if (source.kind === "begin" && isDamaged) {
-    return `it was damaged, and no other server has a copy. Restore a backup, or remove ${DAMAGED_FILE} from the state folder to go on without the changes`;
+    return `it was damaged, and no other server has a copy. Restore a backup, or remove ${DAMAGED_FILE} from the state folder to continue without the changes`;
   }
   const isAway = (name: string): boolean =>
     others.some((one) => one.name === name && one.state === "away");

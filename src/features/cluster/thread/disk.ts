@@ -48,7 +48,7 @@ export function createDisk(log: Pick<Log, "error" | "info">): Disk {
           } catch (error) {
             if (!isDiskError(error) || closed.signal.aborted) throw error;
             const reason = diskReason(error);
-            if (reasons.size === 0) log.error(`this server takes no changes, because ${reason}`);
+            if (reasons.size === 0) log.error(`this server accepts no changes, because ${reason}`);
             reasons.set(write, reason);
             await pause(RETRY_MS, null, { signal: closed.signal }).catch(() => {});
           }

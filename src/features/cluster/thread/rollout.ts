@@ -130,7 +130,7 @@ export function createRolloutService(options: RolloutOptions): RolloutService {
       const percent = wantedPercent(revision, request);
       const origin = { author: request.author, reason: request.reason, atMs: Date.now() };
       if (!(await submit({ revision: number, step: rollout.step, percent, ...origin }))) {
-        throw new Error(`somebody else was faster${placeOf(state.revisions, ": ")}`);
+        throw new Error(`another change came first${placeOf(state.revisions, ": ")}`);
       }
       return documentOf(state.revisions, servers());
     },

@@ -160,7 +160,7 @@ export function ableToSave<T extends Served>(
 }
 
 export function diskText(name: string, diskTrouble: string): string {
-  return `${name} takes no changes, because ${diskTrouble}. Make them on another server`;
+  return `${name} accepts no changes, because ${diskTrouble}. Make them on another server`;
 }
 
 export function rolloutOf(state: Pick<ClusterState, "revisions">): ClusterDocument["rollout"] {
@@ -215,7 +215,7 @@ export function isOutsider({ foreign, servers, outdated = 0, successor }: Cluste
 export function historyTrouble(view: ClusterView): string {
   const { name, own, statuses, foreign, servers, raft } = view;
   if (view.successor) {
-    return `the cluster was recovered without ${name}, and goes on with ${view.successor}. To join it, stop ${name}, move the folder cluster out of its state folder, start it, and run \`azimuth fleet add ${name}\` there`;
+    return `the cluster was recovered without ${name}, and continues with ${view.successor}. To join it, stop ${name}, move the folder cluster out of its state folder, start it, and run \`azimuth fleet add ${name}\` there`;
   }
   if (isOutsider(view)) {
     return `the state folder of ${name} is of another cluster than that of ${foreign.toSorted().join(", ")}. To join them, stop ${name}, move the folder cluster out of its state folder, and start it again`;
@@ -240,7 +240,7 @@ export function troubleOf(view: ClusterView): string {
   const stays = staysText(state);
   if (view.diskTrouble) return diskText(name, view.diskTrouble);
   if (refusedBy.size > 0 || !servers.some((one) => one.name === name)) {
-    return `${name} does not belong to the cluster, or does so no more${stays}. \`azimuth fleet add ${name}\` on one of the others takes it in`;
+    return `${name} is not a member of the cluster, or was removed${stays}. \`azimuth fleet add ${name}\` on one of the others adds it`;
   }
   const missing = servers
     .map((server) => server.name)
@@ -255,7 +255,7 @@ export function troubleOf(view: ClusterView): string {
     return `the cluster begins when all its servers can be reached; ${list === "" ? "they are being asked" : `${name} does not reach ${list}`}`;
   }
   return list === ""
-    ? `a leader is being chosen: try again in a moment${stays}`
+    ? `a leader is being elected: try again in a moment${stays}`
     : `no change is possible, because no majority of the servers agrees on a leader: ${name} does not reach ${list}${stays}`;
 }
 

@@ -33,7 +33,7 @@ export function createSrvSource(world: DnsWorld): Source<SrvLookup> {
       const odd = all.length - usable.length;
       const facts = {
         ...(answer.isMissing && { missing: true as const }),
-        ...(odd > 0 && { warning: `${odd} of its SRV targets are no host names` }),
+        ...(odd > 0 && { warning: `${odd} of its SRV targets are not host names` }),
       };
       return { targets: targetsOf(usable, pattern), facts, failure: null, timing: [records] };
     });

@@ -89,7 +89,7 @@ function rowsOf(file: string, apex: string): string[] {
   const database = new DatabaseSync(file, { readOnly: true, timeout: 5000 });
   try {
     const columns = database.prepare("SELECT name FROM pragma_table_info('cryptokeys')").all();
-    if (columns.length === 0) throw new Error("it is no database of PowerDNS with keys");
+    if (columns.length === 0) throw new Error("it is not a PowerDNS database with keys");
     const query = columns.some(({ name }) => name === "domain")
       ? "SELECT content FROM cryptokeys WHERE lower(domain) IN (?, ?)"
       : "SELECT content FROM cryptokeys JOIN domains ON domains.id = domain_id WHERE lower(name) IN (?, ?)";

@@ -191,7 +191,7 @@ function zoneNotes({ rdatasOf, expiresAt }: Served, state: KeyState, now: number
   if ((denial === "nsec3") !== (parameters !== undefined)) {
     notes.push(`the zone changes to ${denial.toUpperCase()}, as its signing policy says`);
   } else if (parameters !== undefined && !sameOctets(parameters, NSEC3_PARAMETERS)) {
-    notes.push("NSEC3 goes on without salt and iterations (RFC 9276)");
+    notes.push("NSEC3 continues without salt and iterations (RFC 9276)");
   }
   if (expiresAt < now) {
     notes.push(`signatures expired at ${dateText(expiresAt)}: the keys may have changed since`);

@@ -86,7 +86,7 @@ function fromFields(text: string): PrivateKey | string {
     const octetsOf = (name: string) => Buffer.from(fields.get(name.toLowerCase())!, "base64");
     return { pkcs8: derOf(keyOf(algorithm, octetsOf)), times: timesIn(fields) };
   } catch {
-    return `the key is damaged or truncated: it is no key for ${algorithm.name}`;
+    return `the key is damaged or truncated: it is not a key for ${algorithm.name}`;
   }
 }
 

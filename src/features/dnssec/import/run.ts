@@ -80,7 +80,7 @@ async function recordsFrom(
   const address = parseServer(from, 53);
   if (typeof address !== "string") return recordsOfServer(apex, address);
   const octets = readRegular(pathOf(call, from));
-  if (typeof octets === "string") return `it is no IP address, and as a file: ${octets}`;
+  if (typeof octets === "string") return `it is not an IP address, and as a file: ${octets}`;
   return recordsInText(apex, encodingOf(octets) === "utf-8" ? octets : Buffer.from(textOf(octets)));
 }
 

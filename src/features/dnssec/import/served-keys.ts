@@ -124,7 +124,7 @@ export function whyIncomplete({ keys }: Served, pairs: readonly KeyPair[]): stri
   };
   const damaged = pairs.find(({ key }) => !isSound(key));
   if (damaged)
-    return `the private half of key ${damaged.key.tag} is damaged: its signatures do not verify`;
+    return `the private part of key ${damaged.key.tag} is damaged: its signatures do not verify`;
   const missing = keys
     .filter(({ signsKeys, signsZone }) => signsKeys || signsZone)
     .filter(({ key }) => pairs.every((pair) => pair.key.id !== key.id));

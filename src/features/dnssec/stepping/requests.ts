@@ -35,7 +35,10 @@ export type Change = (state: KeyState | null) => Promise<KeyState | Fault | stri
 
 const TRIES = 5;
 const DONE: Outcome = { kind: "done" };
-const BUSY: Outcome = { kind: "unavailable", reason: "other changes were faster: try again" };
+const BUSY: Outcome = {
+  kind: "unavailable",
+  reason: "it conflicted with other changes: try again",
+};
 const refused = (reason: string): Outcome => ({ kind: "refused", reason });
 const unsigned = (apex: string): string => `${apex} has no keys`;
 
@@ -142,7 +145,7 @@ function importRefusal(apex: string, state: KeyState, pairs: readonly KeyPair[])
   if (!isKeyState(decodeKeyState(apex, written))) return "the state of the keys is incomplete";
   const id = signingKeyIds(state).find((one) => pairs.every(({ key }) => key.id !== one));
   const missing = state.keys.find((key) => key.id === id);
-  return missing === undefined ? "" : `key ${missing.tag} signs, and its private half is missing`;
+  return missing === undefined ? "" : `key ${missing.tag} signs, and its private part is missing`;
 }
 
 export async function dismiss(t: Tools, name: string): Promise<Outcome> {
@@ -160,7 +163,7 @@ export async function dismiss(t: Tools, name: string): Promise<Outcome> {
     ({ transfer }) => transfer.notify.includes(name) || (transfer.notifyNs && name.endsWith(".")),
   );
   if (!isServer && !isNotified)
-    return refused(`${name} is no server, follower or notified secondary`);
+    return refused(`${name} is not a server, follower or notified secondary`);
   const dismissed = { absentSince: clock.nowSecs(), isDismissed: true, isSecondary: !isServer };
   return (await submit(host, base, [rosterWrite(name, dismissed)])) ? DONE : BUSY;
 }

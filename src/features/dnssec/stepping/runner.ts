@@ -93,7 +93,7 @@ export function createRunner(s: Shared): Runner {
 function hindranceOf({ host, keyring, clock, book, isClosed }: Shared): string {
   if (isClosed) return "the server is stopping";
   if (!keyring.isSigner()) return "this server has no keys: ask a signer";
-  if (!clock.isTrusted()) return "the clock of this server has jumped, so no key takes a step";
+  if (!clock.isTrusted()) return "the clock of this server has jumped, so key rollovers are paused";
   if (host.joining.isHolding()) return "this server is joining its cluster";
   return book.trouble()?.detail ?? host.store.trouble();
 }

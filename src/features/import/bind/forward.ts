@@ -33,7 +33,9 @@ export function addForwarded(context: ListContext, type: string, scopes: Scopes)
   const list = find([scopes[0]!], "forwarders", "server-addresses", "primaries", "masters");
   const isOff = isNo(wordOf(find(scopes, "recursion")?.parts[1]));
   if (isOff || (type === "forward" && (list === null || blockOf(list).length === 0))) {
-    const why = isOff ? "BIND forwards nothing, since it is no resolver" : "it has no forwarders";
+    const why = isOff
+      ? "BIND forwards nothing, since it is not a resolver"
+      : "it has no forwarders";
     note(draft, at, `zone ${zone} is left out: ${why}`, { kind: "none" });
     return;
   }

@@ -134,8 +134,7 @@ function statementsOf(
     );
   };
   const block = (opened: Place | null, level: number): readonly Statement[] => {
-    if (level > LEVELS_MAX)
-      throw new ImportError(opened!, `more than ${LEVELS_MAX} blocks in each other`);
+    if (level > LEVELS_MAX) throw new ImportError(opened!, `more than ${LEVELS_MAX} nested blocks`);
     const out: Statement[] = [];
     let parts: Part[] = [];
     let line = 0;

@@ -34,7 +34,7 @@ export function policyOf(
 ): ReadonlyMap<string, readonly ZoneRule[]> {
   const byKey = new Map<string, ZoneRule[]>();
   if (wordOf(policy.parts[1]) !== "") {
-    const text = "update-policy local is left out: BIND makes its key anew at each start";
+    const text = "update-policy local is left out: BIND creates a new key at each start";
     note(draft, policy.at, `zone ${apex}: ${text}`);
   }
   for (const rule of blockOf(policy)) {

@@ -115,7 +115,7 @@ export function mapOf(source: MapSource, name: string, value: Value): GdnsdMap {
 /** Gives the datacenters that a value names. */
 function listReader(name: string, datacenters: readonly string[], byDistance: boolean) {
   return (value: Value): readonly string[] => {
-    const list = textsOf(value, `a row of map ${name}`);
+    const list = textsOf(value, `an entry of map ${name}`);
     if (byDistance && list.length === 1 && list[0] === "auto") return AUTO;
     const odd = list.find((datacenter) => !datacenters.includes(datacenter));
     if (odd === undefined) return list;

@@ -176,7 +176,7 @@ export function placePops(draft: Draft, maps: readonly GdnsdMap[]): void {
       const isNew = latitude === NOWHERE.latitude && longitude === NOWHERE.longitude;
       if (isNew) pops.set(id, point);
       else if (latitude !== point.latitude || longitude !== point.longitude) {
-        const text = `another map has other coordinates for ${place}, which hold here too`;
+        const text = `another map has other coordinates for ${place}, which apply here too`;
         note(draft, at, text);
       }
     }

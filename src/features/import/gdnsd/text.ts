@@ -196,7 +196,7 @@ function unescaped(text: string): string {
 
 /** Keys and values up to `}`, or to the end of the file if `close` is null. */
 function hashUntil(cursor: Cursor, close: "}" | null, at: Place, depth: number): Hash {
-  if (depth > DEPTH_MAX) throw new ImportError(at, `more than ${DEPTH_MAX} hashes in each other`);
+  if (depth > DEPTH_MAX) throw new ImportError(at, `more than ${DEPTH_MAX} nested hashes`);
   const entries = new Map<string, Value>();
   const put = (key: string, value: Value, from: Place): void => {
     if (entries.has(key)) throw new ImportError(from, `${JSON.stringify(key)} appears twice`);
@@ -233,7 +233,7 @@ function nextValue(cursor: Cursor, depth: number): Value {
   if (kind === "include") return included(cursor.source, text, at);
   if (text === "{") return hashUntil(cursor, "}", at, depth + 1);
   if (text !== "[") throw new ImportError(at, `expected a value, not ${JSON.stringify(text)}`);
-  if (depth > DEPTH_MAX) throw new ImportError(at, `more than ${DEPTH_MAX} arrays in each other`);
+  if (depth > DEPTH_MAX) throw new ImportError(at, `more than ${DEPTH_MAX} nested arrays`);
   const items: Value[] = [];
   while (!isMark(cursor, "]")) {
     if (cursor.token.kind === "end") throw new ImportError(at, "[ is not closed");

@@ -108,7 +108,7 @@ function addGenerated({ draft, generated, members }: Knot): void {
       note(draft, at, `catalog ${apex} is left out: it has no members`);
       continue;
     }
-    note(draft, at, `catalog ${apex}: its members get new ids, so secondaries fetch them anew`);
+    note(draft, at, `catalog ${apex}: its members get new ids, so secondaries fetch them again`);
     draft.catalogs.set(apex, { zones, notify: row.notify, allowTransfer: row.allowTransfer });
   }
 }

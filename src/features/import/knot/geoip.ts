@@ -135,7 +135,9 @@ function namesOf(name: Name, modules: readonly Module[]): Omit<SteeredName, "at"
   if (zone.isCovering(owner))
     differs("Knot answers with it also for the names of the zone below it");
   if (clients.slice(0, -1).some((one) => one?.places.size) && clients.at(-1)?.networks.size) {
-    differs("all clients of a network of one module count as being in one place for the other");
+    differs(
+      "all clients of a network of one module are treated as being in one place for the other",
+    );
   }
   if (own.size === 0 && clients.every((one) => one !== null && !one.places.get("default"))) {
     differs("clients without a view get NXDOMAIN from Knot, and an empty answer here");

@@ -83,9 +83,9 @@ function fillModule(
   const [first] = found;
   if (first === undefined) return;
   const { at, key, what } = first;
-  if (key === "module") note(draft, at, `${what} holds for all zones in Azimuth`);
+  if (key === "module") note(draft, at, `${what} applies to all zones in Azimuth`);
   for (const other of found.filter((one) => one.what !== what)) {
-    note(draft, other.at, `${other.what} is not mapped: ${what} holds for all zones`);
+    note(draft, other.at, `${other.what} is not mapped: ${what} applies to all zones`);
   }
   const block = blocks.find((one) => `${name}/${lastOf(one, "id")}` === what);
   const items = block?.items ?? new Map<string, Item>();

@@ -108,7 +108,8 @@ export function classify<T>(
   const addAsn = (number: number): void => {
     if (databases().files.asn === undefined) return;
     const own = run(`AS${number}`, { asn: () => number });
-    if (own.depth > 0) differences.add(`all clients of AS${number} count as being nowhere`);
+    if (own.depth > 0)
+      differences.add(`all clients of AS${number} are treated as having no location`);
     groups.asn.add(number, `as${number}`, own);
   };
   const differsByFamily = (key: string, traits: Traits) => {
@@ -134,7 +135,7 @@ export function classify<T>(
       return;
     }
     if (!PRIVATE.some((one) => covers(one, network))) {
-      const all = `all clients in ${text} count as being`;
+      const all = `all clients in ${text} are treated as being`;
       if (own.depth > 0) differences.add(`${all} where its first address is`);
       if (usesAsn) differences.add(`${all} in the AS of its first address`);
     }

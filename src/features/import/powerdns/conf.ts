@@ -75,7 +75,7 @@ function* entriesOf(file: string) {
     if (text === "") continue;
     const at: Place = { file, line: i + 1 };
     const [, name, sign, value] = /^([\w-]+)\s*(?:(\+?=)\s*(.*))?$/.exec(text) ?? [];
-    if (name === undefined) throw new ImportError(at, "this is no setting of a pdns.conf");
+    if (name === undefined) throw new ImportError(at, "this is not a setting of a pdns.conf");
     yield { at, name, isAdded: sign === "+=", value: value ?? "" };
   }
 }

@@ -98,7 +98,7 @@ async function convertFiles(draft: Draft, file: string): Promise<void> {
   const converter = createConverter(draft, settings, folderOf(file));
   const backends = backendsOf(settings, converter.folder);
   if (backends.length === 0)
-    throw new ImportError(at, "it is no pdns.conf, or launches no backend");
+    throw new ImportError(at, "it is not a pdns.conf, or launches no backend");
   if (!backends.some(({ kind }) => kind === "bind" || kind === "geoip")) {
     throw new ImportError(at, `its zones are not in files: ${BY_API}`);
   }
@@ -232,7 +232,7 @@ function addCatalog(source: ZoneSource, members: readonly string[]): void {
     say("it is left out: it has no members");
     return;
   }
-  say("its members get new ids, so secondaries fetch them anew; their groups are not mapped");
+  say("its members get new ids, so secondaries fetch them again; their groups are not mapped");
   const { notify, allowTransfer } = rulesOf(source, "Producer");
   const zones = members.map((one) => one.replaceAll("*", "\\*"));
   draft.catalogs.set(name, { zones, notify, allowTransfer });

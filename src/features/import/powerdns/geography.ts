@@ -42,7 +42,7 @@ export function readDatabases(setting: string | undefined, folder: string): Data
   const usable = filesOf(setting, folder).flatMap(({ file, isLegacy }) => {
     const read = isLegacy ? null : readMmdb(file);
     if (read?.value) return { file, records: read.value.records };
-    problem ??= `${file} cannot be used (${read?.faults[0]?.detail ?? "it is no MMDB"})`;
+    problem ??= `${file} cannot be used (${read?.faults[0]?.detail ?? "it is not an MMDB file"})`;
     return [];
   });
   const having = (field: keyof GeoRecord) =>

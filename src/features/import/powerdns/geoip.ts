@@ -55,7 +55,7 @@ function readYaml<T>(file: string, shape: z.ZodType<T>): T {
     throw new ImportError({ file, line }, broken.message.replace(/ at line \d.*/s, ""));
   }
   const failure = (why: string) =>
-    new ImportError(at, `it is no file of the geoip backend: ${why}`);
+    new ImportError(at, `it is not a file of the geoip backend: ${why}`);
   let value: unknown;
   try {
     // Real files use hundreds of aliases, whose values are shared and not copied.

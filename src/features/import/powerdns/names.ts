@@ -201,8 +201,8 @@ interface Outcome extends Answer {
 }
 
 const APPROXIMATIONS: Readonly<Record<string, string>> = {
-  sticky: "the hash is another one, so clients move once",
-  name: "the hash is another one, so names move once",
+  sticky: "the hash function is different, so clients move once",
+  name: "the hash function is different, so names move once",
   nearest: "distances are measured in another way, so some clients get another address",
 };
 

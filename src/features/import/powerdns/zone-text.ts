@@ -130,7 +130,7 @@ export function nativeFile(draft: Draft, zone: string, file: string, directory: 
 
 export function addCopy(draft: Draft, zone: string, file: string, text: string): string {
   const path = addZoneFile(draft, zone, text);
-  const why = `zone ${zone}: ${path} takes the place of this file, which only PowerDNS reads right`;
+  const why = `zone ${zone}: ${path} takes the place of this file, which only PowerDNS reads correctly`;
   note(draft, { file, line: 0 }, why, { kind: "none" });
   return path;
 }

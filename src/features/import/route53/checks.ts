@@ -16,7 +16,7 @@ export interface CheckContext {
 /** For what only the operator's monitoring can know. */
 export const PUSHED: Check = { name: "monitor", probe: { kind: "push", otherwise: "up" } };
 export const PUSH_ADVICE =
-  "it counts as healthy until `azimuth verdict send monitor` says otherwise";
+  "it is considered healthy until `azimuth verdict send monitor` says otherwise";
 
 /** Of one endpoint. */
 const PROBES_MAX = 16;

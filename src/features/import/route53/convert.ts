@@ -140,7 +140,7 @@ function steeredName(zone: Zone, sets: Sets): SteeredName | null {
     const tiers = tiersOf(context, sets);
     const route = tiers.length === 1 && "rows" in tiers[0]! ? tiers[0] : routeOf(tiers);
     if (networks.size > 0 && hasSeveralTables(route)) {
-      context.differs("all clients of a CIDR location count as being in one place");
+      context.differs("all clients of a CIDR location are treated as being in one place");
     }
     const ttlSecs = setsIn(route)[0]?.ttlSecs ?? 0;
     return {

@@ -81,7 +81,7 @@ function addList(found: Export, file: string, document: unknown): void {
     const networks = [...places].map(([at, all]) => [at, all.map((one) => one.CidrBlock)] as const);
     found.collections.set(basename(file), new Map(networks));
   } else if (!has("HostedZones") && !has("CidrCollections")) {
-    throw new Unreadable("is no list of record sets, health checks or CIDR blocks of Route 53");
+    throw new Unreadable("is not a list of record sets, health checks or CIDR blocks of Route 53");
   }
 }
 

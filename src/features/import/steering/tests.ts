@@ -32,7 +32,8 @@ export async function failoverTests(config: string): Promise<string | null> {
     const document = new Document({ expect }, { aliasDuplicateObjects: false });
     const list = document.get("expect");
     for (const item of isSeq(list) ? list.items : []) if (isMap(item)) item.flow = true;
-    const head = "# Who serves which clients, also in a failure. Check it with `azimuth test`.\n";
+    const head =
+      "# Who serves which clients, including during failures. Check it with `azimuth test`.\n";
     return head + document.toString({ lineWidth: 0 });
   } finally {
     await trial.close();

@@ -51,7 +51,7 @@ test("a follower shows its source, and how old its health is", () => {
     refusal: "",
   };
   const lost = clusterText({ ...FLEET, name: "edge1", following: alone }, false);
-  assert.match(lost, /reaches no server.*\nIt has no health of endpoints yet\.\nIt has refused 3/);
+  assert.match(lost, /reaches no server.*\nIt has no health data yet\.\nIt has refused 3/);
 });
 
 test("a revision that is served but for one zone is shown as served in part", () => {

@@ -16,8 +16,8 @@ function clusterOf(...members: readonly Partial<ClusterMember>[]): ClusterDocume
 test("servers that differ are named with the part", () => {
   const fleet = clusterOf({ differs: [] }, { differs: ["maps"] }, { differs: ["zones", "maps"] });
   const [zones, maps, ...rest] = differenceLines(fleet);
-  assert.match(zones!, /^ns3 differs from the rest: other zone data/);
-  assert.match(maps!, /^ns2, ns3 differ from the rest: other maps/);
+  assert.match(zones!, /^ns3 differs from the others: other zone data/);
+  assert.match(maps!, /^ns2, ns3 differ from the others: other maps/);
   assert.deepEqual(rest, []);
 });
 

@@ -41,7 +41,7 @@ test("a list in any encoding, case and line end", (t) => {
   ];
   for (const form of forms) assert.deepEqual(read(t, form), ["a.example. 1 2", "b.example. 28 1"]);
   for (const other of ["", "zones:\n  a: b\n", Buffer.alloc(3e6, 7)])
-    assert.match(String(read(t, other)), /is no packet capture, no dnstap file, and no list/);
+    assert.match(String(read(t, other)), /is not a packet capture, a dnstap file, or a list/);
 });
 
 test("a capture that is longer than the buffer, and cut, without transfers and updates", (t) => {

@@ -53,6 +53,6 @@ test("a geofeed that a map would refuse does not replace the one in use", async 
     const request = { action: "put", id: "cloud", force: true, dryRun: false } as const;
     return (await changeDatabase(config, { ...request, file: write("new", text) })).detail;
   };
-  assert.match(await put(feed.slice(0, 20)), /seems to be cut/);
+  assert.match(await put(feed.slice(0, 20)), /seems to be truncated/);
   assert.match(await put(feed + "<p>Not found</p>\n".repeat(5)), /most of its lines/);
 });

@@ -48,9 +48,9 @@ test("other Lua and invalid records are refused with a reason", () => {
     [read({ pool: "a", geos: ["EU-QQ"] }, LAST), /EU-QQ is not known/],
     [read({ pool: "a", subnets: ["10.0.0.0/40"] }, LAST), /not valid/],
     [one("A"), /^dynamic.pools.c.values: /],
-    [one("A", "2001:db8::1"), /no value of A$/],
+    [one("A", "2001:db8::1"), /not a value of A$/],
     [one("AAAA", "2001:db8::1", "2001:DB8:0::1"), /twice/],
-    [one("CNAME", "relative"), /no value of CNAME/],
+    [one("CNAME", "relative"), /not a value of CNAME/],
   ] as const) {
     assert.match(String(result), reason);
   }

@@ -66,7 +66,7 @@ test("an archive that is cut or changed is refused", async (t) => {
   await refuses(edited("second", "secant"), /state\/b\/c is damaged/);
   await refuses(edited('"format": 1', '"format": 2'), /later version/);
   await refuses(write("rest", whole.subarray(1024)), /state\/a is missing/);
-  await refuses(write("text", "no archive ".repeat(100)), /no backup/);
+  await refuses(write("text", "no archive ".repeat(100)), /not a backup/);
   await refuses(join(folder, "none"), /cannot be read/);
 });
 

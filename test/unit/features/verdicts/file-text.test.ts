@@ -30,8 +30,8 @@ test("one wrong entry refuses the file, and is named", () => {
     ["a => UP\n$include{other}", /^line 2 /],
     ['{"a": "up", "b', /line 1/],
     ["a: up\nb:", /b must be up or down/],
-    ["192.0.2: down", /"192.0.2" is no pool\/endpoint/],
-    ["192.0.2.0/24: down", /is no pool\/endpoint/],
+    ["192.0.2: down", /"192.0.2" is not a pool\/endpoint/],
+    ["192.0.2.0/24: down", /is not a pool\/endpoint/],
     ["- a\n", /must be a mapping/],
     ["192.0.2.1 down", /must be a mapping/],
   ] as const) {

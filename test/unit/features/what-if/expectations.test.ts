@@ -29,7 +29,7 @@ test("an expectation holds for POPs, pools and endpoints, also while something i
     null,
     "some answers have web/iad1",
     "the name is not steered",
-    "EU/XX is no address, network or region of its map",
+    "EU/XX is not an address, network or region of its map",
   ]);
 });
 
@@ -40,7 +40,7 @@ test("a region is found in any letter case, and one without its continent is sug
 `;
   assert.deepEqual(await run(t, text), [
     null,
-    "us is no address, network or region of its map; did you mean NA/US?",
+    "us is not an address, network or region of its map; did you mean NA/US?",
   ]);
 });
 

@@ -226,13 +226,13 @@ async function ask<R>(
     if (statusCode === 401) {
       access.forget();
       throw new Error(
-        `Kubernetes does not accept the credentials (401), which must allow to ${right}`,
+        `Kubernetes does not accept the credentials (401), which need permission to ${right}`,
       );
     }
     const message = messageOf(await readRefusal(response));
     if (statusCode === 403) {
       const user = quoted(/User "([^"]+)"/.exec(message)?.[1] ?? "the user");
-      throw new Error(`${FORBIDDEN}: ${user} needs the right to ${right}`);
+      throw new Error(`${FORBIDDEN}: ${user} needs permission to ${right}`);
     }
     const words = message === "" ? "" : `: ${quoted(message)}`;
     const text = `Kubernetes answered with status ${statusCode} when asked to ${right}${words}`;

@@ -193,7 +193,7 @@ test("F4: a server that follows the cluster names those that decide for all", as
   const { servers, go } = createServers(t, "ns1", "ns2", "edge1");
   const [ns1, edge1] = [servers[0]!, servers[2]!];
   const tried = await edge1.order({ ...wish("drain", "fra"), dryRun: true });
-  assert.match(tried.result.warnings.at(-1), /^this would count on edge1 alone/);
+  assert.match(tried.result.warnings.at(-1), /^this would apply to edge1 alone/);
   const reply = await edge1.order(wish("drain", "fra"));
   assert.ok("result" in reply && reply.result.shared === false);
   const [warning] = reply.result.warnings.slice(-1);

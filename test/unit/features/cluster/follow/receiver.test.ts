@@ -87,7 +87,7 @@ test("a server that was only behind is no reason for a warning when it has caugh
   await turn();
   for (const caughtUp of [change(7), table(2, 1, 1)]) {
     receiver.take(change(6, 1));
-    assert.match(receiver.refused().reason, /is older.*catches up by itself/);
+    assert.match(receiver.refused().reason, /is older.*catches up automatically/);
     receiver.take(caughtUp);
     assert.equal(receiver.refused().reason, "");
   }

@@ -65,8 +65,8 @@ test("a survivor goes on with history and drains; old servers stand down, and jo
   for (const name of ["ns2", "ns3"]) await says(name, /recovered without/);
   await Promise.all(SERVERS.map(threads.stop));
   for (const name of ["ns2", "ns3"]) threads.start(name);
-  await says("ns2", /recovered without ns2, and goes on with ns1/);
-  assert.match(await recover("ns2"), /go on without it/);
+  await says("ns2", /recovered without ns2, and continues with ns1/);
+  assert.match(await recover("ns2"), /continue without it/);
 
   // Added with their old folders, they do not outvote it.
   threads.start("ns1");

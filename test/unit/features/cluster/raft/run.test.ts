@@ -128,7 +128,7 @@ test("a server is added, removed, and comes back", { skip: skipTls }, async (t) 
       return (found === "leader" ? "follower" : found) === role;
     });
 
-  assert.match((await ask("ns4", { kind: "fleet" })).trouble, /does not belong .*fleet add ns4/);
+  assert.match((await ask("ns4", { kind: "fleet" })).trouble, /is not a member .*fleet add ns4/);
   await assert.rejects(order("ns1", "ns4", false), /ns4 needs an address/);
   await order("ns1", "ns4", false, threads.address("ns4"));
   for (const by of threads.names) await untilIs(by, "ns4", "follower");
@@ -140,7 +140,7 @@ test("a server is added, removed, and comes back", { skip: skipTls }, async (t) 
   await order(leader, leader, true);
   await untilIs(other, leader, null);
   await until("it knows", async () => {
-    return /does not belong/.test((await ask(leader, { kind: "fleet" })).trouble);
+    return /is not a member/.test((await ask(leader, { kind: "fleet" })).trouble);
   });
   assert.equal((await change(threads, other, 1, "two")).kind, "accepted");
   assert.equal(textOn(threads, leader), "one");

@@ -147,7 +147,7 @@ test("a promotion that comes late changes nothing, and its message names the pre
   });
   const promote = (after: number) =>
     made.service.move({ percent: null, after, author: "ada", reason: "" });
-  await assert.rejects(promote(5), /faster: 30 % of the clients have revision 2 now$/);
+  await assert.rejects(promote(5), /came first: 30 % of the clients have revision 2 now$/);
   await assert.rejects(promote(5), /^Error: 30 % of the clients have revision 2 now, not 5 %/);
   made.move({ revision: 2, step: 2, percent: 100, author: "", reason: "", atMs: 0 });
   await assert.rejects(promote(30), /rolled out: all clients have revision 2 now$/);

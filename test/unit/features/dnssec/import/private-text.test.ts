@@ -36,7 +36,7 @@ test("a key that cannot be used gives the cause, and no part of itself", () => {
     [`${head} 3 (DSA)\n`, /algorithm 3, which is not supported/],
     [`${head} 8\nModulus: AQAB\n`, /no line PublicExponent/],
     [`${head} 13\nLabel: AQAB\n`, /hardware/],
-    [`${head} 15\nPrivateKey: AQAB\n`, /no key for ED25519/],
+    [`${head} 15\nPrivateKey: AQAB\n`, /not a key for ED25519/],
   ] as const) {
     assert.match(idsIn(text, 13).join(), cause);
     assert.doesNotMatch(idsIn(text, 13).join(), /AQAB|MIG/);

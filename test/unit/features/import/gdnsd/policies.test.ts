@@ -111,6 +111,6 @@ test("maps that place one datacenter differently are reported", (t) => {
   const { made, notes } = convertGdnsd(t, config, "x DYNA geoip!rm\ny DYNA geoip!rn\n");
   assert.equal(made.pops.a.latitude, 1);
   assert.deepEqual(notes, [
-    "config:3: another map has other coordinates for a, which hold here too",
+    "config:3: another map has other coordinates for a, which apply here too",
   ]);
 });

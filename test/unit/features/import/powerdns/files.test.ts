@@ -103,7 +103,10 @@ test("a name that combines networks with places or AS numbers is not called exac
   const { err } = await siteOf(t, zoneOf(scripts)).run();
   assert.match(err, /place.a.test: clients with IPv6 get the answers for those with IPv4/);
   assert.match(err, /isp.a.test: clients with IPv6 get the answers for those with IPv4/);
-  assert.match(err, /net.a.test: all clients in 12.0.0.0.8 count as being in the AS of its first/);
+  assert.match(
+    err,
+    /net.a.test: all clients in 12.0.0.0.8 are treated as being in the AS of its first/,
+  );
   assert.match(err, /Names in them: 3 approximated, 0 lost/);
 });
 
@@ -206,7 +209,7 @@ test("a file of another kind, or one that is cut, gives no configuration", async
   const geo = "launch=geoip\ngeoip-zones-file=g.yaml\n";
   for (const [files, reason] of [
     [{ "pdns.conf": "" }, /launches no backend/],
-    [{ "pdns.conf": "options { };" }, /pdns.conf:1: this is no setting/],
+    [{ "pdns.conf": "options { };" }, /pdns.conf:1: this is not a setting/],
     [{ "pdns.conf": "launch=gpgsql" }, /from the URL of its API/],
     [{ "pdns.conf": geo, "g.yaml": "domains:\n- domain: [a" }, /g.yaml:2: /],
     [{ "pdns.conf": geo, "g.yaml": "domains:\n- domain: a" }, /domains.0.ttl is missing/],

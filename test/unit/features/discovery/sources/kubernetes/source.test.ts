@@ -78,7 +78,7 @@ describe("Kubernetes", { concurrency: true }, () => {
       .writeHead(403)
       .end(JSON.stringify({ message: 'User "dns" cannot watch' }));
     await seen.fails(
-      /dns needs the right to watch endpointslices.discovery.k8s.io in the namespace edge/,
+      /dns needs permission to watch endpointslices.discovery.k8s.io in the namespace edge/,
     );
     const { response } = await watch();
     assert.notEqual(seen.failure, null);
@@ -107,7 +107,7 @@ describe("Kubernetes", { concurrency: true }, () => {
       return response.writeHead(isAllowed ? 200 : 403).end(page([pod]));
     };
     const { seen } = await run(t, list, { labels: ["pod:w"] });
-    await seen.fails(/needs the right to list pods in the namespace edge/);
+    await seen.fails(/needs permission to list pods in the namespace edge/);
     assert.equal(seen.targets.size, 0);
     isAllowed = true;
     await seen.until(() => seen.targets.has("a"));
@@ -127,7 +127,7 @@ test("balancers are served without the right to read slices, with a warning", as
   const { seen } = await run(t, list, { role: "loadBalancers" });
   await seen.has("cache.192.0.2.1");
   assert.equal(seen.targets.get("cache.192.0.2.1")!.phase, undefined);
-  assert.match(seen.warning!, /not checked: .* needs the right to list endpointslices/);
+  assert.match(seen.warning!, /not checked: .* needs permission to list endpointslices/);
 });
 
 test("a balancer with a selector is not ready before it has a slice", async (t) => {
