@@ -21,21 +21,21 @@ constexpr uint32_t udp_size_max = 4096u;
 constexpr uint32_t tcp_size_max = 65535u;
 // Largest RRset in wire form, that of the root name: what a TCP message holds beside header, question and an OPT with client subnet, cookie, keepalive and the head of the padding. See rrsetSizeMax.
 constexpr uint32_t rrset_size_max = 65445u;
-// Value of a pointer in an RRset that refers to the apex (T4).
+// Where the apex stands, as a pointer of an RRset says it (T4).
 constexpr uint32_t place_apex = 0u;
-// Value of a pointer in an RRset that refers to the owner (T4).
+// Where the owner stands, as a pointer of an RRset says it (T4).
 constexpr uint32_t place_owner = 1u;
-// Highest offset in an RRset that its pointers may refer to: pointers have 14 bits, and other data may precede it in the answer.
+// Farthest octet of an RRset that a pointer of it names: pointers have 14 bits, and much may stand before it in the answer.
 constexpr uint32_t place_max = 4095u;
-// Octets of an answer from which no further alias is followed, so that pointers can reach the records that follow.
+// Octets of an answer from which no further alias is followed, so that pointers reach what comes behind.
 constexpr uint32_t alias_size_max = 8192u;
-// Octets of OPT with all options that have space reserved: client subnet, cookie, NSID, keepalive, both zone versions, expire, head of the padding.
+// Octets of OPT with all that is kept room for: client subnet, cookie, NSID, keepalive, both zone versions, expire, head of the padding.
 constexpr uint32_t opt_size_max = 237u;
-// Oldest server cookie that is accepted (RFC 9018 §4.3).
+// Oldest server cookie that is taken (RFC 9018 §4.3).
 constexpr uint32_t cookie_age_max_secs = 3600u;
 // How far a server cookie may come from the future, since clocks differ (RFC 9018 §4.3).
 constexpr uint32_t cookie_ahead_max_secs = 300u;
-// Age at which an accepted server cookie is replaced (RFC 9018 §4.3).
+// Age from which a taken server cookie is given anew (RFC 9018 §4.3).
 constexpr uint32_t cookie_renew_secs = 1800u;
 // Padded answers are a multiple of that many octets (RFC 8467 §4.1).
 constexpr uint32_t padding_block_size = 468u;
@@ -81,7 +81,7 @@ constexpr uint32_t endpoint_records_size_max = 7936u;
 constexpr uint32_t spread_max = 8u;
 // Entries of a plan: one for each kind of answer, and those that share with them.
 constexpr uint32_t plan_entries_max = 16u;
-// Steps with shares that one answer passes through.
+// Rows with shares that one answer passes through.
 constexpr uint32_t shares_depth_max = 4u;
 // Kinds of answers with an entry of their own: A, AAAA, others.
 constexpr uint32_t plan_families = 3u;
@@ -119,13 +119,13 @@ constexpr uint32_t zone_tallies_max = 1024u;
 constexpr uint32_t epoch_max = 2147483647u;
 // Octets of table memory: every Ref stays a small integer in both kernels.
 constexpr uint32_t table_size_max = 2147483392u;
-// Octets. Words with different writers are at least this far apart.
+// Octets. Words with different writers stand at least this far apart.
 constexpr uint32_t cache_line_size = 64u;
 // Octets. Segments start at multiples of this.
 constexpr uint32_t segment_align = 16u;
 // Datagrams answered between two observations of the root.
 constexpr uint32_t batch_max = 64u;
-// Cookie secrets in use: the current, the next and the previous one (RFC 9018 §5).
+// Cookie secrets in use: that of today, the next and the one before (RFC 9018 §5).
 constexpr uint32_t cookie_secrets_max = 3u;
 // Octets of a cookie secret: a SipHash key.
 constexpr uint32_t cookie_secret_size = 16u;
@@ -149,7 +149,7 @@ constexpr uint32_t limit_ways = 8u;
 constexpr uint32_t limit_levels_max = 5u;
 // Longest time that a bucket may be ahead: a minute of the rate at once.
 constexpr uint32_t limit_window_micros_max = 60000000u;
-// Networks that are exempt from rate limits.
+// Networks that the rate limiter lets alone.
 constexpr uint32_t limit_allow_max = 32u;
 // Words of the filter of regular resolvers.
 constexpr uint32_t regular_filter_words = 65536u;

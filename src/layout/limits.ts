@@ -31,31 +31,28 @@ export const limits = {
     value: 65535 - 12 - (1 + 4) - 73,
     doc: "Largest RRset in wire form, that of the root name: what a TCP message holds beside header, question and an OPT with client subnet, cookie, keepalive and the head of the padding. See rrsetSizeMax.",
   },
-  PLACE_APEX: { value: 0, doc: "Value of a pointer in an RRset that refers to the apex (T4)." },
-  PLACE_OWNER: { value: 1, doc: "Value of a pointer in an RRset that refers to the owner (T4)." },
+  PLACE_APEX: { value: 0, doc: "Where the apex stands, as a pointer of an RRset says it (T4)." },
+  PLACE_OWNER: { value: 1, doc: "Where the owner stands, as a pointer of an RRset says it (T4)." },
   PLACE_MAX: {
     value: 4095,
-    doc: "Highest offset in an RRset that its pointers may refer to: pointers have 14 bits, and other data may precede it in the answer.",
+    doc: "Farthest octet of an RRset that a pointer of it names: pointers have 14 bits, and much may stand before it in the answer.",
   },
   ALIAS_SIZE_MAX: {
     value: 8192,
-    doc: "Octets of an answer from which no further alias is followed, so that pointers can reach the records that follow.",
+    doc: "Octets of an answer from which no further alias is followed, so that pointers reach what comes behind.",
   },
   OPT_SIZE_MAX: {
     value: 11 + 24 + 28 + 132 + 6 + 10 + 14 + 8 + 4,
-    doc: "Octets of OPT with all options that have space reserved: client subnet, cookie, NSID, keepalive, both zone versions, expire, head of the padding.",
+    doc: "Octets of OPT with all that is kept room for: client subnet, cookie, NSID, keepalive, both zone versions, expire, head of the padding.",
   },
-  COOKIE_AGE_MAX_SECS: {
-    value: 3600,
-    doc: "Oldest server cookie that is accepted (RFC 9018 §4.3).",
-  },
+  COOKIE_AGE_MAX_SECS: { value: 3600, doc: "Oldest server cookie that is taken (RFC 9018 §4.3)." },
   COOKIE_AHEAD_MAX_SECS: {
     value: 300,
     doc: "How far a server cookie may come from the future, since clocks differ (RFC 9018 §4.3).",
   },
   COOKIE_RENEW_SECS: {
     value: 1800,
-    doc: "Age at which an accepted server cookie is replaced (RFC 9018 §4.3).",
+    doc: "Age from which a taken server cookie is given anew (RFC 9018 §4.3).",
   },
   PADDING_BLOCK_SIZE: {
     value: 468,
@@ -133,7 +130,7 @@ export const limits = {
     value: 16,
     doc: "Entries of a plan: one for each kind of answer, and those that share with them.",
   },
-  SHARES_DEPTH_MAX: { value: 4, doc: "Steps with shares that one answer passes through." },
+  SHARES_DEPTH_MAX: { value: 4, doc: "Rows with shares that one answer passes through." },
   PLAN_FAMILIES: { value: 3, doc: "Kinds of answers with an entry of their own: A, AAAA, others." },
   GROUP_SCAN_MAX: {
     value: 32,
@@ -178,13 +175,13 @@ export const limits = {
   },
   CACHE_LINE_SIZE: {
     value: 64,
-    doc: "Octets. Words with different writers are at least this far apart.",
+    doc: "Octets. Words with different writers stand at least this far apart.",
   },
   SEGMENT_ALIGN: { value: 16, doc: "Octets. Segments start at multiples of this." },
   BATCH_MAX: { value: 64, doc: "Datagrams answered between two observations of the root." },
   COOKIE_SECRETS_MAX: {
     value: 3,
-    doc: "Cookie secrets in use: the current, the next and the previous one (RFC 9018 §5).",
+    doc: "Cookie secrets in use: that of today, the next and the one before (RFC 9018 §5).",
   },
   COOKIE_SECRET_SIZE: { value: 16, doc: "Octets of a cookie secret: a SipHash key." },
   IDENTITY_SIZE_MAX: {
@@ -215,7 +212,7 @@ export const limits = {
     value: 60000000,
     doc: "Longest time that a bucket may be ahead: a minute of the rate at once.",
   },
-  LIMIT_ALLOW_MAX: { value: 32, doc: "Networks that are exempt from rate limits." },
+  LIMIT_ALLOW_MAX: { value: 32, doc: "Networks that the rate limiter lets alone." },
   REGULAR_FILTER_WORDS: { value: 65_536, doc: "Words of the filter of regular resolvers." },
   SAMPLES_MAX: { value: 128, doc: "Samples of queries that one reader keeps." },
 } as const satisfies Record<string, LimitRow>;

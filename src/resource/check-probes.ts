@@ -61,7 +61,7 @@ function checkChoice(
   for (const [i, id] of probes.entries()) refer(context, "probes", id, [...path, "probes", i]);
   const count = new Set(ids.filter((id) => !byId.get(id)?.observe)).size;
   if (probesUpMin <= count) return;
-  const detail = `${path.at(-1)}: probesUpMin is ${probesUpMin}, but the number of probes without `observe` is ${count}`;
+  const detail = `${path.at(-1)}: probesUpMin is ${probesUpMin}, but the number of probes without observe is ${count}`;
   add(context, "CONFIG_RANGE", [...path, "probesUpMin"], detail);
 }
 
