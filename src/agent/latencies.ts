@@ -154,6 +154,6 @@ function readOutput(program: string, words: readonly string[], reader: LineReade
       if (!reader.take(text)) end(null);
     });
     child.on("error", () => end(`${program} cannot be run`));
-    child.on("close", (code) => end(code === 0 ? null : `${program} ended with ${code}`));
+    child.on("close", (code) => end(code === 0 ? null : `${program} exited with ${code}`));
   });
 }

@@ -158,7 +158,7 @@ function obstacleOf(c: Check, record: number, owner: number): string | null {
   if (rdataNames(Type.ALIAS, rdata)[0]?.size !== rdata.length) return "has no name as its data";
   if (rdata.length === 1) return NO_TARGET;
   for (const type of IN_THE_WAY) {
-    if (findRRset(zone, index, owner, type) >= 0) return `stands beside ${typeText(type)}`;
+    if (findRRset(zone, index, owner, type) >= 0) return `conflicts with ${typeText(type)}`;
     if (c.steered.typesOf(name).includes(type)) return `conflicts with a steered ${typeText(type)}`;
   }
   if (isSigned(zone, index)) return "is in a zone that was signed elsewhere";

@@ -155,8 +155,8 @@ test("ALIAS records are answered, changed and reported", async (t) => {
   await t.test("what does not fit an ALIAS is refused", async () => {
     const put = (path: string, ...data: string[]) =>
       api(`${RECORDS}/${path}`, "PUT", { ttl: 60, data });
-    assert.match((await put("swap.a.test/AAAA", "2001:db8::9")).text, /ALIAS stands beside AAAA/);
-    assert.match((await put("ns1.a.test/ALIAS", "cdn.example.")).text, /ALIAS stands beside A/);
+    assert.match((await put("swap.a.test/AAAA", "2001:db8::9")).text, /ALIAS conflicts with AAAA/);
+    assert.match((await put("ns1.a.test/ALIAS", "cdn.example.")).text, /ALIAS conflicts with A/);
     assert.match((await put("swap.a.test/CNAME", "cdn.example.")).text, /CNAME/);
     assert.match((await put("two.a.test/ALIAS", "a.example.", "b.example.")).text, /several/);
     assert.equal((await put("swap.a.test/TXT", "fits")).status, 200);

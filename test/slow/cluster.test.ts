@@ -257,7 +257,7 @@ test("an endpoint that one server cannot reach keeps its clients; a cut-off serv
   assert.match(late.err, /no majority of the servers/);
   const drained = await verb(leader, "drain", "iad", "--force");
   assert.equal(drained.code, 1);
-  assert.match(drained.out, /counts on ns\d alone/);
+  assert.match(drained.out, /applies to ns\d alone/);
   assert.match((await verb(leader, "explain", NAME)).out, /192\.0\.2\.1\b/);
   star.join(leader);
   await cluster.until(leader, (fleet) => isWhole(fleet) && fleet.revision === 2);

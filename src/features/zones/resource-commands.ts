@@ -76,7 +76,7 @@ export const resourceVerbs: readonly Verb<ZoneActions>[] = [
   },
   {
     name: "zone import",
-    summary: "replace the records of a zone with those of a file",
+    summary: "replace the records of a zone from a file",
     doc: "Writes only the differences, as one change that `azimuth undo` can revert. Records that the file lacks are deleted. The zone keeps its SOA, its name servers and its steered names.",
     arguments: [apex, { name: "file", required: true, doc: FILE }],
     options: [...ofFile, dryRun, force, ...ofServer],

@@ -82,7 +82,7 @@ test("files and commands; failed and stale sources are reported", async (t) => {
   await assert.rejects(measureLatencies({ kind: "file", file }, []), /ten minutes/);
   const run = (command: string) => measureLatencies({ kind: "command", command }, []);
   assert.deepEqual((await run("echo 192.0.2.1 7")).ms, { "192.0.2.0/24": 7 });
-  await assert.rejects(run("exit 3"), /ended with 3/);
+  await assert.rejects(run("exit 3"), /exited with 3/);
 });
 
 test("ss measures the connections to the ports, and no others", {

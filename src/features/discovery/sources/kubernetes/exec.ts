@@ -98,5 +98,5 @@ function endText(error: { code?: unknown; killed?: boolean; signal?: unknown }):
   if (error.code === "ERR_CHILD_PROCESS_STDIO_MAXBUFFER") return "prints too much";
   if (error.killed) return `took longer than ${RUN_MS_MAX / 1000} seconds`;
   if (typeof error.code === "string") return `cannot be started: ${reasonOf(error)}`;
-  return `ended with ${error.signal ?? `status ${error.code}`}; run it as the server's user to see why`;
+  return `exited with ${error.signal ?? `status ${error.code}`}; run it as the server's user to see why`;
 }

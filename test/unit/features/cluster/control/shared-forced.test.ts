@@ -102,7 +102,7 @@ test("F1, F2: without a majority a server takes out of service, and brings nothi
   cluster.trouble = "no majority";
   const reply = await ns2.order(wish("down", "web/fra1"));
   assert.ok("result" in reply && reply.result.shared === false);
-  assert.match(reply.result.warnings.join(), /counts on ns2 alone, because no majority/);
+  assert.match(reply.result.warnings.join(), /applies to ns2 alone, because no majority/);
   const refused = await ns2.order(wish("undrain", "fra"));
   assert.ok("refusal" in refused);
   assert.match(refused.refusal, /all servers of the cluster have this state.*`azimuth force up`/);
@@ -199,7 +199,7 @@ test("F4: a server that follows the cluster names those that decide for all", as
   const [warning] = reply.result.warnings.slice(-1);
   assert.equal(
     warning,
-    "this counts on edge1 alone, because it only follows the cluster. For all servers run the command on ns1 or ns2",
+    "this applies to edge1 alone, because it only follows the cluster. For all servers run the command on ns1 or ns2",
   );
   assert.deepEqual([edge1.list(), ns1.list()], ["fra draining here", ""]);
   await edge1.order(wish("undrain", "fra"));

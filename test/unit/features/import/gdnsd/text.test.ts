@@ -87,8 +87,8 @@ test("an error is reported with its line", () => {
 });
 
 test("depth, circles and length are no danger", () => {
-  assert.throws(() => read("a => {".repeat(100_000)), /more than 64 hashes/);
-  assert.throws(() => read(`a => ${"[".repeat(100_000)}`), /more than 64 arrays/);
+  assert.throws(() => read("a => {".repeat(100_000)), /more than 64 nested hashes/);
+  assert.throws(() => read(`a => ${"[".repeat(100_000)}`), /more than 64 nested arrays/);
   assert.throws(() => read("a => $include{config}", () => ({ text: "a => $include{config}" })), {
     message: "the file includes itself",
   });

@@ -43,7 +43,7 @@ test("a plugin that fails is reported without its output", async (t) => {
   const get = (text: string, more = {}) => plugin.get({ ...script(text), ...more }, "", "");
   await assert.rejects(
     get("echo secret >&2; exit 3"),
-    /sh ended with status 3; run it as the server's user to see why$/,
+    /sh exited with status 3; run it as the server's user to see why$/,
   );
   await assert.rejects(get("echo secret"), /printed no ExecCredential: not valid JSON$/);
   await assert.rejects(get("", { command: "./none" }), /cannot be started: no such file/);
