@@ -2,11 +2,26 @@
 /** The commands that set up a server and a cluster. They work on this machine. */
 import { parseListen } from "../../config/listen.ts";
 import { durationCheck, must } from "../../terminal/checks.ts";
-import { type Call, type Commands, type Verb, withConfig } from "../../terminal/command.ts";
+import {
+  type Call,
+  type Commands,
+  lazy,
+  type Verb,
+  withActions,
+  withConfig,
+} from "../../terminal/command.ts";
 import { refuse } from "../../terminal/context.ts";
 import { config, json, type OptionRow } from "../../terminal/verb-rows.ts";
 import { SERVER_NAME } from "../cluster/identity/token.ts";
 import type { SetupOptions } from "./site.ts";
+
+const own = {
+  runInit: lazy(async () => (await import("./init.ts")).runInit),
+  runInvite: lazy(async () => (await import("./invite.ts")).runInvite),
+  runJoin: lazy(async () => (await import("./join.ts")).runJoin),
+};
+
+export type SetupActions = typeof own;
 
 const address: OptionRow = {
   flags: "--address <address>",
@@ -51,7 +66,7 @@ const ofNewServer: readonly OptionRow[] = [
   },
 ];
 
-const verbs: readonly Verb[] = [
+const verbs: readonly Verb<SetupActions>[] = [
   {
     name: "init",
     summary: "set up and start a new server",
@@ -69,8 +84,8 @@ const verbs: readonly Verb[] = [
       { line: "azimuth init", doc: "a single server" },
       { line: "azimuth init --cluster", doc: "the first of several" },
     ],
-    run: (call: Call<SetupOptions>) =>
-      attempt(call, async () => (await import("./init.ts")).runInit(call)),
+    run: (call: Call<SetupOptions, SetupActions>) =>
+      attempt(call, () => call.actions.runInit(call)),
   },
   {
     name: "invite",
@@ -103,9 +118,9 @@ const verbs: readonly Verb[] = [
       { line: "azimuth invite", doc: "for another voter" },
       { line: "azimuth invite follower --expires 7d", doc: "for edge servers" },
     ],
-    run: (call: Call<SetupOptions>) =>
+    run: (call: Call<SetupOptions, SetupActions>) =>
       withConfig(call, undefined, (file) =>
-        attempt(call, async () => (await import("./invite.ts")).runInvite(call, file)),
+        attempt(call, () => call.actions.runInvite(call, file)),
       ),
   },
   {
@@ -128,12 +143,12 @@ const verbs: readonly Verb[] = [
     examples: [
       { line: "azimuth join 192.0.2.53 TOKEN", doc: "as `azimuth invite` has printed it" },
     ],
-    run: (call: Call<SetupOptions>) =>
-      attempt(call, async () => (await import("./join.ts")).runJoin(call)),
+    run: (call: Call<SetupOptions, SetupActions>) =>
+      attempt(call, () => call.actions.runJoin(call)),
   },
 ];
 
-export const commands: Commands = { heading: "Run", verbs };
+export const commands: Commands = { heading: "Run", verbs: withActions(own, verbs) };
 
 /** These commands fail by an error with words for people, or by one of the system. */
 async function attempt(call: Call, run: () => Promise<number>): Promise<number> {
