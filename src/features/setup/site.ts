@@ -3,7 +3,6 @@
 import { chownSync, existsSync, readFileSync, statSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname, resolve } from "node:path";
-import { isDeepStrictEqual } from "node:util";
 import { stringify } from "yaml";
 import { errorsOf } from "../../base/faults.ts";
 import { textOf } from "../../base/text.ts";
@@ -11,7 +10,7 @@ import { listenText } from "../../config/listen.ts";
 import { type Loaded, loadConfigText } from "../../config/load.ts";
 import { parseYaml } from "../../config/yaml.ts";
 import { faultText } from "../../desired/unserved-text.ts";
-import type { Written } from "../../resource/written.ts";
+import { canonicalText, type Written } from "../../resource/written.ts";
 import type { Member } from "../../store/member-rows.ts";
 import { defaultCountryFile } from "../../system/default-country.ts";
 import { makeFolder } from "../../system/folder.ts";
@@ -70,7 +69,7 @@ export async function findSite(call: Call<SetupOptions>, file?: string): Promise
       `a service needs root, systemd, ${SYSTEM_CONFIG} and ${SYSTEM_STATE}: use --start background`,
     );
   const isOfPackage =
-    before !== null && isDeepStrictEqual(parseYaml(path, before).value, OF_PACKAGE);
+    before !== null && canonicalText(parseYaml(path, before).value) === canonicalText(OF_PACKAGE);
   const isNew = before === null || (isOfPackage && file === undefined);
   const text = isNew ? await newText(call, path) : textOf(before);
   return { file: path, before, isNew, text, loaded: load(path, text), start };
