@@ -2,6 +2,8 @@
 /** Thread trial: compares the steering before and after a change, reports the result, and ends. */
 import { parentPort, workerData } from "node:worker_threads";
 import type { TrialJob } from "../src/features/resources/dry-run.ts";
+import { showPolicy } from "../src/features/resources/shown-policy.ts";
+import { trySteered } from "../src/features/what-if/trial.ts";
 import { whatIfSteered } from "../src/features/what-if/what-if.ts";
 import { giveWay, NICE_COMPILE } from "../src/system/priority.ts";
 import { guardThread } from "../src/telemetry/guard.ts";
@@ -9,5 +11,10 @@ import { guardThread } from "../src/telemetry/guard.ts";
 guardThread("trial");
 
 giveWay(NICE_COMPILE);
-const { node, versions } = workerData as TrialJob;
-parentPort!.postMessage(await whatIfSteered(node, versions));
+const { node, versions, shownPolicy } = workerData as TrialJob;
+const [before, after] = versions.map(({ state, names, homes }) =>
+  trySteered(node, state, names, homes),
+);
+const report = await whatIfSteered(before!, after!);
+const shown = shownPolicy && after!.trial && showPolicy(after!.trial.compiled.core, shownPolicy);
+parentPort!.postMessage({ ...report, ...shown });

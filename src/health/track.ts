@@ -119,7 +119,11 @@ export function observeOutcome(
   const against = track.against + 1;
   const rise = isTold ? rule.rise : riseNeeded(track, rule, outcome.at);
   const needed = outcome.passed ? rise : rule.fall;
-  return against < needed ? { ...next, against } : turn(next, seen, outcome.at);
+  if (against >= needed) return turn(next, seen, outcome.at);
+  if (!outcome.passed) return { ...next, against };
+  // "down (status 200)" alone would look like a mistake.
+  const lacking = `${needed - against} more good round${needed - against === 1 ? "" : "s"}`;
+  return { ...next, against, reason: `${outcome.reason}, up after ${lacking}` };
 }
 
 /**

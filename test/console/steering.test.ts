@@ -296,6 +296,7 @@ async function probesAndMaps(tools: Tools): Promise<void> {
     await open(address);
     await button(`New ${kind}`).click();
     await field("Name").fill("extra");
+    await button("Text").click();
     await field("YAML").fill(`${whole}\nnonsense: 1`);
     await button("Preview").click();
     await sees(dialog.locator(".field", { hasText: "YAML" }), /nonsense/);
@@ -304,6 +305,7 @@ async function probesAndMaps(tools: Tools): Promise<void> {
     await confirm();
     assert.equal((await written(`${kind}s/extra`)).value[key], first);
     await button(`Edit ${kind} extra`).click();
+    await button("Text").click();
     await field("YAML").fill(whole.replace(`: ${first}`, `: ${second}`));
     await button("Preview").click();
     await confirm();

@@ -265,7 +265,7 @@ async function steered({ page, main, dialog, server, open, click, send, wrongFie
     "#/steering/explain?name=www.example.org&type=A",
   );
   await assertSoundEverywhere(page);
-  await click("Steer a name");
+  await click("Use a policy");
   await send({ Name: "*.cdn", Policy: "vidoe" }, "Preview");
   await wrongField(/Policy.*vidoe/s);
   await assertSoundEverywhere(page);

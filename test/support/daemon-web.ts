@@ -13,22 +13,30 @@ export interface WebEndpoint {
   become(mood: Mood): Promise<void>;
   /** Requests seen so far. */
   readonly seen: () => number;
+  /** Method, host and path of the last one. */
+  readonly last: () => string;
 }
 
-export async function startWeb(t: TestContext): Promise<WebEndpoint> {
+export async function startWeb(
+  t: TestContext,
+  host = "127.0.0.1",
+  given?: number,
+): Promise<WebEndpoint> {
   let mood: Mood = "well";
   let seen = 0;
+  let last = "";
   let server: Server | null = null;
   const open = (port: number): Promise<number> => {
-    const opened = createServer((_request, response) => {
+    const opened = createServer(({ method, headers, url }, response) => {
       seen += 1;
+      last = `${method} ${headers.host} ${url}`;
       if (mood === "silent") return;
       response.writeHead(mood === "ill" ? 500 : 200, { connection: "close" }).end();
     });
     server = opened;
     return new Promise((resolve, reject) => {
       opened.once("error", reject);
-      opened.listen(port, "127.0.0.1", () => resolve((opened.address() as AddressInfo).port));
+      opened.listen(port, host, () => resolve((opened.address() as AddressInfo).port));
     });
   };
   const close = (): Promise<void> =>
@@ -40,10 +48,11 @@ export async function startWeb(t: TestContext): Promise<WebEndpoint> {
     });
   t.after(close);
   // Nobody else gets it while the endpoint is gone.
-  const port = await open(await freePort());
+  const port = await open(given ?? (await freePort()));
   return {
     port,
     seen: () => seen,
+    last: () => last,
     become: async (next) => {
       mood = next;
       if (next === "gone") await close();

@@ -9,14 +9,15 @@ import type {
   StatusDocument,
 } from "../../control/documents.ts";
 import { Traffic } from "../charts/traffic.tsx";
-import { href, setQuery, useQuery } from "../data/address.ts";
+import { setQuery, useQuery } from "../data/address.ts";
 import { apiPath } from "../data/client.ts";
 import { refresh, useDocument } from "../data/documents.ts";
 import { Select, Switch } from "../parts/form.tsx";
-import { Card, Notice, View } from "../parts/layout.tsx";
+import { Card, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { Ago } from "../parts/values.tsx";
 import { idText } from "../parts/words.ts";
+import { Welcome } from "../steering/welcome.tsx";
 import { useTroubles } from "../troubles/data.ts";
 import { clientsOf, fullPops } from "./clients.ts";
 import { Figures } from "./figures.tsx";
@@ -107,11 +108,7 @@ function Content({ status, pops: given, policies }: ContentProps) {
   const steered = { policy: policy?.policy ?? "", pops, clients, forced };
   return (
     <>
-      {status.zones === 0 && troubles.length === 0 && (
-        <Notice>
-          This server has no zones yet. Create or import one in <a href={href(["zones"])}>Zones</a>.
-        </Notice>
-      )}
+      {pops.length === 0 && troubles.length === 0 && <Welcome hasZones={status.zones > 0} />}
       <Figures status={status} pops={pops} troubles={troubles} />
       {pops.length > 0 && <MapCard steered={steered} policies={policies} />}
       {pops.length > 0 && (
@@ -127,12 +124,6 @@ function Content({ status, pops: given, policies }: ContentProps) {
         </div>
       )}
       <Traffic />
-      {pops.length === 0 && (
-        <p class="soft">
-          This server has no POPs, so all clients get the same answers. With{" "}
-          <a href={href(["steering"])}>steering</a>, a map here shows where they go.
-        </p>
-      )}
     </>
   );
 }

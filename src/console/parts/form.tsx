@@ -126,7 +126,7 @@ export interface FieldProps {
   /** Makes it a list to choose from. */
   readonly choices?: readonly (string | Choice)[];
   /** Offered while typing. */
-  readonly suggestions?: readonly string[];
+  readonly suggestions?: readonly (string | Choice)[];
   /** Makes it a field of several lines. */
   readonly rows?: number;
 }
@@ -138,7 +138,7 @@ export function Field(props: FieldProps) {
   const owns = props.owns ?? ((field: string) => field === name || field.startsWith(`${name}.`));
   const found = useContext(LastRefusal)?.errors.filter(({ field }) => owns(field)) ?? [];
   const error = props.error || found.map(({ detail }) => detail).join("; ");
-  const choices = props.choices?.map((one) => (typeof one === "string" ? choiceOf(one) : one));
+  const choices = props.choices?.map(choiceOf);
   const common = {
     id,
     name,
@@ -168,8 +168,8 @@ export function Field(props: FieldProps) {
       {!choices && props.rows === undefined && <input {...typed} list={`${id}-list`} />}
       {suggestions && (
         <datalist id={`${id}-list`}>
-          {suggestions.map((one) => (
-            <option key={one} value={one} />
+          {suggestions.map(choiceOf).map(({ value, title }) => (
+            <option key={value} value={value} label={title} />
           ))}
         </datalist>
       )}
@@ -181,7 +181,8 @@ export function Field(props: FieldProps) {
   );
 }
 
-const choiceOf = (value: string): Choice => ({ value, title: value });
+const choiceOf = (one: string | Choice): Choice =>
+  typeof one === "string" ? { value: one, title: one } : one;
 
 /** Names and addresses are no words: a phone must not correct them. */
 const LITERAL = { autocomplete: "off", autocapitalize: "none", spellcheck: false } as const;

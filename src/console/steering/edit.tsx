@@ -4,7 +4,7 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { ResultDocument } from "../../features/resources/documents.ts";
 import { openDialog, tell } from "../parts/dialog.tsx";
-import { Check, Form, useAction, type Values } from "../parts/form.tsx";
+import { Check, Form, type FormProps, useAction, type Values } from "../parts/form.tsx";
 import { Empty, Notice } from "../parts/layout.tsx";
 import { Problem } from "../parts/problem.tsx";
 import { commit, KIND_WORDS, type ResourceEdit, type Trial, tryEdit } from "./trial.ts";
@@ -70,9 +70,6 @@ export function ChangeForm({ editOf, children, ...ending }: ChangeFormProps) {
 
 function Review({ first, back, close, onDone }: Ending & { first: Trial; back: () => void }) {
   const [trial, setTrial] = useState(first);
-  const [accepted, accept] = useState<Trial | null>(null);
-  const top = useRef<HTMLDivElement>(null);
-  useLayoutEffect(() => top.current!.focus(), [trial]);
   const isDeletion = trial.result.resources[0]!.value === null;
   const confirm = async (): Promise<void> => {
     const result = await commit(trial);
@@ -82,24 +79,48 @@ function Review({ first, back, close, onDone }: Ending & { first: Trial; back: (
     onDone?.(result);
   };
   return (
-    <Form
-      submit={isDeletion ? "Delete" : "Apply"}
+    <ConfirmForm
+      subject={trial}
       cancel={back === close ? "Cancel" : "Back"}
-      isDangerous={isDeletion || trial.needsForce}
-      isBlocked={isIdle(trial) || (trial.needsForce && accepted !== trial)}
+      isDeletion={isDeletion}
+      isBlocked={isIdle(trial)}
       onCancel={back}
       onSubmit={confirm}
     >
+      <TrialView trial={trial} />
+    </ConfirmForm>
+  );
+}
+
+interface ConfirmProps extends Omit<FormProps, "submit"> {
+  /** The dry run that is shown. Consent to one does not count for the next. */
+  readonly subject: { readonly needsForce: boolean };
+  readonly isDeletion?: boolean;
+}
+
+/** The result of a dry run, with the button that makes the change. */
+export function ConfirmForm({ subject, isDeletion, isBlocked, children, ...form }: ConfirmProps) {
+  const [accepted, accept] = useState<object | null>(null);
+  const top = useRef<HTMLDivElement>(null);
+  useLayoutEffect(() => top.current!.focus(), [subject]);
+  return (
+    <Form
+      cancel="Back"
+      {...form}
+      submit={isDeletion ? "Delete" : "Apply"}
+      isDangerous={isDeletion || subject.needsForce}
+      isBlocked={isBlocked || (subject.needsForce && accepted !== subject)}
+    >
       <div ref={top} class="stack steering-review" tabIndex={-1}>
-        <TrialView trial={trial} />
+        {children}
       </div>
-      {trial.needsForce && (
+      {subject.needsForce && (
         <Notice tone="bad">
           <Check
-            key={trial}
+            key={subject}
             name="force"
             label="Make the change although names lose addresses"
-            onInput={(isTicked) => accept(isTicked ? trial : null)}
+            onInput={(isTicked) => accept(isTicked ? subject : null)}
           />
         </Notice>
       )}

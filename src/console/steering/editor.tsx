@@ -2,23 +2,30 @@
 /** The dialog that creates or changes a resource: a form for its common keys, and text for all. */
 
 import { useState } from "preact/hooks";
-import { isStagedId } from "../../base/staged-id.ts";
 import type { ResourceDocument } from "../../features/resources/documents.ts";
 import { go } from "../data/address.ts";
 import { apiPath, Refusal, request } from "../data/client.ts";
-import { useDocument } from "../data/documents.ts";
 import { openDialog } from "../parts/dialog.tsx";
 import { Field, Switch, useAction, type Values } from "../parts/form.tsx";
+import { Problem } from "../parts/problem.tsx";
 import { isMapping, type Mapping, withPart } from "./difference.ts";
 import { ChangeForm } from "./edit.tsx";
-import { FIELDS, FIRST_ENDPOINT, type FieldRow, fieldText, withTyped } from "./fields.ts";
-import { pageOf } from "./frame.tsx";
+import {
+  FIELDS,
+  FIRST_ENDPOINT,
+  type FieldRow,
+  fieldText,
+  PROPOSED,
+  rowsOf,
+  withTyped,
+} from "./fields.ts";
+import { pageOf, useIds } from "./frame.tsx";
+import { hasOnlyPlainRules, type Rule, Rules, rulesOf, withRules } from "./rules.tsx";
 import { KIND_WORDS, type Kind } from "./trial.ts";
 import { yamlText } from "./yaml.ts";
 
 /** The server reads YAML of twice this length. JSON is read here. */
 const YAML_MAX = 8192;
-const SUGGESTED_MAX = 200;
 
 const MODES = [
   { value: "form", title: "Form" },
@@ -64,17 +71,23 @@ function Editor({ kind, before, given, close }: EditorProps) {
   const written = isMapping(before?.value) ? before.value : {};
   // The endpoints of a pool are edited one by one.
   const endpoints = kind === "pools" ? written["endpoints"] : undefined;
-  const rows = FIELDS[kind];
   const [base, setBase] = useState(() => withPart(written, ["endpoints"], undefined) as Mapping);
-  const [typed, setTyped] = useState(given);
-  const [text, setText] = useState(() => (rows === undefined ? textOf(base) : null));
+  const [typed, setTyped] = useState(before === null ? { ...PROPOSED[kind], ...given } : given);
+  const [rules, setRules] = useState<readonly Rule[] | null>(null);
+  const [text, setText] = useState<string | null>(null);
+  const rows = rowsOf(kind, typed["kind"] ?? base["kind"]);
   const { run, error } = useAction();
   const type = (key: string) => (value: string) => setTyped((all) => ({ ...all, [key]: value }));
-  const present = async () => (text === null ? withTyped(base, rows!, typed) : parsed(text));
+  const present = async () => {
+    if (text !== null) return parsed(text);
+    const value = withTyped(kind, base, typed);
+    return rules === null ? value : withRules(value, rules);
+  };
   const choose = (mode: string): void =>
     run(async () => {
       const value = await present();
       setBase(value);
+      setRules(null);
       setTyped(({ id = "", pool = "" }) => ({ id, pool }));
       setText(mode === "text" ? textOf(value) : null);
     });
@@ -95,23 +108,23 @@ function Editor({ kind, before, given, close }: EditorProps) {
   return (
     <ChangeForm editOf={editOf} close={close} onDone={onDone}>
       {before === null && <div class="steering-fields">{idRows(kind).map(field)}</div>}
-      {rows && (
-        <div>
-          <Switch
-            label="Edit as"
-            choices={MODES}
-            value={text === null ? "form" : "text"}
-            onChoose={choose}
-          />
-        </div>
-      )}
+      <div>
+        <Switch
+          label="Edit as"
+          choices={MODES}
+          value={text === null ? "form" : "text"}
+          onChoose={choose}
+        />
+      </div>
       {text === null ? (
         <>
-          <div class="steering-fields">{rows!.map(field)}</div>
+          <div class="steering-fields">{rows.map(field)}</div>
+          {kind === "policies" && <Rules rules={rules ?? rulesOf(base)} onChange={setRules} />}
           {kind === "pools" && before === null && base["endpoints"] === undefined && (
             <div class="steering-fields">{FIRST_ENDPOINT.map(field)}</div>
           )}
-          <OtherKeys base={base} rows={rows!} />
+          <OtherKeys base={base} rows={FIELDS[kind]} />
+          <Problem error={error} />
         </>
       ) : (
         <TextField kind={kind} text={text} error={error} onInput={setText} />
@@ -129,11 +142,6 @@ function idRows(kind: Kind): readonly FieldRow[] {
   ];
 }
 
-const EXAMPLES: Readonly<Partial<Record<Kind, string>>> = {
-  probes: "kind: http\nport: 80\npath: /health",
-  maps: "database: builtin\ndefault: EU",
-};
-
 function TextField(props: {
   kind: Kind;
   text: string;
@@ -148,7 +156,6 @@ function TextField(props: {
       name="yaml"
       rows={Math.min(22, Math.max(8, text.split("\n").length + 1))}
       value={text}
-      placeholder={EXAMPLES[kind] ?? ""}
       owns={(field) => field !== "id"}
       error={error?.errors.map(({ detail }) => detail).join("; ") || (error?.message ?? "")}
       hint={`The keys of a ${KIND_WORDS[kind]} in azimuth.yaml. Comments are not kept.${rest}`}
@@ -159,23 +166,13 @@ function TextField(props: {
 
 function OtherKeys({ base, rows }: { base: Mapping; rows: readonly FieldRow[] }) {
   const isShown = (key: string): boolean =>
+    (key === "match" && hasOnlyPlainRules(base)) ||
     rows.some(
       (row) => row.key === (key === "pool" ? "pools" : key) && fieldText(row, base) !== null,
     );
   const others = Object.keys(base).filter((key) => !isShown(key));
   if (others.length === 0) return null;
   return <p class="hint">Kept as they are, and edited as text: {others.join(", ")}.</p>;
-}
-
-function useIds(kind: FieldRow["refers"]): readonly string[] {
-  const limit = SUGGESTED_MAX;
-  // The written form of a pool has all its endpoints.
-  const path =
-    kind === "pools"
-      ? apiPath(["steering", "pools"], { limit })
-      : apiPath(["resources"], { kind, limit: kind === "pops" ? undefined : limit });
-  const { data = [] } = useDocument<{ id?: string; pool?: string }[]>(kind ? path : null, Infinity);
-  return data.map(({ id, pool }) => id ?? pool!).filter((id) => !isStagedId(id));
 }
 
 interface KeyFieldProps {
@@ -189,13 +186,16 @@ function KeyField({ row, base, typed, onInput }: KeyFieldProps) {
   const { key, label, type, hint, otherwise = "", isRequired = false, choices, refers, owns } = row;
   const ids = useIds(refers);
   const written = key === "id" || key === "pool" ? "" : fieldText(row, base);
-  const isInRules = "match" in base && ["pools", "shares", "overflow"].includes(key);
+  const isInRules =
+    isMapping(base["match"]) &&
+    "default" in base["match"] &&
+    ["pools", "shares", "overflow"].includes(key);
   if (written === null || (isInRules && written === "")) return null;
   const value = typed ?? written;
   const head = type === "list" ? value.replace(/[^\s,]*$/, "") : "";
   // The default needs no key.
   const titles = Object.entries(choices ?? {}).map(([one, title], i) => {
-    return { value: i === 0 && written !== one ? "" : one, title };
+    return { value: i === 0 && written !== one && !isRequired ? "" : one, title };
   });
   return (
     <Field

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The common keys of each kind of resource as fields of a form. All other keys are edited as text. */
+import { wordsOf } from "../zones/words.ts";
 import { isMapping, type Mapping, withPart } from "./difference.ts";
 import type { Kind } from "./trial.ts";
 
@@ -18,6 +19,8 @@ export interface FieldRow {
   readonly refers?: "pops" | "pools" | "probes" | "maps";
   /** The errors that it shows, if not those about its key. */
   readonly owns?: RegExp;
+  /** The kinds of probes that have it; all if not given. */
+  readonly kinds?: readonly string[];
 }
 
 export const PICKERS = {
@@ -39,7 +42,63 @@ const number = (key: string, label: string, otherwise: string, hint = ""): Field
   return { key, label, type: "number", otherwise, hint };
 };
 
-export const FIELDS: Readonly<Partial<Record<Kind, readonly FieldRow[]>>> = {
+const HTTP = ["http", "https"];
+const HOSTS = [...HTTP, "tls", "grpc", "grpcs"];
+const DIALOGUES = ["tcp", "tls", "udp"];
+
+/** A `dns` probe needs a query, and `file` and `command` need files: these are written as text. */
+const PROBE_KINDS = {
+  http: "HTTP request",
+  https: "HTTPS request",
+  tcp: "TCP connection",
+  tls: "TLS handshake",
+  icmp: "ping",
+  udp: "UDP datagram",
+  grpc: "gRPC health check",
+  grpcs: "gRPC health check over TLS",
+  push: "verdicts by API",
+} as const;
+
+const SENT = [...new Set([...HOSTS, ...DIALOGUES, "icmp", "dns"])];
+
+export const FIELDS: Readonly<Record<Kind, readonly FieldRow[]>> = {
+  // The view Zones has their form.
+  names: [],
+  probes: [
+    { key: "kind", label: "Kind", choices: PROBE_KINDS, isRequired: true },
+    {
+      ...number("port", "Port", "", "If empty, 80, or 443 with TLS."),
+      kinds: SENT.filter((one) => one !== "icmp"),
+    },
+    { key: "path", label: "Path", otherwise: "/", kinds: HTTP },
+    { key: "host", label: "Host name", hint: "For the request and the certificate.", kinds: HOSTS },
+    { key: "method", label: "Method", choices: { HEAD: "HEAD", GET: "GET" }, kinds: HTTP },
+    { key: "service", label: "Service", kinds: ["grpc", "grpcs"] },
+    { key: "send", label: "Text to send", kinds: DIALOGUES },
+    {
+      key: "expect",
+      label: "Expected text",
+      hint: "The reply must contain it.",
+      kinds: [...HTTP, ...DIALOGUES],
+    },
+    { ...number("intervalMs", "Interval in ms", "3000"), kinds: SENT },
+    { ...number("timeoutMs", "Time limit in ms", "500", "Of one attempt."), kinds: SENT },
+    { ...number("retries", "Retries in a round", "2"), kinds: SENT },
+    { ...number("fall", "Failed rounds until down", "1"), kinds: SENT },
+    { ...number("rise", "Good rounds until up", "3"), kinds: SENT },
+  ],
+  maps: [
+    {
+      key: "database",
+      label: "Database",
+      hint: "builtin knows countries and large states. Without a database, clients are not located.",
+    },
+    {
+      key: "default",
+      label: "Place of unknown clients",
+      hint: "Such as EU or NA/US. If empty, they get any POP.",
+    },
+  ],
   policies: [
     {
       key: "pools",
@@ -109,6 +168,17 @@ export const FIELDS: Readonly<Partial<Record<Kind, readonly FieldRow[]>>> = {
   ],
 };
 
+/** What the form of a new resource has at first. */
+export const PROPOSED: Readonly<Partial<Record<Kind, Readonly<Record<string, string>>>>> = {
+  probes: { kind: "http" },
+  maps: { database: "builtin" },
+};
+
+/** `probeKind`: the value of the key `kind`, which only probes have. */
+export function rowsOf(kind: Kind, probeKind: unknown): readonly FieldRow[] {
+  return FIELDS[kind].filter(({ kinds }) => kinds?.includes(String(probeKind)) ?? true);
+}
+
 /** A new pool needs an endpoint or a source. */
 export const FIRST_ENDPOINT: readonly FieldRow[] = [
   { key: "firstId", label: "First endpoint", otherwise: "main", owns: /^endpoints(\.[^.]+)?$/ },
@@ -135,10 +205,11 @@ export const KEY_WORDS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** What a field shows; null if the value has a form that the field cannot hold. */
-export function fieldText({ key, type }: FieldRow, resource: Mapping): string | null {
+export function fieldText({ key, type, choices }: FieldRow, resource: Mapping): string | null {
   // `pool` is short for a list of one.
   const value = resource[key] ?? (key === "pools" ? resource["pool"] : undefined);
   if (value === undefined) return "";
+  if (choices && !Object.hasOwn(choices, String(value))) return null;
   if (type === "shares" && isMapping(value)) {
     return Object.entries(value)
       .map(([id, share]) => `${id} ${share}`)
@@ -155,7 +226,7 @@ const numberOf = (text: string): number | string =>
 function typedValue({ type }: FieldRow, text: string): unknown {
   if (text === "") return undefined;
   if (type === "number") return numberOf(text);
-  if (type === "list") return text.split(/[\s,]+/).filter((one) => one !== "");
+  if (type === "list") return wordsOf(text);
   if (type !== "shares") return text;
   const parts = text.split(",").filter((one) => one.trim() !== "");
   return Object.fromEntries(
@@ -166,15 +237,17 @@ function typedValue({ type }: FieldRow, text: string): unknown {
   );
 }
 
-/** Only the keys whose text was changed are touched. */
+/** Only the keys whose text was changed are touched, and those that a probe of another kind does not have. */
 export function withTyped(
+  kind: Kind,
   resource: Mapping,
-  rows: readonly FieldRow[],
   typed: Readonly<Record<string, string>>,
 ): Mapping {
   let value: unknown = resource;
-  for (const row of rows) {
-    const text = typed[row.key]?.trim();
+  const shown = rowsOf(kind, typed["kind"] ?? resource["kind"]);
+  const hidden = typed["kind"] === undefined ? undefined : "";
+  for (const row of FIELDS[kind]) {
+    const text = shown.includes(row) ? typed[row.key]?.trim() : hidden;
     if (text === undefined || text === fieldText(row, resource)) continue;
     value = withPart(value, [row.key], typedValue(row, text));
     if (row.key === "pools") value = withPart(value, ["pool"], undefined);

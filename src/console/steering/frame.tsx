@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the tabs of Steering share: the frame, lists in pages, links, and health. */
 import type { ComponentChildren } from "preact";
+import { isStagedId } from "../../base/staged-id.ts";
 import type { EndpointCounts } from "../../control/documents.ts";
 import { href, useQuery } from "../data/address.ts";
 import { apiPath, type Query } from "../data/client.ts";
@@ -71,6 +72,20 @@ export function PagedTable<T>({ path, filter, columns, ...table }: PagedProps<T>
       )}
     </Await>
   );
+}
+
+const SUGGESTED_MAX = 200;
+
+/** The ids that a field suggests. */
+export function useIds(kind: "pops" | "pools" | "probes" | "maps" | undefined): readonly string[] {
+  const limit = SUGGESTED_MAX;
+  // The written form of a pool has all its endpoints.
+  const path =
+    kind === "pools"
+      ? apiPath(["steering", "pools"], { limit })
+      : apiPath(["resources"], { kind, limit: kind === "pops" ? undefined : limit });
+  const { data = [] } = useDocument<{ id?: string; pool?: string }[]>(kind ? path : null, Infinity);
+  return data.map(({ id, pool }) => id ?? pool!).filter((id) => !isStagedId(id));
 }
 
 type Linked = "policies" | "pools" | "pops" | "endpoints";

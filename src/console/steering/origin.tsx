@@ -2,6 +2,7 @@
 /** Where a resource comes from, and the buttons that change it. */
 import { isStagedId } from "../../base/staged-id.ts";
 import type { ResourceDocument } from "../../features/resources/documents.ts";
+import { NeedsAdmin } from "../cluster/common.tsx";
 import { href } from "../data/address.ts";
 import { useCaller, useMay } from "../data/caller.ts";
 import { apiPath, refusalOf } from "../data/client.ts";
@@ -38,7 +39,7 @@ function withPresent({ kind, id }: Named, use: (before: ResourceDocument) => voi
 
 export function NewButton({ kind, given }: { kind: Kind; given?: Values }) {
   if (!useMayChange(kind)) return null;
-  const isMain = kind !== "probes" && kind !== "maps" && given === undefined;
+  const isMain = !["probes", "maps", "policies"].includes(kind) && given === undefined;
   return (
     <button
       type="button"
@@ -200,9 +201,11 @@ function ResourceTable(props: { label: string; kind: Kind; changed: boolean; emp
 /** Probes and maps, which have no pages of their own. */
 export function ResourceCard(props: { title: string; kind: Kind; empty: string }) {
   const { title, kind, empty } = props;
+  const lacksRole = useMayChange("pools") !== useMayChange(kind);
   return (
     <Card title={title} actions={<NewButton kind={kind} />}>
       <ResourceTable label={title} kind={kind} empty={empty} changed={false} />
+      {lacksRole && <NeedsAdmin what="Changes of probes" />}
     </Card>
   );
 }

@@ -21,6 +21,7 @@ import {
 import { ALL_DOWN } from "./fields.ts";
 import { Find, Health, Links, PagedTable, RARELY_MS, To, tabOf } from "./frame.tsx";
 import { Definition, DeleteButton, EditButton, NewButton, ResourceCard } from "./origin.tsx";
+import { SteerButton } from "./steer-name.tsx";
 import { answerText, countsOf, orderText, rowTone } from "./words.ts";
 
 type Rule = PolicySummary["rules"][number];
@@ -75,8 +76,8 @@ const COLUMNS: readonly Column<PolicySummary>[] = [
 
 export function Policies() {
   const [find] = useQuery("find");
-  const none = "There are no policies. A policy says which pools answer for a steered name.";
-  const actions = [<Find label="Find a policy" />, <NewButton kind="policies" />];
+  const none = "There are no policies. “Steer a name” creates one, with its pool, POPs and probe.";
+  const actions = [<Find label="Find a policy" />, <NewButton kind="policies" />, <SteerButton />];
   return (
     <>
       <Card title="Policies" actions={actions}>

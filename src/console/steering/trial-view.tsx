@@ -39,17 +39,22 @@ export function TrialView({ trial }: { trial: Trial }) {
       <Differences label="Your change" before={old} after={now.value} />
       <Names text="Steered from now on" names={result.added} />
       <Names text="No longer steered" names={result.gone} />
-      {result.warnings.length > 0 && (
-        <Notice tone={trial.needsForce ? "bad" : "warn"}>
-          <ul>
-            {result.warnings.map((one) => (
-              <li key={one}>{one}</li>
-            ))}
-          </ul>
-        </Notice>
-      )}
+      <Warnings warnings={result.warnings} needsForce={trial.needsForce} />
       {!isIdle(trial) && <ImpactView impact={result.impact} />}
     </>
+  );
+}
+
+export function Warnings(props: { warnings: readonly string[]; needsForce: boolean }) {
+  if (props.warnings.length === 0) return null;
+  return (
+    <Notice tone={props.needsForce ? "bad" : "warn"}>
+      <ul>
+        {props.warnings.map((one) => (
+          <li key={one}>{one}</li>
+        ))}
+      </ul>
+    </Notice>
   );
 }
 

@@ -60,15 +60,20 @@ function bodyOf({ kind, id, before, value, reset }: ResourceEdit) {
   return { changes: [{ ...named, ...(isPatch ? { set: patchOf(old, value) } : { value }) }] };
 }
 
-async function dryRun(edit: ResourceEdit, force = false): Promise<Trial> {
-  const path = apiPath(["resources"], { dryRun: true, force, replace: edit.replace });
-  try {
+/** A dry run that is refused for lack of force is repeated with it, so that a person sees what it does. */
+export function withForceIfNeeded<T>(run: (force: boolean) => Promise<T>): Promise<T> {
+  return run(false).catch((error) => {
+    if (!refusalOf(error).errors.some(({ field }) => field === "force")) throw error;
+    return run(true);
+  });
+}
+
+function dryRun(edit: ResourceEdit): Promise<Trial> {
+  return withForceIfNeeded(async (force) => {
+    const path = apiPath(["resources"], { dryRun: true, force, replace: edit.replace });
     const { data } = await request<ResultDocument>("POST", path, { body: bodyOf(edit) });
     return { edit, needsForce: force, result: data };
-  } catch (error) {
-    if (force || !refusalOf(error).errors.some(({ field }) => field === "force")) throw error;
-    return dryRun(edit, true);
-  }
+  });
 }
 
 /** The dry run of the same change on the version that another writer has left. */

@@ -36,13 +36,16 @@ export function zoneIn({ zone = "" }: Values): string {
   throw new Refusal({ detail: "Nothing was created.", errors: [{ field: "zone", detail }] });
 }
 
-function bodyOf(values: Values, isSecondary: boolean) {
-  const zone = zoneIn(values);
-  const signed = values["dnssec"] ? { dnssec: "on" } : {};
+export function primaryOf(values: Values) {
   const nameservers = wordsOf(values["nameservers"]).map(asciiName);
-  if (!isSecondary) return { zone, nameservers, settings: signed };
+  return { zone: zoneIn(values), nameservers, settings: values["dnssec"] ? { dnssec: "on" } : {} };
+}
+
+function bodyOf(values: Values, isSecondary: boolean) {
+  if (!isSecondary) return primaryOf(values);
+  const { zone, settings } = primaryOf(values);
   const key = values["settings.key"]!.trim() || undefined;
-  return { zone, settings: { primaries: wordsOf(values["settings.primaries"]), key, ...signed } };
+  return { zone, settings: { primaries: wordsOf(values["settings.primaries"]), key, ...settings } };
 }
 
 function Create({ close }: { close: () => void }) {
@@ -70,7 +73,7 @@ function Create({ close }: { close: () => void }) {
   );
 }
 
-function NameServers() {
+export function NameServers() {
   return (
     <Field
       label="Name servers"

@@ -15,6 +15,7 @@ import { type Column, Pager, Table, useCursor } from "../parts/table.tsx";
 import { Badge } from "../parts/values.tsx";
 import { bareName, countText, type Tone } from "../parts/words.ts";
 import { ChangeForm, readResource, reviewChange } from "../steering/edit.tsx";
+import { SteerButton } from "../steering/steer-name.tsx";
 import { type Steered, withoutTypes, withSteering } from "./steered-value.ts";
 import { nameIn, wordsOf } from "./words.ts";
 
@@ -37,10 +38,11 @@ export function SteeredTab({ zone }: { zone: ZoneStatus }) {
         <Search label="Find a name or policy" value={find} onSearch={setFind} />
       )}
       {mayChange && (
-        <button type="button" class="primary" onClick={() => openForm(zone.zone, null, null)}>
-          Steer a name
+        <button type="button" onClick={() => openForm(zone.zone, null, null)}>
+          Use a policy
         </button>
       )}
+      <SteerButton zone={zone.zone} />
     </>
   );
   const columns: (Column<Steered> | false)[] = [
@@ -135,7 +137,7 @@ function RowActions({ zone, row, run }: RowProps) {
 
 function openForm(zone: string, row: Steered | null, before: ResourceDocument | null): void {
   openDialog({
-    title: row === null ? "Steer a name" : `Edit ${bareName(row.owner)}`,
+    title: row === null ? "Steer a name by a policy" : `Edit ${bareName(row.owner)}`,
     isWide: true,
     content: (close) => <NameForm zone={zone} row={row} before={before} close={close} />,
   });

@@ -111,7 +111,7 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
         if ("refusal" in prepared) return prepared;
         const deleted = options?.replacesRecords ? inTheWay(host, changes, prepared) : [];
         const warnings = [...prepared.warnings, ...deleted.flatMap(deletionText)];
-        return tryChange(host, { ...prepared, warnings }, stop);
+        return tryChange(host, { ...prepared, warnings }, stop, options?.shownPolicy);
       }),
   };
 }
@@ -137,11 +137,12 @@ async function tryChange(
   { configuration, entries, services }: Host,
   { resources, warnings, states }: Checked,
   stop: AbortSignal,
+  shownPolicy: string | undefined,
 ): Promise<DryRun | Refused> {
   const job = trialJob(configuration.state.loaded.node, states);
   const [predicted, report] = await Promise.all([
     services.get(impact).predict({ states }),
-    job && runTrial(entries.trial, job, stop),
+    job && runTrial(entries.trial, { ...job, shownPolicy }, stop),
   ]);
   if (report !== null && "error" in report) {
     return refused(503, `The dry run failed: ${report.error}.`);

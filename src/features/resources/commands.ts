@@ -93,6 +93,39 @@ const fields: ArgumentRow = {
 
 const REFUSED = "the change was refused, or a server does not serve it";
 
+/** `steer add` also takes addresses, and then creates all that the name needs. */
+const steerAdd: Partial<Verb> = {
+  summary: "steer a name to the nearest address that works",
+  doc: "Shows which clients get which address, and asks. One change then creates the POPs, probe, pool and policy of the name, and deletes its address records; `azimuth undo` takes it back. With `policy=ID` in place of addresses, an existing policy answers for the name.",
+  arguments: [
+    { name: "name", required: true, doc: "Such as www.example.org." },
+    {
+      name: "addresses",
+      required: false,
+      isRepeated: true,
+      doc: "IPv4 or IPv6, each with @ and its city, airport code or POP. Without a place, the built-in database locates the address. Or fields such as policy=web.",
+    },
+  ],
+  options: [
+    {
+      flags: "--probe <url>",
+      doc: "Check each address: /health, http://:8080/health, https:///health or tcp://:443.",
+    },
+    { flags: "-y, --yes", doc: "Do not ask." },
+    file,
+    { ...replace, doc: `With a policy: ${replace.doc.replace("Delete", "delete")}` },
+    ...changeOptions,
+    ...ofServer,
+  ],
+  examples: [
+    {
+      line: "azimuth steer add www.example.org 192.0.2.1@Frankfurt 198.51.100.1@IAD --probe /health",
+      doc: "two places, with failover",
+    },
+    { line: "azimuth steer add video.example.org policy=web", doc: "use an existing policy" },
+  ],
+};
+
 function verbsOf({ name, kind, one, many, id, examples }: Subject): readonly Verb[] {
   const idRow = { name: "id", required: true, doc: `Such as ${id.split(" ").at(-1)}.` };
   const kindRow = { name: "kind", required: true, values: resourceKinds, doc: "Kind of resource." };
@@ -129,6 +162,7 @@ function verbsOf({ name, kind, one, many, id, examples }: Subject): readonly Ver
       ...verb("add", `create ${one}`, waits, examples[0], "create it"),
       arguments: [...named(idRow), fields],
       options: [file, ...ofNames, ...changeOptions, ...ofServer],
+      ...(kind === "names" && steerAdd),
     },
     {
       ...verb(

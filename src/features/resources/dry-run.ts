@@ -6,7 +6,6 @@
 
 import { sameValue } from "../../base/same-value.ts";
 import type { NodeConfig } from "../../config/node.ts";
-import type { WhatIfReport } from "../../control/databases.ts";
 import type { SigningZone } from "../../offline/to-be-signed.ts";
 import { reachOf } from "../../resource/chain.ts";
 import { resourceOf } from "../../resource/changes.ts";
@@ -15,6 +14,7 @@ import { sampleNames } from "../../resource/steered-names.ts";
 import type { DesiredState, SteeredName } from "../../resource/types.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 import { runOnce } from "../../threads/run-once.ts";
+import type { TrialReport } from "./types.ts";
 
 type States = readonly [before: DesiredState, after: DesiredState];
 
@@ -26,6 +26,7 @@ export interface TrialJob {
     names: readonly SteeredName[];
     homes: readonly SigningZone[];
   }[];
+  readonly shownPolicy?: string | undefined;
 }
 
 /** Combinations of policies that are compared. Each takes a part of a second. */
@@ -98,8 +99,8 @@ export async function runTrial(
   entry: URL,
   job: TrialJob,
   stop: AbortSignal,
-): Promise<WhatIfReport | Refusal> {
+): Promise<TrialReport | Refusal> {
   const signal = AbortSignal.any([stop, AbortSignal.timeout(DEADLINE_MS)]);
-  const result = await runOnce<WhatIfReport | Refusal>(entry, "trial", job, signal);
+  const result = await runOnce<TrialReport | Refusal>(entry, "trial", job, signal);
   return "value" in result ? result.value : result;
 }

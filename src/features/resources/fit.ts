@@ -41,9 +41,13 @@ export function nameErrors(
   if (header === null) return [];
   const rrsets: RRset[] = [];
   const owner = nameFromText(key.id)!;
+  const dropsAlias =
+    replacesRecords && replacesAlias(namesAt(zoneAt(states[1], key.parent)?.steered ?? [], key.id));
   for (let name = owner; name.length >= header.apex.length; name = name.subarray(1 + name[0]!)) {
     const node = zoneNode(table, header, name);
-    if (node !== null) rrsets.push(...node.rrsets.values(), ...node.signatures);
+    const isKept = ({ type }: RRset): boolean =>
+      !(name === owner && dropsAlias && type === Type.ALIAS);
+    if (node !== null) rrsets.push(...node.rrsets.values().filter(isKept), ...node.signatures);
   }
   // Most names of a large request have nothing but the apex above them.
   const matters = ({ owner: { length }, type }: RRset): boolean =>
@@ -75,10 +79,16 @@ export function setsInTheWay(
     const steered = own.flatMap(({ types }) => types.map(typeNumber));
     const node = header && zoneNode(table, header, nameFromText(owner)!);
     return [...(node?.rrsets.values() ?? [])]
-      .filter(({ type }) => isSteeredAway(steered, type))
+      .filter(
+        ({ type }) => isSteeredAway(steered, type) || (type === Type.ALIAS && replacesAlias(own)),
+      )
       .map((rrset) => ({ ...rrset, owner: rrset.owner.slice(), rdatas: [] }));
   });
 }
+
+/** An ALIAS stands for the addresses of both families. */
+const replacesAlias = (names: readonly SteeredName[]): boolean =>
+  names.some(({ types }) => types.some((type) => ["A", "AAAA", "CNAME"].includes(type)));
 
 /** A country database has fewer. */
 const COUNTRIES_MAX = 300;

@@ -2,12 +2,10 @@
 /** Routes that read and change steering resources. One set of routes serves all kinds. */
 
 import * as z from "zod";
-import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
 import { pageQuery } from "../../http/paging.ts";
-import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
+import { fieldReply, jsonReply, type Reply } from "../../http/problem.ts";
 import {
   CHANGED,
-  ERRORS_MAX,
   list,
   noQuery,
   one,
@@ -15,24 +13,16 @@ import {
   type RouteRow,
   routeOf,
 } from "../../http/route.ts";
-import { zoneAt } from "../../resource/changes.ts";
-import { keyText, type ResourceKey, resourceKinds } from "../../resource/overlay/keys.ts";
-import { valueIn } from "../../resource/overlay/view.ts";
+import { type ResourceKey, resourceKinds } from "../../resource/overlay/keys.ts";
 import { isMapping } from "../../resource/written.ts";
-import {
-  ID_DOC,
-  kindField,
-  type ResultDocument,
-  resourceShape,
-  resultShape,
-  writtenField,
-} from "./documents.ts";
+import { ID_DOC, kindField, resourceShape, resultShape, writtenField } from "./documents.ts";
 import { missing } from "./edit.ts";
-import { NOT_COMBINED } from "./lags.ts";
 import { documentOf, listReply } from "./list.ts";
+import { NAMES_PATH, nameRequestShape, nameResultShape } from "./name-documents.ts";
 import { type Readable, resourceIn } from "./read.ts";
+import { nameKey, refusalReply, resultOf, unknownReply } from "./replies.ts";
 import { type Resources, service } from "./service.ts";
-import type { Changed, DryRun, Refused, ResourceChange } from "./types.ts";
+import { BUILTIN_MAP, type ResourceChange } from "./types.ts";
 
 const route = routeOf(service);
 
@@ -136,6 +126,29 @@ export const routes: readonly RouteRow[] = [
     handle: async (_resources, _query, _request, { yaml }) =>
       (await import("./yaml-text.ts")).parsedReply(yaml),
   }),
+  route({
+    id: "steerName",
+    needsMember: true,
+    method: "POST",
+    role: "operate",
+    path: NAMES_PATH,
+    doc: "Steers a name to the nearest of some addresses that works. One change creates its POPs, probe, pool and policy, and deletes the records that are in the way.",
+    query: changeQuery.omit({ replace: true }),
+    body: nameRequestShape,
+    replies: [
+      one({ name: "SteerNameResult", shape: nameResultShape }, "The name is served, or was tried."),
+      one("Problem", "No zone of the server has the name.", 404),
+      one("Problem", "The name is steered already.", 409),
+      ...CHANGE_REPLIES.slice(-2),
+    ],
+    handle: async (resources, { dryRun, force }, { role, caller }, body) =>
+      (await import("./name-change.ts")).steerName(resources, body, {
+        role,
+        author: { by: caller },
+        dryRun: dryRun === "true",
+        force: force === "true",
+      }),
+  }),
   ...PLACES.flatMap(routesAt),
 ];
 
@@ -212,9 +225,7 @@ function namedBy({ params: { kind = "endpoints", id, pool, endpoint } }: RouteRe
 
 function withServed<T>(resources: Resources, reply: (served: Readable) => T): T | Reply {
   const served = resources.served();
-  return served === null
-    ? problemReply(503, `No resources are known: ${NOT_COMBINED}.`)
-    : reply(served);
+  return served === null ? unknownReply() : reply(served);
 }
 
 /** `prefix`: of the fields in a refusal. */
@@ -230,36 +241,12 @@ function keyFrom(served: Readable, { kind: text, id }: Named, prefix = ""): Reso
   return fieldReply(`${prefix}id`, "An endpoint is named with its pool, such as edge/fra1.");
 }
 
-/** In the zone that steers the name already, or else in the closest one. */
-function nameKey({ view, suspended }: Readable, text: string, field: string): ResourceKey | Reply {
-  const name = nameFromText(text);
-  if (name === null) return fieldReply(field, `${JSON.stringify(text)} is not a domain name.`);
-  const owner = lowerName(name);
-  const keys: ResourceKey[] = [];
-  for (let from = 0; from < owner.length; from += 1 + owner[from]!) {
-    keys.push({ kind: "names", parent: nameToText(owner, from), id: nameToText(owner) });
-  }
-  return (
-    keys.find((key) => valueIn(view, key) !== null || suspended.has(keyText(key))) ??
-    keys.find(({ parent }) => zoneAt(view.state, parent) !== undefined) ??
-    fieldReply(field, `No zone of the server has the name ${text}.`, 404)
-  );
-}
-
 function readReply(served: Readable, named: Named): Reply {
   const key = keyFrom(served, named);
   if ("status" in key) return key;
   const found = resourceIn(served, key);
   if (found.value === null && !found.problem) return refusalReply(missing(served, key));
   return { ...jsonReply(documentOf(found)), headers: { etag: found.etag } };
-}
-
-function refusalReply({ refusal: { status, detail, errors: all } }: Refused): Reply {
-  const errors = all.slice(0, ERRORS_MAX);
-  const reasons = errors.map((error) => error.detail).filter((reason) => reason !== detail);
-  return errors.length === 0
-    ? problemReply(status, detail)
-    : problemReply(status, detail, reasons, errors);
 }
 
 function changeOf(served: Readable, asked: ChangeDocument, prefix: string): ResourceChange | Reply {
@@ -297,37 +284,21 @@ function changeReply(
       force: query.force === "true",
       replacesRecords: query.replace === "true",
     };
-    const outcome = await method(changes, options);
-    return "refusal" in outcome ? refusalReply(outcome) : resultReply(outcome);
+    const outcome = await method([...changes, ...firstMap(served, changes)], options);
+    if ("refusal" in outcome) return refusalReply(outcome);
+    const result = resultOf(outcome);
+    if ("status" in result) return result;
+    const [first] = outcome.resources;
+    const hasTag = !result.dryRun && changes.length === 1 && first!.value !== null;
+    return hasTag ? { ...jsonReply(result), headers: { etag: first!.etag } } : jsonReply(result);
   });
 }
 
-function resultReply(outcome: Changed | DryRun): Reply {
-  const dryRun = "report" in outcome;
-  const unserved = dryRun ? [] : outcome.unserved;
-  const failed = unserved.filter(({ isAbsent }) => !isAbsent);
-  if (failed.length > 0) {
-    const reasons = failed.map(({ name, reason }) => `${name}: ${reason}`);
-    return problemReply(503, "The change is stored, but not every server serves it.", reasons);
-  }
-  const { added = [], gone = [], cases = [] } = (dryRun && outcome.report) || {};
-  const { resources, warnings } = outcome;
-  const document: ResultDocument = {
-    dryRun,
-    resources: resources.map(documentOf),
-    warnings,
-    absent: unserved.map(({ name }) => name),
-    added,
-    gone,
-    cases: cases.map(
-      ({ names, policies: [policyBefore, policy], moved, pops, moves, moreMoves }) => {
-        const shares = pops.map(({ pop, before, after }) => ({ pop, before, after }));
-        return { names, policyBefore, policy, moved, pops: shares, moves, moreMoves };
-      },
-    ),
-    ...(dryRun && outcome.impact && { impact: outcome.impact }),
-  };
-  const [first] = resources;
-  const hasTag = !dryRun && resources.length === 1 && first!.value !== null;
-  return hasTag ? { ...jsonReply(document), headers: { etag: first!.etag } } : jsonReply(document);
+/** The first policy of a server needs a map, and the built-in one is right for nearly everybody. */
+function firstMap({ view }: Readable, changes: readonly ResourceChange[]): ResourceChange[] {
+  const lacksMap = ({ kind, value }: ResourceChange): boolean =>
+    kind === "policies" && isMapping(value) && !("map" in value);
+  const hasMap = view.sections.maps.size > 0 || changes.some(({ kind }) => kind === "maps");
+  if (hasMap || !changes.some(lacksMap)) return [];
+  return [{ kind: "maps", parent: "", ...BUILTIN_MAP, ifNoneMatch: "*" }];
 }

@@ -11,7 +11,7 @@ import { type Call, type Outcome, pathOf, withServer } from "../../terminal/comm
 import { askForChange, type ChangeFlags } from "../../terminal/confirm.ts";
 import { refuse } from "../../terminal/context.ts";
 import { ask, type Question } from "../../terminal/request.ts";
-import { cell, printable, tableText } from "../../terminal/table.ts";
+import { cell, tableText } from "../../terminal/table.ts";
 import { impactText } from "../impact/text.ts";
 import { whatIfText } from "../what-if/text.ts";
 import {
@@ -20,12 +20,11 @@ import {
   resourceShape,
   resultShape,
 } from "./documents.ts";
+import { linesText, type NameOptions, runSteer } from "./name-run.ts";
 
 export type Action = "show" | "add" | "set" | "remove" | "reset";
 
-interface ChangeOptions {
-  readonly dryRun?: true;
-  readonly force?: true;
+interface ChangeOptions extends NameOptions {
   readonly replace?: true;
   readonly ifMatch?: string;
   readonly file?: string;
@@ -50,7 +49,12 @@ export async function runAction(
   const [kind, id, ...pairs] = known === null ? words : [known, ...words];
   if (action === "show")
     return id === undefined ? runList(call, `kind=${kind}`) : show(call, kind!, id);
-  const { file, ifMatch } = call.options;
+  const { file, ifMatch, probe } = call.options;
+  if (known === "names" && action === "add") {
+    const hasFields = file !== undefined || pairs.some((word) => word!.includes("="));
+    if (!hasFields) return runSteer(call, id!, pairs as string[]);
+    if (probe !== undefined) return { misuse: "--probe needs addresses, without fields or --file" };
+  }
   // A shell removes the quotes of an ETag.
   const named = { kind, id, ...(ifMatch && { ifMatch: ifMatch.replace(/^\w+$/, '"$&"') }) };
   if (action === "remove") return send(call, [{ ...named, delete: true }]);
@@ -123,7 +127,11 @@ function send(call: ChangeCall, changes: readonly object[]): Promise<Outcome> {
   };
   const pathWith = ({ dryRun, force }: ChangeFlags): string =>
     `${PATH}?dryRun=${dryRun ?? false}&force=${force ?? false}&replace=${replace}`;
-  return withServer(call, (server) => askForChange(server, question, call.options, pathWith));
+  return withServer(call, (server) =>
+    call.options.yes
+      ? ask(server, { ...question, path: pathWith(call.options) })
+      : askForChange(server, question, call.options, pathWith),
+  );
 }
 
 function show(call: Call, kind: string, id: string): Promise<Outcome> {
@@ -153,9 +161,6 @@ export function runList(call: Call, query: string): Promise<Outcome> {
 
 const titleOf = ({ kind, id }: ResourceDocument): string =>
   `${KIND_WORDS[kind as ResourceKind] ?? kind} ${id}`;
-
-const linesText = (lines: readonly string[]): string =>
-  lines.map((line) => `${printable(line)}\n`).join("");
 
 /** Characters of a value in a list. */
 const VALUE_MAX = 80;

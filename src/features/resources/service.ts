@@ -3,7 +3,7 @@
 import { warned } from "../../control/symptom.ts";
 import { createOverridesAfterExport } from "../../desired/after-export.ts";
 import type { StoreChanges } from "../../desired/store.ts";
-import { defineService, type Service } from "../../host/service.ts";
+import { defineService, type Host, type Service } from "../../host/service.ts";
 import type { ResourceKey, ResourceKind } from "../../resource/overlay/keys.ts";
 import type { Staged } from "../../resource/staged.ts";
 import { writtenRows } from "../../resource/written.ts";
@@ -15,7 +15,7 @@ import { createStored } from "./stored.ts";
 import type { Resource } from "./types.ts";
 import { createUpkeep } from "./upkeep.ts";
 
-export interface Resources extends Service, Changes {
+export interface Resources extends Service, Changes, Pick<Host, "store"> {
   /** All that is served, or null while that is not known. */
   served(): Readable | null;
   /** Those that exist. `parent`: only the endpoints of a pool, or the names of a zone. */
@@ -54,6 +54,7 @@ export const service = defineService("resources", (host): Resources => {
   };
   host.composer.use("steering of the API", { extend: stored.extend, read });
   return {
+    store: host.store,
     stage: stored.stage,
     configured: upkeep.changed,
     tick() {

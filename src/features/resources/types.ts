@@ -10,6 +10,10 @@ import type { Written } from "../../resource/written.ts";
 import type { Author } from "../../store/history-rows.ts";
 import type { Unserved } from "../../store/progress.ts";
 import type { Transaction } from "../../store/transaction.ts";
+import type { ShownPolicy } from "./shown-policy.ts";
+
+/** Is added when a change needs a map and there is none. */
+export const BUILTIN_MAP = { id: "world", value: { database: "builtin" } } as const;
 
 export interface Resource extends ResourceKey {
   /** As in azimuth.yaml; a pool has its endpoints. Null if it is not served. */
@@ -51,6 +55,8 @@ export interface ChangeOptions {
   readonly newZones?: readonly string[];
   /** Records may be in the way of steered names: `change` deletes them, and a caller of `prepare` has to. */
   readonly replacesRecords?: boolean;
+  /** A dry run also reports where this policy sends clients afterwards. */
+  readonly shownPolicy?: string;
 }
 
 export interface Refusal {
@@ -82,9 +88,11 @@ export interface Changed extends Effects {
   readonly unserved: readonly Unserved[];
 }
 
+export type TrialReport = WhatIfReport & Partial<ShownPolicy>;
+
 export interface DryRun extends Effects {
   /** Null if no steered name is concerned. */
-  readonly report: WhatIfReport | null;
+  readonly report: TrialReport | null;
   readonly impact?: Impact;
 }
 

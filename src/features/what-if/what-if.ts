@@ -13,13 +13,11 @@
  * but see asked-names.ts.
  */
 
-import type { NodeConfig } from "../../config/node.ts";
 import type { WhatIfCase, WhatIfMove, WhatIfReport } from "../../control/databases.ts";
 import { lookupWarnings } from "../../desired/stored-lookups.ts";
 import { SITE_REGION } from "../../geo/location.ts";
-import type { SigningZone } from "../../offline/to-be-signed.ts";
 import { reachOf } from "../../resource/chain.ts";
-import type { DesiredState, SteeredName } from "../../resource/types.ts";
+import type { SteeredName } from "../../resource/types.ts";
 import type { MapNetworks } from "../../table/map-networks.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 import { asksSite } from "./expectations.ts";
@@ -27,7 +25,7 @@ import { fullness, loadsOf, type Mix, mixOf } from "./fullness.ts";
 import { readQueryList } from "./query-list.ts";
 import { compareRoundTrips, type MeasuredNetwork, readRoundTrips } from "./round-trips.ts";
 import { type SampleClient, sampleClients } from "./samples.ts";
-import { type Refused, type Trial, type Tried, tryConfig, trySteered } from "./trial.ts";
+import { type Refused, type Trial, type Tried, tryConfig } from "./trial.ts";
 import { answersOf, changedPart, moveTexts, placesOf, plainAnswer } from "./trial-answers.ts";
 
 /** Two configurations that are to be compared. */
@@ -71,20 +69,10 @@ export async function whatIf(request: WhatIfRequest): Promise<WhatIfReport | Ref
   );
 }
 
-/** The same for two versions of some steered names, as a running server has them. */
-export function whatIfSteered(
-  node: NodeConfig,
-  versions: readonly {
-    readonly state: DesiredState;
-    readonly names: readonly SteeredName[];
-    readonly homes?: readonly SigningZone[];
-  }[],
-): Promise<WhatIfReport | Refusal> {
-  const [before, after] = versions.map(({ state, names, homes }) =>
-    trySteered(node, state, names, homes),
-  );
+/** The same for two versions of some steered names, from `trySteered`. */
+export function whatIfSteered(before: Tried, after: Tried): Promise<WhatIfReport | Refusal> {
   const titles = { before: "before the change", after: "after the change" };
-  return compareTried(before!, after!, {
+  return compareTried(before, after, {
     ...titles,
     queries: null,
     load: null,

@@ -78,17 +78,25 @@ export function createSharedForced(options: SharedForcedOptions): SharedForcedSe
         const warning = `this would count on ${options.name} alone, which only follows the cluster`;
         return withWarnings(forced.order(request), [warning]);
       }
-      if (ask === null || request.dryRun || request.action === "resume")
-        return forced.order(request);
+      if (ask === null || request.action === "resume") return forced.order(request);
       // Its anycast address is withdrawn here, and goes on elsewhere.
       if (request.subject === SERVER.id && isAboutServer(forced.plan(request)))
         return forced.order(request);
-      return orderShared({ ...options, ask, common }, request);
+      return (request.dryRun ? tryShared : orderShared)({ ...options, ask, common }, request);
     },
     agreed: common.announced,
     setClock: common.setClock,
     clockOffsetMs: common.offsetMs,
   };
+}
+
+/** F1 for a dry run. It takes what this server knows, since a majority that is gone costs seconds. */
+async function tryShared(context: Context, request: ForcedRequest): Promise<ForcedReply> {
+  const given = await context.ask({ kind: "fleet" });
+  const trouble = given.kind === "answer" ? (given.value as ClusterDocument).trouble : given.detail;
+  const reply = context.forced.order(request);
+  if (trouble === "") return reply;
+  return withWarnings(reply, [`this would count on ${context.name} alone, because ${trouble}`]);
 }
 
 /** A POP or pool may have the same name. */

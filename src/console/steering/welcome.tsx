@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The first steps on a server that steers nothing yet. */
+import { useMay } from "../data/caller.ts";
+import { Card } from "../parts/layout.tsx";
+import { openImport } from "../zones/import.tsx";
+import { SteerButton } from "./steer-name.tsx";
+
+export function Welcome({ hasZones }: { hasZones: boolean }) {
+  const may = useMay();
+  const state = hasZones
+    ? "This server has no POPs, so all clients get the same answers."
+    : "This server has no zones yet.";
+  return (
+    <Card title="Get started">
+      <p>
+        {state} Steer a name to send each client to the nearest address that works
+        {hasZones ? "." : ", or import the records of a domain from its present provider."}
+      </p>
+      <div class="row">
+        <SteerButton />
+        {!hasZones && may("createZone") && (
+          <button type="button" onClick={openImport}>
+            Import a zone
+          </button>
+        )}
+      </div>
+    </Card>
+  );
+}

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Steers a name in one step: one change of the resources of name-plan.ts, which replaces the name's addresses. */
+import { jsonReply, problemReply, type Reply } from "../../http/problem.ts";
+import { keyText, type ResourceKey } from "../../resource/overlay/keys.ts";
+import { valueIn } from "../../resource/overlay/view.ts";
+import { readHistory } from "../../store/history-rows.ts";
+import { attempts } from "../../system/attempts.ts";
+import { openGazetteer } from "./gazetteer.ts";
+import type { NameRequest, NameResult } from "./name-documents.ts";
+import { changesOf, wishOf } from "./name-plan.ts";
+import type { Readable } from "./read.ts";
+import { nameKey, refusalReply, resultOf, unknownReply } from "./replies.ts";
+import type { Resources } from "./service.ts";
+import type { ChangeOptions } from "./types.ts";
+
+/** Another request may add the same map or POP at the same time. The next try uses that one. */
+const TRIES_MAX = 20;
+
+export async function steerName(
+  resources: Resources,
+  request: NameRequest,
+  { dryRun, ...options }: ChangeOptions & { readonly dryRun: boolean },
+): Promise<Reply> {
+  const gazetteer = await openGazetteer();
+  const name = request.name.replace(/\.$/, "").toLowerCase();
+  for await (const _ of attempts({ count: TRIES_MAX })) {
+    resources.store.poll();
+    const served = resources.served();
+    if (served === null) return unknownReply();
+    // First, so that nobody creates a zone for a request that has other errors.
+    const wish = wishOf(request, name, served.view.sections, gazetteer);
+    if ("refusal" in wish) return refusalReply(wish);
+    const key = newKey(served, request.name);
+    if ("status" in key) return key;
+    const { policy, changes } = changesOf(key, wish, served.view.sections);
+    const outcome = await (dryRun ? resources.dryRun : resources.change)(changes, {
+      ...options,
+      replacesRecords: true,
+      shownPolicy: policy,
+    });
+    if ("refusal" in outcome && outcome.refusal.status === 412) continue;
+    if ("refusal" in outcome) return refusalReply(outcome);
+    const result = resultOf(outcome);
+    if ("status" in result) return result;
+    const { continents = [], destinations = [] } = ("report" in outcome && outcome.report) || {};
+    const change = dryRun ? undefined : changeOf(resources, key);
+    return jsonReply({
+      ...result,
+      name: key.id,
+      policy,
+      probe: wish.probe?.url ?? "",
+      addresses: wish.addresses,
+      continents,
+      destinations,
+      ...(change && { change }),
+    } satisfies NameResult);
+  }
+  return problemReply(503, "Other changes were faster every time: try again.");
+}
+
+function newKey(served: Readable, name: string): ResourceKey | Reply {
+  const key = nameKey(served, name, "name", ": add its zone first, with `azimuth zone add`");
+  if ("status" in key || valueIn(served.view, key) === null) return key;
+  const detail = `${name} is steered already: change its addresses with \`azimuth endpoint\`, or end that with \`azimuth steer remove\`.`;
+  return problemReply(409, detail, [], [{ field: "name", detail }]);
+}
+
+function changeOf({ store }: Resources, key: ResourceKey): string | undefined {
+  return readHistory(store.reader).find(({ resources = [] }) =>
+    resources.some((one) => keyText(one) === keyText(key)),
+  )?.id;
+}

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The request that steers a name in one step, and its reply. */
+import * as z from "zod";
+import type { Plain } from "../../base/plain.ts";
+import { destinationShape } from "../../control/schemas.ts";
+import { type ResultDocument, resultShape } from "./documents.ts";
+
+export const NAMES_PATH = "/api/v1/steered-names";
+
+/** Each may become a POP, and all are looked up in one turn of the control thread. */
+const ADDRESSES_MAX = 64;
+
+export const nameRequestShape = z.strictObject({
+  name: z.string().max(1024).describe("Such as `www.example.org`, in a zone of the server."),
+  addresses: z
+    .array(
+      z.strictObject({
+        address: z.string().max(64).describe("IPv4 or IPv6 address for answers."),
+        place: z
+          .string()
+          .max(200)
+          .optional()
+          .describe(
+            "A city (`Frankfurt`, `Portland,ME`), an airport (`IAD`) or a POP. If not given, the built-in database locates the address.",
+          ),
+      }),
+    )
+    .min(1)
+    .max(ADDRESSES_MAX)
+    .describe("Clients get the nearest one that works."),
+  probe: z
+    .string()
+    .max(2048)
+    .optional()
+    .describe(
+      "`/health`, `http://:8080/health`, `https:///health` or `tcp://:443`. It needs the role admin. If not given, all addresses count as up.",
+    ),
+});
+
+const placedShape = z.looseObject({
+  address: z.string(),
+  pop: z.string(),
+  place: z.string().describe("For people; empty for a POP that was named by its id."),
+  isProposed: z.boolean().describe("The place comes from the built-in database."),
+  latitude: z.number(),
+  longitude: z.number(),
+});
+
+const continentShape = z.looseObject({
+  continent: z.string().describe("Its name."),
+  pops: destinationShape.shape.pops,
+});
+
+export const nameResultShape = resultShape.extend({
+  name: z.string(),
+  policy: z.string().describe("Id of the new policy."),
+  probe: z.string().describe("What each address is asked, as a URL; empty without a probe."),
+  addresses: z.array(placedShape).describe("In the order of the request."),
+  continents: z
+    .array(continentShape)
+    .describe("Dry run: where clients go while all addresses are up, by their IPv4 addresses."),
+  destinations: z.array(destinationShape).describe("Dry run: the same for each region."),
+  change: z.string().optional().describe("Its id in the history, for an undo."),
+});
+
+export type NameRequest = z.infer<typeof nameRequestShape>;
+export type PlacedAddress = Plain<z.infer<typeof placedShape>>;
+export type ContinentRow = Plain<z.infer<typeof continentShape>>;
+export type NameResult = Omit<Plain<z.infer<typeof nameResultShape>>, "resources"> &
+  Pick<ResultDocument, "resources">;

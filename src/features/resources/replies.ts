@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What the routes of resources share: the key of a name, and outcomes as replies. */
+import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
+import { fieldReply, problemReply, type Reply } from "../../http/problem.ts";
+import { ERRORS_MAX } from "../../http/route.ts";
+import { zoneAt } from "../../resource/changes.ts";
+import { keyText, type ResourceKey } from "../../resource/overlay/keys.ts";
+import { valueIn } from "../../resource/overlay/view.ts";
+import type { ResultDocument } from "./documents.ts";
+import { NOT_COMBINED } from "./lags.ts";
+import { documentOf } from "./list.ts";
+import type { Readable } from "./read.ts";
+import type { Changed, DryRun, Refused } from "./types.ts";
+
+export const unknownReply = (): Reply =>
+  problemReply(503, `No resources are known: ${NOT_COMBINED}.`);
+
+/** In the zone that steers the name already, or else in the closest one. */
+export function nameKey(
+  { view, suspended }: Readable,
+  text: string,
+  field: string,
+  remedy = "",
+): ResourceKey | Reply {
+  const name = nameFromText(text);
+  if (name === null) return fieldReply(field, `${JSON.stringify(text)} is not a domain name.`);
+  const owner = lowerName(name);
+  const keys: ResourceKey[] = [];
+  for (let from = 0; from < owner.length; from += 1 + owner[from]!) {
+    keys.push({ kind: "names", parent: nameToText(owner, from), id: nameToText(owner) });
+  }
+  return (
+    keys.find((key) => valueIn(view, key) !== null || suspended.has(keyText(key))) ??
+    keys.find(({ parent }) => zoneAt(view.state, parent) !== undefined) ??
+    fieldReply(field, `No zone of the server has the name ${text}${remedy}.`, 404)
+  );
+}
+
+export function refusalReply({ refusal: { status, detail, errors: all } }: Refused): Reply {
+  const errors = all.slice(0, ERRORS_MAX);
+  const reasons = errors.map((error) => error.detail).filter((reason) => reason !== detail);
+  return errors.length === 0
+    ? problemReply(status, detail)
+    : problemReply(status, detail, reasons, errors);
+}
+
+/** A reply if the change has failed on a server. */
+export function resultOf(outcome: Changed | DryRun): ResultDocument | Reply {
+  const dryRun = "report" in outcome;
+  const unserved = dryRun ? [] : outcome.unserved;
+  const failed = unserved.filter(({ isAbsent }) => !isAbsent);
+  if (failed.length > 0) {
+    const reasons = failed.map(({ name, reason }) => `${name}: ${reason}`);
+    return problemReply(503, "The change is stored, but not every server serves it.", reasons);
+  }
+  const { added = [], gone = [], cases = [] } = (dryRun && outcome.report) || {};
+  const { resources, warnings } = outcome;
+  return {
+    dryRun,
+    resources: resources.map(documentOf),
+    warnings,
+    absent: unserved.map(({ name }) => name),
+    added,
+    gone,
+    cases: cases.map(
+      ({ names, policies: [policyBefore, policy], moved, pops, moves, moreMoves }) => {
+        const shares = pops.map(({ pop, before, after }) => ({ pop, before, after }));
+        return { names, policyBefore, policy, moved, pops: shares, moves, moreMoves };
+      },
+    ),
+    ...(dryRun && outcome.impact && { impact: outcome.impact }),
+  };
+}
