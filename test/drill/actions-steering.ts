@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Actions that change the endpoints of managed.calm.example by API. No edit of the files touches them. */
+/** Actions that change the endpoints of managed.calm.example by API, and steer new names. No edit of the files touches them. */
 import { ask, show } from "./dns.ts";
 import { MANAGED } from "./endpoints.ts";
 import type { Model } from "./model.ts";
@@ -23,9 +23,21 @@ async function servesManaged(
     : `${server.name} gives out ${served}, not ${allowed}`;
 }
 
+function servesNewNames({ steered }: Model, server: Server, ...more: string[]): Promise<Objection> {
+  return forAll([...steered], async ([name, allowed]) => {
+    const served = show(await ask(server.host.v4, name, "A"));
+    return [...allowed, ...more].includes(served)
+      ? null
+      : `${server.name} gives ${name} ${served}, not ${[...allowed]}`;
+  });
+}
+
 export function steeringIsServed({ model, servers }: World): Promise<void> {
   return eventually("D1", "the steering that was acknowledged is served", () =>
-    forAll(servers, (server) => servesManaged(model, server)),
+    forAll(
+      servers,
+      async (server) => (await servesManaged(model, server)) ?? servesNewNames(model, server),
+    ),
   );
 }
 
@@ -38,6 +50,25 @@ async function record(world: World, part: "addresses" | "active", write: Write):
 }
 
 export const steeringActions: readonly Row[] = [
+  {
+    name: "steer a new name",
+    async run(world, dice) {
+      const server = dice.pick(deciders(world));
+      if (server === undefined || !world.programs[0].canSteer) return false;
+      const { model } = world;
+      const { size } = model.steered;
+      const [name, address] = [`new${size}.calm.example`, `203.0.113.${200 + (size % 50)}`];
+      const addresses = [{ address, place: dice.pick(["Frankfurt", "SIN", "Lima"]) }];
+      const reply = await api(server, "POST", "/api/v1/steered-names", { name, addresses });
+      world.note(`${server.name}: steer ${name} → ${reply.status}: ${reply.text}`);
+      const write = { server, text: address, ...outcomeOf(reply) };
+      model.steered.set(name, valuesAfter(world, name, ["NXDOMAIN"], [write]));
+      const asked = serversBoundBy(world, [write]);
+      const objection = await forAll(asked, (one) => servesNewNames(model, one, "TIMEOUT"));
+      if (objection !== null) throw new Broken("D2", "a steered name is served", objection);
+      return true;
+    },
+  },
   {
     name: "set an address by API",
     async run(world, dice) {

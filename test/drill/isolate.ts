@@ -72,6 +72,7 @@ export function buildPrograms(checkout: string, folder: string): Program[] {
   const later = manifest.version.replace(/\d+$/, (patch: string) => Number(patch) + 1);
   const canUndo = existsSync(join(checkout, "docs/undo.md"));
   const canImport = existsSync(join(checkout, "docs/import-zones.md"));
+  const canSteer = existsSync(join(checkout, "data/places.tsv.gz"));
   return [manifest.version, later].map((version) => {
     const root = join(folder, version);
     mkdirSync(join(root, "native/build"), { recursive: true });
@@ -81,7 +82,7 @@ export function buildPrograms(checkout: string, folder: string): Program[] {
     symlinkSync(join(checkout, "node_modules"), join(root, "node_modules"));
     const addon = "native/build/azimuth.node";
     if (existsSync(join(checkout, addon))) cpSync(join(checkout, addon), join(root, addon));
-    return { launcher: join(root, "bin/azimuth.mjs"), version, canUndo, canImport };
+    return { launcher: join(root, "bin/azimuth.mjs"), version, canUndo, canImport, canSteer };
   });
 }
 

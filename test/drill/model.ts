@@ -98,6 +98,8 @@ export interface Model {
   readonly records: Map<string, Set<string>>;
   /** Of managed.calm.example: the possible addresses of its first endpoint, and the endpoints that may be no standby. */
   readonly managed: { addresses: Set<string>; active: Set<string>; changes: number };
+  /** The possible answers of names that were steered in one step. */
+  readonly steered: Map<string, Set<string>>;
   /** The same as `records` for the names of the steady writers, which are too many for queries. */
   readonly ledger: Map<string, ReadonlySet<string>>;
   /** The highest serial that any server has served, by zone. */
@@ -132,6 +134,7 @@ export function createModel(ttl: number): Model {
     disturbed: new Set(),
     records: new Map(),
     managed: { addresses: new Set(["203.0.113.1"]), active: new Set(["one"]), changes: 0 },
+    steered: new Map(),
     ledger: new Map(),
     serials: new Map(),
     contents: new Map(),

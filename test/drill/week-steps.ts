@@ -128,6 +128,20 @@ export const WEEK_STEPS: Work = {
   },
   "steer an existing name": (week) => steer(week, "both"),
   "steer it to a pool without IPv6": (week) => steer(week, "four"),
+  async "steer a name in one step"(week) {
+    if (!week.world.programs[0].canSteer || week.answers[`${SHOP} A`] !== "192.0.2.104") return;
+    const [v4, v6] = ["198.51.100.240", "2001:db8:e::240"];
+    const meant = { [`${SHOP} A`]: v4, [`${SHOP} AAAA`]: v6, "shops.example AXFR": "refused" };
+    const { asked } = week.world.endpoints;
+    for (const address of [v4, v6]) asked.delete(address);
+    const words = `steer add ${SHOP} ${v4}@Frankfurt ${v6}@SIN --probe /health --yes`;
+    const done = await week.change(meant, words);
+    expectWarning(week, done, /deleted: .*AAAA/);
+    await week.holds("its addresses are probed", async () =>
+      asked.has(v4) && asked.has(v6) ? null : `only ${[...asked]}`,
+    );
+    await undo(week, done);
+  },
   "a customer comes": addCustomer,
   async "import a customer's zone again"(week) {
     if (!week.world.programs[0].canImport) return;

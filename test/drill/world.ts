@@ -22,6 +22,8 @@ export interface Program {
   readonly canUndo: boolean;
   /** It has `zone import`. */
   readonly canImport: boolean;
+  /** Its `steer add` takes addresses. */
+  readonly canSteer: boolean;
 }
 
 export interface World {

@@ -105,10 +105,13 @@ function Content({ status, pops: given, policies }: ContentProps) {
     [given, [...full].join()],
   );
   const forced = new Map(status.forced.map((one) => [one.subject, one]));
+  const welcome = pops.length === 0 && <Welcome hasZones={status.zones > 0} />;
+  // A server with many zones and no steering is meant to be like that.
+  const isNew = status.zones <= 1 && troubles.length === 0;
   const steered = { policy: policy?.policy ?? "", pops, clients, forced };
   return (
     <>
-      {pops.length === 0 && troubles.length === 0 && <Welcome hasZones={status.zones > 0} />}
+      {isNew && welcome}
       <Figures status={status} pops={pops} troubles={troubles} />
       {pops.length > 0 && <MapCard steered={steered} policies={policies} />}
       {pops.length > 0 && (
@@ -124,6 +127,7 @@ function Content({ status, pops: given, policies }: ContentProps) {
         </div>
       )}
       <Traffic />
+      {!isNew && welcome}
     </>
   );
 }

@@ -96,10 +96,13 @@ interface ConfirmProps extends Omit<FormProps, "submit"> {
   /** The dry run that is shown. Consent to one does not count for the next. */
   readonly subject: { readonly needsForce: boolean };
   readonly isDeletion?: boolean;
+  /** Stands below the box for consent, which it would push out of sight. */
+  readonly details?: ComponentChildren;
 }
 
 /** The result of a dry run, with the button that makes the change. */
-export function ConfirmForm({ subject, isDeletion, isBlocked, children, ...form }: ConfirmProps) {
+export function ConfirmForm(props: ConfirmProps) {
+  const { subject, isDeletion, isBlocked, details, children, ...form } = props;
   const [accepted, accept] = useState<object | null>(null);
   const top = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => top.current!.focus(), [subject]);
@@ -124,6 +127,7 @@ export function ConfirmForm({ subject, isDeletion, isBlocked, children, ...form 
           />
         </Notice>
       )}
+      {details}
     </Form>
   );
 }

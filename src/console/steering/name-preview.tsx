@@ -14,10 +14,8 @@ import { Warnings } from "./trial-view.tsx";
 /** `--series-N` of parts/theme.css. */
 const COLOURS = 10;
 
-export function NamePreview({ result, needsForce }: { result: NameResult; needsForce: boolean }) {
-  const { name, addresses, continents, probe, warnings } = result;
-  const pops = [...new Set(addresses.map(({ pop }) => pop))];
-  const colourOf = (pop: string) => ({ "--pop": `var(--series-${pops.indexOf(pop) % COLOURS})` });
+export function NameSummary({ result, needsForce }: { result: NameResult; needsForce: boolean }) {
+  const { name, probe, warnings } = result;
   return (
     <>
       <p>
@@ -29,7 +27,18 @@ export function NamePreview({ result, needsForce }: { result: NameResult; needsF
         </span>
       </p>
       <Warnings warnings={warnings} needsForce={needsForce} />
+    </>
+  );
+}
+
+export function WhoGoesWhere({ result }: { result: NameResult }) {
+  const { addresses, continents } = result;
+  const pops = [...new Set(addresses.map(({ pop }) => pop))];
+  const colourOf = (pop: string) => ({ "--pop": `var(--series-${pops.indexOf(pop) % COLOURS})` });
+  return (
+    <>
       <PreviewMap result={result} colourOf={colourOf} />
+      <p class="hint">A country whose states go to different places has a dot for each state.</p>
       <div class="steering-tables">
         <Table
           label="Addresses"

@@ -185,7 +185,11 @@ function ResourceTable(props: { label: string; kind: Kind; changed: boolean; emp
             keyOf={({ id, zone }) => `${id} ${zone}`}
             toneOf={({ problem, source }) => (problem || source === "held" ? "warn" : "")}
             columns={[
-              { title: "Name", kind: "name", cell: ({ id }) => id },
+              {
+                title: "Name",
+                kind: "name",
+                cell: ({ id }) => <span class="steering-id">{id}</span>,
+              },
               { title: "Settings", kind: "long", cell: settings },
               { title: "From", cell: (one) => <Origin of={one} /> },
               { title: "Actions", kind: "actions", cell: actions },

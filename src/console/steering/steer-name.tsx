@@ -14,7 +14,7 @@ import { NameServers, primaryOf } from "../zones/create.tsx";
 import { absentText, asciiName, doubtAbout, nameIn } from "../zones/words.ts";
 import { ConfirmForm } from "./edit.tsx";
 import { useIds } from "./frame.tsx";
-import { NamePreview } from "./name-preview.tsx";
+import { NameSummary, WhoGoesWhere } from "./name-preview.tsx";
 import { RowList } from "./row-list.tsx";
 import { withForceIfNeeded } from "./trial.ts";
 
@@ -79,8 +79,13 @@ function SteerName({ zone, close }: { zone: string | undefined; close: () => voi
         <ZoneForm name={tried.body.name} back={back} onMade={() => preview(tried.body)} />
       )}
       {tried?.result && (
-        <ConfirmForm subject={tried} onCancel={back} onSubmit={() => save(tried)}>
-          <NamePreview result={tried.result} needsForce={tried.needsForce} />
+        <ConfirmForm
+          subject={tried}
+          details={<WhoGoesWhere result={tried.result} />}
+          onCancel={back}
+          onSubmit={() => save(tried)}
+        >
+          <NameSummary result={tried.result} needsForce={tried.needsForce} />
         </ConfirmForm>
       )}
     </>
@@ -183,8 +188,8 @@ function ZoneForm(props: { name: string; back: () => void; onMade: () => Promise
   return (
     <Form submit="Create zone and preview" cancel="Back" onCancel={props.back} onSubmit={create}>
       <p>
-        <strong>No zone of this server has {name}.</strong> Create it here. If the domain has
-        records elsewhere, import it under Zones instead.
+        <strong>{name} is in no zone of this server.</strong> Create its zone here. If the domain
+        has records elsewhere, import it under Zones instead.
       </p>
       <Field
         label="Zone"

@@ -103,7 +103,10 @@ function atFields({ kind, id, before }: ResourceEdit, refusal: Refusal): Refusal
   const { status, message, reasons } = refusal;
   const errors = refusal.errors.map(({ field, detail }) => {
     const own = fieldIn(kind, id, field);
-    return { field: own === "" && detail === message ? "id" : (own ?? `/${field}`), detail };
+    if (own === null) return { field: `/${field}`, detail };
+    // A rule stands in a row of the form, so its path would only be in the way.
+    const text = own.startsWith("match.") ? detail.replace(`${field}: `, "") : detail;
+    return { field: own === "" && detail === message ? "id" : own, detail: text };
   });
   if (status === 412 && before === null) errors.push({ field: "id", detail: message });
   const isSaidTwice = errors.length === 1 && errors[0]!.detail === message;

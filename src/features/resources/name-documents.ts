@@ -40,7 +40,7 @@ export const nameRequestShape = z.strictObject({
 const placedShape = z.looseObject({
   address: z.string(),
   pop: z.string(),
-  place: z.string().describe("For people; empty for a POP that was named by its id."),
+  place: z.string().describe("For people, such as `Ashburn, VA, US`."),
   isProposed: z.boolean().describe("The place comes from the built-in database."),
   latitude: z.number(),
   longitude: z.number(),

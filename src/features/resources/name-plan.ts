@@ -60,7 +60,14 @@ export function wishOf(
     const pop = place === null ? text : popAt(pops, place);
     const { latitude, longitude } = pops.get(pop)!;
     const isProposed = text === "";
-    addresses.push({ address, pop, place: place?.title ?? "", isProposed, latitude, longitude });
+    addresses.push({
+      address,
+      pop,
+      place: place?.title ?? "existing POP",
+      isProposed,
+      latitude,
+      longitude,
+    });
   }
   const probe = request.probe ? probeOf(request.probe.trim(), owner) : null;
   if (typeof probe === "string") errors.push({ field: "probe", detail: probe });

@@ -133,6 +133,11 @@ test("a title is left out, but nothing that may be a record", async () => {
     await assert.rejects(imported(`${line}\n${HEAD}`), /line 1: /);
 });
 
+test("a pair of aliases for A and AAAA is one ALIAS", async () => {
+  const pair = ["A", "AAAA"].map((type) => route53Alias("w.", type, "lb.b.test."));
+  assert.deepEqual((await imported(route53List(...pair))).records, ["w 60 ALIAS lb.b.test."]);
+});
+
 test("aliases of Route 53 answer as they did, or are named", async () => {
   const { records, notes } = await imported(
     route53List(

@@ -36,6 +36,17 @@ test("only an unbroken run turns a status", () => {
   assert.equal(play("-++").status, "up");
 });
 
+test("a target that recovers says how many good rounds it lacks", () => {
+  const slow = { rise: 3, fall: 1 };
+  const reasons = ["-+", "-++", "-+++", "-+-"].map((one) => play(one, newTrack(0), slow).reason);
+  assert.deepEqual(reasons, [
+    "+, up after 2 more good rounds",
+    "+, up after 1 more good round",
+    "+",
+    "-",
+  ]);
+});
+
 test("the first outcome decides at once, and is no fall", () => {
   assert.equal(newTrack(0).status, "unknown");
   assert.equal(play("+").status, "up");

@@ -99,7 +99,11 @@ test("F1, F2: without a majority a server takes out of service, and brings nothi
   const [ns1, ns2] = [servers[0]!, servers[1]!];
   await ns1.order(wish("drain", "fra"));
   go();
+  const preview = async () =>
+    JSON.stringify(await ns2.order(wish("down", "iad", { dryRun: true })));
+  assert.doesNotMatch(await preview(), /alone/);
   cluster.trouble = "no majority";
+  assert.match(await preview(), /would count on ns2 alone, because no majority/);
   const reply = await ns2.order(wish("down", "web/fra1"));
   assert.ok("result" in reply && reply.result.shared === false);
   assert.match(reply.result.warnings.join(), /counts on ns2 alone, because no majority/);

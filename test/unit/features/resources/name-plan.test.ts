@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { openGazetteer } from "../../../../src/features/resources/gazetteer.ts";
+import { changesOf, wishOf } from "../../../../src/features/resources/name-plan.ts";
+import { ID_PATTERN } from "../../../../src/resource/decode.ts";
+import { copySections } from "../../../../src/resource/overlay/view.ts";
+
+const gazetteer = await openGazetteer();
+const titlesOf = (text: string) => gazetteer.named(text).map(({ title }) => title);
+
+function planOf(name: string, probe?: string, sections = copySections(null)) {
+  const addresses = [{ address: "2001:DB8:0::1", place: "São Paulo" }];
+  const wish = wishOf({ name, addresses, ...(probe && { probe }) }, name, sections, gazetteer);
+  assert.ok(!("refusal" in wish));
+  const { changes } = changesOf({ kind: "names", parent: ".", id: `${name}.` }, wish, sections);
+  return new Map(changes.map((one) => [one.kind, one]));
+}
+
+test("cities are found by their usual names, and airports by their codes", () => {
+  const cases = {
+    Frankfurt: "Frankfurt am Main, DE",
+    münchen: "Munich, DE",
+    "Sao Paulo": "São Paulo, BR",
+    "Portland,me": "Portland, ME, US",
+    Falkenstein: "Falkenstein, DE",
+    Virginia: "Virginia, VA, US",
+    sin: "Singapore, SG",
+    LON: "London, GB",
+    Ulm: "Ulm, DE",
+  };
+  for (const [text, title] of Object.entries(cases)) assert.deepEqual(titlesOf(text), [title]);
+  for (const text of ["", ",", "|", "東京", "Paris,DE"]) assert.deepEqual(titlesOf(text), [], text);
+});
+
+test("the title of each namesake finds it alone", () => {
+  for (const name of ["San Jose", "Ashburn", "Hanover", "Springfield", "Valencia", "Columbus"]) {
+    const titles = titlesOf(name);
+    assert.ok(titles.length > 1, name);
+    for (const title of titles) assert.deepEqual(titlesOf(title), [title]);
+  }
+});
+
+test("a probe has the scheme, port and host of its URL", () => {
+  const cases = [
+    ["a.test", "/up?x=1", "http  a.test /up?x=1"],
+    ["*.a.test", "https://:8443", "https 8443 www.a.test /"],
+    ["a.test", "https://origin.test/up", "https  origin.test /up"],
+    ["a.test", "tcp://:443", "tcp 443  "],
+  ] as const;
+  for (const [name, url, wanted] of cases) {
+    const value = planOf(name, url).get("probes")!.value as Record<string, unknown>;
+    assert.equal(["kind", "port", "host", "path"].map((key) => value[key]).join(" "), wanted);
+  }
+});
+
+test("any name gives valid ids", () => {
+  for (const name of ["_x.a.test", "*.a.test", "a\\032b.test", `${"a".repeat(63)}.test`, ""]) {
+    for (const { kind, id } of planOf(name).values())
+      if (kind !== "names") assert.match(id, ID_PATTERN);
+  }
+});
+
+test("a map that locates clients is used, and one that does not is passed over", () => {
+  const sections = copySections(null);
+  sections.maps.set("a", { default: "EU" }).set("b", { country: "default" });
+  const plan = planOf("a.test", undefined, sections);
+  assert.deepEqual(plan.get("policies")!.value, { map: "b", pool: "a.test" });
+  assert.equal(plan.has("maps"), false);
+});
