@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a backup and a restore do with each name in the state folder (docs/state.md). Other names are
+ * What a backup and a restore do with each name in the state folder (docs/reference/operation-state.md). Other names are
  * left alone: the folder may be that of the configuration.
  */
 import { existsSync, readdirSync } from "node:fs";
@@ -9,7 +9,7 @@ import { KEYS_FOLDER } from "../../keys/key-folder.ts";
 
 /** The files and folders that a backup takes as they are. The store and `cluster` need more care. */
 const COPIED = [
-  /^(updates|updates\.taken|unmerged|zones|cluster\.joined)$/,
+  /^(updates|updates\.taken|unmerged|zones|identity|cluster\.joined)$/,
   /^(forced|delays|challenges|catalogs|latencies|regulars)\.json$/,
   /^builtin\.mmdb(\.json|\.previous)?$/,
   /^api\.(crt|key)$/,
