@@ -73,6 +73,7 @@ export function buildPrograms(checkout: string, folder: string): Program[] {
   const [canUndo, canImport, canJoin] = ["features/undo", "formats", "features/setup"].map((one) =>
     existsSync(join(checkout, "src", one)),
   );
+  const canSteer = existsSync(join(checkout, "data/places.tsv.gz"));
   return [manifest.version, later].map((version) => {
     const root = join(folder, version);
     mkdirSync(join(root, "native/build"), { recursive: true });
@@ -82,7 +83,14 @@ export function buildPrograms(checkout: string, folder: string): Program[] {
     symlinkSync(join(checkout, "node_modules"), join(root, "node_modules"));
     const addon = "native/build/azimuth.node";
     if (existsSync(join(checkout, addon))) cpSync(join(checkout, addon), join(root, addon));
-    return { launcher: join(root, "bin/azimuth.mjs"), version, canUndo, canImport, canJoin };
+    return {
+      launcher: join(root, "bin/azimuth.mjs"),
+      version,
+      canUndo,
+      canImport,
+      canJoin,
+      canSteer,
+    };
   });
 }
 

@@ -24,6 +24,8 @@ export interface Program {
   /** It has `zone import`. */
   readonly canImport: boolean;
   readonly canJoin: boolean;
+  /** Its `steer add` takes addresses. */
+  readonly canSteer: boolean;
 }
 
 export interface World {

@@ -60,15 +60,20 @@ function bodyOf({ kind, id, before, value, reset }: ResourceEdit) {
   return { changes: [{ ...named, ...(isPatch ? { set: patchOf(old, value) } : { value }) }] };
 }
 
-async function dryRun(edit: ResourceEdit, force = false): Promise<Trial> {
-  const path = apiPath(["resources"], { dryRun: true, force, replace: edit.replace });
-  try {
+/** A dry run that is refused for lack of force is repeated with it, so that a person sees what it does. */
+export function withForceIfNeeded<T>(run: (force: boolean) => Promise<T>): Promise<T> {
+  return run(false).catch((error) => {
+    if (!refusalOf(error).errors.some(({ field }) => field === "force")) throw error;
+    return run(true);
+  });
+}
+
+function dryRun(edit: ResourceEdit): Promise<Trial> {
+  return withForceIfNeeded(async (force) => {
+    const path = apiPath(["resources"], { dryRun: true, force, replace: edit.replace });
     const { data } = await request<ResultDocument>("POST", path, { body: bodyOf(edit) });
     return { edit, needsForce: force, result: data };
-  } catch (error) {
-    if (force || !refusalOf(error).errors.some(({ field }) => field === "force")) throw error;
-    return dryRun(edit, true);
-  }
+  });
 }
 
 /** The dry run of the same change on the version that another writer has left. */
@@ -98,7 +103,10 @@ function atFields({ kind, id, before }: ResourceEdit, refusal: Refusal): Refusal
   const { status, message, reasons } = refusal;
   const errors = refusal.errors.map(({ field, detail }) => {
     const own = fieldIn(kind, id, field);
-    return { field: own === "" && detail === message ? "id" : (own ?? `/${field}`), detail };
+    if (own === null) return { field: `/${field}`, detail };
+    // A rule stands in a row of the form, so its path would only be in the way.
+    const text = own.startsWith("match.") ? detail.replace(`${field}: `, "") : detail;
+    return { field: own === "" && detail === message ? "id" : own, detail: text };
   });
   if (status === 412 && before === null) errors.push({ field: "id", detail: message });
   const isSaidTwice = errors.length === 1 && errors[0]!.detail === message;
