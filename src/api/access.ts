@@ -25,6 +25,8 @@ export interface Caller {
   readonly role: Role;
   /** Not given: all that the role allows. */
   readonly rights?: Rights;
+  /** Of a token in the store, which may be revoked or expire while a stream is open. */
+  readonly stored?: { isValid(): boolean };
 }
 
 /** Whose token or certificate something is; null if nobody's. */
@@ -60,8 +62,9 @@ export const SOCKET_OWNER: Caller = { name: "", role: "admin" };
 export interface AccessRules {
   /** Of requests without credentials to a loopback address; null if they are refused. */
   readonly loopbackRole: Role | null;
+  /** Revoked and expired ones count, so that their clients are refused. */
   readonly hasTokens: boolean;
-  /** Until somebody has the role `report`, the role `read` is enough for reports. */
+  /** Until somebody has the role `report`, the role `read` is enough for reports, except for stored tokens. */
   readonly hasReporter: boolean;
   /** Scheme, host and port under which a proxy offers the API; "" for none. */
   readonly publicOrigin: string;

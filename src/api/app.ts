@@ -153,8 +153,7 @@ export function createApp(options: AppOptions): FastifyInstance {
   addPages(app);
   app.get(SIGN_IN_PATH, { config: { role: "read", rights: "own" } }, (request, reply) => {
     const caller = callers.get(request) ?? SOCKET_OWNER;
-    const hasTokens = options.access?.rules().hasTokens ?? false;
-    return send(reply, signInReply(caller, (request.query as Params)["role"], hasTokens));
+    return send(reply, signInReply(caller, (request.query as Params)["role"]));
   });
   handleErrors(app, options);
   return app;

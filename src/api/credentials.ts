@@ -6,7 +6,8 @@
  *   R1  A file that cannot be read changes nothing: the certificate, the authorities and the tokens
  *       in force stay. If there were none before, the server uses its own certificate, and the
  *       token is not valid.
- *   R2  Tokens are kept as hashes, and each is compared with all of them in constant time.
+ *   R2  Tokens are kept as hashes. Those of the configuration, which a person may have chosen, are all
+ *       compared in constant time. Stored ones are random, so the time of a lookup reveals nothing.
  *   R3  The key of the server's own certificate is readable only by the user of the server.
  */
 import { createHash, timingSafeEqual } from "node:crypto";
@@ -17,6 +18,7 @@ import type { TlsOptions } from "node:tls";
 import { reasonOf } from "../base/reason.ts";
 import { type ApiAccess, hasReporter, NO_ACCESS } from "../config/node/api.ts";
 import type { ApiCertificate } from "../control/documents.ts";
+import type { StoredTokens } from "../features/tokens/service.ts";
 import { makeSelfSigned } from "../net/self-signed.ts";
 import { type LoadedTls, loadPem, loadTls, PEM_SIZE_MAX } from "../net/tls-files.ts";
 import { createTokens } from "../net/token-file.ts";
@@ -39,6 +41,7 @@ export interface ApiCredentialsOptions {
   readonly stateFolder: string;
   /** Of this node: the first of the names in its own certificate. */
   readonly name: string;
+  readonly stored?: StoredTokens | undefined;
   readonly log: {
     info(fields: object, message: string): void;
     error(fields: object, message: string): void;
@@ -51,7 +54,7 @@ interface Own {
 }
 
 export function createApiCredentials(options: ApiCredentialsOptions): ApiCredentials {
-  const { log } = options;
+  const { log, stored } = options;
   const tokenOf = createTokens();
   let access = NO_ACCESS;
   let rules = DEFAULT_RULES;
@@ -96,7 +99,7 @@ export function createApiCredentials(options: ApiCredentialsOptions): ApiCredent
       });
     },
     tls: () => tls!,
-    rules: () => rules,
+    rules: () => (stored?.rows().size ? { ...rules, hasTokens: true } : rules),
     requestsPerSecond: () => access.requestsPerSecond,
     isOpen: (what) => access.withoutToken === "metrics" || access.withoutToken === what,
     ofToken(token) {
@@ -104,7 +107,7 @@ export function createApiCredentials(options: ApiCredentialsOptions): ApiCredent
       let found: Caller | null = null;
       // To the end, whichever it is (R2).
       for (const one of tokens) if (timingSafeEqual(one.hash, hash)) found = one.caller;
-      return found;
+      return found ?? (stored ? storedCaller(stored, hash.toString("hex")) : null);
     },
     ofCertificate(names) {
       const found = access.clients.find(({ name }) => names.includes(name));
@@ -121,6 +124,13 @@ function callerOf(name: string, role: Caller["role"], rights: Caller["rights"]):
   return rights === undefined ? { name, role } : { name, role, rights };
 }
 
+function storedCaller({ valid }: StoredTokens, hash: string): Caller | null {
+  const row = valid(hash);
+  if (row === null) return null;
+  const stored = { isValid: () => valid(hash) !== null };
+  return { ...callerOf(`token ${row.name}`, row.role, row.rights), stored };
+}
+
 function rulesOf(access: ApiAccess): AccessRules {
   const { loopbackRole = "operate", publicOrigin = "" } = access;
   return {
@@ -131,7 +141,7 @@ function rulesOf(access: ApiAccess): AccessRules {
   };
 }
 
-const hashOf = (token: string): Uint8Array => createHash("sha256").update(token).digest();
+const hashOf = (token: string): Buffer => createHash("sha256").update(token).digest();
 
 function isSame(one: Uint8Array | null, other: Uint8Array | null): boolean {
   return one === other || (one !== null && other !== null && Buffer.compare(one, other) === 0);

@@ -27,6 +27,7 @@ import {
 } from "./access.ts";
 import { type GuardedRequest, isLoopbackAddress, refuseMistaken, refuseStranger } from "./guard.ts";
 import { createPace } from "./pace.ts";
+import { tokenAdvice } from "./sign-in.ts";
 
 /** Why requests are refused: the labels of `azimuth_api_refused_total`. */
 export const refusals = [
@@ -112,7 +113,11 @@ export function createGate(options: GateOptions): Gate {
     if (!("role" in caller)) {
       if (!hasToken && isPublic) return ANONYMOUS_CALLER;
       if (caller.isGuess) guesses.take(peer);
-      const reply = problemReply(401, caller.detail);
+      const reply = problemReply(
+        401,
+        caller.detail,
+        isBrowser(knock) ? [tokenAdvice()] : undefined,
+      );
       const headers = { "www-authenticate": challenge(knock) };
       return refuse(caller.isGuess ? "token" : "credentials", { ...reply, headers });
     }
@@ -122,8 +127,8 @@ export function createGate(options: GateOptions): Gate {
         ? ANONYMOUS_CALLER
         : { ...refuse("rights", problemReply(403, detail)), caller };
     }
-    const needed =
-      knock.role === "report" && !rules.hasReporter && caller.name !== "" ? "read" : knock.role;
+    const mayReaderReport = !rules.hasReporter && caller.name !== "" && caller.stored === undefined;
+    const needed = knock.role === "report" && mayReaderReport ? "read" : knock.role;
     if (needed === null || includesRole(caller.role, needed)) return caller;
     const who = caller.name === "" ? "requests without a token have" : `${caller.name} has`;
     const detail = `This needs the role ${knock.role}, but ${who} the role ${caller.role}.`;
@@ -160,8 +165,10 @@ function refuseOrigin({ headers }: GuardedRequest, publicOrigin: string): Reply 
   return problemReply(403, `Pages of ${JSON.stringify(origin)} may not use this API.`);
 }
 
+const isBrowser = ({ headers }: Knock): boolean => String(headers["accept"]).includes("text/html");
+
 /** A person with a browser is asked for a password, which is the token; programs know what to do. */
-function challenge({ authorization, headers }: Knock): string {
-  if (String(headers["accept"]).includes("text/html")) return 'Basic realm="azimuth"';
-  return `Bearer realm="azimuth"${authorization === undefined ? "" : ', error="invalid_token"'}`;
+function challenge(knock: Knock): string {
+  if (isBrowser(knock)) return 'Basic realm="azimuth"';
+  return `Bearer realm="azimuth"${knock.authorization === undefined ? "" : ', error="invalid_token"'}`;
 }

@@ -7,11 +7,14 @@
  */
 
 import { join } from "node:path";
+import { isLoopback, listenText } from "../config/listen.ts";
+import { NO_ACCESS } from "../config/node/api.ts";
 import type { NodeConfig } from "../config/node.ts";
 import type { AuditDocument, Status } from "../control/documents.ts";
 import { warned } from "../control/symptom.ts";
 import type { TransferReport } from "../dataplane/transfer-link.ts";
 import { service as statusService } from "../features/status/service.ts";
+import { type StoredTokens, service as tokenService } from "../features/tokens/service.ts";
 import { defineService, type Host, type Service } from "../host/service.ts";
 import { CONTROL_SOCKET_NAME } from "../http/socket.ts";
 import type { ControlView } from "../http/view.ts";
@@ -41,11 +44,12 @@ export interface ApiServiceOptions {
   /** As the process was started with it. */
   readonly node: Pick<NodeConfig, "api" | "name" | "stateFolder" | "cluster">;
   readonly configuration: { readonly state: Pick<ConfigurationState, "loaded"> };
+  readonly stored?: StoredTokens;
   readonly log: Log;
 }
 
-export const service = defineService("api", ({ data, configuration, log }) =>
-  createApiService({ node: data.node, configuration, log }),
+export const service = defineService("api", ({ data, configuration, services, log }) =>
+  createApiService({ node: data.node, configuration, stored: services.get(tokenService), log }),
 );
 
 export function viewOf(host: Host): Omit<ControlView, "audit"> {
@@ -64,7 +68,8 @@ export function viewOf(host: Host): Omit<ControlView, "audit"> {
   };
 }
 
-export function createApiService({ node, configuration, log }: ApiServiceOptions): ApiService {
+export function createApiService(options: ApiServiceOptions): ApiService {
+  const { node, configuration, stored, log } = options;
   const access = (): NodeConfig["apiAccess"] => configuration.state.loaded.node.apiAccess;
   const { stateFolder } = node;
   const refused = new Map<Refusal, number>();
@@ -89,10 +94,10 @@ export function createApiService({ node, configuration, log }: ApiServiceOptions
       ]);
       for (const why of refusals) refused.set(why, 0);
       if (node.api !== null) {
-        credentials = createApiCredentials({ ...node, log });
+        credentials = createApiCredentials({ ...node, stored, log });
         credentials.read(access());
       }
-      const options: Omit<AppOptions, "address"> = {
+      const app: Omit<AppOptions, "address"> = {
         view: { ...view, audit: (limit, query) => finishInSlices(audit.last(limit, query)) },
         log,
         onChange,
@@ -100,8 +105,8 @@ export function createApiService({ node, configuration, log }: ApiServiceOptions
         onRefused: (why) => refused.set(why, (refused.get(why) ?? 0) + 1),
       };
       const api = await startApi({
-        ...options,
-        ...(await passingOf(node, options)),
+        ...app,
+        ...(await passingOf(node, app)),
         listen: node.api === null ? null : { host: node.api.address, port: node.api.port },
         socketPath: join(stateFolder, CONTROL_SOCKET_NAME),
         ...(mayMiss ? { onMissing } : {}),
@@ -114,7 +119,11 @@ export function createApiService({ node, configuration, log }: ApiServiceOptions
       if (report.kind === "update-denied") onChange(deniedUpdate(report));
     },
     warnings: () => missing,
-    symptoms: () => [...warned("listeners", missing), ...warned("disk", auditFailure())],
+    symptoms: () => [
+      ...warned("listeners", missing),
+      ...warned("disk", auditFailure()),
+      ...warned("api-closed", whyClosed(options)),
+    ],
     statusPart() {
       const url = addresses.find((one) => one.startsWith("http"));
       if (url === undefined || credentials === null) return { api: null };
@@ -129,6 +138,22 @@ export function createApiService({ node, configuration, log }: ApiServiceOptions
       },
     ],
   };
+}
+
+/** Not a finding of `azimuth check`, which does not know the stored tokens. */
+function whyClosed({ node: { api }, configuration, stored }: ApiServiceOptions): readonly string[] {
+  const access = configuration.state.loaded.node.apiAccess ?? NO_ACCESS;
+  const { tokens, clients, withoutToken = "nothing", loopbackRole } = access;
+  if (api === null || (isLoopback(api) && loopbackRole !== "none")) return [];
+  if (tokens.length + clients.length > 0 || withoutToken !== "nothing") return [];
+  if (
+    stored
+      ?.rows()
+      .keys()
+      .some((hash) => stored.valid(hash) !== null)
+  )
+    return [];
+  return [`${listenText(api)} needs a token, and there is no valid one`];
 }
 
 async function passingOf(

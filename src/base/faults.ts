@@ -112,11 +112,6 @@ export const faults = {
     severity: "error",
     text: "a listen address must have a form such as 192.0.2.1:53, [2001:db8::1]:53, *:53 or :53, and may be listed only once",
   },
-  CONFIG_API_CLOSED: {
-    severity: "warning",
-    text: "an API that other machines can reach refuses every request until it has tokens or clients",
-    see: "docs/api.md",
-  },
   CONFIG_API_RIGHTS_OPEN: {
     severity: "warning",
     text: "rights protect nothing on a loopback address while requests without a token may operate",

@@ -29,6 +29,7 @@ export const features = [
   "alias",
   "zones",
   "undo",
+  "tokens",
   "dnssec",
   "takeover",
   "catalogs",

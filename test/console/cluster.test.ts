@@ -15,6 +15,7 @@ import { createSite, httpRequest, startTestDaemon, zoneText } from "../support/d
 import { ask } from "../support/daemon-client.ts";
 import { skipEtcd, startEtcd } from "../support/etcd.ts";
 import { freePort } from "../support/ports.ts";
+import { runVerb } from "../support/verbs.ts";
 import { type Cluster, filesOf, NAMES, STAGED, startCluster, TOKEN } from "./cluster.ts";
 
 const press = (page: Page, name: string | RegExp) => page.getByRole("button", { name }).click();
@@ -83,7 +84,8 @@ async function signIn(page: Page, cluster: Cluster): Promise<void> {
   assert.equal(await page.getByRole("button", { name: /Abort|Promote/ }).count(), 0);
   assert.equal((await httpRequest(`${cluster.url("ns1")}/api/v1/revisions/3/diff`)).status, 403);
   await assertSoundEverywhere(page);
-  await follow(page, "Sign in");
+  await press(page, "Sign in as admin");
+  await confirm(page, "Enter the token");
   await sees(page, /token ops, role admin/);
   assert.equal(new URL(page.url()).hash, "#/cluster/rollout");
 }
@@ -302,6 +304,16 @@ test("a single server shows itself, and reloads", { skip: skipBrowser }, async (
   await press(page, "Reload");
   await sees(page, /Errors of the last reload.*a\.zone:5/s);
   await assertSoundEverywhere(page);
-  await follow(page, "Sign in");
-  await sees(page, /This server has no tokens/);
+  await press(page, "Sign in");
+  await sees(page.getByRole("dialog"), /azimuth token add NAME --role admin/);
+  await assertSoundEverywhere(page);
+  const { token } = JSON.parse(
+    (await runVerb(site, ..."token add me --role admin --json".split(" "))).out,
+  );
+  const signed = await openConsole(site, `${url}/`, {
+    httpCredentials: { username: "", password: token },
+  });
+  await press(signed, "Sign in");
+  await confirm(signed, "Enter the token");
+  await sees(signed, /token me, role admin/);
 });

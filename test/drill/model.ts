@@ -110,6 +110,7 @@ export interface Model {
   readonly anchors: Map<string, object>;
   /** All servers have had those keys. */
   isTrusted: boolean;
+  readonly revokedTokens: string[];
   /** Zones that the catalog lists. */
   readonly members: Set<string>;
   /** Serial of the zones of the primary `second`. */
@@ -138,6 +139,7 @@ export function createModel(ttl: number): Model {
     doubtful: new Map(),
     anchors: new Map(),
     isTrusted: false,
+    revokedTokens: [],
     members: new Set(),
     primarySerial: 1000,
     cheapPop: "ams",

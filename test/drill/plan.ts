@@ -18,6 +18,7 @@ import { recordActions } from "./actions-records.ts";
 import { secondaryActions } from "./actions-secondaries.ts";
 import { steeringActions } from "./actions-steering.ts";
 import { streamActions } from "./actions-streams.ts";
+import { tokenActions } from "./actions-tokens.ts";
 import { DEMANDS, trafficActions } from "./actions-traffic.ts";
 import { zoneActions } from "./actions-zones.ts";
 import { createDice, type Dice } from "./dice.ts";
@@ -47,6 +48,7 @@ export const ACTIONS: readonly Row[] = [
   ...outsideActions,
   ...secondaryActions,
   ...databaseActions,
+  ...tokenActions,
 ];
 export const TROUBLES: readonly Row[] = [
   ...processTroubles,

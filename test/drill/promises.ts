@@ -8,6 +8,7 @@ import { MADE_ZONES } from "./actions-made-zones.ts";
 import { POWERDNS_ZONE, patchesAreWhole } from "./actions-powerdns.ts";
 import { secondariesAreServed } from "./actions-secondaries.ts";
 import { steeringIsServed } from "./actions-steering.ts";
+import { revokedTokensStayRevoked } from "./actions-tokens.ts";
 import { apply, edit, nextConfig, reload } from "./change.ts";
 import { deadInAnswers } from "./decisions.ts";
 import { ask, askText, show, transfer } from "./dns.ts";
@@ -82,6 +83,7 @@ export async function afterTroubles(world: World): Promise<void> {
   await steeringIsServed(world);
   await outsideIsServed(world);
   await patchesAreWhole(world);
+  await revokedTokensStayRevoked(world);
   await writesAreKept(world);
   await zonesAreEqual(world);
   await signaturesAreRenewed(world);

@@ -161,9 +161,15 @@ export interface Reply {
   readonly text: string;
 }
 
-export function api(server: Server, method: string, path: string, body?: object): Promise<Reply> {
+export function api(
+  server: Server,
+  method: string,
+  path: string,
+  body?: object,
+  token = API_TOKEN,
+): Promise<Reply> {
   const headers = {
-    authorization: `Bearer ${API_TOKEN}`,
+    authorization: `Bearer ${token}`,
     ...(body && { "content-type": "application/json" }),
   };
   // A change may wait long for other servers, and a read is repeated by its caller.

@@ -46,11 +46,12 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   "features/undo": ["features/resources", "features/zones"],
   // A new database is refused if it moves too many clients. Servers of a cluster fetch it from each other.
   "features/databases": ["features/cluster", "features/what-if"],
-  // The zones and challenges of a server that joins a cluster are made again there.
+  // The zones, tokens and challenges of a server that joins a cluster are made again there.
   "features/takeover": [
     "features/acme",
     "features/catalogs",
     "features/resources",
+    "features/tokens",
     "features/zones",
   ],
   // Regions and policies are shown with their traffic.

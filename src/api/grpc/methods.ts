@@ -43,7 +43,8 @@ function watchMethod({ view }: GrpcOptions, { input, output }: ProtoMethod): Grp
     if (request === null) return call.refuse(notA(input));
     if (watches.isFull()) return call.refuse(problemReply(429, "Too many clients watch."));
     call.begin();
-    watches.start(call.replies, (request["after"] as number | undefined) ?? null);
+    const after = (request["after"] as number | undefined) ?? null;
+    watches.start(call.replies, after, call.caller.stored?.isValid);
   };
 }
 

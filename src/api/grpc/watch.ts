@@ -8,7 +8,7 @@
  *       from the ring that all clients share. Changes that the ring has dropped are missing, which
  *       the sequence numbers show.
  *   W2  A watch ends after WATCH_MS_MAX, so that a client that has lost its permission does not
- *       keep its stream.
+ *       keep its stream. One with a stored token gets no change after that is revoked or has expired.
  */
 import type { Writable } from "node:stream";
 import type { ControlView } from "../../http/view.ts";
@@ -25,7 +25,7 @@ type Transition = ReturnType<ControlView["transitions"]>[number];
 export interface Watches {
   isFull(): boolean;
   /** `after`: the last change that the client has; null for only what comes from now on. */
-  start(stream: Writable, after: number | null): void;
+  start(stream: Writable, after: number | null, isAllowed?: () => boolean): void;
 }
 
 export function createWatches(
@@ -33,7 +33,7 @@ export function createWatches(
   encode: (transition: Transition) => Buffer,
 ): Watches {
   let watches = 0;
-  const start: Watches["start"] = (stream, after) => {
+  const start: Watches["start"] = (stream, after, isAllowed = () => true) => {
     watches += 1;
     const newest = view.transitions(1).at(-1)?.sequence ?? 0;
     // A sequence number beyond the newest is from before a restart.
@@ -41,6 +41,7 @@ export function createWatches(
     let hasRoom = true;
     const send = (): void => {
       if (!hasRoom || !stream.writable) return;
+      if (!isAllowed()) return void stream.end();
       for (const transition of view.transitions(TRANSITIONS_MAX, sent)) {
         sent = transition.sequence;
         hasRoom = stream.write(encode(transition));

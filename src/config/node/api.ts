@@ -84,11 +84,6 @@ export function decodeApiAccess(
     return { id, ...row, sha256: sha256?.toLowerCase() ?? "", file: absolute(file) };
   });
   const listen = decodeApi(api);
-  const isClosed = clients.length + tokens.length === 0 && fields.withoutToken === "nothing";
-  if (listen !== null && (!isLoopback(listen) || fields.loopbackRole === "none") && isClosed) {
-    const detail = "add tokens or clients to node.apiAccess";
-    faults.push(fault("CONFIG_API_CLOSED", placeOf(["node", "api"]), detail));
-  }
   const holders = [
     ...tokens.map((one) => ({ ...one, path: ["tokens", one.id] })),
     ...clients.map((one) => ({ ...one, path: ["clients", one.name] })),

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Small parts that the tabs share. */
+
 import type { ComponentChildren } from "preact";
 import type { ClusterDocument } from "../../revision/documents.ts";
 import { href } from "../data/address.ts";
 import { useCaller } from "../data/caller.ts";
 import { Notice } from "../parts/layout.tsx";
+import { SignIn } from "../parts/sign-in.tsx";
 import { Marked } from "../parts/values.tsx";
 import type { Tone } from "../parts/words.ts";
 import { withSharedPaths } from "./standing.ts";
@@ -52,8 +54,7 @@ export function WhereToChange({ cluster }: { cluster: ClusterDocument }) {
 export function NeedsAdmin({ what }: { what: string }) {
   return (
     <p class="soft">
-      {what} need the role admin, and you have the role {useCaller().role}.{" "}
-      <a href={`./sign-in?role=admin${location.hash}`}>Sign in as admin</a>
+      {what} need the role admin, and you have the role {useCaller().role}. <SignIn asAdmin />
     </p>
   );
 }

@@ -10,6 +10,7 @@ import { answeredAtMs, useDocument } from "../data/documents.ts";
 import { Dialogs, Messages } from "../parts/dialog.tsx";
 import { Empty, Notice, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
+import { SignIn } from "../parts/sign-in.tsx";
 import { timeText } from "../parts/words.ts";
 import { Troubles } from "../troubles/banner.tsx";
 import { type ViewRow, views } from "./views.tsx";
@@ -110,7 +111,6 @@ function Navigation(props: { offered: readonly ViewRow[]; current: ViewRow | und
 
 function Identity({ caller }: { caller: CallerDocument }) {
   const { server, name, role } = caller;
-  const address = useAddress();
   useLayoutEffect(() => {
     const listener = (event: Event): void => {
       document.title = `${(event as CustomEvent<string>).detail} – ${server} – Azimuth`;
@@ -122,9 +122,7 @@ function Identity({ caller }: { caller: CallerDocument }) {
     <div class="identity">
       <strong>{server}</strong>
       <span>{name === "" ? `role ${role}` : `${name}, role ${role}`}</span>
-      {name === "" && (
-        <a href={`./sign-in${href(address.parts, Object.fromEntries(address.query))}`}>Sign in</a>
-      )}
+      {name === "" && <SignIn />}
       <a href="./api">API</a>
       <a
         href="https://db-ip.com"

@@ -10,6 +10,7 @@ import { commands as databases_commands } from "../databases/commands.ts";
 import { commands as discovery_commands } from "../discovery/commands.ts";
 import { commands as zones_commands } from "../zones/commands.ts";
 import { commands as undo_commands } from "../undo/commands.ts";
+import { commands as tokens_commands } from "../tokens/commands.ts";
 import { commands as dnssec_commands } from "../dnssec/commands.ts";
 import { commands as redirect_commands } from "../redirect/commands.ts";
 import { commands as overview_commands } from "../overview/commands.ts";
@@ -32,6 +33,7 @@ export const commands = [
   discovery_commands,
   zones_commands,
   undo_commands,
+  tokens_commands,
   dnssec_commands,
   redirect_commands,
   overview_commands,

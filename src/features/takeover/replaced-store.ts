@@ -30,6 +30,7 @@ import { CHALLENGE_SCOPE } from "../acme/challenge.ts";
 import { createProducer } from "../catalogs/producer.ts";
 import { CATALOGS_SCOPE, writesOfLaterSerial } from "../catalogs/rows.ts";
 import { joinRows } from "../resources/join.ts";
+import { isRevoked, joiningTokens, readTokens, TOKEN_SCOPE, tokenChange } from "../tokens/rows.ts";
 import { LAST_SERIALS_SCOPE } from "../zones/resource-changes.ts";
 import type { Takeover } from "./journals.ts";
 import { type Merge, noteLost, type Step, write } from "./merge.ts";
@@ -72,6 +73,7 @@ async function takeAll(m: Merge): Promise<void> {
   const read = () => readStored(host.data.configFile, loaded, host.store.reader);
   // It succeeds only if this is the configuration of the cluster.
   if (!isFollower) await write(m, () => NO_STEP);
+  await takeTokens(m);
   await takeKeys(m);
   await takeZones(m, read().state);
   const { state, merged } = read();
@@ -93,6 +95,7 @@ async function takeAll(m: Merge): Promise<void> {
     HISTORY_SCOPE,
     PIECES_SCOPE,
     TSIG_SCOPE,
+    TOKEN_SCOPE,
   ];
   for (const scope of old.scopes("")) {
     const isDone = scope.startsWith(ZONE_SCOPES) || scope.startsWith(KEY_SCOPES);
@@ -115,6 +118,20 @@ async function takeKeys(m: Merge): Promise<void> {
     if (m.isFollower) await turn();
     else await write(m, () => stepOfFresh(reader, rows));
     for (const { scope, key } of rows) noteLost(m, scope, key);
+  }
+}
+
+/** Revocations that the cluster lacks are made by the service of tokens, which remembers them. */
+async function takeTokens(m: Merge): Promise<void> {
+  const own = readTokens(m.old);
+  if (own.size === 0) return;
+  const present = () => readTokens(m.host.store.reader);
+  if (!m.isFollower) await write(m, () => tokenChange(joiningTokens(present(), own)));
+  const merged = present();
+  for (const [hash, row] of own) {
+    const kept = merged.get(hash);
+    if (isRevoked(row) || (kept !== undefined && !isRevoked(kept))) continue;
+    m.lost.push(`; the token ${row.name} of this server is not valid in the cluster\n`);
   }
 }
 

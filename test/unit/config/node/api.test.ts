@@ -33,8 +33,8 @@ test("missing and surplus options are reported at their place", () => {
   access(`{ tokens: { a: { role: admin, sha256: ${hash}, file: <CONFIG_KEYS_EXCLUSIVE>a } } }`);
 });
 
-test("an API without users causes a warning", () => {
-  expectMarked("node: { api: <CONFIG_API_CLOSED>0.0.0.0:8443 }");
+test("an API needs no users in the configuration, since the store may have tokens", () => {
+  expectMarked("node: { api: 0.0.0.0:8443 }");
   expectMarked("node: { api: 127.0.0.1:8443 }");
   expectMarked(
     `node: { api: "*:8443", apiAccess: { tokens: { a: { role: operate, sha256: ${hash} } } } }`,

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Lists, makes and revokes tokens. These changes are not in the history, so no undo reaches them. */
+import { hash, randomBytes } from "node:crypto";
+import { isLoopback } from "../../config/listen.ts";
+import { NO_ACCESS } from "../../config/node/api.ts";
+import type { Host } from "../../host/service.ts";
+import { jsonReply, problemReply, type Reply } from "../../http/problem.ts";
+import type { Unserved } from "../../store/progress.ts";
+import {
+  hasName,
+  isExpired,
+  isRevoked,
+  readTokens,
+  revoked,
+  type TokenRow,
+  tokenChange,
+} from "./rows.ts";
+import type { NewToken, Revocation, TokenDocument } from "./schemas.ts";
+import type { TokenService } from "./service.ts";
+
+/** Lets scanners for secrets find a token, and keeps a hyphen from its start. */
+const PREFIX = "azimuth_";
+/** Too many to guess, so a quick hash without salt is enough. */
+const TOKEN_OCTETS = 32;
+
+const accessOf = ({ configuration }: Host) =>
+  configuration.state.loaded.node.apiAccess ?? NO_ACCESS;
+
+const isConfigured = (host: Host, name: string): boolean =>
+  accessOf(host).tokens.some(({ id }) => id === name);
+
+export function listTokens({ host, rows }: TokenService): readonly TokenDocument[] {
+  const stored = [...rows().values()].filter((row) => !isRevoked(row)).map(documentOf);
+  const configured = accessOf(host).tokens.map(({ id: name, role, rights }): TokenDocument => {
+    const times = { createdAt: null, expiresAt: null, isExpired: false };
+    return { name, role, ...(rights && { rights }), source: "configuration", ...times };
+  });
+  return [...stored, ...configured].sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+function documentOf(row: TokenRow): TokenDocument {
+  const { name, role, rights, createdAt, expiresAt = null } = row;
+  const times = { createdAt, expiresAt, isExpired: isExpired(row) };
+  return { name, role, ...(rights && { rights }), source: "store", ...times };
+}
+
+export async function addToken(host: Host, row: TokenRow): Promise<Reply> {
+  const { store } = host;
+  const { name } = row;
+  if (isConfigured(host, name)) {
+    return problemReply(409, `node.apiAccess has a token ${name}: choose another name.`);
+  }
+  const token = PREFIX + randomBytes(TOKEN_OCTETS).toString("base64url");
+  const result = await store.commit(() =>
+    hasName(readTokens(store.reader), name)
+      ? { declined: null }
+      : { transaction: tokenChange([[hash("sha256", token), row]]) },
+  );
+  if (result.kind === "declined") {
+    return problemReply(409, `The token ${name} exists: choose another name, or revoke it first.`);
+  }
+  if (result.kind === "unavailable") {
+    return problemReply(503, `The token cannot be made now: ${result.reason}.`);
+  }
+  const unserved = placesOf(result.unserved);
+  const warnings = [
+    ...unserved.map((one) => `${one.name} does not accept the token yet: ${one.reason}`),
+    ...warningsOn(host, row),
+  ];
+  return jsonReply({ ...documentOf(row), token, unserved, warnings } satisfies NewToken, 201);
+}
+
+function warningsOn(host: Host, { rights }: TokenRow): readonly string[] {
+  const { api } = host.data.node;
+  const { loopbackRole = "operate" } = accessOf(host);
+  const isOpen = api !== null && isLoopback(api) && loopbackRole === "operate";
+  if (rights === undefined || !isOpen) return [];
+  return [
+    "requests from this machine may change all zones without a token: set node.apiAccess.loopbackRole",
+  ];
+}
+
+/** A repeated revocation is written again, so its reply names the servers that still lack it. */
+export async function revokeToken(host: Host, name: string): Promise<Reply> {
+  const { store } = host;
+  const configured = `node.apiAccess of ${host.data.node.name} has a token ${name}: remove it there, and run \`azimuth reload\``;
+  const result = await store.commit(() => {
+    const named = [...readTokens(store.reader)].filter(([, row]) => row.name === name);
+    const valid = named.filter(([, row]) => !isRevoked(row));
+    const due = valid.length > 0 || isConfigured(host, name) ? valid : named.slice(-1);
+    if (due.length === 0) return { declined: null };
+    return { transaction: tokenChange(due.map(([key, row]) => [key, revoked(row)])) };
+  });
+  if (result.kind === "declined") {
+    return isConfigured(host, name)
+      ? problemReply(409, `${configured}.`)
+      : problemReply(404, `There is no token ${name}. \`azimuth token list\` shows all names.`);
+  }
+  if (result.kind === "unavailable") {
+    return problemReply(503, `The token cannot be revoked now: ${result.reason}.`);
+  }
+  const unserved = placesOf(result.unserved);
+  const warnings = [
+    ...unserved.map((one) => `${one.name} may still accept the token: ${one.reason}`),
+    ...(isConfigured(host, name) ? [configured] : []),
+  ];
+  return jsonReply({ name, unserved, warnings } satisfies Revocation);
+}
+
+const placesOf = (unserved: readonly Unserved[]): Revocation["unserved"] =>
+  unserved.map(({ name, reason }) => ({ name, reason }));

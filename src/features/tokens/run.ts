@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The handlers of `azimuth token`. */
+import { type Call, type Outcome, withServer } from "../../terminal/command.ts";
+import { ask } from "../../terminal/request.ts";
+import { cell, printable, tableText } from "../../terminal/table.ts";
+import { newTokenShape, revocationShape, type TokenDocument, tokenShape } from "./schemas.ts";
+
+const PATH = "/api/v1/tokens";
+const HEADINGS = ["NAME", "ROLE", "ZONES", "CREATED", "EXPIRES"];
+
+type AddCall = Call<{ role: string; zones?: string; for?: string }>;
+
+export function runAdd(call: AddCall): Promise<Outcome> {
+  const { role, zones, for: duration } = call.options;
+  const rights =
+    zones === undefined ? undefined : [{ zones: zones.split(",").map((one) => one.trim()) }];
+  return withServer(call, (server) =>
+    ask(server, {
+      method: "POST",
+      path: PATH,
+      body: { name: call.args[0], role, rights, for: duration },
+      read: () => (value) => newTokenShape.safeParse(value).data ?? null,
+      print({ token, warnings }) {
+        warn(call, warnings);
+        call.terminal.err("Keep this token now: it cannot be shown again.\n");
+        return `${printable(token)}\n`;
+      },
+    }),
+  );
+}
+
+export function runList(call: Call): Promise<Outcome> {
+  const columns = HEADINGS.map((heading) => ({ heading }));
+  return withServer(call, (server) =>
+    ask(server, {
+      path: PATH,
+      read: () => (value) => tokenShape.array().safeParse(value).data ?? null,
+      print: (tokens, colour) =>
+        tokens.length === 0
+          ? "There are no tokens. `azimuth token add NAME --role admin` makes one.\n"
+          : tableText(columns, tokens.map(cellsOf), colour),
+    }),
+  );
+}
+
+function cellsOf({ name, role, rights, createdAt, expiresAt, isExpired }: TokenDocument) {
+  const timeText = (time: string | null) => time?.replace(/\.\d+/, "");
+  const zones = new Set(rights?.flatMap((rule) => (rule.deny ? [] : rule.zones)) ?? ["all"]);
+  return [
+    cell(name, "bold"),
+    cell(role),
+    cell([...zones].join(",") || "none"),
+    cell(timeText(createdAt) ?? "in node.apiAccess"),
+    isExpired ? cell("expired", "bad") : cell(timeText(expiresAt) ?? "never"),
+  ];
+}
+
+export function runRevoke(call: Call): Promise<Outcome> {
+  return withServer(call, (server) =>
+    ask(server, {
+      method: "DELETE",
+      path: `${PATH}/${encodeURIComponent(call.args[0]!)}`,
+      read: () => (value) => revocationShape.safeParse(value).data ?? null,
+      print({ name, unserved, warnings }) {
+        warn(call, warnings);
+        const names = unserved.map((one) => one.name).join(", ");
+        const rest = names && `, but not yet on ${names}. Repeat this command to check again`;
+        return `${printable(`The token ${name} is revoked${rest}.`)}\n`;
+      },
+    }),
+  );
+}
+
+function warn({ terminal }: Call, warnings: readonly string[]): void {
+  for (const text of warnings) terminal.err(`warning: ${printable(text)}\n`);
+}

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The documents of tokens. */
+import * as z from "zod";
+import type { Plain } from "../../base/plain.ts";
+import { roles } from "../../control/roles.ts";
+
+const text = z.string();
+const texts = z.array(text);
+
+const ruleShape = z.looseObject({
+  zones: texts,
+  names: texts.optional(),
+  types: texts.optional(),
+  exceptTypes: texts.optional(),
+  deny: z.boolean().optional(),
+  manage: z.boolean().optional(),
+});
+
+export const tokenShape = z.looseObject({
+  name: text,
+  role: z.enum(roles),
+  rights: z.array(ruleShape).optional().describe("Left out if it has all that its role allows."),
+  source: z
+    .enum(["store", "configuration"])
+    .describe("`configuration`: it is in `node.apiAccess` of this server, and valid here alone."),
+  createdAt: text.nullable().describe("ISO 8601 in UTC; null for a token of the configuration."),
+  expiresAt: text.nullable().describe("ISO 8601 in UTC; null if it does not expire."),
+  isExpired: z.boolean(),
+});
+
+const outcome = {
+  unserved: z
+    .array(z.looseObject({ name: text, reason: text }))
+    .describe("Servers and followers that do not have the change yet. They get it when they can."),
+  warnings: texts,
+};
+
+export const newTokenShape = tokenShape.extend({
+  token: text.describe("The secret. It is not stored, and cannot be shown again."),
+  ...outcome,
+});
+
+export const revocationShape = z.looseObject({ name: text, ...outcome });
+
+export type TokenDocument = Plain<z.infer<typeof tokenShape>>;
+export type NewToken = Plain<z.infer<typeof newTokenShape>>;
+export type Revocation = Plain<z.infer<typeof revocationShape>>;
