@@ -21,6 +21,7 @@ import type { impactShape } from "./schema-impact.ts";
 import type { busiestShape, trafficShape } from "./schema-traffic.ts";
 import type { zoneShape } from "./schema-zone.ts";
 import type * as schemas from "./schemas.ts";
+import type { Scope } from "./survey.ts";
 
 /** Header of a request over TCP: the control socket of the server that is meant, percent-encoded. */
 export const SOCKET_HEADER = "azimuth-socket";
@@ -82,6 +83,8 @@ export interface ForcedRequest extends ForcedOrder {
   readonly force: boolean;
   /** Tell what would come of it, and change nothing. */
   readonly dryRun: boolean;
+  /** Whose queries the prediction of a dry run counts; not given: those of this server. */
+  readonly scope?: Scope;
 }
 
 /** What came of it, or why nothing was done. `unknown`: nothing has the name. */

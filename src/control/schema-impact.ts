@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What a drain or a change of steering would do to the present traffic, in the documents of the API. */
+
 import * as z from "zod";
+import { coverageShape } from "./survey.ts";
 
 const text = z.string();
 const count = z.int().nonnegative();
@@ -48,6 +50,7 @@ const sides = { before: stateShape, after: stateShape };
 export const impactShape = z.looseObject({
   server: text.describe(
     "All queries per second are those of this server in the last half minute; null if it had none. " +
+      "With `coverage` they are those of the cluster. " +
       "Loads are those that the endpoints report, so they include the clients of other servers.",
   ),
   queriesPerSecond: rate.describe("All steered queries."),
@@ -70,4 +73,5 @@ export const impactShape = z.looseObject({
     .describe("Endpoints of the POPs inside which clients move to other endpoints."),
   moreEndpoints: count,
   notes: z.array(text).describe("What the prediction could not take into account."),
+  coverage: coverageShape.optional(),
 });

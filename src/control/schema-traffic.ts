@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The schemas of the documents about traffic. The rules of schemas.ts hold here too. */
+
 import * as z from "zod";
+import { coverageShape } from "./survey.ts";
 
 const column = z.array(z.number());
 const series = z.array(z.looseObject({ name: z.string(), perSecond: column }));
@@ -18,6 +20,7 @@ export const trafficShape = z
     otherPops: column.describe("Of all other POPs together; empty if they have none."),
     codes: series.describe("Answers by RCODE, the largest first."),
     types: series.describe("Queries by type, the largest first."),
+    coverage: coverageShape.optional(),
   })
   .describe(
     "Each list of numbers has one for each of `timesSecs`, and -1 where it is not known. A time in which the server did not run is one step with -1 everywhere.",
@@ -40,4 +43,5 @@ export const busiestShape = z.looseObject({
   zones: busy,
   names: busy,
   networks: busy.describe("The /24 or /48 of the senders, which are usually resolvers."),
+  coverage: coverageShape.optional(),
 });

@@ -7,6 +7,7 @@
  */
 
 import type { HistoryPoints, ReloadResult, Status, ZoneStatus } from "../control/documents.ts";
+import type { Survey, SurveyPart, SurveyQuestion } from "../control/survey.ts";
 import { type Symptoms, warned } from "../control/symptom.ts";
 import type { Memory } from "../dataplane/memory.ts";
 import type { Catalogs } from "../desired/catalogs.ts";
@@ -90,6 +91,10 @@ export interface Reporter {
   aliasTargets?(): ReadonlyMap<string, ReadonlySet<string>>;
   /** Its fields of what this server reports to its cluster, for `azimuth fleet`. */
   reportPart?(): Partial<ServerReport>;
+  /** The answer of this server to a survey; null if the topic is not that of this service. */
+  surveyPart?(question: SurveyQuestion): SurveyPart | Promise<SurveyPart> | null;
+  /** Of the service of the cluster: asks all servers and followers. Null without a cluster. */
+  survey?(question: SurveyQuestion): Promise<Survey> | null;
 }
 
 /** Keeps rows in the store. */
@@ -231,6 +236,12 @@ export function createServices(): Services {
         null,
       ),
     aliasTargets: () => all.find((one) => one.aliasTargets)?.aliasTargets?.() ?? new Map(),
+    surveyPart: (question) =>
+      all.reduce<ReturnType<Services["surveyPart"]>>(
+        (found, one) => found ?? one.surveyPart?.(question) ?? null,
+        null,
+      ),
+    survey: (question) => all.find((one) => one.survey)?.survey?.(question) ?? null,
     reportPart() {
       const parts = all.map((one) => one.reportPart?.());
       return Object.assign({}, ...parts, { warnings: parts.flatMap((one) => one?.warnings ?? []) });

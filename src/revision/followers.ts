@@ -8,6 +8,8 @@ import type { Standing } from "./served.ts";
 
 /** What a follower reports of itself. */
 export interface FollowerStatus extends Standing {
+  /** Only in what a follower sends of itself; not given by earlier versions. */
+  readonly answersSurveys?: true;
   readonly name: string;
   /** The server that it is connected to. */
   readonly follows: string;

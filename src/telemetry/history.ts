@@ -44,6 +44,8 @@ export interface Steps {
   readonly stepMs: number;
   readonly points: readonly HistoryPoint[];
   readonly breakdown: Breakdown;
+  /** UNIX time at which the last step began, if it is not over. */
+  readonly openSinceMs?: number;
 }
 
 export interface History {
@@ -109,6 +111,7 @@ export function createHistory(
         stepMs,
         points: [...points, pointOf(first, last)].slice(-POINTS_MAX),
         breakdown: withRow(breakdown, last.atMs, ratesOf(first, last)),
+        openSinceMs: first.atMs,
       };
     },
     breakdowns(popsMax) {

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The zones, names and networks with the most queries. */
+import { countedText } from "../../control/coverage-text.ts";
 import type { BusiestDocument } from "../../control/documents.ts";
 import { href } from "../data/address.ts";
-import { apiPath } from "../data/client.ts";
+import { apiPath, CLUSTER } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
+import { Missing } from "../parts/coverage.tsx";
 import { Card, Empty } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { bareName, countText, durationText, percentText } from "../parts/words.ts";
@@ -12,10 +14,11 @@ import { perSecondText } from "./series.ts";
 const LIMIT = 8;
 
 export function Busiest() {
-  const busiest = useDocument<BusiestDocument>(apiPath(["busiest"], { limit: LIMIT }));
+  const busiest = useDocument<BusiestDocument>(apiPath(["busiest"], { limit: LIMIT, ...CLUSTER }));
   return (
     <Card title="Busiest now">
       <Await of={busiest}>{(data) => <Lists data={data} />}</Await>
+      <Missing coverage={busiest.data?.coverage} />
     </Card>
   );
 }
@@ -36,7 +39,8 @@ function Lists({ data }: { data: BusiestDocument }) {
         <List title="Networks of resolvers" rows={networks} total={total} />
       </div>
       <p class="chart-note">
-        The last {durationText(windowSecs)} at this server, estimated from{" "}
+        The last {durationText(windowSecs)} at{" "}
+        {data.coverage ? countedText(data.coverage) : "this server"}, estimated from{" "}
         {countText(samples, "sample")}. Shares are of all {perSecondText(total)}. A network is where
         the queries come from, not the client subnet in them.
       </p>

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The traffic of this server over time, and what is asked most. */
+/** The traffic over time, and what is asked most. */
+
 import { useEffect, useMemo, useState } from "preact/hooks";
+import { countedText } from "../../control/coverage-text.ts";
 import type { TrafficDocument, TransitionDocument } from "../../control/documents.ts";
 import { useQuery } from "../data/address.ts";
 import { useMay } from "../data/caller.ts";
-import { apiPath } from "../data/client.ts";
+import { apiPath, CLUSTER } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
+import { Missing } from "../parts/coverage.tsx";
 import { Switch } from "../parts/form.tsx";
 import { Card } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
@@ -45,7 +48,10 @@ function History() {
   const [wanted, setSpan] = useQuery("span", "hour");
   const [pop] = useQuery("pop");
   const { value: span, everyMs } = SPANS.find(({ value }) => value === wanted) ?? SPANS[0];
-  const traffic = useDocument<TrafficDocument>(apiPath(["traffic"], { span, pop }), everyMs);
+  const traffic = useDocument<TrafficDocument>(
+    apiPath(["traffic"], { span, pop, ...CLUSTER }),
+    everyMs,
+  );
   const events = useEvents();
   const [zoomed, zoom] = useState<Range | null>(null);
   useEffect(() => zoom(null), [span]);
@@ -101,7 +107,7 @@ function Charts({ data, events, zoomed, zoom }: ChartsProps) {
   const [cursor, point] = useState<Timeline["cursor"]>(null);
   const range = zoomed ?? rangeOf(data);
   const marks = useMemo(() => marksOf(events, range), [events, range.from, range.to]);
-  const { timesSecs: times, stepSecs } = data;
+  const { timesSecs: times, stepSecs, coverage } = data;
   const timeline = { times, stepSecs, range, marks, cursor, point, zoom };
   const { queries, pops, codes, types, micros } = useMemo(
     () => ({
@@ -131,12 +137,15 @@ function Charts({ data, events, zoomed, zoom }: ChartsProps) {
         <Chart title="Time to answer" series={micros} {...rates} text={microsText} isLogarithmic />
       </div>
       <p class="chart-note">
-        This server alone, in means of {durationText(stepSecs)}.
+        {coverage ? `The sum of ${countedText(coverage)}` : "This server alone"}, in means of{" "}
+        {durationText(stepSecs)}.
+        {coverage && " Times to answer are their means, weighted by queries."}
         {times[0]! - stepSecs > data.fromSecs + (data.toSecs - data.fromSecs) / 50 &&
-          ` Its history begins on ${timeText(new Date(times[0]! * 1000).toISOString())}.`}
+          ` The history begins on ${timeText(new Date(times[0]! * 1000).toISOString())}.`}
         {marks.length > 0 && " Triangles mark events."}
         <span class="chart-mouse"> Drag to zoom.</span>
       </p>
+      <Missing coverage={coverage} />
     </>
   );
 }

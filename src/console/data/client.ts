@@ -29,6 +29,9 @@ export function refusalOf(error: unknown): Refusal {
 
 export type Query = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
+/** The query of all rates and troubles: in a cluster they count every server. */
+export const CLUSTER = { scope: "cluster" } as const;
+
 /** `?a=1`, without the values that are empty or false; "" if none is left. */
 export function queryText(query: Query): string {
   const given = Object.entries(query).filter(([, one]) => (one ?? "") !== "" && one !== false);

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The row of key figures. */
+import { countedText } from "../../control/coverage-text.ts";
 import type { HistoryPoint, StatusDocument } from "../../control/documents.ts";
+import type { Coverage } from "../../control/survey.ts";
 import type { ClusterDocument } from "../../revision/documents.ts";
 import { href } from "../data/address.ts";
-import { apiPath } from "../data/client.ts";
+import { apiPath, CLUSTER } from "../data/client.ts";
 import { type Loaded, useDocument } from "../data/documents.ts";
 import { countText, microsText, numberText, rateText, type Tone } from "../parts/words.ts";
-import type { Trouble } from "../troubles/data.ts";
+import { type Trouble, useTroubles } from "../troubles/data.ts";
 import { isTrouble, type Pop, type PopState, STATES, servingOf } from "./pop-state.ts";
 
 interface Figure {
@@ -29,10 +31,11 @@ interface FiguresProps {
 }
 
 export function Figures({ status, pops, troubles }: FiguresProps) {
-  const points = useDocument<readonly HistoryPoint[]>(apiPath(["history"]), SLOW_MS).data ?? [];
+  const points =
+    useDocument<readonly HistoryPoint[]>(apiPath(["history"], CLUSTER), SLOW_MS).data ?? [];
   const fleet = useDocument<ClusterDocument>(apiPath(["fleet"]), SLOW_MS);
   const figures = [
-    queriesFigure(points),
+    queriesFigure(points, useTroubles().data?.coverage),
     ...(pops.length === 0 ? [] : [popsFigure(pops), endpointsFigure(status)]),
     zonesFigure(status, troubles),
     serversFigure(fleet),
@@ -66,7 +69,7 @@ function Trend({ values }: { values: readonly number[] }) {
   );
 }
 
-function queriesFigure(points: readonly HistoryPoint[]): Figure {
+function queriesFigure(points: readonly HistoryPoint[], coverage: Coverage | undefined): Figure {
   const trend = points.map(({ queriesPerSecond }) => queriesPerSecond);
   const now = trend.at(-1);
   return {
@@ -76,6 +79,7 @@ function queriesFigure(points: readonly HistoryPoint[]): Figure {
       now === undefined
         ? "counting"
         : `peak of the hour ${rateText(Math.round(Math.max(...trend)))}`,
+    ...(coverage?.missingCount && { note: `only ${countedText(coverage)}`, tone: "warn" }),
     trend,
   };
 }

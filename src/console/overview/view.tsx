@@ -10,7 +10,7 @@ import type {
 } from "../../control/documents.ts";
 import { Traffic } from "../charts/traffic.tsx";
 import { href, setQuery, useQuery } from "../data/address.ts";
-import { apiPath } from "../data/client.ts";
+import { apiPath, CLUSTER } from "../data/client.ts";
 import { refresh, useDocument } from "../data/documents.ts";
 import { Select, Switch } from "../parts/form.tsx";
 import { Card, Notice, View } from "../parts/layout.tsx";
@@ -36,8 +36,11 @@ const collator = new Intl.Collator("en", { numeric: true });
 
 export function Overview(_: { parts: readonly string[] }) {
   const status = useDocument<StatusDocument>(apiPath(["status"]));
-  const pops = useDocument<readonly PopStatus[]>(apiPath(["pops"]));
-  const policies = useDocument<readonly PolicyStatus[]>(apiPath(["policies"]), 2 * OFTEN_MS);
+  const pops = useDocument<readonly PopStatus[]>(apiPath(["pops"], CLUSTER));
+  const policies = useDocument<readonly PolicyStatus[]>(
+    apiPath(["policies"], CLUSTER),
+    2 * OFTEN_MS,
+  );
   const note = status.data && (
     <span class="soft">
       Server started <Ago at={status.data.startedAt} /> · table revision {status.data.revision}
@@ -78,7 +81,7 @@ function usePolicy(policies: readonly PolicyStatus[]): PolicyStatus | undefined 
 }
 
 function useDestinations(policy: PolicyStatus | undefined, pops: readonly PopStatus[]) {
-  const path = policy ? apiPath(["policies", policy.policy, "destinations"]) : null;
+  const path = policy ? apiPath(["policies", policy.policy, "destinations"], CLUSTER) : null;
   const isLarge = (policy?.regions ?? 0) > REGIONS_FEW;
   // Clients must not be shown at a POP that has failed since.
   const health = pops.map(({ endpoints }) => endpoints.up).join();

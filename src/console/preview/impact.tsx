@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What a drain or a change would move, and how full the receivers would be. */
+import { queriesText } from "../../control/coverage-text.ts";
 import type { Impact } from "../../control/documents.ts";
+import { Missing } from "../parts/coverage.tsx";
 import { Notice } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { Badge } from "../parts/values.tsx";
@@ -55,16 +57,15 @@ export function ImpactView({ impact }: { impact: Impact | undefined }) {
       />
       {moves.length > 0 && <Moves impact={impact} />}
       <p class="hint">{[sourceText(impact), ...impact.notes].join(" ")}</p>
+      <Missing coverage={impact.coverage} />
     </section>
   );
 }
 
-function sourceText({ server, queriesPerSecond, moves, pops, endpoints }: Impact): string {
+function sourceText(impact: Impact): string {
+  const { moves, pops, endpoints } = impact;
   if (moves.length + pops.length + endpoints.length === 0) return "";
-  const traffic =
-    queriesPerSecond === null
-      ? `${server} has no steered queries now, so regions are in the order of their size.`
-      : `Queries are those that ${server} answered in the last half minute.`;
+  const traffic = queriesText(impact);
   const hasLoad = pops.length === 0 || pops.some(({ after }) => after.fullRatio !== null);
   return hasLoad
     ? traffic

@@ -2,7 +2,7 @@
 /** Asks for the dry run of an order, again whenever the order changes. */
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { ForcedResult, ForcedStatus } from "../../control/documents.ts";
-import { apiPath, type Query, type Refusal, refusalOf, request } from "../data/client.ts";
+import { apiPath, CLUSTER, type Query, type Refusal, refusalOf, request } from "../data/client.ts";
 import type { Action, Order } from "./order.ts";
 
 export const FORCED_PATH = apiPath(["forced"]);
@@ -33,7 +33,7 @@ interface Asked {
 const TYPING_MS = 300;
 
 export function usePreview(subject: string, order: Order) {
-  const path = orderPath(subject, order, { dryRun: true });
+  const path = orderPath(subject, order, { dryRun: true, ...CLUSTER });
   const [asked, setAsked] = useState<Asked>({ path: "", preview: null, error: null });
   const latest = useRef(0);
   /** Null if it has failed, or the order has changed meanwhile. */

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The top of every view: one quiet line, or what is broken. It is green only while it knows. */
+
 import { useEffect, useRef, useState } from "preact/hooks";
+import { countedText } from "../../control/coverage-text.ts";
 import { href } from "../data/address.ts";
 import { useCaller } from "../data/caller.ts";
 import { answeredAtMs, refresh } from "../data/documents.ts";
+import { Missing } from "../parts/coverage.tsx";
 import { useNow } from "../parts/values.tsx";
 import { agoText } from "../parts/words.ts";
 import { TROUBLES, type Trouble, type TroublesDocument, useTroubles } from "./data.ts";
@@ -26,9 +29,10 @@ const ICONS: Readonly<Record<State, readonly [string, string]>> = {
   unknown: ["#66738a", "M4.5 8h7"],
 };
 
-function stateOf(troubles: readonly Trouble[]): State {
+function stateOf({ troubles, coverage }: TroublesDocument): State {
   const worst = troubles[0]?.severity ?? "notice";
   if (worst !== "notice") return worst;
+  if (coverage?.missingCount) return "unknown";
   return troubles.some(({ kind }) => kind === "endpoints-unknown") ? "unknown" : "calm";
 }
 
@@ -37,7 +41,7 @@ export function Troubles() {
   const { isLimited } = useCaller();
   const [extent, setExtent] = useState<Extent>("worst");
   const troubles = data?.troubles ?? [];
-  const known = data === undefined ? "unknown" : stateOf(troubles);
+  const known = data === undefined ? "unknown" : stateOf(data);
   const isBroken = known === "critical" || known === "warning";
   const state = error === null ? known : "unknown";
   const news = useNews(data);
@@ -73,6 +77,7 @@ export function Troubles() {
           />
         )}
       </div>
+      <Missing coverage={data?.coverage} />
       {shown.length > 0 && (
         <ol class={`troubles-list troubles-${extent}`}>
           {shown.map((one) => (
@@ -81,6 +86,7 @@ export function Troubles() {
               trouble={one}
               isWhole={extent === "all"}
               isLimited={isLimited}
+              counted={data?.coverage?.counted ?? 1}
             />
           ))}
         </ol>
@@ -149,6 +155,7 @@ function Server(props: { of: TroublesDocument; state: State; isCurrent: boolean 
   const ageMs = useNow(5000) - answeredAtMs(TROUBLES);
   const parts = [
     isCurrent ? `${of.server} ${of.isReady ? ready : "is not ready"}` : "",
+    isCurrent && of.coverage ? `counts ${countedText(of.coverage)}` : "",
     of.version === "" ? "" : `version ${of.version}`,
     `updated ${agoText(-ageMs)}`,
   ];

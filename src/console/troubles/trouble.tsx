@@ -26,6 +26,8 @@ interface Props {
   readonly isWhole: boolean;
   /** The token may open only zones. */
   readonly isLimited: boolean;
+  /** Servers whose troubles are known. */
+  readonly counted: number;
 }
 
 function placeFor({ trouble, isLimited }: Props, subject: Subject) {
@@ -60,6 +62,7 @@ export function TroubleItem(props: Props) {
             <li key={i}>{withLocalTimes(withSharedPaths(text))}</li>
           ))}
           <Examples {...props} />
+          <Reporters {...props} />
         </ul>
       </div>
       <div class="trouble-effect">
@@ -71,6 +74,14 @@ export function TroubleItem(props: Props) {
       </p>
     </li>
   );
+}
+
+/** Nothing for a trouble that all servers have. */
+function Reporters({ trouble: { servers = [], serverCount = 0 }, counted }: Props) {
+  if (servers.length === 0 || serverCount >= counted) return null;
+  const more =
+    serverCount > servers.length ? ` and ${numberText(serverCount - servers.length)} more` : "";
+  return <li>{`reported by ${servers.join(", ")}${more}`}</li>;
 }
 
 /** Those with the same cause share a line. */

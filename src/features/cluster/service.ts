@@ -20,6 +20,7 @@ import type { VaultQuestion } from "./keys/vault.ts";
 import type { LoadExchange } from "./load/control.ts";
 import type { RevisionJobs, RevisionTask } from "./revision-jobs.ts";
 import { openSignedZones } from "./signed/control.ts";
+import { openSurveys } from "./survey/control.ts";
 
 export interface ClusterAccess extends Service {
   standing(): Standing;
@@ -83,7 +84,9 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     return pool.run({ kind, stateFolder, job } satisfies RevisionTask, { name: "revisions" });
   };
   const ofFleet = fleetSymptoms(host, cluster.ask);
+  const surveys = data.node.cluster ? openSurveys(host) : null;
   return {
+    survey: (question) => surveys?.ask(question) ?? null,
     onCommand(command) {
       if (command.kind === "revision") void revisions.load(command.revision);
       else if (command.kind === "load-news") load.take(command);
@@ -110,6 +113,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     ],
     close() {
       void pool?.destroy();
+      surveys?.close();
       return signedZones?.close();
     },
     compare,

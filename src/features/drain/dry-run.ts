@@ -29,7 +29,7 @@ export async function completeDryRun(
   const present = statuses.filter((one) => deciding.has(one.subject)).slice(0, PRESENT_MAX);
   const resumed = request.action === "resume" ? waiting : [];
   const delays = resumeEndpoints(judged.delays, resumed, now());
-  const predicted = await services.get(impact).predict({ forced, delays });
+  const predicted = await services.get(impact).predict({ forced, delays }, request.scope);
   const warnings = [...reply.result.warnings, ...predicted.warnings];
   return { result: { ...reply.result, ...predicted, warnings, present, waiting: waiting.length } };
 }

@@ -16,6 +16,7 @@ import {
   RATE_WORDS,
   REASON_MAX,
 } from "../../control/forced-order.ts";
+import { scopeField } from "../../control/survey.ts";
 import { digestTag } from "../../http/condition.ts";
 import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
 import { CHANGED, list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
@@ -44,6 +45,9 @@ const endForcedQuery = z.strictObject({
     "Make the change even if it leaves some clients without an endpoint in service.",
   ),
   dryRun: flagQuery.describe("Change nothing, only return what would change."),
+  scope: scopeField.describe(
+    "With `dryRun`: `cluster` predicts with the queries of all servers and followers.",
+  ),
 });
 
 /** `force auto` alone can end everything at once. */
@@ -176,6 +180,7 @@ function forcedRoute(action: ForcedAction): RouteRow {
         author: from === "" ? name : query.author === "" ? from : `${name} (${from})`,
         force: query.force === "true",
         dryRun: query.dryRun === "true",
+        ...(query.scope === "cluster" && { scope: query.scope }),
       });
       if ("result" in outcome) return { ...jsonReply(outcome.result), ...tagged };
       const detail = outcome.refusal.endsWith("?") ? outcome.refusal : `${outcome.refusal}.`;

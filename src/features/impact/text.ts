@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The impact of a change, as the commands print it. */
+import { queriesText } from "../../control/coverage-text.ts";
 import type { Impact } from "../../control/documents.ts";
 import { type Cell, cell, paint, tableText } from "../../terminal/table.ts";
 
@@ -18,12 +19,8 @@ const regionsText = (count: number): string => `${count} region${count === 1 ? "
 
 /** "" if nothing moves, and no POP gets fuller. */
 export function impactText(impact: Impact, colour: boolean): string {
-  const { moves, pops, endpoints, server, queriesPerSecond: all } = impact;
+  const { moves, pops, endpoints } = impact;
   if (moves.length + pops.length + endpoints.length === 0) return "";
-  const source =
-    all === null
-      ? `${server} has no steered queries now, so regions are in the order of their size.`
-      : `Queries are those that ${server} answered in the last half minute.`;
   const lines = (texts: readonly string[], style: "plain" | "bad" | "dim") =>
     texts.map((text) => `${paint(text, style, colour)}\n`).join("");
   const full = pops
@@ -36,7 +33,7 @@ export function impactText(impact: Impact, colour: boolean): string {
     movesTable(impact, colour),
     sidesTable("POP", byPop, impact.morePops, colour),
     sidesTable("ENDPOINT", byEndpoint, impact.moreEndpoints, colour),
-    lines([source, ...impact.notes], "dim"),
+    lines([queriesText(impact), ...impact.notes], "dim"),
   ];
   return parts.filter((part) => part !== "").join("\n");
 }

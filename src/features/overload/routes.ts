@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The route for the busiest zones, names and networks. */
+
 import * as z from "zod";
 import { jsonReply } from "../../http/problem.ts";
 import { one, type RouteRow, routeOf } from "../../http/route.ts";
+import { scopeQuery } from "../../http/scope.ts";
 import { service } from "./service.ts";
 
 export const routes: readonly RouteRow[] = [
@@ -11,11 +13,11 @@ export const routes: readonly RouteRow[] = [
     method: "GET",
     role: "read",
     path: "/api/v1/busiest",
-    doc: "The zones, names and networks with the most queries at this server in the last minute, estimated from samples. The estimates get closer while they are asked for.",
-    query: z.strictObject({
+    doc: "The zones, names and networks with the most queries at this server in the last minute, estimated from samples. The estimates get closer while they are asked for. With `scope=cluster` each server adds its twenty largest.",
+    query: scopeQuery.extend({
       limit: z.coerce.number().int().min(1).max(100).default(10).describe("Entries of each list."),
     }),
     replies: [one("Busiest", "The largest first. Those with too few samples are left out.")],
-    handle: (overload, { limit }) => jsonReply(overload.busiest(limit)),
+    handle: async (overload, { scope, limit }) => jsonReply(await overload.busiestIn(scope, limit)),
   }),
 ];

@@ -10,6 +10,7 @@
 import { randomInt } from "node:crypto";
 import { type OverloadConfig, overloadOf } from "../../config/node.ts";
 import type { BusiestDocument, OverloadStatus } from "../../control/documents.ts";
+import type { Scope } from "../../control/survey.ts";
 import type { Symptom } from "../../control/symptom.ts";
 import { writePriority, writeRegulars } from "../../dataplane/overload.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
@@ -18,6 +19,7 @@ import { scheduleWrites } from "../../state/write-schedule.ts";
 import { type Family, gauge } from "../../telemetry/metrics.ts";
 import { watchBusiest } from "./busiest.ts";
 import type { Cause } from "./causes.ts";
+import { busiestOfSurvey, SHARED_MAX, sumsOfBusiest } from "./cluster-busiest.ts";
 import { REGULARS_FILE_NAME, readRegularsFile, writeRegularsFile } from "./file.ts";
 import { networksOf } from "./networks.ts";
 import { createRegulars, learn, trimRegulars } from "./regulars.ts";
@@ -32,7 +34,18 @@ export interface OverloadService extends Service {
   busiest(limit: number): BusiestDocument;
 }
 
-export const service = defineService("overload", createOverloadService);
+export const service = defineService("overload", (host) => {
+  const own = createOverloadService(host);
+  return {
+    ...own,
+    surveyPart: ({ topic }) =>
+      topic === "busiest" ? { sums: sumsOfBusiest(own.busiest(SHARED_MAX)) } : null,
+    async busiestIn(scope: Scope, limit: number): Promise<BusiestDocument> {
+      const survey = scope === "cluster" ? await host.services.survey({ topic: "busiest" }) : null;
+      return survey === null ? own.busiest(limit) : busiestOfSurvey(survey, limit);
+    },
+  };
+});
 
 export function createOverloadService(host: OverloadHost): OverloadService {
   const { data, memory, log, now } = host;

@@ -7,7 +7,7 @@ import {
   type TrafficDocument,
 } from "../../control/documents.ts";
 import { largestPops, ranked, rounded } from "../../telemetry/breakdown.ts";
-import { type History, SPAN_MS } from "../../telemetry/history.ts";
+import { type History, SPAN_MS, type Steps } from "../../telemetry/history.ts";
 
 export interface TrafficQuery {
   readonly span: HistorySpan;
@@ -20,7 +20,7 @@ export interface TrafficQuery {
 /** gRPC has no null in a list. */
 const UNKNOWN = -1;
 /** A step ends with the first sample after its time, and a busy machine delays that. Milliseconds. */
-const LATE_MS = 8000;
+export const LATE_MS = 8000;
 
 /** Without a point it is a gap. */
 interface Step {
@@ -29,8 +29,12 @@ interface Step {
 }
 
 export function columnsOf(history: History, query: TrafficQuery, nowMs: number): TrafficDocument {
+  return columnsOfSteps(history.steps(finestSpan(history, query.span, nowMs)), query, nowMs);
+}
+
+export function columnsOfSteps(all: Steps, query: TrafficQuery, nowMs: number): TrafficDocument {
   const fromMs = nowMs - SPAN_MS[query.span];
-  const { stepMs, points, breakdown } = history.steps(finestSpan(history, query.span, nowMs));
+  const { stepMs, points, breakdown } = all;
   const steps = stepsOf(points, fromMs, stepMs);
   const rowAt = new Map(breakdown.times.map((atMs, row) => [atMs, row]));
   const rows = steps.flatMap(({ atMs }) => rowAt.get(atMs) ?? []);

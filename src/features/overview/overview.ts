@@ -38,28 +38,29 @@ export interface OverviewInput {
   readonly breakdowns?: SavedBreakdowns | null;
 }
 
-export interface Overview extends Pick<History, "breakdowns" | "busyAtMs"> {
+export interface Overview extends Pick<History, "breakdowns" | "busyAtMs" | "steps"> {
   /** To be called often; counts every few seconds. */
   sample(atMs: number): void;
   pops(): readonly PopStatus[];
-  policies(): readonly PolicyStatus[];
-  destinations(policy: string): readonly Destination[] | null;
+  /** `traffic`: another one than that of this server. */
+  policies(traffic?: Traffic): readonly PolicyStatus[];
+  destinations(policy: string, traffic?: Traffic): readonly Destination[] | null;
   history(span: HistorySpan): readonly HistoryPoint[];
   columns(query: TrafficQuery): TrafficDocument;
 }
 
 /** From one count to the next. Milliseconds. */
-const SAMPLE_MS = 5000;
+export const SAMPLE_MS = 5000;
 
 /** Keeps the last answer while its reasons are the same: a page asks again and again. */
 function createDestinations(core: CoreView, traffic: () => Traffic): Overview["destinations"] {
   let last: readonly unknown[] = [];
   let known: RegionGroups | null = null;
-  return (policy) => {
+  return (policy, given) => {
     const now = [core.policies.get(policy), core.planned.strengths, core.planned.balance?.moved];
     if (now.some((one, i) => one !== last[i])) known = groupRegions(core, policy);
     last = now;
-    return known && withTraffic(known, traffic().byRegion(policy));
+    return known && withTraffic(known, (given ?? traffic()).byRegion(policy));
   };
 }
 
@@ -89,11 +90,12 @@ export function createOverview(input: OverviewInput): Overview {
         ...one,
         answersPerSecond: history.answersPerSecond(one.pop),
       })),
-    policies: () => policyStatuses(core, traffic()),
+    policies: (given = traffic()) => policyStatuses(core, given),
     destinations,
     history: history.list,
     columns: (query) => columnsOf(history, query, Date.now()),
     breakdowns: history.breakdowns,
+    steps: history.steps,
     busyAtMs: history.busyAtMs,
   };
 }

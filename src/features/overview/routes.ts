@@ -1,14 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes for an overview: POPs, policies, destinations of clients, and the query rate. */
+
 import * as z from "zod";
 import { historySpans } from "../../control/documents.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
-import { list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { list, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { MISSING_DOC, scopeQuery, withCoverage } from "../../http/scope.ts";
+import type { Counted } from "./scoped.ts";
 import { service } from "./service.ts";
 
 const route = routeOf(service);
 
-const historyQuery = z.strictObject({
+const replyOf = ({ value, coverage }: Counted<unknown>) => withCoverage(jsonReply(value), coverage);
+
+const historyQuery = scopeQuery.extend({
   span: z.enum(historySpans).default("hour").describe("How far back."),
 });
 
@@ -30,9 +35,9 @@ export const routes: readonly RouteRow[] = [
     role: "read",
     path: "/api/v1/pops",
     doc: "All POPs, with place, health, load and answers per second.",
-    query: noQuery,
-    replies: [list("Pop", "The POPs.")],
-    handle: (overview) => jsonReply(overview.pops()),
+    query: scopeQuery,
+    replies: [list("Pop", `The POPs. ${MISSING_DOC}`)],
+    handle: async (overview, { scope }) => replyOf(await overview.pops(scope)),
   }),
   route({
     id: "listPolicies",
@@ -40,9 +45,9 @@ export const routes: readonly RouteRow[] = [
     role: "read",
     path: "/api/v1/policies",
     doc: "The policies in force.",
-    query: noQuery,
-    replies: [list("Policy", "The policies.")],
-    handle: (overview) => jsonReply(overview.policies()),
+    query: scopeQuery,
+    replies: [list("Policy", `The policies. ${MISSING_DOC}`)],
+    handle: async (overview, { scope }) => replyOf(await overview.policies(scope)),
   }),
   route({
     id: "listDestinations",
@@ -51,17 +56,17 @@ export const routes: readonly RouteRow[] = [
     path: "/api/v1/policies/:policy/destinations",
     doc: "Where the clients of each region go now, and why. Regions with the same POPs and reason are together.",
     params: { policy: "Id of the policy." },
-    query: noQuery,
+    query: scopeQuery,
     replies: [
-      list("Destination", "The destinations, that of most regions first."),
+      list("Destination", `The destinations, that of most regions first. ${MISSING_DOC}`),
       one("Problem", "No such policy is in force.", 404),
     ],
-    handle: (overview, _, request) => {
+    handle: async (overview, { scope }, request) => {
       const policy = request.params["policy"] ?? "";
-      const found = overview.destinations(policy);
-      return found === null
+      const found = await overview.destinations(scope, policy);
+      return found.value === null
         ? problemReply(404, `There is no policy ${policy} in force.`)
-        : jsonReply(found);
+        : replyOf(found);
     },
   }),
   route({
@@ -69,20 +74,21 @@ export const routes: readonly RouteRow[] = [
     method: "GET",
     role: "read",
     path: "/api/v1/history",
-    doc: "Query rate and time to answer of the last hour, day or week. Oldest first.",
+    doc: "Query rate and time to answer of the last hour, day or week. Oldest first. With `scope=cluster` the times are means of all servers, weighted by their queries.",
     query: historyQuery,
-    replies: [list("HistoryPoint", "Up to 360 points.")],
-    handle: (overview, { span }) => jsonReply(overview.history(span)),
+    replies: [list("HistoryPoint", `Up to 360 points. ${MISSING_DOC}`)],
+    handle: async (overview, { scope, span }) => replyOf(await overview.history(scope, span)),
   }),
   route({
     id: "getTraffic",
     method: "GET",
     role: "read",
     path: "/api/v1/traffic",
-    doc: "The history of this server as columns for charts, also by POP, response code and type.",
+    doc: "The history as columns for charts, also by POP, response code and type.",
     query: trafficQuery,
     replies: [one("Traffic", "Up to 360 steps, and the gaps between them. Oldest first.")],
     // A line for each number would make it three times as large.
-    handle: (overview, query) => jsonReply(overview.columns(query), 200, 0),
+    handle: async (overview, query) =>
+      jsonReply(await overview.columns(query.scope, query), 200, 0),
   }),
 ];

@@ -13,16 +13,17 @@ import { defineService, type Service } from "../../host/service.ts";
 import { counters } from "../../layout/counters.ts";
 import { keyOf } from "../../telemetry/breakdown.ts";
 import { service as impact } from "../impact/service.ts";
-import { createOverview, type Overview } from "./overview.ts";
+import { createOverview } from "./overview.ts";
 import {
   createSavedBreakdowns,
   createSavedHistory,
   pointsOf,
   readBreakdowns,
 } from "./saved-history.ts";
+import { createScoped, type Scoped, surveyPartOf } from "./scoped.ts";
 import { SAVED_POPS_MAX } from "./traffic-file.ts";
 
-export const service = defineService("overview", (host): Overview & Service => {
+export const service = defineService("overview", (host): Scoped & Service => {
   const { data, loop, memory, stateFolder, log, transitions } = host;
   const counting = countingReaders(data).map(({ reader }) => reader);
   const { tallies } = loop.publisher;
@@ -51,7 +52,8 @@ export const service = defineService("overview", (host): Overview & Service => {
     hasTrafficSince: (atMs) => overview.busyAtMs() > atMs,
   });
   return {
-    ...overview,
+    ...createScoped(overview, host),
+    surveyPart: (question) => surveyPartOf(overview, question),
     tick() {
       overview.sample(Date.now());
       saved.tick();

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes for policies and pools as they are served. */
+import { type Scope, scopeField } from "../../control/survey.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
 import { rankedQuery, rankedReply } from "../../http/ranked.ts";
 import { list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { scopeQuery, withCoverage } from "../../http/scope.ts";
 import { policySummaryShape, poolSummaryShape } from "./schemas.ts";
-import { service } from "./service.ts";
+import { type Steering, service } from "./service.ts";
 
 const route = routeOf(service);
 
@@ -32,9 +34,15 @@ export const routes: readonly RouteRow[] = KINDS.flatMap(({ kind, word, summary,
       role: "read",
       path,
       doc: `The ${kind} as they are served, with ${has}.`,
-      query: rankedQuery,
+      query:
+        kind === "pools"
+          ? rankedQuery
+          : rankedQuery.extend({ scope: scopeField.unwrap().optional() }),
       replies: [list(summary, `The ${kind}. The header X-Total-Count has their number.`)],
-      handle: async (steering, query) => rankedReply<unknown>(await steering[kind](), query, path),
+      async handle(steering, query) {
+        const { rows, coverage } = await summariesOf(steering, kind, query);
+        return withCoverage(rankedReply<unknown>(rows, query, path), coverage);
+      },
     }),
     route({
       id: `get${summary.name}`,
@@ -43,13 +51,22 @@ export const routes: readonly RouteRow[] = KINDS.flatMap(({ kind, word, summary,
       path: `${path}/:${word}`,
       params: { [word]: `Id of the ${word}.` },
       doc: `One ${word} as it is served, with ${has}.`,
-      query: noQuery,
+      query: kind === "pools" ? noQuery : scopeQuery,
       replies: [one(summary, `The ${word}.`), one("Problem", `No such ${word} is in force.`, 404)],
-      async handle(steering, _, { params: { [word]: id } }) {
-        const found = (await steering[kind]()).find((row) => row.id === id);
+      async handle(steering, query, { params: { [word]: id } }) {
+        const { rows, coverage } = await summariesOf(steering, kind, query);
+        const found = rows.find((row) => row.id === id);
         if (found === undefined) return problemReply(404, `There is no ${word} ${id} in force.`);
-        return jsonReply(found.document(true));
+        return withCoverage(jsonReply(found.document(true)), coverage);
       },
     }),
   ];
 });
+
+async function summariesOf(steering: Steering, kind: "policies" | "pools", query: object) {
+  if (kind === "pools") return { rows: await steering.pools(), coverage: undefined };
+  const { traffic, coverage } = await steering.trafficIn(
+    (query as { scope?: Scope }).scope ?? "server",
+  );
+  return { rows: await steering.policies(traffic), coverage };
+}

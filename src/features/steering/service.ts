@@ -1,22 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Gives the summaries of policies and pools. It does nothing until they are asked for. */
+import type { Traffic } from "../../control/traffic.ts";
 import { roundRate } from "../../control/traffic.ts";
 import { defineService, type Service } from "../../host/service.ts";
+import type { ImpactService } from "../impact/service.ts";
 import { service as impactService } from "../impact/service.ts";
 import type { PolicySummary, PoolSummary } from "./schemas.ts";
 import type { Summary } from "./summaries.ts";
 
 export interface Steering extends Service {
-  policies(): Promise<readonly Summary<PolicySummary>[]>;
+  readonly trafficIn: ImpactService["trafficIn"];
+  /** Without `traffic`, with that of this server. */
+  policies(traffic?: Traffic): Promise<readonly Summary<PolicySummary>[]>;
   pools(): Promise<readonly Summary<PoolSummary>[]>;
 }
 
 export const service = defineService("steering", ({ loop, services }): Steering => {
   const impact = services.get(impactService);
   return {
-    async policies() {
+    trafficIn: impact.trafficIn,
+    async policies(traffic = impact.traffic()) {
       const { policySummaries } = await import("./summaries.ts");
-      const traffic = impact.traffic();
       return policySummaries(loop.core, (id) => {
         const rate = traffic.ofPolicy(id);
         return rate && roundRate(rate);

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The route of troubles. */
+
 import { jsonReply } from "../../http/problem.ts";
 import { mayRead } from "../../http/rights.ts";
-import { noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { one, type RouteRow, routeOf } from "../../http/route.ts";
+import { scopeQuery } from "../../http/scope.ts";
 import { troublesShape } from "./schemas.ts";
 import { service } from "./service.ts";
 
@@ -15,11 +17,12 @@ export const routes: readonly RouteRow[] = [
     role: "read",
     rights: "own",
     path: "/api/v1/troubles",
-    doc: "What is broken now, since when, whom it affects and what to do. A token with `rights` gets the troubles of its zones.",
-    query: noQuery,
+    doc: "What is broken now, since when, whom it affects and what to do. A token with `rights` gets the troubles of its zones on this server.",
+    query: scopeQuery,
     replies: [one({ name: "Troubles", shape: troublesShape }, "The troubles, the worst first.")],
-    async handle(troubles, _, request) {
+    async handle(troubles, { scope }, request) {
       const isLimited = request.rights !== undefined;
+      if (scope === "cluster" && !isLimited) return jsonReply(await troubles.listCluster());
       return jsonReply(await troubles.list(isLimited ? (zone) => mayRead(request, zone) : null));
     },
   }),

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The document of troubles. */
+
 import * as z from "zod";
 import type { Plain } from "../../base/plain.ts";
+import { coverageShape } from "../../control/survey.ts";
 import { severities, subjectKinds } from "../../control/trouble-kinds.ts";
 
 const text = z.string();
@@ -16,7 +18,7 @@ const subjectShape = z.looseObject({
 
 const clientsShape = z.looseObject({
   queriesPerSecond: rate.describe(
-    "On this server; of a POP that is down, before it failed. Null if none were counted.",
+    "On this server, or with `coverage` on all; of a POP that is down, before it failed. Null if none were counted.",
   ),
   regions: z
     .array(
@@ -50,6 +52,10 @@ const troubleShape = z.looseObject({
   effect: text.describe("What follows from it."),
   clients: clientsShape.nullable().describe("Whom it affects, if it concerns steering."),
   advice: text.describe("What to do. Commands and keys are between backticks."),
+  servers: texts
+    .optional()
+    .describe("With `coverage`: the first five that report it. The words are those of the first."),
+  serverCount: count.optional(),
 });
 
 export const troublesShape = z.looseObject({
@@ -57,6 +63,7 @@ export const troublesShape = z.looseObject({
   version: text.describe("Empty for a token that is limited to zones."),
   isReady: z.boolean().describe("As by `/readyz`."),
   troubles: z.array(troubleShape).describe("The worst first."),
+  coverage: coverageShape.optional(),
 });
 
 export type TroublesDocument = Plain<z.infer<typeof troublesShape>>;

@@ -8,6 +8,8 @@ import type { Watch } from "./watch.ts";
 export interface TroubleService extends Service {
   /** With `mayRead` only those of some zones. */
   list(mayRead: ((zone: string) => boolean) | null): Promise<TroublesDocument>;
+  /** With those of all servers and followers. */
+  listCluster(): Promise<TroublesDocument>;
 }
 
 /** The start has the processor first. Milliseconds. */
@@ -19,6 +21,9 @@ export const service = defineService("troubles", (host): TroubleService => {
   let opening: Promise<Watch> | null = null;
   const open = (): Promise<Watch> =>
     (opening ??= import("./watch.ts").then(({ createWatch }) => (watch = createWatch(host))));
+  const list: TroubleService["list"] = async (mayRead) => (await open()).list(mayRead);
+  const ownPart = async () =>
+    (await import("./cluster.ts")).partOfTroubles((await list(null)).troubles);
   return {
     tick() {
       watch?.tick();
@@ -29,6 +34,12 @@ export const service = defineService("troubles", (host): TroubleService => {
     },
     onTransition: () => watch?.hurry(),
     close: () => watch?.close(),
-    list: async (mayRead) => (await open()).list(mayRead),
+    list,
+    surveyPart: ({ topic }) => (topic === "troubles" ? ownPart() : null),
+    async listCluster() {
+      const survey = await host.services.survey({ topic: "troubles" });
+      const own = await list(null);
+      return survey === null ? own : (await import("./cluster.ts")).withCluster(own, survey);
+    },
   };
 });

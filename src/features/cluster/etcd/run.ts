@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The backend of the cluster thread (../thread/run.ts) with `node.cluster.etcd`. */
+
 import type { EtcdCluster } from "../../../config/node/cluster.ts";
 import { currentNumber } from "../../../revision/changes.ts";
 import type { ClusterDocument, ServerOptions } from "../../../revision/documents.ts";
@@ -10,6 +11,7 @@ import { createFollowersForEtcd, publishByEtcd } from "../publish/publishing.ts"
 import { asBulkPort, createEtcdSigners } from "../signed/etcd.ts";
 import { createEtcdReplica, type EtcdReplica } from "../store/etcd-replica.ts";
 import { storeStanding } from "../store/replica.ts";
+import { createEtcdSurveys } from "../survey/etcd.ts";
 import type { ChangeService } from "../thread/changes.ts";
 import { createClusterClock } from "../thread/clock.ts";
 import type { Figures } from "../thread/figures.ts";
@@ -65,6 +67,7 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
     vault: parts.vault,
     publishing: publishing ?? null,
     signers,
+    others: parts.surveys.others,
     sendLoadNote: session.sendNote,
     onServed,
     document: () => clusterOf(view()),
@@ -129,6 +132,8 @@ async function assemble(data: Data, context: ThreadContext) {
     view: () => ({ own: served, statuses: session.statuses }),
     decides: () => decidesRollouts(name, session, state),
   });
+  const write = (octets: Uint8Array) => session.sendSurvey(octets);
+  const surveys = createEtcdSurveys({ name, statuses, write, answer: context.surveys.branch });
   const session: EtcdSession = openEtcdSession({
     name,
     client,
@@ -141,12 +146,14 @@ async function assemble(data: Data, context: ThreadContext) {
         ...own(),
         id: name,
         isMember: true,
+        answersSurveys: true,
         ...measured,
         subscribers,
         listen: publish?.listen ?? null,
       };
     },
     onNote: context.onLoadNote,
+    onSurvey: surveys.take,
     onTrouble: (text) => onTrouble(context, vault, text),
   });
   const replica: EtcdReplica = openReplica(data, context, { client, session, state });
@@ -155,7 +162,8 @@ async function assemble(data: Data, context: ThreadContext) {
     served = servedAfter(served, one);
     if (one.kind === "loaded") void inTurn(() => notifier.loaded(one));
   };
-  return { services, state, session, vantages, publishing, replica, vault, onServed, served: own };
+  const parts = { services, state, session, vantages, publishing, replica, vault, surveys };
+  return { ...parts, onServed, served: own };
 }
 
 /** `text` is "" when a session has begun. */

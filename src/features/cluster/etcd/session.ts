@@ -6,6 +6,7 @@
  *   PREFIX/shared/servers/NAME    a server has been here; stays
  *   PREFIX/shared/alive/NAME      its status (ServerStatus), as long as it renews its lease
  *   PREFIX/shared/load/NAME       its last note on load (../load/notes.ts), under the same lease
+ *   PREFIX/shared/survey/NAME     its last question or reply of a survey (../survey/etcd.ts), likewise
  *
  * Invariants
  *   T1  A session that fails in any part begins again as a whole: it reads all keys and watches from
@@ -49,6 +50,7 @@ export interface EtcdSession {
   publish(): void;
   /** A note that cannot be written is dropped: the next one comes in seconds. */
   sendNote(note: LoadNote): void;
+  sendSurvey(octets: Uint8Array): Promise<void>;
   /** Begins again, and has this trouble until that succeeds. */
   fail(error: Error): void;
   close(): Promise<void>;
@@ -61,6 +63,7 @@ export interface EtcdSessionOptions {
   readonly state: EtcdState;
   readonly status: () => ServerStatus;
   readonly onNote: (from: string, note: unknown) => void;
+  readonly onSurvey: (from: string, octets: Uint8Array) => void;
   /** It was lost, with the reason, or is there again (""). */
   readonly onTrouble: (text: string) => void;
 }
@@ -105,6 +108,7 @@ export function openEtcdSession(options: EtcdSessionOptions): EtcdSession {
     trouble: () => trouble,
     publish: publisher.poll,
     sendNote: (note) => publisher.put(`${shared}load/${name}`, encode(note)),
+    sendSurvey: (octets) => publisher.putNow(`${shared}survey/${name}`, octets),
     fail,
     async close() {
       stopped.abort();
@@ -126,7 +130,7 @@ interface SessionParts {
 
 /** Rejects when anything fails (T1). */
 async function runSession(
-  { name, client, prefix, state, onNote }: EtcdSessionOptions,
+  { name, client, prefix, state, onNote, onSurvey }: EtcdSessionOptions,
   { board, publisher, signal: stopped, failed, onGood }: SessionParts,
 ): Promise<never> {
   const shared = `${prefix}/shared/`;
@@ -149,6 +153,7 @@ async function runSession(
     for (const { isRemoved, ...key } of events) {
       const [kind, of = ""] = key.key.slice(shared.length).split("/");
       if (kind === "load" && !isRemoved && of !== name) onNote(of, decode(key.value));
+      else if (kind === "survey" && !isRemoved && of !== name) onSurvey(of, key.value);
       else if (key.key !== stateKey(prefix)) board.take(key, isRemoved);
       else {
         seen.modified = key.modified;
@@ -276,6 +281,10 @@ function createPublisher(
         .finally(() => {
           puts -= 1;
         });
+    },
+    async putNow(other: string, value: Uint8Array): Promise<void> {
+      if (lease === "") throw new Error("etcd cannot be reached");
+      await client.change({ puts: [{ key: other, value, lease }] });
     },
     /** The others need not wait for the end of the lease. */
     async leave(): Promise<void> {

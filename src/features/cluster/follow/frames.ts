@@ -10,6 +10,7 @@ import type { Progress } from "../../../store/progress.ts";
 import type { Cursor } from "../../../store/reader.ts";
 import type { LoadNote } from "../load/notes.ts";
 import type { FollowersProgress } from "../publish/follower-progress.ts";
+import type { BranchSurvey, SurveyReply, WholeSurvey } from "../survey/messages.ts";
 import type { BulkQuestion } from "../thread/bulk.ts";
 import type { Passed } from "./passed.ts";
 
@@ -34,7 +35,13 @@ export type FollowerFrame =
   | ({ readonly kind: "progress" } & ProgressReport)
   | { readonly kind: "ask"; readonly id: number; readonly question: FollowerQuestion };
 
-export type FollowerQuestion = PieceQuestion | PageQuestion | BulkQuestion | Passed;
+export type FollowerQuestion =
+  | PieceQuestion
+  | PageQuestion
+  | BulkQuestion
+  | Passed
+  | WholeSurvey
+  | SurveyReply;
 
 /** How much of the store a follower serves. */
 export interface ProgressReport {
@@ -73,6 +80,8 @@ export interface PieceQuestion {
 /** Server → follower. */
 export type PublisherFrame =
   | Signed
+  /** Only to followers whose status has `answersSurveys`. They reply with a `SurveyReply`. */
+  | (BranchSurvey & { readonly id: number })
   /** The latest changes of the store: a `PlacedPage`. */
   | { readonly kind: "rows"; readonly signed: Signed }
   /** Files that the next revision has and the last one had not: they need not be requested. */

@@ -29,13 +29,13 @@ const AGAIN_MS = 10_000;
 const LACK_MS = 5000;
 
 export interface Receiver {
-  take(frame: Exclude<PublisherFrame, { kind: "answer" }>): void;
+  take(frame: Exclude<PublisherFrame, { kind: "answer" | "branch-survey" }>): void;
   /** A page of the store was refused for this reason; "": one was accepted. */
   refusePage(reason: string): void;
   /** Has what was kept of the last run announced. */
   begin(): void;
   /** Returns a check whether a message has newer health than this server has now. It changes nothing. */
-  newerThanNow(): (frame: Exclude<PublisherFrame, { kind: "answer" }>) => boolean;
+  newerThanNow(): (frame: Exclude<PublisherFrame, { kind: "answer" | "branch-survey" }>) => boolean;
   /** `revision`: the one that could not be written to the disk; 0 for none. */
   readonly refused: () => {
     readonly count: number;

@@ -6,6 +6,7 @@
  *
  * With `listen` it is a relay: it passes on what it gets, with the signatures of the cluster.
  */
+
 import { join } from "node:path";
 import type { FollowCluster } from "../../../config/node/follow.ts";
 import { currentNumber } from "../../../revision/changes.ts";
@@ -33,6 +34,7 @@ import { createVerifier, identityTrouble } from "../publish/signatures.ts";
 import { openFollowerPost } from "../signed/thread.ts";
 import { openStoreFile } from "../store/file.ts";
 import type { ReplicaQuestion } from "../store/replica.ts";
+import { type FollowerSurveys, openFollowerSurveys } from "../survey/thread.ts";
 import type { Agreement } from "../thread/agreement.ts";
 import { openBulkPost } from "../thread/bulk.ts";
 import { announceUrgent } from "../thread/catch-up.ts";
@@ -167,8 +169,9 @@ async function assemble(
   const { bulk, passOn, passing } = openUpward(data, link);
   const load = createLoadRelay((note) => link()?.load(note));
   const relaying = { ...rows.relaying, bulk: bulk.answer, onReport: gathered(report) };
-  const onLoad = load.followed;
-  const board = createFollowerBoard(data.name, store, { ...relaying, onLoad, passOn });
+  const surveys = openFollowerSurveys(data, (survey) => board.survey(survey), passOn);
+  const upward = { onLoad: load.followed, passOn, survey: surveys.whole };
+  const board: FollowerBoard = createFollowerBoard(data.name, store, { ...relaying, ...upward });
   const offer = createRelayOffer(board, saved, () => currentNumber(store.state));
   let [trouble, doubted] = ["", 0];
   let served: Served = { revision: 0, sinceMs: Date.now(), reasons: [] };
@@ -186,7 +189,7 @@ async function assemble(
   receiver.begin();
   offer.begin();
   const closeRelay = await listenToFollowers(data.name, data.cluster.listen, context, board.add);
-  const sources = connect(data, { saved, receiver, context }, (text) => {
+  const sources = connect(data, { saved, receiver, surveys, context }, (text) => {
     trouble = text;
     if (text !== "") offer.release();
     logTrouble(log, store, text);
@@ -214,6 +217,7 @@ async function assemble(
       sources.close();
       bulk.close();
       passing.close();
+      surveys.close();
       await closeRelay();
       await rows.close();
     },
@@ -239,8 +243,13 @@ function connect(
   {
     saved,
     receiver,
+    surveys,
     context,
-  }: { readonly saved: SavedState; readonly receiver: Receiver } & Pick<SourcesOptions, "context">,
+  }: {
+    readonly saved: SavedState;
+    readonly receiver: Receiver;
+    readonly surveys: FollowerSurveys;
+  } & Pick<SourcesOptions, "context">,
   onTrouble: SourcesOptions["onTrouble"],
 ): Sources {
   return openSources({
@@ -249,7 +258,8 @@ function connect(
     follow,
     context,
     onTrouble,
-    onFrame: receiver.take,
+    onFrame: (frame) =>
+      frame.kind === "branch-survey" ? surveys.answer(frame) : receiver.take(frame),
     newerThanNow: receiver.newerThanNow,
     index: () => saved.marks().index,
     ownTrouble: () => identityTrouble(name, files),
@@ -333,7 +343,7 @@ function statusOf(
   const standing = standingOf(served, 0);
   const refused = Math.max(standing.refused ?? 0, notTaken);
   const own = { refused, revision, sinceMs, generation, reasons, store: rows.standing() };
-  return { ...standing, ...own, name: "", follows: "" };
+  return { ...standing, ...own, name: "", follows: "", answersSurveys: true };
 }
 
 /** If the disk refuses, what is urgent is announced all the same. */

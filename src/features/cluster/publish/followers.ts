@@ -10,6 +10,7 @@
  *   B2  The latest revision goes before a table, which may be about its endpoints. The rows go first of
  *       all, so that a new follower does not serve its first revision without them.
  */
+
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { sameValue } from "../../../base/same-value.ts";
@@ -32,6 +33,8 @@ import type {
 } from "../follow/frames.ts";
 import { isPassed, type PassOn } from "../follow/passed.ts";
 import { PIECE_SIZE } from "../raft/install.ts";
+import { createSurveyLink, type SurveyLink } from "../survey/followers.ts";
+import type { Asked, BranchSurvey, WholeSurvey } from "../survey/messages.ts";
 import { type AskBulk, isBulkQuestion } from "../thread/bulk.ts";
 import type { Store } from "../thread/store.ts";
 import {
@@ -80,10 +83,12 @@ export interface FollowerBoard {
   /** Of those that are connected, and of those behind them. */
   statuses(): readonly FollowerStatus[];
   count(): number;
+  survey(survey: BranchSurvey): readonly Asked[];
 }
 
 interface Follower extends Reporting {
   readonly socket: Duplex;
+  readonly surveys: SurveyLink;
   statuses: readonly FollowerStatus[];
   report: Reporting["report"];
   questions: number;
@@ -105,6 +110,7 @@ export interface BoardOptions {
   readonly page?: (question: PageQuestion) => Promise<Signed>;
   readonly bulk?: AskBulk;
   readonly passOn?: PassOn;
+  readonly survey?: (survey: WholeSurvey) => Promise<Uint8Array>;
   /** After this time a follower that does not serve a change is not waited for. Milliseconds. */
   readonly lateMs?: number;
 }
@@ -134,7 +140,12 @@ export function createFollowerBoard(
       const revision = isBehind ? [latest!.frame] : null;
       const hasStore = hello.hasStore === true;
       const waiting = { rows: hasStore ? rows : null, revision, table };
-      const reports = { statuses: [], report: null, questions: 0 };
+      const reports = {
+        statuses: [],
+        report: null,
+        questions: 0,
+        surveys: createSurveyLink(socket),
+      };
       const one: Follower = { socket, name: hello.name, hasStore, ...reports, ...waiting };
       followers.add(one);
       socket.on("close", () => {
@@ -174,10 +185,16 @@ export function createFollowerBoard(
     progress: (gone = []) => progress.summary(followers, gone),
     statuses: () => [...followers].flatMap((one) => one.statuses),
     count: () => followers.size,
+    survey: (survey) => Array.from(followers, (one) => askSurvey(one, survey)),
   };
 }
 
+function askSurvey({ name, surveys, statuses }: Follower, survey: BranchSurvey): Asked {
+  return { name, tally: surveys.ask(survey), behind: statuses.slice(1).map((one) => one.name) };
+}
+
 function takeStatuses(server: string, options: BoardOptions, one: Follower, sent: unknown): void {
+  one.surveys.reported(sent);
   // The first status is always its own.
   const [own, ...others] = readStatuses(sent);
   if (own === undefined) return;
@@ -193,16 +210,19 @@ function takeStatuses(server: string, options: BoardOptions, one: Follower, sent
 
 async function answer(
   store: Pick<Store, "has" | "piece">,
-  { page, bulk, passOn }: BoardOptions,
+  { page, bulk, passOn, survey }: BoardOptions,
   one: Follower,
   { id, question }: Extract<FollowerFrame, { kind: "ask" }>,
 ): Promise<void> {
   const { socket } = one;
   const find = (): Promise<unknown> => {
+    if (question.kind === "survey-reply") return Promise.resolve(one.surveys.replied(question));
     if (question.kind !== "piece" && one.questions > QUESTIONS_MAX)
       throw new Error("too many questions at once");
     if (question.kind === "page")
       return page?.(question) ?? Promise.reject(new Error("there is no store"));
+    if (question.kind === "survey")
+      return survey?.(question) ?? Promise.reject(new Error("it makes no surveys"));
     if (isBulkQuestion(question))
       return (
         bulk?.(question) ?? Promise.reject(new Error("there are no signed zones or databases"))

@@ -47,6 +47,7 @@ export interface Publishing extends StatePublisher {
   followers(): readonly FollowerStatus[];
   absent(): readonly AbsentFollower[];
   readonly count: FollowerBoard["count"];
+  readonly survey: FollowerBoard["survey"];
   /** Adds those of all servers that can be reached. */
   withFollowers(document: () => ClusterDocument): Promise<ClusterDocument>;
 }
@@ -100,6 +101,7 @@ export function createPublishing(options: PublishingOptions): Publishing {
     followers: board.statuses,
     absent: () => absences.absent(board.statuses()),
     count: board.count,
+    survey: board.survey,
     announce: (post) => (report) => {
       post(report);
       if (!["revision", "forced", "staged"].includes(report.kind)) return;

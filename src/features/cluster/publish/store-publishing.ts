@@ -9,7 +9,12 @@ import type { Store } from "../thread/store.ts";
 import { createDepartures } from "./departures.ts";
 import type { ServerFiles } from "./follower-port.ts";
 import { type FollowersProgress, NO_FOLLOWERS } from "./follower-progress.ts";
-import { createFollowerBoard, type FollowerBoard, type FollowerLists } from "./followers.ts";
+import {
+  type BoardOptions,
+  createFollowerBoard,
+  type FollowerBoard,
+  type FollowerLists,
+} from "./followers.ts";
 import { paced } from "./paced.ts";
 import { createSigner } from "./signatures.ts";
 import { createStoreFeed, type StoreFeed, type StoreSource } from "./store-feed.ts";
@@ -24,6 +29,7 @@ export interface StorePublishingOptions {
   readonly others: () => Promise<readonly FollowerLists[]>;
   readonly bulk?: AskBulk;
   readonly passOn?: PassOn;
+  readonly surveys?: { readonly whole: NonNullable<BoardOptions["survey"]> };
   readonly onFollowerLoad?: (name: string, note: unknown) => void;
   /** The progress of the followers has changed. */
   readonly onFollowersProgress: (progress: FollowersProgress) => void;
@@ -40,6 +46,7 @@ export function createStorePublishing(
     onFollowersProgress,
     bulk,
     passOn,
+    surveys,
     onFollowerLoad,
   }: StorePublishingOptions,
   onGone: (statuses: readonly FollowerStatus[]) => void,
@@ -65,6 +72,7 @@ export function createStorePublishing(
     page: (question) => feed.page(question),
     ...(bulk && { bulk }),
     ...(passOn && { passOn }),
+    ...(surveys && { survey: surveys.whole }),
     ...(onFollowerLoad && { onLoad: onFollowerLoad }),
   });
   const sign = createSigner(name, files, "page");

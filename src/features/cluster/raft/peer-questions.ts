@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The requests between servers of a cluster, in addition to Raft messages. */
+
 import { setTimeout as pause } from "node:timers/promises";
 import { decode } from "@msgpack/msgpack";
 import { serverOf } from "../../../raft/members.ts";
@@ -11,6 +12,7 @@ import type { RaftVault } from "../keys/raft-vault.ts";
 import type { VaultQuestion } from "../keys/vault.ts";
 import type { LoadNote } from "../load/notes.ts";
 import type { StoreQuestion } from "../store/raft-seeker.ts";
+import type { BranchSurvey } from "../survey/messages.ts";
 import type { AskBulk, BulkQuestion } from "../thread/bulk.ts";
 import { type ClusterView, type DatedVantage, isOutsider, troubleOf } from "../thread/status.ts";
 import type { Store } from "../thread/store.ts";
@@ -27,6 +29,7 @@ export type PeerQuestion =
   | StoreQuestion
   | VaultQuestion
   | BulkQuestion
+  | BranchSurvey
   | { readonly kind: "status" }
   /** `base`: see `propose`. Earlier versions ignore it. */
   | {
@@ -62,6 +65,7 @@ export interface Answering {
   readonly own: () => ClusterView["own"];
   readonly replica: { answer(from: string, question: StoreQuestion): Promise<unknown> };
   readonly bulk: AskBulk;
+  readonly surveys: { branch(survey: BranchSurvey): Promise<Uint8Array> };
   readonly onLoadNote: (from: string, note: unknown) => void;
   readonly publishing: {
     take(table: StateTable): void;
@@ -140,6 +144,7 @@ export async function answerPeer(
     replica,
     vault,
     bulk,
+    surveys,
     onLoadNote,
   }: Answering,
 ): Promise<unknown> {
@@ -158,6 +163,8 @@ export async function answerPeer(
     case "zone-basis":
     case "database":
       return bulk(question);
+    case "branch-survey":
+      return surveys.branch(question);
     case "subscribers":
       return publishing.followers();
     case "absent-subscribers":

@@ -8,6 +8,7 @@
  * them has a log. Before they answer, the others have dropped all messages that the first server
  * may have sent before a restart (C2 of peers.ts). So there is never a second cluster.
  */
+
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { decode } from "@msgpack/msgpack";
@@ -28,6 +29,7 @@ import {
   type RaftReplicaOptions,
 } from "../store/raft-replica.ts";
 import { storeStanding } from "../store/replica.ts";
+import { askEach } from "../survey/thread.ts";
 import { type CatchUp, createCatchUp, createDrainFetcher, isBehind } from "../thread/catch-up.ts";
 import { createClusterClock, createPeerTime } from "../thread/clock.ts";
 import { createDisk, type Disk } from "../thread/disk.ts";
@@ -121,6 +123,7 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
     vault: parts.vault,
     publishing: parts.publishing,
     signers: { statuses: () => view().statuses, ask: peers.ask },
+    others: askEach(peers.ask),
     sendLoadNote: (note) => peers.askAll({ kind: "load", note } satisfies PeerQuestion),
     onServed: parts.onServed,
     document: () => clusterDocument(view()),

@@ -5,6 +5,7 @@
  *
  * DNS answers never wait for this thread: it writes files, and the server loads them as usual.
  */
+
 import { join } from "node:path";
 import type { EtcdCluster, RaftCluster } from "../../../config/node/cluster.ts";
 import type {
@@ -26,6 +27,12 @@ import type { RecoverQuestion, Recovery, RecoveryPlan } from "../raft/recover.ts
 import { openMemberPost, type Signers } from "../signed/thread.ts";
 import { openStoreFile, type StoreFile } from "../store/file.ts";
 import { answerCall, type Replica, type ReplicaQuestion, storeFigures } from "../store/replica.ts";
+import {
+  deferSurveys,
+  type OtherServers,
+  openMemberSurveys,
+  type Surveys,
+} from "../survey/thread.ts";
 import type { Agreement } from "./agreement.ts";
 import { type AskBulk, askInTurn, openBulkPost } from "./bulk.ts";
 import { type ChangeService, createChangeService } from "./changes.ts";
@@ -68,6 +75,7 @@ export interface ThreadContext {
   readonly bulk: AskBulk;
   /** Handles the changes that followers pass on. */
   readonly passOn: PassOn;
+  readonly surveys: Omit<Surveys, "close">;
   readonly log: Log;
   readonly board: ReturnType<typeof createFigureBoard>;
   readonly post: Post;
@@ -88,6 +96,8 @@ export interface Backend extends Services {
   /** Null if this server has no port for followers. */
   readonly publishing: Publishing | null;
   readonly signers: Signers;
+  /** For surveys. */
+  readonly others: OtherServers;
   /** To all other servers that can be reached. */
   sendLoadNote(note: LoadNote): void;
   /** The cluster for operators, without followers. */
@@ -131,7 +141,8 @@ export async function runBackend(
   const { load, ...onLoad } = openLoad(data.name, opened.promise, post);
   const context = { store, storeFile, onFollowersProgress, bulk, log, board, post };
   const passing = openPassing(stateFolder);
-  const backend = await open({ ...context, ...onLoad, passOn: passing.handle });
+  const surveys = deferSurveys(opened.promise.then((one) => openMemberSurveys(data, one)));
+  const backend = await open({ ...context, ...onLoad, surveys, passOn: passing.handle });
   const zones = openMemberPost(data, backend.signers);
   const bulkPost = openBulkPost(stateFolder, zones, askInTurn(backend.signers));
   opened.resolve(backend);
@@ -175,6 +186,7 @@ export async function runBackend(
   publishing?.close();
   bulkPost.close();
   passing.close();
+  surveys.close();
   await closeOperators();
   await backend.close(recovery !== null);
   await storeFile.close();

@@ -102,6 +102,8 @@ export interface ServerStatus extends Served {
   readonly subscribers?: FollowerLists | null;
   /** Only with an etcd: its port for followers, where servers without keys get signed zones. */
   readonly listen?: ListenAddress | null;
+  /** Only with an etcd; not given by earlier versions. */
+  readonly answersSurveys?: true;
 }
 
 export interface ClusterView {

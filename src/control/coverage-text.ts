@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Which servers a figure counts, in words, for the console and the commands. */
+import type { Coverage } from "./survey.ts";
+
+/** Names in one sentence. */
+const NAMED_MAX = 5;
+
+/** Such as `all 4 servers`, or `3 of 4 servers`. */
+export function countedText({ counted, missing, missingCount }: Coverage): string {
+  const servers = `${counted} ${counted === 1 ? "server" : "servers"}`;
+  if (missing.some(({ name }) => name === REST_OF_CLUSTER)) return servers;
+  if (missingCount > 0) return `${counted} of ${counted + missingCount} servers`;
+  return counted === 1 ? servers : `all ${servers}`;
+}
+
+/** In place of the names that a server does not know without its cluster. */
+export const REST_OF_CLUSTER = "the rest of the cluster";
+
+/** A sentence; "" if none is missing. */
+export function missingText({ missing, missingCount }: Coverage): string {
+  if (missingCount === 0) return "";
+  const named = missing.slice(0, NAMED_MAX).map(({ name, reason }) => `${name} (${reason})`);
+  const more = missingCount > named.length ? ` and ${missingCount - named.length} more` : "";
+  return `Not counted: ${named.join(", ")}${more}.`;
+}
+
+/** Whose queries a prediction counts. */
+export function queriesText(impact: {
+  readonly server: string;
+  readonly queriesPerSecond: number | null;
+  readonly coverage?: Coverage | undefined;
+}): string {
+  const { server, queriesPerSecond, coverage } = impact;
+  const idle = `${coverage ? "The cluster" : server} has no steered queries now, so regions are in the order of their size.`;
+  const busy = `Queries are those that ${coverage ? countedText(coverage) : server} answered in the last half minute.`;
+  return queriesPerSecond === null ? idle : busy;
+}

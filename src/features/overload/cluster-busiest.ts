@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Adds up the busiest zones, names and networks of all servers. */
+import type { BusiestDocument } from "../../control/documents.ts";
+import { addSum, rankedSums, type Sums, type Survey, sumOf } from "../../control/survey.ts";
+import { rounded } from "../../telemetry/breakdown.ts";
+
+/** Entries of each list that one server adds. */
+export const SHARED_MAX = 20;
+
+const LISTS = ["zones", "names", "networks"] as const;
+/** Places in the list of an entry. Variances add up, and margins do not. */
+const [RATE, VARIANCE] = [0, 1];
+
+export function sumsOfBusiest(busiest: BusiestDocument): Sums {
+  const sums: Sums = new Map();
+  for (const key of ["windowSecs", "samples", "queriesPerSecond"] as const)
+    addSum(sums, key, busiest[key]);
+  for (const list of LISTS) {
+    for (const { name, queriesPerSecond, marginPerSecond } of busiest[list]) {
+      addSum(sums, `${list} ${name}`, queriesPerSecond, RATE);
+      addSum(sums, `${list} ${name}`, marginPerSecond ** 2, VARIANCE);
+    }
+  }
+  return sums;
+}
+
+export function busiestOfSurvey({ sums, coverage }: Survey, limit: number): BusiestDocument {
+  const listOf = (list: (typeof LISTS)[number]) =>
+    rankedSums(sums, `${list} `)
+      .slice(0, limit)
+      .map(([name, rate]) => ({
+        name,
+        queriesPerSecond: rounded(rate),
+        marginPerSecond: rounded(Math.sqrt(sumOf(sums, `${list} ${name}`, VARIANCE))),
+      }));
+  return {
+    windowSecs: Math.round(sumOf(sums, "windowSecs") / Math.max(1, coverage.counted)),
+    samples: Math.round(sumOf(sums, "samples")),
+    queriesPerSecond: rounded(sumOf(sums, "queriesPerSecond")),
+    zones: listOf("zones"),
+    names: listOf("names"),
+    networks: listOf("networks"),
+    coverage,
+  };
+}
