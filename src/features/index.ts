@@ -42,6 +42,7 @@ export const features = [
   "overview",
   "steering",
   "troubles",
+  "setup",
   "upgrade",
   "recovery",
   "import",

@@ -5,7 +5,6 @@ import type { PolicyRates } from "../../dataplane/rates.ts";
 
 type Rates = ReadonlyMap<string, PolicyRates>;
 
-for (const [id, one] of own) rates.set(id, { ...one, perSecond: new Float64Array(0) });
 /** The key has the numbers of regions and runs: a server with another map must not add to the list. */
 export function sumsOfRates(rates: Rates): Sums {
   const sums: Sums = new Map();
@@ -16,16 +15,21 @@ export function sumsOfRates(rates: Rates): Sums {
   return sums;
 }
 
-/** `own`: those of this server, which tell the policies that are counted and have no queries. */
+/** `own`: those of this server, which say what is counted, even without queries. */
 export function ratesOfSums(sums: Sums, own: Rates): Rates {
   const rates = new Map<string, PolicyRates>();
-  for (const [id, one] of own) rates.set(id, { ...one, perSecond: new Float64Array(0) });
+  const regionsOf = new Map<string, number>();
+  for (const [id, { regions, copyOf = id }] of own) {
+    rates.set(id, { regions, copyOf, perSecond: new Float64Array(0) });
+    regionsOf.set(copyOf, regions);
+  }
   for (const [key, list] of sums) {
-    const [, regions, runs, copyOf] = /^(\d+) (\d+) (.+)$/.exec(key) ?? [];
-    if (copyOf === undefined || Number(runs) > Math.min(Number(regions), RUNS_MAX)) continue;
+    const [, count, runs, copyOf = ""] = /^(\d+) (\d+) (.+)$/.exec(key) ?? [];
+    const regions = regionsOf.get(copyOf);
+    if (regions !== Number(count) || Number(runs) > regions) continue;
     const perSecond = new Float64Array(Number(runs));
     for (const [run, rate] of list) perSecond[run] = rate;
-    rates.set(key, { regions: Number(regions), perSecond, copyOf });
+    rates.set(key, { regions, perSecond, copyOf });
   }
   return rates;
 }

@@ -35,7 +35,7 @@ export interface Receiver {
   /** Has what was kept of the last run announced. */
   begin(): void;
   /** Returns a check whether a message has newer health than this server has now. It changes nothing. */
-  newerThanNow(): (frame: Exclude<PublisherFrame, { kind: "answer" | "branch-survey" }>) => boolean;
+  newerThanNow(): (frame: Exclude<PublisherFrame, { kind: "answer" }>) => boolean;
   /** `revision`: the one that could not be written to the disk; 0 for none. */
   readonly refused: () => {
     readonly count: number;
