@@ -9,6 +9,7 @@ const REQUESTS = [
   ...["GET steering/policies", "GET endpoints?order=trouble&limit=50", "GET zone-search?find=ex"],
   ...["GET zones/example.org/search?find=w", "GET zones/example.org/transfers"],
   "POST forced/drain?subject=fra&dryRun=true&force=true",
+  ...["GET troubles?scope=cluster", "GET traffic?scope=cluster", "GET policies?scope=cluster"],
 ];
 
 /** Null for a program that has no such list. */

@@ -4,7 +4,7 @@ import { plainId } from "../../base/staged-id.ts";
 import type { ForcedStatus, PopStatus } from "../../control/documents.ts";
 import type { PoolSummary } from "../../features/steering/schemas.ts";
 import { href, useQuery } from "../data/address.ts";
-import { apiPath } from "../data/client.ts";
+import { apiPath, CLUSTER } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { fullPops } from "../overview/clients.ts";
 import { Card, Facts, Notice, View } from "../parts/layout.tsx";
@@ -206,7 +206,7 @@ function popColumns(rows: readonly PopStatus[]): (Column<PopStatus> | false)[] {
 
 export function Pops() {
   const [find] = useQuery("find");
-  const pops = useDocument<PopStatus[]>(apiPath(["pops"]));
+  const pops = useDocument<PopStatus[]>(apiPath(["pops"], CLUSTER));
   const withFull = useFull();
   const matches = (one: PopStatus): boolean =>
     `${one.pop} ${countryOf(one)}`.toLowerCase().includes(find.toLowerCase());
@@ -234,7 +234,7 @@ export function Pops() {
 }
 
 export function PopPage({ id }: { id: string }) {
-  const pops = useDocument<PopStatus[]>(apiPath(["pops"]));
+  const pops = useDocument<PopStatus[]>(apiPath(["pops"], CLUSTER));
   const withFull = useFull();
   const one = pops.data?.map(withFull).find(({ pop }) => pop === id);
   const up = tabOf("POPs");

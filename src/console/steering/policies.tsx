@@ -3,7 +3,7 @@
 import type { Destination } from "../../control/documents.ts";
 import type { PolicySummary } from "../../features/steering/schemas.ts";
 import { href, useQuery } from "../data/address.ts";
-import { apiPath } from "../data/client.ts";
+import { apiPath, CLUSTER } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Card, Facts, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
@@ -83,7 +83,7 @@ export function Policies() {
         <PagedTable<PolicySummary>
           label="Policies"
           path={["steering", "policies"]}
-          filter={{ find }}
+          filter={{ find, ...CLUSTER }}
           columns={() => COLUMNS}
           keyOf={({ policy }) => policy}
           toneOf={({ endpoints }) => rowTone(endpoints)}
@@ -100,7 +100,7 @@ export function Policies() {
 }
 
 export function PolicyPage({ id }: { id: string }) {
-  const policy = useDocument<PolicySummary>(apiPath(["steering", "policies", id]));
+  const policy = useDocument<PolicySummary>(apiPath(["steering", "policies", id], CLUSTER));
   const up = tabOf("Policies");
   const rate = policy.data?.queriesPerSecond ?? null;
   const note = policy.data && (
@@ -206,7 +206,10 @@ function Receivers({ of: { pops } }: { of: Destination }) {
 
 function Destinations({ policy }: { policy: string }) {
   // With thousands of regions it is a large document.
-  const all = useDocument<Destination[]>(apiPath(["policies", policy, "destinations"]), 10_000);
+  const all = useDocument<Destination[]>(
+    apiPath(["policies", policy, "destinations"], CLUSTER),
+    10_000,
+  );
   const rank = ({ why }: Destination): number => UNUSUAL.indexOf(why);
   const rate = ({ queriesPerSecond }: Destination): number => queriesPerSecond ?? 0;
   const map = <a href={href(["overview"], { policy })}>Show on the map</a>;
