@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The zones, names and networks with the most queries. */
-import { countedText } from "../../control/coverage-text.ts";
+import { countedText } from "../../base/coverage-text.ts";
 import type { BusiestDocument } from "../../control/documents.ts";
 import { href } from "../data/address.ts";
 import { apiPath, CLUSTER } from "../data/client.ts";

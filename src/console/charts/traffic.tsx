@@ -2,7 +2,7 @@
 /** The traffic over time, and what is asked most. */
 
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { countedText } from "../../control/coverage-text.ts";
+import { countedText } from "../../base/coverage-text.ts";
 import type { TrafficDocument, TransitionDocument } from "../../control/documents.ts";
 import { useQuery } from "../data/address.ts";
 import { useMay } from "../data/caller.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The row of key figures. */
-import { countedText } from "../../control/coverage-text.ts";
+import { countedText } from "../../base/coverage-text.ts";
 import type { HistoryPoint, StatusDocument } from "../../control/documents.ts";
 import type { Coverage } from "../../control/survey.ts";
 import type { ClusterDocument } from "../../revision/documents.ts";

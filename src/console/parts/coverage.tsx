@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Names the servers that a figure of the cluster lacks. */
-import { missingText } from "../../control/coverage-text.ts";
+import { missingText } from "../../base/coverage-text.ts";
 import type { Coverage } from "../../control/survey.ts";
 
 /** Draws nothing if all are counted, or without a cluster. */

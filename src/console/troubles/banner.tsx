@@ -2,7 +2,7 @@
 /** The top of every view: one quiet line, or what is broken. It is green only while it knows. */
 
 import { useEffect, useRef, useState } from "preact/hooks";
-import { countedText } from "../../control/coverage-text.ts";
+import { countedText } from "../../base/coverage-text.ts";
 import { href } from "../data/address.ts";
 import { useCaller } from "../data/caller.ts";
 import { answeredAtMs, refresh } from "../data/documents.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The impact of a change, as the commands print it. */
-import { queriesText } from "../../control/coverage-text.ts";
+import { queriesText } from "../../base/coverage-text.ts";
 import type { Impact } from "../../control/documents.ts";
 import { type Cell, cell, paint, tableText } from "../../terminal/table.ts";
 

@@ -2,7 +2,7 @@
 /** Surveys in the control thread. Requests that come soon after each other share one. */
 
 import { setTimeout as pause } from "node:timers/promises";
-import { REST_OF_CLUSTER } from "../../../control/coverage-text.ts";
+import { REST_OF_CLUSTER } from "../../../base/coverage-text.ts";
 import type { Survey, SurveyQuestion } from "../../../control/survey.ts";
 import type { Host } from "../../../host/service.ts";
 import { openLine } from "../signed/line.ts";

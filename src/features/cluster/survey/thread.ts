@@ -6,7 +6,7 @@
  *   named-or-counted  Each server and follower that this one knows is counted, or missing with a reason.
  *   ends-in-time  Each step down waits less than the one above, so a silent follower hides no other.
  */
-import { REST_OF_CLUSTER } from "../../../control/coverage-text.ts";
+import { REST_OF_CLUSTER } from "../../../base/coverage-text.ts";
 import type { SurveyPart, SurveyQuestion } from "../../../control/survey.ts";
 import type { ClusterDocument } from "../../../revision/documents.ts";
 import type { AbsentFollower } from "../../../revision/followers.ts";

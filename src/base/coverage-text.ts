@@ -1,6 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Which servers a figure counts, in words, for the console and the commands. */
-import type { Coverage } from "./survey.ts";
+
+/** The field `coverage` of the API. */
+interface Coverage {
+  readonly counted: number;
+  readonly missing: readonly { readonly name: string; readonly reason: string }[];
+  readonly missingCount: number;
+}
 
 /** Names in one sentence. */
 const NAMED_MAX = 5;
