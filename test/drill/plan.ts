@@ -18,6 +18,7 @@ import { recordActions } from "./actions-records.ts";
 import { secondaryActions } from "./actions-secondaries.ts";
 import { steeringActions } from "./actions-steering.ts";
 import { streamActions } from "./actions-streams.ts";
+import { tokenActions } from "./actions-tokens.ts";
 import { DEMANDS, trafficActions } from "./actions-traffic.ts";
 import { zoneActions } from "./actions-zones.ts";
 import { createDice, type Dice } from "./dice.ts";
@@ -49,6 +50,7 @@ export const ACTIONS: readonly Row[] = [
   ...secondaryActions,
   ...databaseActions,
   ...identityActions,
+  ...tokenActions,
 ];
 export const TROUBLES: readonly Row[] = [
   ...processTroubles,

@@ -21,6 +21,7 @@ import type { DrainService } from "../../../src/features/drain/service.ts";
 import type { ExplainService } from "../../../src/features/explain/service.ts";
 import type { service as latencyService } from "../../../src/features/latency/service.ts";
 import type { Overview } from "../../../src/features/overview/overview.ts";
+import { createScoped } from "../../../src/features/overview/scoped.ts";
 import type { ProbeService } from "../../../src/features/probes/service.ts";
 import type { SelectService } from "../../../src/features/redirect/service.ts";
 import type { StatusService } from "../../../src/features/status/service.ts";
@@ -30,6 +31,12 @@ import type { ZoneService } from "../../../src/features/zones/service.ts";
 import type { Service } from "../../../src/host/service.ts";
 import type { ControlView, ServiceKey } from "../../../src/http/view.ts";
 import type { ClusterQuestion, RolloutDocument } from "../../../src/revision/documents.ts";
+
+/** The host of a server without a cluster, as far as the overview uses it. */
+const SINGLE_SERVER = {
+  data: { node: {} },
+  services: { get: () => ({ trafficIn: async () => ({}) }) },
+} as never;
 
 export const zone: ZoneStatus = {
   zone: "example.org.",
@@ -244,8 +251,8 @@ export function servicesOf(all: SampleView): Readonly<Record<string, object>> {
     drain: all,
     explain: all,
     latency: all,
-    overview: all,
-    overload: all,
+    overview: createScoped(all as never, SINGLE_SERVER),
+    overload: { busiestIn: (_: string, limit: number) => all.busiest(limit) },
     probes: {
       ...all,
       listEndpoints: () =>

@@ -29,7 +29,7 @@ const AGAIN_MS = 10_000;
 const LACK_MS = 5000;
 
 export interface Receiver {
-  take(frame: Exclude<PublisherFrame, { kind: "answer" }>): void;
+  take(frame: Exclude<PublisherFrame, { kind: "answer" | "branch-survey" }>): void;
   /** A page of the store was refused for this reason; "": one was accepted. */
   refusePage(reason: string): void;
   /** Has what was kept of the last run announced. */
