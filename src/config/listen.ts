@@ -6,9 +6,12 @@
  * port is required, IPv6 addresses are in brackets, and host names are not allowed. A wildcard
  * means every address that the machine has. The daemon binds each one separately, so that
  * a UDP answer is sent from the address that was queried (RFC 2181 §4).
+ *
+ * Only another server of a cluster may have a host name: `peerAddress`.
  */
 import { addressText } from "../base/address.ts";
 import { parseAddress, parseLogged } from "../geo/prefix.ts";
+import { asciiHost } from "../resource/host.ts";
 
 export interface ListenAddress {
   readonly family: 4 | 6;
@@ -71,19 +74,41 @@ export function isLoopback(listen: ListenAddress): boolean {
 }
 
 /** Whether a connection to `address` from this machine reaches its own port `listen`. */
-export function isSamePlace(listen: ListenAddress, address: ListenAddress): boolean {
-  if (listen.port !== address.port) return false;
-  return listen.every ? isLoopback(address) : listenText(listen) === listenText(address);
+export function isSamePlace(listen: ListenAddress, address: PeerAddress): boolean {
+  // What a host name stands for is known only when it is called.
+  const other = lastAddress(listenText(address));
+  if (other === null || listen.port !== other.port) return false;
+  return listen.every ? isLoopback(other) : listen.address === other.address;
 }
 
-/** The text that `parseListen` reads. */
-export function listenText(listen: ListenAddress): string {
-  const host = listen.family === 6 ? `[${listen.address}]` : listen.address;
-  return `${host}:${listen.port}`;
+/** The text that `parseListen` or `peerAddress` reads. */
+export function listenText({ address, port }: PeerAddress): string {
+  return address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
+}
+
+/** Where another server of a cluster is called. */
+export interface PeerAddress {
+  /** An IP address, or a host name, which the system resolves again for each connection. */
+  readonly address: string;
+  readonly port: number;
+}
+
+/** `192.0.2.1:5301` or `ns1.example.net:5301`; null for what cannot be called, such as `*:5301`. */
+export function peerAddress(text: string): PeerAddress | null {
+  const literal = lastAddress(text);
+  if (literal !== null) return literal.every || literal.port === 0 ? null : literal;
+  const [, name = "", portText = ""] = /^([^:]+):(\d{1,5})$/.exec(text) ?? [];
+  const host = asciiHost(name);
+  const port = Number(portText);
+  if (host === null || port === 0 || port > 65_535) return null;
+  // A mistyped address, such as 192.0.2.300 or 10.1, is no name (RFC 1123 §2.1).
+  if (/(^|\.)(\d+|0x[\da-f]*)$/.test(host)) return null;
+  // The final dot keeps the resolver from trying its search domains.
+  return { address: name.endsWith(".") ? `${host}.` : host, port };
 }
 
 /** Another server, and where it is reached. */
 export interface NamedAddress {
   readonly name: string;
-  readonly address: ListenAddress;
+  readonly address: PeerAddress;
 }

@@ -4,7 +4,13 @@
 import { type Fault, fault, type Place } from "../../base/faults.ts";
 import type { PlaceOf } from "../../resource/place.ts";
 import type { RolloutPlan } from "../../revision/rollout.ts";
-import { isSamePlace, type ListenAddress, lastAddress, type NamedAddress } from "../listen.ts";
+import {
+  isSamePlace,
+  type ListenAddress,
+  lastAddress,
+  type NamedAddress,
+  peerAddress,
+} from "../listen.ts";
 import type { NodeFields } from "../schema.ts";
 import { decodeFollow, type FollowCluster, ownAddressText, refuseTwice } from "./follow.ts";
 
@@ -72,7 +78,7 @@ export function decodeCluster(
     faults.push(fault("CONFIG_VALUE", at("relays"), detail));
   }
   const servers = Object.entries(cluster.servers).flatMap(([id, text]) => {
-    const address = lastAddress(text);
+    const address = peerAddress(text) ?? lastAddress(text);
     return address === null ? [] : [{ name: id, address }];
   });
   const { endpoints, prefix: _, ...credentials } = cluster.etcd;
@@ -101,12 +107,14 @@ export function decodeCluster(
     faults.push(fault("CONFIG_REFERENCE", at("servers"), detail));
     return null;
   }
-  const listen = lastAddress(cluster.listen ?? "") ?? own.address;
+  // A host name may resolve only once this server runs, and to another address after each start.
+  const listen =
+    lastAddress(cluster.listen ?? cluster.servers[name]!) ?? lastAddress(`*:${own.address.port}`)!;
   for (const { name: id, address } of servers) {
     if (id !== name && isSamePlace(listen, address)) {
       faults.push(fault("CONFIG_REFERENCE", at("servers", id), ownAddressText(id, address)));
     } else refuseTwice(servers, id, at("servers", id), faults);
-    if (!address.every && address.port !== 0) continue;
+    if (peerAddress(cluster.servers[id]!) !== null) continue;
     const detail = `${id} needs an address and a port that the others can reach`;
     faults.push(fault("CONFIG_LISTEN", at("servers", id), detail));
   }

@@ -7,6 +7,8 @@ import {
   lastAddress,
   listenText,
   type NamedAddress,
+  type PeerAddress,
+  peerAddress,
 } from "../listen.ts";
 import type { NodeFields } from "../schema.ts";
 
@@ -45,13 +47,13 @@ export function decodeFollow(
   }
   const decode = (section: "follow" | "relays"): readonly NamedAddress[] => {
     const servers = Object.entries(cluster[section]).flatMap(([id, text]) => {
-      const address = lastAddress(text);
+      const address = peerAddress(text);
       const refuse = (key: "CONFIG_LISTEN" | "CONFIG_REFERENCE", detail: string) => {
         faults.push(fault(key, at(section, id), detail));
         return [];
       };
       if (id === name) return refuse("CONFIG_REFERENCE", `${id} is this server (node.name)`);
-      if (address === null || address.every || address.port === 0) {
+      if (address === null) {
         return refuse("CONFIG_LISTEN", `${id} needs an address and a port to connect to`);
       }
       if (listen !== null && isSamePlace(listen, address)) {
@@ -85,6 +87,6 @@ export function refuseTwice(
   faults.push(fault("CONFIG_REFERENCE", place, `${id} has the address of ${first.name}, ${own}`));
 }
 
-export function ownAddressText(id: string, address: ListenAddress): string {
+export function ownAddressText(id: string, address: PeerAddress): string {
   return `${id}: this server itself listens on ${listenText(address)}`;
 }

@@ -4,7 +4,7 @@ import * as z from "zod";
 import { decimal, idField, integer, oneOf, pathField, push, text } from "../../resource/fields.ts";
 import { locationRefusal } from "../../resource/location.ts";
 import { STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../../revision/rollout.ts";
-import { listenField } from "./schema-listen.ts";
+import { listenField, peerField } from "./schema-listen.ts";
 import { urlField } from "./schema-telemetry.ts";
 
 const etcdFields = z
@@ -82,19 +82,22 @@ const rolloutFields = z
   });
 const namedServers = (doc: string) =>
   z
-    .record(idField, listenField("Address and port of the server."))
+    .record(idField, peerField("Address or host name of the server, with its port."))
     .default({})
-    .meta({ description: doc, "x-type": "mapping of names to address:port" });
+    .meta({ description: doc, "x-type": "mapping of names to host:port" });
 
 export const clusterFields = z
   .strictObject({
     servers: z
-      .record(idField, listenField("Address of the server for the others."))
+      .record(
+        idField,
+        peerField("Address or host name of the server for the others, with its port."),
+      )
       .default({})
       .meta({
         description:
-          "All servers of the cluster, including this one: `{ ns1: 192.0.2.1:5301, ns2: 198.51.100.1:5301 }`. Equal on all servers. The names are those in `node.name` and in the certificates. Without servers there is no cluster.",
-        "x-type": "mapping of names to address:port",
+          "All servers of the cluster, including this one: `{ ns1: 192.0.2.1:5301, ns2: ns2.example.net:5301 }`. Equal on all servers. A host name is resolved for each connection. The names are those in `node.name` and in the certificates. Without servers there is no cluster.",
+        "x-type": "mapping of names to host:port",
       }),
     follow: namedServers(
       "Servers of a cluster whose configuration and health this server takes over: `{ ns1: 192.0.2.1:5301 }`. It only answers, and is no part of the cluster (docs/follow.md). The names are those in their certificates.",
@@ -103,7 +106,7 @@ export const clusterFields = z
       "With `follow`: servers nearby that follow the same cluster and pass everything on. They are asked before those in `follow`.",
     ),
     listen: listenField(
-      "Address on which this server listens for the others; its address in `servers` if not given. With `follow` it makes this server a relay.",
+      "Address on which this server listens for the others; its address in `servers` if not given, or all addresses if that is a host name. With `follow` it makes this server a relay.",
     ).optional(),
     certificate: pathField(
       "PEM file with the certificate of this server, for its name. Read again when it changes.",

@@ -2,13 +2,30 @@
 /** Fields for an address with a port, such as `192.0.2.1:53`. */
 import * as z from "zod";
 import { push } from "../../resource/fields.ts";
-import { parseListen } from "../listen.ts";
+import { parseListen, peerAddress } from "../listen.ts";
 
 /** Where this server listens: `*` stands for all addresses, and port 0 for any free port. */
 export const listenField = (doc: string, usualPort?: string) => addressField(doc, false, usualPort);
 
 /** Where another program listens, so that `*` and port 0 make no sense. */
 export const reachableField = (doc: string) => addressField(doc, true);
+
+/** Another server of a cluster, which may have a host name. Its decoder refuses `*` and port 0. */
+export const peerField = (doc: string) =>
+  z
+    .string()
+    .check((context) => {
+      const { value } = context;
+      const listen = parseListen(value, "5301");
+      if (typeof listen !== "string" || peerAddress(value) !== null) return;
+      const lacksPort = peerAddress(`${value}:5301`) !== null && !value.includes(":");
+      push(
+        context,
+        "CONFIG_LISTEN",
+        lacksPort ? `${value} has no port; write ${value}:5301` : listen,
+      );
+    })
+    .meta({ description: doc, "x-type": "host:port" });
 
 function addressField(doc: string, isReached: boolean, usualPort?: string) {
   return z

@@ -270,7 +270,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
       {
         name: "address",
         required: false,
-        doc: "Address and port where the others reach it. Default: its previous one.",
+        doc: "Address or host name, with the port, where the others reach it. Default: its previous one.",
       },
     ],
     options: ofServer,

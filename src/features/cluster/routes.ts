@@ -43,9 +43,12 @@ const digest = z.string().regex(/^[0-9a-f]{64}$/, "is not a SHA-256 digest in he
 const serverBody = z.strictObject({
   address: z
     .string()
-    .max(64)
+    // A host name with its final dot, and a port.
+    .max(260)
     .default("")
-    .describe("Address and port where the others reach it. Without it, the one that it had."),
+    .describe(
+      "Address or host name, with the port, where the others reach it. Without it, the one that it had.",
+    ),
   author,
 });
 

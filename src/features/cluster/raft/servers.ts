@@ -6,7 +6,7 @@
  * A removed server stays connected until its vote is no longer needed. So it receives the entry
  * with its removal, and can be the leader until then.
  */
-import { listenText, parseListen } from "../../../config/listen.ts";
+import { listenText, peerAddress } from "../../../config/listen.ts";
 import type { RaftCluster } from "../../../config/node/cluster.ts";
 import { membersOf } from "../../../raft/log.ts";
 import { serverOf } from "../../../raft/members.ts";
@@ -24,7 +24,7 @@ export function currentServers(
   const changed = new Map(changes.map((one) => [one.name, one]));
   const retained = configured.filter(({ name }) => !changed.has(name));
   const others = changes.flatMap(({ name, address, removed }) => {
-    const parsed = removed ? null : addressOf(address);
+    const parsed = removed ? null : peerAddress(address);
     return parsed === null ? [] : [{ name, address: parsed }];
   });
   return [...retained, ...others].sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -39,16 +39,10 @@ export function connectedServers(
   const { voters, learners } = membersOf(raft.log);
   const members = new Set([...voters, ...learners].map(serverOf));
   const leaving = changes.flatMap(({ name, address, removed }) => {
-    const parsed = removed && members.has(name) ? addressOf(address) : null;
+    const parsed = removed && members.has(name) ? peerAddress(address) : null;
     return parsed === null ? [] : [{ name, address: parsed }];
   });
   return [...currentServers(configured, changes), ...leaving];
-}
-
-function addressOf(text: string): ClusterServer["address"] | null {
-  const parsed = parseListen(text);
-  const last = typeof parsed === "string" ? null : (parsed.at(-1) ?? null);
-  return last === null || last.every || last.port === 0 ? null : last;
 }
 
 /** The input of the guards. */
@@ -76,7 +70,7 @@ export function checkServerOptions(options: ServerOptions, present: Present): st
   const before = changes.find((one) => one.name === name)?.address;
   const text = options.address || (known === undefined ? before : listenText(known.address));
   if (text === undefined) throw new Error(`${name} needs an address, such as 192.0.2.1:5301`);
-  const address = addressOf(text);
+  const address = peerAddress(text);
   if (address === null) {
     throw new Error(`${text} is not an address with a port that the others can reach`);
   }

@@ -73,3 +73,21 @@ test("a server speaks for all regions, or for those that there are", () => {
   assert.deepEqual(own.keys, ["CONFIG_KEYS_EXCLUSIVE"]);
   assert.deepEqual(load("speaksFor: [EU]").keys, ["CONFIG_KEY_MISSING"]);
 });
+
+test("servers may have host names, and one that has listens on all addresses", () => {
+  const { cluster } = load(`servers: { ns1: "NS1.example.net:53", ns2: "ns2.:54" }, ${FILES}`);
+  assert.deepEqual(
+    cluster?.servers.map(({ address }) => listenText(address)),
+    ["ns1.example.net:53", "ns2.:54"],
+  );
+  assert.equal(listenText(cluster.listen), "[::]:53");
+  const beside = (text: string) => load(`servers: { ns1: "a:53", ns2: "${text}" }, ${FILES}`).keys;
+  assert.deepEqual(beside("b:53"), []);
+  assert.deepEqual(beside("A:53"), ["CONFIG_REFERENCE"]);
+  for (const wrong of ["b", "b:0", "b:65536", "a b:53", "a..b:53", "192.0.2.300:53", "10.1:53"]) {
+    assert.deepEqual(beside(wrong), ["CONFIG_LISTEN"], wrong);
+  }
+  assert.deepEqual(load(`servers: { ns1: "a:53" }, listen: "a:53", ${FILES}`).keys, [
+    "CONFIG_LISTEN",
+  ]);
+});
