@@ -9,7 +9,26 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Servers. With autoscaling, its minimum counts.
+# Three voters and any number of followers, with one configuration and one set of DNSSEC keys. A Job
+# applies `config` and `zoneFiles` as a revision at the install and at each upgrade.
+cluster:
+  enabled: false
+  # With autoscaling, its minimum counts.
+  followers: 2
+  # The chart makes the three Secrets below if their names are empty, and keeps them over upgrades.
+  # `helm template` and Argo CD cannot keep them: name your own there.
+  #
+  # tls.crt, tls.key and ca.crt for azimuth-0 to azimuth-2, and for azimuth-0.azimuth-servers to
+  # azimuth-2.azimuth-servers, if the StatefulSet is called azimuth.
+  voterSecretName: ""
+  # The same from the same authority, for *.azimuth.internal and no other name.
+  followerSecretName: ""
+  # `signing.secret`, which encrypts the DNSSEC keys, and `token`, which has the role admin in the API.
+  # Make each with `openssl rand -hex 32`.
+  secretName: ""
+
+# Independent servers, without `cluster.enabled`. Each has its own DNSSEC keys and its own changes by
+# API. With autoscaling, its minimum counts.
 replicas: 2
 
 # azimuth.yaml. Zone files are in zones/, secrets in /run/secrets/azimuth/. The chart sets node.listen,
@@ -65,6 +84,7 @@ serviceMonitor:
   interval: 15s
   labels: {}
 
+# In a cluster it scales the followers.
 # Servers = queries per second ÷ queriesPerReplica, rounded up. Needs the metric
 # dns_queries_per_second from the Prometheus adapter.
 autoscaling:
@@ -75,11 +95,12 @@ autoscaling:
   # A lower rate must last so long before a server is removed. Seconds.
   scaleDownSecs: 600
 
-# Servers that an upgrade of the cluster may take out at the same time.
+# Servers that an upgrade of Kubernetes may take out at the same time. For voters it is always 1.
 disruptionBudget:
   maxUnavailable: 1
 
 # The saved table, zones that were received or updated. Without it, they are lost with the pod.
+# Voters need it. Followers have no volume: they fetch everything when they start.
 persistence:
   enabled: true
   size: 2Gi

@@ -25,6 +25,8 @@ const blocks = [...page.matchAll(/^( *)```yaml\n([\s\S]*?)^ *```/gm)].map(([, in
 );
 const block = (part: string) => parse(blocks.find((text) => text.includes(part))!);
 
+const cluster = { enabled: true };
+
 const resources = (values: unknown): readonly Resource[] => {
   const { yaml, error } = render(values);
   assert.equal(error, "");
@@ -92,6 +94,60 @@ test("servers follow the rate of queries", { skip: noHelm }, () => {
   assert.equal(found.find(({ kind }) => kind === "StatefulSet")!.spec.replicas, undefined);
 });
 
+test("in a cluster the autoscaler and the budget apply to the followers", { skip: noHelm }, () => {
+  const values = { autoscaling: { enabled: true }, disruptionBudget: { maxUnavailable: 5 } };
+  const found = resources({ cluster, ...values });
+  const specs = (wanted: string) => found.filter(({ kind }) => kind === wanted).map((o) => o.spec);
+  const role = (labels: Record<string, string>) => labels["app.kubernetes.io/component"];
+  assert.equal(specs("HorizontalPodAutoscaler")[0].scaleTargetRef.name, "azimuth-follower");
+  assert.deepEqual(
+    specs("StatefulSet").map((one) => `${role(one.template.metadata.labels)} ${one.replicas}`),
+    ["voter 3", "follower undefined"],
+  );
+  assert.deepEqual(
+    specs("PodDisruptionBudget").map((o) => `${role(o.selector.matchLabels)} ${o.maxUnavailable}`),
+    ["voter 1", "follower 5"],
+  );
+});
+
+test("only several independent servers that sign get a warning", { skip: noHelm }, () => {
+  const zones = (dnssec: unknown) => ({ zones: { "example.org": { file: "a", dnssec } } });
+  const config = zones(true);
+  const etcd = { cluster: { etcd: { endpoints: ["https://etcd:2379"] } } };
+  const cases: readonly (readonly [object, boolean])[] = [
+    [{ config }, true],
+    [{ config: zones("strict") }, true],
+    [{ configText: "zoneDefaults: { dnssec: on }" }, true],
+    [{ config, replicas: 1, autoscaling: { enabled: true } }, true],
+    [{}, false],
+    [{ config: zones("off") }, false],
+    [{ config: zones(false) }, false],
+    [{ config, replicas: 1 }, false],
+    [{ config, cluster }, false],
+    [{ config: { ...config, node: etcd } }, false],
+  ];
+  for (const [values, isWarned] of cases) {
+    const { yaml, error } = render(values);
+    assert.equal(error, "");
+    assert.equal(yaml.includes("# WARNING"), isWarned, JSON.stringify(values));
+  }
+});
+
+test("the Service has the ports of DNS over TLS and HTTPS", { skip: noHelm }, () => {
+  const tls = { listen: ["0.0.0.0:853", "[::]:853", "127.0.0.1:8853"], listenHttps: ["*:443"] };
+  const { spec } = resources({ config: { node: { tls } } }).find(({ kind }) => kind === "Service")!;
+  assert.deepEqual(spec.ports.slice(2), [
+    { name: "doh-443", port: 443, targetPort: 443, protocol: "TCP" },
+    { name: "dot-853", port: 853, targetPort: 853, protocol: "TCP" },
+  ]);
+});
+
+test("values without the section cluster, as --reuse-values gives them", { skip: noHelm }, () => {
+  assert.deepEqual(resources({ cluster: null }), resources({}));
+  const found = resources({ cluster: { enabled: true, followers: null, secretName: null } });
+  assert.equal(found.findLast(({ kind }) => kind === "StatefulSet")!.spec.replicas, 2);
+});
+
 test("wrong values are refused by name", { skip: noHelm }, () => {
   const cases: readonly (readonly [unknown, RegExp])[] = [
     [{ replicaCount: 3 }, /'replicaCount' not allowed/],
@@ -99,6 +155,15 @@ test("wrong values are refused by name", { skip: noHelm }, () => {
     [{ replicas: 0 }, /'\/replicas': minimum: got 0, want 1/],
     [{ config: { node: { listen: ["*:5353"] } } }, /'\/config\/node\/listen'/],
     [{ autoscaling: { enabled: true, minReplicas: 20 } }, /minReplicas is greater than/],
+    [{ cluster, persistence: { enabled: false } }, /set persistence.enabled=true/],
+    [{ cluster: { ...cluster, voterSecretName: "a" } }, /set both cluster.voterSecretName and/],
+    [{ cluster, secretName: "azimuth-cluster" }, /followers would get the Secret azimuth-cluster/],
+    [
+      { cluster: { ...cluster, voterSecretName: "a", followerSecretName: "a" } },
+      /followers would get the Secret a /,
+    ],
+    [{ cluster, config: { node: { name: "ns1" } } }, /decides config.node.name: remove it/],
+    [{ cluster, config: { node: { signing: { secretFile: "a" } } } }, /node.signing.secretFile/],
   ];
   for (const [values, wanted] of cases) assert.match(render(values).error, wanted);
 });

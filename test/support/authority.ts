@@ -8,8 +8,8 @@ import { P256, type Pem } from "./certificates.ts";
 export interface Authority {
   /** PEM. */
   readonly certificate: string;
-  /** Of a client or server `name`; negative days make one that has expired. */
-  issue(name: string, days?: number): Pem;
+  /** Of a client or server `name`; negative days make one that has expired. `others`: more names. */
+  issue(name: string, days?: number, others?: readonly string[]): Pem;
 }
 
 /** `folder` keeps its key. */
@@ -24,8 +24,9 @@ export function newAuthority(folder: string, name = "Test CA"): Authority {
   const certificate = text("ca.crt");
   return {
     certificate,
-    issue(subject, days = 30) {
-      writeFileSync(join(folder, "names"), `subjectAltName=DNS:${subject},IP:127.0.0.1`);
+    issue(subject, days = 30, others = []) {
+      const names = [subject, ...others].map((one) => `DNS:${one}`);
+      writeFileSync(join(folder, "names"), `subjectAltName=${names},IP:127.0.0.1`);
       openssl(
         ...["req", ...P256, "-nodes", "-keyout", "one.key", "-out", "one.csr"],
         ...["-subj", `/CN=${subject}`],

@@ -6,7 +6,7 @@
  *   go install github.com/yannh/kubeconform/cmd/kubeconform@latest
  *   pip install kubernetes-validate          the schemas, as files
  */
-import { spawnSync } from "node:child_process";
+import { execFile, spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { homedir, tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
@@ -35,6 +35,15 @@ export function render(values: unknown): { readonly yaml: string; readonly error
     encoding: "utf8",
   });
   return { yaml: stdout, error: status === 0 ? "" : stderr };
+}
+
+/** Runs Helm against a cluster. Gives its output, or rejects with its error. */
+export function runHelm(kubeconfig: string, words: readonly string[], values?: unknown) {
+  const args = [...words, "--kubeconfig", kubeconfig, ...(values ? ["--values", "-"] : [])];
+  return new Promise<string>((resolve, reject) => {
+    const child = execFile(helm!, args, (error, out) => (error ? reject(error) : resolve(out)));
+    child.stdin!.end(values ? JSON.stringify(values) : undefined);
+  });
 }
 
 interface Schema {

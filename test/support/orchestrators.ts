@@ -13,6 +13,7 @@ import { newAuthority } from "./authority.ts";
 import { createSite, startTestDaemon, until, zoneText } from "./daemon.ts";
 import { ask } from "./daemon-client.ts";
 import { freePort } from "./ports.ts";
+import { kubeconfigText } from "./sources.ts";
 
 function findProgram(name: string): string | null {
   const folders = [...(process.env["PATH"] ?? "").split(delimiter), "/opt/azimuth-sources/bin"];
@@ -132,6 +133,23 @@ export async function startKubernetes(t: TestContext, etcdUrl: string, name: str
   };
   await start();
   return { url, port, authority, api, start, kill };
+}
+
+/** Starts the controllers that make and remove pods. Gives a kubeconfig with all rights. */
+export function startControllers(
+  t: TestContext,
+  { url, authority }: Awaited<ReturnType<typeof startKubernetes>>,
+): string {
+  const { write, run } = createProgram(t, "kube-controller-manager");
+  const cluster = { server: url, "certificate-authority": write("ca.crt", authority.certificate) };
+  const kubeconfig = write("kubeconfig", kubeconfigText(cluster, { token: "admin" }));
+  run([
+    `--kubeconfig=${kubeconfig}`,
+    "--controllers=statefulset,job,garbagecollector",
+    "--leader-elect=false",
+    "--secure-port=0",
+  ]);
+  return kubeconfig;
 }
 
 /** A server that answers `POOL.example.org` with all endpoints of each pool. */

@@ -18,11 +18,70 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- end }}
 
-{{/* azimuth.yaml: the values, and what the pod decides. */}}
-{{- define "azimuth.config" -}}
+{{- define "azimuth.image" -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  # Linux does not start Node's binary of the image where this right is denied.
+  capabilities: { drop: [ALL], add: [NET_BIND_SERVICE] }
+{{- with .Values.resources }}
+resources: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{- define "azimuth.user" -}}
+runAsNonRoot: true
+runAsUser: 1000
+runAsGroup: 1000
+fsGroup: 1000
+seccompProfile: { type: RuntimeDefault }
+{{- end }}
+
+{{/* What the specs of all pods have. */}}
+{{- define "azimuth.pod" -}}
+enableServiceLinks: false
+{{- range $key := list "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" }}
+{{- with get $.Values $key }}
+{{ toYaml (dict $key .) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The operator's own files, which every pod has at the same paths. */}}
+{{- define "azimuth.mounts" -}}
+- { name: tmp, mountPath: /tmp }
+{{- if .Values.secretName }}
+- { name: secrets, mountPath: /run/secrets/azimuth, readOnly: true }
+{{- end }}
+{{- with .Values.extraVolumeMounts }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{- define "azimuth.volumes" -}}
+{{- with .Values.secretName }}
+- name: secrets
+  secret: { secretName: {{ . }}, defaultMode: 0440 }
+{{- end }}
+{{- with .Values.extraVolumes }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{/* The section `node`: the values, and what the pod decides. */}}
+{{- define "azimuth.node" -}}
 {{- $access := dict "withoutToken" .Values.api.withoutToken }}
 {{- $own := dict "listen" (list "*:53") "state" "/var/lib/azimuth" "api" (printf "*:%d" (int .Values.api.port)) "apiAccess" $access }}
 {{- $node := mergeOverwrite (dict) $own (deepCopy (.Values.config.node | default dict)) }}
+{{- toYaml $node }}
+{{- end }}
+
+{{/* azimuth.yaml of an independent server, or the file that the Job of a cluster applies. */}}
+{{- define "azimuth.config" -}}
+{{- $node := include "azimuth.node" . | fromYaml }}
+{{- if (.Values.cluster).enabled }}{{ $node = omit $node "cluster" }}{{ end }}
 {{- $config := set (deepCopy .Values.config) "node" $node }}
 {{- $text := .Values.configText | default "" }}
 {{- $written := fromYaml $text }}
@@ -39,5 +98,20 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- toYaml $config }}
 {{- with $text }}
 {{ trimPrefix "---\n" . }}
+{{- end }}
+{{- end }}
+
+{{/* Empty unless several servers would each make their own keys for a zone. */}}
+{{- define "azimuth.signsApart" -}}
+{{- $config := include "azimuth.config" . | fromYaml }}
+{{- $own := $config.node.cluster | default dict }}
+{{- $isCluster := or (.Values.cluster).enabled $own.servers $own.follow ($own.etcd).endpoints }}
+{{- $most := ternary .Values.autoscaling.maxReplicas .Values.replicas .Values.autoscaling.enabled }}
+{{- /* Zones, defaults, templates and catalogs all have this key. Helm reads `off` as false. */}}
+{{- $json := omit $config "node" | toJson | replace `"dnssec":"off"` "" }}
+{{- if and (not $isCluster) (gt (int $most) 1) (regexMatch `"dnssec":(true|")` $json) -}}
+WARNING: these servers are independent, and each signs with its own DNSSEC keys. A DS record in the
+parent zone fits only one of them, so validating resolvers reject the answers of the others.
+Set cluster.enabled=true, or run one replica without autoscaling, before you publish a DS record.
 {{- end }}
 {{- end }}

@@ -19,3 +19,13 @@ data:
   {{ printf "%s.zone" $name | quote }}: {{ $text | quote }}
   {{- end }}
 {{- end }}
+{{- if (.Values.cluster).enabled }}
+{{- include "azimuth.checkCluster" . }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "azimuth.name" . }}-nodes
+  labels: {{- include "azimuth.labels" . | nindent 4 }}
+data: {{- include "azimuth.roleConfigs" . | trim | nindent 2 }}
+{{- end }}

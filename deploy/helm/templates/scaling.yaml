@@ -1,13 +1,35 @@
 # SPDX-License-Identifier: Apache-2.0
+{{- $isCluster := (.Values.cluster).enabled }}
+{{- $scaled := include "azimuth.name" . }}
+{{- if $isCluster }}
+{{- $scaled = include "azimuth.followers" . }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ include "azimuth.name" . }}
   labels: {{- include "azimuth.labels" . | nindent 4 }}
 spec:
+  # Two of the three voters are a majority.
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      {{- include "azimuth.selector" . | nindent 6 }}
+      app.kubernetes.io/component: voter
+---
+{{- end }}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $scaled }}
+  labels: {{- include "azimuth.labels" . | nindent 4 }}
+spec:
   maxUnavailable: {{ .Values.disruptionBudget.maxUnavailable }}
   selector:
-    matchLabels: {{- include "azimuth.selector" . | nindent 6 }}
+    matchLabels:
+      {{- include "azimuth.selector" . | nindent 6 }}
+      {{- if $isCluster }}
+      app.kubernetes.io/component: follower
+      {{- end }}
 {{- with .Values.autoscaling }}
 {{- if .enabled }}
 {{- if gt (int .minReplicas) (int .maxReplicas) }}
@@ -23,7 +45,7 @@ spec:
   scaleTargetRef:
     apiVersion: apps/v1
     kind: StatefulSet
-    name: {{ include "azimuth.name" $ }}
+    name: {{ $scaled }}
   minReplicas: {{ .minReplicas }}
   maxReplicas: {{ .maxReplicas }}
   metrics:

@@ -21,6 +21,6 @@ spec:
     - port: api
       scheme: https
       interval: {{ .Values.serviceMonitor.interval }}
-      # Each server makes its own certificate.
+      # Prometheus calls the address of the pod, which no certificate names.
       tlsConfig: { insecureSkipVerify: true }
 {{- end }}

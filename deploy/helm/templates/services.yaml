@@ -26,6 +26,17 @@ spec:
   ports:
     - { name: dns-udp, port: 53, targetPort: dns-udp, protocol: UDP }
     - { name: dns-tcp, port: 53, targetPort: dns-tcp, protocol: TCP }
+    {{- $tls := (.Values.config.node).tls | default dict }}
+    {{- range $kind, $addresses := dict "dot" $tls.listen "doh" $tls.listenHttps }}
+    {{- $ports := list }}
+    {{- /* A Service reaches only what listens on all addresses of the pod. */}}
+    {{- range $addresses }}
+    {{- if regexMatch `^(\*|0\.0\.0\.0|\[::\])?:\d+$` . }}{{ $ports = append $ports (regexFind `\d+$` .) }}{{ end }}
+    {{- end }}
+    {{- range uniq $ports }}
+    - { name: {{ $kind }}-{{ . }}, port: {{ . }}, targetPort: {{ . }}, protocol: TCP }
+    {{- end }}
+    {{- end }}
 ---
 # The servers one by one, and their API: inside the cluster only.
 apiVersion: v1
@@ -37,7 +48,11 @@ metadata:
     app.kubernetes.io/component: api
 spec:
   clusterIP: None
+  # Voters find each other by these names before they are ready.
   publishNotReadyAddresses: true
   selector: {{- include "azimuth.selector" . | nindent 4 }}
   ports:
     - { name: api, port: {{ .Values.api.port }}, targetPort: api, protocol: TCP }
+    {{- if (.Values.cluster).enabled }}
+    - { name: cluster, port: 5301, protocol: TCP }
+    {{- end }}

@@ -1,47 +1,65 @@
 # SPDX-License-Identifier: Apache-2.0
+{{- $name := include "azimuth.name" . }}
+{{- /*
+Voters keep the name, the selector and the volumes of independent servers, so that those can become a
+cluster. Followers are a StatefulSet for the sake of their names: a key rollover waits for each name
+that has gone, and a Deployment would leave new ones behind with every upgrade.
+*/}}
+{{- $roles := list "" }}
+{{- if (.Values.cluster).enabled }}{{ $roles = list "voter" "follower" }}{{ end }}
+{{- range $role := $roles }}
+{{- $isFollower := eq $role "follower" }}
+{{- $hasVolume := and $.Values.persistence.enabled (not $isFollower) }}
+---
+{{- with include "azimuth.signsApart" $ }}
+# {{ replace "\n" "\n# " . }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ include "azimuth.name" . }}
-  labels: {{- include "azimuth.labels" . | nindent 4 }}
+  name: {{ ternary (include "azimuth.followers" $) $name $isFollower }}
+  labels: {{- include "azimuth.labels" $ | nindent 4 }}
 spec:
-  {{- if not .Values.autoscaling.enabled }}
-  replicas: {{ .Values.replicas }}
+  {{- if eq $role "voter" }}
+  replicas: 3
+  {{- else if not $.Values.autoscaling.enabled }}
+  replicas: {{ if $isFollower }}{{ dig "followers" 2 $.Values.cluster }}{{ else }}{{ $.Values.replicas }}{{ end }}
   {{- end }}
-  serviceName: {{ include "azimuth.name" . }}-servers
-  # Servers do not wait for each other.
+  serviceName: {{ $name }}-servers
+  # No pod waits for another to be ready: a cluster is founded only when all three voters run.
   podManagementPolicy: Parallel
   selector:
-    matchLabels: {{- include "azimuth.selector" . | nindent 6 }}
+    matchLabels:
+      {{- include "azimuth.selector" $ | nindent 6 }}
+      {{- if $isFollower }}
+      app.kubernetes.io/component: follower
+      {{- end }}
   template:
     metadata:
+      {{- $labels := $.Values.podLabels | default dict | deepCopy }}
+      {{- $annotations := $.Values.podAnnotations | default dict | deepCopy }}
+      {{- if $role }}
+      {{- $labels = set $labels "app.kubernetes.io/component" $role }}
+      {{- /* Most of the section `node` is read only at a start. */}}
+      {{- $annotations = set $annotations "checksum/node" (include "azimuth.roleConfigs" $ | sha256sum) }}
+      {{- end }}
       labels:
-        {{- include "azimuth.labels" . | nindent 8 }}
-        {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
-      {{- with .Values.podAnnotations }}
+        {{- include "azimuth.labels" $ | nindent 8 }}
+        {{- with $labels }}{{ toYaml . | nindent 8 }}{{ end }}
+      {{- with $annotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      {{- if (.Values.discovery).enabled }}
-      serviceAccountName: {{ include "azimuth.name" . }}
+      {{- include "azimuth.pod" $ | nindent 6 }}
+      {{- if ($.Values.discovery).enabled }}
+      serviceAccountName: {{ $name }}
       automountServiceAccountToken: true
       {{- else }}
       automountServiceAccountToken: false
       {{- end }}
-      enableServiceLinks: false
       terminationGracePeriodSeconds: 60
-      {{- with .Values.imagePullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ . }}
-      {{- end }}
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 1000
-        runAsGroup: 1000
-        fsGroup: 1000
-        seccompProfile: { type: RuntimeDefault }
+        {{- include "azimuth.user" $ | nindent 8 }}
         # Port 53 without root.
         sysctls:
           - { name: net.ipv4.ip_unprivileged_port_start, value: "53" }
@@ -49,17 +67,21 @@ spec:
           - { name: net.ipv4.ping_group_range, value: "1000 1000" }
       containers:
         - name: azimuth
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            # Linux does not start Node's binary of the image where this right is denied.
-            capabilities: { drop: [ALL], add: [NET_BIND_SERVICE] }
+          {{- include "azimuth.image" $ | nindent 10 }}
+          {{- if $isFollower }}
+          env:
+            - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+          command:
+            - sh
+            - -ec
+            - |
+              sed "s/follower-ORDINAL/follower-${POD##*-}/" /etc/azimuth-nodes/follower.yaml > /etc/azimuth/azimuth.yaml
+              exec node /azimuth/bin/azimuth.mjs serve /etc/azimuth/azimuth.yaml
+          {{- end }}
           ports:
             - { name: dns-udp, containerPort: 53, protocol: UDP }
             - { name: dns-tcp, containerPort: 53, protocol: TCP }
-            - { name: api, containerPort: {{ .Values.api.port }}, protocol: TCP }
+            - { name: api, containerPort: {{ $.Values.api.port }}, protocol: TCP }
           # The first start may compile large zones.
           startupProbe:
             httpGet: { path: /readyz, port: api, scheme: HTTPS }
@@ -80,37 +102,57 @@ spec:
             # Queries still arrive until all nodes know that the pod goes.
             preStop:
               exec: { command: [sleep, "10"] }
-          {{- with .Values.resources }}
-          resources: {{- toYaml . | nindent 12 }}
-          {{- end }}
           volumeMounts:
+            {{- if $isFollower }}
+            - { name: config, mountPath: /etc/azimuth }
+            - { name: cluster-nodes, mountPath: /etc/azimuth-nodes, readOnly: true }
+            {{- else }}
             - { name: config, mountPath: /etc/azimuth, readOnly: true }
-            - { name: zones, mountPath: /etc/azimuth/zones, readOnly: true }
-            - { name: state, mountPath: /var/lib/azimuth }
-            - { name: tmp, mountPath: /tmp }
-            {{- if .Values.secretName }}
-            - { name: secrets, mountPath: /run/secrets/azimuth, readOnly: true }
             {{- end }}
-            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+            {{- if $role }}
+            - { name: cluster-tls, mountPath: /run/secrets/cluster-tls, readOnly: true }
+            {{- else }}
+            - { name: zones, mountPath: /etc/azimuth/zones, readOnly: true }
+            {{- end }}
+            {{- if eq $role "voter" }}
+            - { name: cluster-secrets, mountPath: /run/secrets/cluster, readOnly: true }
+            {{- end }}
+            - { name: state, mountPath: /var/lib/azimuth }
+            {{- include "azimuth.mounts" $ | nindent 12 }}
       volumes:
+        {{- if $role }}
+        {{- $secrets := include "azimuth.secrets" $ | fromYaml }}
+        - name: cluster-tls
+          secret: { secretName: {{ get $secrets $role }}, defaultMode: 0440 }
+        {{- if $isFollower }}
+        - name: config
+          emptyDir: {}
+        - name: cluster-nodes
+          configMap: { name: {{ $name }}-nodes }
+        {{- else }}
         - name: config
           configMap:
-            name: {{ include "azimuth.name" . }}
+            name: {{ $name }}-nodes
+            items: [{ key: voter.yaml, path: azimuth.yaml }]
+        - name: cluster-secrets
+          secret: { secretName: {{ $secrets.cluster }}, defaultMode: 0440 }
+        {{- end }}
+        {{- else }}
+        - name: config
+          configMap:
+            name: {{ $name }}
         # No list of items: a new zone would change the pod, and restart all servers.
         - name: zones
           configMap:
-            name: {{ include "azimuth.name" . }}-zones
+            name: {{ $name }}-zones
+        {{- end }}
         - name: tmp
           emptyDir: {}
-        {{- if not .Values.persistence.enabled }}
+        {{- if not $hasVolume }}
         - name: state
           emptyDir: {}
         {{- end }}
-        {{- with .Values.secretName }}
-        - name: secrets
-          secret: { secretName: {{ . }}, defaultMode: 0440 }
-        {{- end }}
-        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
+        {{- include "azimuth.volumes" $ | nindent 8 }}
       # One failed node or zone takes out as few servers as possible.
       topologySpreadConstraints:
         {{- range $key := list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
@@ -118,26 +160,25 @@ spec:
           topologyKey: {{ $key }}
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
-            matchLabels: {{- include "azimuth.selector" $ | nindent 14 }}
+            matchLabels:
+              {{- include "azimuth.selector" $ | nindent 14 }}
+              {{- with $role }}
+              app.kubernetes.io/component: {{ . }}
+              {{- end }}
         {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.affinity }}
+      {{- with $.Values.affinity }}
       affinity: {{- toYaml . | nindent 8 }}
       {{- end }}
-  {{- if .Values.persistence.enabled }}
+  {{- if $hasVolume }}
   volumeClaimTemplates:
     - metadata:
         name: state
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.persistence.storageClass }}
+        {{- with $.Values.persistence.storageClass }}
         storageClassName: {{ . }}
         {{- end }}
         resources:
-          requests: { storage: {{ .Values.persistence.size }} }
+          requests: { storage: {{ $.Values.persistence.size }} }
   {{- end }}
+{{- end }}
