@@ -36,7 +36,7 @@ timeout 600 apt-get install -y -qq --no-install-recommends chromium fonts-inter 
 # For the slow tests. Those of the PowerDNS API also take acme.sh from the PATH.
 if [ "${1:-}" = "--clients" ]; then
   timeout 600 apt-get install -y -qq --no-install-recommends pdns-backend-sqlite3 lego pebble python3-venv \
-    pdns-recursor knot-resolver knot-dnssecutils dnsdist >/dev/null
+    pdns-recursor knot-resolver knot-dnssecutils dnsdist docker-compose >/dev/null
   clients=/opt/azimuth-clients
   python3 -m venv "$clients"
   timeout 600 "$clients/bin/pip" install -q octodns octodns-powerdns certbot certbot-dns-pdns "tldextract>=5.4.0"
