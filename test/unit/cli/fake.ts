@@ -16,6 +16,7 @@ import type { SourceActions } from "../../../src/features/discovery/commands.ts"
 import type { ExportActions } from "../../../src/features/export/commands.ts";
 import type { ImportActions } from "../../../src/features/import/commands.ts";
 import type { ResourceActions } from "../../../src/features/resources/run.ts";
+import type { SetupActions } from "../../../src/features/setup/commands.ts";
 import type { WhatIfActions } from "../../../src/features/what-if/commands.ts";
 import type { ZoneActions } from "../../../src/features/zones/run.ts";
 import { readers } from "../../../src/http/schemas.ts";
@@ -37,6 +38,7 @@ export type AllActions = Actions &
   WhatIfActions &
   ResourceActions &
   ExportActions &
+  SetupActions &
   ZoneActions;
 
 export interface Ran {
@@ -86,6 +88,9 @@ export function fakeTerminal(changes: Partial<Terminal> = {}): FakeTerminal {
 
 export function fakeActions(changes: Partial<AllActions> = {}): AllActions {
   return {
+    runInit: async () => 0,
+    runInvite: async () => 0,
+    runJoin: async () => 0,
     version: "0.1.0",
     program: { script: "/opt/azimuth/bin/azimuth.mjs", node: "/usr/bin/node" },
     readers: async () => readers,
