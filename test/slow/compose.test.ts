@@ -126,8 +126,6 @@ test("three voters and their followers sign alike", { skip: netnsReason() }, asy
   await validate([...servers, "follower.2"], "192.0.2.2");
   await until("all are listed", async () => {
     const fleet = await azimuth("ns3", "fleet");
-    return (
-      fleet.match(/^ns\d +\S+ +(leader|follower) /gm)?.length === 3 && /\b2 of 2\b/.test(fleet)
-    );
+    return fleet.match(/^ns\d +\S+ +(leader|voter) /gm)?.length === 3 && /\b2 of 2\b/.test(fleet);
   });
 });

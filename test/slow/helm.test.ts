@@ -43,6 +43,7 @@ test("the rendered chart is valid for Kubernetes", { skip: noHelm }, (t) => {
   const all = {
     ...block("pops:"),
     ...block("queriesPerReplica"),
+    cluster: { enabled: false },
     ...{ secretName: "keys", podLabels: { team: "dns" }, nodeSelector: { role: "dns" } },
     ...{ extraVolumes: [{ name: "big", emptyDir: {} }], tolerations: [{ operator: "Exists" }] },
     ...{ extraVolumeMounts: [{ name: "big", mountPath: "/zones" }], priorityClassName: "high" },
@@ -67,8 +68,9 @@ test("the server accepts the configurations of the guide", { skip: noHelm }, asy
     const found = resources(values);
     const { data } = found.find(({ kind }) => kind === "ConfigMap")!;
     const { write } = createFolder(t);
-    const { volumes } = found.find(({ kind }) => kind === "StatefulSet")!.spec.template.spec;
-    const zones = found.find(({ metadata }) => metadata.name === volumes[1].configMap.name)!;
+    const volumes = found.flatMap(({ spec }) => spec?.template?.spec.volumes ?? []);
+    const { configMap } = volumes.find(({ name }) => name === "zones");
+    const zones = found.find(({ metadata }) => metadata.name === configMap.name)!;
     for (const [key, text] of Object.entries(zones.data ?? {})) write(`zones/${key}`, text);
     const config = parse(data["azimuth.yaml"]!);
     // To read the database of countries takes a second, each time.

@@ -10,7 +10,7 @@ metadata:
   name: {{ include "azimuth.job" . }}
   labels: {{- include "azimuth.labels" . | nindent 4 }}
 spec:
-  # The script tries again itself, so that Helm reports a wrong configuration at once.
+  # The script tries again itself, so that a wrong configuration fails the Job at once.
   backoffLimit: 0
   podFailurePolicy:
     rules:
