@@ -10,9 +10,9 @@
  */
 import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { continentOf, countries } from "../src/base/countries.ts";
 import { compileMap } from "../src/compile/map.ts";
 import { loadConfigText } from "../src/config/load.ts";
-import { continentOf, countries } from "../src/geo/countries.ts";
 import { distanceKm } from "../src/geo/distance.ts";
 import { stateCode } from "../src/geo/states.ts";
 import type { Region } from "../src/geo/types.ts";

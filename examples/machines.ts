@@ -5,7 +5,7 @@
  * see what they would see of a dead one.
  */
 import { createServer, type RequestListener, type Server } from "node:http";
-import { continentOf } from "../src/geo/countries.ts";
+import { continentOf } from "../src/base/countries.ts";
 import type { DesiredState } from "../src/resource/types.ts";
 
 export interface Machines {

@@ -9,8 +9,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
+import { continentOf } from "../src/base/countries.ts";
 import { searchKey } from "../src/features/resources/gazetteer.ts";
-import { continentOf } from "../src/geo/countries.ts";
 import { stateName } from "../src/geo/states.ts";
 
 interface City {

@@ -12,7 +12,7 @@ const HEAD = `<!-- Generated from the routes of the API by scripts/gen.ts. Not e
 # API routes
 
 [HTTP API](../../api.md) has examples, and the [OpenAPI description](openapi.json) has all parameters and replies. The
-[role](../../api-access.md#roles) is the lowest one that may use the route.
+[role](../../api.md#roles) is the lowest one that may use the route.
 
 | Method | Path | Role | Purpose |
 |---|---|---|---|

@@ -5,8 +5,8 @@
  * Nothing in a feed shows whose networks these are. So no line and no feed may claim more than the largest operators have.
  */
 
+import { continentOf } from "../base/countries.ts";
 import { fieldsOf, shorten } from "./columns.ts";
-import { continentOf } from "./countries.ts";
 import { ancestors } from "./location.ts";
 import { cut, type Prefix, parseLogged, parsePrefix, printPrefix } from "./prefix.ts";
 import { pathOfRecord } from "./regions.ts";

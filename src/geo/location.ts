@@ -9,7 +9,7 @@
  * The continent of a country always comes from countries.ts and not from a database: otherwise
  * `EU/CY` in a policy would match with one database and not with the next.
  */
-import { continentOf, continents } from "./countries.ts";
+import { continentOf, continents } from "../base/countries.ts";
 import type { Region } from "./types.ts";
 
 /** Stands for the subdivision of a city that lies in none. */

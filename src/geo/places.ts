@@ -6,7 +6,7 @@
  * of the rule's addresses is used. IPv4 addresses decide if any of them has a place, since a single
  * IPv6 network has more addresses than all of IPv4, but shows less about where clients are.
  */
-import { continentOf } from "./countries.ts";
+import { continentOf } from "../base/countries.ts";
 import { parseLocation } from "./location.ts";
 import { type Steps, sweep } from "./partition.ts";
 import { type Means, type Point, pointOfPath } from "./regions.ts";

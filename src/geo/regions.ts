@@ -12,7 +12,7 @@
  *   R2  The region of a record is as coarse as the granularity of the map or as the data of the
  *       record, whichever is coarser.
  */
-import { continentOf, continents, countries } from "./countries.ts";
+import { continentOf, continents, countries } from "../base/countries.ts";
 import { type GeoLayer, geoLayers } from "./layers.ts";
 import { ancestors, cleanPart, NO_SUBDIVISION } from "./location.ts";
 import { type StateCodes, stateCode } from "./states.ts";

@@ -6,7 +6,7 @@
  * A country that no area names is an area by itself, with the gateways of its continent.
  * bench/location.ts measures these rules.
  */
-import { continentOf, countries } from "./countries.ts";
+import { continentOf, countries } from "../base/countries.ts";
 import { distanceKm } from "./distance.ts";
 import type { Point } from "./regions.ts";
 

@@ -4,7 +4,7 @@
  * The client is then explained like any other, so there is no second way to an answer.
  */
 import { addressText } from "../base/address.ts";
-import { continents, countries } from "../geo/countries.ts";
+import { continents, countries } from "../base/countries.ts";
 import { SITE_REGION } from "../geo/location.ts";
 import { printPrefix } from "../geo/prefix.ts";
 import type { Region } from "../geo/types.ts";

@@ -5,7 +5,7 @@
  * Overlapping networks of different length are no fault: the longer one wins, which is how an office
  * inside a campus is written. Equal networks in two rules have no winner.
  */
-import { countries } from "../geo/countries.ts";
+import { countries } from "../base/countries.ts";
 import { add, addAtKey, type CheckContext, refer } from "./check-context.ts";
 import { countryRefusal } from "./country.ts";
 import { locationRefusal, parseLocation } from "./location.ts";

@@ -9,7 +9,7 @@
  * Only codes in this table are replaced. A typing error gives a suggestion, and only if one country
  * fits much better than all others: a wrong suggestion is worse than none.
  */
-import { type CountryRow, continents, countries } from "../geo/countries.ts";
+import { type CountryRow, continents, countries } from "../base/countries.ts";
 import { distanceKm } from "../geo/distance.ts";
 import { suggest } from "./suggest.ts";
 

@@ -5,7 +5,7 @@
  *
  * src/geo/location.ts defines valid paths. This file only has the messages.
  */
-import { continentOf, continents, countries } from "../geo/countries.ts";
+import { continentOf, continents, countries } from "../base/countries.ts";
 import { parseLocation } from "../geo/location.ts";
 import { meantCountry, replacementOf } from "./country.ts";
 import { suggestionText } from "./suggest.ts";

@@ -14,8 +14,9 @@
  * Not checked are endpoints that are host names or CNAME targets, since their addresses are not known here, and
  * POPs of later pools or of weight 0, which are standbys on purpose.
  */
+
+import { continentOf } from "../base/countries.ts";
 import { type Fault, fault } from "../base/faults.ts";
-import { continentOf } from "../geo/countries.ts";
 import type { Region } from "../geo/types.ts";
 import { innerPolicies } from "../resource/chain.ts";
 import type { PlaceOf } from "../resource/place.ts";

@@ -85,7 +85,8 @@ test("a change that one server cannot serve says so, and can be undone", {
     await page.getByLabel("IPv4 address").fill(`192.0.2.${last}`);
     await button("Save").click();
     await sees(messages, /Changed app\S+ A\. .* two/);
-    if (/The change was saved, but is not served yet/.test(await messages.innerText())) return true;
+    if (/The change was saved, but is not served yet/.test(await messages.textContent()))
+      return true;
     await button("Dismiss").click();
     return false;
   });

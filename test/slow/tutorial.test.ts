@@ -19,30 +19,49 @@ const NOBODY = 65_534;
 const SERVERS = { ns1: "192.0.2.53", ns2: "198.51.100.53", ns3: "203.0.113.53" };
 const [FRANKFURT, WASHINGTON] = ["192.0.2.11", "198.51.100.11"];
 /** The machine `you` also has the web servers, the parent zone and the resolver. */
-const ADDRESSES = { ...Object.fromEntries(Object.entries(SERVERS).map(([name, one]) => [name, [one]])), you: [FRANKFURT, WASHINGTON] };
+const ADDRESSES = {
+  ...Object.fromEntries(Object.entries(SERVERS).map(([name, one]) => [name, [one]])),
+  you: [FRANKFURT, WASHINGTON],
+};
 
-const missing = ["unbound", "prometheus", "promtool", "dig", "ip", "setpriv"].filter((one) => findDaemon(one) === null);
-const skip = skipInstall || (process.getuid?.() !== 0 && "needs root") || (missing.length > 0 && `needs ${missing}`);
+const missing = ["unbound", "prometheus", "promtool", "dig", "ip", "setpriv"].filter(
+  (one) => findDaemon(one) === null,
+);
+const skip =
+  skipInstall ||
+  (process.getuid?.() !== 0 && "needs root") ||
+  (missing.length > 0 && `needs ${missing}`);
 
-const steps = [...PAGE.matchAll(/^(\w+)\$ (.*)\n((?:(?!```|\w+\$ ).*\n)*)/gm)].map(([, host, line, output]) => {
-  return { host, line, expected: output.split("\n").filter((one) => one !== "" && one !== "…") };
-});
+const steps = [...PAGE.matchAll(/^(\w+)\$ (.*)\n((?:(?!```|\w+\$ ).*\n)*)/gm)].map(
+  ([, host, line, output]) => {
+    return { host, line, expected: output.split("\n").filter((one) => one !== "" && one !== "…") };
+  },
+);
 
 async function createWorld(t: TestContext) {
   const site = createSite(t, { zones: {} });
   const home = await install(t, site, "a tarball of npm pack");
   chmodSync(site.folder, 0o755);
   const star = createStar(t, Object.keys(ADDRESSES));
-  const asRoot = (host: string, line: string) => execFileSync("ip", star.inside(host, line.split(" ")).slice(1));
+  const asRoot = (host: string, line: string) =>
+    execFileSync("ip", star.inside(host, line.split(" ")).slice(1));
   for (const [host, addresses] of Object.entries(ADDRESSES)) {
     mkdirSync(site.path(host));
     chownSync(site.path(host), NOBODY, NOBODY);
-    execFileSync("ip", star.inside(host, ["sh", "-c", "echo 53 >/proc/sys/net/ipv4/ip_unprivileged_port_start"]).slice(1));
+    execFileSync(
+      "ip",
+      star
+        .inside(host, ["sh", "-c", "echo 53 >/proc/sys/net/ipv4/ip_unprivileged_port_start"])
+        .slice(1),
+    );
     for (const address of addresses) {
       asRoot(host, `ip address add ${address}/32 dev az`);
       asRoot("hub", `ip route add ${address} via ${star.host(host)}`);
     }
-    asRoot(host, `ip route change default via ${star.host(host).replace(/2$/, "1")} src ${addresses[0]}`);
+    asRoot(
+      host,
+      `ip route change default via ${star.host(host).replace(/2$/, "1")} src ${addresses[0]}`,
+    );
     site.atEnd(() => {
       const pid = serverIn(site.path(`${host}/state`));
       if (pid !== null) spawnSync("kill", ["-9", String(pid)]);
@@ -53,8 +72,19 @@ async function createWorld(t: TestContext) {
   const start = (host: string, line: string) => {
     const machine = `hostname ${host} && mount --bind ../resolv.conf /etc/resolv.conf`;
     const user = `exec setpriv --reuid=${NOBODY} --regid=${NOBODY} --clear-groups sh -c "$0" 2>&1`;
-    const words = star.inside(host, ["unshare", "--uts", "sh", "-c", `${machine} && ${user}`, line]);
-    const child = spawn("ip", words.slice(1), { cwd: site.path(host), env, stdio: ["ignore", "pipe", "inherit"] });
+    const words = star.inside(host, [
+      "unshare",
+      "--uts",
+      "sh",
+      "-c",
+      `${machine} && ${user}`,
+      line,
+    ]);
+    const child = spawn("ip", words.slice(1), {
+      cwd: site.path(host),
+      env,
+      stdio: ["ignore", "pipe", "inherit"],
+    });
     site.atEnd(() => void child.kill("SIGKILL"));
     return child;
   };
@@ -76,10 +106,23 @@ type World = Awaited<ReturnType<typeof createWorld>>;
 function startPrometheus({ site, home, daemon }: World): void {
   const read = (path: string) => readFileSync(site.path(path), "utf8");
   site.write("you/azimuth.token", read("ns1/azimuth.token"));
-  site.write("you/azimuth.crt", Object.keys(SERVERS).map((name) => read(`${name}/state/api.crt`)).join(""));
-  cpSync(join(home, "node_modules/azimuth-dns/deploy/prometheus-alerts.yaml"), site.path("you/prometheus-alerts.yaml"));
-  site.write("you/prometheus.yml", `global: { scrape_interval: 2s }\n${/```yaml\n([^`]*)```/.exec(PAGE)![1]}`);
-  daemon("prometheus --config.file=prometheus.yml --storage.tsdb.path=data --web.listen-address=127.0.0.1:9090");
+  site.write(
+    "you/azimuth.crt",
+    Object.keys(SERVERS)
+      .map((name) => read(`${name}/state/api.crt`))
+      .join(""),
+  );
+  cpSync(
+    join(home, "node_modules/azimuth-dns/deploy/prometheus-alerts.yaml"),
+    site.path("you/prometheus-alerts.yaml"),
+  );
+  site.write(
+    "you/prometheus.yml",
+    `global: { scrape_interval: 2s }\n${/```yaml\n([^`]*)```/.exec(PAGE)![1]}`,
+  );
+  daemon(
+    "prometheus --config.file=prometheus.yml --storage.tsdb.path=data --web.listen-address=127.0.0.1:9090",
+  );
 }
 
 const dsIn = (output: string): string => /^\S+\s.*\bDS\s.*$/m.exec(output)![0];
@@ -88,31 +131,56 @@ const dsIn = (output: string): string => /^\S+\s.*\bDS\s.*$/m.exec(output)![0];
 async function delegate({ site, run, daemon }: World, ds: string): Promise<void> {
   const head = "$TTL 60\n@ SOA ns.invalid. hostmaster 1 7200 1800 604800 60\n@ NS ns.invalid.\n";
   const each = (line: (name: string, address: string) => string) =>
-    Object.entries(SERVERS).map(([name, address]) => `${line(name, address)}\n`).join("");
+    Object.entries(SERVERS)
+      .map(([name, address]) => `${line(name, address)}\n`)
+      .join("");
   site.write("you/org.zone", `${head}${each((name) => `example NS ${name}.example.net.`)}${ds}\n`);
   site.write("you/net.zone", head + each((name, address) => `${name}.example A ${address}`));
   await run("you", `azimuth init --listen ${FRANKFURT}:53`);
-  await run("you", "azimuth zone add org --file org.zone --dnssec on && azimuth zone add net --file net.zone");
-  const anchor = await until("the parent is signed", async () => dsIn(await run("you", "azimuth dnssec ds org")));
-  const stubs = ["org", "net"].map((zone) => `stub-zone:\n name: ${zone}\n stub-addr: ${FRANKFURT}\n`);
-  const options = ['interface: 127.0.0.2', 'username: ""', 'chroot: ""', 'pidfile: ""', 'directory: "."', `trust-anchor: "${anchor.replace(/\s+/g, " ")}"`];
+  await run(
+    "you",
+    "azimuth zone add org --file org.zone --dnssec on && azimuth zone add net --file net.zone",
+  );
+  const anchor = await until("the parent is signed", async () =>
+    dsIn(await run("you", "azimuth dnssec ds org")),
+  );
+  const stubs = ["org", "net"].map(
+    (zone) => `stub-zone:\n name: ${zone}\n stub-addr: ${FRANKFURT}\n`,
+  );
+  const options = [
+    "interface: 127.0.0.2",
+    'username: ""',
+    'chroot: ""',
+    'pidfile: ""',
+    'directory: "."',
+    `trust-anchor: "${anchor.replace(/\s+/g, " ")}"`,
+  ];
   site.write("you/unbound.conf", `server:\n ${options.join("\n ")}\n${stubs.join("")}`);
   daemon("unbound -d -c ./unbound.conf");
 }
 
-test("the tutorial ends with a cluster that is monitored, and that a resolver validates", { skip }, async (t) => {
+test("the tutorial ends with a cluster that is monitored, and that a resolver validates", {
+  skip,
+}, async (t) => {
   const world = await createWorld(t);
   const [, washington] = [FRANKFURT, WASHINGTON].map((address) =>
     world.daemon(`node -e "http.createServer((_, reply) => reply.end()).listen(80, '${address}')"`),
   );
   let token = "";
-  assert.equal(steps.findIndex(({ host }) => host === "you"), 5, "five commands");
+  assert.equal(
+    steps.findIndex(({ host }) => host === "you"),
+    5,
+    "five commands",
+  );
   for (const { host, line, expected } of steps) {
     const step = async (): Promise<string> => {
       const output = await world.run(host, line.replace("TOKEN", token));
       token ||= /azimuth join \S+ (\S+)/.exec(output)![1];
       for (const one of expected)
-        assert.ok(output.includes(one.replace("TOKEN", token).replace(/ …$/, "")), `${line}\n${output}`);
+        assert.ok(
+          output.includes(one.replace("TOKEN", token).replace(/ …$/, "")),
+          `${line}\n${output}`,
+        );
       return output;
     };
     // Probes, scrapes and resolvers take a moment.

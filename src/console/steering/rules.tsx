@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The rules by region of a policy, its `match`, as rows of a form. */
-import { continents, countries } from "../../geo/countries.ts";
+import { continents, countries } from "../../base/countries.ts";
 import { Refusal } from "../data/client.ts";
 import { wordsOf } from "../zones/words.ts";
 import { isMapping, type Mapping, withPart } from "./difference.ts";

@@ -6,7 +6,7 @@
  * A network is not divided beyond what a client subnet tells, nor for a small minority in other states of the same
  * country. Equal input gives equal octets.
  */
-import { continentOf } from "../../geo/countries.ts";
+import { continentOf } from "../../base/countries.ts";
 import { meansOf } from "../../geo/regions.ts";
 import { stateCode, stateName } from "../../geo/states.ts";
 import type { GeoRecord, WalkedDatabase } from "../../geo/types.ts";

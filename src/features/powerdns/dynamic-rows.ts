@@ -7,7 +7,7 @@
  *       change of one value moves no client of another.
  */
 import { createHash } from "node:crypto";
-import { continents } from "../../geo/countries.ts";
+import { continents } from "../../base/countries.ts";
 import { memberOf, type RecordSet, type Tier } from "../import/steering/form.ts";
 import { NOWHERE, type PutRow } from "../import/steering/ids.ts";
 import { writePolicy } from "../import/steering/policies.ts";

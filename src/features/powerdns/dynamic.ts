@@ -5,8 +5,8 @@
  */
 import * as z from "zod";
 import { addressText } from "../../base/address.ts";
+import { continentOf, continents } from "../../base/countries.ts";
 import { isNameText } from "../../dns/names.ts";
-import { continentOf, continents } from "../../geo/countries.ts";
 import { covers, type Prefix, parseAddress, parsePrefix, printPrefix } from "../../geo/prefix.ts";
 import { WEIGHT_MAX } from "../../layout/limits.ts";
 

@@ -11,8 +11,8 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
 import { Reader } from "maxmind";
+import { countries } from "../../base/countries.ts";
 import { packagedFile } from "../../compile/builtin-map.ts";
-import { countries } from "../../geo/countries.ts";
 import { distanceKm } from "../../geo/distance.ts";
 import { readRecord } from "../../mmdb/record.ts";
 

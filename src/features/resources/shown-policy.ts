@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Who goes where under one policy of a dry run: by region for a map, and by continent for a table. */
+
+import { continents } from "../../base/countries.ts";
 import { groupRegions, type RegionGroups, withTraffic } from "../../control/destinations.ts";
 import type { Destination } from "../../control/documents.ts";
 import type { SteeringCore } from "../../control/state.ts";
-import { continents } from "../../geo/countries.ts";
 import type { ContinentRow } from "./name-documents.ts";
 
 export interface ShownPolicy {

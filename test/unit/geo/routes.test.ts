@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { countries } from "../../../src/geo/countries.ts";
+import { countries } from "../../../src/base/countries.ts";
 import { distanceKm } from "../../../src/geo/distance.ts";
 import { route, routeKm } from "../../../src/geo/routes.ts";
 import { REACH_KM_MAX } from "../../../src/steer/reach.ts";

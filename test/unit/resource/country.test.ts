@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { continentOf, countries } from "../../../src/geo/countries.ts";
+import { continentOf, countries } from "../../../src/base/countries.ts";
 import { countryRefusal, meantCountry, replacementOf } from "../../../src/resource/country.ts";
 
 const LETTERS = [..."ABCDEFGHIJKLMNOPQRSTUVWXYZ"];

@@ -8,7 +8,7 @@
  * default.
  */
 import { resolve } from "node:path";
-import { countries } from "../../../geo/countries.ts";
+import { countries } from "../../../base/countries.ts";
 import { distanceKm } from "../../../geo/distance.ts";
 import type { WalkedDatabase } from "../../../geo/types.ts";
 import { type Draft, folderOf, ImportError, note, type Place, type ReadText } from "../draft.ts";

@@ -8,7 +8,7 @@
  * the rows are made from the results. Without the database a short key is read as a region, and
  * other keys get a note. As in gdnsd, the case of ASCII letters in a key does not matter.
  */
-import { continentOf, continents } from "../../../geo/countries.ts";
+import { continentOf, continents } from "../../../base/countries.ts";
 import { cleanPart } from "../../../geo/location.ts";
 import { pathOfRecord } from "../../../geo/regions.ts";
 import type { GeoRecord, WalkedDatabase } from "../../../geo/types.ts";

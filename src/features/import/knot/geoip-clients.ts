@@ -8,7 +8,7 @@
  */
 import { Reader, type Response } from "maxmind";
 import { addressText } from "../../../base/address.ts";
-import { continents, countries } from "../../../geo/countries.ts";
+import { continents, countries } from "../../../base/countries.ts";
 import { cut, type Prefix, parseAddress, printPrefix } from "../../../geo/prefix.ts";
 import { pathOfRecord } from "../../../geo/regions.ts";
 import type { WalkedDatabase } from "../../../geo/types.ts";

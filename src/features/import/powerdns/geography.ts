@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
 import { Reader } from "maxmind";
-import { continents, countries } from "../../../geo/countries.ts";
+import { continents, countries } from "../../../base/countries.ts";
 import { pathOfRecord } from "../../../geo/regions.ts";
 import type { GeoRecord } from "../../../geo/types.ts";
 import { readMmdb } from "../../../mmdb/mmdb.ts";

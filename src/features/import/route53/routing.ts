@@ -4,9 +4,9 @@
  * its target, so a tree of aliases becomes routes within routes.
  */
 
+import { continentOf, continents } from "../../../base/countries.ts";
 import type { Route53Set } from "../../../formats/route53.ts";
 import { familiesAt } from "../../../formats/route53-plain.ts";
-import { continentOf, continents } from "../../../geo/countries.ts";
 import { ancestors } from "../../../geo/location.ts";
 import { ANSWERS_MAX } from "../../../layout/limits.ts";
 import {

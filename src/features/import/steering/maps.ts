@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Writes the map that tells the clients of a route's rows apart, and no others. */
-import { continents } from "../../../geo/countries.ts";
+import { continents } from "../../../base/countries.ts";
 import { parsePrefix, printPrefix } from "../../../geo/prefix.ts";
 import { type Geography, type Route, setsIn, tiersIn } from "./form.ts";
 import { without } from "./ids.ts";

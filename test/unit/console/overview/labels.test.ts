@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { countries } from "../../../../src/base/countries.ts";
 import { fit, type Size, toPixels } from "../../../../src/console/overview/camera.ts";
 import { overlap, placeMarks, type Spot } from "../../../../src/console/overview/labels.ts";
 import { project } from "../../../../src/console/overview/projection.ts";
-import { countries } from "../../../../src/geo/countries.ts";
 import { SIXTY } from "../../../console/places.ts";
 
 const DESKTOP = { width: 870, height: 420 };

@@ -36,17 +36,17 @@ test("each field is a key of the configuration, with its default", () => {
 test("a form changes only what was typed", () => {
   const rows = FIELDS.policies!;
   const policy = { pool: "a", ttlSecs: 60, sticky: { v4: 16 } };
-  assert.deepEqual(withTyped(policy, rows, { pools: "a ", ttlSecs: "60" }), policy);
-  assert.deepEqual(withTyped(policy, rows, { pools: "a, b", ttlSecs: "", answers: "2x" }), {
+  assert.deepEqual(withTyped("policies", policy, { pools: "a ", ttlSecs: "60" }), policy);
+  assert.deepEqual(withTyped("policies", policy, { pools: "a, b", ttlSecs: "", answers: "2x" }), {
     sticky: { v4: 16 },
     pools: ["a", "b"],
     answers: "2x",
   });
-  assert.deepEqual(withTyped({}, rows, { shares: "a 90, policy:b: 10 %," }), {
+  assert.deepEqual(withTyped("policies", {}, { shares: "a 90, policy:b: 10 %," }), {
     shares: { a: 90, "policy:b": "10%" },
   });
   assert.equal(fieldText(rows[0]!, { pools: [{ a: 1, b: 2 }, "c"] }), null);
-  assert.deepEqual(withTyped({}, FIELDS.pools!, { firstPop: "fra", firstAddress: "::1" }), {
+  assert.deepEqual(withTyped("pools", {}, { firstPop: "fra", firstAddress: "::1" }), {
     endpoints: { main: { pop: "fra", v6: "::1" } },
   });
 });

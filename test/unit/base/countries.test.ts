@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { continentOf, continents, countries } from "../../../src/geo/countries.ts";
+import { continentOf, continents, countries } from "../../../src/base/countries.ts";
 import { distanceKm } from "../../../src/geo/distance.ts";
 
 /** ISO 3166-1 alpha-2, all 249, by first letter. */
