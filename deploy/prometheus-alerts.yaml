@@ -204,7 +204,7 @@ groups:
       - alert: AzimuthDsMismatch
         expr: azimuth_dnssec_zones{condition="bogus"} > 0
         labels: { severity: critical }
-        annotations: { summary: "The DS of {{ $value }} zones on {{ $labels.instance }} fits none of their keys: run azimuth dnssec status" }
+        annotations: { summary: "The DS of {{ $value }} zones on {{ $labels.instance }} matches none of their keys: run azimuth dnssec status" }
       - alert: AzimuthSigningClock
         expr: azimuth_dnssec_clock_offset_seconds != 0
         labels: { severity: warning }

@@ -149,7 +149,7 @@ export function decodeTransfer(
   }
   if (primaries.length > 0 && allowUpdate.length > 0) {
     const detail =
-      "a zone with primaries cannot have allowUpdate, because it takes changes only from its primaries";
+      "a zone with primaries cannot have allowUpdate, because it accepts changes only from its primaries";
     add(context, "CONFIG_KEYS_EXCLUSIVE", [...path, "primaries"], detail);
   }
   const notifyNs = fields.notifyNs ?? defaults.notifyNs ?? false;

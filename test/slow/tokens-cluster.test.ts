@@ -63,6 +63,7 @@ async function holdsEverywhere(t: TestContext, etcd?: string): Promise<void> {
   const named = await until("there is a leader", () => revoke("second", ["ns1", "ns2"]));
   assert.ok(named.includes("ns3") && named.includes("edge"), named.join());
   const again = await verb("ns1", "token revoke second");
+  assert.equal(again.code, 1);
   assert.match(again.out, /is revoked, but not yet on .*ns3/);
   assert.match(again.err, /^warning: edge may still accept the token/m);
   for (const name of ["ns3", "edge"]) cluster.start(name);

@@ -51,7 +51,7 @@ function Move({ seen, percent, close }: { seen: RolloutDocument; percent: number
   const effect =
     percent === 100
       ? "It is then in force, with its records and all other changes. The guards end."
-      : "The guards go on.";
+      : "The guards keep running.";
   return (
     <Form
       submit={percent === 0 ? "Abort the rollout" : `Promote to ${percent} %`}

@@ -134,7 +134,7 @@ function notesOf({ reasons, differs = [], report, store }: Server): readonly Not
     ...warnings,
     forced && `On this server alone: ${forced}.`,
     ahead && `Keeps serials that the cluster has not passed yet: ${ahead}.`,
-    store?.isShared === false && "Waits for a copy of the store, and takes no changes until then.",
+    store?.isShared === false && "Waiting for a copy of the store; changes are refused until then.",
     cannotAddKeys && "Has failed to save a new key.",
   ];
   return [

@@ -124,7 +124,7 @@ export async function change<T>(
     const harms = refusalOf(error).errors.flatMap(({ field, detail }) =>
       field === "force" ? detail : [],
     );
-    const question = `${harms.join("\n")}\n\nMake the change all the same?`;
+    const question = `${harms.join("\n")}\n\nMake the change anyway?`;
     if (harms.length === 0 || !path.startsWith(apiPath(["zones"])) || !confirm(question))
       throw error;
     return await request<T>(method, `${path}${path.includes("?") ? "&" : "?"}force=true`, options);

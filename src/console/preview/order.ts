@@ -114,7 +114,7 @@ export function doneText(action: Action, former: ForcedStatus | undefined, resul
   } else if (!byProbes) head = `${name} has no forced state of its own any more.`;
   const parts = [
     head,
-    shared === true ? "This counts on all servers." : "",
+    shared === true ? "This applies to all servers." : "",
     shared === false ? "Not all servers have this change." : "",
     saved ? "" : "It could not be saved, so a restart of the server loses it.",
     ...warnings.map(sentenceOf),

@@ -140,7 +140,7 @@ function Following({ caller: { server, follows, operations } }: { caller: Caller
   return (
     <p class="following soft">
       <strong>{server} is a follower.</strong> Changes are made on {follows.join(" or ")}.
-      {operations.includes("drain") && " A drain made here counts on this server alone."}
+      {operations.includes("drain") && " A drain made here applies only to this server."}
     </p>
   );
 }

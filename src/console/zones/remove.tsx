@@ -45,7 +45,7 @@ function Remove({ first, close }: { first: ZoneStatus; close: () => void }) {
       if (refusalOf(thrown).status !== 412) throw thrown;
       await tryIt();
       throw new Error(
-        "Its records have changed meanwhile, so nothing is deleted. Look at them, or delete it all the same.",
+        "Its records have just changed, so nothing was deleted. Review them, or delete it anyway.",
       );
     }
   };

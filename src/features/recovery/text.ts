@@ -56,7 +56,7 @@ export function planText(plan: RecoveryPlan, raised: number): string {
 
 export function recoveredText({ name, lost }: RecoveryPlan): string {
   return linesText([
-    `${name} takes changes again.`,
+    `${name} accepts changes again.`,
     lost.length > 0 &&
       "To add a server, start it without the folder cluster in its state folder, and run `azimuth fleet add`.",
   ]);

@@ -229,7 +229,7 @@ async function commitReplacing(
     if (outcome === "refused") return replaceRefusal(`The records cannot be replaced: ${reason}.`);
     if (outcome === "unavailable") return refused(503, `The change failed: ${reason}.`);
   }
-  return refused(503, "Other changes were faster every time: try again.");
+  return refused(503, "Too many concurrent changes: try again.");
 }
 
 /** For each zone with records that the steered names replace. */

@@ -55,7 +55,7 @@ export async function steerName(
       ...(change && { change }),
     } satisfies NameResult);
   }
-  return problemReply(503, "Other changes were faster every time: try again.");
+  return problemReply(503, "Too many concurrent changes: try again.");
 }
 
 function newKey(served: Readable, name: string): ResourceKey | Reply {

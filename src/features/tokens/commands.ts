@@ -63,7 +63,8 @@ export const commands: Commands = {
       doc: "Returns when all servers and followers refuse the token, and names those that could not be reached. Repeat it to check them again. It cannot be undone.",
       arguments: [name],
       options: ofServer,
-      negative: "there is no such token, or nothing can be changed now",
+      negative:
+        "there is no such token, nothing can be changed now, or a server may still accept it",
       examples: [{ line: "azimuth token revoke alice", doc: "end its access" }],
       run: lazy(async () => (await handlers()).runRevoke),
     },

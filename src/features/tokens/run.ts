@@ -3,6 +3,7 @@
 import { type Call, type Outcome, withServer } from "../../terminal/command.ts";
 import { ask } from "../../terminal/request.ts";
 import { cell, printable, tableText } from "../../terminal/table.ts";
+import { exitCodes } from "../../terminal/verb-rows.ts";
 import { newTokenShape, revocationShape, type TokenDocument, tokenShape } from "./schemas.ts";
 
 const PATH = "/api/v1/tokens";
@@ -67,6 +68,7 @@ export function runRevoke(call: Call): Promise<Outcome> {
         const rest = names && `, but not yet on ${names}. Repeat this command to check again`;
         return `${printable(`The token ${name} is revoked${rest}.`)}\n`;
       },
+      code: ({ unserved }) => (unserved.length === 0 ? exitCodes.GOOD : exitCodes.NEGATIVE),
     }),
   );
 }
