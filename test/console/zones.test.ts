@@ -364,7 +364,7 @@ async function settings(hands: Hands) {
   await assertSoundEverywhere(page);
   await server.api(`${path}/records/a.set.test/A`, "PUT", { data: ["192.0.2.1"] });
   await remove.click();
-  await sees(dialog, /changed meanwhile, so nothing is deleted/);
+  await sees(dialog, /just changed, so nothing was deleted/);
   await remove.click();
   await sees(page.locator("h1"), /^Zones$/);
   assert.equal((await server.api(path)).status, 404);
