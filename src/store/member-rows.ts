@@ -18,6 +18,8 @@ export interface Member {
   readonly address: string;
   /** Rises with each change of this name, so that copies of any age can be merged. */
   readonly generation: number;
+  /** The row of the token that it has joined with. After a removal it needs another. */
+  readonly invitation?: string;
   readonly isRemoved?: true;
   /** A voter that has its certificate, and has not called yet. */
   readonly isPending?: true;

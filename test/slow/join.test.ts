@@ -37,6 +37,9 @@ function serve(one: Newcomer): void {
   spawn(process.execPath, [LAUNCHER, "serve"], options).unref();
 }
 
+/** The token that each has joined with. */
+const used = new WeakMap<Newcomer, string>();
+
 /** The first one founds the cluster. Names that begin with `edge` follow it. */
 async function createCluster(t: TestContext, ...names: string[]): Promise<Newcomer[]> {
   const all = await Promise.all(names.map((name) => createNewcomer(t, name)));
@@ -50,6 +53,7 @@ async function createCluster(t: TestContext, ...names: string[]): Promise<Newcom
       ? await first.run("invite follower -q")
       : /azimuth join \S+ (\S+)/.exec(printed)![1];
     await one.run(joinLine(first, token, one));
+    used.set(one, token);
     assert.deepEqual(await one.ask("a.example.org"), ["192.0.2.1"], "it is up to date, as it says");
   }
   return all;
@@ -162,6 +166,7 @@ suite("setting up", { concurrency: 3 }, () => {
     await setRecord(one, 2);
     await two.run(joinLine(one, token, two));
     await serves(two, 2);
+    await two.refuses(`join ${one.address} ${token} --api *:1`, /another node\.api: edit it/);
     await stranger.refuses(`join ${one.address} ${token}`, /belongs to another cluster/);
   });
 
@@ -209,7 +214,16 @@ suite("setting up", { concurrency: 3 }, () => {
     await until("the follower is cut off", async () =>
       /removed/.test((await edge.call("fleet")).out),
     );
-    await setRecord(two, 2);
+    for (const voter of [one, two])
+      await until(
+        `${voter.name} misses nobody`,
+        async () => !/edge|ns3/.test(await setRecord(voter, 2)),
+      );
+    for (const each of [three, edge])
+      await each.refuses(
+        `join ${one.address} ${used.get(each)}`,
+        /removed after it had used this token/,
+      );
     for (const each of [three, edge])
       assert.deepEqual(await each.ask("a.example.org"), ["192.0.2.1"]);
     await one.refuses("fleet add ns3", /azimuth join/);
@@ -242,7 +256,9 @@ suite("setting up", { concurrency: 3 }, () => {
     await one.run("restore saved.tar --force");
     serve(one);
     await until("it is recovered", () => one.run("fleet recover --yes"));
-    rmSync(two.state, { recursive: true });
+    const fresh = await until("it invites", () => one.run("invite -q"));
+    await two.refuses(`join ${one.address} ${fresh}`, /recovered without ns2: stop it, move/);
+    rmSync(join(two.state, "cluster"), { recursive: true });
     await until("another joins", async () =>
       two.run(`join ${one.address} ${await one.run("invite -q")}`),
     );

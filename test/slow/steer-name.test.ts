@@ -61,7 +61,7 @@ test("a name is steered, fails over and is undone on voters and a follower", asy
   await run("one", steer);
   await cluster.end("two");
   await cluster.until("one", ({ trouble }) => trouble !== "");
-  assert.match(await run("one", "drain iad --dry-run"), /would count on one alone/);
+  assert.match(await run("one", "drain iad --dry-run"), /would apply only to one/);
   await run("one", steer.replace("www", "app"), 1);
   assert.deepEqual(await ask(at("one"), "app.example.org."), []);
 });

@@ -58,6 +58,6 @@ export function recoveredText({ name, lost }: RecoveryPlan): string {
   return linesText([
     `${name} accepts changes again.`,
     lost.length > 0 &&
-      "To add a server, start it without the folder cluster in its state folder, and run `azimuth fleet add`.",
+      "To add a former voter, move the folder cluster out of its state folder. Then use `azimuth invite`, or `azimuth fleet add` with your own certificates.",
   ]);
 }

@@ -150,6 +150,11 @@ const verbs: readonly Verb<SetupActions>[] = [
 
 export const commands: Commands = { heading: "Run", verbs: withActions(own, verbs) };
 
+const REMEDIES: Readonly<Record<string, string>> = {
+  EACCES: ". Run this as root, or as the user of the server",
+  ENOSPC: ". Free some space for the configuration and the state folder, and repeat this here",
+};
+
 /** These commands fail by an error with words for people, or by one of the system. */
 async function attempt(call: Call, run: () => Promise<number>): Promise<number> {
   try {
@@ -157,7 +162,6 @@ async function attempt(call: Call, run: () => Promise<number>): Promise<number> 
   } catch (error) {
     if (error instanceof TypeError) throw error;
     const { message, code } = error as NodeJS.ErrnoException;
-    const remedy = code === "EACCES" ? ". Run this as root, or as the user of the server" : "";
-    return refuse(call, { error: message + remedy });
+    return refuse(call, { error: message + (REMEDIES[code ?? ""] ?? "") });
   }
 }

@@ -43,6 +43,7 @@ export async function summary(site: Site): Promise<string> {
         : "in the background, until `azimuth stop` or a reboot";
     lines.unshift(`${name} answers on ${[...addresses].join(", ")}. It runs ${how}.`, "");
     lines.push(`Log            ${logOf(site)}`);
+    if (site.start === "background") lines.push(`Start again    azimuth serve ${site.file}`);
   }
   if (api) {
     const place = api.every ? `${await usualAddress()}:${api.port}` : listenText(api);

@@ -4,6 +4,7 @@ import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { createServer } from "node:net";
+import { join } from "node:path";
 import { reasonOf } from "../../base/reason.ts";
 import { listenText } from "../../config/listen.ts";
 import type { ClusterDocument } from "../../revision/documents.ts";
@@ -22,7 +23,14 @@ import { clusterIdOf, type JoinToken, parseToken, SERVER_NAME } from "../cluster
 import { isOwnAddress, requireFree, splitAddress, voterAddress } from "./addresses.ts";
 import { summary } from "./init.ts";
 import { requireIssued, requireNoCluster } from "./invite.ts";
-import { findSite, type SetupOptions, type Site, saveIdentity, withCluster } from "./site.ts";
+import {
+  findSite,
+  refuseOptions,
+  type SetupOptions,
+  type Site,
+  saveIdentity,
+  withCluster,
+} from "./site.ts";
 import { bringUp, isRunning, logOf, prepare, socketOf, waitFor } from "./start.ts";
 
 export async function runJoin(call: Call<SetupOptions>): Promise<number> {
@@ -34,6 +42,7 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
   const found = await findSite(call);
   const name = options.name ?? found.loaded.node.name;
   refuseSite(found, token, name, options);
+  refuseOptions(call, found);
   const { ownHost, ...voter } = await findCluster(place, token);
   await prepare(call, found);
   const { stateFolder, cluster } = found.loaded.node;
@@ -48,6 +57,7 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
     key,
     address,
     secret: token.secret,
+    hasLog: existsSync(join(stateFolder, "cluster/log")),
   })
     .catch((error) => refuseCall(place, error))
     .finally(close);
@@ -63,6 +73,8 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
     members: membersText(members),
   });
   await bringUp(call, site);
+  if (site.start !== "no" && terminal.errIsTerminal)
+    terminal.err("Waiting until it is up to date…\n");
   const lack = site.start === "no" ? "" : await waitFor(() => lackOf(call, site, token.role));
   if (lack !== "")
     throw new Error(
@@ -99,10 +111,6 @@ function refuseSite(site: Site, token: JoinToken, name: string, options: SetupOp
   if (cluster && name !== loaded.node.name)
     throw new Error(`this server is ${loaded.node.name}; ${anew}`);
   if (cluster || isNew) return;
-  if (options.listen ?? options.api ?? options.state)
-    throw new Error(
-      `${file} exists, and has its own addresses and state folder: leave those options out`,
-    );
   if (token.role === "voter" && signing?.secretFile)
     throw new Error(
       `remove node.signing.secretFile from ${file}: a voter gets the secret of its cluster`,
@@ -135,8 +143,12 @@ async function findCluster(
 function refuseCall(place: string, error: unknown): never {
   if (error instanceof Refused) throw error;
   const reason = (error as NodeJS.ErrnoException).code ?? reasonOf(error);
+  if (reason === "CERT_NOT_YET_VALID" || reason === "CERT_HAS_EXPIRED")
+    throw new Error(
+      `the certificate of ${place} is not valid now: check the clocks of both machines`,
+    );
   throw new Error(
-    `no voter answers at ${place} (${reason}): check the address, and that its TCP port is open`,
+    `no voter answers at ${place} (${reason}): check the address and the port, usually 5301, and that it is open`,
   );
 }
 

@@ -95,6 +95,19 @@ zones: {}
 `;
 }
 
+/** An existing file is not rewritten, so options that differ from it would have no effect. */
+export function refuseOptions(call: Call<SetupOptions>, site: Site): void {
+  if (site.isNew) return;
+  const { listen, api, state } = call.options;
+  const node = (parseYaml(site.file, Buffer.from(site.text)).value as Written)["node"] as Written;
+  const other = Object.entries({
+    listen: listen && listen.replace(/\s/g, "") !== String(node?.["listen"]),
+    api: api && api !== node?.["api"],
+    state: state && pathOf(call, state) !== resolve(site.loaded.node.stateFolder),
+  }).find(([, differs]) => differs)?.[0];
+  if (other) throw new Error(`${site.file} has another node.${other}: edit it, or omit --${other}`);
+}
+
 /** Throws the first error. */
 function load(file: string, text: string): Loaded {
   const options = { defaultCountryFile: defaultCountryFile() };

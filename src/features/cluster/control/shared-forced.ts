@@ -96,7 +96,7 @@ async function tryShared(context: Context, request: ForcedRequest): Promise<Forc
   const trouble = given.kind === "answer" ? (given.value as ClusterDocument).trouble : given.detail;
   const reply = context.forced.order(request);
   if (trouble === "") return reply;
-  return withWarnings(reply, [`this would count on ${context.name} alone, because ${trouble}`]);
+  return withWarnings(reply, [`this would apply only to ${context.name}, because ${trouble}`]);
 }
 
 /** A POP or pool may have the same name. */

@@ -7,7 +7,7 @@ import { reasonOf } from "../../../base/reason.ts";
 import { listenText } from "../../../config/listen.ts";
 import { membersOf } from "../../../raft/log.ts";
 import { serverOf } from "../../../raft/members.ts";
-import type { ClusterDocument, ServerOptions } from "../../../revision/documents.ts";
+import type { ServerOptions } from "../../../revision/documents.ts";
 import { decodeRow, MEMBERS_SCOPE, type Member } from "../../../store/member-rows.ts";
 import type { Peers } from "../raft/peers.ts";
 import { answerInvite, type Enrolling, type InviteQuestion } from "./enrolment.ts";
@@ -21,8 +21,6 @@ export interface Admission {
   changeServer(options: ServerOptions): Promise<unknown>;
   /** A voter of the roster has called, which Raft does not know. */
   called(name: string): void;
-  /** Without the followers that were removed. */
-  present(document: ClusterDocument): ClusterDocument;
   poll(peers: Pick<Peers, "ask">): void;
 }
 
@@ -62,12 +60,6 @@ export function createAdmission(
         if (member.isRemoved || isServer(name) || wasRemoved(e, member)) return;
         await change({ name, address: member.address, removed: false, author: "azimuth join" });
       }),
-    present(document) {
-      const absent = document.absentSubscribers?.filter(
-        ({ name }) => !roster.members.get(name)?.isRemoved,
-      );
-      return absent ? { ...document, absentSubscribers: absent } : document;
-    },
     poll(peers) {
       roster.read(e.reader());
       const { raft, statuses, state } = view();

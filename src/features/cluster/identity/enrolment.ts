@@ -152,7 +152,8 @@ function secretsOf({ name, stateFolder, signingSecretFile }: Enrolling) {
 /** Throws why that server may not join. */
 function memberFor({ reader, roster, view }: Enrolling, join: Join): Member {
   const { name, key, secret } = join;
-  const row = reader().get({ scope: INVITATIONS_SCOPE, key: secretHash(secret) })?.value;
+  const invitation = secretHash(secret);
+  const row = reader().get({ scope: INVITATIONS_SCOPE, key: invitation })?.value;
   if (!row) throw new Error(`the token is wrong, or was revoked: ${REMEDY}`);
   const { role, expiresMs } = decodeRow<Invitation>(row);
   if (expiresMs <= Date.now()) throw new Error(`the token has expired: ${REMEDY}`);
@@ -169,6 +170,15 @@ function memberFor({ reader, roster, view }: Enrolling, join: Join): Member {
   const rival = servers.find((one) => one !== voter && listenText(one.address) === join.address);
   if (rival) throw new Error(`${rival.name} has the address ${join.address}: use --address`);
   const removal = state.servers.find((one) => one.name === name && one.removed);
+  const isOut = known !== undefined && (known.isRemoved || removal?.atMs !== known.afterMs);
+  if (isOut && !voter) {
+    if (known.key === key && known.invitation === invitation)
+      throw new Error(`${name} was removed after it had used this token: ${REMEDY}`);
+    if (join.hasLog && state.recoveredTerm)
+      throw new Error(
+        `the cluster was recovered without ${name}: stop it, move the folder cluster out of its state folder, and repeat this`,
+      );
+  }
   const generation = (known?.generation ?? 0) + 1;
   const address = voter ? listenText(voter.address) : join.address;
   const pending = role === "voter" && !voter ? ({ isPending: true } as const) : {};
@@ -178,6 +188,7 @@ function memberFor({ reader, roster, view }: Enrolling, join: Join): Member {
     key,
     address,
     generation,
+    invitation,
     ...pending,
     ...(removal && { afterMs: removal.atMs }),
   };

@@ -11,7 +11,14 @@ const server = { name: z.string().regex(SERVER_NAME), key: z.base64().max(256) }
 
 export const enrolQuestion = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("authority") }),
-  z.object({ kind: z.literal("join"), ...server, secret: z.string(), address: z.string() }),
+  z.object({
+    kind: z.literal("join"),
+    ...server,
+    secret: z.string(),
+    address: z.string(),
+    /** A voter has been in the cluster with this state folder. */
+    hasLog: z.boolean().optional(),
+  }),
   // A certificate is of no use without its private key, so this needs no proof.
   z.object({ kind: z.literal("renew"), ...server }),
 ]);

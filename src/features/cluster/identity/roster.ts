@@ -86,6 +86,14 @@ export function openRoster(stateFolder: string): Roster {
   };
 }
 
+/** Tells whether a server was removed, by the latest rows. */
+export function removalsIn(roster: Roster | undefined, file: { readonly reader: StoreReader }) {
+  return (name: string): boolean => {
+    roster?.read(file.reader);
+    return roster?.members.get(name)?.isRemoved === true;
+  };
+}
+
 function readCopy(stateFolder: string): readonly Member[] {
   try {
     return JSON.parse(readIdentity(stateFolder, "members"));

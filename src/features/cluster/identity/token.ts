@@ -27,7 +27,7 @@ export const tokenText = ({ role, cluster, secret }: JoinToken): string =>
   `${role}.${cluster}.${secret}`;
 
 export function parseToken(text: string): JoinToken | null {
-  const [, role, cluster, secret] = TOKEN.exec(text.trim().toLowerCase()) ?? [];
+  const [, role, cluster, secret] = TOKEN.exec(text.replace(/\s/g, "").toLowerCase()) ?? [];
   return cluster && secret ? { role: role as Role, cluster, secret } : null;
 }
 

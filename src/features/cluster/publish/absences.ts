@@ -19,7 +19,7 @@ export interface Absences {
   ): readonly AbsentFollower[];
 }
 
-export function createAbsences(): Absences {
+export function createAbsences(isRemoved: (name: string) => boolean = () => false): Absences {
   /** By name; the latest last. */
   const known = new Map<string, AbsentFollower>();
   return {
@@ -36,7 +36,9 @@ export function createAbsences(): Absences {
     },
     absent(present, others = []) {
       const oldest = new Date(Date.now() - REMEMBERED_MS).toISOString();
-      const all = [...known.values(), ...others].filter(({ seenAt }) => seenAt > oldest);
+      const all = [...known.values(), ...others].filter(
+        ({ name, seenAt }) => seenAt > oldest && !isRemoved(name),
+      );
       const byTime = all.sort((a, b) => (a.seenAt < b.seenAt ? -1 : 1));
       const latest = new Map(byTime.map((one) => [one.name, one]));
       for (const { name } of present) latest.delete(name);

@@ -26,6 +26,7 @@ export interface Departures {
 export function createDepartures(
   everywhere: () => Promise<Named>,
   onChange: () => void,
+  isRemoved: (name: string) => boolean = () => false,
 ): Departures {
   /** By name: when it left. The latest last. */
   const gone = new Map<string, number>();
@@ -63,6 +64,7 @@ export function createDepartures(
       if (!isDue) searchLater();
     },
     search() {
+      found([...gone.keys()].filter(isRemoved).map((name) => ({ name })));
       if (performance.now() - searchedAt >= AGAIN_MS) search();
     },
     absent() {
@@ -70,7 +72,9 @@ export function createDepartures(
         if (gone.size <= REMEMBERED_MAX && performance.now() - leftAt < REMEMBERED_MS) break;
         gone.delete(name);
       }
-      return [...gone.keys()].map((name) => absentFollower(name, "it cannot be reached"));
+      return [...gone.keys()]
+        .filter((name) => !isRemoved(name))
+        .map((name) => absentFollower(name, "it cannot be reached"));
     },
   };
 }

@@ -61,7 +61,7 @@ export interface PublishingOptions
 
 export function createPublishing(options: PublishingOptions): Publishing {
   const { name, files, store, log, lead, tick, sendAll } = options;
-  const absences = createAbsences();
+  const absences = createAbsences(options.isRemoved);
   const { board, feed } = createStorePublishing(options, absences.seen);
   const sign = createSigner(name, files);
   const sendRevision = createRevisionNotifier(store, sign, board);

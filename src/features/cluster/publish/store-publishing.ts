@@ -27,6 +27,8 @@ export interface StorePublishingOptions {
   readonly log: Pick<Log, "warn">;
   /** Followers of the other servers that can be reached. */
   readonly others: () => Promise<readonly FollowerLists[]>;
+  /** By `fleet remove`: such a follower is not missed. */
+  readonly isRemoved?: (name: string) => boolean;
   readonly bulk?: AskBulk;
   readonly passOn?: PassOn;
   readonly surveys?: { readonly whole: NonNullable<BoardOptions["survey"]> };
@@ -43,6 +45,7 @@ export function createStorePublishing(
     storeFile,
     log,
     others,
+    isRemoved,
     onFollowersProgress,
     bulk,
     passOn,
@@ -61,7 +64,7 @@ export function createStorePublishing(
     ...(await others()).flatMap(({ present }) => present),
     ...board.statuses(),
   ];
-  const departures = createDepartures(everywhere, onProgress);
+  const departures = createDepartures(everywhere, onProgress, isRemoved);
   const board: FollowerBoard = createFollowerBoard(name, store, {
     onProgress,
     onReport: departures.found,

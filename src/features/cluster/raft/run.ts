@@ -24,7 +24,7 @@ import type { Log } from "../../../telemetry/log.ts";
 import type { RaftCommand, RaftData } from "../../../threads/messages.ts";
 import { type Admission, createAdmission, MEMBERS_QUESTION } from "../identity/admission.ts";
 import { receiveEnrolment } from "../identity/enrolment.ts";
-import type { WithRoster } from "../identity/roster.ts";
+import { removalsIn, type WithRoster } from "../identity/roster.ts";
 import { openRaftVault } from "../keys/raft-vault.ts";
 import { type Publishing, publishAsLed } from "../publish/publishing.ts";
 import {
@@ -191,7 +191,16 @@ async function assemble(data: Data, context: ThreadContext) {
   const { files } = cluster;
   const peerTime = createPeerTime(name, view, () => peers);
   const clock = createClusterClock(peerTime, post, log);
-  const publishing = publishAsLed({ ...context, name, files, raft, clock, peers: () => peers });
+  const isRemoved = removalsIn(cluster.roster, storeFile);
+  const publishing = publishAsLed({
+    ...context,
+    name,
+    files,
+    raft,
+    clock,
+    isRemoved,
+    peers: () => peers,
+  });
   const notifier = createNotifier(store, publishing.announce(post), post, () => replica.settled());
   const inTurn = createTurns();
   await notifier.begin(true);

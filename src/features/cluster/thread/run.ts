@@ -259,10 +259,8 @@ async function answerOperator(
     );
   if (isAboutForced(question)) return backend.forced.answer(question);
   switch (question.kind) {
-    case "fleet": {
-      const fleet = withDifferences((await publishing?.withFollowers(document)) ?? document());
-      return admission?.present(fleet) ?? fleet;
-    }
+    case "fleet":
+      return withDifferences((await publishing?.withFollowers(document)) ?? document());
     case "rollout":
       return rollout.document(backend.trouble());
     case "move":

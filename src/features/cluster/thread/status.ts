@@ -111,7 +111,10 @@ export interface ClusterView {
   /** Of the cluster, as far as this server knows. */
   readonly servers: readonly ClusterServer[];
   readonly raft: Raft;
-  readonly state: Pick<ClusterState, "index" | "snapshot" | "revisions" | "servers">;
+  readonly state: Pick<
+    ClusterState,
+    "index" | "snapshot" | "revisions" | "servers" | "recoveredTerm"
+  >;
   readonly own: ServerStatus;
   /** Of others that can be reached, by name. */
   readonly statuses: ReadonlyMap<string, ServerStatus>;
@@ -217,7 +220,7 @@ export function isOutsider({ foreign, servers, outdated = 0, successor }: Cluste
 export function historyTrouble(view: ClusterView): string {
   const { name, own, statuses, foreign, servers, raft } = view;
   if (view.successor) {
-    return `the cluster was recovered without ${name}, and continues with ${view.successor}. To join it, stop ${name}, move the folder cluster out of its state folder, start it, and run \`azimuth fleet add ${name}\` there`;
+    return `the cluster was recovered without ${name}, and continues with ${view.successor}. To join it, stop ${name}, move the folder cluster out of its state folder, and use \`azimuth join\`. With your own certificates, start it instead, and run \`azimuth fleet add ${name}\` there`;
   }
   if (isOutsider(view)) {
     return `the state folder of ${name} is of another cluster than that of ${foreign.toSorted().join(", ")}. To join them, stop ${name}, move the folder cluster out of its state folder, and start it again`;
@@ -242,7 +245,7 @@ export function troubleOf(view: ClusterView): string {
   const stays = staysText(state);
   if (view.diskTrouble) return diskText(name, view.diskTrouble);
   if (refusedBy.size > 0 || !servers.some((one) => one.name === name)) {
-    return `${name} is not a member of the cluster, or was removed${stays}. \`azimuth fleet add ${name}\` on one of the others adds it`;
+    return `${name} is not a member of the cluster, or was removed${stays}. To add it, use \`azimuth join\`, or with your own certificates \`azimuth fleet add ${name}\` on a voter`;
   }
   const missing = servers
     .map((server) => server.name)

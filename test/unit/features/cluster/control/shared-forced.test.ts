@@ -103,7 +103,7 @@ test("F1, F2: without a majority a server takes out of service, and brings nothi
     JSON.stringify(await ns2.order(wish("down", "iad", { dryRun: true })));
   assert.doesNotMatch(await preview(), /alone/);
   cluster.trouble = "no majority";
-  assert.match(await preview(), /would count on ns2 alone, because no majority/);
+  assert.match(await preview(), /would apply only to ns2, because no majority/);
   const reply = await ns2.order(wish("down", "web/fra1"));
   assert.ok("result" in reply && reply.result.shared === false);
   assert.match(reply.result.warnings.join(), /applies to ns2 alone, because no majority/);
