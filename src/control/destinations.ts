@@ -288,7 +288,10 @@ function reasonOf(
   // Not by the state of the plan, which is RECOVERING for as long as the short TTL is held.
   if (partial.length > 0 && pops.length > 1) return { why: "recovering", detail: "" };
   const byWeight = policy.order === "weight" || regions[region]!.latitude === null;
-  const detail = policy === structure.policy ? "" : `policy ${policy.id}`;
+  // With rules by region, a nearer POP may be in a pool that these clients do not get.
+  const first = policy.match.length > 1 ? row.entries[0] : undefined;
+  const pool = first === undefined ? "" : `pool ${structure.groups[first.group]!.pool}`;
+  const detail = policy === structure.policy ? pool : `policy ${policy.id}`;
   return { why: byWeight ? "weight" : "nearest", detail };
 }
 

@@ -211,7 +211,7 @@ const warning = {
   "server-unreachable": {
     title: "Server {id} cannot be reached",
     many: "{n} servers cannot be reached",
-    effect: "Changes do not arrive there. Without a majority, the cluster accepts none.",
+    effect: "It receives no changes. If most voters fail, the cluster refuses all changes.",
     advice: "Check the machine and its network, or take it out of the cluster.",
     afterSecs: 5,
   },
@@ -238,7 +238,7 @@ const warning = {
   "follower-absent": {
     title: "Follower {id} is not connected",
     many: "{n} followers are not connected",
-    effect: "Changes do not arrive there.",
+    effect: "It receives no changes.",
     advice: "Check the machine and its network. A follower is forgotten after 24 hours.",
     afterSecs: 15,
   },

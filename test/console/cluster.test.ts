@@ -84,7 +84,7 @@ async function signIn(page: Page, cluster: Cluster): Promise<void> {
   assert.equal(await page.getByRole("button", { name: /Abort|Promote/ }).count(), 0);
   assert.equal((await httpRequest(`${cluster.url("ns1")}/api/v1/revisions/3/diff`)).status, 403);
   await assertSoundEverywhere(page);
-  await press(page, "Sign in as admin");
+  await page.getByRole("button", { name: "Sign in as admin" }).first().click();
   await confirm(page, "Enter the token");
   await sees(page, /token ops, role admin/);
   assert.equal(new URL(page.url()).hash, "#/cluster/rollout");

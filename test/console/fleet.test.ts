@@ -17,7 +17,7 @@ test("an idle server shows the queries of the others, and names one that has sto
   const page = await openConsole({ atEnd: (end) => t.after(end) }, `${cluster.url("ns1")}/`);
   const troubles = page.getByRole("region", { name: "Troubles" });
   const figures = page.getByRole("list", { name: "Key figures" });
-  await sees(troubles, /counts all 4 servers/);
+  await sees(troubles, /data from all 4 servers/);
   await sees(figures, /Queries per second\s+[1-9]/);
   await sees(page, /Steered answers by POP.*The sum of all 4 servers/s);
   await sees(page.getByRole("list", { name: "Names" }), /www\.example\.org/);

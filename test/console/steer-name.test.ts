@@ -172,3 +172,13 @@ test("an empty console leads to a steered name", { skip: skipBrowser }, async (t
     assert.deepEqual(await written("maps/other"), { database: "builtin" });
   });
 });
+
+test("with the settings of init, the empty console offers to sign in", {
+  skip: skipBrowser,
+}, async (t) => {
+  const site = createSite(t, { node: { apiAccess: { loopbackRole: "read" } }, zones: {} });
+  const { daemon } = await startTestDaemon(site);
+  const page = await openConsole(site, daemon.api.find((one) => one.startsWith("http://"))!);
+  await page.getByRole("button", { name: "Sign in as admin" }).click();
+  await sees(page.getByRole("dialog"), /azimuth token add NAME --role admin/);
+});

@@ -24,9 +24,15 @@ const ADDRESSES = {
   you: [FRANKFURT, WASHINGTON],
 };
 
-const missing = ["unbound", "prometheus", "promtool", "dig", "ip", "setpriv"].filter(
-  (one) => findDaemon(one) === null,
-);
+const missing = [
+  "unbound",
+  "prometheus",
+  "promtool",
+  "dig",
+  "dnssec-dsfromkey",
+  "ip",
+  "setpriv",
+].filter((one) => findDaemon(one) === null);
 const skip =
   skipInstall ||
   (process.getuid?.() !== 0 && "needs root") ||
@@ -92,10 +98,10 @@ async function createWorld(t: TestContext) {
     site,
     home,
     daemon: (line: string) => start("you", `exec ${line} >/dev/null 2>&1`),
-    async run(host: string, line: string): Promise<string> {
+    async run(host: string, line: string, wanted = 0): Promise<string> {
       const child = start(host, line);
       const [output, [code]] = await Promise.all([text(child.stdout), once(child, "close")]);
-      assert.equal(code, 0, `${host}$ ${line}\n${output}`);
+      assert.equal(code, wanted, `${host}$ ${line}\n${output}`);
       return output;
     },
   };
@@ -125,10 +131,17 @@ function startPrometheus({ site, home, daemon }: World): void {
   );
 }
 
-const dsIn = (output: string): string => /^\S+\s.*\bDS\s.*$/m.exec(output)![0];
+/** The test cannot wait two hours for `azimuth dnssec ds`, and no resolver has cached anything. */
+function dsOf({ run }: World, zone: string, server: string): Promise<string> {
+  return until(`${zone} is signed`, () =>
+    run("you", `dig @${server} ${zone} DNSKEY | dnssec-dsfromkey -f - ${zone}`),
+  ).then((text) => text.trim());
+}
 
 /** The resolver trusts only the key of the parent zone, and finds the servers by its delegation. */
-async function delegate({ site, run, daemon }: World, ds: string): Promise<void> {
+async function delegate(world: World): Promise<void> {
+  const { site, run, daemon } = world;
+  const ds = await dsOf(world, "example.org", SERVERS.ns3);
   const head = "$TTL 60\n@ SOA ns.invalid. hostmaster 1 7200 1800 604800 60\n@ NS ns.invalid.\n";
   const each = (line: (name: string, address: string) => string) =>
     Object.entries(SERVERS)
@@ -141,9 +154,7 @@ async function delegate({ site, run, daemon }: World, ds: string): Promise<void>
     "you",
     "azimuth zone add org --file org.zone --dnssec on && azimuth zone add net --file net.zone",
   );
-  const anchor = await until("the parent is signed", async () =>
-    dsIn(await run("you", "azimuth dnssec ds org")),
-  );
+  const anchor = await dsOf(world, "org", FRANKFURT);
   const stubs = ["org", "net"].map(
     (zone) => `stub-zone:\n name: ${zone}\n stub-addr: ${FRANKFURT}\n`,
   );
@@ -173,6 +184,11 @@ test("the tutorial ends with a cluster that is monitored, and that a resolver va
     "five commands",
   );
   for (const { host, line, expected } of steps) {
+    if (line.includes("dnssec ds")) {
+      assert.match(await world.run(host, line, 1), /too early for a DS/);
+      await delegate(world);
+      continue;
+    }
     const step = async (): Promise<string> => {
       const output = await world.run(host, line.replace("TOKEN", token));
       token ||= /azimuth join \S+ (\S+)/.exec(output)![1];
@@ -188,6 +204,5 @@ test("the tutorial ends with a cluster that is monitored, and that a resolver va
     if (line.includes("8.8.8.0")) washington.kill();
     if (line.includes("troubles")) assert.match(output, /iad is down/);
     if (line.includes("token add")) startPrometheus(world);
-    if (line.includes("dnssec ds")) await delegate(world, dsIn(output));
   }
 });

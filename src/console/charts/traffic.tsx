@@ -123,7 +123,7 @@ function Charts({ data, events, zoomed, zoom }: ChartsProps) {
     [data],
   );
   const empty =
-    times.length === 0 ? "The first values come in a few seconds." : "No queries in this time.";
+    times.length === 0 ? "The first values come in a few seconds." : "No queries in this period.";
   const rates = { timeline, text: perSecondText, empty };
   return (
     <>
@@ -137,9 +137,8 @@ function Charts({ data, events, zoomed, zoom }: ChartsProps) {
         <Chart title="Time to answer" series={micros} {...rates} text={microsText} isLogarithmic />
       </div>
       <p class="chart-note">
-        {coverage ? `The sum of ${countedText(coverage)}` : "This server alone"}, in means of{" "}
-        {durationText(stepSecs)}.
-        {coverage && " Times to answer are their means, weighted by queries."}
+        {coverage ? `The sum of ${countedText(coverage)}` : "This server alone"}, averaged over{" "}
+        {durationText(stepSecs)}.{coverage && " Answer times are weighted by queries."}
         {times[0]! - stepSecs > data.fromSecs + (data.toSecs - data.fromSecs) / 50 &&
           ` The history begins on ${timeText(new Date(times[0]! * 1000).toISOString())}.`}
         {marks.length > 0 && " Triangles mark events."}

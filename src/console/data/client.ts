@@ -102,7 +102,8 @@ export async function request<T>(
     });
     text = await reply.text();
   } catch {
-    const doubt = isRead ? "" : " The change may have been made or not.";
+    const doubt =
+      isRead || path.includes("dryRun=true") ? "" : " The change may have been made or not.";
     throw new Refusal({ detail: `The server does not answer.${doubt}` });
   }
   const { headers, status } = reply;

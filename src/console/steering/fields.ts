@@ -27,7 +27,7 @@ export const PICKERS = {
   rendezvous: "the same for a client network",
   wrr: "in turn, by weight",
   random: "at random, by weight",
-  independent: "each by a chance of its own",
+  independent: "each independently, by weight",
   all: "all of them",
   name: "the same few for a name",
 } as const;
@@ -145,7 +145,7 @@ export const FIELDS: Readonly<Record<Kind, readonly FieldRow[]>> = {
     { key: "load", label: "Load reports", hint: "An id of loads in the configuration." },
     { key: "discover", label: "Sources", type: "list", hint: "They list more endpoints." },
     number("targetRatio", "Fill a POP up to", "0.7", "Part of its capacity, 0.05 to 1."),
-    number("minUpRatio", "Least part that is up", "0", "With less, the next pool comes first."),
+    number("minUpRatio", "Minimum healthy share", "0", "With less, the next pool comes first."),
     number("failoverDelaySecs", "Failover delay in seconds", "0"),
     number("failbackDelaySecs", "Failback delay in seconds", "0"),
   ],

@@ -103,7 +103,7 @@ const ORIGINS: Readonly<Record<ResourceDocument["source"], readonly [string, str
   file: ["file", "As the configuration file has it."],
   api: [
     "API",
-    "Made or changed at run time. This counts until the configuration file says something else about it.",
+    "Made or changed at run time. It applies until the configuration file overrides it.",
   ],
   held: [
     "held",

@@ -50,7 +50,7 @@ export function withRules(policy: Mapping, rules: readonly Rule[]): Mapping {
     if (region === "" || match.has(region)) {
       const detail = region === "" ? "Choose a region." : "This region has a rule already.";
       const errors = [{ field: `rules.${i}`, detail }];
-      throw new Refusal({ detail: "Nothing has changed.", errors });
+      throw new Refusal({ detail: "Correct the marked fields.", errors });
     }
     const isSame = [before[region]].flat().join() === pools.join();
     match.set(region, (isSame && before[region]) || pools);
@@ -87,7 +87,7 @@ export function Rules(props: { rules: readonly Rule[]; onChange(rules: readonly 
       noun="rule"
       rows={rules}
       empty={{ region: "", pools: "" }}
-      hint="Sends a continent, a country or a state such as NA/US/CA to other pools. The most specific rule wins."
+      hint="Sends a continent, a country or a state such as NA/US/CA to other pools, which you create first under Pools. The most specific rule wins."
       fields={fields}
       onChange={onChange}
     />

@@ -99,7 +99,7 @@ function atFields(refusal: Refusal): Refusal {
     return { field, detail: detail.replace(/, as in \S+@\w+\.$|: change its addresses .*/, ".") };
   });
   const reasons = errors.map(({ detail }) => detail);
-  return new Refusal({ detail: "Nothing has changed.", reasons, errors });
+  return new Refusal({ detail: "Correct the marked fields.", reasons, errors });
 }
 
 const NO_ADDRESS = { address: "", place: "" };
@@ -188,8 +188,8 @@ function ZoneForm(props: { name: string; back: () => void; onMade: () => Promise
   return (
     <Form submit="Create zone and preview" cancel="Back" onCancel={props.back} onSubmit={create}>
       <p>
-        <strong>{name} is in no zone of this server.</strong> Create its zone here. If the domain
-        has records elsewhere, import it under Zones instead.
+        <strong>This server has no zone for {name}.</strong> Create its zone here. If the domain has
+        records elsewhere, import it under Zones instead.
       </p>
       <Field
         label="Zone"

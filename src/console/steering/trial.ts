@@ -112,7 +112,7 @@ function atFields({ kind, id, before }: ResourceEdit, refusal: Refusal): Refusal
   const isSaidTwice = errors.length === 1 && errors[0]!.detail === message;
   return new Refusal({
     status,
-    detail: isSaidTwice ? "Nothing has changed." : message,
+    detail: isSaidTwice ? "Correct the marked fields." : message,
     reasons: isSaidTwice ? [message] : reasons,
     errors,
   });

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The first steps on a server that steers nothing yet. */
-import { useMay } from "../data/caller.ts";
+
+import { useCaller, useMay } from "../data/caller.ts";
 import { Card } from "../parts/layout.tsx";
+import { SignIn } from "../parts/sign-in.tsx";
 import { openImport } from "../zones/import.tsx";
 import { SteerButton } from "./steer-name.tsx";
 
 export function Welcome({ hasZones }: { hasZones: boolean }) {
   const may = useMay();
+  const isMember = useCaller().follows.length === 0;
   const state = hasZones
     ? "This server has no POPs, so all clients get the same answers."
     : "This server has no zones yet.";
@@ -18,6 +21,11 @@ export function Welcome({ hasZones }: { hasZones: boolean }) {
       </p>
       <div class="row">
         <SteerButton />
+        {!may("steerName") && isMember && (
+          <p>
+            To make changes: <SignIn asAdmin />
+          </p>
+        )}
         {!hasZones && may("createZone") && (
           <button type="button" onClick={openImport}>
             Import a zone

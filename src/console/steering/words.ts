@@ -103,7 +103,7 @@ export function answerText({ picker, answers }: PolicySummary): string {
     rendezvous: `${some}, the same for a client network`,
     wrr: `${some}, in turn by weight`,
     random: `${some}, at random by weight`,
-    independent: "each endpoint by a chance of its own",
+    independent: "each endpoint independently",
     all: "all endpoints",
     name: `${some} of the few that belong to the name`,
   };

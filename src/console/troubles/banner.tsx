@@ -155,7 +155,7 @@ function Server(props: { of: TroublesDocument; state: State; isCurrent: boolean 
   const ageMs = useNow(5000) - answeredAtMs(TROUBLES);
   const parts = [
     isCurrent ? `${of.server} ${of.isReady ? ready : "is not ready"}` : "",
-    isCurrent && of.coverage ? `counts ${countedText(of.coverage)}` : "",
+    isCurrent && of.coverage ? `data from ${countedText(of.coverage)}` : "",
     of.version === "" ? "" : `version ${of.version}`,
     `updated ${agoText(-ageMs)}`,
   ];

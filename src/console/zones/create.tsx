@@ -82,7 +82,7 @@ export function NameServers() {
       hint={
         <>
           For its NS records. May be left empty if the configuration has a <code>zoneTemplate</code>
-          .
+          . Add address records for any that are inside this zone.
         </>
       }
     />

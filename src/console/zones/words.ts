@@ -15,7 +15,7 @@ export function asciiName(name: string): string {
 /** DNS allows such names, but they come from pasting the wrong thing. "" if there is no doubt. */
 export function doubtAbout(typed: string): string {
   if (typed.includes("://")) return "Write the name alone, not a URL.";
-  return /(?<!\\)[\s,]/.test(typed.trim()) ? "Write one name, without blanks or commas." : "";
+  return /(?<!\\)[\s,]/.test(typed.trim()) ? "Write one name, without spaces or commas." : "";
 }
 
 export const isSameName = (a: string, b: string): boolean =>

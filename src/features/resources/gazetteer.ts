@@ -14,6 +14,7 @@ import { Reader } from "maxmind";
 import { countries } from "../../base/countries.ts";
 import { packagedFile } from "../../compile/builtin-map.ts";
 import { distanceKm } from "../../geo/distance.ts";
+import { stateCode } from "../../geo/states.ts";
 import { readRecord } from "../../mmdb/record.ts";
 
 export interface Place {
@@ -40,6 +41,11 @@ const OTHER_NAME_WEIGHT = 1 / 20;
 /** Namesakes within this distance are one place for steering. Kilometres. */
 const NAMESAKE_KM = 100;
 
+const COUNTRY_WORDS = new Map([
+  ["UK", "GB"],
+  ["USA", "US"],
+]);
+
 export async function openGazetteer(): Promise<Gazetteer> {
   const packed = await readFile(join(dirname(packagedFile()), "places.tsv.gz"));
   const lines = (await promisify(gunzip)(packed)).toString();
@@ -47,10 +53,12 @@ export async function openGazetteer(): Promise<Gazetteer> {
   return {
     named(text) {
       const [name = "", ...areas] = text.split(",").map((part) => part.trim());
-      const isInAreas = ({ state, country }: Row): boolean =>
-        areas.every((area) => [state, country].includes(area.toUpperCase()));
+      const isInAreas = (row: Row): boolean => areas.every((area) => isIn(row, area));
       const airports = /^[a-z]{3}$/i.test(name) ? rowsWith(lines, name.toUpperCase()) : [];
-      const cities = likeliest(rowsWith(lines, searchKey(name)).filter(isInAreas));
+      const found = likeliest(rowsWith(lines, searchKey(name)).filter(isInAreas));
+      // `Richmond, CA` is the title of the one in Canada; that in California has a longer one.
+      const titled = found.filter(({ title }) => searchKey(title) === searchKey(text));
+      const cities = titled.length === 1 ? titled : found;
       // Ulm is a city, and ULM an airport in Minnesota.
       const isCity = airports.length === 0 || (/^[A-Z][a-z]/.test(name) && cities.length > 0);
       return isCity ? cities : airports.filter(isInAreas);
@@ -71,6 +79,14 @@ export const kmBetween = (a: Pick<Place, "latitude" | "longitude">, b: typeof a)
 interface Row extends Place {
   readonly state: string;
   readonly weight: number;
+}
+
+/** `area`: the code or the name of a state or a country. */
+function isIn({ state, country }: Row, area: string): boolean {
+  const code =
+    COUNTRY_WORDS.get(area.toUpperCase()) ?? stateCode(country, area) ?? area.toUpperCase();
+  const isNamed = searchKey(countries.get(country)?.name ?? country) === searchKey(area);
+  return isNamed || [state, country].includes(code);
 }
 
 function rowsWith(lines: string, key: string): Row[] {

@@ -48,6 +48,14 @@ test("each region goes to its nearest POP", (t) => {
   assert.equal(destinationsOf(created(t), "other"), null);
 });
 
+test("with rules by region, the reason names the pool", (t) => {
+  const text = CONFIG.replace("pool: web,", "match: { NA: far, default: web },").replace(
+    "maps:",
+    "  far: { endpoints: { a: { pop: fra, v4: 192.0.2.9 } } }\nmaps:",
+  );
+  assert.ok(lines(created(t, text)).includes("NA/US → fra 1: nearest (pool far)"));
+});
+
 test("a POP that is drained or down is named as the reason", (t) => {
   const core = created(t);
   force(core, "drain", "fra");

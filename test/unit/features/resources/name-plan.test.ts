@@ -28,6 +28,10 @@ test("cities are found by their usual names, and airports by their codes", () =>
     sin: "Singapore, SG",
     LON: "London, GB",
     Ulm: "Ulm, DE",
+    "London,UK": "London, GB",
+    "Paris, France": "Paris, FR",
+    "Dallas, Texas, USA": "Dallas, TX, US",
+    "Richmond, CA": "Richmond, CA",
   };
   for (const [text, title] of Object.entries(cases)) assert.deepEqual(titlesOf(text), [title]);
   for (const text of ["", ",", "|", "東京", "Paris,DE"]) assert.deepEqual(titlesOf(text), [], text);
