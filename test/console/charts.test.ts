@@ -25,10 +25,10 @@ test("charts of a day, and the busiest names", { skip: skipBrowser }, async (t) 
   const traffic = page.getByRole("region", { name: "Traffic" });
 
   await t.test("the span is kept in the address", async () => {
-    await sees(traffic, /means of 10 s/);
+    await sees(traffic, /averaged over 10 s/);
     await sees(page, /No queries in the last minute/);
     await traffic.getByRole("button", { name: "Day" }).click();
-    await sees(traffic, /means of 4 min/);
+    await sees(traffic, /averaged over 4 min/);
     assert.match(page.url(), /span=day/);
     await sees(chartOf(page, "Answers by response code"), /NOERROR[\s\S]*NXDOMAIN/);
     await sees(chartOf(page, "Time to answer"), /99 % within: lowest \d+ µs at/);
