@@ -39,16 +39,17 @@ export function zoneExportOf(text: Uint8Array): ZoneExport | undefined {
   return found ? { sources: found[1]!.split(","), point: found[2]! } : undefined;
 }
 
-/** `earlier`: that of the file in force. Empty for a zone without rows. */
+/** Empty for a zone without rows. `from`: the file that is exported, which the rows may not belong to yet. */
 export function zoneExportLine(
   reader: StoreReader,
   scope: string,
   point: StorePoint,
-  earlier?: ZoneExport,
+  from: { readonly digest: string | undefined; readonly earlier: ZoneExport | undefined },
 ): string {
   const { file } = readZoneHead(reader, scope);
   if (file === null) return "";
-  const sources = [shortDigest(file.digest), ...(earlier?.sources ?? [])].slice(0, SOURCES_MAX);
+  const own = new Set([from.digest ?? file.digest, file.digest].map(shortDigest));
+  const sources = [...own, ...(from.earlier?.sources ?? [])].slice(0, SOURCES_MAX);
   return `; azimuth export of ${sources} with the changes up to ${point}: keep this line.\n`;
 }
 

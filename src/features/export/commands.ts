@@ -15,7 +15,7 @@ import { color, config, exitCodes, json } from "../../terminal/verb-rows.ts";
 import type { ExportReport } from "./export.ts";
 
 /** Imported on first use. */
-const own = { exportFiles: lazy(async () => (await import("./export.ts")).exportFiles) };
+const own = { exportFiles: lazy(async () => (await import("./export.ts")).exportWhenMerged) };
 
 export type ExportActions = typeof own;
 

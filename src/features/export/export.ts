@@ -20,6 +20,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
 import { textOf } from "../../base/text.ts";
 import { withExportMark } from "../../config/export-mark.ts";
 import { type Loaded, loadConfig } from "../../config/load.ts";
@@ -37,6 +38,7 @@ import { pointAt } from "../../store/history-rows.ts";
 import { openStoreReader, type StoreReader } from "../../store/reader.ts";
 import { defaultCountryFile } from "../../system/default-country.ts";
 import type { Refusal } from "../../terminal/actions.ts";
+import { serverIn } from "../../threads/claim.ts";
 import { addKeys, addSteering, addZones, createDraft } from "./sections.ts";
 import { editYaml } from "./yaml-edit.ts";
 import { zoneFiles } from "./zone-files.ts";
@@ -52,10 +54,25 @@ export interface ExportReport {
   readonly warnings: readonly string[];
 }
 
+/** Milliseconds. */
+const MERGE_WAIT_MS = 20_000;
+const MERGE_POLL_MS = 500;
+
+/** A running server merges its rows with new files a moment after it serves them. Edits of an earlier export could be lost. */
+export async function exportWhenMerged(config: string, folder: string, force: boolean) {
+  for (const end = performance.now() + MERGE_WAIT_MS; ; await pause(MERGE_POLL_MS)) {
+    const report = exportFiles(config, folder, force, performance.now() < end);
+    if (report !== MERGING) return report;
+  }
+}
+
+const MERGING: Refusal = { error: "the server is still merging its changes with the files" };
+
 export function exportFiles(
   config: string,
   folder: string,
   force: boolean,
+  needsMerged = false,
 ): ExportReport | Refusal {
   if (!force && existsSync(folder) && readdirSync(folder).length > 0) {
     return { error: `${folder} is not empty: name another folder, or use --force` };
@@ -78,7 +95,8 @@ export function exportFiles(
     reader.close();
   }
   if ("error" in content) return content;
-  const { files, text, ...counts } = content;
+  const { files, text, isMerging, ...counts } = content;
+  if (needsMerged && isMerging && serverIn(stateFolder) !== null) return MERGING;
   for (const [path, octets] of files) write(join(folder, path), octets, 0o644);
   // Last, for a server that watches this folder.
   const written = join(folder, basename(file));
@@ -128,6 +146,7 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader) {
     files: zones.files,
     resources,
     zones: zones.changed,
+    isMerging: zones.isMerging,
     warnings: [
       ...(merged === null ? [] : conflictLines({ ...merged, held: new Map() })),
       ...zones.warnings,

@@ -21,7 +21,7 @@ import { updatesFinder } from "../../state/updates-file.ts";
 import { type StorePoint, versionAt } from "../../store/history-rows.ts";
 import type { StoreReader } from "../../store/reader.ts";
 import { isChallengeName, zoneExportLine, zoneExportOf } from "../../store/zone-export.ts";
-import { baseOf, readRRsetRows, zoneScope } from "../../store/zone-rows.ts";
+import { baseOf, readRRsetRows, readZoneHead, zoneScope } from "../../store/zone-rows.ts";
 import { rrsetsAt } from "../../store/zone-rule.ts";
 import { readRegular } from "../../system/file.ts";
 import type { Refusal } from "../../terminal/actions.ts";
@@ -48,6 +48,8 @@ export interface ZoneFiles {
   /** By path below the folder. */
   readonly files: ReadonlyMap<string, Uint8Array>;
   readonly changed: number;
+  /** A file has changed, and the rows of its zone still belong to the one before. */
+  readonly isMerging: boolean;
   readonly warnings: readonly string[];
 }
 
@@ -61,6 +63,7 @@ export function zoneFiles(
   const updatesOf = updatesFinder(stateFolder);
   const files = new Map<string, Uint8Array>();
   const warnings: string[] = [];
+  let isMerging = false;
   const uses = Map.groupBy(zones, ({ file }) => file);
   const listed = keepFolders(sources, draft);
   const isListed = ({ apex, file }: Zone): boolean =>
@@ -86,7 +89,11 @@ export function zoneFiles(
     if (own !== path || !isNamed) draft.setZone(apex, { file: own });
     for (const [name, octets] of copies ?? []) files.set(name, octets);
     if (copies !== null && !steeringIn(zone.steered).some(({ isFromApi }) => isFromApi)) continue;
-    const { zone: read, faults } = readChangedZone({
+    const {
+      zone: read,
+      faults,
+      basis,
+    } = readChangedZone({
       ...zone,
       updates: updatesOf(zone),
       store: { stateFolder },
@@ -97,6 +104,8 @@ export function zoneFiles(
       if (key === "ZONE_STEERED_LEFT_OUT") warnings.push(`${detail}; remove one of the two`);
     }
     if (copies !== null) continue;
+    const stored = readZoneHead(reader, zoneScope(apex)).file;
+    isMerging ||= stored !== null && basis !== undefined && stored.digest !== basis.file;
     const soa = rrsetsAt(read, read.value.apex).find(({ type }) => type === Type.SOA)!;
     const all = Array.from(rrsetsOf(read.value, read.index), (one) => lasting(apex, one));
     const rrsets = all.filter(({ rdatas }) => rdatas.length > 0);
@@ -104,15 +113,16 @@ export function zoneFiles(
       soa,
       rrsets.map((one) => withOpaque(one, faults)),
     );
-    const texts = [firstLine(sources, zone, lasting), ...pieces];
+    const texts = [firstLine(sources, zone, basis?.file, lasting), ...pieces];
     files.set(own, Buffer.concat(texts.map((piece) => Buffer.from(piece))));
   }
-  return { files, changed: changed.size, warnings };
+  return { files, changed: changed.size, isMerging, warnings };
 }
 
 function firstLine(
   { reader, point }: ZoneSources,
   { apex, file, isFromStore }: Zone,
+  digest: string | undefined,
   lasting: (apex: string, rrset: RRset) => RRset,
 ): string {
   const text = isFromStore ? "" : readRegular(file);
@@ -122,7 +132,10 @@ function firstLine(
   const isWhole = readRRsetRows(reader, scope).every(
     (row) => isChallengeName(row.owner) || lasting(apex, row).rdatas.length === row.rdatas.length,
   );
-  return zoneExportLine(reader, scope, isWhole ? point : String(versionAt(point)), earlier);
+  return zoneExportLine(reader, scope, isWhole ? point : String(versionAt(point)), {
+    digest,
+    earlier,
+  });
 }
 
 /** Written as ALIAS, a record that is only served as data would be an error. */
