@@ -31,8 +31,8 @@ async function freeze(t: TestContext) {
     async thaw(): Promise<void> {
       process.kill(pid, "SIGCONT");
       await one.run("reload");
-      // A change is taken only after the merge.
-      await one.run("record set example.org c A 192.0.2.3");
+      // It returns after the merge.
+      await one.run(`export ${site.path("later")}`);
     },
     edit(): Promise<string> {
       const text = readFileSync(site.path("out/zone"), "utf8");
