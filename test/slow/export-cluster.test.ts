@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import {
+  addSteered,
   addZone,
   apply,
   changeAroundExport,

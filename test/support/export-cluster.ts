@@ -97,7 +97,7 @@ export const remove = (label: string, apex = "example.org") => `record remove ${
 export const addZone = (label: string) => `zone add ${label}.example.org --nameservers ns.invalid`;
 export const apply = (folder: string) => `apply ${folder}/azimuth.yaml --yes`;
 export const rollback = (revision: number) => `rollback ${revision} --yes`;
-const addSteered = (id: string, last: number) => [
+export const addSteered = (id: string, last: number) => [
   `pool add ${id} endpoints.a.pop=fra endpoints.a.v4=${ip(last)}`,
   `policy add ${id} pool=${id} answers=2`,
   `steer add ${id}.example.org policy=${id}`,
