@@ -105,7 +105,8 @@ export function zoneFiles(
     }
     if (copies !== null) continue;
     const stored = readZoneHead(reader, zoneScope(apex)).file;
-    isMerging ||= stored !== null && basis !== undefined && stored.digest !== basis.file;
+    const digest = basis?.file ?? undefined;
+    isMerging ||= stored !== null && digest !== undefined && stored.digest !== digest;
     const soa = rrsetsAt(read, read.value.apex).find(({ type }) => type === Type.SOA)!;
     const all = Array.from(rrsetsOf(read.value, read.index), (one) => lasting(apex, one));
     const rrsets = all.filter(({ rdatas }) => rdatas.length > 0);
@@ -113,7 +114,7 @@ export function zoneFiles(
       soa,
       rrsets.map((one) => withOpaque(one, faults)),
     );
-    const texts = [firstLine(sources, zone, basis?.file, lasting), ...pieces];
+    const texts = [firstLine(sources, zone, digest, lasting), ...pieces];
     files.set(own, Buffer.concat(texts.map((piece) => Buffer.from(piece))));
   }
   return { files, changed: changed.size, isMerging, warnings };
