@@ -11,7 +11,7 @@ import type { ServerOptions } from "../../../revision/documents.ts";
 import { decodeRow, MEMBERS_SCOPE, type Member } from "../../../store/member-rows.ts";
 import type { Peers } from "../raft/peers.ts";
 import { answerInvite, type Enrolling, type InviteQuestion } from "./enrolment.ts";
-import { putMember, writeRows } from "./rows.ts";
+import { putMember, wasRemoved, writeRows } from "./rows.ts";
 
 export const MEMBERS_QUESTION = { kind: "members" } as const;
 
@@ -80,13 +80,6 @@ export function createAdmission(
 const struckOff = (member: Member): Member => {
   return { ...member, generation: member.generation + 1, isRemoved: true };
 };
-
-/** By `fleet remove` or `fleet recover`, after it has joined. */
-function wasRemoved({ view }: Enrolling, { name, afterMs }: Member): boolean {
-  return view().state.servers.some(
-    (one) => one.name === name && one.removed && one.atMs !== afterMs,
-  );
-}
 
 /** The rows that the store should have, and has not. */
 function outdated(e: Enrolling): Member[] {

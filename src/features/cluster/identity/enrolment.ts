@@ -20,7 +20,7 @@ import type { Write } from "../../../store/transaction.ts";
 import type { Log } from "../../../telemetry/log.ts";
 import { readIdentity } from "./files.ts";
 import type { EnrolQuestion, Welcome } from "./messages.ts";
-import { putMember, type Voting, writeRows } from "./rows.ts";
+import { putMember, type Voting, wasRemoved, writeRows } from "./rows.ts";
 import { makeToken, secretHash, tokenText } from "./token.ts";
 
 /** Over the socket of the cluster. */
@@ -150,7 +150,8 @@ function secretsOf({ name, stateFolder, signingSecretFile }: Enrolling) {
 }
 
 /** Throws why that server may not join. */
-function memberFor({ reader, roster, view }: Enrolling, join: Join): Member {
+function memberFor(e: Enrolling, join: Join): Member {
+  const { reader, roster, view } = e;
   const { name, key, secret } = join;
   const invitation = secretHash(secret);
   const row = reader().get({ scope: INVITATIONS_SCOPE, key: invitation })?.value;
@@ -170,8 +171,7 @@ function memberFor({ reader, roster, view }: Enrolling, join: Join): Member {
   const rival = servers.find((one) => one !== voter && listenText(one.address) === join.address);
   if (rival) throw new Error(`${rival.name} has the address ${join.address}: use --address`);
   const removal = state.servers.find((one) => one.name === name && one.removed);
-  const isOut = known !== undefined && (known.isRemoved || removal?.atMs !== known.afterMs);
-  if (isOut && !voter) {
+  if (known && !voter && (known.isRemoved || wasRemoved(e, known))) {
     if (known.key === key && known.invitation === invitation)
       throw new Error(`${name} was removed after it had used this token: ${REMEDY}`);
     if (join.hasLog && state.recoveredTerm)

@@ -23,6 +23,13 @@ export const putMember = (member: Member): Write => {
   return { kind: "put", scope: MEMBERS_SCOPE, key: member.name, value: encodeRow(member) };
 };
 
+/** By `fleet remove` or `fleet recover`, after it has joined. */
+export function wasRemoved({ view }: Voting, { name, afterMs }: Member): boolean {
+  return view().state.servers.some(
+    (one) => one.name === name && one.removed && one.atMs !== afterMs,
+  );
+}
+
 /** `prepare` sees all earlier changes, and is called again after a conflict. */
 export async function writeRows(
   { replica, reader, roster }: Voting,
