@@ -11,8 +11,14 @@ const START = "# azimuth export ";
 const LINE = /^# azimuth export (\d{1,9}):(?:.* up to (\d{1,15}(?:\.[\da-f]{8})?)\.)?.*\r?\n?/m;
 /** Of the rest of the line. Octets. */
 const REST_SIZE_MAX = 200;
+/** A second line. Without it such a change would look as if an editor had taken it out. */
+const OMITS = `${START}lacks these suspended changes: `;
+const OMITS_LINE = new RegExp(`^${OMITS}.*\\r?\\n?`, "m");
 
-export type ExportMark = Pick<DesiredState, "exportNumber" | "exportPoint" | "isRollback">;
+export type ExportMark = Pick<
+  DesiredState,
+  "exportNumber" | "exportPoint" | "exportOmits" | "isRollback"
+>;
 
 export function exportMarkOf(octets: Uint8Array): ExportMark {
   const text = Buffer.from(octets.buffer, octets.byteOffset, octets.length);
@@ -20,16 +26,28 @@ export function exportMarkOf(octets: Uint8Array): ExportMark {
     const end = at + START.length + REST_SIZE_MAX;
     const found = LINE.exec(text.toString("latin1", Math.max(0, at - 1), end));
     if (found === null) continue;
-    return { exportNumber: Number(found[1]), ...(found[2] && { exportPoint: found[2] }) };
+    const point = found[2] && { exportPoint: found[2] };
+    return { exportNumber: Number(found[1]), ...point, ...omitsIn(text) };
   }
   return {};
 }
 
-export function withExportMark(text: string, { exportNumber, exportPoint }: ExportMark): string {
+function omitsIn(text: Buffer): ExportMark {
+  const at = text.indexOf(OMITS);
+  if (at < 0) return {};
+  const end = text.indexOf("\n", at);
+  const list = text.toString("utf8", at + OMITS.length, end < 0 ? undefined : end);
+  return { exportOmits: list.trim().split(", ") };
+}
+
+export function withExportMark(text: string, mark: ExportMark): string {
+  const { exportNumber, exportPoint, exportOmits = [] } = mark;
   if (exportNumber === undefined) return text;
   const which = exportPoint === undefined ? "" : `: those up to ${exportPoint}`;
   const reason = `keep this line. It says which changes by API these files have${which}.`;
-  return `${START}${exportNumber}: ${reason}\n${text.replace(/^\ufeff/, "").replace(LINE, "")}`;
+  const omits = exportOmits.length === 0 ? "" : `${OMITS}${exportOmits.join(", ")}\n`;
+  const rest = text.replace(/^\ufeff/, "").replace(LINE, "");
+  return `${START}${exportNumber}: ${reason}\n${omits}${rest.replace(OMITS_LINE, "")}`;
 }
 
 export const isSameExport = (a: ExportMark, b: ExportMark): boolean =>

@@ -4,7 +4,7 @@
  * export has what they have replaced, and the history says what that was. Their rows are read as if that export had
  * been in force and was rolled back, so the usual merge keeps them and writes them to the store.
  *
- * The export has all earlier changes, so one that it lacks was taken out by its editor.
+ * The export has all earlier changes but those that it names as suspended, so another one that it lacks was taken out by its editor.
  */
 import { type ExportMark, isSameExport } from "../config/export-mark.ts";
 import {
@@ -13,6 +13,7 @@ import {
   keyText,
   type Override,
   type Overrides,
+  resourceText,
   type TakenChange,
 } from "../resource/overlay/keys.ts";
 import { wholeOf } from "../resource/overlay/merge.ts";
@@ -174,8 +175,10 @@ function lackingIn(
 ): Map<string, Override> {
   const lacking = new Map<string, Override>();
   if (state.written === undefined) return lacking;
+  const omitted = new Set(state.exportOmits);
   for (const key of keysInExport(reader, state, STEERING_SCOPE)) {
     const row = rows.get(key);
+    if (row && omitted.size > 0 && omitted.has(resourceText(keyOf(key)))) continue;
     if (row && isChange(row) && row.base === baseOf(viewOfFiles(state, []), keyOf(key), row.value))
       lacking.set(key, row);
   }

@@ -273,6 +273,7 @@ function beforeStart(
   const { removed, put } = zoneChanges(loaded.state, files.state);
   const changed = put.filter((zone) => !sameValue(zone, zoneAt(loaded.state, zone.apex)));
   const zones = withChanges(state.zones, { removed, put: changed }, apexOf);
-  const { exportNumber, exportPoint } = files.state;
-  return { ...rules, zones, ...(exportNumber && exportPoint && { exportNumber, exportPoint }) };
+  const { exportNumber, exportPoint, exportOmits = [] } = files.state;
+  const mark = exportNumber && exportPoint && { exportNumber, exportPoint, exportOmits };
+  return { ...rules, zones, ...mark };
 }

@@ -565,6 +565,8 @@ export interface DesiredState {
   readonly exportNumber?: number;
   /** The `StorePoint` at which that export was made. */
   readonly exportPoint?: string;
+  /** The changes by API that were suspended then, each as its `resourceText`. */
+  readonly exportOmits?: readonly string[];
   /** The cluster has returned to the files of an earlier revision. */
   readonly isRollback?: boolean;
   /** Not given: none. */

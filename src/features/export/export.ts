@@ -28,7 +28,7 @@ import { readConfig } from "../../config/read-text.ts";
 import { nodeText } from "../../config/shared.ts";
 import { parseYaml } from "../../config/yaml.ts";
 import { readStored } from "../../desired/stored-steering.ts";
-import { isChange } from "../../resource/overlay/keys.ts";
+import { isChange, keyOf, resourceText } from "../../resource/overlay/keys.ts";
 import { conflictLines } from "../../resource/overlay/merge.ts";
 import { valueAt } from "../../resource/place.ts";
 import { isPrimary } from "../../resource/roles.ts";
@@ -139,6 +139,7 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader) {
   const next = {
     exportNumber: stored.lastExport + 1,
     exportPoint: point,
+    exportOmits: [...(merged?.suspended.keys() ?? [])].map((key) => resourceText(keyOf(key))),
   };
   const mark = hasZones || resources > 0 ? next : state;
   return {
