@@ -190,6 +190,17 @@ suite("setting up", { concurrency: 3 }, () => {
     );
   });
 
+  test("after a restart a change names the follower that has not returned", async (t) => {
+    const [one, edge] = await createCluster(t, "ns1", "edge");
+    await Promise.all([one.kill(), edge.kill()]);
+    serve(one);
+    const { out, err } = await until("changes are accepted", async () => {
+      const done = await one.call("record set example.org a A 192.0.2.2");
+      return done.code === 0 && done;
+    });
+    assert.match(out + err, /\bedge\b/);
+  });
+
   test("a removed server is shut out, even with the key of the authority, until it joins again", async (t) => {
     const [one, two, three, edge] = await createCluster(t, "ns1", "ns2", "ns3", "edge");
     const { ca } = authorityOf(one);

@@ -11,11 +11,15 @@ const MOVE_MS = 1000;
 const SEARCHES = 10;
 /** Between two searches that changes of the store cause. */
 const AGAIN_MS = 5000;
+/** A follower that runs is back within this time after a start of its server. */
+const RETURN_MS = 60_000;
 
 type Named = readonly { readonly name: string }[];
 
 export interface Departures {
   left(followers: Named): void;
+  /** At the start: they may have been connected before it. For a while they count as having left. */
+  expect(followers: Named): void;
   found(followers: Named): void;
   /** Asks the other servers, unless that was done a moment ago. */
   search(): void;
@@ -51,17 +55,22 @@ export function createDepartures(
       searchLater();
     }, MOVE_MS).unref();
   };
+  const left = (followers: Named, at = performance.now()): void => {
+    if (followers.length === 0) return;
+    for (const { name } of followers) {
+      gone.delete(name);
+      gone.set(name, at);
+    }
+    onChange();
+    searchesLeft = SEARCHES;
+    if (!isDue) searchLater();
+  };
   return {
     found,
-    left(followers) {
-      if (followers.length === 0) return;
-      for (const { name } of followers) {
-        gone.delete(name);
-        gone.set(name, performance.now());
-      }
-      onChange();
-      searchesLeft = SEARCHES;
-      if (!isDue) searchLater();
+    left,
+    expect(followers) {
+      left(followers, performance.now() - REMEMBERED_MS + RETURN_MS);
+      if (followers.length > 0) setTimeout(onChange, RETURN_MS + MOVE_MS).unref();
     },
     search() {
       found([...gone.keys()].filter(isRemoved).map((name) => ({ name })));

@@ -15,6 +15,7 @@ import type { Peers } from "../raft/peers.ts";
 import type { ClusterClock } from "../thread/clock.ts";
 import type { Store } from "../thread/store.ts";
 import { createAbsences } from "./absences.ts";
+import type { Departures } from "./departures.ts";
 import { createIdentity, listenToFollowers, type OtherServers } from "./follower-port.ts";
 import { type FollowerBoard, type FollowerLists, followerDocument } from "./followers.ts";
 import {
@@ -46,6 +47,7 @@ export interface Publishing extends StatePublisher {
   /** Those of this server. */
   followers(): readonly FollowerStatus[];
   absent(): readonly AbsentFollower[];
+  readonly expect: Departures["expect"];
   readonly count: FollowerBoard["count"];
   readonly survey: FollowerBoard["survey"];
   /** Adds those of all servers that can be reached. */
@@ -62,7 +64,7 @@ export interface PublishingOptions
 export function createPublishing(options: PublishingOptions): Publishing {
   const { name, files, store, log, lead, tick, sendAll } = options;
   const absences = createAbsences(options.isRemoved);
-  const { board, feed } = createStorePublishing(options, absences.seen);
+  const { board, feed, expect } = createStorePublishing(options, absences.seen);
   const sign = createSigner(name, files);
   const sendRevision = createRevisionNotifier(store, sign, board);
   /** The latest table as long as no follower needs it: a signature takes longer than the table. */
@@ -100,6 +102,7 @@ export function createPublishing(options: PublishingOptions): Publishing {
     },
     followers: board.statuses,
     absent: () => absences.absent(board.statuses()),
+    expect,
     count: board.count,
     survey: board.survey,
     announce: (post) => (report) => {

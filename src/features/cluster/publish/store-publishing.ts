@@ -6,7 +6,7 @@ import type { Log } from "../../../telemetry/log.ts";
 import type { PassOn } from "../follow/passed.ts";
 import type { AskBulk } from "../thread/bulk.ts";
 import type { Store } from "../thread/store.ts";
-import { createDepartures } from "./departures.ts";
+import { createDepartures, type Departures } from "./departures.ts";
 import type { ServerFiles } from "./follower-port.ts";
 import { type FollowersProgress, NO_FOLLOWERS } from "./follower-progress.ts";
 import {
@@ -53,7 +53,7 @@ export function createStorePublishing(
     onFollowerLoad,
   }: StorePublishingOptions,
   onGone: (statuses: readonly FollowerStatus[]) => void,
-): { readonly board: FollowerBoard; readonly feed: StoreFeed } {
+): { readonly board: FollowerBoard; readonly feed: StoreFeed } & Pick<Departures, "expect"> {
   let last = NO_FOLLOWERS;
   const onProgress = paced(() => {
     const next = board.progress(departures.absent());
@@ -81,5 +81,5 @@ export function createStorePublishing(
   const sign = createSigner(name, files, "page");
   const feed = createStoreFeed({ source: storeFile, sign, board, log });
   storeFile.onChange(departures.search);
-  return { board, feed };
+  return { board, feed, expect: departures.expect };
 }

@@ -3,6 +3,21 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createDepartures } from "../../../../../src/features/cluster/publish/departures.ts";
 
+test("after a start, followers are absent until they return, or for a minute", (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const departures = createDepartures(
+    async () => [],
+    () => {},
+  );
+  const names = () => departures.absent().map(({ name }) => name);
+  departures.expect([{ name: "back" }, { name: "dead" }]);
+  departures.found([{ name: "back" }]);
+  assert.deepEqual(names(), ["dead"]);
+  const later = performance.now() + 60_000;
+  t.mock.method(performance, "now", () => later);
+  assert.deepEqual(names(), []);
+});
+
 test("a follower that has left is absent, until it is found here or at another server", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const everywhere = t.mock.fn(async () => [{ name: "moved" }]);
