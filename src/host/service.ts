@@ -93,6 +93,8 @@ export interface Reporter {
   reportPart?(): Partial<ServerReport>;
   /** The answer of this server to a survey; null if the topic is not that of this service. */
   surveyPart?(question: SurveyQuestion): SurveyPart | Promise<SurveyPart> | null;
+  /** Of the service of the cluster: a new server has its first revision, and does not serve the store yet. */
+  awaitsFirstRows?(): boolean;
   /** Of the service of the cluster: asks all servers and followers. Null without a cluster. */
   survey?(question: SurveyQuestion): Promise<Survey> | null;
 }
@@ -236,6 +238,7 @@ export function createServices(): Services {
         null,
       ),
     aliasTargets: () => all.find((one) => one.aliasTargets)?.aliasTargets?.() ?? new Map(),
+    awaitsFirstRows: () => all.some((one) => one.awaitsFirstRows?.()),
     surveyPart: (question) =>
       all.reduce<ReturnType<Services["surveyPart"]>>(
         (found, one) => found ?? one.surveyPart?.(question) ?? null,

@@ -30,6 +30,8 @@ interface ZoneReadinessInput {
   readonly awaitsRevision: () => boolean;
   /** The store is lost or damaged, and the cluster will send it. */
   readonly awaitsStore: () => boolean;
+  /** It has a revision, but the zones and records of the API are still on their way. */
+  readonly awaitsFirstRows?: () => boolean;
   /** Milliseconds of a monotonic clock. */
   readonly now: () => number;
 }
@@ -57,6 +59,8 @@ export function createZoneReadiness(input: ZoneReadinessInput): () => string | n
     if (keyless > 0) return `zones that wait for their keys: ${keyless}`;
     const unpublished = isStarting ? countUnpublished(input.loop, isFirstTable) : 0;
     if (unpublished > 0) return `zones that wait for their first publication: ${unpublished}`;
+    if (isStarting && isFirstTable && input.awaitsFirstRows?.())
+      return "it does not serve the store of the cluster yet";
     const wanted = isConfigured ? core.zones.size : publisher.image.zoneCount;
     if (!isServing && wanted > 0) return `none of the ${wanted} zones could be loaded`;
     if (isServing && hasOnlyExpired(input.loop)) return "the signatures of all zones have expired";

@@ -14,6 +14,7 @@ import { service as drainService } from "../drain/service.ts";
 import { service as resourceService } from "../resources/service.ts";
 import { service as strategyService } from "../strategies/service.ts";
 import { createClusterService, type Standing } from "./control/cluster.ts";
+import { createFirstRows } from "./control/first-rows.ts";
 import { createRevisions, type Revisions } from "./control/revisions.ts";
 import { createStagedRevision } from "./control/staged-revision.ts";
 import type { VaultQuestion } from "./keys/vault.ts";
@@ -77,6 +78,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     { ...host, cluster, certificates, strategies, storeVersion, reportPart, signedZones },
     host.reloadFiles,
   );
+  const firstRows = createFirstRows(host, cluster);
   const load = exchangeLoad(host);
   let pool: ReturnType<typeof createPool> | undefined;
   const compare: ClusterAccess["compare"] = (kind, job) => {
@@ -126,6 +128,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     reportPart: () => ownZones(host),
     standing: cluster.standing,
     role: cluster.role,
+    awaitsFirstRows: () => Boolean(configuration.state.loaded.revision) && firstRows(),
     ask: cluster.ask,
     preview: async (changes) =>
       (await import("./control/preview.ts")).preview({ ...host, ask: cluster.ask }, changes),

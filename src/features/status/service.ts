@@ -55,6 +55,7 @@ export const service = defineService("status", (host): StatusService => {
     isConfigured: () => state.isConfigured,
     awaitsRevision: () => state.loaded.awaitsRevision === true,
     awaitsStore: () => Boolean(data.node.cluster) && host.store.trouble() !== "",
+    awaitsFirstRows: services.awaitsFirstRows,
   });
   return {
     onCommand(command) {

@@ -69,7 +69,7 @@ test("a saved table of placeholders does not make a server ready", async (t) => 
   assert.deepEqual([status, body.reasons], [503, ["none of the 1 zones could be loaded"]]);
 });
 
-function createStart(parts = {}) {
+function createStart(parts = {}, awaitsFirstRows = () => false) {
   const core = createCore();
   const clock = { ms: 0 };
   const record = (apex: string, inForce: boolean, faults: readonly object[]) =>
@@ -94,12 +94,21 @@ function createStart(parts = {}) {
     isConfigured: () => true,
     awaitsRevision: () => false,
     awaitsStore: () => false,
+    awaitsFirstRows,
     now: () => clock.ms,
   });
   publish(publisher, { revision: 1 });
   record("plain.example.", true, []);
   return { core, clock, record, whyNot };
 }
+
+test("the zones of a first revision do not make a server ready that lacks the store", () => {
+  let isAwaited = true;
+  const { whyNot } = createStart({}, () => isAwaited);
+  assert.equal(whyNot(), "it does not serve the store of the cluster yet");
+  isAwaited = false;
+  assert.equal(whyNot(), null);
+});
 
 test("a start is not ready before the first lookups, and does not wait long for them", () => {
   for (const isAnswered of [true, false]) {

@@ -58,6 +58,8 @@ export interface ClusterService {
   families(): readonly Family[];
   /** The latest revision that this server has heard of. */
   latestRevision(): number;
+  /** 0 until the thread of the cluster runs. */
+  figure(name: keyof Figures): number;
   /** The clock of the cluster is so much ahead of that of this server. */
   clockOffsetMs(): number;
 }
@@ -85,6 +87,7 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
     const { askCluster } = await import("../client.ts");
     return askCluster(join(stateFolder, CONTROL_SOCKET_NAME), question);
   };
+  const figure: ClusterService["figure"] = (of) => (figures === null ? 0 : figureOf(figures, of));
   const stage = createStageMeter(options);
   const shared = createSharedForced({
     core: loop.core,
@@ -97,7 +100,8 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
     ask,
     standing: createStanding(cluster, () => figures),
     role: () => roleOf(cluster, figures),
-    latestRevision: () => (figures === null ? 0 : figureOf(figures, "revision")),
+    latestRevision: () => figure("revision"),
+    figure,
     force: shared.order,
     clockOffsetMs: shared.clockOffsetMs,
     take(command) {
