@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A DS that fits no key, and the ways out of each state of keys, on a real server. */
 import assert from "node:assert/strict";
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
 import { until } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { noSigner, signZone } from "../support/sign.ts";
@@ -156,6 +159,38 @@ test("keys that a backup lacks are named, and the parent is asked right after it
     await parent.setDs(`a DS 1 13 2 ${WRONG_DIGEST}`);
     rmSync(own.site.path("state"), { recursive: true });
     await own.run("restore saved.tar");
+  });
+  await becomes(own, "a.test", "bogus");
+});
+
+test("a parent that was silent is soon asked again", async (t) => {
+  const parent = await startParent(t, ["a"]);
+  const between = createSocket("udp4").bind(0, "127.0.0.1");
+  t.after(() => between.close());
+  await once(between, "listening");
+  const parents = [`127.0.0.1:${between.address().port}`];
+  const rare = { parents, parentCheckSecs: 86_400, marginSecs: 0, dnskeyTtlSecs: 1 };
+  const sections = { signing: { rare }, zones: { "a.test": { file: "zone", dnssec: "rare" } } };
+  const own = await startSigning(t, sections, { zone: quickZone(1) });
+  await own.reaches("a.test", "awaiting-ds");
+  await own.run("backup saved.tar");
+  await pause(1100);
+  let asked: Promise<unknown>;
+  await own.restart(async () => {
+    await parent.setDs(`a DS 1 13 2 ${WRONG_DIGEST}`);
+    rmSync(own.site.path("state"), { recursive: true });
+    await own.run("restore saved.tar");
+    asked = once(between, "message");
+  });
+  await asked;
+  // By then it has given up.
+  await pause(5000);
+  const parentPort = Number(parent.address.split(":")[1]);
+  const askers = new Map<number, number>();
+  between.on("message", (packet, { port }) => {
+    const id = packet.readUint16BE(0);
+    if (port !== parentPort) askers.set(id, port);
+    between.send(packet, port === parentPort ? askers.get(id) : parentPort, "127.0.0.1");
   });
   await becomes(own, "a.test", "bogus");
 });

@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** One look at a zone: observes what its state waits for, takes the step that is due, and writes the row. */
+
+import { join } from "node:path";
 import type { Fault } from "../../../base/faults.ts";
+import { reasonOf } from "../../../base/reason.ts";
 import { sameValue } from "../../../base/same-value.ts";
+import { unsaved } from "../../../keys/key-folder.ts";
 import type { Zone } from "../../../resource/types.ts";
 import { awaitsParent, phaseEnd, phaseRow } from "../../../sign/key-phases.ts";
 import { plannedRollover } from "../../../sign/key-rollovers.ts";
@@ -18,6 +22,7 @@ import {
   withZoneTtl,
   writtenAt,
 } from "../../../sign/key-steps.ts";
+import { STORE_FILE } from "../../../store/database.ts";
 import { keyRowWrite } from "../../../store/key-rows.ts";
 import { JUMP_SECS } from "../clock.ts";
 import { baseOf, submit } from "./context.ts";
@@ -39,6 +44,8 @@ const NEVER = Number.POSITIVE_INFINITY;
 const SECURE_FACTOR = 24;
 /** A parent with a wrong DS is asked at least so often, so that the alarm ends soon after the repair. */
 const MISMATCH_SECS = 300;
+/** After the first and the second silence of a parent. A lost packet must not hide a wrong DS for long. */
+const AGAIN_SECS = [30, 300];
 /** After a restore, the parents of so many zones are asked in a second. */
 const RESTORED_PER_SEC = 20;
 /** Most servers take a step within this time, so they are not named before. */
@@ -72,11 +79,22 @@ export async function advanceKeyState(t: Tools, apex: string): Promise<number> {
   const askedAt = t.askedAt.get(apex);
   // If the transaction fails, what the parent has answered is lost with it.
   if (askedAt !== undefined) t.askedAt.set(apex, 0);
-  if (!(await submit(host, base, [keyRowWrite(apex, next)]))) return 1;
+  const isDone = await submit(host, base, [keyRowWrite(apex, next)]).catch((error) => {
+    if (state === null && DISK_FULL.test(reasonOf(error))) setObstacle(t, apex, unstored(t, apex));
+    throw error;
+  });
+  if (!isDone) return 1;
   if (askedAt !== undefined) t.askedAt.set(apex, askedAt);
   if (next.step !== state?.step) dropSpare(t, apex, next);
   return 1;
 }
+
+/** As SQLite and as the system say it. */
+const DISK_FULL = /disk is full|no space left/;
+
+/** The files of the first keys were written, and their row did not fit any more. */
+const unstored = ({ s: { host } }: Tools, apex: string): Fault =>
+  unsaved(apex, join(host.stateFolder, STORE_FILE), { code: "ENOSPC" }).fault;
 
 function setObstacle({ s }: Tools, apex: string, obstacle: Fault | null): void {
   if (s.obstacles.get(apex)?.detail === obstacle?.detail) return;
@@ -162,7 +180,7 @@ async function observe(t: Tools, apex: string, before: KeyState): Promise<[KeySt
   const view = viewOf(answers, apex, before.keys);
   const state = withParent(before, view, momentOf(t, apex).now);
   if (view.isComplete) t.unanswered.delete(apex);
-  else t.unanswered.add(apex);
+  else t.unanswered.set(apex, (t.unanswered.get(apex) ?? 0) + 1);
   // A silent parent has repaired nothing.
   const mismatch =
     answers.sets.length === 0
@@ -178,6 +196,8 @@ async function observe(t: Tools, apex: string, before: KeyState): Promise<[KeySt
 function parentInterval(t: Tools, apex: string, state: KeyState): number {
   const { policy, ds, obstacles } = state;
   if (mismatchIn(obstacles.parent) !== "") return Math.min(policy.parentCheckSecs, MISMATCH_SECS);
+  const againSecs = AGAIN_SECS[(t.unanswered.get(apex) ?? 0) - 1];
+  if (againSecs !== undefined) return Math.min(policy.parentCheckSecs, againSecs);
   const isSecure = ds.standing === "seen" && !awaitsParent(state) && obstacles.parent === "";
   const isRare = isSecure && !t.unanswered.has(apex) && t.parents.ownOf(apex, policy) === null;
   return policy.parentCheckSecs * (isRare ? SECURE_FACTOR : 1);

@@ -29,8 +29,8 @@ export interface Tools {
   roster: Roster;
   /** When the parent of each zone was asked last. */
   readonly askedAt: Map<string, number>;
-  /** Zones whose parent has not answered completely then. */
-  readonly unanswered: Set<string>;
+  /** Zones whose parent has not answered completely then, and how many times in a row. */
+  readonly unanswered: Map<string, number>;
   /** When this signer began. */
   readonly startedAt: number;
   readonly awaited: Map<string, Awaited>;
@@ -53,7 +53,7 @@ export function createTools(s: Shared): Tools {
   });
   const memories = {
     askedAt: new Map(),
-    unanswered: new Set<string>(),
+    unanswered: new Map<string, number>(),
     startedAt: s.clock.nowSecs(),
     awaited: new Map(),
     spare: new Map(),
