@@ -85,7 +85,8 @@ test("an empty console leads to a steered name", { skip: skipBrowser }, async (t
     assert.equal(await field("Zone").inputValue(), "example.org");
     await field("Sign it with DNSSEC").check();
     await look("zone");
-    await send({ "Name servers": "ns.invalid" }, "Create zone and preview");
+    await send({ "Name servers": "ns.invalid, ns1.example.org" }, "Create zone and preview");
+    await sees(page.getByRole("log"), /Warning: ns1\.example\.org\. has neither A nor AAAA/);
     await sees(
       dialog.getByRole("table", { name: "Clients" }),
       /Europe\s+frankfurt\s+North America\s+iad/,

@@ -10,7 +10,7 @@ import { change } from "../data/documents.ts";
 import { openDialog, tell } from "../parts/dialog.tsx";
 import { Check, Field, Form, type Values } from "../parts/form.tsx";
 import { bareName } from "../parts/words.ts";
-import { NameServers, primaryOf } from "../zones/create.tsx";
+import { addZone, NameServers, primaryOf } from "../zones/create.tsx";
 import { absentText, asciiName, doubtAbout, nameIn } from "../zones/words.ts";
 import { ConfirmForm } from "./edit.tsx";
 import { useIds } from "./frame.tsx";
@@ -177,8 +177,7 @@ function ZoneForm(props: { name: string; back: () => void; onMade: () => Promise
       const errors = [{ field: "zone", detail: `Write ${name}, or a domain that it ends with.` }];
       throw new Refusal({ detail: "Nothing was created.", errors });
     }
-    await change("POST", apiPath(["zones"]), { body });
-    tell(`The zone ${bareName(body.zone)} is created and served.`);
+    await addZone(body);
     // The zone is there now, so this form must not be sent again.
     await props.onMade().catch((error) => {
       props.back();

@@ -9,7 +9,7 @@ import { change } from "../data/documents.ts";
 import { openDialog, tell } from "../parts/dialog.tsx";
 import { Check, Field, Form, Switch, type Values } from "../parts/form.tsx";
 import { bareName } from "../parts/words.ts";
-import { absentText, asciiName, doubtAbout, wordsOf } from "./words.ts";
+import { absentText, asciiName, doubtAbout, findingOf, wordsOf } from "./words.ts";
 
 const ROLES = [
   { value: "primary", title: "Primary" },
@@ -22,11 +22,22 @@ export function openCreate(): void {
 
 /** Makes the zone, and goes to its page. */
 export async function createZone(body: object): Promise<void> {
+  const { zone, role } = await addZone(body);
+  go(["zones", bareName(zone), ...(role === "secondary" ? ["transfers"] : [])]);
+}
+
+/** Makes the zone, and says so. With warnings the message stays until it is closed. */
+export async function addZone(body: object): Promise<ResourceDocument> {
   const { data } = await change<ResourceDocument>("POST", apiPath(["zones"]), { body });
-  const [name, isSecondary] = [bareName(data.zone), data.role === "secondary"];
-  const done = isSecondary ? "is created, and is being transferred" : "is created and served";
-  tell(`${name === "." ? "The root zone" : name} ${done}.${absentText(data.absent)}`);
-  go(["zones", name, ...(isSecondary ? ["transfers"] : [])]);
+  const { zone, role, absent, warnings = [] } = data;
+  const name = zone === "." ? "The root zone" : bareName(zone);
+  const done =
+    role === "secondary" ? "is created, and is being transferred" : "is created and served";
+  const [first, ...others] = warnings.map((one) => findingOf(one).text);
+  const more = others.length > 0 ? ` (and ${others.length} more)` : "";
+  const warning = first === undefined ? "" : ` Warning: ${first}${more}.`;
+  tell(`${name} ${done}.${absentText(absent)}${warning}`, undefined, warning !== "");
+  return data;
 }
 
 /** Throws a refusal for the field `zone`. */
