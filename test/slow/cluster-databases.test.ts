@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Geofeeds and databases are the same on all servers of a cluster. */
+
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -13,6 +14,7 @@ import { ask } from "../support/daemon-client.ts";
 import { earlierProgram, lacksCommit, RELEASES } from "../support/earlier-version.ts";
 import { skipEtcd, startEtcd } from "../support/etcd.ts";
 import { makeSubscriber } from "../support/follow.ts";
+import { isLong, longTest } from "../support/long.ts";
 import { writeMmdb } from "../support/mmdb-writer.ts";
 import { LAUNCHER } from "../support/program.ts";
 
@@ -137,6 +139,7 @@ test("a geofeed is the same on voters, relays and followers", async (t) => {
     );
   });
 
+  if (!isLong) return;
   await t.test(
     "a rollback counts for all, once, and nobody downloads that version again",
     async () => {
@@ -188,52 +191,60 @@ test("a geofeed is the same on voters, relays and followers", async (t) => {
   });
 });
 
-test("over etcd, and beside servers with other URLs or files", { skip: skipEtcd }, async (t) => {
-  const [etcd, vendor] = [await startEtcd(t), await startVendor(t, databaseOf("BR"))];
-  const names = [...VOTERS, "four"];
-  const { cluster, apply, serve, put, path, countryOn } = await setUp(
-    t,
-    { names, etcd: etcd.url },
-    (name) => ({ file: "geo.mmdb", url: name === "four" ? vendor.url : undefined }),
-  );
-  vendor.allowed = 1;
-  writeFileSync(path("one", "geo.mmdb"), databaseOf("US"));
-  writeFileSync(path("three", "geo.mmdb"), databaseOf("DE"));
-  for (const name of ["one", "two", "four"]) cluster.start(name);
-  await apply({ country: "geo.mmdb" });
-  await serve("US", ["one", "two"]);
-  cluster.start("three");
-  await serve("DE", ["three"]);
-  await serve("BR", ["four"]);
-  await put("two", databaseOf("JP"));
-  await serve("JP", ["one", "two"]);
-  await put("one", databaseOf("JP"));
-  assert.deepEqual(readFileSync(path("one", "geo.mmdb.previous")), Buffer.from(databaseOf("US")));
-  assert.deepEqual(await Promise.all(["three", "four"].map(countryOn)), ["DE", "BR"]);
+longTest(
+  "over etcd, and beside servers with other URLs or files",
+  { skip: skipEtcd },
+  async (t) => {
+    const [etcd, vendor] = [await startEtcd(t), await startVendor(t, databaseOf("BR"))];
+    const names = [...VOTERS, "four"];
+    const { cluster, apply, serve, put, path, countryOn } = await setUp(
+      t,
+      { names, etcd: etcd.url },
+      (name) => ({ file: "geo.mmdb", url: name === "four" ? vendor.url : undefined }),
+    );
+    vendor.allowed = 1;
+    writeFileSync(path("one", "geo.mmdb"), databaseOf("US"));
+    writeFileSync(path("three", "geo.mmdb"), databaseOf("DE"));
+    for (const name of ["one", "two", "four"]) cluster.start(name);
+    await apply({ country: "geo.mmdb" });
+    await serve("US", ["one", "two"]);
+    cluster.start("three");
+    await serve("DE", ["three"]);
+    await serve("BR", ["four"]);
+    await put("two", databaseOf("JP"));
+    await serve("JP", ["one", "two"]);
+    await put("one", databaseOf("JP"));
+    assert.deepEqual(readFileSync(path("one", "geo.mmdb.previous")), Buffer.from(databaseOf("US")));
+    assert.deepEqual(await Promise.all(["three", "four"].map(countryOn)), ["DE", "BR"]);
 
-  await put("three", databaseOf("JP"));
-  await until("it has joined", () => existsSync(path("three", "geo.mmdb.cluster")));
-  await put("three", databaseOf("US"));
-  await serve("US", VOTERS);
-});
+    await put("three", databaseOf("JP"));
+    await until("it has joined", () => existsSync(path("three", "geo.mmdb.cluster")));
+    await put("three", databaseOf("US"));
+    await serve("US", VOTERS);
+  },
+);
 
-test("a follower behind release 0.3.0 asks the vendor", {
-  skip: lacksCommit(RELEASES["0.3.0"]),
-}, async (t) => {
-  const vendor = await startVendor(t, databaseOf("US"));
-  const names = ["one", "two"];
-  const { cluster, apply, serve, run, path } = await setUp(t, { names, others: ["edge"] }, () => ({
-    file: "geo.mmdb",
-    url: vendor.url,
-  }));
-  makeSubscriber(cluster, "edge", { follow: ["two"] });
-  vendor.allowed = Number.POSITIVE_INFINITY;
-  cluster.start("two", earlierProgram(RELEASES["0.3.0"], path("two", "program")));
-  for (const name of ["one", "edge"]) cluster.start(name);
-  await apply({ country: "geo.mmdb" });
-  await serve("US", [...names, "edge"]);
-  vendor.content = databaseOf("JP");
-  assert.match(await run("one", "database", "update", "geo", "--force"), /^0 /);
-  await serve("JP", ["one", "edge"]);
-  await serve("US", ["two"]);
-});
+longTest(
+  "a follower behind release 0.3.0 asks the vendor",
+  {
+    skip: lacksCommit(RELEASES["0.3.0"]),
+  },
+  async (t) => {
+    const vendor = await startVendor(t, databaseOf("US"));
+    const names = ["one", "two"];
+    const { cluster, apply, serve, run } = await setUp(t, { names, others: ["edge"] }, () => ({
+      file: "geo.mmdb",
+      url: vendor.url,
+    }));
+    makeSubscriber(cluster, "edge", { follow: ["two"] });
+    vendor.allowed = Number.POSITIVE_INFINITY;
+    cluster.start("two", earlierProgram(RELEASES["0.3.0"]));
+    for (const name of ["one", "edge"]) cluster.start(name);
+    await apply({ country: "geo.mmdb" });
+    await serve("US", [...names, "edge"]);
+    vendor.content = databaseOf("JP");
+    assert.match(await run("one", "database", "update", "geo", "--force"), /^0 /);
+    await serve("JP", ["one", "edge"]);
+    await serve("US", ["two"]);
+  },
+);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Real servers and followers that see different regions share one estimate of demand. */
+
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { mkdtempSync } from "node:fs";
@@ -15,6 +16,7 @@ import { ask } from "../support/daemon-client.ts";
 import { earlierProgram, lacksCommit } from "../support/earlier-version.ts";
 import { skipEtcd, startEtcd } from "../support/etcd.ts";
 import { makeSubscriber, stateFolder } from "../support/follow.ts";
+import { longTest } from "../support/long.ts";
 
 const [FRA, LHR] = ["192.0.2.1", "192.0.2.2"];
 const RELEASED = "9f1ebea6";
@@ -184,7 +186,7 @@ test("over Raft, with a relay: one estimate, also after the loss and the return 
   assert.ok(world.moved.BE > 0.3, JSON.stringify(world.moved));
 });
 
-test("over etcd", { skip: skipEtcd }, async (t) => {
+longTest("over etcd", { skip: skipEtcd }, async (t) => {
   const etcd = await startEtcd(t);
   const names = ["ns1", "ns2"];
   const cluster = await createCluster({ folder: newFolder(), names, etcd: etcd.url }, ["edge"]);
@@ -199,23 +201,27 @@ test("over etcd", { skip: skipEtcd }, async (t) => {
   await alike(all);
 });
 
-test("beside a server and a follower of a released version", {
-  skip: lacksCommit(RELEASED),
-}, async (t) => {
-  const folder = newFolder();
-  const released = earlierProgram(RELEASED, join(folder, "released"));
-  const names = ["ns1", "ns0"];
-  const cluster = await createCluster({ folder, names, profile: "wan" }, ["edge", "old"]);
-  for (const name of ["edge", "old"]) makeSubscriber(cluster, name, { follow: ["ns1"] });
-  const { estimator, alike, settled } = openWorld(t, cluster, ["ns1", "ns0"]);
-  for (const name of ["ns1", "edge"]) cluster.start(name);
-  for (const name of ["ns0", "old"]) cluster.start(name, released);
-  await cluster.until("ns1", ({ trouble }) => trouble === "");
-  await configure(cluster);
-  assert.equal(await estimator(["ns1", "edge"]), "ns1");
-  await settled();
-  await alike(["ns1", "edge"]);
-  const { following } = await cluster.until("old", ({ revision }) => revision === 1);
-  assert.equal(following!.refused, 0);
-  await cluster.until("ns0", ({ trouble }) => trouble === "");
-});
+longTest(
+  "beside a server and a follower of a released version",
+  {
+    skip: lacksCommit(RELEASED),
+  },
+  async (t) => {
+    const folder = newFolder();
+    const released = earlierProgram(RELEASED);
+    const names = ["ns1", "ns0"];
+    const cluster = await createCluster({ folder, names, profile: "wan" }, ["edge", "old"]);
+    for (const name of ["edge", "old"]) makeSubscriber(cluster, name, { follow: ["ns1"] });
+    const { estimator, alike, settled } = openWorld(t, cluster, ["ns1", "ns0"]);
+    for (const name of ["ns1", "edge"]) cluster.start(name);
+    for (const name of ["ns0", "old"]) cluster.start(name, released);
+    await cluster.until("ns1", ({ trouble }) => trouble === "");
+    await configure(cluster);
+    assert.equal(await estimator(["ns1", "edge"]), "ns1");
+    await settled();
+    await alike(["ns1", "edge"]);
+    const { following } = await cluster.until("old", ({ revision }) => revision === 1);
+    assert.equal(following!.refused, 0);
+    await cluster.until("ns0", ({ trouble }) => trouble === "");
+  },
+);

@@ -3,6 +3,7 @@
  * Clusters of three and of five servers, each in a network namespace, while a client asks all that run: no
  * query is lost, no server returns to older data, and every acknowledged change stays.
  */
+
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
@@ -12,6 +13,7 @@ import { type TestContext, test } from "node:test";
 import { changeFiles, createCluster, isWhole } from "../support/cluster.ts";
 import { createSite, until, zoneText } from "../support/daemon.ts";
 import { earlierProgram, lacksCommit } from "../support/earlier-version.ts";
+import { isLong, longTest } from "../support/long.ts";
 import { netnsReason } from "../support/netns.ts";
 import { createStar } from "../support/netns-star.ts";
 
@@ -67,7 +69,7 @@ async function prepare(t: TestContext, count: number, profile: "lan" | "wan" = "
   return { names, site, star, cluster, serve, change, whileAsked };
 }
 
-for (const count of [3, 5]) {
+for (const count of isLong ? [3, 5] : [3]) {
   test(`${count} servers: a minority with the leader is killed, frozen, cut off`, {
     skip,
   }, async (t) => {
@@ -109,36 +111,40 @@ for (const count of [3, 5]) {
   });
 }
 
-test("servers of 0.1.0 become a cluster, one after the other", {
-  skip: skip || lacksCommit(RELEASED),
-}, async (t) => {
-  const { names, site, cluster, serve, change, whileAsked } = await prepare(t, 3);
-  const released = earlierProgram(RELEASED, site.path("released"));
-  const configs = names.map((name) => {
-    writeFileSync(join(cluster.folder(name), "zone"), zoneOf(0));
-    appendFileSync(cluster.config(name), ZONES);
-    const text = readFileSync(cluster.config(name), "utf8");
-    writeFileSync(cluster.config(name), text.replace(/^ {2}cluster:\n( {4}.*\n)+/m, ""));
-    cluster.start(name, released);
-    return text;
-  });
-  await serve(names);
-  for (const [i, name] of names.entries()) {
-    await whileAsked(names.toSpliced(i, 1), async () => {
-      await cluster.end(name, "SIGTERM");
-      writeFileSync(cluster.config(name), configs[i]!);
-      cluster.start(name);
-      await serve(names);
+longTest(
+  "servers of 0.1.0 become a cluster, one after the other",
+  {
+    skip: skip || lacksCommit(RELEASED),
+  },
+  async (t) => {
+    const { names, cluster, serve, change, whileAsked } = await prepare(t, 3);
+    const released = earlierProgram(RELEASED);
+    const configs = names.map((name) => {
+      writeFileSync(join(cluster.folder(name), "zone"), zoneOf(0));
+      appendFileSync(cluster.config(name), ZONES);
+      const text = readFileSync(cluster.config(name), "utf8");
+      writeFileSync(cluster.config(name), text.replace(/^ {2}cluster:\n( {4}.*\n)+/m, ""));
+      cluster.start(name, released);
+      return text;
     });
-  }
-  await whileAsked(names, () => change(names).then(() => serve(names)));
-});
+    await serve(names);
+    for (const [i, name] of names.entries()) {
+      await whileAsked(names.toSpliced(i, 1), async () => {
+        await cluster.end(name, "SIGTERM");
+        writeFileSync(cluster.config(name), configs[i]!);
+        cluster.start(name);
+        await serve(names);
+      });
+    }
+    await whileAsked(names, () => change(names).then(() => serve(names)));
+  },
+);
 
 test("a cluster takes changes while its servers are upgraded, one after the other", {
   skip: skip || lacksCommit(EARLIER),
 }, async (t) => {
-  const { names, site, cluster, serve, change, whileAsked } = await prepare(t, 3, "lan");
-  const earlier = earlierProgram(EARLIER, site.path("earlier"));
+  const { names, cluster, serve, change, whileAsked } = await prepare(t, 3, "lan");
+  const earlier = earlierProgram(EARLIER);
   for (const name of names) cluster.start(name, earlier);
   await change(names);
   await serve(names);

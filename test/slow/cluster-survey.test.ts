@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Rates, troubles and the preview of a drain with `scope=cluster`, on real servers. */
+
 import assert from "node:assert/strict";
 import { appendFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,6 +12,7 @@ import { earlierProgram, lacksCommit, RELEASES } from "../support/earlier-versio
 import { skipEtcd, startEtcd } from "../support/etcd.ts";
 import { makeSubscriber, stateFolder } from "../support/follow.ts";
 import { keepAsking } from "../support/keep-asking.ts";
+import { isLong, longTest } from "../support/long.ts";
 import { createRecordCluster } from "../support/record-cluster.ts";
 
 const VOTERS = ["ns1", "ns2", "ns3"];
@@ -19,10 +21,10 @@ const DRAIN = "forced/drain?subject=fra&dryRun=true&force=true";
 
 async function open(t: TestContext, etcd?: string, earlier: readonly string[] = []) {
   const world = await createRecordCluster(t, { names: VOTERS, etcd }, ["relay", "edge"]);
-  const { cluster, site } = world;
+  const { cluster } = world;
   makeSubscriber(cluster, "relay", { follow: ["ns2"], isRelay: true });
   makeSubscriber(cluster, "edge", { follow: ["ns2"], relays: ["relay"] });
-  const old = earlier.length > 0 ? earlierProgram(RELEASES["0.3.0"], site.path("old")) : undefined;
+  const old = earlier.length > 0 ? earlierProgram(RELEASES["0.3.0"]) : undefined;
   for (const name of ALL) cluster.start(name, earlier.includes(name) ? old : undefined);
   await cluster.until("ns1", ({ trouble, members }) => trouble === "" && members.length === 3);
   await world.apply("ns1", 1, "a A 192.0.2.7");
@@ -118,11 +120,11 @@ test("every server counts the others, and names those that are missing", { skip:
   countsAll(t),
 );
 
-test("the same with etcd", { skip: skipTls || skipEtcd }, async (t) =>
+longTest("the same with etcd", { skip: skipTls || skipEtcd }, async (t) =>
   countsAll(t, (await startEtcd(t)).url),
 );
 
-for (const hasEtcd of [false, true]) {
+for (const hasEtcd of isLong ? [false, true] : [false]) {
   const skip = skipTls || lacksCommit(RELEASES["0.3.0"]) || (hasEtcd && skipEtcd);
   test(`servers of 0.3.0 are named, with ${hasEtcd ? "etcd" : "Raft"}`, { skip }, async (t) => {
     const etcd = hasEtcd ? (await startEtcd(t)).url : undefined;

@@ -4,6 +4,7 @@
  * certificates, a split network, a first server that is gone for good. Clients are answered all the while,
  * and what was acknowledged stays.
  */
+
 import assert from "node:assert/strict";
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statfsSync } from "node:fs";
@@ -22,6 +23,7 @@ import {
 import { createSite, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { skipEtcd, startEtcd } from "../support/etcd.ts";
+import { longTest } from "../support/long.ts";
 import { netnsReason } from "../support/netns.ts";
 import { createStar, type Star } from "../support/netns-star.ts";
 import { createRaftThreads } from "../support/raft-threads.ts";
@@ -170,35 +172,39 @@ test("a server with a full disk answers, and rejoins when space is free", {
   await cluster.until("ns3", isWhole);
 });
 
-test("with an etcd too the others know of a full disk, and the server catches up", {
-  skip: skipTls || skipEtcd || mountReason(),
-}, async (t) => {
-  const etcd = await startEtcd(t);
-  let disk = "";
-  // Before the folders are removed.
-  t.after(() => spawnSync("umount", ["--lazy", disk]));
-  const threads = await createRaftThreads(t, 2, 0, etcd.config);
-  disk = join(threads.folder("ns2"), "cluster");
-  mkdirSync(disk);
-  execFileSync("mount", ["-t", "tmpfs", "-o", "size=1m", "tmpfs", disk]);
-  for (const name of threads.names) threads.start(name);
-  await threads.agree(threads.names);
-  spawnSync("dd", ["if=/dev/zero", `of=${join(disk, "filling")}`, "bs=4k"]);
-  await changeFiles(threads, "ns1", 0, { "azimuth.yaml": "one" });
-  for (const name of threads.names) {
-    await until(`${name} knows why`, async () => {
-      const { members, revision } = await threads.ask(name, { kind: "fleet" });
-      return revision === 1 && /cannot be written/.test(members[1]!.reasons.join());
-    });
-  }
-  await assert.rejects(
-    changeFiles(threads, "ns2", 1, { "azimuth.yaml": "two" }),
-    /accepts no changes/,
-  );
-  rmSync(join(disk, "filling"));
-  await threads.agree(threads.names);
-  assert.equal(readFileSync(join(disk, "config/azimuth.yaml"), "utf8"), "one");
-});
+longTest(
+  "with an etcd too the others know of a full disk, and the server catches up",
+  {
+    skip: skipTls || skipEtcd || mountReason(),
+  },
+  async (t) => {
+    const etcd = await startEtcd(t);
+    let disk = "";
+    // Before the folders are removed.
+    t.after(() => spawnSync("umount", ["--lazy", disk]));
+    const threads = await createRaftThreads(t, 2, 0, etcd.config);
+    disk = join(threads.folder("ns2"), "cluster");
+    mkdirSync(disk);
+    execFileSync("mount", ["-t", "tmpfs", "-o", "size=1m", "tmpfs", disk]);
+    for (const name of threads.names) threads.start(name);
+    await threads.agree(threads.names);
+    spawnSync("dd", ["if=/dev/zero", `of=${join(disk, "filling")}`, "bs=4k"]);
+    await changeFiles(threads, "ns1", 0, { "azimuth.yaml": "one" });
+    for (const name of threads.names) {
+      await until(`${name} knows why`, async () => {
+        const { members, revision } = await threads.ask(name, { kind: "fleet" });
+        return revision === 1 && /cannot be written/.test(members[1]!.reasons.join());
+      });
+    }
+    await assert.rejects(
+      changeFiles(threads, "ns2", 1, { "azimuth.yaml": "two" }),
+      /accepts no changes/,
+    );
+    rmSync(join(disk, "filling"));
+    await threads.agree(threads.names);
+    assert.equal(readFileSync(join(disk, "config/azimuth.yaml"), "utf8"), "one");
+  },
+);
 
 /** Two endpoints that are probed, one beside ns1 and one beside ns2; the first may end. */
 function openEndpoints(t: TestContext, star: Star) {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Discovery in whole servers: a single one, and clusters by Raft and by etcd with a follower. */
+
 import assert from "node:assert/strict";
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -30,6 +31,7 @@ import { startWeb } from "../support/daemon-web.ts";
 import { addresses, SECTIONS, stateOf, targetsText } from "../support/discovery.ts";
 import { skipEtcd, startEtcd } from "../support/etcd.ts";
 import { makeSubscriber } from "../support/follow.ts";
+import { longTest } from "../support/long.ts";
 
 /** Nothing listens there, and no test here has a host name. */
 const node = { resolvers: ["127.0.0.1:9"] };
@@ -277,12 +279,16 @@ test("a cluster serves one list through a stand-in, a new leader and the loss of
   await allServe([second, third, "f"], addresses(8));
 });
 
-test("with etcd one server looks up, and the next takes over", { skip: skipEtcd }, async (t) => {
-  const { cluster, list, allServe } = await startCluster(t, (await startEtcd(t)).url);
-  list("b", addresses(6));
-  list("a", addresses(5));
-  await allServe(NAMES, addresses(5));
-  assert.equal((await sourceOn(cluster, "c")).lookedUpBy, "a");
-  await cluster.end("a", "SIGTERM");
-  await allServe(["b", "c"], addresses(6));
-});
+longTest(
+  "with etcd one server looks up, and the next takes over",
+  { skip: skipEtcd },
+  async (t) => {
+    const { cluster, list, allServe } = await startCluster(t, (await startEtcd(t)).url);
+    list("b", addresses(6));
+    list("a", addresses(5));
+    await allServe(NAMES, addresses(5));
+    assert.equal((await sourceOn(cluster, "c")).lookedUpBy, "a");
+    await cluster.end("a", "SIGTERM");
+    await allServe(["b", "c"], addresses(6));
+  },
+);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Servers without keys serve a signed zone: every answer of theirs validates, whatever happens meanwhile. */
+
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { copyFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -12,6 +13,7 @@ import { httpRequest, until, zoneText } from "../support/daemon.ts";
 import { earlierProgram, lacksCommit } from "../support/earlier-version.ts";
 import { skipEtcd, startEtcd } from "../support/etcd.ts";
 import { makeSubscriber, stateFolder, untilFollowing } from "../support/follow.ts";
+import { longTest } from "../support/long.ts";
 import { createRecordCluster } from "../support/record-cluster.ts";
 import { startSimplePrimary } from "../support/simple-primary.ts";
 import { askSigned, keysOf, validate } from "../support/validate.ts";
@@ -286,35 +288,39 @@ function filesIn(folder: string): string[] {
   return entries.filter((one) => one.isFile()).map((one) => join(one.parentPath, one.name));
 }
 
-test("over etcd a server without the secret calls a signer, and passes the zone on", {
-  skip: skipEtcd,
-}, async (t) => {
-  const etcd = await startEtcd(t);
-  const world = await createWorld(t, ["signer", "plain"], ["edge"], etcd.url);
-  const { cluster } = world;
-  const all = ["signer", "plain", "edge"];
-  makeSubscriber(cluster, "edge", { follow: ["plain"] });
-  for (const name of all) cluster.start(name);
-  await cluster.until(
-    "signer",
-    ({ members, subscribers }) => members.length + (subscribers?.length ?? 0) === 3,
-  );
-  await world.apply("signer", 1, "a A 192.0.2.10");
-  const endWatch = world.watch(all, await keysOf(world.at("signer"), APEX));
-  await world.expect(all, "a", "192.0.2.10");
-  assert.equal((await world.put("plain", "a", "10.0.0.1")).status, 200);
-  await world.serve(all, { a: "10.0.0.1" });
-  await cluster.end("signer");
-  const refused = await until("a change is refused", async () => {
-    await until("it warns", async () =>
-      /not received/.test((await world.api("edge", "/readyz")).text),
+longTest(
+  "over etcd a server without the secret calls a signer, and passes the zone on",
+  {
+    skip: skipEtcd,
+  },
+  async (t) => {
+    const etcd = await startEtcd(t);
+    const world = await createWorld(t, ["signer", "plain"], ["edge"], etcd.url);
+    const { cluster } = world;
+    const all = ["signer", "plain", "edge"];
+    makeSubscriber(cluster, "edge", { follow: ["plain"] });
+    for (const name of all) cluster.start(name);
+    await cluster.until(
+      "signer",
+      ({ members, subscribers }) => members.length + (subscribers?.length ?? 0) === 3,
     );
-    const reply = await world.put("plain", "a", "10.0.0.2");
-    return reply.status !== 200 && reply;
-  });
-  assert.match(refused.text, /signed zones are not received/);
-  await endWatch();
-});
+    await world.apply("signer", 1, "a A 192.0.2.10");
+    const endWatch = world.watch(all, await keysOf(world.at("signer"), APEX));
+    await world.expect(all, "a", "192.0.2.10");
+    assert.equal((await world.put("plain", "a", "10.0.0.1")).status, 200);
+    await world.serve(all, { a: "10.0.0.1" });
+    await cluster.end("signer");
+    const refused = await until("a change is refused", async () => {
+      await until("it warns", async () =>
+        /not received/.test((await world.api("edge", "/readyz")).text),
+      );
+      const reply = await world.put("plain", "a", "10.0.0.2");
+      return reply.status !== 200 && reply;
+    });
+    assert.match(refused.text, /signed zones are not received/);
+    await endWatch();
+  },
+);
 
 test("a revision over the budget is not made, and a refused one can be replaced", async (t) => {
   const world = await createWorld(t, ["signer"], []);
@@ -364,32 +370,40 @@ test("a revision over the budget is not made, and a refused one can be replaced"
   );
 });
 
-test("a relay of a version without signing is named, and its follower turns to the cluster", {
-  skip: lacksCommit(BEFORE_SIGNING),
-}, async (t) => {
-  const world = await createWorld(t, ["signer"], ["old", "edge"]);
-  const { cluster, site } = world;
-  makeSubscriber(cluster, "old", { follow: ["signer"], isRelay: true });
-  makeSubscriber(cluster, "edge", { follow: ["signer"], relays: ["old"] });
-  cluster.start("signer");
-  cluster.start("old", earlierProgram(BEFORE_SIGNING, site.path("earlier")));
-  await untilFollowing(cluster, "old", ({ server }) => server === "signer");
-  const { signing, zones, ...unsigned } = sections(2);
-  site.configure({ ...unsigned, zones: { [APEX]: { file: "zone", steer: { www: "all" } } } });
-  await world.apply("signer", 1);
-  cluster.start("edge");
-  await untilFollowing(cluster, "edge", ({ server, inForce }) => server === "old" && inForce === 1);
-  site.configure(sections(2));
-  const applied = await world.verb("signer", "apply", "azimuth.yaml", "--yes");
-  assert.match(applied.out + applied.err, /old: .*(dnssec|signing)/);
-  await until("the edge has the signed zone", async () => {
-    const keys = await keysOf(world.at("signer"), APEX);
-    return validate(await world.ask("edge", "www", "A"), keys) === null;
-  });
-  await until("the relay is named", async () =>
-    /without signatures.*: old$/m.test((await world.verb("signer", "fleet")).out),
-  );
-});
+longTest(
+  "a relay of a version without signing is named, and its follower turns to the cluster",
+  {
+    skip: lacksCommit(BEFORE_SIGNING),
+  },
+  async (t) => {
+    const world = await createWorld(t, ["signer"], ["old", "edge"]);
+    const { cluster, site } = world;
+    makeSubscriber(cluster, "old", { follow: ["signer"], isRelay: true });
+    makeSubscriber(cluster, "edge", { follow: ["signer"], relays: ["old"] });
+    cluster.start("signer");
+    cluster.start("old", earlierProgram(BEFORE_SIGNING));
+    await untilFollowing(cluster, "old", ({ server }) => server === "signer");
+    const { signing, zones, ...unsigned } = sections(2);
+    site.configure({ ...unsigned, zones: { [APEX]: { file: "zone", steer: { www: "all" } } } });
+    await world.apply("signer", 1);
+    cluster.start("edge");
+    await untilFollowing(
+      cluster,
+      "edge",
+      ({ server, inForce }) => server === "old" && inForce === 1,
+    );
+    site.configure(sections(2));
+    const applied = await world.verb("signer", "apply", "azimuth.yaml", "--yes");
+    assert.match(applied.out + applied.err, /old: .*(dnssec|signing)/);
+    await until("the edge has the signed zone", async () => {
+      const keys = await keysOf(world.at("signer"), APEX);
+      return validate(await world.ask("edge", "www", "A"), keys) === null;
+    });
+    await until("the relay is named", async () =>
+      /without signatures.*: old$/m.test((await world.verb("signer", "fleet")).out),
+    );
+  },
+);
 
 test("a cluster without any secret says so, and serves its other zones", async (t) => {
   const world = await createWorld(t, ["plain"], []);
@@ -434,49 +448,55 @@ test("a zone that gets no keys fails `apply`, and a follower serves it as its si
   await cluster.until("signer", (fleet) => conditionOf(fleet) === "sound");
 });
 
-test("a follower serves a secondary zone as its signer has it, and never its own unsigned copy", async (t) => {
-  const primary = await startSimplePrimary(t, { times: "1 1 3600" });
-  const world = await createWorld(t, ["signer"], ["edge"]);
-  const { cluster, site } = world;
-  makeSubscriber(cluster, "edge", { follow: ["signer"] });
-  for (const name of ["signer", "edge"]) cluster.start(name);
-  await untilFollowing(cluster, "edge", ({ server }) => server === "signer");
-  site.configure({
-    remotes: { hidden: { addresses: [`127.0.0.1:${primary.port}`] } },
-    zones: { [APEX]: { primaries: ["hidden"], dnssec: "on" } },
-  });
-  await world.apply("signer", 1);
-  const keys = await until("it is signed", async () => {
-    const found = await keysOf(world.at("signer"), APEX);
-    return found.length > 0 && found;
-  });
-  const endWatch = world.watch(["edge"], keys);
-  for (const address of ["10.0.0.1", "10.0.0.2"]) {
-    primary.lines = () => [`a.@ 60 A ${address}`];
-    primary.serial += 1;
-    await world.serve(["edge"], { a: address });
-  }
-  await endWatch();
-});
+longTest(
+  "a follower serves a secondary zone as its signer has it, and never its own unsigned copy",
+  async (t) => {
+    const primary = await startSimplePrimary(t, { times: "1 1 3600" });
+    const world = await createWorld(t, ["signer"], ["edge"]);
+    const { cluster, site } = world;
+    makeSubscriber(cluster, "edge", { follow: ["signer"] });
+    for (const name of ["signer", "edge"]) cluster.start(name);
+    await untilFollowing(cluster, "edge", ({ server }) => server === "signer");
+    site.configure({
+      remotes: { hidden: { addresses: [`127.0.0.1:${primary.port}`] } },
+      zones: { [APEX]: { primaries: ["hidden"], dnssec: "on" } },
+    });
+    await world.apply("signer", 1);
+    const keys = await until("it is signed", async () => {
+      const found = await keysOf(world.at("signer"), APEX);
+      return found.length > 0 && found;
+    });
+    const endWatch = world.watch(["edge"], keys);
+    for (const address of ["10.0.0.1", "10.0.0.2"]) {
+      primary.lines = () => [`a.@ 60 A ${address}`];
+      primary.serial += 1;
+      await world.serve(["edge"], { a: address });
+    }
+    await endWatch();
+  },
+);
 
-test("a follower serves a member of a catalog that gets no keys as its signer does", async (t) => {
-  const primary = await startSimplePrimary(t);
-  primary.lines = () => ["a.@ 60 A 10.0.0.1"];
-  const world = await createWorld(t, ["signer"], ["edge"]);
-  const { cluster, site } = world;
-  site.write("secret", "too short");
-  makeSubscriber(cluster, "edge", { follow: ["signer"] });
-  for (const name of ["signer", "edge"]) cluster.start(name);
-  await untilFollowing(cluster, "edge", ({ server }) => server === "signer");
-  site.write("catalog", zoneText(1, 'version TXT "2"', `one.zones PTR ${APEX}.`));
-  site.configure({
-    remotes: { hidden: { addresses: [`127.0.0.1:${primary.port}`] } },
-    zoneDefaults: { dnssec: "on" },
-    zones: { "in.test": { file: "catalog", catalog: { members: { primaries: ["hidden"] } } } },
-  });
-  await world.verb("signer", "apply", "azimuth.yaml", "--yes");
-  await world.serve(["signer", "edge"], { a: "10.0.0.1" });
-  await until("the follower is ready", () => world.isReady("edge"));
-  site.write("secret", randomBytes(32).toString("base64"));
-  await until("it is signed", async () => (await keysOf(world.at("edge"), APEX)).length > 0);
-});
+longTest(
+  "a follower serves a member of a catalog that gets no keys as its signer does",
+  async (t) => {
+    const primary = await startSimplePrimary(t);
+    primary.lines = () => ["a.@ 60 A 10.0.0.1"];
+    const world = await createWorld(t, ["signer"], ["edge"]);
+    const { cluster, site } = world;
+    site.write("secret", "too short");
+    makeSubscriber(cluster, "edge", { follow: ["signer"] });
+    for (const name of ["signer", "edge"]) cluster.start(name);
+    await untilFollowing(cluster, "edge", ({ server }) => server === "signer");
+    site.write("catalog", zoneText(1, 'version TXT "2"', `one.zones PTR ${APEX}.`));
+    site.configure({
+      remotes: { hidden: { addresses: [`127.0.0.1:${primary.port}`] } },
+      zoneDefaults: { dnssec: "on" },
+      zones: { "in.test": { file: "catalog", catalog: { members: { primaries: ["hidden"] } } } },
+    });
+    await world.verb("signer", "apply", "azimuth.yaml", "--yes");
+    await world.serve(["signer", "edge"], { a: "10.0.0.1" });
+    await until("the follower is ready", () => world.isReady("edge"));
+    site.write("secret", randomBytes(32).toString("base64"));
+    await until("it is signed", async () => (await keysOf(world.at("edge"), APEX)).length > 0);
+  },
+);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Whole rollovers on real servers, with timers of seconds, before real validators. */
+
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
@@ -9,6 +10,7 @@ import { isWhole } from "../support/cluster.ts";
 import { createSite, httpRequest, startTestDaemon, until } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { makeSubscriber, stateFolder } from "../support/follow.ts";
+import { longTest } from "../support/long.ts";
 import { createRecordCluster } from "../support/record-cluster.ts";
 import {
   type Api,
@@ -95,74 +97,80 @@ test("validators stay secure through each kind of rollover, and to off", options
   clients.expect("off", "secure", "insecure");
 });
 
-test("a cluster rolls its keys while leaders die and a follower is away", options, async (t) => {
-  const parentSite = createSite(t, { signing: { parent: QUICK }, zones: { test: PARENT } });
-  parentSite.write("parent", quickZone("child NS ns1"));
-  const parent = await startTestDaemon(parentSite);
-  const names = ["ns1", "ns2", "ns3"];
-  const more = (name: string) => (name === "edge" ? [] : ["signing: { secretFile: secret }"]);
-  const { site, cluster, verb } = await createRecordCluster(t, { names, more }, ["edge"], {
-    ...STEERING,
-    signing: { child: { ...QUICK, parents: [`127.0.0.1:${parent.v4.port}`] } },
-    zones: { [APEX]: childZone("child") },
-  });
-  const secret = randomBytes(32).toString("base64");
-  for (const name of names) writeFileSync(join(cluster.folder(name), "secret"), secret);
-  makeSubscriber(cluster, "edge", { follow: names });
-  for (const name of [...names, "edge"]) cluster.start(name);
-  await cluster.until("ns1", isWhole);
-  site.write("zone", quickZone());
-  assert.equal((await verb("ns1", "apply", "azimuth.yaml", "--yes")).code, 0);
-  const apiOf = (name: string): Api => {
-    const socket = join(stateFolder(cluster, name), "control.sock");
-    return (path, method, body) => httpRequest(`http://localhost${path}`, method, socket, body);
-  };
-  const zoneAt = (name: string) => keysApi(apiOf(name), APEX);
-  const edge = cluster.port("edge");
-  const stopRegistry = followCds(site, parent.api, APEX, edge);
-  await zoneAt("edge").reach("secure");
-  const zones = { test: [parent.v4.port], [APEX]: [edge] };
-  const anchor = await anchorAt(parent.v4.port);
-  const validator = await startValidator("unbound", site.folder, { zones, anchor });
-  site.atEnd(validator.stop);
-  const clients = keepValidating(site, [validator], APEX);
-  await clients.untilAll("secure");
-  clients.expect("on", "secure", "insecure");
+longTest(
+  "a cluster rolls its keys while leaders die and a follower is away",
+  options,
+  async (t) => {
+    const parentSite = createSite(t, { signing: { parent: QUICK }, zones: { test: PARENT } });
+    parentSite.write("parent", quickZone("child NS ns1"));
+    const parent = await startTestDaemon(parentSite);
+    const names = ["ns1", "ns2", "ns3"];
+    const more = (name: string) => (name === "edge" ? [] : ["signing: { secretFile: secret }"]);
+    const { site, cluster, verb } = await createRecordCluster(t, { names, more }, ["edge"], {
+      ...STEERING,
+      signing: { child: { ...QUICK, parents: [`127.0.0.1:${parent.v4.port}`] } },
+      zones: { [APEX]: childZone("child") },
+    });
+    const secret = randomBytes(32).toString("base64");
+    for (const name of names) writeFileSync(join(cluster.folder(name), "secret"), secret);
+    makeSubscriber(cluster, "edge", { follow: names });
+    for (const name of [...names, "edge"]) cluster.start(name);
+    await cluster.until("ns1", isWhole);
+    site.write("zone", quickZone());
+    assert.equal((await verb("ns1", "apply", "azimuth.yaml", "--yes")).code, 0);
+    const apiOf = (name: string): Api => {
+      const socket = join(stateFolder(cluster, name), "control.sock");
+      return (path, method, body) => httpRequest(`http://localhost${path}`, method, socket, body);
+    };
+    const zoneAt = (name: string) => keysApi(apiOf(name), APEX);
+    const edge = cluster.port("edge");
+    const stopRegistry = followCds(site, parent.api, APEX, edge);
+    await zoneAt("edge").reach("secure");
+    const zones = { test: [parent.v4.port], [APEX]: [edge] };
+    const anchor = await anchorAt(parent.v4.port);
+    const validator = await startValidator("unbound", site.folder, { zones, anchor });
+    site.atEnd(validator.stop);
+    const clients = keepValidating(site, [validator], APEX);
+    await clients.untilAll("secure");
+    clients.expect("on", "secure", "insecure");
 
-  const replaceLeader = async (meanwhile: (other: string) => Promise<unknown>): Promise<void> => {
-    const { leader } = await cluster.until("ns1", isWhole);
-    await cluster.end(leader);
-    const other = names.find((name) => name !== leader)!;
-    await cluster.until(other, (fleet) => fleet.trouble === "" && fleet.leader !== leader);
-    await meanwhile(other);
-    cluster.start(leader);
-    await cluster.until(leader, isWhole);
-  };
-  await stopRegistry();
-  await zoneAt("ns2").roll("ksk");
-  // The dead server may be cut off, and serve the old keys.
-  await replaceLeader((other) => zoneAt(other).heldBy(/ns\d: it cannot be reached/));
-  await zoneAt("edge").reach("ksk-ds");
-  await replaceLeader(async () => followCds(site, parent.api, APEX, edge));
-  await zoneAt("edge").reach("secure");
-  await until("all have one key", async () => {
-    const all = [...names, "edge"].map((name) => ask(at(cluster.port(name)), `${APEX}.`, "DNSKEY"));
-    return new Set((await Promise.all(all)).flat()).size === 1;
-  });
-  clients.expect("with changes of the leader", "secure");
-  await clients.end();
+    const replaceLeader = async (meanwhile: (other: string) => Promise<unknown>): Promise<void> => {
+      const { leader } = await cluster.until("ns1", isWhole);
+      await cluster.end(leader);
+      const other = names.find((name) => name !== leader)!;
+      await cluster.until(other, (fleet) => fleet.trouble === "" && fleet.leader !== leader);
+      await meanwhile(other);
+      cluster.start(leader);
+      await cluster.until(leader, isWhole);
+    };
+    await stopRegistry();
+    await zoneAt("ns2").roll("ksk");
+    // The dead server may be cut off, and serve the old keys.
+    await replaceLeader((other) => zoneAt(other).heldBy(/ns\d: it cannot be reached/));
+    await zoneAt("edge").reach("ksk-ds");
+    await replaceLeader(async () => followCds(site, parent.api, APEX, edge));
+    await zoneAt("edge").reach("secure");
+    await until("all have one key", async () => {
+      const all = [...names, "edge"].map((name) =>
+        ask(at(cluster.port(name)), `${APEX}.`, "DNSKEY"),
+      );
+      return new Set((await Promise.all(all)).flat()).size === 1;
+    });
+    clients.expect("with changes of the leader", "secure");
+    await clients.end();
 
-  // The next leader has never seen the follower, and still waits for it.
-  await cluster.end("edge");
-  await cluster.until("ns1", (fleet) => fleet.absentSubscribers?.length === 1);
-  for (const name of names) await cluster.end(name);
-  for (const name of names) cluster.start(name);
-  await cluster.until("ns1", isWhole);
-  await zoneAt("ns1").reach("secure");
-  await until("a rollover begins", () => zoneAt("ns1").roll("ksk"));
-  assert.equal((await zoneAt("ns3").heldBy(/edge: it cannot be reached/)).phase, "ksk-published");
-  const dismiss = (server: string) => apiOf("ns2")("/api/v1/dnssec/absent", "POST", { server });
-  assert.match((await dismiss("ns3")).text, /can be reached/);
-  assert.equal((await dismiss("edge")).status, 200);
-  await zoneAt("ns3").reach("ksk-ds");
-});
+    // The next leader has never seen the follower, and still waits for it.
+    await cluster.end("edge");
+    await cluster.until("ns1", (fleet) => fleet.absentSubscribers?.length === 1);
+    for (const name of names) await cluster.end(name);
+    for (const name of names) cluster.start(name);
+    await cluster.until("ns1", isWhole);
+    await zoneAt("ns1").reach("secure");
+    await until("a rollover begins", () => zoneAt("ns1").roll("ksk"));
+    assert.equal((await zoneAt("ns3").heldBy(/edge: it cannot be reached/)).phase, "ksk-published");
+    const dismiss = (server: string) => apiOf("ns2")("/api/v1/dnssec/absent", "POST", { server });
+    assert.match((await dismiss("ns3")).text, /can be reached/);
+    assert.equal((await dismiss("edge")).status, 200);
+    await zoneAt("ns3").reach("ksk-ds");
+  },
+);

@@ -271,9 +271,9 @@ test("a single server keeps its keys", async (t) => {
 });
 
 test("a server of an earlier version keeps no key", { skip: lacksCommit(RELEASED) }, async (t) => {
-  const { cluster, site, files } = await open(t, ["ns1", "old"], []);
+  const { cluster, files } = await open(t, ["ns1", "old"], []);
   cluster.start("ns1");
-  cluster.start("old", earlierProgram(RELEASED, site.path("released")));
+  cluster.start("old", earlierProgram(RELEASED));
   await cluster.until("ns1", isWhole);
   const keys = [{ name: "01", sealed: randomBytes(100) }];
   const socket = join(stateFolder(cluster, "ns1"), "control.sock");

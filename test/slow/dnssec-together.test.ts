@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Signing on one server, together with its other features. Every claim is checked by DNS. */
+
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { globSync, readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { test } from "node:test";
 import { createSite, httpRequest, startProcess, until } from "../support/daemon.ts";
+import { longTest } from "../support/long.ts";
 import { freePort } from "../support/ports.ts";
 import { missing, startPrimary } from "../support/primaries.ts";
 import { startParent } from "../support/signed-site.ts";
@@ -191,7 +193,7 @@ test("signatures are renewed beside a refused configuration, also after a restar
   await renews(own, A);
 });
 
-test("a zone that does not fit into the table holds up no renewal", async (t) => {
+longTest("a zone that does not fit into the table holds up no renewal", async (t) => {
   const node = { limits: { tableMiB: 16 } };
   const small = { [A]: { ...FILE, dnssec: "often" } };
   const sections = (dnssec: string) => ({
@@ -223,7 +225,7 @@ test("a zone that does not fit into the table holds up no renewal", async (t) =>
   await own.serves("b.test", "h1.b.test", "192.0.2.8");
 });
 
-test("the control thread may die while it makes keys and signs", async (t) => {
+longTest("the control thread may die while it makes keys and signs", async (t) => {
   const zone = quickZone(1, "www A 192.0.2.1", ...many(3000));
   const own = await startSigning(t, { zones: { [A]: { file: "zone" } } }, { zone });
   const kill = () => own.server.daemon.threads.get("control")!.terminate();

@@ -1,13 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The plans with which the drill has found faults. */
+
 import { globSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { testPlans } from "../drill/test-plans.ts";
+import { isLong } from "../support/long.ts";
 
 const files = globSync(join(import.meta.dirname, "../drill/cases/*.json")).sort();
-const cases = files.map((file) => {
-  const name = basename(file, ".json").replaceAll("-", " ");
-  return [name, JSON.parse(readFileSync(file, "utf8"))] as const;
-});
+/** They take minutes, and tokens-cluster.test.ts and cluster-databases.test.ts cover their features. */
+const LONG = /a-revoked-token|one-version-of-a-database/;
+const cases = files
+  .filter((file) => isLong || !LONG.test(file))
+  .map((file) => {
+    const name = basename(file, ".json").replaceAll("-", " ");
+    return [name, JSON.parse(readFileSync(file, "utf8"))] as const;
+  });
 
 testPlans(cases);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Exports in a cluster with a follower: later changes by API stay, and edits of the exported files count. */
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { suite, test } from "node:test";
@@ -16,6 +17,7 @@ import {
   rollback,
   SHOP,
 } from "../support/export-cluster.ts";
+import { longTest } from "../support/long.ts";
 
 suite("exports in a cluster", { concurrency: 4 }, () => {
   test("changes after an export outlast its apply, a restart and rollbacks", async (t) => {
@@ -29,7 +31,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     await step([rollback(1)]);
   });
 
-  test("they outlast a rollout that is withdrawn, and one that is promoted", async (t) => {
+  longTest("they outlast a rollout that is withdrawn, and one that is promoted", async (t) => {
     const { step } = await changeAroundExport(t);
     const staged = `${apply("out")} --staged --stages 50`;
     await step([staged, "rollout abort"]);
@@ -65,7 +67,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     });
   });
 
-  test("edits of a second export bring back what the API has ended", async (t) => {
+  longTest("edits of a second export bring back what the API has ended", async (t) => {
     const { run, serve, site, editZone, editConfig } = await changeAroundExport(t);
     await run(apply("out"), "export again");
     editZone("again/zone", { deleted: 11, changed: 10 });
@@ -87,7 +89,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     await t.test("a zone", () => serve({ "a.gone": "40" }));
   });
 
-  test("a deleted pool stays deleted between exports with other endpoints", async (t) => {
+  longTest("a deleted pool stays deleted between exports with other endpoints", async (t) => {
     const { run, step, verb } = await createWorld(t);
     await run(...addSteered("img", 20), "export first", apply("first"));
     await run(`endpoint add img/b pop=fra v4=${ip(21)}`, "export second", apply("second"));
@@ -98,7 +100,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     }
   });
 
-  test("the review names a chain of ALIAS records whose last target ends", async (t) => {
+  longTest("the review names a chain of ALIAS records whose last target ends", async (t) => {
     const { run, step, editZone } = await createWorld(t);
     await run(addZone("shop"), "record set example.org near ALIAS old.example.org.");
     await run("record set shop.example.org mid ALIAS near.example.org.");

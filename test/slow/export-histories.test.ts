@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Whenever an export is applied or rolled back, and whatever the API has done meanwhile, nothing changes. */
+
 import assert from "node:assert/strict";
 import { cpSync, readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -7,6 +8,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { exportFiles } from "../../src/features/export/export.ts";
 import { createSite, startTestDaemon, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
+import { isLong } from "../support/long.ts";
 
 const SECTIONS = `pops:
   fra: { latitude: 50, longitude: 8 }
@@ -21,7 +23,8 @@ zones:
   example.org: { file: org.zone, steer: { www: web } }
 `;
 const ZONES = ["example.org", "api.example"];
-const SEEDS = process.env["SEEDS"]?.split(",").map(Number) ?? [1, 2, 3, 4, 6, 14];
+const SEEDS =
+  process.env["SEEDS"]?.split(",").map(Number) ?? (isLong ? [1, 2, 3, 4, 6, 14] : [1, 14]);
 const STEPS = 70;
 /** The server writes the merged rows a moment later, which must change nothing either. */
 const SETTLE_MS = 400;

@@ -156,7 +156,7 @@ test("released followers and relays work beside new ones", {
 }, async (t) => {
   const world = await createRecordCluster(t, { names: ["ns1"] }, ["old", "edge"]);
   const { cluster, serve } = world;
-  const released = earlierProgram(RELEASED, world.site.path("released"));
+  const released = earlierProgram(RELEASED);
   makeSubscriber(cluster, "old", { follow: ["ns1"], isRelay: true });
   makeSubscriber(cluster, "edge", { follow: ["ns1"], relays: ["old"] });
   for (const name of ["ns1", "old"]) cluster.start(name, released);

@@ -3,6 +3,7 @@
  * Helm installs the chart in a real control plane of Kubernetes, whose pods run as processes. They
  * form a cluster with one set of DNSSEC keys.
  */
+
 import assert from "node:assert/strict";
 import { randomBytes, X509Certificate } from "node:crypto";
 import { type TestContext, test } from "node:test";
@@ -14,6 +15,7 @@ import { until, zoneText } from "../support/daemon.ts";
 import { skipEtcd, startEtcd } from "../support/etcd.ts";
 import { CHART, noHelm, runHelm } from "../support/helm.ts";
 import { type KubeObject, startKubelet } from "../support/kubelet.ts";
+import { longTest } from "../support/long.ts";
 import { netnsReason } from "../support/netns.ts";
 import { skipWithout, startControllers, startKubernetes } from "../support/orchestrators.ts";
 
@@ -174,7 +176,7 @@ async function settle({ node, keysOf, validate }: Chart, known: readonly string[
   }).catch((error) => assert.fail(`${error.cause}\n${node.logs()}`));
 }
 
-test("a single server keeps its keys in a cluster with given Secrets", { skip }, async (t) => {
+longTest("a single server keeps its keys in a cluster with given Secrets", { skip }, async (t) => {
   const chart = await open(t);
   const authority = newAuthority(createFolder(t).folder);
   const issue = (name: string, others: readonly string[] = []) => {
@@ -199,7 +201,7 @@ test("a single server keeps its keys in a cluster with given Secrets", { skip },
   await assert.rejects(chart.api("GET", "secrets/azimuth-voter"), /404/);
 });
 
-test("servers that sign apart are warned of, and can become a cluster", { skip }, async (t) => {
+longTest("servers that sign apart are warned of, and can become a cluster", { skip }, async (t) => {
   const chart = await open(t);
   const keys = await becomeCluster(chart, 2);
   assert.notEqual(keys[0], keys[1]);

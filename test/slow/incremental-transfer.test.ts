@@ -204,7 +204,7 @@ test("a rollback, and the upgrade after it", { skip: lacksCommit(RELEASE) }, asy
   await change("h5");
   await story.kill();
   primary.isDown = true;
-  const launcher = earlierProgram(RELEASE, site.path("released"));
+  const launcher = earlierProgram(RELEASE);
   const options = { stdio: "ignore", env: launcherEnv() } as const;
   const old = spawn(process.execPath, [launcher, "serve", site.configFile], options);
   t.after(() => old.kill("SIGKILL"));

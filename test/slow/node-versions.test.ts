@@ -3,6 +3,7 @@
  * The installed package on other versions of Node.js: serve, steer, change, sign, back up, and form a
  * cluster. scripts/install-peers.sh installs the oldest and the newest one that `engines` allows.
  */
+
 import assert from "node:assert/strict";
 import { execFile, execFileSync, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -17,6 +18,7 @@ import { createSite, launcherEnv, type Site, until, zoneText } from "../support/
 import { ask } from "../support/daemon-client.ts";
 import { startWeb } from "../support/daemon-web.ts";
 import { install, skipInstall } from "../support/install.ts";
+import { isLong } from "../support/long.ts";
 import { askSigned, keysOf, validate } from "../support/validate.ts";
 
 const NODES = globSync(`${process.env["AZIMUTH_TEST_NODES"] ?? "/opt/azimuth-nodes"}/*/bin/node`);
@@ -140,6 +142,6 @@ test("the installed package works on other versions of Node.js", { skip }, async
   for (const [i, node] of NODES.entries()) {
     const program = [node, join(folder, "bin/azimuth.mjs")] as const;
     await t.test(`${versions[i]}, one server`, (t) => runAlone(t, program));
-    await t.test(`${versions[i]}, a cluster`, (t) => runCluster(t, program));
+    if (isLong) await t.test(`${versions[i]}, a cluster`, (t) => runCluster(t, program));
   }
 });

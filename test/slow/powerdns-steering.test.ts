@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A real PowerDNS with the backends bind and geoip and with LUA records, beside its import. */
+
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -9,6 +10,7 @@ import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
 import { createSite, type Site, startTestDaemon, until } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
+import { isLong } from "../support/long.ts";
 import { findDaemon, stopDaemon } from "../support/peers.ts";
 import { freePort } from "../support/ports.ts";
 import { citiesMmdb } from "../support/powerdns-files.ts";
@@ -173,10 +175,7 @@ test("PowerDNS and its import are equivalent, whatever fails", { skip }, async (
     assert.match(lost, /a record of split\.lua\.test\. LUA is left out/);
     assert.match(lost, /zone geo\.test: it is not copied: the API has none of its records/);
   });
-  for (const stopped of [
-    [EU, US],
-    [EU2, SPARE],
-  ]) {
+  for (const stopped of [[EU, US], ...(isLong ? [[EU2, SPARE]] : [])]) {
     for (const address of stopped) backends.get(address)!.close().closeAllConnections();
     await t.test(`without ${stopped.join(" and ")} too`, compare);
   }

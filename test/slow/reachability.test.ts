@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Failed fetches of browsers move the clients of one region: the script in Chromium, and a cluster. */
+
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -17,6 +18,7 @@ import {
 } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { makeSubscriber, stateFolder } from "../support/follow.ts";
+import { longTest } from "../support/long.ts";
 import { freePort } from "../support/ports.ts";
 import { runVerb } from "../support/verbs.ts";
 
@@ -141,44 +143,47 @@ test("the script reports failures, and they move the clients of that region", {
   );
 });
 
-test("servers add up their reports, and all decide alike until the reports cease", async (t) => {
-  const names = ["ns1", "ns2"];
-  const all = [...names, "edge"];
-  const site = siteWith(t, { networksMin: 20, samplesMin: 20, windowSecs: 15 });
-  const options = { folder: site.path("servers"), names };
-  const cluster = await createCluster({ ...options, profile: "wan" }, ["edge"]);
-  site.atEnd(cluster.endAll);
-  makeSubscriber(cluster, "edge", { follow: ["ns1"] });
-  for (const name of all) cluster.start(name);
-  await cluster.until("ns1", isWhole);
-  await runVerb(site, "apply", "azimuth.yaml", "--yes", "-c", cluster.config("ns1"));
-  const allAnswer = async (wanted: string) =>
-    (await Promise.all(all.map((name) => answers(cluster.port(name))))).every(
-      (one) => one === wanted,
-    );
-  await until("all serve", () => allAnswer(`${FRA},${FRA}`));
-  /** Each server gets too few networks to decide alone; ns1 gets those of its follower. */
-  const report = async (failed: readonly string[]): Promise<void> => {
-    const latencies = ["fra", "iad"].flatMap((pop) =>
-      failed.includes(pop) ? [] : { pop, ms: 90 },
-    );
-    for (let i = 0; i < 38; i += 1) {
-      const socket = join(stateFolder(cluster, ["ns2", "edge"][i % 2]!), "control.sock");
-      const url = `http://localhost/api/v1/latencies?client=11.0.${i}.7`;
-      await httpRequest(url, "POST", socket, { latencies, reachability: { failed } });
-    }
-  };
-  const untilAll = async (failed: readonly string[], wanted: string): Promise<void> => {
-    let sentAt = Number.NEGATIVE_INFINITY;
-    await until(`all answer ${wanted}`, async () => {
-      if (performance.now() < sentAt + 1000) return allAnswer(wanted);
-      await report(failed);
-      sentAt = performance.now();
-      return false;
-    });
-  };
-  await untilAll(["fra"], `${IAD},${FRA}`);
-  await untilAll([], `${FRA},${FRA}`);
-  await untilAll(["fra"], `${IAD},${FRA}`);
-  await until("it returns without reports", () => allAnswer(`${FRA},${FRA}`));
-});
+longTest(
+  "servers add up their reports, and all decide alike until the reports cease",
+  async (t) => {
+    const names = ["ns1", "ns2"];
+    const all = [...names, "edge"];
+    const site = siteWith(t, { networksMin: 20, samplesMin: 20, windowSecs: 15 });
+    const options = { folder: site.path("servers"), names };
+    const cluster = await createCluster({ ...options, profile: "wan" }, ["edge"]);
+    site.atEnd(cluster.endAll);
+    makeSubscriber(cluster, "edge", { follow: ["ns1"] });
+    for (const name of all) cluster.start(name);
+    await cluster.until("ns1", isWhole);
+    await runVerb(site, "apply", "azimuth.yaml", "--yes", "-c", cluster.config("ns1"));
+    const allAnswer = async (wanted: string) =>
+      (await Promise.all(all.map((name) => answers(cluster.port(name))))).every(
+        (one) => one === wanted,
+      );
+    await until("all serve", () => allAnswer(`${FRA},${FRA}`));
+    /** Each server gets too few networks to decide alone; ns1 gets those of its follower. */
+    const report = async (failed: readonly string[]): Promise<void> => {
+      const latencies = ["fra", "iad"].flatMap((pop) =>
+        failed.includes(pop) ? [] : { pop, ms: 90 },
+      );
+      for (let i = 0; i < 38; i += 1) {
+        const socket = join(stateFolder(cluster, ["ns2", "edge"][i % 2]!), "control.sock");
+        const url = `http://localhost/api/v1/latencies?client=11.0.${i}.7`;
+        await httpRequest(url, "POST", socket, { latencies, reachability: { failed } });
+      }
+    };
+    const untilAll = async (failed: readonly string[], wanted: string): Promise<void> => {
+      let sentAt = Number.NEGATIVE_INFINITY;
+      await until(`all answer ${wanted}`, async () => {
+        if (performance.now() < sentAt + 1000) return allAnswer(wanted);
+        await report(failed);
+        sentAt = performance.now();
+        return false;
+      });
+    };
+    await untilAll(["fra"], `${IAD},${FRA}`);
+    await untilAll([], `${FRA},${FRA}`);
+    await untilAll(["fra"], `${IAD},${FRA}`);
+    await until("it returns without reports", () => allAnswer(`${FRA},${FRA}`));
+  },
+);

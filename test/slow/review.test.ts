@@ -445,7 +445,7 @@ test("--keep-addresses and --staged work with a server of 0.3.0", {
     profile: "wan",
   });
   site.atEnd(cluster.endAll);
-  cluster.start("ns1", earlierProgram(RELEASES["0.3.0"], site.path("released")));
+  cluster.start("ns1", earlierProgram(RELEASES["0.3.0"]));
   await cluster.until("ns1", isWhole);
   const apply = (flags: string, code = 0) =>
     run(`apply azimuth.yaml ${flags} -c ${cluster.config("ns1")}`, code);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Running servers of the releases are upgraded and rolled back. A handover loses nothing, or is refused. */
+
 import assert from "node:assert/strict";
 import { cpSync, existsSync, readFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -14,6 +15,7 @@ import { createSite, httpRequest, type Site, until, zoneText } from "../support/
 import { ask, rdataOf, startLoad } from "../support/daemon-client.ts";
 import { earlierProgram, lacksCommit, RELEASES, startEarlier } from "../support/earlier-version.ts";
 import { stateFolder } from "../support/follow.ts";
+import { longTest } from "../support/long.ts";
 import { LAUNCHER } from "../support/program.ts";
 import { openUpdateCluster, sectionsOf } from "../support/update-cluster.ts";
 import { runVerb } from "../support/verbs.ts";
@@ -92,7 +94,7 @@ test("0.2.0 and back", { skip }, async (t) => {
   };
   const site = createSite(t, sections);
   site.write("a.zone", zoneText(10, "old A 192.0.2.9"));
-  const released = earlierProgram(RELEASES["0.2.0"], site.path("released"));
+  const released = earlierProgram(RELEASES["0.2.0"]);
   const at = await startEarlier(released, site);
   const { api, change, handOver } = serverOf(site);
   await change("PUT", "/zones/a.test/records/new.a.test/A", { ttl: 60, data: ["192.0.2.8"] });
@@ -181,7 +183,7 @@ test("0.3.0 and back", { skip }, async (t) => {
     },
   });
   site.write("a.zone", zoneText(10));
-  const released = earlierProgram(RELEASES["0.3.0"], site.path("released"));
+  const released = earlierProgram(RELEASES["0.3.0"]);
   const at = await startEarlier(released, site);
   const { api, change, handOver } = serverOf(site);
   const put = (name: string) =>
@@ -228,9 +230,9 @@ test("0.3.0 and back", { skip }, async (t) => {
   assert.deepEqual([keys.length, await ask(at, "a.test", "DNSKEY")], [1, keys]);
 });
 
-test("a voter and a follower go back to 0.2.0", { skip: skip || skipTls }, async (t) => {
+longTest("a voter and a follower go back to 0.2.0", { skip: skip || skipTls }, async (t) => {
   const { cluster, site, zone, verb } = await openUpdateCluster(t, ["a"]);
-  const released = earlierProgram(RELEASES["0.2.0"], site.path("released"));
+  const released = earlierProgram(RELEASES["0.2.0"]);
   for (const name of ["ns1", "ns2", "ns3", "edge"]) cluster.start(name);
   await cluster.until("ns1", (fleet) => isWhole(fleet) && fleet.subscribers?.length === 1);
   const { keys, zones } = sectionsOf("a");

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Steering, zones and the catalog on servers and followers, with their own log and with a restored etcd. */
+
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -11,6 +12,7 @@ import { until } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { type Etcd, skipEtcd, startEtcd } from "../support/etcd.ts";
 import { makeSubscriber, untilFollowing } from "../support/follow.ts";
+import { longTest } from "../support/long.ts";
 import { createRecordCluster } from "../support/record-cluster.ts";
 
 const SERVERS = ["ns1", "ns2"];
@@ -125,12 +127,16 @@ async function restoreWithFork(world: World, etcd: Etcd): Promise<void> {
 }
 
 for (const [kind, skip] of Object.entries({ "their own log": false, etcd: skipEtcd })) {
-  test(`servers and a follower, with ${kind}`, { skip }, async (t) => {
-    const etcd = kind === "etcd" ? await startEtcd(t) : null;
-    const world = await start(t, etcd);
-    await t.test("all get changes of the steering", () => changeSteering(world));
-    await t.test("all serve one catalog", () => changeCatalog(world));
-    if (etcd !== null)
-      await t.test("no serial falls by a restore of etcd", () => restoreWithFork(world, etcd));
-  });
+  (kind === "etcd" ? longTest : test)(
+    `servers and a follower, with ${kind}`,
+    { skip },
+    async (t) => {
+      const etcd = kind === "etcd" ? await startEtcd(t) : null;
+      const world = await start(t, etcd);
+      await t.test("all get changes of the steering", () => changeSteering(world));
+      await t.test("all serve one catalog", () => changeCatalog(world));
+      if (etcd !== null)
+        await t.test("no serial falls by a restore of etcd", () => restoreWithFork(world, etcd));
+    },
+  );
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Records in the store of whole servers: beside steering and secondaries, at starts, and in a cluster. */
+
 import assert from "node:assert/strict";
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -16,6 +17,7 @@ import { createSite, httpRequest, startTestDaemon, until, zoneText } from "../su
 import { ask, askUdp, framed, openStream } from "../support/daemon-client.ts";
 import { dynamicZone } from "../support/dynamic-zone.ts";
 import { stateFolder } from "../support/follow.ts";
+import { longTest } from "../support/long.ts";
 import {
   APEX,
   apexText,
@@ -158,27 +160,34 @@ test("records of a single server", async (t) => {
   });
 });
 
-test("a zone of a million rows is served, and a change of it writes a few shards", async (t) => {
-  const shared = createSharedStore(t);
-  const scope = zoneScope(APEX);
-  shared.write(writesOfNewZone(APEX, setsOf(apexText(1))));
-  const [set] = setsOf("h A 192.0.2.1");
-  for (let part = 0; part < 100; part += 1) {
-    const puts = Array.from({ length: 10_000 }, (_, i) => {
-      return putRRset(scope, { ...set!, owner: nameFromText(`h${part}-${i}.${APEX}`)!, base: "" });
-    });
-    shared.write([...puts, putSerial(scope, part + 2)]);
-  }
-  const zone = { file: "", isFromStore: true } as const;
-  const { loop, put, serial } = await startServer(t, shared, { zone, tableMiB: 512 });
-  for (const deadline = Date.now() + 600_000; serial() === null && Date.now() < deadline; )
-    await pause(100);
-  assert.equal(loop.core.zones.get(APEX)!.owners, 1_000_001);
-  const compiled = loop.filesRead.zones.get(APEX);
-  assert.equal((await put("h7-7 A 192.0.2.2", "new TXT a")).serial, 102);
-  assert.equal(loop.filesRead.zones.get(APEX), compiled, "the zone was not compiled again");
-  assert.ok(loop.last.placedOctets < 512 * 1024, `${loop.last.placedOctets}`);
-});
+longTest(
+  "a zone of a million rows is served, and a change of it writes a few shards",
+  async (t) => {
+    const shared = createSharedStore(t);
+    const scope = zoneScope(APEX);
+    shared.write(writesOfNewZone(APEX, setsOf(apexText(1))));
+    const [set] = setsOf("h A 192.0.2.1");
+    for (let part = 0; part < 100; part += 1) {
+      const puts = Array.from({ length: 10_000 }, (_, i) => {
+        return putRRset(scope, {
+          ...set!,
+          owner: nameFromText(`h${part}-${i}.${APEX}`)!,
+          base: "",
+        });
+      });
+      shared.write([...puts, putSerial(scope, part + 2)]);
+    }
+    const zone = { file: "", isFromStore: true } as const;
+    const { loop, put, serial } = await startServer(t, shared, { zone, tableMiB: 512 });
+    for (const deadline = Date.now() + 600_000; serial() === null && Date.now() < deadline; )
+      await pause(100);
+    assert.equal(loop.core.zones.get(APEX)!.owners, 1_000_001);
+    const compiled = loop.filesRead.zones.get(APEX);
+    assert.equal((await put("h7-7 A 192.0.2.2", "new TXT a")).serial, 102);
+    assert.equal(loop.filesRead.zones.get(APEX), compiled, "the zone was not compiled again");
+    assert.ok(loop.last.placedOctets < 512 * 1024, `${loop.last.placedOctets}`);
+  },
+);
 
 test("records of a cluster", { skip: skipTls }, async (t) => {
   const names = ["ns1", "ns2", "ns3"];

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Streams of a whole server: transfers and its stop, limits of several threads, and real peers. */
+
 import assert from "node:assert/strict";
 import { execFile, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
@@ -14,6 +15,7 @@ import { nameFromText } from "../../src/dns/names.ts";
 import { newCertificate, skipTls } from "../support/certificates.ts";
 import { createSite, httpRequest, startProcess, until, zoneText } from "../support/daemon.ts";
 import { ask, askUdp, collect, frame, openStream } from "../support/daemon-client.ts";
+import { isLong } from "../support/long.ts";
 import { nativeForTests } from "../support/native.ts";
 import { findDaemon, stopDaemon } from "../support/peers.ts";
 import { freePort } from "../support/ports.ts";
@@ -82,7 +84,7 @@ async function readSlowly({ socket, ended, received }: Client, isOver: Promise<u
 
 const missing = (name: string) => findDaemon(name) === null && `${name} is not installed`;
 
-for (const native of ["", "off"]) {
+for (const native of isLong ? ["", "off"] : [""]) {
   const skip = skipTls || (native === "" && nativeForTests().reason);
   test(native === "" ? "with the addon" : "without it", { skip, concurrency: 2 }, async (all) => {
     const tests: Promise<void>[] = [];

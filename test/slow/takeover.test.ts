@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Servers of release 0.2.0 take updates, and are upgraded: alone and as a cluster. */
+
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, globSync, readFileSync, rmSync } from "node:fs";
@@ -19,6 +20,7 @@ import { dynamicSite, dynamicZone } from "../support/dynamic-zone.ts";
 import { earlierProgram, lacksCommit } from "../support/earlier-version.ts";
 import { stateFolder } from "../support/follow.ts";
 import { journalOf } from "../support/journals.ts";
+import { longTest } from "../support/long.ts";
 import { freePort } from "../support/ports.ts";
 import { MEMBERS, openUpdateCluster, SERVERS, watching } from "../support/update-cluster.ts";
 import { runVerb } from "../support/verbs.ts";
@@ -41,7 +43,7 @@ test("a live upgrade under updates loses none", { skip: lacksCommit(RELEASE) }, 
   const port = await freePort();
   const site = dynamicSite(t, ["a"], { listen: [`127.0.0.1:${port}`] });
   site.write("a.zone", FILE);
-  const launcher = earlierProgram(RELEASE, site.path("released"));
+  const launcher = earlierProgram(RELEASE);
   const options = { stdio: "ignore", env: launcherEnv() } as const;
   const old = spawn(process.execPath, [launcher, "serve", site.configFile], options);
   t.after(() => old.kill("SIGKILL"));
@@ -108,89 +110,96 @@ for (const [kind, spoil, repair] of [
   });
 }
 
-test("a cluster with different journals", { skip: skipTls || lacksCommit(RELEASE) }, async (t) => {
-  const { cluster, site, zone, api, verb, step } = await openUpdateCluster(t, ["a", "b"]);
-  const released = earlierProgram(RELEASE, site.path("released"));
-  const files = (name: string, pattern: string) =>
-    globSync(join(stateFolder(cluster, name), pattern));
-  const upgrade = async (name: string): Promise<void> => {
-    await cluster.end(name, "SIGTERM");
-    cluster.start(name);
-    await until(`${name} runs`, async () => (await api(name, "/readyz")).status === 200);
-  };
-  const replaceWww = (last: number) => ["www 0 ANY A", `www 60 A 192.0.2.${last}`];
+longTest(
+  "a cluster with different journals",
+  { skip: skipTls || lacksCommit(RELEASE) },
+  async (t) => {
+    const { cluster, site, zone, api, verb, step } = await openUpdateCluster(t, ["a", "b"]);
+    const released = earlierProgram(RELEASE);
+    const files = (name: string, pattern: string) =>
+      globSync(join(stateFolder(cluster, name), pattern));
+    const upgrade = async (name: string): Promise<void> => {
+      await cluster.end(name, "SIGTERM");
+      cluster.start(name);
+      await until(`${name} runs`, async () => (await api(name, "/readyz")).status === 200);
+    };
+    const replaceWww = (last: number) => ["www 0 ANY A", `www 60 A 192.0.2.${last}`];
 
-  await step("each server of the release has updates of its own", async () => {
-    for (const name of SERVERS) cluster.start(name, released);
-    await cluster.until("ns1", (fleet) => isWhole(fleet) && fleet.subscribers?.length === 1);
-    for (const name of ["a.zone", "b.zone"]) site.write(name, FILE);
-    await verb("ns1", "apply azimuth.yaml --yes");
-    for (const name of SERVERS) {
-      const lines = [
-        `${name}-own 60 A 192.0.2.9`,
-        ...(name === "edge" ? [] : [`both 60 TXT ${name}`]),
-      ];
-      await until("it takes updates", async () => (await zone(name).update(...lines)) === 0);
-    }
-    assert.equal(await zone("ns1").update(...replaceWww(11)), 0);
-    assert.equal(await zone("ns2").update(...replaceWww(12)), 0);
-    for (let i = 0; i < 20; i += 1) await zone("edge").update(`edge-own ${i + 1} A 192.0.2.9`);
-  });
-
-  await step("a pinned serial does not harm servers of the release", async () => {
-    await upgrade("ns1");
-    await cluster.until("ns1", isWhole);
-    site.write("b.zone", zoneText(3, "www A 192.0.2.3"));
-    await verb("ns1", "apply azimuth.yaml --yes");
-    for (const name of SERVERS) await zone(name, "b").serves("www", ["192.0.2.3"]);
-    assert.deepEqual([await zone("ns1", "b").serial(), await zone("ns2", "b").serial()], [11, 3]);
-  });
-
-  await step("one after the other is upgraded, and keeps its records and its serial", async () => {
-    for (const name of SERVERS) {
-      const before = await zone(name).serial();
-      if (name !== "ns1") await upgrade(name);
-      assert.ok((await zone(name).serial()) >= before);
-      const isDone = async () =>
-        name === "edge"
-          ? (await zone("ns1").serial()) > before
-          : files(name, "updates/*").length === 0;
-      await watching(
-        [zone(name)],
-        () => until(`${name} is taken over`, isDone),
-        async (one) => {
-          assert.deepEqual(await one.ask(`${name}-own`), ["192.0.2.9"]);
-        },
-      );
-    }
-  });
-
-  await step("all have the union, and one serial above those of before", async () => {
-    const serial = await zone("ns1").serial();
-    assert.ok(serial > 31);
-    for (const name of SERVERS) {
-      await until(`${name} has it`, async () => (await zone(name).serial()) === serial);
-      for (const own of MEMBERS)
-        assert.deepEqual(await zone(name).ask(`${own}-own`), ["192.0.2.9"]);
-      assert.equal((await zone(name).ask("both", "TXT")).length, 3);
-      assert.deepEqual(await zone(name).ask("www"), ["192.0.2.11"]);
-    }
-  });
-
-  await step("what has lost is reported until its file is removed", async () => {
-    const [lost = "", own = ""] = ["ns2", "edge"].map((name) => files(name, "unmerged/*")[0]);
-    assert.match(readFileSync(lost, "utf8"), /^www\.a\.example\. 60 IN A 192\.0\.2\.12$/m);
-    assert.match(readFileSync(own, "utf8"), /^edge-own\.a\.example\. 20 IN A/m);
-    const fleet = async () => JSON.stringify(await cluster.ask("ns3", { kind: "fleet" }));
-    await until("fleet has both", async () => {
-      const text = await fleet();
-      return text.includes(lost) && text.includes(own);
+    await step("each server of the release has updates of its own", async () => {
+      for (const name of SERVERS) cluster.start(name, released);
+      await cluster.until("ns1", (fleet) => isWhole(fleet) && fleet.subscribers?.length === 1);
+      for (const name of ["a.zone", "b.zone"]) site.write(name, FILE);
+      await verb("ns1", "apply azimuth.yaml --yes");
+      for (const name of SERVERS) {
+        const lines = [
+          `${name}-own 60 A 192.0.2.9`,
+          ...(name === "edge" ? [] : [`both 60 TXT ${name}`]),
+        ];
+        await until("it takes updates", async () => (await zone(name).update(...lines)) === 0);
+      }
+      assert.equal(await zone("ns1").update(...replaceWww(11)), 0);
+      assert.equal(await zone("ns2").update(...replaceWww(12)), 0);
+      for (let i = 0; i < 20; i += 1) await zone("edge").update(`edge-own ${i + 1} A 192.0.2.9`);
     });
-    assert.ok((await verb("ns2", "status")).includes(lost));
-    assert.deepEqual(await zone("edge").ask("edge-own"), ["192.0.2.9"]);
-    for (const file of [lost, own]) rmSync(file);
-    await watching([zone("edge")], () => zone("edge").serves("edge-own", []));
-    await until("fleet has neither", async () => !(await fleet()).includes("unmerged"));
-    await verb("ns1", "fleet");
-  });
-});
+
+    await step("a pinned serial does not harm servers of the release", async () => {
+      await upgrade("ns1");
+      await cluster.until("ns1", isWhole);
+      site.write("b.zone", zoneText(3, "www A 192.0.2.3"));
+      await verb("ns1", "apply azimuth.yaml --yes");
+      for (const name of SERVERS) await zone(name, "b").serves("www", ["192.0.2.3"]);
+      assert.deepEqual([await zone("ns1", "b").serial(), await zone("ns2", "b").serial()], [11, 3]);
+    });
+
+    await step(
+      "one after the other is upgraded, and keeps its records and its serial",
+      async () => {
+        for (const name of SERVERS) {
+          const before = await zone(name).serial();
+          if (name !== "ns1") await upgrade(name);
+          assert.ok((await zone(name).serial()) >= before);
+          const isDone = async () =>
+            name === "edge"
+              ? (await zone("ns1").serial()) > before
+              : files(name, "updates/*").length === 0;
+          await watching(
+            [zone(name)],
+            () => until(`${name} is taken over`, isDone),
+            async (one) => {
+              assert.deepEqual(await one.ask(`${name}-own`), ["192.0.2.9"]);
+            },
+          );
+        }
+      },
+    );
+
+    await step("all have the union, and one serial above those of before", async () => {
+      const serial = await zone("ns1").serial();
+      assert.ok(serial > 31);
+      for (const name of SERVERS) {
+        await until(`${name} has it`, async () => (await zone(name).serial()) === serial);
+        for (const own of MEMBERS)
+          assert.deepEqual(await zone(name).ask(`${own}-own`), ["192.0.2.9"]);
+        assert.equal((await zone(name).ask("both", "TXT")).length, 3);
+        assert.deepEqual(await zone(name).ask("www"), ["192.0.2.11"]);
+      }
+    });
+
+    await step("what has lost is reported until its file is removed", async () => {
+      const [lost = "", own = ""] = ["ns2", "edge"].map((name) => files(name, "unmerged/*")[0]);
+      assert.match(readFileSync(lost, "utf8"), /^www\.a\.example\. 60 IN A 192\.0\.2\.12$/m);
+      assert.match(readFileSync(own, "utf8"), /^edge-own\.a\.example\. 20 IN A/m);
+      const fleet = async () => JSON.stringify(await cluster.ask("ns3", { kind: "fleet" }));
+      await until("fleet has both", async () => {
+        const text = await fleet();
+        return text.includes(lost) && text.includes(own);
+      });
+      assert.ok((await verb("ns2", "status")).includes(lost));
+      assert.deepEqual(await zone("edge").ask("edge-own"), ["192.0.2.9"]);
+      for (const file of [lost, own]) rmSync(file);
+      await watching([zone("edge")], () => zone("edge").serves("edge-own", []));
+      await until("fleet has neither", async () => !(await fleet()).includes("unmerged"));
+      await verb("ns1", "fleet");
+    });
+  },
+);

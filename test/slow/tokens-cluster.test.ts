@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Stored tokens on the servers and followers of a cluster. */
+
 import assert from "node:assert/strict";
 import { cpSync, globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,6 +9,7 @@ import { skipTls } from "../support/certificates.ts";
 import { until } from "../support/daemon.ts";
 import { skipEtcd, startEtcd } from "../support/etcd.ts";
 import { makeSubscriber, stateFolder } from "../support/follow.ts";
+import { longTest } from "../support/long.ts";
 import { freePort } from "../support/ports.ts";
 import { createRecordCluster } from "../support/record-cluster.ts";
 import { bearer, printedToken, statusAt } from "../support/tokens.ts";
@@ -74,7 +76,7 @@ test("a token holds on all servers, and a revocation names the absent", { skip: 
   holdsEverywhere(t),
 );
 
-test("the same with etcd", { skip: skipTls || skipEtcd }, async (t) =>
+longTest("the same with etcd", { skip: skipTls || skipEtcd }, async (t) =>
   holdsEverywhere(t, (await startEtcd(t)).url),
 );
 

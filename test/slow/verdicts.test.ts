@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Verdicts by API, file and command in whole servers, in a cluster, and beside gdnsd. */
+
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -31,6 +32,7 @@ import {
 import { ask } from "../support/daemon-client.ts";
 import { makeSubscriber, stateFolder } from "../support/follow.ts";
 import { startImported } from "../support/imported.ts";
+import { longTest } from "../support/long.ts";
 import { findDaemon, stopDaemon } from "../support/peers.ts";
 import { freePort } from "../support/ports.ts";
 import { runVerb } from "../support/verbs.ts";
@@ -200,7 +202,7 @@ test("a command decides by its exit code, and is killed with its children", asyn
   await until("nothing outlives the server", () => hasEnded(last) && hasEnded(launcher));
 });
 
-test("in a cluster with wrong clocks a verdict counts everywhere, and ends", async (t) => {
+longTest("in a cluster with wrong clocks a verdict counts everywhere, and ends", async (t) => {
   const names = ["ns1", "ns2", "ns3"];
   const all = [...names, "edge"];
   const clocks: Record<string, number> = { ns3: -720_000, edge: 720_000 };

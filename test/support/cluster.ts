@@ -60,7 +60,7 @@ export interface Cluster {
 }
 
 const WAIT_MS_MAX = 300_000;
-const POLL_MS = 50;
+const POLL_MS = 100;
 
 /** Prepares the folders; nothing is started yet. More names may be started than found the cluster. */
 export async function createCluster(

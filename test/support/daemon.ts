@@ -27,13 +27,17 @@ import { LAUNCHER, start } from "./program.ts";
  */
 export const PATIENCE_MS = 120_000;
 
+/** Between two questions. It grows with the wait, since questions take processor time from what is awaited. */
+const pauseSince = (start: number) => pause(Math.min(20 + (Date.now() - start) / 10, 250));
+
 /** Asks again until `ask` gives something else than null, false or an exception. */
 export async function until<T>(
   what: string,
   ask: () => T | null | false | Promise<T | null | false>,
   patienceMs = PATIENCE_MS,
 ): Promise<T> {
-  const deadline = Date.now() + patienceMs;
+  const start = Date.now();
+  const deadline = start + patienceMs;
   let last: unknown = null;
   for (;;) {
     try {
@@ -45,7 +49,7 @@ export async function until<T>(
     if (Date.now() > deadline) {
       throw new Error(`waited in vain until ${what}`, last === null ? {} : { cause: last });
     }
-    await pause(20);
+    await pauseSince(start);
   }
 }
 

@@ -2,7 +2,15 @@
 /** The program of an earlier commit, from the history of this checkout, with today's packages. */
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { parseDocument } from "yaml";
 import type { BoundAddress } from "../../src/system/address.ts";
@@ -20,14 +28,36 @@ export function lacksCommit(commit: string): string | false {
   return status !== 0 && `needs a checkout with commit ${commit}`;
 }
 
-/** Writes its sources into `folder`, and gives its launcher. It has no addon. */
-export function earlierProgram(commit: string, folder: string): string {
-  mkdirSync(folder, { recursive: true });
-  const archive = join(folder, "sources.tar");
-  execFileSync("git", ["archive", "-o", archive, commit], { cwd: ROOT });
-  execFileSync("tar", ["-xf", archive], { cwd: folder });
-  symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"));
+/**
+ * Its launcher. It has no addon. All tests share it, compiled as in its package: from sources each start takes
+ * several times as long.
+ */
+export function earlierProgram(commit: string): string {
+  const folder = join(ROOT, "dist/tests", `commit-${commit}`);
+  if (!existsSync(folder)) {
+    const fresh = `${folder}-${process.pid}`;
+    unpack(commit, fresh);
+    try {
+      renameSync(fresh, folder);
+    } catch {
+      // Another test was faster.
+      rmSync(fresh, { recursive: true });
+    }
+  }
   return join(folder, "bin/azimuth.mjs");
+}
+
+function unpack(commit: string, cwd: string): void {
+  mkdirSync(cwd, { recursive: true });
+  const archive = join(cwd, "sources.tar");
+  execFileSync("git", ["archive", "-o", archive, commit], { cwd: ROOT });
+  execFileSync("tar", ["-xf", archive], { cwd });
+  symlinkSync(join(ROOT, "node_modules"), join(cwd, "node_modules"));
+  // 0.1.0 has no such script.
+  if (!existsSync(join(cwd, "scripts/compile.mjs"))) return;
+  execFileSync(process.execPath, ["scripts/compile.mjs"], { cwd });
+  // The launcher prefers sources.
+  rmSync(join(cwd, "src"), { recursive: true });
 }
 
 /** Serves a site with a launcher, on a free port that is written into its configuration. Does not wait. */

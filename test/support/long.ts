@@ -1,11 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Two lengths of one test: `npm test` looks for what breaks with a change, `npm run test:long`, which
- * sets LONG, for what is rare.
+ * Two lengths of one test: `npm test` and `npm run test:slow` look for what breaks with a change,
+ * `npm run test:long`, which sets LONG, for what is rare.
  */
+import { test } from "node:test";
+
 export const isLong = process.env["LONG"] !== undefined;
 
 /** The number of the form that runs. */
 export function rounds(short: number, long: number): number {
   return isLong ? long : short;
 }
+
+/** For a costly case of a feature that other tests cover: with etcd, an older release, or at a large size. */
+export const longTest = isLong
+  ? test
+  : (name: string, ..._: unknown[]) => test(name, { skip: "runs with LONG=1" }, () => {});

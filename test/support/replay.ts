@@ -68,7 +68,7 @@ async function answerTo(server: BoundAddress, question: string): Promise<string>
 if (import.meta.filename === process.argv[1]) {
   test("the releases are recorded", async (t) => {
     const record = async (version: string, commit: string): Promise<void> => {
-      const launcher = earlierProgram(commit, createSite(t, {}).path("program"));
+      const launcher = earlierProgram(commit);
       const versions = Object.keys(RELEASES);
       const scenes = SCENES.filter(
         ({ since }) => versions.indexOf(since) <= versions.indexOf(version),

@@ -263,7 +263,7 @@ test("the files of troubles and traffic: damaged, and for a released program", a
   const saved = names.map((name) => readFileSync(site.path(name), "utf8"));
   if (lacksCommit(RELEASED)) return;
   site.replace("zone", zoneText(2, "new A 192.0.2.2"));
-  const words = [earlierProgram(RELEASED, site.path("released")), "serve", site.configFile];
+  const words = [earlierProgram(RELEASED), "serve", site.configFile];
   const old = spawn(process.execPath, words, { stdio: "ignore", env: launcherEnv() });
   t.after(() => old.kill("SIGKILL"));
   await until("it serves", async () => (await ask(server.v4, "new.example.org")).length === 1);
