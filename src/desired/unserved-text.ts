@@ -5,6 +5,8 @@ import { STORE_FILE } from "../store/database.ts";
 
 export const NO_REVISION = "the cluster has sent no revision yet";
 export const ONLY_SAVED = `${NO_REVISION}: only the saved table is served`;
+/** No failure: the signer answers, and may still be at work. */
+export const NOT_ARRIVED = "its signatures have not arrived yet";
 export const JOINING =
   "the changes of this server are merged into its cluster, and it serves what it had until then";
 export const STILL_COMPILING =

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Follows changes of steering resources from the store into the table, for `Service.storeLags`. */
 import { errorsOf, type Fault } from "../../base/faults.ts";
+import { NOT_ARRIVED } from "../../desired/unserved-text.ts";
 import type { ServingView } from "../../reconcile/serving.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { keyOf } from "../../resource/overlay/keys.ts";
@@ -68,6 +69,7 @@ function servingOf(
     const zone = view.ofZone(parent);
     if (zone.kind === "pending") isLate = true;
     else if (zone.kind === "served") failures.push(leftOutIn(core.zones.get(parent)?.faults, id));
+    else if (zone.faults[0]?.detail.endsWith(NOT_ARRIVED)) isLate = true;
     else failures.push(zone.faults[0]?.detail ?? `the zone ${parent} has no data`);
   }
   if (steering.kind === "failed") failures.push(steering.faults[0]?.detail ?? "a map is missing");

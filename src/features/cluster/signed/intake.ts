@@ -17,6 +17,7 @@ import { type Fault, fault } from "../../../base/faults.ts";
 import { listText } from "../../../base/list-text.ts";
 import { reasonOf } from "../../../base/reason.ts";
 import { sameValue } from "../../../base/same-value.ts";
+import { NOT_ARRIVED } from "../../../desired/unserved-text.ts";
 import type { Supplier } from "../../../loop/received-zones.ts";
 import { uncoveredZones } from "../../../reconcile/signed-zones.ts";
 import { PIECES_FORMAT } from "../../../table/zone-pieces.ts";
@@ -92,7 +93,8 @@ interface Awaited extends Goal {
   /** The core does not wait for a zone of the saved table, but it must be offered too. */
   readonly isSaved: boolean;
   reachedAt?: number;
-  hasFault: boolean;
+  /** That of its fault; "" for none. */
+  reason: string;
 }
 
 const reaches = (stamp: Stamp, goal: Stamp): boolean =>
@@ -129,7 +131,7 @@ export function createIntake(options: IntakeOptions): Intake {
   void readOffers(s);
   return {
     want(apex, isAwaited) {
-      s.awaited.set(apex, { ...goalNow(), isSaved: !isAwaited, hasFault: false });
+      s.awaited.set(apex, { ...goalNow(), isSaved: !isAwaited, reason: "" });
       if (!fetches.want(apex)) s.cursor = FIRST_CURSOR;
     },
     lagOf(apex, version) {
@@ -284,9 +286,10 @@ function settleAwaited(s: State): void {
     const isWithheld = isReached && !isDone && Math.min(goal.revision, own.revision) > 0;
     if (isWithheld && trouble === "" && s.specOf(apex) === null && !loop.received.isSigned(apex))
       loop.received.markUnsigned(apex);
-    const reason = goal.hasFault ? "" : faultOf(goal, trouble, s.now());
-    if (reason === "") continue;
-    goal.hasFault = true;
+    if (goal.reason !== "" && goal.reason !== NOT_ARRIVED) continue;
+    const reason = faultOf(goal, trouble, s.now());
+    if (reason === "" || reason === goal.reason) continue;
+    goal.reason = reason;
     const detail = `zone ${apex}: ${reason}`;
     loop.received.settle(apex, [fault("DNSSEC_NOT_RECEIVED", NOWHERE, detail)]);
   }
@@ -294,7 +297,7 @@ function settleAwaited(s: State): void {
 
 function faultOf({ isSaved, since, reachedAt }: Awaited, trouble: string, now: number): string {
   if (isSaved) return now - (reachedAt ?? now) > TIMES.behind ? "no server has signed it" : "";
-  return trouble || (now - since > TIMES.awaited ? "its signatures have not arrived yet" : "");
+  return trouble || (now - since > TIMES.awaited ? NOT_ARRIVED : "");
 }
 
 /** T2. One zone is enough, and its next offer replaces the fault. */

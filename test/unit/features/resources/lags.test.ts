@@ -55,3 +55,22 @@ test("a name lags while a second compilation of its zone follows the first", () 
   isCompiling = false;
   assert.deepEqual(lags.list(core, fitting), []);
 });
+
+test("a name whose signer is still at work is late, and fails only if none can be asked", () => {
+  const [core, lags] = open();
+  const zone = { apex: "example.org.", steered: [] };
+  const lacks = (detail: string) => {
+    const faults = [fault("DNSSEC_NOT_RECEIVED", { file: "", line: 0, column: 0 }, detail)];
+    putZone(core.zones, zone.apex, {
+      zone,
+      phase: "stale",
+      faults,
+      waiting: null,
+      compiling: false,
+    });
+    return lags.list(core, fitting);
+  };
+  lags.note([{ key: "names example.org. www.example.org.", version: 3 }]);
+  assert.deepEqual(lacks("zone example.org.: its signatures have not arrived yet"), lag(3));
+  assert.deepEqual(lacks("no signer can be reached"), lag(3, "no signer can be reached"));
+});
