@@ -4,6 +4,8 @@
  * compile delays no change of another one.
  */
 
+import { STEERING_SCOPE } from "./steering-rows.ts";
+
 export interface Progress {
   /** All changes up to this version are served, except those in `lagging`. */
   readonly version: number;
@@ -29,6 +31,13 @@ export interface Made {
 }
 
 export const NO_PROGRESS: Progress = { version: 0, lagging: [] };
+
+/**
+ * How long a server gets to compile a change. One of the steering may bring a map, which takes seconds of
+ * processor time at the lowest priority, and many times as long on a machine that is busy. Milliseconds.
+ */
+export const compileMsOf = ({ scopes }: Made): number =>
+  scopes.includes(STEERING_SCOPE) ? 120_000 : 30_000;
 
 /** True if the change is served, false if it is not yet, or the reason why it will not be. */
 export function servingOf(progress: Progress, change: Made): boolean | string {

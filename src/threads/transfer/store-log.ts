@@ -7,6 +7,7 @@
  */
 import { setImmediate as turn } from "node:timers/promises";
 import {
+  compileMsOf,
   type Made,
   NO_PROGRESS,
   type Progress,
@@ -38,8 +39,6 @@ export interface StoreLog extends Omit<StoreBackend, "apply"> {
   progressed(progress: Progress): void;
 }
 
-/** A zone that has to be compiled as a whole may take seconds. Milliseconds. */
-const SERVED_MS_MAX = 30_000;
 /** Writes of one batch, unless a single transaction has more. */
 const BATCH_WRITES_MAX = 5000;
 /** The same for its bytes, about. */
@@ -77,7 +76,7 @@ export function createStoreLog(name: string, backend: StoreBackend): StoreLog {
         const serving = servingOf(progress, change);
         if (serving !== false) end(serving === true ? null : serving);
       };
-      const timer = setTimeout(end, SERVED_MS_MAX, "it is still being compiled");
+      const timer = setTimeout(end, compileMsOf(change), "it is still being compiled");
       waiters.add(check);
       check();
     });

@@ -8,6 +8,7 @@
  *       until it has that change.
  */
 import {
+  compileMsOf,
   failsOfDisk,
   type Made,
   NO_PROGRESS,
@@ -25,8 +26,6 @@ import { stopwatch, unless } from "./waiting.ts";
 
 /** Until another server has begun to bring a change into force. Milliseconds. */
 const TAKEN_MS = 2000;
-/** Until it serves the change: as long as this server waits for itself. */
-const COMPILED_MS = 30_000;
 /** A server names its late followers before that, unless it has stalled itself. */
 const FOLLOWED_MS = 5000;
 
@@ -80,7 +79,7 @@ function createJudge(reports: ReadonlyMap<string, Report>) {
     if (serving !== false)
       return [{ name, reason: serving, isAbsent: failsOfDisk(progress, change) }];
     if (progress.version >= change.version) {
-      return ms < COMPILED_MS
+      return ms < compileMsOf(change)
         ? null
         : [{ name, reason: "it is still being compiled", isAbsent: false }];
     }
