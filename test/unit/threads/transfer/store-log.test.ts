@@ -38,3 +38,14 @@ test("any other failure is also that of the transactions that wait", async () =>
     made: [false, false],
   });
 });
+
+test("a change of the steering gets longer than one of a zone, since it may bring a map", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const log = createStoreLog("ns1", { served: async () => [] });
+  const ofZone = log.served({ version: 1, scopes: ["zone example.org."] });
+  const ofSteering = log.served({ version: 2, scopes: ["steering"] });
+  t.mock.timers.tick(100_000);
+  log.progressed({ version: 2, lagging: [] });
+  assert.equal((await ofZone)[0].reason, "it is still being compiled");
+  assert.deepEqual(await ofSteering, []);
+});
