@@ -4,7 +4,8 @@
  * export has what they have replaced, and the history says what that was. Their rows are read as if that export had
  * been in force and was rolled back, so the usual merge keeps them and writes them to the store.
  *
- * The export has all earlier changes but those that it names as suspended, so another one that it lacks was taken out by its editor.
+ * The export has all earlier changes but those that it names as suspended, so another one that it lacks
+ * was taken out by its editor.
  */
 import { type ExportMark, isSameExport } from "../config/export-mark.ts";
 import {
@@ -178,7 +179,7 @@ function lackingIn(
   const omitted = new Set(state.exportOmits);
   for (const key of keysInExport(reader, state, STEERING_SCOPE)) {
     const row = rows.get(key);
-    if (row && omitted.size > 0 && omitted.has(resourceText(keyOf(key)))) continue;
+    if (row && omitted.has(resourceText(keyOf(key)))) continue;
     if (row && isChange(row) && row.base === baseOf(viewOfFiles(state, []), keyOf(key), row.value))
       lacking.set(key, row);
   }

@@ -139,7 +139,7 @@ test("a geofeed is the same on voters, relays and followers", async (t) => {
     );
   });
 
-  if (!isLong) return;
+  if (!isLong) return t.diagnostic("the other steps run with LONG=1");
   await t.test(
     "a rollback counts for all, once, and nobody downloads that version again",
     async () => {
