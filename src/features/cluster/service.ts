@@ -78,7 +78,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     { ...host, cluster, certificates, strategies, storeVersion, reportPart, signedZones },
     host.reloadFiles,
   );
-  const firstRows = createFirstRows(host, cluster);
+  const firstRows = createFirstRows(host, cluster, "follow" in (data.node.cluster ?? {}));
   const load = exchangeLoad(host);
   let pool: ReturnType<typeof createPool> | undefined;
   const compare: ClusterAccess["compare"] = (kind, job) => {

@@ -1,13 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
 import { createFirstRows } from "../../../../../src/features/cluster/control/first-rows.ts";
 
-function createWorld() {
+function createWorld(isFollower = true) {
   const world = { ms: 0, onDisk: 0, seen: 0, lags: [], hasLeader: 1, storeShared: 0 };
   const store = { poll: () => (world.seen = world.onDisk), head: () => ({ version: world.seen }) };
-  const host = { now: () => world.ms, store, services: { storeLags: () => world.lags } };
-  return { world, waits: createFirstRows(host, { figure: (name) => world[name] }) };
+  const asked = [];
+  const transfer = { store: () => asked[asked.push(Promise.withResolvers()) - 1].promise };
+  const host = { now: () => world.ms, store, transfer, services: { storeLags: () => world.lags } };
+  return {
+    world,
+    asked,
+    waits: createFirstRows(host, { figure: (name) => world[name] }, isFollower),
+  };
 }
 
 test("a new server waits until it serves the store as it has come, and not for later changes", () => {
@@ -30,5 +37,30 @@ test("without a leader it does not wait long for a store", () => {
   world.hasLeader = 0;
   assert.equal(waits(), true);
   world.ms = 5000;
+  assert.equal(waits(), false);
+});
+
+test("a voter that has replayed only a part of the log waits for the rest", async () => {
+  const { world, asked, waits } = createWorld(false);
+  world.storeShared = 1;
+  assert.deepEqual([waits(), waits(), asked.length], [true, true, 1]);
+  asked[0].reject(new Error("the leader has changed"));
+  await turn();
+  assert.deepEqual([waits(), asked.length], [true, 2]);
+  Object.assign(world, { onDisk: 7, lags: [{ scope: "a", since: 7 }] });
+  asked[1].resolve();
+  await turn();
+  assert.equal(waits(), true);
+  world.lags = [];
+  assert.equal(waits(), false);
+});
+
+test("a voter does not wait for ever for a leader that confirms nothing", async () => {
+  const { world, asked, waits } = createWorld(false);
+  world.storeShared = 1;
+  assert.equal(waits(), true);
+  world.ms = 30_000;
+  asked[0].reject(new Error("unknown question"));
+  await turn();
   assert.equal(waits(), false);
 });
