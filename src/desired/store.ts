@@ -10,7 +10,7 @@
 
 import { reasonOf } from "../base/reason.ts";
 import { EMPTY_HEAD, type LocalHead } from "../store/database.ts";
-import type { Lag, Progress, Unserved } from "../store/progress.ts";
+import type { Lag, Made, Progress, Unserved } from "../store/progress.ts";
 import { openServedStore, type StoreReader } from "../store/reader.ts";
 import { horizonOf, type Row, type Transaction } from "../store/transaction.ts";
 import { attempts } from "../system/attempts.ts";
@@ -46,6 +46,8 @@ export type Committed<T> =
 /** What `prepare` gives: a transaction without its base, or any other result, such as a refusal. */
 export type Prepared<T> =
   | { readonly transaction: Omit<Transaction, "base"> }
+  /** An earlier change has written the same. It may not be served yet, so it is waited for. */
+  | { readonly repeats: Made }
   | { readonly declined: T };
 
 export interface ControlStore {
@@ -178,6 +180,10 @@ async function commit<T>(
     const base = catchUp();
     const prepared = await prepare();
     if ("declined" in prepared) return { kind: "declined", value: prepared.declined };
+    if ("repeats" in prepared) {
+      const unserved = await store({ method: "served", change: prepared.repeats });
+      return { kind: "done", version: prepared.repeats.version, counters: [], unserved };
+    }
     const transaction = { ...prepared.transaction, base };
     const result = await store({ method: "submit", transaction });
     if (result.kind === "done") {

@@ -183,4 +183,18 @@ test("steering resources", async (t) => {
     assert.match(body.faults.join(), /ZONE_STEERED_LEFT_OUT.*video\.example\.org\. is not steered/);
     assert.equal(await address(), "192.0.2.1");
   });
+
+  await t.test("a repeated change succeeds only if it is served", async () => {
+    const again = async (kind: string, id: string) => {
+      const { value } = (await server.api(`${PATH}/${kind}/${id}`)).body;
+      return change([{ kind, id, value }]);
+    };
+    const other = { kind: "names", id: "other.example.org", value: "web" };
+    assert.equal((await change([other])).status, 200);
+    await server.stop();
+    server = await startTestDaemon(site);
+    assert.equal((await change([other])).status, 200, "the failure of another name is not its own");
+    const { status, text } = await again("names", "video.example.org");
+    assert.equal(status, 503, text);
+  });
 });

@@ -11,13 +11,16 @@ import { isSame } from "../../resource/overlay/three-way.ts";
 import { valueIn } from "../../resource/overlay/view.ts";
 import { namesAt } from "../../resource/steered-names.ts";
 import { type FormerResource, pendingEntry, withHistory } from "../../store/history-rows.ts";
+import type { Unserved } from "../../store/progress.ts";
+import { STEERING_SCOPE } from "../../store/steering-rows.ts";
+import type { Row } from "../../store/transaction.ts";
 import { rrsetText } from "../../store/zone-rule.ts";
 import { attempts } from "../../system/attempts.ts";
 import type { RRset } from "../../zone/records.ts";
 import { service as impact } from "../impact/service.ts";
 import { runTrial, trialJob } from "./dry-run.ts";
 import { setsInTheWay } from "./fit.ts";
-import { NOT_COMBINED } from "./lags.ts";
+import { NOT_COMBINED, standingOf } from "./lags.ts";
 import { type Checked, type Present, prepareChange } from "./prepare.ts";
 import { resourceIn } from "./read.ts";
 import {
@@ -94,8 +97,8 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
             return prepared;
           };
           const done = options?.replacesRecords
-            ? commitReplacing(host, changes, again)
-            : commit(host, again);
+            ? commitReplacing(host, changes, again, () => commit(host, again, present))
+            : commit(host, again, present);
           resolve(
             done.then(async (made) =>
               "refusal" in made ? made : raiseSerials(host, states!, made),
@@ -158,21 +161,56 @@ async function tryChange(
 
 type Prepare = () => PreparedChange | Refused;
 
-async function commit({ store, data }: Host, prepare: Prepare): Promise<Changed | Refused> {
+async function commit(
+  host: Host,
+  prepare: Prepare,
+  present: ChangesOptions["present"],
+): Promise<Changed | Refused> {
+  const { store, data } = host;
   let last: PreparedChange | undefined;
+  let repeated: readonly Row[] = [];
   const result = await store.commit<Refused | null>(() => {
     const prepared = prepare();
     if ("refusal" in prepared) return { declined: prepared };
     last = prepared;
     const { reads, revision } = prepared;
     const writes = withHistory(store.reader, `${data.node.name} steering`, prepared.writes);
-    if (writes.length === 0) return { declined: null };
-    return { transaction: { reads, writes, ...(revision !== undefined && { revision }) } };
+    const scope = STEERING_SCOPE;
+    repeated =
+      writes.length > 0
+        ? []
+        : prepared.keys.flatMap((key) => store.reader.get({ scope, key }) ?? []);
+    if (writes.length > 0)
+      return { transaction: { reads, writes, ...(revision !== undefined && { revision }) } };
+    // Writing the rows again would make them newer than an export that has them.
+    const version = repeated.reduce((latest, row) => Math.max(latest, row.version), 0);
+    return version === 0 ? { declined: null } : { repeats: { version, scopes: [scope] } };
   });
   if (result.kind === "unavailable") return refused(503, `The change failed: ${result.reason}.`);
   if (result.kind === "declined" && result.value !== null) return result.value;
   const { resources, warnings } = last!;
-  return { resources, warnings, unserved: result.kind === "done" ? result.unserved : [] };
+  const reported = result.kind === "done" ? result.unserved : [];
+  const unserved = repeated.length > 0 ? unservedOf(host, present(), repeated, reported) : reported;
+  return { resources, warnings, unserved };
+}
+
+/**
+ * Of rows that were stored earlier. Servers report only their latest failure, which may be that of other rows, so
+ * this server judges what all have in common.
+ */
+function unservedOf(
+  { data, loop }: Host,
+  now: Present | null,
+  rows: readonly Row[],
+  reported: readonly Unserved[],
+): readonly Unserved[] {
+  const failuresOf = (keys: Iterable<string>): readonly string[] =>
+    standingOf(loop.core, now?.merged ?? null, new Set(keys), loop.serving).failures;
+  const [reason] = failuresOf(rows.map(({ key }) => key));
+  if (reason !== undefined) return [{ name: data.node.name, reason, isAbsent: false }];
+  if (reported.every(({ isAbsent }) => isAbsent)) return reported;
+  const ofOthers = new Set(failuresOf(now!.overrides.rows.keys()));
+  return reported.filter((one) => !ofOthers.has(one.reason));
 }
 
 /**
@@ -204,6 +242,7 @@ async function commitReplacing(
   host: Host,
   changes: readonly ResourceChange[],
   prepare: Prepare,
+  commitAlone: () => Promise<Changed | Refused>,
 ): Promise<Changed | Refused> {
   for await (const _ of attempts({ count: TRIES_MAX })) {
     host.store.poll();
@@ -211,7 +250,7 @@ async function commitReplacing(
     if ("refusal" in prepared) return prepared;
     const { base, reads, writes, resources, warnings } = prepared;
     const [zone, other] = inTheWay(host, changes, prepared);
-    if (zone === undefined) return commit(host, prepare);
+    if (zone === undefined) return commitAlone();
     if (other !== undefined)
       return replaceRefusal("One change can replace records of one zone only.");
     const { apex, ...own } = zone;

@@ -54,7 +54,18 @@ function servingOf(
   keys: ReadonlySet<string>,
   view: ServingView,
 ): boolean | string {
-  if (merged === null) return NOT_COMBINED;
+  const { failures, isLate } = standingOf(core, merged, keys, view);
+  return failures[0] ?? !isLate;
+}
+
+/** `failures`: why rows with these keys will not be served. */
+export function standingOf(
+  core: CoreView,
+  merged: Pick<Merged, "suspended" | "early"> | null,
+  keys: ReadonlySet<string>,
+  view: ServingView,
+): { readonly failures: readonly string[]; readonly isLate: boolean } {
+  if (merged === null) return { failures: [NOT_COMBINED], isLate: false };
   const steering = view.ofSteering();
   let isLate = steering.kind === "pending" || merged.early.some((text) => keys.has(text));
   const failures: (string | undefined)[] = [];
@@ -73,7 +84,7 @@ function servingOf(
     else failures.push(zone.faults[0]?.detail ?? `the zone ${parent} has no data`);
   }
   if (steering.kind === "failed") failures.push(steering.faults[0]?.detail ?? "a map is missing");
-  return failures.find((one) => one !== undefined) ?? !isLate;
+  return { failures: failures.filter((one) => one !== undefined), isLate };
 }
 
 function leftOutIn(faults: readonly Fault[] | undefined, owner: string): string | undefined {

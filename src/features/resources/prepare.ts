@@ -106,6 +106,7 @@ export function prepareChange(
     reads: [{ scope: STEERING_SCOPE, prefix: "" }, ...zones],
     writes: steeringWrites(overrides, rows, wantedCopies(next)),
     steered: new Map(apexes.map((apex) => [apex, zoneAt(states[1], apex)?.steered ?? []])),
+    keys: [...edit.rows.keys()],
     resources: changes.map((key) => resourceIn(next, key)),
     warnings: [
       ...lost,

@@ -81,6 +81,8 @@ export interface Effects {
 export interface PreparedChange extends Transaction, Effects {
   /** By apex, of zones whose names it changes: all their steered names afterwards. */
   readonly steered: ReadonlyMap<string, SteeredNames>;
+  /** Of the rows that it is about, also of those that stay as they are. */
+  readonly keys: readonly string[];
 }
 
 export interface Changed extends Effects {

@@ -97,7 +97,7 @@ async function otherRows(u: Undo, more: ChangeOptions): Promise<PreparedChange |
   const { store, services } = u.host;
   store.poll();
   const [changes, notes] = [oppositeOf(u), writesOfNotes(u.change)];
-  const nothing = { reads: [], steered: new Map(), resources: [], warnings: [] };
+  const nothing = { reads: [], keys: [], steered: new Map(), resources: [], warnings: [] };
   if (changes.length === 0) return { ...nothing, base: store.head().version, writes: notes };
   const prepared = await services
     .get(resourceService)

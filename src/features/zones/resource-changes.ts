@@ -391,7 +391,12 @@ async function carryOut(
     const warnings = [...(planned.warnings ?? []), ...harms, ...(canKeep(entry) ? [] : [FINAL])];
     made = { outcome: "done", resource, absent: [], warnings, notes: planned.notes };
     if (dryRun && sets) made = { ...made, contents: contentsOf(resource.zone, sets) };
-    if (dryRun || (writes.length === 0 && options.undoes === undefined)) return { declined: made };
+    if (dryRun) return { declined: made };
+    if (writes.length === 0 && options.undoes === undefined) {
+      const row = store.reader.get({ scope: ZONES_SCOPE, key: apex });
+      const scopes = [ZONES_SCOPE, zoneScope(apex)];
+      return row === null ? { declined: made } : { repeats: { version: row.version, scopes } };
+    }
     const all = withHistory(store.reader, `${data.node.name} zones`, writes, [entry]);
     const reads = [{ scope: ZONES_SCOPE, key: apex }, ...(planned.reads ?? []), ...others.reads];
     const revision = data.node.cluster ? { revision: loaded.revision ?? 0 } : {};

@@ -7,12 +7,12 @@ import { createLog } from "../../../src/telemetry/log.ts";
 import { until } from "../../support/daemon.ts";
 import { createStore, put } from "../store/support.ts";
 
-function open(t: TestContext) {
+function open(t: TestContext, unserved = []) {
   const file = createStore(t);
   const seen: (string[] | null)[] = [];
   const versions: number[] = [];
   const call = async (call: StoreCall) =>
-    call.method === "submit" ? file.writer.apply([call.transaction])[0] : [];
+    call.method === "submit" ? file.writer.apply([call.transaction])[0] : unserved;
   const store = createControlStore({
     stateFolder: file.folder,
     log: createLog({ thread: "control" }),
@@ -65,4 +65,12 @@ test("a lag is reported to the cluster only if it lasts", async () => {
   assert.deepEqual(sent, ["1 0"]);
   await until("it is sent", () => sent.length > 1);
   assert.deepEqual(sent, ["1 0", "3 1"]);
+});
+
+test("a repeated change writes nothing, and names who does not serve the first one", async (t) => {
+  const late = [{ name: "ns2", reason: "it is still being compiled", isAbsent: false }];
+  const { file, store } = open(t, late);
+  file.commit([put("a", "1")]);
+  const result = await store.commit(() => ({ repeats: { version: 1, scopes: ["s"] } }));
+  assert.deepEqual([result.unserved, store.head().version], [late, 1]);
 });
