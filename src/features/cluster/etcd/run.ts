@@ -101,7 +101,7 @@ async function assemble(data: Data, context: ThreadContext) {
   const { publish } = cluster;
   const others = async (): Promise<readonly FollowerLists[]> =>
     [...session.statuses.values()].flatMap(({ subscribers }) => subscribers ?? []);
-  const publishingParts = { ...context, name, clock, others };
+  const publishingParts = { ...context, stateFolder: data.stateFolder, name, clock, others };
   const servers = asBulkPort(context.bulk, (one) => session.statuses.has(one));
   const publishing =
     publish && (await publishByEtcd(publishingParts, publish, isConnected, servers));

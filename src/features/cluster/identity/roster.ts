@@ -44,9 +44,6 @@ export function votersIn(members: Iterable<Member>): NamedAddress[] {
   });
 }
 
-export const followersIn = (roster: Roster | undefined): Member[] =>
-  [...(roster?.members.values() ?? [])].filter((one) => one.role === "follower" && !one.isRemoved);
-
 /** Throws if the copy cannot be read. */
 export function openRoster(stateFolder: string): Roster {
   const members = new Map(readCopy(stateFolder).map((one) => [one.name, one]));

@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Remembers followers, so that one that has lost its connection is named, and does not just vanish from
- * the list. Followers are not registered anywhere: a restart of this server forgets them.
+ * the list.
  */
 import type { AbsentFollower, FollowerStatus } from "../../../revision/followers.ts";
 
 /** After that it counts as removed for good. Milliseconds. */
 export const REMEMBERED_MS = 24 * 3600 * 1000;
 export const REMEMBERED_MAX = 10_000;
+
+export const byTime = (a: AbsentFollower, b: AbsentFollower): number =>
+  a.seenAt < b.seenAt ? -1 : 1;
 
 export interface Absences {
   /** These are connected now, or were until a moment ago. */
@@ -17,12 +20,18 @@ export interface Absences {
     present: readonly FollowerStatus[],
     others?: readonly AbsentFollower[],
   ): readonly AbsentFollower[];
+  knows(follower: Pick<FollowerStatus, "name">): boolean;
 }
 
-export function createAbsences(isRemoved: (name: string) => boolean = () => false): Absences {
+/** `saved`: those from before the start. */
+export function createAbsences(
+  isRemoved: (name: string) => boolean = () => false,
+  saved: readonly AbsentFollower[] = [],
+): Absences {
   /** By name; the latest last. */
-  const known = new Map<string, AbsentFollower>();
+  const known = new Map(saved.toSorted(byTime).map((one) => [one.name, one]));
   return {
+    knows: ({ name }) => known.has(name),
     seen(statuses) {
       const seenAt = new Date().toISOString();
       for (const { name, follows, revision } of statuses) {
@@ -39,8 +48,7 @@ export function createAbsences(isRemoved: (name: string) => boolean = () => fals
       const all = [...known.values(), ...others].filter(
         ({ name, seenAt }) => seenAt > oldest && !isRemoved(name),
       );
-      const byTime = all.sort((a, b) => (a.seenAt < b.seenAt ? -1 : 1));
-      const latest = new Map(byTime.map((one) => [one.name, one]));
+      const latest = new Map(all.sort(byTime).map((one) => [one.name, one]));
       for (const { name } of present) latest.delete(name);
       return [...latest.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
     },

@@ -3,23 +3,24 @@
  * Followers that have left this server and have not appeared at another one. Each change names them as
  * absent. The lists of other servers are large, so they are fetched only while somebody is missing.
  */
-import { REMEMBERED_MAX, REMEMBERED_MS } from "./absences.ts";
+import type { AbsentFollower } from "../../../revision/followers.ts";
+import { byTime, REMEMBERED_MAX, REMEMBERED_MS } from "./absences.ts";
 import { absentFollower, type Exception } from "./follower-progress.ts";
 
 /** A follower that has changed its server is known there within so many searches, this far apart. Milliseconds. */
 const MOVE_MS = 1000;
 const SEARCHES = 10;
+/** At a start the other servers may be starting too. */
+const FIRST_SEARCHES = 60;
 /** Between two searches that changes of the store cause. */
 const AGAIN_MS = 5000;
-/** A follower that runs is back within this time after a start of its server. */
-const RETURN_MS = 60_000;
 
 type Named = readonly { readonly name: string }[];
 
 export interface Departures {
   left(followers: Named): void;
-  /** At the start: they may have been connected before it. For a while they count as having left. */
-  expect(followers: Named): void;
+  /** At the start: those from before it count as having left when they were last seen. */
+  expect(followers: readonly AbsentFollower[]): void;
   found(followers: Named): void;
   /** Asks the other servers, unless that was done a moment ago. */
   search(): void;
@@ -69,8 +70,9 @@ export function createDepartures(
     found,
     left,
     expect(followers) {
-      left(followers, performance.now() - REMEMBERED_MS + RETURN_MS);
-      if (followers.length > 0) setTimeout(onChange, RETURN_MS + MOVE_MS).unref();
+      for (const one of followers.toSorted(byTime))
+        left([one], performance.now() - (Date.now() - Date.parse(one.seenAt)));
+      searchesLeft = FIRST_SEARCHES;
     },
     search() {
       found([...gone.keys()].filter(isRemoved).map((name) => ({ name })));

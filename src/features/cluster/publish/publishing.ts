@@ -14,8 +14,6 @@ import type { PeerQuestion } from "../raft/peer-questions.ts";
 import type { Peers } from "../raft/peers.ts";
 import type { ClusterClock } from "../thread/clock.ts";
 import type { Store } from "../thread/store.ts";
-import { createAbsences } from "./absences.ts";
-import type { Departures } from "./departures.ts";
 import { createIdentity, listenToFollowers, type OtherServers } from "./follower-port.ts";
 import { type FollowerBoard, type FollowerLists, followerDocument } from "./followers.ts";
 import {
@@ -24,6 +22,7 @@ import {
   type StatePublisherOptions,
 } from "./publisher.ts";
 import { createRevisionNotifier } from "./revision-notifier.ts";
+import { openAbsences } from "./saved-absences.ts";
 import { createSigner } from "./signatures.ts";
 import { createStorePublishing, type StorePublishingOptions } from "./store-publishing.ts";
 
@@ -47,7 +46,6 @@ export interface Publishing extends StatePublisher {
   /** Those of this server. */
   followers(): readonly FollowerStatus[];
   absent(): readonly AbsentFollower[];
-  readonly expect: Departures["expect"];
   readonly count: FollowerBoard["count"];
   readonly survey: FollowerBoard["survey"];
   /** Adds those of all servers that can be reached. */
@@ -57,14 +55,15 @@ export interface Publishing extends StatePublisher {
 export interface PublishingOptions
   extends Pick<StatePublisherOptions, "lead" | "tick" | "sendAll">,
     StorePublishingOptions {
+  readonly stateFolder: string;
   readonly store: Store;
   readonly clock: Pick<ClusterClock, "now">;
 }
 
 export function createPublishing(options: PublishingOptions): Publishing {
   const { name, files, store, log, lead, tick, sendAll } = options;
-  const absences = createAbsences(options.isRemoved);
-  const { board, feed, expect } = createStorePublishing(options, absences.seen);
+  const absences = openAbsences(options, () => board.statuses());
+  const { board, feed } = createStorePublishing(options, absences);
   const sign = createSigner(name, files);
   const sendRevision = createRevisionNotifier(store, sign, board);
   /** The latest table as long as no follower needs it: a signature takes longer than the table. */
@@ -91,6 +90,7 @@ export function createPublishing(options: PublishingOptions): Publishing {
     close() {
       publisher.close();
       feed.close();
+      absences.close();
     },
     add(socket, hello) {
       feed.send();
@@ -102,7 +102,6 @@ export function createPublishing(options: PublishingOptions): Publishing {
     },
     followers: board.statuses,
     absent: () => absences.absent(board.statuses()),
-    expect,
     count: board.count,
     survey: board.survey,
     announce: (post) => (report) => {

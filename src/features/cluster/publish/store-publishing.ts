@@ -6,7 +6,8 @@ import type { Log } from "../../../telemetry/log.ts";
 import type { PassOn } from "../follow/passed.ts";
 import type { AskBulk } from "../thread/bulk.ts";
 import type { Store } from "../thread/store.ts";
-import { createDepartures, type Departures } from "./departures.ts";
+import type { Absences } from "./absences.ts";
+import { createDepartures } from "./departures.ts";
 import type { ServerFiles } from "./follower-port.ts";
 import { type FollowersProgress, NO_FOLLOWERS } from "./follower-progress.ts";
 import {
@@ -52,8 +53,8 @@ export function createStorePublishing(
     surveys,
     onFollowerLoad,
   }: StorePublishingOptions,
-  onGone: (statuses: readonly FollowerStatus[]) => void,
-): { readonly board: FollowerBoard; readonly feed: StoreFeed } & Pick<Departures, "expect"> {
+  absences: Pick<Absences, "seen" | "absent">,
+): { readonly board: FollowerBoard; readonly feed: StoreFeed } {
   let last = NO_FOLLOWERS;
   const onProgress = paced(() => {
     const next = board.progress(departures.absent());
@@ -67,9 +68,12 @@ export function createStorePublishing(
   const departures = createDepartures(everywhere, onProgress, isRemoved);
   const board: FollowerBoard = createFollowerBoard(name, store, {
     onProgress,
-    onReport: departures.found,
+    onReport(statuses) {
+      absences.seen(statuses);
+      departures.found(statuses);
+    },
     onGone(statuses) {
-      onGone(statuses);
+      absences.seen(statuses);
       departures.left(statuses);
     },
     page: (question) => feed.page(question),
@@ -81,5 +85,6 @@ export function createStorePublishing(
   const sign = createSigner(name, files, "page");
   const feed = createStoreFeed({ source: storeFile, sign, board, log });
   storeFile.onChange(departures.search);
-  return { board, feed, expect: departures.expect };
+  departures.expect(absences.absent([]));
+  return { board, feed };
 }

@@ -24,7 +24,7 @@ import type { Log } from "../../../telemetry/log.ts";
 import type { RaftCommand, RaftData } from "../../../threads/messages.ts";
 import { type Admission, createAdmission, MEMBERS_QUESTION } from "../identity/admission.ts";
 import { receiveEnrolment } from "../identity/enrolment.ts";
-import { followersIn, removalsIn, type WithRoster } from "../identity/roster.ts";
+import { removalsIn, type WithRoster } from "../identity/roster.ts";
 import { openRaftVault } from "../keys/raft-vault.ts";
 import { type Publishing, publishAsLed } from "../publish/publishing.ts";
 import {
@@ -196,6 +196,7 @@ async function assemble(data: Data, context: ThreadContext) {
     ...context,
     name,
     files,
+    stateFolder: data.stateFolder,
     raft,
     clock,
     isRemoved,
@@ -242,7 +243,6 @@ async function assemble(data: Data, context: ThreadContext) {
   const parts = { driver, gather, store, vantages, view, own, publishing, replica, bulk };
   const answering = { ...context, ...parts, vault: openRaftVault(data.stateFolder, view, ask) };
   const joins = openJoins(data, context, { replica, view }, services.changes);
-  publishing.expect(followersIn(cluster.roster));
   const connecting = { ...joins, knowledge, publishing, install, log, catchUp, disk, notifier };
   peers = await connect(data, answering, connecting);
   peers.follow(knowledge.connected());

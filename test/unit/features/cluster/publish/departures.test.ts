@@ -3,19 +3,24 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createDepartures } from "../../../../../src/features/cluster/publish/departures.ts";
 
-test("after a start, followers are absent until they return, or for a minute", (t) => {
+test("after a start, followers are absent until they return, or for the rest of their day", (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const departures = createDepartures(
     async () => [],
     () => {},
   );
   const names = () => departures.absent().map(({ name }) => name);
-  departures.expect([{ name: "back" }, { name: "dead" }]);
+  const hourMs = 3600 * 1000;
+  const seen = (name, hours) => ({
+    name,
+    seenAt: new Date(Date.now() - hours * hourMs).toISOString(),
+  });
+  departures.expect([seen("back", 0), seen("dead", 0), seen("old", 23)]);
   departures.found([{ name: "back" }]);
-  assert.deepEqual(names(), ["dead"]);
-  const later = performance.now() + 60_000;
+  assert.deepEqual(names(), ["old", "dead"]);
+  const later = performance.now() + 2 * hourMs;
   t.mock.method(performance, "now", () => later);
-  assert.deepEqual(names(), []);
+  assert.deepEqual(names(), ["dead"]);
 });
 
 test("a follower that has left is absent, until it is found here or at another server", async (t) => {

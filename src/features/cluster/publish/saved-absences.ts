@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Keeps the followers that a server has seen in a file: one that is cut off must be named after a restart too. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { reasonOf } from "../../../base/reason.ts";
+import type { AbsentFollower, FollowerStatus } from "../../../revision/followers.ts";
+import { writeSynced } from "../../../state/write-file.ts";
+import type { Log } from "../../../telemetry/log.ts";
+import { coalesce } from "../store/waiting.ts";
+import { type Absences, createAbsences } from "./absences.ts";
+
+/** A new name is written at once, and the times this often. A write that has failed is repeated then. Milliseconds. */
+const SAVE_MS = 60_000;
+
+export interface SavedAbsences extends Absences {
+  close(): void;
+}
+
+export interface SavedAbsencesOptions {
+  readonly stateFolder: string;
+  readonly log: Pick<Log, "warn">;
+  readonly isRemoved?: (name: string) => boolean;
+}
+
+export function openAbsences(
+  { stateFolder, log, isRemoved }: SavedAbsencesOptions,
+  connected: () => readonly FollowerStatus[],
+): SavedAbsences {
+  const file = join(stateFolder, "followers.json");
+  const absences = createAbsences(isRemoved, readSaved(file, log));
+  let written = "[]";
+  let trouble = "";
+  const save = coalesce(async () => {
+    const text = JSON.stringify(absences.absent([]));
+    try {
+      if (text !== written) await writeSynced(file, text);
+      [written, trouble] = [text, ""];
+    } catch (error) {
+      if (trouble === "") log.warn({ reason: reasonOf(error) }, `${file} cannot be written`);
+      trouble = reasonOf(error);
+    }
+  });
+  const timer = setInterval(() => {
+    absences.seen(connected());
+    void save();
+  }, SAVE_MS).unref();
+  return {
+    ...absences,
+    seen(statuses) {
+      const hasNew = !statuses.every(absences.knows);
+      absences.seen(statuses);
+      if (hasNew) void save();
+    },
+    close: () => clearInterval(timer),
+  };
+}
+
+function readSaved(file: string, log: Pick<Log, "warn">): AbsentFollower[] {
+  try {
+    const saved: AbsentFollower[] = JSON.parse(readFileSync(file, "utf8"));
+    return saved.filter(({ name, seenAt }) => typeof name === "string" && Date.parse(seenAt) > 0);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ENOENT")
+      log.warn({ reason: reasonOf(error) }, `${file} cannot be read, and is ignored`);
+    return [];
+  }
+}
