@@ -8,7 +8,8 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { suite, type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { connect } from "node:tls";
+import { connect, createServer as createTlsServer } from "node:tls";
+import { askVoter } from "../../src/features/cluster/identity/caller.ts";
 import { issue, makeKey, publicKeyOf } from "../../src/features/cluster/identity/certificates.ts";
 import { encodeFrame, receiveFrames } from "../../src/net/frames.ts";
 import { httpRequest, launcherEnv, until, zoneText } from "../support/daemon.ts";
@@ -57,6 +58,27 @@ async function createCluster(t: TestContext, ...names: string[]): Promise<Newcom
     assert.deepEqual(await one.ask("a.example.org"), ["192.0.2.1"], "it is up to date, as it says");
   }
   return all;
+}
+
+/** Stands between a new server and a voter, with these files. */
+async function passOn(t: TestContext, voter: Newcomer, files: { ca: string }) {
+  const to = { host: "127.0.0.1", port: Number(voter.address.split(":")[1]), ca: files.ca };
+  const heard: string[] = [];
+  const server = createTlsServer(files, (socket) => {
+    receiveFrames(
+      socket.on("error", () => {}),
+      1 << 24,
+      (question) => {
+        heard.push(question.kind);
+        void askVoter(to, question).then(({ value }) =>
+          socket.end(encodeFrame({ value, error: "" })),
+        );
+      },
+    );
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+  return { address: `127.0.0.1:${server.address().port}`, heard };
 }
 
 /** What a voter first sends to a caller with these files; null if it ends the connection. */
@@ -199,6 +221,7 @@ suite("setting up", { concurrency: 3 }, () => {
       return done.code === 0 && done;
     });
     assert.match(out + err, /\bedge\b/);
+    assert.match((await one.call("fleet")).out, /\bedge\b/);
   });
 
   test("a removed server is shut out, even with the key of the authority, until it joins again", async (t) => {
@@ -222,6 +245,13 @@ suite("setting up", { concurrency: 3 }, () => {
       key: publicKeyOf(key),
     });
     assert.equal(await greet(one, { ca, cert, key }, { kind: "hello", name: "ns2" }), "stranger");
+    const impostor = await passOn(t, one, { ca, cert, key });
+    const fresh = await createNewcomer(t, "fresh");
+    await fresh.refuses(
+      `join ${impostor.address} ${await one.run("invite follower -q")} ${fresh.options}`,
+      /not a voter of the cluster/,
+    );
+    assert.deepEqual(impostor.heard, ["authority", "proof"], "it did not get the secret");
     await until("the follower is cut off", async () =>
       /removed/.test((await edge.call("fleet")).out),
     );

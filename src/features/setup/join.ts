@@ -15,11 +15,19 @@ import { request } from "../../terminal/request.ts";
 import { printable } from "../../terminal/table.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
 import { askCluster } from "../cluster/client.ts";
-import { askVoter, Refused, type Voter } from "../cluster/identity/caller.ts";
+import { askVoter, NO_VOTER, Refused, type Voter } from "../cluster/identity/caller.ts";
 import { makeKey, publicKeyOf } from "../cluster/identity/certificates.ts";
 import { identityPath, readIdentity } from "../cluster/identity/files.ts";
 import { membersText } from "../cluster/identity/roster.ts";
-import { clusterIdOf, type JoinToken, parseToken, SERVER_NAME } from "../cluster/identity/token.ts";
+import {
+  clusterIdOf,
+  invitationId,
+  type JoinToken,
+  parseToken,
+  proofOf,
+  SERVER_NAME,
+  secretHash,
+} from "../cluster/identity/token.ts";
 import { isOwnAddress, requireFree, splitAddress, voterAddress } from "./addresses.ts";
 import { summary } from "./init.ts";
 import { requireIssued, requireNoCluster } from "./invite.ts";
@@ -121,7 +129,7 @@ function refuseSite(site: Site, token: JoinToken, name: string, options: SetupOp
     );
 }
 
-/** The secret goes only to a server of the authority that the token names. */
+/** The secret goes only to a server of the authority that the token names, and only to one that knows the token. */
 async function findCluster(
   place: string,
   token: JoinToken,
@@ -137,7 +145,13 @@ async function findCluster(
     throw new Error(
       `the token is not for the cluster at ${place}: check the address, or run \`azimuth invite\` there`,
     );
-  return { ...voter, ca, ownHost };
+  const rowKey = secretHash(token.secret);
+  const question = { kind: "proof", invitation: invitationId(rowKey) } as const;
+  const { value: proof, key } = await askVoter({ ...voter, ca }, question).catch((error) =>
+    refuseCall(place, error),
+  );
+  if (proof !== proofOf(rowKey, key)) throw new Error(`${NO_VOTER}: use the address of another`);
+  return { ...voter, ca, key, ownHost };
 }
 
 function refuseCall(place: string, error: unknown): never {

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Asks a voter a question of messages.ts. */
+import { X509Certificate } from "node:crypto";
 import { connect, type PeerCertificate } from "node:tls";
 import { receiveFrames, sendFrame } from "../../../net/frames.ts";
 import type { EnrolAnswers, EnrolQuestion } from "./messages.ts";
+import { keyIn } from "./roster.ts";
 
 /** The voter may have to wait for a leader. Milliseconds. */
 const WAIT_MS = 30_000;
@@ -14,21 +16,35 @@ export interface Voter {
   readonly port: number;
   /** PEM. Not given: anybody may answer, so nothing secret must be sent. */
   readonly ca?: string;
+  /** Its public key. Not given: a removed voter may answer, since it still has the key of the authority. */
+  readonly key?: string;
 }
 
 /** The voter has answered, with this reason. */
 export class Refused extends Error {}
 
-/** A follower has a certificate of the same authority, and must not collect tokens. */
-const requireVoter = (_: string, { subject }: PeerCertificate): Error | undefined =>
-  subject.OU === "voter" ? undefined : new Refused("that server is not a voter");
+export const NO_VOTER = "that server is not a voter of the cluster";
 
-/** `ownHost`: the address of this end. Rejects with `Refused`, or with an error of the connection. */
+export interface Answered<Value> {
+  readonly value: Value;
+  /** The address of this end. */
+  readonly ownHost: string;
+  /** The public key of the other end. */
+  readonly key: string;
+}
+
+/** Rejects with `Refused`, or with an error of the connection. */
 export function askVoter<Kind extends EnrolQuestion["kind"]>(
-  { host, port, ca }: Voter,
+  { host, port, ca, key }: Voter,
   question: EnrolQuestion & { readonly kind: Kind },
-): Promise<{ readonly value: EnrolAnswers[Kind]; readonly ownHost: string }> {
-  const trust = ca ? { ca, checkServerIdentity: requireVoter } : { rejectUnauthorized: false };
+): Promise<Answered<EnrolAnswers[Kind]>> {
+  let found = "";
+  // A follower has a certificate of the same authority, and must not collect tokens.
+  const checkServerIdentity = (_: string, { subject, raw }: PeerCertificate) => {
+    found = keyIn(new X509Certificate(raw));
+    return subject.OU === "voter" && found === (key ?? found) ? undefined : new Refused(NO_VOTER);
+  };
+  const trust = ca ? { ca, checkServerIdentity } : { rejectUnauthorized: false };
   return new Promise((resolve, reject) => {
     // The listener gives no certificate to a client that names no server.
     const socket = connect({ host, port, servername: "voter", minVersion: "TLSv1.3", ...trust });
@@ -41,7 +57,7 @@ export function askVoter<Kind extends EnrolQuestion["kind"]>(
     });
     receiveFrames(socket, ANSWER_SIZE_MAX, (reply) => {
       const { value, error } = (reply ?? {}) as { value: EnrolAnswers[Kind]; error?: string };
-      if (error === "") resolve({ value, ownHost: socket.localAddress ?? "" });
+      if (error === "") resolve({ value, ownHost: socket.localAddress ?? "", key: found });
       else reject(new Refused(String(error)));
       socket.destroy();
     });

@@ -21,7 +21,7 @@ import type { Log } from "../../../telemetry/log.ts";
 import { readIdentity } from "./files.ts";
 import type { EnrolQuestion, Welcome } from "./messages.ts";
 import { putMember, type Voting, wasRemoved, writeRows } from "./rows.ts";
-import { makeToken, secretHash, tokenText } from "./token.ts";
+import { invitationId, makeToken, proofOf, secretHash, tokenText } from "./token.ts";
 
 /** Over the socket of the cluster. */
 export type InviteQuestion =
@@ -48,6 +48,7 @@ const CALL_BACK_MS = 3000;
 /** So long an expired token is told from a wrong one. Milliseconds. */
 const KEPT_MS = 7 * 86_400_000;
 const REMEDY = "run `azimuth invite` on a voter for a new one";
+const WRONG = `the token is wrong, or was revoked: ${REMEDY}`;
 
 /** Gives `Invited`, or the number of tokens that were revoked. */
 export async function answerInvite(e: Enrolling, question: InviteQuestion): Promise<unknown> {
@@ -108,10 +109,20 @@ export async function receiveEnrolment(e: Enrolling, socket: TLSSocket): Promise
 
 async function answer(e: Enrolling, question: EnrolQuestion): Promise<unknown> {
   if (question.kind === "authority") return readIdentity(e.stateFolder, "ca");
+  if (question.kind === "proof") return prove(e, question.invitation);
   if (question.kind === "join") return welcome(e, question);
   if (!e.roster.accepts(question.name, question.key, false))
     throw new Error("this server does not belong to the cluster: run `azimuth join` again");
   return certify(e.stateFolder, e.roster.members.get(question.name)!);
+}
+
+async function prove({ name, replica, reader, roster }: Enrolling, id: string): Promise<string> {
+  await replica.confirm();
+  const row = reader()
+    .list(INVITATIONS_SCOPE)
+    .find(({ key }) => invitationId(key) === id);
+  if (!row) throw new Error(WRONG);
+  return proofOf(row.key, roster.members.get(name)!.key);
 }
 
 /** With the authority that this server has. */
@@ -155,7 +166,7 @@ function memberFor(e: Enrolling, join: Join): Member {
   const { name, key, secret } = join;
   const invitation = secretHash(secret);
   const row = reader().get({ scope: INVITATIONS_SCOPE, key: invitation })?.value;
-  if (!row) throw new Error(`the token is wrong, or was revoked: ${REMEDY}`);
+  if (!row) throw new Error(WRONG);
   const { role, expiresMs } = decodeRow<Invitation>(row);
   if (expiresMs <= Date.now()) throw new Error(`the token has expired: ${REMEDY}`);
   if ((role === "voter") !== (join.address !== ""))

@@ -11,6 +11,7 @@ const server = { name: z.string().regex(SERVER_NAME), key: z.base64().max(256) }
 
 export const enrolQuestion = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("authority") }),
+  z.object({ kind: z.literal("proof"), invitation: z.string() }),
   z.object({
     kind: z.literal("join"),
     ...server,
@@ -36,6 +37,7 @@ export interface Welcome {
 
 export interface EnrolAnswers {
   readonly authority: string;
+  readonly proof: string;
   readonly join: Welcome;
   readonly renew: string;
 }

@@ -65,8 +65,11 @@ async function fetch({ roster, stateFolder }: Renewing, { name, key }: Member): 
   const ca = readIdentity(stateFolder, "ca");
   const calls = roster
     .voters()
-    .map(({ address: { address: host, port } }) =>
-      askVoter({ host, port, ca }, { kind: "renew", name, key }),
+    .map(({ name: voter, address: { address: host, port } }) =>
+      askVoter(
+        { host, port, ca, key: roster.members.get(voter)!.key },
+        { kind: "renew", name, key },
+      ),
     );
   const { value } = await Promise.any(calls).catch((all: AggregateError) => {
     throw all.errors[0] ?? all;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A join token: `voter.CLUSTER.SECRET`. The new server checks the second part, and the cluster the third. */
-import { hash, randomBytes, X509Certificate } from "node:crypto";
+import { createHmac, hash, randomBytes, X509Certificate } from "node:crypto";
 import type { Role } from "../../../store/member-rows.ts";
 
 export interface JoinToken {
@@ -32,3 +32,13 @@ export function parseToken(text: string): JoinToken | null {
 }
 
 export const secretHash = (secret: string): string => hash("sha256", secret);
+
+/** Names a row of invitations to a server that may not have it, and does not give its key away. */
+export const invitationId = (rowKey: string): string => hash("sha256", `id ${rowKey}`);
+
+/**
+ * Shows that the voter with this public key has the row. A removed voter can still issue certificates, but gets no
+ * rows, and the proof that it could fetch from a real voter is for another key.
+ */
+export const proofOf = (rowKey: string, voterKey: string): string =>
+  createHmac("sha256", rowKey).update(voterKey).digest("hex");
