@@ -272,7 +272,12 @@ suite("setting up", { concurrency: 3 }, () => {
     rmSync(three.state, { recursive: true });
     await three.run(`join ${two.address} ${await one.run("invite -q")}`);
     await edge.run(`join ${three.address} ${await one.run("invite follower -q")}`);
-    for (const each of [three, edge]) await serves(each, 2);
+    for (const each of [three, edge])
+      assert.deepEqual(
+        await each.ask("a.example.org"),
+        ["192.0.2.2"],
+        "it is up to date, as it says",
+      );
   });
 
   test("expired certificates are renewed, and a backup has the identity", async (t) => {

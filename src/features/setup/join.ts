@@ -80,10 +80,13 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
     ca: voter.ca,
     members: membersText(members),
   });
+  // A server that has served before is ready with what it had then.
+  const version = found.isNew ? 0 : welcome.storeVersion;
   await bringUp(call, site);
   if (site.start !== "no" && terminal.errIsTerminal)
     terminal.err("Waiting until it is up to date…\n");
-  const lack = site.start === "no" ? "" : await waitFor(() => lackOf(call, site, token.role));
+  const lack =
+    site.start === "no" ? "" : await waitFor(() => lackOf(call, site, token.role, version));
   if (lack !== "")
     throw new Error(
       `${name} has joined and keeps trying, but ${lack}. See \`azimuth fleet\` and ${logOf(site)}`,
@@ -176,8 +179,8 @@ async function listenAt(address: string): Promise<() => Promise<unknown>> {
   return () => once(server.close(), "close");
 }
 
-/** "" when it serves what the cluster has. */
-async function lackOf(call: Call, site: Site, role: Role): Promise<string> {
+/** "" when it serves what the cluster has. `version`: the least of the store. */
+async function lackOf(call: Call, site: Site, role: Role, version: number): Promise<string> {
   const socketPath = socketOf(site);
   const reply = await askCluster(socketPath, { kind: "fleet" });
   if (reply.kind !== "answer") return reply.detail;
@@ -191,6 +194,8 @@ async function lackOf(call: Call, site: Site, role: Role): Promise<string> {
     return [`it does not serve revision ${revision}`, ...((own ?? following)?.reasons ?? [])].join(
       ": ",
     );
+  if (((own ?? following)?.report?.digest?.storeVersion ?? 0) < version)
+    return "it does not serve the latest changes";
   const status = await request({ ...call, socketPath }, "/api/v1/status");
   const { status: read } = await call.actions.readers();
   const ready = status.kind === "document" ? read(status.document)?.ready : undefined;

@@ -147,7 +147,8 @@ async function welcome(e: Enrolling, join: Join): Promise<Welcome> {
   });
   e.log.info({ server: member.name, role: member.role }, "a server has used a join token");
   const isNeeded = ({ name, role }: Member): boolean => role === "voter" || name === member.name;
-  return { certificate, members: [...e.roster.members.values()].filter(isNeeded), ...secrets };
+  const members = [...e.roster.members.values()].filter(isNeeded);
+  return { certificate, members, storeVersion: e.reader().head().version, ...secrets };
 }
 
 function secretsOf({ name, stateFolder, signingSecretFile }: Enrolling) {

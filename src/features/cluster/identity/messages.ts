@@ -30,6 +30,8 @@ export interface Welcome {
   readonly certificate: string;
   /** The voters, and the new server. */
   readonly members: readonly Member[];
+  /** With the row of the new server. */
+  readonly storeVersion: number;
   /** These two are for voters only. */
   readonly caKey?: string;
   readonly signingSecret?: string;
