@@ -346,6 +346,14 @@ test("signing: a rollback that ends it, and new zones that validators would reje
     await on("zone add sub.a.example --file b.zone --dnssec on --dry-run"),
     /unless it gets the key of its parent's DS/,
   );
+
+  // What the API has changed beside an export is served already, and no harm of the next one.
+  await on("zone add c.example --file b.zone --allow-transfer 192.0.2.1");
+  await on("export servers/first");
+  await on("zone set c.example --allow-transfer 192.0.2.2 --force");
+  await on("apply servers/first/azimuth.yaml --yes");
+  await on("export servers/second");
+  await on("apply servers/second/azimuth.yaml --yes");
 });
 
 /** A cluster of one server, and a function that makes a revision by API and returns its warnings. */

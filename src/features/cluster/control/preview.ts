@@ -116,7 +116,7 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
   const { preview } = host.composer;
   const served: States | null = steering && [preview(steering[0]), preview(steering[1])];
   const stale = served ? staleHarms(host, served, zones.edited) : [];
-  const harms = [...(next ? await zoneHarms(host, next) : []), ...stale, ...zones.harms];
+  const harms = [...(next ? await zoneHarms(host, next, withApi!) : []), ...stale, ...zones.harms];
   if (next) harms.push(...staleExport(host.store.reader, loaded.state, next.state));
   const types = typesAfter(host, withApi ?? before, zones);
   const losses = served ? lossesOf(host, served, types) : [];
@@ -217,7 +217,11 @@ async function inThread(
 }
 
 /** Before the first revision each server has files of its own, and all of them are replaced. */
-async function zoneHarms(host: Previewer, { state }: NextRevision): Promise<readonly string[]> {
+async function zoneHarms(
+  host: Previewer,
+  { state }: NextRevision,
+  withApi: DesiredState,
+): Promise<readonly string[]> {
   const { loaded } = host.configuration.state;
   const { removed, put } = zoneChanges(loaded.state, state);
   const ended = removed.filter((apex) => {
@@ -228,7 +232,10 @@ async function zoneHarms(host: Previewer, { state }: NextRevision): Promise<read
       (zoneOfFiles(loaded.state, apex, row) && settleHome(state, apex, row).settings === null)
     );
   });
-  const own = reviewZones(loaded.state, { removed: ended, put }, servedNames(host.memory));
+  // The API may have changed the settings of an exported zone, so the files alone do not say what is served.
+  const before = host.storedZones.preview(loaded.state).state;
+  const changes = { removed: ended, put: put.flatMap(({ apex }) => zoneAt(withApi, apex) ?? []) };
+  const own = reviewZones(before, changes, servedNames(host.memory));
   const fleet = loaded.revision === undefined ? await host.ask({ kind: "fleet" }) : null;
   const members = fleet?.kind === "answer" ? (fleet.value as ClusterDocument).members : [];
   const isLost = (apex: string) => !zoneAt(state, apex) && !zoneAt(loaded.state, apex);
