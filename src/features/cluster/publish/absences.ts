@@ -15,11 +15,10 @@ export const byTime = (a: AbsentFollower, b: AbsentFollower): number =>
 export interface Absences {
   /** These are connected now, or were until a moment ago. */
   seen(statuses: readonly FollowerStatus[]): void;
-  /** Those that were seen, here or by `others`, and are not `present`. Sorted by name. */
-  absent(
-    present: readonly FollowerStatus[],
-    others?: readonly AbsentFollower[],
-  ): readonly AbsentFollower[];
+  /** Those that were seen, here or by others, and are not `present`. Sorted by name. */
+  absent(present: readonly FollowerStatus[]): readonly AbsentFollower[];
+  /** Those that other servers miss, which may be lost themselves. */
+  learn(others: readonly AbsentFollower[]): void;
   knows(follower: Pick<FollowerStatus, "name">): boolean;
 }
 
@@ -31,6 +30,13 @@ export function createAbsences(
   /** By name; the latest last. */
   const known = new Map(saved.toSorted(byTime).map((one) => [one.name, one]));
   return {
+    learn(others) {
+      for (const one of others) {
+        const isLater = one.seenAt > (known.get(one.name)?.seenAt ?? "");
+        if (isLater && (known.size < REMEMBERED_MAX || known.has(one.name)))
+          known.set(one.name, one);
+      }
+    },
     knows: ({ name }) => known.has(name),
     seen(statuses) {
       const seenAt = new Date().toISOString();
@@ -43,9 +49,9 @@ export function createAbsences(
         known.delete(name);
       }
     },
-    absent(present, others = []) {
+    absent(present) {
       const oldest = new Date(Date.now() - REMEMBERED_MS).toISOString();
-      const all = [...known.values(), ...others].filter(
+      const all = [...known.values()].filter(
         ({ name, seenAt }) => seenAt > oldest && !isRemoved(name),
       );
       const latest = new Map(all.sort(byTime).map((one) => [one.name, one]));

@@ -118,10 +118,8 @@ export function createPublishing(options: PublishingOptions): Publishing {
       all.sort((a, b) => a.revision - b.revision);
       // Also those of other servers, which may be gone together with them.
       absences.seen(all);
-      const absentSubscribers = absences.absent(
-        all,
-        others.flatMap(({ absent }) => absent),
-      );
+      absences.learn(others.flatMap(({ absent }) => absent));
+      const absentSubscribers = absences.absent(all);
       const byName = new Map(all.map((one) => [one.name, one]));
       const subscribers = [...byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
       return { ...document(), subscribers: subscribers.map(followerDocument), absentSubscribers };

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Keeps the followers that a server has seen in a file: one that is cut off must be named after a restart too. */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { reasonOf } from "../../../base/reason.ts";
 import type { AbsentFollower, FollowerStatus } from "../../../revision/followers.ts";
@@ -28,7 +28,7 @@ export function openAbsences(
 ): SavedAbsences {
   const file = join(stateFolder, "followers.json");
   const absences = createAbsences(isRemoved, readSaved(file, log));
-  let written = "[]";
+  let written = existsSync(file) ? "" : "[]";
   let trouble = "";
   const save = coalesce(async () => {
     const text = JSON.stringify(absences.absent([]));

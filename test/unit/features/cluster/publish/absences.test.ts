@@ -17,7 +17,8 @@ test("a follower is absent until it is connected anywhere, and for a day at most
   const [here, there] = [createAbsences(), createAbsences()];
   here.seen([edge("c"), edge("b")]);
   there.seen([edge("a"), edge("b")]);
-  const absent = () => here.absent([edge("c")], there.absent([])).map(({ name }) => name);
+  here.learn(there.absent([]));
+  const absent = () => here.absent([edge("c")]).map(({ name }) => name);
   assert.deepEqual(absent(), ["a", "b"]);
   t.mock.timers.tick(25 * 3600 * 1000);
   assert.deepEqual(absent(), []);
