@@ -75,6 +75,8 @@ function detach({ document, aliases }: Editing, node: Node): void {
 
 function editMap(editing: Editing, map: YAMLMap, before: Written, after: Written): void {
   detach(editing, map);
+  // Else all entries of what was `{}` would be on one line.
+  if (map.items.length === 0) map.flow = false;
   const pairs = new Map(map.items.map((pair) => [keyOf(pair.key), pair]));
   for (const key of new Set([...Object.keys(before), ...Object.keys(after)])) {
     const [old, next] = [before, after].map((one) =>
