@@ -126,7 +126,11 @@ const SUGGESTED_MAX = 5000;
 export function missing(merged: Readable, key: ResourceKey): Refused {
   const known = keysIn(merged, key.kind, key.parent).filter((one) => one.id !== key.id);
   const meant = suggestionText(key.id, new Set(known.take(SUGGESTED_MAX).map(({ id }) => id)));
-  return fieldRefusal(404, key, `There is no ${resourceText(key)}${meant || "."}`);
+  return fieldRefusal(
+    404,
+    key,
+    `There is no ${resourceText(key)}${meant || (key.id.endsWith(".") ? "" : ".")}`,
+  );
 }
 
 function nextValue(

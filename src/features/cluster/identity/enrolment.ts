@@ -117,7 +117,9 @@ async function answer(e: Enrolling, question: EnrolQuestion): Promise<unknown> {
 }
 
 async function prove({ name, replica, reader, roster }: Enrolling, id: string): Promise<string> {
-  await replica.confirm();
+  await replica.confirm().catch((error) => {
+    throw new Error(`use another voter, because ${name} cannot answer: ${reasonOf(error)}`);
+  });
   const row = reader()
     .list(INVITATIONS_SCOPE)
     .find(({ key }) => invitationId(key) === id);
