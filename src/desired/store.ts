@@ -45,7 +45,8 @@ export type Committed<T> =
 
 /** What `prepare` gives: a transaction without its base, or any other result, such as a refusal. */
 export type Prepared<T> =
-  | { readonly transaction: Omit<Transaction, "base"> }
+  /** `awaits`: scopes to wait for besides those that it writes. */
+  | { readonly transaction: Omit<Transaction, "base">; readonly awaits?: readonly string[] }
   /** An earlier change has written the same. It may not be served yet, so it is waited for. */
   | { readonly repeats: Made }
   | { readonly declined: T };
@@ -187,7 +188,8 @@ async function commit<T>(
     const transaction = { ...prepared.transaction, base };
     const result = await store({ method: "submit", transaction });
     if (result.kind === "done") {
-      const scopes = [...new Set(transaction.writes.map(({ scope }) => scope))];
+      const written = new Set(transaction.writes.map(({ scope }) => scope));
+      const scopes = [...written, ...(prepared.awaits ?? [])];
       const change = { version: result.version, scopes };
       return { ...result, unserved: await store({ method: "served", change }) };
     }

@@ -21,3 +21,22 @@ test("dnssec: on is all that a zone needs", async (t) => {
   assert.equal(code, 0, out);
   assert.match(out, /^state +signing$[\s\S]*^ {2}nothing yet/m);
 });
+
+test("a zone of the API is signed when the reply to that setting comes", async (t) => {
+  const site = createSite(t, { zones: {} });
+  const server = await startTestDaemon(site);
+  const added = await runVerb(
+    site,
+    "zone",
+    "add",
+    "shop.test",
+    "--nameservers",
+    "ns.invalid",
+    "--socket",
+    site.socket,
+  );
+  assert.equal(added.code, 0, added.err);
+  const settings = { dnssec: "on" };
+  const reply = await server.api("/api/v1/zones/shop.test/settings", "POST", { settings });
+  assert.deepEqual([reply.status, (await keysOf(server.v4, "shop.test.")).length], [200, 1]);
+});

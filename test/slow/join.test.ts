@@ -198,6 +198,22 @@ suite("setting up", { concurrency: 3 }, () => {
     assert.deepEqual(files, ["ca.pem", "members.json", "server.key", "server.pem"]);
     assert.equal(statSync(join(two.state, "identity/signing.secret")).mode & 0o777, 0o600);
     await edge.refuses("invite", /run this on a voter/);
+    await one.run("zone add late.example --nameservers ns.invalid");
+    const url = "http://localhost/api/v1/zones/late.example/settings";
+    const signed = { settings: { dnssec: "on" } };
+    const { status, body } = await httpRequest(
+      url,
+      "POST",
+      join(two.state, "control.sock"),
+      signed,
+    );
+    assert.equal(status, 200);
+    for (const each of [edge, one, two, three].filter(({ name }) => !body.absent.includes(name)))
+      assert.equal(
+        (await each.ask("late.example", "DNSKEY")).length,
+        1,
+        `${each.name} has signed it`,
+      );
     await two.run("fleet remove ns1");
     await one.kill();
     await until("changes are accepted", () => setRecord(three, 2));

@@ -65,6 +65,7 @@ import {
 } from "./resource.ts";
 import { historyOfTurn, reviewTurn } from "./resource-effects.ts";
 import { propertiesShape } from "./schemas.ts";
+import { settingsScope } from "./settings-lags.ts";
 
 /** C1. By apex: the last serial of a zone whose records were removed. */
 export const LAST_SERIALS_SCOPE = "last-serials";
@@ -394,13 +395,13 @@ async function carryOut(
     if (dryRun) return { declined: made };
     if (writes.length === 0 && options.undoes === undefined) {
       const row = store.reader.get({ scope: ZONES_SCOPE, key: apex });
-      const scopes = [ZONES_SCOPE, zoneScope(apex)];
+      const scopes = [ZONES_SCOPE, zoneScope(apex), settingsScope(apex)];
       return row === null ? { declined: made } : { repeats: { version: row.version, scopes } };
     }
     const all = withHistory(store.reader, `${data.node.name} zones`, writes, [entry]);
     const reads = [{ scope: ZONES_SCOPE, key: apex }, ...(planned.reads ?? []), ...others.reads];
     const revision = data.node.cluster ? { revision: loaded.revision ?? 0 } : {};
-    return { transaction: { reads, writes: all, ...revision } };
+    return { transaction: { reads, writes: all, ...revision }, awaits: [settingsScope(apex)] };
   });
   if (result.kind === "declined") return result.value;
   if (result.kind === "unavailable") return unavailable(result.reason);

@@ -46,6 +46,7 @@ import {
   type ZoneResource,
 } from "./resource.ts";
 import type { RecordState, TransfersDocument } from "./schemas.ts";
+import { createSettingsLags } from "./settings-lags.ts";
 import { createStatuses } from "./statuses.ts";
 import { zoneSymptoms } from "./symptoms.ts";
 import type { FoundZones, SearchQuery } from "./zone-search-shapes.ts";
@@ -128,12 +129,16 @@ export const service = defineService("zones", (host): ZoneService => {
   const exchanges = createExchanges(host);
   const zoneAt = (apex: string) => loop.core.zones.get(apex)?.zone;
   const rebase = createRebases(host);
+  const settingsLags = createSettingsLags(host);
   const handOver = createHandover(host);
   const foreignSignatures = watchForeignSignatures(memory);
   const wantedAfter = (after: string) => rowsAfter(loop.core.desired.zones, after, apexOf);
   return {
-    onStore: loop.rows.changed,
-    storeLags: () => [...loop.rows.lags(), ...unpublished(host)],
+    onStore(changes) {
+      loop.rows.changed(changes);
+      settingsLags.note(changes);
+    },
+    storeLags: () => [...loop.rows.lags(), ...settingsLags.list(), ...unpublished(host)],
     tick() {
       rebase();
       // A failed reading is repeated.
