@@ -7,8 +7,8 @@
  *
  * Invariants
  *   G1  A turn consists of the datagrams that libuv delivers before it looks for other work. The
- *       root is observed at the first datagram of a turn. At its end the reader goes offline,
- *       because the time of the next datagram is unknown.
+ *       root is observed for each, since one may be sent after a change that was acknowledged during
+ *       the turn. At its end the reader goes offline, because the time of the next datagram is unknown.
  *   G2  A slot is not used again while its datagram may still be queued: at most half of the ring
  *       is used between two checks of the send queues. Further answers are dropped and counted.
  */
@@ -147,9 +147,9 @@ function createTurn(
 
   return (socket, message, from) => {
     const since = performance.now();
+    answerer.root = observeRoot(memory.control, data.reader);
     if (!awake) {
       awake = true;
-      answerer.root = observeRoot(memory.control, data.reader);
       unixSecs = Math.floor(Date.now() / 1000);
       nowMs = monotonicMs();
       setImmediate(sleep);

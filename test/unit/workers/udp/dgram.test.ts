@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { compileZone } from "../../../../src/compile/zone.ts";
@@ -7,6 +9,8 @@ import { createMemory } from "../../../../src/dataplane/memory.ts";
 import { createPublisher, publish } from "../../../../src/dataplane/publisher.ts";
 import { createSlowLink } from "../../../../src/dataplane/slow-link.ts";
 import { composeQuery } from "../../../../src/dns/compose.ts";
+import { Rcode } from "../../../../src/dns/iana.ts";
+import { nameFromText } from "../../../../src/dns/names.ts";
 import { COUNTER_QUERIES_UDP } from "../../../../src/layout/gen/counters.ts";
 import { EPOCH_MAX } from "../../../../src/layout/limits.ts";
 import type { ListenAddress } from "../../../../src/system/address.ts";
@@ -24,12 +28,18 @@ const LOOPBACK: readonly ListenAddress[] = [
   { host: "::1", port: 0, family: 6 },
 ];
 
-function createReader(t: TestContext, listen: readonly ListenAddress[]): Reader {
+function createReader(
+  t: TestContext,
+  listen: readonly ListenAddress[],
+  withPublisher = (_) => {},
+): Reader {
   const { folder } = createFolder(t);
   const memory = createMemory(16);
   const file = join(folder, "example.org.zone");
   const { built } = compileZone({ apex: "example.org.", file, steered: [], known: null });
-  publish(createPublisher(memory), { revision: 1, put: [built!] });
+  const publisher = createPublisher(memory);
+  publish(publisher, { revision: 1, put: [built!] });
+  withPublisher(publisher);
   return readerHere(memory, { listen });
 }
 
@@ -42,6 +52,31 @@ test("datagrams are answered on every address; G1: between turns the reader is o
   }
   assert.equal(reader.counters[COUNTER_QUERIES_UDP], 2);
   await until("it is offline", () => observedBy(reader.memory.control, 0) === EPOCH_MAX);
+});
+
+test("G1: a query gets what was published before it, also in the middle of a turn", async (t) => {
+  let end: (() => void) | undefined;
+  const reader = createReader(t, [LOOPBACK[0]!], (publisher) => {
+    end = () =>
+      publish(publisher, { revision: 2, put: [], remove: [nameFromText("example.org.")!] });
+  });
+  const { answer } = reader.answerer;
+  t.mock.method(reader.answerer, "answer", function (...args) {
+    const size = answer.apply(this, args);
+    end?.();
+    end = undefined;
+    return size;
+  });
+  const pump = await startPump(reader, 1, createSlowLink(0));
+  const client = createSocket("udp4");
+  t.after(() => Promise.all([pump.close(), client.close()]));
+  const rcodes: number[] = [];
+  client.on("message", (octets) => rcodes.push(parse(octets).rcode));
+  client.connect(pump.addresses[0]!.port, "127.0.0.1");
+  await once(client, "connect");
+  for (const id of [1, 2]) client.send(composeQuery({ name: "a.example.org.", type: "A", id }));
+  await until("both are answered", () => rcodes.length === 2);
+  assert.deepEqual(rcodes, [Rcode.NOERROR, Rcode.REFUSED]);
 });
 
 test("a request beyond any slot is cut, and an empty one is dropped; both leave the pump well", async (t) => {
