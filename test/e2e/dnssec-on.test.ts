@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `dnssec: on` from a zone file to valid answers. test/slow/dnssec-operation.test.ts has all else. */
 import assert from "node:assert/strict";
+import { rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { askSigned, keysOf, validate } from "../support/validate.ts";
@@ -39,4 +40,21 @@ test("a zone of the API is signed when the reply to that setting comes", async (
   const settings = { dnssec: "on" };
   const reply = await server.api("/api/v1/zones/shop.test/settings", "POST", { settings });
   assert.deepEqual([reply.status, (await keysOf(server.v4, "shop.test.")).length], [200, 1]);
+  assert.deepEqual(reply.body.warnings, []);
+
+  // A file in the place of the folder for its keys.
+  await runVerb(
+    site,
+    "zone",
+    "add",
+    "late.test",
+    "--nameservers",
+    "ns.invalid",
+    "--socket",
+    site.socket,
+  );
+  rmSync(site.path("state/dnssec"), { recursive: true });
+  writeFileSync(site.path("state/dnssec"), "");
+  const { body } = await server.api("/api/v1/zones/late.test/settings", "POST", { settings });
+  assert.match(body.warnings.join(), /late\.test\. is not signed yet/);
 });

@@ -65,7 +65,7 @@ import {
 } from "./resource.ts";
 import { historyOfTurn, reviewTurn } from "./resource-effects.ts";
 import { propertiesShape } from "./schemas.ts";
-import { settingsScope } from "./settings-lags.ts";
+import { notSignedYet, settingsScope } from "./settings-lags.ts";
 
 /** C1. By apex: the last serial of a zone whose records were removed. */
 export const LAST_SERIALS_SCOPE = "last-serials";
@@ -375,6 +375,7 @@ async function carryOut(
   const { configuration, store, data } = host;
   const { dryRun, also } = options;
   let made: Extract<ZoneOutcome, { outcome: "done" }> | undefined;
+  let beginsSigning = false;
   const result = await store.commit(async (): Promise<Prepared<ZoneOutcome>> => {
     const { isConfigured, loaded } = configuration.state;
     if (!isConfigured) return { declined: unavailable("the server has no configuration") };
@@ -382,6 +383,7 @@ async function carryOut(
     const planned = await plan(before);
     if ("outcome" in planned) return { declined: planned };
     const turn = { before, after: planned.zone, resource: planned.resource };
+    beginsSigning = !!before && !!turn.after && !isToBeSigned(before) && isToBeSigned(turn.after);
     const harms = reviewTurn(host, turn, options);
     if ("outcome" in harms) return { declined: harms };
     const others = (await also?.()) ?? { reads: [], writes: [] };
@@ -406,7 +408,10 @@ async function carryOut(
   if (result.kind === "declined") return result.value;
   if (result.kind === "unavailable") return unavailable(result.reason);
   const late = result.unserved.filter(({ isAbsent }) => !isAbsent);
-  if (late.length === 0) return { ...made!, absent: result.unserved.map(({ name }) => name) };
+  if (late.length === 0) {
+    const warnings = [...made!.warnings, ...(beginsSigning ? notSignedYet(host, apex) : [])];
+    return { ...made!, warnings, absent: result.unserved.map(({ name }) => name) };
+  }
   const where = late.map(({ name, reason }) => `${name} (${reason})`).join(", ");
   return { outcome: "unavailable", reason: `The change is saved, but not served by ${where}` };
 }
