@@ -51,12 +51,10 @@ export function createAbsences(
     },
     absent(present) {
       const oldest = new Date(Date.now() - REMEMBERED_MS).toISOString();
-      const all = [...known.values()].filter(
-        ({ name, seenAt }) => seenAt > oldest && !isRemoved(name),
-      );
-      const latest = new Map(all.sort(byTime).map((one) => [one.name, one]));
-      for (const { name } of present) latest.delete(name);
-      return [...latest.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+      const connected = new Set(present.map(({ name }) => name));
+      return [...known.values()]
+        .filter(({ name, seenAt }) => seenAt > oldest && !isRemoved(name) && !connected.has(name))
+        .sort((a, b) => (a.name < b.name ? -1 : 1));
     },
   };
 }
