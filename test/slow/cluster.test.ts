@@ -157,6 +157,8 @@ test("a server with a full disk answers, and rejoins when space is free", {
     /cannot be written/.test(trouble),
   );
   assert.equal(revision, 2);
+  assert.match((await verb("ns3", "export", "stale")).out, /may lack the latest .*be written/);
+  assert.doesNotMatch((await verb("ns2", "export", "fresh")).out, /Warning/);
   assert.equal((await verb("ns1", "drain", "fra")).code, 0);
   await until("it has the drain", async () => (await statusOf("ns3")).forced.length === 1);
   assert.equal((await statusOf("ns3")).threads.find(({ name }) => name === "raft")?.restarts, 0);

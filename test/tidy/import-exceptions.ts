@@ -30,8 +30,8 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   "features/recovery": ["features/cluster"],
   // Signers exchange keys by way of the cluster thread. A rollover waits for all servers, and for secondaries.
   "features/dnssec": ["features/cluster", "features/transfers"],
-  // The records of challenges are left out.
-  "features/export": ["features/acme"],
+  // The records of challenges are left out. A server that is behind its cluster warns.
+  "features/export": ["features/acme", "features/cluster"],
   // An import keeps the records of challenges.
   "features/zones": ["features/acme"],
   // The prefixes are announced only while the server is ready.

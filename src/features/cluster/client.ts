@@ -41,14 +41,16 @@ export interface SharedFiles {
   }[];
 }
 
-/** One question, one answer. `controlSocket` lies in the same folder. */
+/** One question, one answer. `controlSocket` lies in the same folder. `waitMs`: 0 for no limit. */
 export function askCluster(
   controlSocket: string,
   question: ClusterQuestion | VaultQuestion | RecoverQuestion | InviteQuestion,
+  waitMs = 0,
 ): Promise<ClusterReply> {
   const path = join(dirname(controlSocket), CLUSTER_SOCKET_NAME);
   return new Promise((done) => {
     const socket = connect(path);
+    socket.setTimeout(waitMs, () => socket.destroy(new Error("it does not answer")));
     socket.on("error", (error: NodeJS.ErrnoException) => {
       const isMissing = error.code === "ENOENT" || error.code === "ECONNREFUSED";
       const why = isMissing ? absenceIn(dirname(path)) : reasonOf(error);

@@ -39,6 +39,7 @@ import { openStoreReader, type StoreReader } from "../../store/reader.ts";
 import { defaultCountryFile } from "../../system/default-country.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 import { serverIn } from "../../threads/claim.ts";
+import { whyBehind } from "./behind.ts";
 import { addKeys, addSteering, addZones, createDraft } from "./sections.ts";
 import { editYaml } from "./yaml-edit.ts";
 import { zoneFiles } from "./zone-files.ts";
@@ -60,9 +61,13 @@ const MERGE_POLL_MS = 500;
 
 /** A running server merges its rows with new files a moment after it serves them. Edits of an earlier export could be lost. */
 export async function exportWhenMerged(config: string, folder: string, force: boolean) {
+  const behind = await whyBehind(config);
   for (const end = performance.now() + MERGE_WAIT_MS; ; await pause(MERGE_POLL_MS)) {
     const report = exportFiles(config, folder, force, performance.now() < end);
-    if (report !== MERGING) return report;
+    if (report === MERGING) continue;
+    if (behind === "" || "error" in report) return report;
+    const warning = `this export may lack the latest changes of the cluster: ${behind}`;
+    return { ...report, warnings: [warning, ...report.warnings] };
   }
 }
 
