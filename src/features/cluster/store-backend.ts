@@ -13,7 +13,8 @@ import { BATCH_SIZE_MAX, encodeBatch } from "./store/batch.ts";
 import type { ReplicaCall, ReplicaQuestion } from "./store/replica.ts";
 import { coalesce, MAY_BE_MADE } from "./store/waiting.ts";
 
-const NOT_RUNNING = "the thread of the cluster does not run: see `azimuth fleet`";
+const NOT_RUNNING =
+  "the server has no contact with its cluster, as during a start: try again, or see `azimuth fleet`";
 const MIB = 1024 * 1024;
 
 export function createClusterBackend(stateFolder: string): StoreBackend {
