@@ -8,7 +8,7 @@ import * as z from "zod";
 import type { Plain } from "../base/plain.ts";
 
 export type SurveyQuestion =
-  | { readonly topic: "regions" | "pops" | "busiest" | "troubles" }
+  | { readonly topic: "regions" | "pops" | "busiest" | "troubles" | "secrets" }
   | HistoryQuestion;
 
 /** Steps of the span's length from `fromMs` to `toMs`, in UNIX time. The last may be shorter. */

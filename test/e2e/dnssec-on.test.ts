@@ -57,4 +57,6 @@ test("a zone of the API is signed when the reply to that setting comes", async (
   writeFileSync(site.path("state/dnssec"), "");
   const { body } = await server.api("/api/v1/zones/late.test/settings", "POST", { settings });
   assert.match(body.warnings.join(), /late\.test\. is not signed yet/);
+  const again = await server.api("/api/v1/zones/late.test/settings", "POST", { settings });
+  assert.deepEqual(again.body.warnings, body.warnings);
 });

@@ -310,3 +310,12 @@ test("an empty file makes no zone", async (t) => {
   const { code, err } = await runVerb(site, "zone", "add", "new.example", "--file", "empty");
   assert.deepEqual([code, /empty is empty/.test(err)], [1, true]);
 });
+
+test("a setting warns of a key that has no secret", async (t) => {
+  const site = createSite(t, { zoneTemplate, keys: { dhcp: { fromApi: true } }, zones: {} });
+  const server = await startTestDaemon(site);
+  const settings = { allowUpdate: [{ key: "dhcp" }] };
+  const { status, body } = await server.api(ZONES, "POST", { zone: "shop.test", settings });
+  assert.equal(status, 201);
+  assert.match(body.warnings.join(), /key dhcp can fail, because the API has no such key/);
+});

@@ -155,8 +155,24 @@ test("reports of a cluster are true", { skip: skipTls }, async (t) => {
       assert.match(said, /ns3: .*key\.secret.* SECRET_FILE.*\n.*edge: .*SECRET_FILE/);
     }
     assert.match(await fails(verb("edge", "fleet")), /SECRET_FILE/);
+
+    const socket = join(stateFolder(cluster, "ns1"), "control.sock");
+    const send = async (path: string, body: object): Promise<string> => {
+      const reply = await httpRequest(`http://localhost/api/v1/zones${path}`, "POST", socket, body);
+      assert.ok(reply.status < 300, reply.text);
+      return reply.body.warnings.join();
+    };
+    const settings = { allowTransfer: [{ key: "transfer" }] };
+    const lack = /key transfer can fail, because its secret cannot be read on edge, ns3$/;
+    assert.equal(await send("", { zone: "shop.test", nameservers: ["ns.invalid"] }), "");
+    for (const query of ["?dryRun=true", "", ""])
+      assert.match(await send(`/shop.test/settings${query}`, { settings }), lack);
+    const secondary = { primaries: [`127.0.0.1:${primaryPort}`], key: "transfer" };
+    assert.match(await send("?dryRun=true", { zone: "copy.test", settings: secondary }), lack);
     for (const name of ["ns3", "edge"]) give(name);
     await isSound();
+    await until("it ends", async () => (await send("/shop.test/settings", { settings })) === "");
+    await succeeds(verb("ns1", "zone", "remove", "shop.test"));
   });
 
   await step("a rollback after a challenge is served", async () => {
@@ -176,6 +192,8 @@ test("reports of a cluster are true", { skip: skipTls }, async (t) => {
     });
     const said = await succeeds(apply(11));
     assert.match(said, /ns3: cannot be reached.*\n.*edge: cannot be reached/);
+    assert.match(await succeeds(verb("ns3", "export", "stale")), /may lack the latest changes/);
+    assert.doesNotMatch(await succeeds(verb("relay", "export", "fresh")), /Warning/);
   });
 
   await step("a server that has lost its revisions goes straight to the latest", async () => {

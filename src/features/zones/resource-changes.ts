@@ -19,7 +19,7 @@ import {
   withEdit,
   withFields,
 } from "../../desired/exported-zones.ts";
-import type { Prepared } from "../../desired/store.ts";
+import type { Committed, Prepared } from "../../desired/store.ts";
 import {
   decodeStoredZone,
   putStoredZone,
@@ -52,6 +52,7 @@ import { currentRoot } from "../../table/publish.ts";
 import { copiedRRsets, sourceZone } from "../../table/zone-records.ts";
 import type { RRset } from "../../zone/records.ts";
 import { serialNewer } from "../../zone/serial.ts";
+import { secretWarnings } from "./missing-secrets.ts";
 import { contentsOf, DEFAULT_TEMPLATE, newRecordSteps, newRecords } from "./new-records.ts";
 import {
   describeZone,
@@ -365,6 +366,8 @@ function lastSerialOf({ store: { reader }, loop }: Host, apex: string): number |
   return known.length === 0 ? null : known.reduce((a, b) => (serialNewer(b, a) ? b : a));
 }
 
+type Done = Extract<ZoneOutcome, { outcome: "done" }>;
+
 /** `plan` gets the zone as it is wanted now, and is called again after a conflict. */
 async function carryOut(
   host: Host,
@@ -374,16 +377,16 @@ async function carryOut(
 ): Promise<ZoneOutcome> {
   const { configuration, store, data } = host;
   const { dryRun, also } = options;
-  let made: Extract<ZoneOutcome, { outcome: "done" }> | undefined;
-  let beginsSigning = false;
+  let made: Done | undefined;
+  let zone: Zone | undefined;
   const result = await store.commit(async (): Promise<Prepared<ZoneOutcome>> => {
     const { isConfigured, loaded } = configuration.state;
     if (!isConfigured) return { declined: unavailable("the server has no configuration") };
     const before = zoneAt(configuration.desired(), apex);
     const planned = await plan(before);
     if ("outcome" in planned) return { declined: planned };
-    const turn = { before, after: planned.zone, resource: planned.resource };
-    beginsSigning = !!before && !!turn.after && !isToBeSigned(before) && isToBeSigned(turn.after);
+    zone = planned.zone;
+    const turn = { before, after: zone, resource: planned.resource };
     const harms = reviewTurn(host, turn, options);
     if ("outcome" in harms) return { declined: harms };
     const others = (await also?.()) ?? { reads: [], writes: [] };
@@ -405,13 +408,18 @@ async function carryOut(
     const revision = data.node.cluster ? { revision: loaded.revision ?? 0 } : {};
     return { transaction: { reads, writes: all, ...revision }, awaits: [settingsScope(apex)] };
   });
+  const outcome = outcomeOf(result, made);
+  if (outcome.outcome !== "done" || zone === undefined) return outcome;
+  const lacks = await secretWarnings(host, zone);
+  if (!dryRun && isToBeSigned(zone)) lacks.push(...notSignedYet(host, apex));
+  return { ...outcome, warnings: [...outcome.warnings, ...lacks] };
+}
+
+function outcomeOf(result: Committed<ZoneOutcome>, made: Done | undefined): ZoneOutcome {
   if (result.kind === "declined") return result.value;
   if (result.kind === "unavailable") return unavailable(result.reason);
   const late = result.unserved.filter(({ isAbsent }) => !isAbsent);
-  if (late.length === 0) {
-    const warnings = [...made!.warnings, ...(beginsSigning ? notSignedYet(host, apex) : [])];
-    return { ...made!, warnings, absent: result.unserved.map(({ name }) => name) };
-  }
+  if (late.length === 0) return { ...made!, absent: result.unserved.map(({ name }) => name) };
   const where = late.map(({ name, reason }) => `${name} (${reason})`).join(", ");
   return { outcome: "unavailable", reason: `The change is saved, but not served by ${where}` };
 }

@@ -33,6 +33,7 @@ import { watchForeignSignatures } from "./foreign-signatures.ts";
 import { createHandover } from "./handover.ts";
 import type { ImportPlan, ImportRequest } from "./import-plan.ts";
 import { catalogFamilies, zoneFamilies } from "./metrics.ts";
+import { missingSecrets } from "./missing-secrets.ts";
 import { createRebases } from "./rebases.ts";
 import type { Found, Search } from "./record-search.ts";
 import { readRecords, recordState, zoneFile } from "./records.ts";
@@ -157,6 +158,7 @@ export const service = defineService("zones", (host): ZoneService => {
       overridden: host.storedZones.preview(state).overridden,
       broken: host.storedZones.brokenBy(state),
     }),
+    surveyPart: ({ topic }) => (topic === "secrets" ? missingSecrets(host) : null),
     metrics: () => [...catalogFamilies(host), ...zoneFamilies(host, secondaries)],
     warnings: () => [...catalogs.warnings(), ...host.storedZones.warnings()],
     symptoms: () => zoneSymptoms(host, secondaries, foreignSignatures(Date.now())),
