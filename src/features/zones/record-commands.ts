@@ -33,6 +33,7 @@ const changing = [
     check: must((text) => /^\d{1,10}$/.test(text), "It must be a number of seconds."),
   },
   dryRun,
+  force,
   ...ofServer,
 ];
 
