@@ -36,7 +36,7 @@ import { addEffects, failingAliases, noEffects } from "../review/aliases.ts";
 import { childrenOf } from "../review/children.ts";
 import { servedNames } from "../review/served-names.ts";
 import { reviewBuilt, typesInTable } from "../review/versions.ts";
-import { reviewZones, staleSecondaries } from "../review/zones.ts";
+import { idleSettings, reviewZones, staleSecondaries } from "../review/zones.ts";
 import type { StoreReader } from "../store/reader.ts";
 import { unpackZone } from "../table/packed-zone.ts";
 import { currentRoot } from "../table/publish.ts";
@@ -156,7 +156,7 @@ export function createEditReview(
   };
   const compare = (before: DesiredState, state: DesiredState, changes: ListChanges<Zone>): void => {
     const served = servedNames(memory);
-    keep(reviewZones(before, changes, served));
+    keep([...reviewZones(before, changes, served), ...idleSettings(before, changes.put, served)]);
     const had = new Map(ownersToKnow(before, state).map((one) => [one, served.recordTypes(one)]));
     for (const apex of resentZones(before, state))
       resent.set(apex, loop().signing.sourceSerial(apex));

@@ -3,11 +3,13 @@
 
 import { addressFromText } from "../base/address.ts";
 import { listText } from "../base/list-text.ts";
+import { sameValue } from "../base/same-value.ts";
 import type { ListChanges } from "../base/sorted-list.ts";
 import { Type } from "../dns/iana.ts";
 import { nameToText } from "../dns/names.ts";
 import { zoneAt } from "../resource/changes.ts";
 import { isSecondary } from "../resource/roles.ts";
+import { isToBeSigned } from "../resource/signing.ts";
 import type { AccessRule, DesiredState, Zone } from "../resource/types.ts";
 import type { ServedNames } from "./served-names.ts";
 
@@ -15,6 +17,8 @@ import type { ServedNames } from "./served-names.ts";
 const NAMED_MAX = 5;
 /** Each search for hidden names reads all names of the parent. */
 const HIDING_MAX = 20;
+const REFUSED = "secondaries are refused, because steered names need `transferSteered: flatten`";
+const STAYS_SIGNED = "the zone stays signed until it gets `dnssec: off`";
 
 /** `changes.put` may have unchanged zones. Zones with the same harm share a line. */
 export function reviewZones(
@@ -22,18 +26,49 @@ export function reviewZones(
   { removed, put }: ListChanges<Zone>,
   served: ServedNames,
 ): string[] {
-  const zonesBy = new Map<string, string[]>();
   const hiding: string[] = [];
   for (const zone of put) {
-    const old = zoneAt(before, zone.apex);
-    if (old === undefined && hiding.length < HIDING_MAX) hiding.push(...hiddenBy(zone, served));
-    for (const harm of [...transferHarms(old, zone), ...signingHarms(old, zone, served)]) {
-      if (!zonesBy.has(harm)) zonesBy.set(harm, []);
-      zonesBy.get(harm)!.push(zone.apex);
+    if (hiding.length < HIDING_MAX && !zoneAt(before, zone.apex))
+      hiding.push(...hiddenBy(zone, served));
+  }
+  const others = linesOf(before, put, (old, zone) => [
+    ...transferHarms(old, zone),
+    ...signingHarms(old, zone, served),
+  ]);
+  return [...endedZones(removed), ...hiding, ...others];
+}
+
+/** New settings that do not have the effect that their author expects. They take nothing away, so they are no harms. */
+export function idleSettings(
+  before: Pick<DesiredState, "zones">,
+  put: readonly Zone[],
+  served: ServedNames,
+): string[] {
+  return linesOf(before, put, (old, zone) => {
+    const [had = [], rules] = [old?.transfer.allowTransfer, zone.transfer.allowTransfer];
+    const isHarm = had.length > 0 && !refusesAll(old!);
+    const isRefused = refusesAll(zone) && rules.length > 0 && !isHarm && !sameValue(had, rules);
+    const isUnset = old !== undefined && isToBeSigned(old) && zone.dnssec === undefined;
+    return [
+      ...(isRefused ? [REFUSED] : []),
+      ...(isUnset && served.isSigned(zone.apex) ? [STAYS_SIGNED] : []),
+    ];
+  });
+}
+
+function linesOf(
+  before: Pick<DesiredState, "zones">,
+  zones: readonly Zone[],
+  find: (old: Zone | undefined, zone: Zone) => readonly string[],
+): string[] {
+  const zonesBy = new Map<string, string[]>();
+  for (const zone of zones) {
+    for (const text of find(zoneAt(before, zone.apex), zone)) {
+      if (!zonesBy.has(text)) zonesBy.set(text, []);
+      zonesBy.get(text)!.push(zone.apex);
     }
   }
-  const others = [...zonesBy].map(([harm, zones]) => `${listText(zones, NAMED_MAX)}: ${harm}`);
-  return [...endedZones(removed), ...hiding, ...others];
+  return [...zonesBy].map(([text, apexes]) => `${listText(apexes, NAMED_MAX)}: ${text}`);
 }
 
 /** Warnings for a new zone whose parent is on this server. They are no harms: the parent may be changed next. */
@@ -79,8 +114,7 @@ const refusesAll = ({ steered, transfer }: Zone): boolean =>
 function transferHarms(old: Zone | undefined, zone: Zone): string[] {
   if (old === undefined || old.transfer.allowTransfer.length === 0 || refusesAll(old)) return [];
   const rules = zone.transfer.allowTransfer;
-  if (refusesAll(zone) && rules.length > 0)
-    return ["secondaries are refused, because steered names need `transferSteered: flatten`"];
+  if (refusesAll(zone) && rules.length > 0) return [REFUSED];
   const lost = old.transfer.allowTransfer.filter((rule) => !rules.some((by) => covers(by, rule)));
   if (lost.length === 0) return [];
   return [`transfers are no longer allowed to ${listText(lost.map(ruleText), NAMED_MAX)}`];

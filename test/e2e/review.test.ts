@@ -407,3 +407,17 @@ test("a restore is reviewed with the included files of the backup", async (t) =>
   rmSync(site.path("hosts"));
   assert.deepEqual(await harms(), ["new.example.org.: no records are left"]);
 });
+
+test("a reload warns once of transfers that a steered name rules out", async (t) => {
+  const zone = { file: "zone", steer: { www: "four" } };
+  const site = createSite(t, { ...sections(), zones: { "example.org": zone } });
+  site.write("zone", zoneText(1));
+  const server = await startTestDaemon(site);
+  const reload = async (more: object): Promise<string> => {
+    const zones = { "example.org": { ...zone, allowTransfer: ["192.0.2.1"], ...more } };
+    site.configure({ ...sections(), zones });
+    return (await server.api("/api/v1/reload", "POST")).text;
+  };
+  assert.match(await reload({}), /secondaries are refused/);
+  assert.doesNotMatch(await reload({ strict: true }), /secondaries are refused/);
+});

@@ -5,7 +5,7 @@ import { hash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { stringify } from "yaml";
+import { parseDocument, stringify } from "yaml";
 import { startAliasResolver } from "../support/alias-resolver.ts";
 import { createCluster, isWhole } from "../support/cluster.ts";
 import { createSite, httpRequest, runAzimuth, until, zoneText } from "../support/daemon.ts";
@@ -329,7 +329,8 @@ test("signing: a rollback that ends it, and new zones that validators would reje
   site.write("a.zone", zoneText(1, ...LINES));
   site.write("b.zone", zoneText(1));
   for (const dnssec of ["off", "on"]) {
-    site.replace("azimuth.yaml", stringify({ zones: { "a.example": { file: "a.zone", dnssec } } }));
+    const zones = { "a.example": { file: "a.zone", dnssec } };
+    site.replace("azimuth.yaml", stringify({ ...sections(), zones }));
     await on("apply azimuth.yaml --yes");
   }
   assert.match(await on("rollback 1 --yes", 1), /a.example.: the parent is asked to remove the DS/);
@@ -352,8 +353,26 @@ test("signing: a rollback that ends it, and new zones that validators would reje
   await on("export servers/first");
   await on("zone set c.example --allow-transfer 192.0.2.2 --force");
   await on("apply servers/first/azimuth.yaml --yes");
+  await on("zone add off.example --file b.zone --dnssec on");
+  assert.match(await on("zone set off.example --unset dnssec --dry-run"), /stays signed/);
+  await on("zone set off.example --dnssec off --force");
+  await on("steer add cdn.c.example policy=web --force");
+  await on("steer add cdn.off.example policy=web");
+  const idle = /off.example.: secondaries are refused/;
+  assert.match(await on("zone set off.example --allow-transfer 192.0.2.1 --dry-run"), idle);
+  assert.match(await on("zone set off.example --primaries 127.0.0.1:9 --dry-run"), /are deleted/);
   await on("export servers/second");
-  await on("apply servers/second/azimuth.yaml --yes");
+  assert.doesNotMatch(await on("apply servers/second/azimuth.yaml --yes"), /warning: .*example/);
+  const config = parseDocument(readFileSync(site.path("servers/second/azimuth.yaml"), "utf8"));
+  config.setIn(["zones", "off.example", "allowTransfer"], ["192.0.2.1"]);
+  site.write("servers/second/azimuth.yaml", String(config));
+  assert.match(await on("apply servers/second/azimuth.yaml --dry-run"), idle);
+
+  for (const verb of ["set", "add"]) {
+    await on(`record ${verb} a.example www NS ns.invalid.`, 1);
+    await on(`record ${verb} a.example www NS ns.invalid. --force`);
+    await on("undo --yes");
+  }
 });
 
 /** A cluster of one server, and a function that makes a revision by API and returns its warnings. */

@@ -24,7 +24,7 @@ import type { DesiredState, Zone } from "../../resource/types.ts";
 import { lostTargets, ownersToKnow, reviewAddresses } from "../../review/addresses.ts";
 import { addEffects, noEffects, strandedAliases, targetsIn } from "../../review/aliases.ts";
 import { namesAtRoot } from "../../review/served-names.ts";
-import { reviewZones } from "../../review/zones.ts";
+import { idleSettings, reviewZones } from "../../review/zones.ts";
 import { STORE_FILE } from "../../store/database.ts";
 import { openStoreReader } from "../../store/reader.ts";
 import { readZoneHead, zoneScope } from "../../store/zone-rows.ts";
@@ -95,7 +95,10 @@ function compare(
 ): readonly string[] {
   const served = namesAtRoot(table.views, table.root);
   const changes = zoneChanges(before, after);
-  const harms = reviewZones(before, changes, served);
+  const harms = [
+    ...reviewZones(before, changes, served),
+    ...idleSettings(before, changes.put, served),
+  ];
   const apexes = Array.from(after.zones, apexOf);
   const lost = lostTargets(before, changes, () => targetsIn(table, apexes));
   const asked = [...ownersToKnow(before, after), ...lost.owners];

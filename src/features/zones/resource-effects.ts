@@ -16,7 +16,7 @@ import type { Zone } from "../../resource/types.ts";
 import { steeredTypes } from "../../review/addresses.ts";
 import { NEEDS_FORCE } from "../../review/records.ts";
 import { servedNames } from "../../review/served-names.ts";
-import { reviewZones, trustWarnings } from "../../review/zones.ts";
+import { idleSettings, reviewZones, trustWarnings } from "../../review/zones.ts";
 import {
   type FormerResource,
   formerNotes,
@@ -68,7 +68,8 @@ export function reviewTurn(
   const changes = after
     ? { removed: [], put: [{ ...after, steered: before?.steered ?? [] }] }
     : { removed: [apex], put: [] };
-  const harms = reviewZones({ zones: before ? [before] : [] }, changes, served);
+  const old = { zones: before ? [before] : [] };
+  const harms = reviewZones(old, changes, served);
   const members = was && !is ? (catalogs.statusOf(apex)?.members ?? 0) : 0;
   if (members > 0)
     harms.push(`${apex}: the zones of this catalog are no longer served: ${members}`);
@@ -78,6 +79,9 @@ export function reviewTurn(
   const isNewPrimary = before === undefined && after !== undefined && isPrimary(after);
   const hasKeys = sets?.some(({ type }) => type === Type.DNSKEY) === true;
   const warnings = isNewPrimary ? trustWarnings(after, hasKeys, served) : [];
+  warnings.push(...idleSettings(old, changes.put, served));
+  if (before && after && isPrimary(before) && !isPrimary(after))
+    warnings.push(`${apex}: its records are deleted, and must come from its primaries now`);
   if (after === undefined) {
     const isShown = holder && createReadTest(holder);
     warnings.push(...reviewAliasesOfZones(host, configuration.desired(), changes, isShown));

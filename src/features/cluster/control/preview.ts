@@ -36,7 +36,7 @@ import {
 import { addEffects } from "../../../review/aliases.ts";
 import { servedNames } from "../../../review/served-names.ts";
 import { concernedZones, isSigned, withChildren } from "../../../review/signed-zones.ts";
-import { endedZones, reviewZones, staleSecondaries } from "../../../review/zones.ts";
+import { endedZones, idleSettings, reviewZones, staleSecondaries } from "../../../review/zones.ts";
 import type {
   ClusterDocument,
   ClusterQuestion,
@@ -116,14 +116,15 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
   const { preview } = host.composer;
   const served: States | null = steering && [preview(steering[0]), preview(steering[1])];
   const stale = served ? staleHarms(host, served, zones.edited) : [];
-  const harms = [...(next ? await zoneHarms(host, next, withApi!) : []), ...stale, ...zones.harms];
+  const ofZones = next && (await zoneFindings(host, next, withApi!, steering![1]));
+  const harms = [...(ofZones?.harms ?? []), ...stale, ...zones.harms];
   if (next) harms.push(...staleExport(host.store.reader, loaded.state, next.state));
   const types = typesAfter(host, withApi ?? before, zones);
   const losses = served ? lossesOf(host, served, types) : [];
   addEffects(zones.aliases, lost.effects(types));
   const refused = loaded.node.requireForce ? [...harms, ...losses] : [];
   const stranded = reviewAliases(host, zones.aliases, (apex) => zoneAt(after, apex) !== undefined);
-  const warned = [...(refused.length === 0 ? harms : []), ...stranded];
+  const warned = [...(refused.length === 0 ? harms : []), ...stranded, ...(ofZones?.idle ?? [])];
   const overridden = [...lostRows(host, changed, withApi), ...(effects?.overridden ?? [])];
   return {
     overridden: firstOf([...overridden, ...zones.overridden]),
@@ -217,11 +218,12 @@ async function inThread(
 }
 
 /** Before the first revision each server has files of its own, and all of them are replaced. */
-async function zoneHarms(
+async function zoneFindings(
   host: Previewer,
   { state }: NextRevision,
   withApi: DesiredState,
-): Promise<readonly string[]> {
+  steering: DesiredState,
+): Promise<{ readonly harms: readonly string[]; readonly idle: readonly string[] }> {
   const { loaded } = host.configuration.state;
   const { removed, put } = zoneChanges(loaded.state, state);
   const ended = removed.filter((apex) => {
@@ -232,17 +234,20 @@ async function zoneHarms(
       (zoneOfFiles(loaded.state, apex, row) && settleHome(state, apex, row).settings === null)
     );
   });
-  // The API may have changed the settings of an exported zone, so the files alone do not say what is served.
-  const before = host.storedZones.preview(loaded.state).state;
-  const changes = { removed: ended, put: put.flatMap(({ apex }) => zoneAt(withApi, apex) ?? []) };
-  const own = reviewZones(before, changes, servedNames(host.memory));
+  // The files alone do not say what is served: the API adds zones, settings and steered names.
+  const [before, served] = [host.configuration.desired(), servedNames(host.memory)];
+  const next = put.flatMap(({ apex }) => {
+    const zone = zoneAt(withApi, apex);
+    return zone ? { ...zone, steered: (zoneAt(steering, apex) ?? zone).steered } : [];
+  });
+  const own = reviewZones(before, { removed: ended, put: next }, served);
   const fleet = loaded.revision === undefined ? await host.ask({ kind: "fleet" }) : null;
   const members = fleet?.kind === "answer" ? (fleet.value as ClusterDocument).members : [];
   const isLost = (apex: string) => !zoneAt(state, apex) && !zoneAt(loaded.state, apex);
   const others = members.flatMap(({ name, report }) =>
     endedZones(report?.ownZones?.filter(isLost) ?? []).map((line) => `${line} by ${name}`),
   );
-  return [...own, ...others];
+  return { harms: [...own, ...others], idle: idleSettings(before, next, served) };
 }
 
 function staleHarms(host: Host, steering: States, edited: ReadonlySet<string>): string[] {
