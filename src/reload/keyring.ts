@@ -8,6 +8,7 @@
  *       its new rights. If there is none, the key is left out, and whatever requires it is refused.
  *   K2  No error and no warning contains a secret.
  */
+import { hash } from "node:crypto";
 import { type Fault, fault } from "../base/faults.ts";
 import { textOf } from "../base/text.ts";
 import type { WebhookConfig } from "../config/node/telemetry.ts";
@@ -64,6 +65,14 @@ export function createKeyring(warn: (text: string) => void): Keyring {
       return read;
     },
   };
+}
+
+/** For the comparison among servers; "" without a secret. It is too short to confirm a guess. */
+export function fingerprintOf(key: TsigKey): string {
+  const secret = secretOf(key);
+  return typeof secret === "string"
+    ? hash("sha256", Buffer.from(secret, "base64")).slice(0, 3)
+    : "";
 }
 
 /** Files of secrets that give none: for `check`, and at each reload. */

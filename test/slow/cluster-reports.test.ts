@@ -169,7 +169,12 @@ test("reports of a cluster are true", { skip: skipTls }, async (t) => {
       assert.match(await send(`/shop.test/settings${query}`, { settings }), lack);
     const secondary = { primaries: [`127.0.0.1:${primaryPort}`], key: "transfer" };
     assert.match(await send("?dryRun=true", { zone: "copy.test", settings: secondary }), lack);
-    for (const name of ["ns3", "edge"]) give(name);
+    give("ns3");
+    writeFileSync(join(cluster.folder("edge"), "key.secret"), SECRET.replace("B", "C"));
+    await until("a different one is named", async () =>
+      /^[^:]*:[^:]* secret differs on edge$/.test(await send("/shop.test/settings", { settings })),
+    );
+    give("edge");
     await isSound();
     await until("it ends", async () => (await send("/shop.test/settings", { settings })) === "");
     await succeeds(verb("ns1", "zone", "remove", "shop.test"));

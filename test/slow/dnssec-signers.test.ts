@@ -188,7 +188,7 @@ test("signers share their keys over etcd", { skip: skipEtcd }, async (t) => {
   await cluster.until("ns1", ({ trouble }) => trouble === "");
   await world.apply("ns1", 1);
   await until("the zone is signed", async () => (await signature("ns1")) !== "");
-  const [first] = copies();
+  let old: string[] = [];
 
   await t.test("a signer with another secret says so, and makes no key", async () => {
     const secret = randomBytes(32).toString("base64");
@@ -198,12 +198,23 @@ test("signers share their keys over etcd", { skip: skipEtcd }, async (t) => {
       /replaces [0-9a-f]{16}/.exec(await get("ns2", "/api/v1/status")),
     );
     assert.deepEqual(keysOf("ns2"), []);
+    const zone = (...words: string[]) => world.verb("ns1", "zone", ...words);
+    await zone("add", "shop.test", "--nameservers", "ns.invalid");
+    for (const _ of [1, 2]) {
+      const { out, err } = await zone("set", "shop.test", "--dnssec", "quick");
+      assert.match(out + err, /shop\.test\. is not signed on ns2/);
+    }
+    old = copies();
+    assert.equal(old.length, 2);
     for (const name of ["ns2", "ns1"]) setSecret(name, `${secret}\n${line}`);
   });
 
   await t.test("after a change of the secret only new copies are left", async () => {
     await signAlike(world, "ns1", "ns2");
-    await until("there is one new copy", () => copies().length === 1 && copies()[0] !== first);
+    await until("each key has one new copy", () => {
+      const now = copies();
+      return now.length === old.length && !now.some((one) => old.includes(one));
+    });
   });
 
   await t.test("an empty etcd gets them again", async () => {

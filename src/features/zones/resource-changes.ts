@@ -52,7 +52,7 @@ import { currentRoot } from "../../table/publish.ts";
 import { copiedRRsets, sourceZone } from "../../table/zone-records.ts";
 import type { RRset } from "../../zone/records.ts";
 import { serialNewer } from "../../zone/serial.ts";
-import { secretWarnings } from "./missing-secrets.ts";
+import { secretWarnings, signingWarnings } from "./lacks.ts";
 import { contentsOf, DEFAULT_TEMPLATE, newRecordSteps, newRecords } from "./new-records.ts";
 import {
   describeZone,
@@ -66,7 +66,7 @@ import {
 } from "./resource.ts";
 import { historyOfTurn, reviewTurn } from "./resource-effects.ts";
 import { propertiesShape } from "./schemas.ts";
-import { notSignedYet, settingsScope } from "./settings-lags.ts";
+import { settingsScope } from "./settings-lags.ts";
 
 /** C1. By apex: the last serial of a zone whose records were removed. */
 export const LAST_SERIALS_SCOPE = "last-serials";
@@ -378,11 +378,12 @@ async function carryOut(
   const { configuration, store, data } = host;
   const { dryRun, also } = options;
   let made: Done | undefined;
+  let before: Zone | undefined;
   let zone: Zone | undefined;
   const result = await store.commit(async (): Promise<Prepared<ZoneOutcome>> => {
     const { isConfigured, loaded } = configuration.state;
     if (!isConfigured) return { declined: unavailable("the server has no configuration") };
-    const before = zoneAt(configuration.desired(), apex);
+    before = zoneAt(configuration.desired(), apex);
     const planned = await plan(before);
     if ("outcome" in planned) return { declined: planned };
     zone = planned.zone;
@@ -411,7 +412,7 @@ async function carryOut(
   const outcome = outcomeOf(result, made);
   if (outcome.outcome !== "done" || zone === undefined) return outcome;
   const lacks = await secretWarnings(host, zone);
-  if (!dryRun && isToBeSigned(zone)) lacks.push(...notSignedYet(host, apex));
+  if (!dryRun && isToBeSigned(zone)) lacks.push(...(await signingWarnings(host, apex, !before)));
   return { ...outcome, warnings: [...outcome.warnings, ...lacks] };
 }
 

@@ -32,8 +32,8 @@ import { createExchanges } from "./exchange.ts";
 import { watchForeignSignatures } from "./foreign-signatures.ts";
 import { createHandover } from "./handover.ts";
 import type { ImportPlan, ImportRequest } from "./import-plan.ts";
+import { lacksPart } from "./lacks.ts";
 import { catalogFamilies, zoneFamilies } from "./metrics.ts";
-import { missingSecrets } from "./missing-secrets.ts";
 import { createRebases } from "./rebases.ts";
 import type { Found, Search } from "./record-search.ts";
 import { readRecords, recordState, zoneFile } from "./records.ts";
@@ -158,7 +158,7 @@ export const service = defineService("zones", (host): ZoneService => {
       overridden: host.storedZones.preview(state).overridden,
       broken: host.storedZones.brokenBy(state),
     }),
-    surveyPart: ({ topic }) => (topic === "secrets" ? missingSecrets(host) : null),
+    surveyPart: (question) => lacksPart(host, question),
     metrics: () => [...catalogFamilies(host), ...zoneFamilies(host, secondaries)],
     warnings: () => [...catalogs.warnings(), ...host.storedZones.warnings()],
     symptoms: () => zoneSymptoms(host, secondaries, foreignSignatures(Date.now())),

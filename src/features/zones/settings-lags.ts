@@ -41,9 +41,3 @@ export function createSettingsLags({ loop, now }: Pick<Host, "loop" | "now">) {
     },
   };
 }
-
-/** The warning for a request that has waited for the first keys in vain. */
-export function notSignedYet({ loop: { signing } }: Pick<Host, "loop">, apex: string): string[] {
-  if (signing.factsOf(apex)) return [];
-  return [`${apex} is not signed yet: see \`azimuth dnssec status ${apex}\``];
-}

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Settings that are valid and stored, and yet do not work on some server, because its own secrets are missing or wrong.
+ * The warnings name no file, since the caller may be a customer.
+ */
+import type { SharedNote, SurveyPart, SurveyQuestion } from "../../control/survey.ts";
+import type { Host } from "../../host/service.ts";
+import { fingerprintOf } from "../../reload/keyring.ts";
+import { remoteAt } from "../../resource/address-remote.ts";
+import { resourceOf } from "../../resource/changes.ts";
+import type { DesiredState, TsigKey, Zone, ZoneTransfer } from "../../resource/types.ts";
+
+const NAMED_MAX = 5;
+
+type Servers = Pick<SharedNote, "servers" | "count">;
+
+/** The answer of this server to the surveys below. */
+export function lacksPart(
+  { configuration, loop }: Host,
+  question: SurveyQuestion,
+): SurveyPart | null {
+  if (question.topic === "secrets") {
+    const { keys } = configuration.desired();
+    return partOf(keys.filter(hasFile).map((key) => `${key.id} ${fingerprintOf(key)}`));
+  }
+  if (question.topic !== "unsigned") return null;
+  const isSigned = loop.core.zones.has(question.zone) && loop.signing.factsOf(question.zone);
+  return partOf(isSigned ? [] : [question.zone]);
+}
+
+function partOf(keys: readonly string[]): SurveyPart {
+  return { sums: new Map(), notes: new Map(keys.map((key) => [key, { text: "", rank: 0 }])) };
+}
+
+/** For a zone that is to be signed, after the wait for its first keys. A new one is served only when it is signed. */
+export async function signingWarnings(host: Host, zone: string, isNew: boolean): Promise<string[]> {
+  const advice = `see \`azimuth dnssec status ${zone}\``;
+  if (!host.loop.signing.factsOf(zone)) return [`${zone} is not signed yet: ${advice}`];
+  const survey = isNew ? null : await host.services.survey({ topic: "unsigned", zone });
+  const lack = survey?.notes.get(zone);
+  return lack ? [`${zone} is not signed on ${serversText([lack])}: ${advice}`] : [];
+}
+
+/** One for each TSIG key of the zone that some server or follower cannot verify. */
+export async function secretWarnings(host: Host, { apex, transfer }: Zone): Promise<string[]> {
+  const state = host.configuration.desired();
+  const named = new Set(keysOf(transfer, state));
+  const keys = state.keys.filter(({ id, secret }) => secret === "" && named.has(id));
+  const survey = keys.some(hasFile) ? await host.services.survey({ topic: "secrets" }) : null;
+  const here = { servers: [host.data.node.name], count: 1 };
+  return keys.flatMap((key) => {
+    const reasons = hasFile(key)
+      ? fileFaults(key, survey?.notes ?? new Map([[`${key.id} ${fingerprintOf(key)}`, here]]))
+      : ["the API has no such key"];
+    const what = `${apex}: transfers, updates and NOTIFY with the key ${key.id} can fail`;
+    return reasons.map((why) => `${what}, because ${why}`);
+  });
+}
+
+const hasFile = ({ secretFile }: TsigKey): boolean => secretFile !== "";
+
+/** `found`: by id and fingerprint. The secret of most servers counts as the right one. */
+function fileFaults({ id }: TsigKey, found: ReadonlyMap<string, Servers>): string[] {
+  const none = `${id} `;
+  const read = [...found].filter(([key]) => key.startsWith(none) && key !== none);
+  const [, ...others] = read.map(([, servers]) => servers).sort((a, b) => b.count - a.count);
+  return [
+    ...(found.has(none) ? [`its secret cannot be read on ${serversText([found.get(none)!])}`] : []),
+    ...(others.length > 0 ? [`its secret differs on ${serversText(others)}`] : []),
+  ];
+}
+
+function serversText(groups: readonly Servers[]): string {
+  const names = groups.flatMap(({ servers }) => servers).slice(0, NAMED_MAX);
+  const more = groups.reduce((sum, { count }) => sum + count, -names.length);
+  return `${names.join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
+}
+
+function keysOf(transfer: ZoneTransfer, state: DesiredState): (string | null)[] {
+  const { primaries, notify, allowTransfer, allowNotify, allowUpdate, catalog } = transfer;
+  const remotes = [...primaries, ...notify].flatMap(
+    (id) => resourceOf(state.remotes, id) ?? remoteAt(id) ?? [],
+  );
+  const members = catalog ? [catalog.members, ...catalog.groups.map((one) => one.template)] : [];
+  return [
+    ...[...remotes, ...allowTransfer, ...allowNotify, ...allowUpdate].map(({ key }) => key),
+    ...members.flatMap((template) => keysOf(template.transfer, state)),
+  ];
+}
