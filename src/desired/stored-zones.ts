@@ -99,6 +99,8 @@ export interface StoredZones {
   /** Other files with the exported zones as they would be, and what they would override. */
   preview(next: DesiredState): {
     readonly state: DesiredState;
+    /** Zones of the API that end, because they were taken out of an export. */
+    readonly ended: readonly string[];
     readonly overridden: readonly string[];
   };
   /** What extend() gave is in force. Gives the files of secondaries that are gone. */
@@ -203,7 +205,9 @@ function preview(s: State, next: DesiredState): ReturnType<StoredZones["preview"
     next,
     rows.map(([apex]) => apex),
   );
-  return { state: { ...next, zones: withChanges(next.zones, changes, apexOf) }, overridden };
+  const ended = changes.removed.filter((apex) => s.last && zoneAt(s.last.state, apex)?.isFromApi);
+  const zones = withChanges(next.zones, changes, apexOf);
+  return { state: { ...next, zones }, ended, overridden };
 }
 
 function laterZones(s: State, files: DesiredState): Map<string, LaterZone> {

@@ -49,7 +49,10 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
       "zones example.org steer cdn": null,
       "zones spare.example.org": null,
     });
-    await run(apply("out"));
+    const said = await run(apply("out"));
+    assert.match(said, /warning: spare\.example\.org\.: the zone is no longer served/);
+    assert.match(said, /cdn\.example\.org\.?: all clients get no/);
+    assert.match(said, /c\.shop\.example\.org\.: no records are left/);
     await t.test("before the apply", () => serve({ same: "50", hand: "51", www: "4" }));
     await t.test("if they remove a record", () => serve({ spare: "", "c.shop": "" }));
     await t.test("if they remove a name or a zone", () => serve({ cdn: "", "a.spare": "" }));

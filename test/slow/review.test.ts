@@ -360,13 +360,21 @@ test("signing: a rollback that ends it, and new zones that validators would reje
   await on("steer add cdn.off.example policy=web");
   const idle = /off.example.: secondaries are refused/;
   assert.match(await on("zone set off.example --allow-transfer 192.0.2.1 --dry-run"), idle);
-  assert.match(await on("zone set off.example --primaries 127.0.0.1:9 --dry-run"), /are deleted/);
+  assert.match(await on("zone set off.example --primaries 127.0.0.1:9 --dry-run"), /be replaced/);
   await on("export servers/second");
   assert.doesNotMatch(await on("apply servers/second/azimuth.yaml --yes"), /warning: .*example/);
   const config = parseDocument(readFileSync(site.path("servers/second/azimuth.yaml"), "utf8"));
   config.setIn(["zones", "off.example", "allowTransfer"], ["192.0.2.1"]);
   site.write("servers/second/azimuth.yaml", String(config));
   assert.match(await on("apply servers/second/azimuth.yaml --dry-run"), idle);
+  // With files from before its export, a zone has the settings of the API again.
+  config.setIn(["zones", "off.example", "transferSteered"], "flatten");
+  site.write("servers/second/azimuth.yaml", String(config));
+  await on("apply servers/second/azimuth.yaml --yes");
+  assert.match(
+    await on("rollback 3 --dry-run", 1),
+    /off.example.: transfers are no longer allowed to 192.0.2.1/,
+  );
 
   for (const verb of ["set", "add"]) {
     await on(`record ${verb} a.example www NS ns.invalid.`, 1);

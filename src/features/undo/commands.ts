@@ -42,7 +42,7 @@ export const commands: Commands = {
         },
       ],
       options: [
-        { flags: "--yes", doc: "Do not ask for confirmation." },
+        { flags: "-y, --yes", doc: "Do not ask for confirmation." },
         { flags: "--dry-run", doc: "Only show what it would do." },
         { flags: "--force", doc: "Overwrite later changes to the same data." },
         ...ofServer,

@@ -81,7 +81,7 @@ export function reviewTurn(
   const warnings = isNewPrimary ? trustWarnings(after, hasKeys, served) : [];
   warnings.push(...idleSettings(old, changes.put, served));
   if (before && after && isPrimary(before) && !isPrimary(after))
-    warnings.push(`${apex}: its records are deleted, and must come from its primaries now`);
+    warnings.push(`${apex}: its records will be replaced by those of its primaries, or expire`);
   if (after === undefined) {
     const isShown = holder && createReadTest(holder);
     warnings.push(...reviewAliasesOfZones(host, configuration.desired(), changes, isShown));

@@ -62,6 +62,7 @@ interface Previewer extends Host {
   ask(question: ClusterQuestion): Promise<ClusterReply>;
 }
 
+type WithApi = ReturnType<Host["storedZones"]["preview"]>;
 type States = readonly [before: DesiredState, after: DesiredState];
 
 const NOTHING: PreviewDocument = { overridden: [], broken: [], losses: [], missing: [] };
@@ -101,9 +102,10 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
   const steering: States | null = next && (effects?.steering ?? [loaded.state, next.state]);
   const changed = changedZones(host, changes, next);
   // An exported zone that the files lack returns to the API, and keeps its names.
-  const withApi = next && host.storedZones.preview(next.state).state;
+  const stored = next && host.storedZones.preview(next.state);
+  const withApi = stored?.state ?? null;
   const before = host.loop.core.desired;
-  const after = withApi ? allZones(host, withApi, effects?.steering?.[1]) : before;
+  const after = stored ? allZones(host, stored, effects?.steering?.[1]) : before;
   const lost = lostTargets(before, zoneChanges(before, after), () =>
     services.aliasTargets().keys(),
   );
@@ -116,7 +118,7 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
   const { preview } = host.composer;
   const served: States | null = steering && [preview(steering[0]), preview(steering[1])];
   const stale = served ? staleHarms(host, served, zones.edited) : [];
-  const ofZones = next && (await zoneFindings(host, next, withApi!, steering![1]));
+  const ofZones = next && (await zoneFindings(host, next, stored!, steering![1]));
   const harms = [...(ofZones?.harms ?? []), ...stale, ...zones.harms];
   if (next) harms.push(...staleExport(host.store.reader, loaded.state, next.state));
   const types = typesAfter(host, withApi ?? before, zones);
@@ -147,9 +149,14 @@ async function asRollback(host: Previewer, next: NextConfig, tree: Tree): Promis
 }
 
 /** With the zones that no file names, and with the steered names of the API. */
-function allZones(host: Host, files: DesiredState, steered?: DesiredState): DesiredState {
-  const { removed } = zoneChanges(host.configuration.state.loaded.state, files);
-  const put = [...files.zones, ...(steered?.zones ?? [])];
+function allZones(
+  host: Host,
+  { state: files, ended }: WithApi,
+  steered?: DesiredState,
+): DesiredState {
+  const removed = [...zoneChanges(host.configuration.state.loaded.state, files).removed, ...ended];
+  const isEnded = new Set(ended);
+  const put = [...files.zones, ...(steered?.zones ?? [])].filter(({ apex }) => !isEnded.has(apex));
   return { ...files, zones: withChanges(host.loop.core.desired.zones, { removed, put }, apexOf) };
 }
 
@@ -221,12 +228,11 @@ async function inThread(
 async function zoneFindings(
   host: Previewer,
   { state }: NextRevision,
-  withApi: DesiredState,
+  withApi: WithApi,
   steering: DesiredState,
 ): Promise<{ readonly harms: readonly string[]; readonly idle: readonly string[] }> {
   const { loaded } = host.configuration.state;
-  const { removed, put } = zoneChanges(loaded.state, state);
-  const ended = removed.filter((apex) => {
+  const ended = zoneChanges(loaded.state, state).removed.filter((apex) => {
     const row = host.storedZones.rowOf(apex);
     // It may be deleted by API already, or return to the API.
     return (
@@ -236,11 +242,12 @@ async function zoneFindings(
   });
   // The files alone do not say what is served: the API adds zones, settings and steered names.
   const [before, served] = [host.configuration.desired(), servedNames(host.memory)];
-  const next = put.flatMap(({ apex }) => {
-    const zone = zoneAt(withApi, apex);
-    return zone ? { ...zone, steered: (zoneAt(steering, apex) ?? zone).steered } : [];
-  });
-  const own = reviewZones(before, { removed: ended, put: next }, served);
+  const next = zoneChanges(before, withApi.state).put.map((zone) => ({
+    ...zone,
+    steered: (zoneAt(steering, zone.apex) ?? zone).steered,
+  }));
+  const removed = [...new Set([...ended, ...withApi.ended])].sort();
+  const own = reviewZones(before, { removed, put: next }, served);
   const fleet = loaded.revision === undefined ? await host.ask({ kind: "fleet" }) : null;
   const members = fleet?.kind === "answer" ? (fleet.value as ClusterDocument).members : [];
   const isLost = (apex: string) => !zoneAt(state, apex) && !zoneAt(loaded.state, apex);
