@@ -99,11 +99,12 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
   const next = read && (await asRollback(host, read.next, changedTree(present, changes)));
   await turn();
   const effects = next && (await services.previewRevision(next));
-  const steering: States | null = next && (effects?.steering ?? [loaded.state, next.state]);
   const changed = changedZones(host, changes, next);
   // An exported zone that the files lack returns to the API, and keeps its names.
   const stored = next && host.storedZones.preview(next.state);
   const withApi = stored?.state ?? null;
+  const steering: States | null =
+    withApi && (effects?.steering ?? [host.storedZones.preview(loaded.state).state, withApi]);
   const before = host.loop.core.desired;
   const after = stored ? allZones(host, stored, effects?.steering?.[1]) : before;
   const lost = lostTargets(before, zoneChanges(before, after), () =>
