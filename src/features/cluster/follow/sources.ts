@@ -49,6 +49,8 @@ export function openSources(options: SourcesOptions): Sources {
   let updatedAt = performance.now();
   let waits = shortestWaits();
   const notify = onChange(options.onTrouble);
+  /** By server: why it was left, since something new came last. */
+  const reasons = new Map<string, string>();
   const disconnect = (): void => {
     const last = link;
     link = null;
@@ -63,7 +65,8 @@ export function openSources(options: SourcesOptions): Sources {
   /** Goes on with the next server; `why` the last one was left. */
   const leave = (why: string, afterMs: number): void => {
     const next = (at + 1) % order.length;
-    if (next === 0) notify(`no server sends anything new; ${order[at]!.name}: ${why}`);
+    reasons.set(order[at]!.name, why);
+    if (next === 0) notify(troubleText(order, reasons));
     turnTo(next, afterMs);
   };
   const fail = (why: string): void => {
@@ -106,6 +109,7 @@ export function openSources(options: SourcesOptions): Sources {
     alive() {
       updatedAt = performance.now();
       waits = shortestWaits();
+      reasons.clear();
       notify("");
     },
     close() {
@@ -114,6 +118,14 @@ export function openSources(options: SourcesOptions): Sources {
       disconnect();
     },
   };
+}
+
+/** With the reason of each server: one that was removed itself is only silent, while the others refuse. */
+function troubleText(order: readonly NamedAddress[], reasons: ReadonlyMap<string, string>): string {
+  const names = order.map(({ name }) => name).filter((name) => reasons.has(name));
+  const byReason = Map.groupBy(names.sort(), (name) => reasons.get(name));
+  const parts = Array.from(byReason, ([why, servers]) => `${servers.join(", ")}: ${why}`);
+  return `no server sends anything new; ${parts.join("; ")}`;
 }
 
 function shortestWaits(): { silentMs: number; againMs: number } {
