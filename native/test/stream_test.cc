@@ -7,6 +7,7 @@
 
 #include <map>
 #include <random>
+#include <utility>
 
 #include "test/image.hh"
 #include "test/stream_thread.hh"
