@@ -195,7 +195,10 @@ test("reports of a cluster are true", { skip: skipTls }, async (t) => {
     await cluster.until("ns1", ({ absentSubscribers, subscribers }) => {
       return absentSubscribers?.length === 1 && subscribers?.length === 1;
     });
-    const said = await succeeds(apply(11));
+    const said = await succeeds(apply(11, { keys: { transfer: { secretFile: "key.secret" } } }));
+    const add =
+      "zone add new.test --nameservers ns.invalid --allow-transfer key:transfer --dry-run";
+    assert.match(await succeeds(verb("ns1", ...add.split(" "))), /not be checked on edge, ns3/);
     assert.match(said, /ns3: cannot be reached.*\n.*edge: cannot be reached/);
     assert.match(await succeeds(verb("ns3", "export", "stale")), /may lack the latest changes/);
     assert.doesNotMatch(await succeeds(verb("relay", "export", "fresh")), /Warning/);

@@ -3,7 +3,8 @@
  * Settings that are valid and stored, and yet do not work on some server, because its own secrets are missing or wrong.
  * The warnings name no file, since the caller may be a customer.
  */
-import type { SharedNote, SurveyPart, SurveyQuestion } from "../../control/survey.ts";
+import { listText } from "../../base/list-text.ts";
+import type { SharedNote, Survey, SurveyPart, SurveyQuestion } from "../../control/survey.ts";
 import type { Host } from "../../host/service.ts";
 import { fingerprintOf } from "../../reload/keyring.ts";
 import { remoteAt } from "../../resource/address-remote.ts";
@@ -33,28 +34,48 @@ function partOf(keys: readonly string[]): SurveyPart {
 }
 
 /** For a zone that is to be signed, after the wait for its first keys. A new one is served only when it is signed. */
-export async function signingWarnings(host: Host, zone: string, isNew: boolean): Promise<string[]> {
+export async function signingWarnings(
+  host: Host,
+  zone: string,
+  isNew: boolean,
+  absent: readonly string[],
+): Promise<string[]> {
   const advice = `see \`azimuth dnssec status ${zone}\``;
   if (!host.loop.signing.factsOf(zone)) return [`${zone} is not signed yet: ${advice}`];
   const survey = isNew ? null : await host.services.survey({ topic: "unsigned", zone });
   const lack = survey?.notes.get(zone);
-  return lack ? [`${zone} is not signed on ${serversText([lack])}: ${advice}`] : [];
+  const unsigned = lack ? [`${zone} is not signed on ${serversText([lack])}: ${advice}`] : [];
+  return [...unsigned, ...unchecked(`${zone}: its signatures`, survey, absent)];
 }
 
 /** One for each TSIG key of the zone that some server or follower cannot verify. */
-export async function secretWarnings(host: Host, { apex, transfer }: Zone): Promise<string[]> {
+export async function secretWarnings(
+  host: Host,
+  { apex, transfer }: Zone,
+  absent: readonly string[],
+): Promise<string[]> {
   const state = host.configuration.desired();
   const named = new Set(keysOf(transfer, state));
   const keys = state.keys.filter(({ id, secret }) => secret === "" && named.has(id));
   const survey = keys.some(hasFile) ? await host.services.survey({ topic: "secrets" }) : null;
   const here = { servers: [host.data.node.name], count: 1 };
-  return keys.flatMap((key) => {
+  const faults = keys.flatMap((key) => {
     const reasons = hasFile(key)
       ? fileFaults(key, survey?.notes ?? new Map([[`${key.id} ${fingerprintOf(key)}`, here]]))
       : ["the API has no such key"];
     const what = `${apex}: transfers, updates and NOTIFY with the key ${key.id} can fail`;
     return reasons.map((why) => `${what}, because ${why}`);
   });
+  return [...faults, ...unchecked(`${apex}: its TSIG secrets`, survey, absent)];
+}
+
+/** Silence must not look like health. `absent`: those that the reply names anyway. */
+function unchecked(what: string, survey: Survey | null, absent: readonly string[]): string[] {
+  const missing = survey?.coverage.missing.map(({ name }) => name) ?? [];
+  const names = missing.filter((name) => !absent.includes(name));
+  return names.length === 0
+    ? []
+    : [`${what} could not be checked on ${listText(names, NAMED_MAX)}`];
 }
 
 const hasFile = ({ secretFile }: TsigKey): boolean => secretFile !== "";

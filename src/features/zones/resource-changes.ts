@@ -411,8 +411,9 @@ async function carryOut(
   });
   const outcome = outcomeOf(result, made);
   if (outcome.outcome !== "done" || zone === undefined) return outcome;
-  const lacks = await secretWarnings(host, zone);
-  if (!dryRun && isToBeSigned(zone)) lacks.push(...(await signingWarnings(host, apex, !before)));
+  const lacks = await secretWarnings(host, zone, outcome.absent);
+  if (!dryRun && isToBeSigned(zone))
+    lacks.push(...(await signingWarnings(host, apex, !before, outcome.absent)));
   return { ...outcome, warnings: [...outcome.warnings, ...lacks] };
 }
 
