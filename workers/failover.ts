@@ -16,6 +16,7 @@ let session: Session | null = null;
 
 port.on("message", (command: FailoverCommand) => {
   if (command.kind === "vantages" || command.kind === "followed") return session?.take(command);
+  if (command.kind === "prober") return session?.setProber(command.port);
   const known = session?.end() ?? null;
   session = command.kind === "failover" ? openSession(command, post) : null;
   if (command.kind === "stop") process.exit();

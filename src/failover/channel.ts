@@ -6,19 +6,19 @@
  * publication stays one turn, and after a drain the next line of code sees it in force.
  */
 
-import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
+import { receiveMessageOnPort } from "node:worker_threads";
 import type { SteeringEvent } from "../control/event.ts";
 import type { SteeringCore } from "../control/state.ts";
 import type { PlanLayout } from "../dataplane/plan-layout.ts";
 import type { Unsaved } from "../dataplane/saved/unsaved.ts";
 import type { ProberReport } from "../health/types.ts";
-import type { FailoverChannel } from "../threads/messages.ts";
+import type { FailoverChannel, ProberChannel } from "../threads/messages.ts";
 import type { Membership } from "./cluster-health.ts";
 
 /** Control → failover. */
 export type Request =
   | Handover
-  | { readonly kind: "prober"; readonly port: MessagePort }
+  | ProberChannel
   /** Answered with `begun` and `done`. */
   | {
       readonly kind: "step";

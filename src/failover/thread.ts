@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The work of the failover thread, from a handover to its release. */
 
+import type { MessagePort } from "node:worker_threads";
 import { targetsToRemember } from "../control/earlier.ts";
 import type { SteeringEvent } from "../control/event.ts";
 import { learnedBy } from "../control/learned.ts";
@@ -20,6 +21,8 @@ import { createRunner, eventOfReport, notBefore, TICK_MS } from "./runner.ts";
 
 export interface Session {
   take(news: ClusterHealth): void;
+  /** For a prober that has started during the session: it must not wait for the control thread. */
+  setProber(port: MessagePort): void;
   /** Writes no plan from now on. Null if it had nothing, or was released before. */
   end(): KnownHealth | null;
 }
@@ -32,8 +35,11 @@ export function openSession(
   let running: Running | null = null;
   /** What came before the handover. */
   const early: ClusterHealth[] = [];
+  /** From the main thread, and so newer than any that the control thread may still pass on. */
+  let prober: MessagePort | null = null;
   const end = (): KnownHealth | null => {
     const known = running?.stop() ?? null;
+    prober?.close();
     running = null;
     channel.port.off("message", onRequest);
     return known;
@@ -42,10 +48,13 @@ export function openSession(
     if (request.kind === "handover") {
       running = run(channel, request, post);
       for (const news of early.splice(0)) running.take(news);
+      if (prober !== null) running.setProber(prober);
     } else if (request.kind === "release") {
       end();
       sendNews(channel, { kind: "done" });
-    } else running!.serve(request);
+    } else if (request.kind === "step") running!.step(request);
+    else if (prober === null) running!.setProber(request.port);
+    else request.port.close();
   }
   channel.port.on("message", onRequest);
   let isOpen = true;
@@ -57,12 +66,17 @@ export function openSession(
       if (running !== null) running.take(news);
       else if (isOpen) early.push(news);
     },
+    setProber(port) {
+      prober = port;
+      running?.setProber(port);
+    },
     end,
   };
 }
 
 interface Running {
-  serve(request: Extract<Request, { readonly kind: "prober" | "step" }>): void;
+  step(request: Extract<Request, { readonly kind: "step" }>): void;
+  setProber(port: MessagePort): void;
   take(news: ClusterHealth): void;
   stop(): KnownHealth;
 }
@@ -101,8 +115,8 @@ function run(
   };
   const timer = setInterval(() => stepOwn({ kind: "tick", now: nowMs() }), TICK_MS);
   return {
-    serve(request) {
-      if (request.kind === "prober") return runner.setProber(request.port);
+    setProber: runner.setProber,
+    step(request) {
       sendNews(channel, { kind: "begun" });
       const event = notBefore(request.event, latest);
       latest = event.now;

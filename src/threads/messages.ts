@@ -96,7 +96,7 @@ export type ControlCommand =
   | { readonly kind: "revision"; readonly revision: number }
   | { readonly kind: "stop" }
   | { readonly kind: "threads"; readonly threads: readonly ThreadReport[] }
-  | { readonly kind: "prober"; readonly port: MessagePort }
+  | ProberChannel
   | { readonly kind: "xdp"; readonly status: XdpStatus }
   | ({ readonly kind: "listening" } & ListeningReport)
   /** How the last upgrade fares. `isOnTrial`: the previous program would go on if this one failed. */
@@ -136,9 +136,16 @@ export interface FailoverChannel {
   readonly signal: Int32Array;
 }
 
+/** The end of a new channel to the prober, for the thread that runs health and plans. */
+export interface ProberChannel {
+  readonly kind: "prober";
+  readonly port: MessagePort;
+}
+
 /** Main → failover. */
 export type FailoverCommand =
   | FailoverChannel
+  | ProberChannel
   | ClusterHealth
   /** A new control thread waits at this port for the `KnownHealth`, or null. */
   | { readonly kind: "hand-back"; readonly port: MessagePort }

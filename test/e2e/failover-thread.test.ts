@@ -80,6 +80,18 @@ test("failover waits for no other thread", async (t) => {
     assert.equal(await answer(), NEAR);
   });
 
+  await t.test("the prober dies while control is in a loop: the next one is heard", async () => {
+    const release = await holdThread(site, "control");
+    await threads.get("prober")!.terminate();
+    await near.become("gone");
+    await answers(FAR);
+    await near.become("well");
+    await answers(NEAR);
+    release();
+    await isBack("prober", 1);
+    assert.equal((await thread("control")).restarts, 0);
+  });
+
   await t.test(
     "the failover thread dies: what was down stays down, and probing goes on",
     async () => {

@@ -116,7 +116,8 @@ export function createControlThread(
       const channel = new MessageChannel();
       port = channel.port2;
       if (control === null || control.worker === null) forControl = channel.port1;
-      else send({ kind: "prober", port: channel.port1 }, [channel.port1]);
+      else if (!failover.takesProber(channel.port1))
+        send({ kind: "prober", port: channel.port1 }, [channel.port1]);
     }
     const worker = startProberWorker(entries.prober, port, node);
     worker.on("message", () => void (prober && supervised.running(prober)));

@@ -23,6 +23,8 @@ export interface FailoverThread {
   /** Gives `handBack` for a control thread that is about to start. */
   controlStarts(): MessagePort | undefined;
   send(news: ClusterHealth): void;
+  /** False if the control thread runs health and plans, and so must get the port. */
+  takesProber(port: MessagePort): boolean;
 }
 
 export function createFailoverThread(
@@ -81,5 +83,9 @@ export function createFailoverThread(
       return port2;
     },
     send,
+    takesProber(port) {
+      if (signal !== null) send({ kind: "prober", port }, port);
+      return signal !== null;
+    },
   };
 }

@@ -4,13 +4,14 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { MessageChannel, Worker } from "node:worker_threads";
+import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import { plansOf } from "../../../src/control/plan-contents.ts";
 import { createMemory } from "../../../src/dataplane/memory.ts";
 import { putPlans } from "../../../src/dataplane/plan-writer.ts";
 import { createPublisher } from "../../../src/dataplane/publisher.ts";
 import { createUnsaved } from "../../../src/dataplane/saved/unsaved.ts";
 import { createSignal, signalEnd } from "../../../src/failover/channel.ts";
+import type { ProberReport } from "../../../src/health/types.ts";
 import { createLoop, type Loop } from "../../../src/loop/loop.ts";
 import { isBusy } from "../../../src/reconcile/publication.ts";
 import { nowMs } from "../../../src/system/clock.ts";
@@ -29,13 +30,26 @@ const CONFIGS = [
   CONFIG.replace("v4: 192.0.2.1 }", "v4: 192.0.2.1, drain: true }"),
 ];
 
+const openLoop = (onProbes: (report: ProberReport) => void): Loop =>
+  createLoop({
+    health: { node: { name: "" }, post() {}, onProbes },
+    publisher: createPublisher(createMemory(16)),
+    compilerEntry: new URL("../../../workers/compiler.ts", import.meta.url),
+    log: createLog({ thread: "test", level: "silent" }),
+    transitions: createTransitionRing({}),
+    now: nowMs,
+    onTableChanged() {},
+    onFiles() {},
+  });
+
 /** Gives the function that kills it. */
-async function startThread({ failover }: Loop): Promise<() => Promise<void>> {
+async function startThread({ failover }: Loop, prober?: MessagePort): Promise<() => Promise<void>> {
   const worker = new Worker(new URL("../../../workers/failover.ts", import.meta.url));
   await once(worker, "message");
   const { port1, port2 } = new MessageChannel();
   const signal = createSignal();
   worker.postMessage({ kind: "failover", port: port1, signal }, [port1]);
+  if (prober) worker.postMessage({ kind: "prober", port: prober }, [prober]);
   failover.handOver({ kind: "failover", port: port2, signal });
   return () => worker.terminate().then(() => signalEnd(signal));
 }
@@ -52,21 +66,8 @@ test("exact-copy: outcomes, changes and deaths of the thread in any order", asyn
   const { folder } = createFolder(t);
   const states = CONFIGS.map((text) => desiredState(folder, text));
   let lastRttMs = 0;
-  const loop = createLoop({
-    health: {
-      node: { name: "" },
-      post() {},
-      onProbes(report) {
-        if (report.kind === "outcomes") lastRttMs = report.outcomes.at(-1)!.rttMs;
-      },
-    },
-    publisher: createPublisher(createMemory(16)),
-    compilerEntry: new URL("../../../workers/compiler.ts", import.meta.url),
-    log: createLog({ thread: "test", level: "silent" }),
-    transitions: createTransitionRing({}),
-    now: nowMs,
-    onTableChanged() {},
-    onFiles() {},
+  const loop = openLoop((report) => {
+    if (report.kind === "outcomes") lastRttMs = report.outcomes.at(-1)!.rttMs;
   });
   t.after(() => loop.close());
   const prng = createPrng(43);
@@ -112,4 +113,24 @@ test("exact-copy: outcomes, changes and deaths of the thread in any order", asyn
     assertSamePlans(loop);
   }
   assert.ok(seen.size > 3, [...seen].join(" "));
+});
+
+test("a prober that starts before the handover is not replaced by the one before it", async (t) => {
+  const heard: string[] = [];
+  const loop = openLoop(({ kind }) => heard.push(kind));
+  t.after(() => loop.close());
+  const state = desiredState(createFolder(t).folder, CONFIG);
+  loop.feed({ kind: "configured", now: nowMs(), state, tableInForce: false });
+  await until("there are plans", () => loop.core.policies.size > 0);
+  const [before, next] = [new MessageChannel(), new MessageChannel()];
+  let isClosed = false;
+  before.port2.on("message", () => {}).once("close", () => (isClosed = true));
+  t.after(() => before.port2.close());
+  loop.failover.setProber(before.port1);
+  t.after(await startThread(loop, next.port1));
+  await until("the one before is ended", () => isClosed);
+  const [{ targets }] = await once(next.port2, "message");
+  assert.equal(targets.length, loop.core.probed.size);
+  next.port2.postMessage({ kind: "outcomes", outcomes: [] });
+  await until("the next one is heard", () => heard.includes("outcomes"));
 });
