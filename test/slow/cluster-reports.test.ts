@@ -162,13 +162,19 @@ test("reports of a cluster are true", { skip: skipTls }, async (t) => {
       assert.ok(reply.status < 300, reply.text);
       return reply.body.warnings.join();
     };
+    // On a busy machine a server may answer late, and the reply then says so.
+    const checked = (path: string, body: object): Promise<string> =>
+      until("all servers are checked", async () => {
+        const said = await send(path, body);
+        return !said.includes("could not be checked") && said;
+      });
     const settings = { allowTransfer: [{ key: "transfer" }] };
     const lack = /key transfer can fail, because its secret cannot be read on edge, ns3$/;
     assert.equal(await send("", { zone: "shop.test", nameservers: ["ns.invalid"] }), "");
     for (const query of ["?dryRun=true", "", ""])
-      assert.match(await send(`/shop.test/settings${query}`, { settings }), lack);
+      assert.match(await checked(`/shop.test/settings${query}`, { settings }), lack);
     const secondary = { primaries: [`127.0.0.1:${primaryPort}`], key: "transfer" };
-    assert.match(await send("?dryRun=true", { zone: "copy.test", settings: secondary }), lack);
+    assert.match(await checked("?dryRun=true", { zone: "copy.test", settings: secondary }), lack);
     give("ns3");
     writeFileSync(join(cluster.folder("edge"), "key.secret"), SECRET.replace("B", "C"));
     await until("a different one is named", async () =>

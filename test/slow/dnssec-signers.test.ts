@@ -201,8 +201,12 @@ test("signers share their keys over etcd", { skip: skipEtcd }, async (t) => {
     const zone = (...words: string[]) => world.verb("ns1", "zone", ...words);
     await zone("add", "shop.test", "--nameservers", "ns.invalid");
     for (const _ of [1, 2]) {
-      const { out, err } = await zone("set", "shop.test", "--dnssec", "quick");
-      assert.match(out + err, /shop\.test\. is not signed on ns2/);
+      // On a busy machine ns2 may answer late, and the reply then says so.
+      const said = await until("ns2 is checked", async () => {
+        const { out, err } = await zone("set", "shop.test", "--dnssec", "quick");
+        return !(out + err).includes("could not be checked on ns2") && out + err;
+      });
+      assert.match(said, /shop\.test\. is not signed on ns2/);
     }
     old = copies();
     assert.equal(old.length, 2);
