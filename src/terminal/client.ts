@@ -25,6 +25,8 @@ export type ServerReply =
       readonly reason: string;
       /** Nothing listens there, so the request was not sent. */
       readonly isMissing?: boolean;
+      /** The API's address gives fewer rights than the missing socket would, and has refused. */
+      readonly refusal?: ServerReply;
     };
 
 export type Method = "GET" | "POST" | "PUT" | "DELETE";
@@ -111,6 +113,7 @@ export async function askServer(
   if (address === null || reply.kind !== "unreachable" || !reply.isMissing) return reply;
   const headers = { ...own, [SOCKET_HEADER]: encodeURIComponent(socketPath) };
   const second = await send({ ...address, headers }, method, path, body);
+  if (second.status === 401 || second.status === 403) return { ...reply, refusal: second };
   // Another server, or another program.
   return second.kind === "unreachable" || second.status === 421 ? reply : second;
 }

@@ -79,10 +79,15 @@ export async function request(
   const user = method === "GET" ? "" : terminal.user();
   if (remote !== null) return askRemote(remote, method, path, user, body);
   const deadline = performance.now() + START_WAIT_MS;
+  // The address opens before the socket. It is not asked again, since each refusal is audited.
+  let refusal: ServerReply | undefined;
   for (;;) {
-    const reply = await askServer(socketPath, method, path, apiAddress, user, body);
+    const address = refusal ? null : apiAddress;
+    const reply = await askServer(socketPath, method, path, address, user, body);
     if (reply.kind !== "unreachable" || !reply.isMissing) return reply;
-    if (serverIn(dirname(socketPath)) === null || performance.now() > deadline) return reply;
+    refusal ??= reply.refusal;
+    if (serverIn(dirname(socketPath)) === null || performance.now() > deadline)
+      return refusal ?? reply;
     await pause(START_POLL_MS);
   }
 }
