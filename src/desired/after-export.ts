@@ -4,8 +4,8 @@
  * export has what they have replaced, and the history says what that was. Their rows are read as if that export had
  * been in force and was rolled back, so the usual merge keeps them and writes them to the store.
  *
- * The export has all earlier changes but those that it names as suspended, so another one that it lacks
- * was taken out by its editor.
+ * The export has all earlier changes but those that it names as suspended, so where it differs from
+ * another one, that is an edit.
  */
 import { type ExportMark, isSameExport } from "../config/export-mark.ts";
 import {
@@ -19,8 +19,8 @@ import {
 } from "../resource/overlay/keys.ts";
 import { wholeOf } from "../resource/overlay/merge.ts";
 import { RowMap } from "../resource/overlay/row-map.ts";
-import { isSame, parseBase } from "../resource/overlay/three-way.ts";
-import { baseOf, endpointsOf, settingsOf, viewOfFiles } from "../resource/overlay/view.ts";
+import { isSame, parseBase, rowValueIn } from "../resource/overlay/three-way.ts";
+import { endpointsOf, settingsOf, viewOfFiles } from "../resource/overlay/view.ts";
 import type { DesiredState } from "../resource/types.ts";
 import { canonicalText } from "../resource/written.ts";
 import type { ZoneSettings } from "../resource/zone-settings.ts";
@@ -83,6 +83,7 @@ export interface LaterZone {
   readonly wasDeleted: boolean;
   /** Not by the API: the export was edited. */
   readonly isTakenOut?: true;
+  readonly isEdited?: true;
 }
 
 /** By apex. `scope`: that of their rows. `isOlder`: whether a row is known to be from before the export. */
@@ -144,7 +145,7 @@ export function createOverridesAfterExport(
     | {
         readonly mark: ExportMark;
         readonly taken: Map<string, TakenChange>;
-        readonly lacking: Map<string, Override>;
+        readonly edited: Map<string, Override>;
       }
     | undefined;
   let last: { readonly given: Overrides; readonly result: Overrides } | undefined;
@@ -155,7 +156,7 @@ export function createOverridesAfterExport(
         known = {
           mark: files,
           taken: takenByExport(reader(), files),
-          lacking: lackingIn(reader(), files, given),
+          edited: editedIn(reader(), files, given),
         };
       } catch {
         // A store that cannot be read is reported where its rows are read.
@@ -163,47 +164,53 @@ export function createOverridesAfterExport(
       }
     }
     if (last?.given !== given)
-      last = { given, result: withTaken(withoutLacking(given, known.lacking, files), known.taken) };
+      last = { given, result: withTaken(withEdited(given, known.edited, files), known.taken) };
     return last.result;
   };
 }
 
-/** The changes that the export had, and of which its files have nothing now. */
-function lackingIn(
+/** The rows that the export had, and for which its files say something else now. */
+function editedIn(
   reader: StoreReader,
   state: DesiredState,
   { rows }: Overrides,
 ): Map<string, Override> {
-  const lacking = new Map<string, Override>();
-  if (state.written === undefined) return lacking;
-  const omitted = new Set(state.exportOmits);
-  for (const key of keysInExport(reader, state, STEERING_SCOPE)) {
-    const row = rows.get(key);
-    if (row && omitted.has(resourceText(keyOf(key)))) continue;
-    if (row && isChange(row) && row.base === baseOf(viewOfFiles(state, []), keyOf(key), row.value))
-      lacking.set(key, row);
+  const edited = new Map<string, Override>();
+  if (state.written === undefined) return edited;
+  const [files, omitted] = [viewOfFiles(state, []), new Set(state.exportOmits)];
+  for (const text of keysInExport(reader, state, STEERING_SCOPE)) {
+    const [key, row] = [keyOf(text), rows.get(text)];
+    if (row === undefined || row.base === null || omitted.has(resourceText(key))) continue;
+    // A rollback takes up nothing by itself, and the export may have been in force too briefly for that.
+    if (state.isRollback || !isSame(row.value, rowValueIn(files, key))) edited.set(text, row);
   }
-  return lacking;
+  return edited;
 }
 
-/** As if the export had been in force before its edit. Removes from `lacking` what was written since. */
-function withoutLacking(
+/** As if the export had been in force before its edit. Removes from `edited` what was written since. */
+function withEdited(
   overrides: Overrides,
-  lacking: Map<string, Override>,
+  edited: Map<string, Override>,
   { exportNumber = 0 }: ExportMark,
 ): Overrides {
   const rows = new Map<string, Override>();
-  for (const [key, row] of lacking) {
-    const { value, base, taken = [] } = row;
-    const seen = [
-      ...taken.map(({ isAhead: _, ...one }) => one),
-      { exportNumber, base: base!, value },
-    ];
-    if (isSame(overrides.rows.get(key), row))
-      rows.set(key, { ...row, base: canonicalText(value), taken: seen });
-    else lacking.delete(key);
+  for (const [key, row] of edited) {
+    const change = { exportNumber, base: row.base!, value: row.value, isAhead: true };
+    if (isSame(overrides.rows.get(key), row)) rows.set(key, withExport(row, change));
+    else edited.delete(key);
   }
   return withRows(overrides, rows);
+}
+
+/** The same row if the export has nothing new. */
+function withExport(row: Override, change: TakenChange): Override {
+  const open = row.taken?.find(({ isOpen }) => isOpen);
+  const before = row.taken?.filter((one) => one !== open) ?? [];
+  // An export that was rolled back leads elsewhere, and this one goes on from there.
+  const ahead = before.findLast((one) => one.isAhead && one.exportNumber <= change.exportNumber);
+  const base = open?.base ?? (ahead ? canonicalText(ahead.value) : change.base);
+  if (isChange({ ...change, base })) return { ...row, taken: [...before, { ...change, base }] };
+  return open ? { ...row, taken: before } : row;
 }
 
 const withRows = (overrides: Overrides, rows: ReadonlyMap<string, Override>): Overrides =>
@@ -220,13 +227,10 @@ function withTaken(overrides: Overrides, taken: Map<string, TakenChange>): Overr
       base,
       value: isGone ? null : parseBase(base),
     };
-    const before = row.taken ?? [];
-    const isDone = before.some((one) => !one.isAhead && one.exportNumber >= exportNumber);
-    // An export that was rolled back leads elsewhere, and this one goes on from there.
-    const ahead = before.findLast((one) => one.isAhead && one.exportNumber <= exportNumber);
-    const from = ahead ? canonicalText(ahead.value) : base;
-    if (isDone || row.base === null || from === canonicalText(change.value)) taken.delete(key);
-    else rows.set(key, { ...row, taken: [...before, { ...change, base: from }] });
+    const isDone = row.taken?.some((one) => !one.isAhead && one.exportNumber >= exportNumber);
+    const next = isDone || row.base === null ? row : withExport(row, change);
+    if (next === row) taken.delete(key);
+    else rows.set(key, next);
   }
   return withRows(overrides, rows);
 }

@@ -51,6 +51,8 @@ interface FieldChange {
   readonly base: string;
   /** The number of the export that has taken it up. */
   readonly takenBy?: number;
+  /** The same while the files in force are older. */
+  readonly wasTakenBy?: number;
   /** What exports have said, by their number. If one says it again, that is no edit. */
   readonly said?: Said;
 }
@@ -141,10 +143,11 @@ export function settleHome<T extends ZoneHome>(files: DesiredState, apex: string
   }
   const zone = zoneOfFiles(files, apex, row);
   if (settings !== null) {
-    // A mistake in the files must not cost a zone its records.
-    if (zone === undefined || !(hasOwnFile(zone) || hasPrimaries(settings))) return row;
     const { wasExported: _, ...rest } = row;
     const again = exportedAgain(files, row);
+    if (zone === undefined) return again ? ({ ...rest, settings: null, removed: again } as T) : row;
+    // A mistake in the files must not cost a zone its records.
+    if (!(hasOwnFile(zone) || hasPrimaries(settings))) return row;
     if (again) return settleHome(files, apex, { ...rest, settings: null, exported: again } as T);
     const taken = exportNumber === 0 ? undefined : { exportNumber, settings, changes: [] };
     return { ...rest, settings: null, exported: taken } as T;
@@ -196,6 +199,7 @@ export function withLater<T extends ZoneHome>(files: DesiredState, row: T, later
   const { settings, wasDeleted, isTakenOut } = later;
   if (isTakenOut)
     return { ...row, settings: null, removed: { exportNumber, settings, changes: [] } };
+  if (later.isEdited) return withAllTaken(files, row);
   if (wasDeleted) return { ...row, deletedUntil: exportNumber, wasDeleted: undefined };
   if (row.settings !== null)
     return { ...row, wasExported: { exportNumber, settings, changes: [] } };
@@ -205,6 +209,26 @@ export function withLater<T extends ZoneHome>(files: DesiredState, row: T, later
     return { ...one, said: withSaid(one.said, exportNumber, fieldText(files, seen, one.field)) };
   });
   return { ...row, exported: { ...row.exported, changes } };
+}
+
+/** Whether an export that was written with this row no longer has a field as the API had changed it. */
+export function isEditedIn(files: DesiredState, zone: Zone | undefined, row: ZoneHome): boolean {
+  const exported = row.exported ?? exportedAgain(files, row);
+  return changedFields(exported).some(
+    (field) => !zone || !isAlike(files, zone, decodeSettings(exported!.settings, files), field),
+  );
+}
+
+function withAllTaken<T extends ZoneHome>(files: DesiredState, row: T): T {
+  const { exportNumber = 0 } = files;
+  const exported = row.exported ?? exportedAgain(files, row);
+  if (exported === undefined) return row;
+  const ours = decodeSettings(exported.settings, files);
+  const changes = exported.changes.map(({ wasTakenBy = exportNumber, ...one }) => {
+    const said = withSaid(one.said, exportNumber, fieldText(files, ours, one.field));
+    return { takenBy: wasTakenBy, ...one, said };
+  });
+  return { ...row, [row.exported ? "exported" : "wasExported"]: { ...exported, changes } };
 }
 
 const lastOf = ({ exportNumber, lastNumber }: Exported): number => lastNumber ?? exportNumber;
@@ -225,6 +249,15 @@ export function afterDeletion(
   return { deletedUntil: Math.max(lastOf(wasExported), deletedUntil ?? 0, wasDeleted?.until ?? 0) };
 }
 
+/** What a new zone keeps of an earlier one of its name: the exports that have had that one must not replace it. */
+export function deletionIn({
+  removed,
+  deletedUntil,
+  wasDeleted,
+}: Partial<ZoneHome> = {}): Pick<ZoneHome, "deletedUntil" | "wasDeleted"> {
+  return removed ? { deletedUntil: lastOf(removed) } : { deletedUntil, wasDeleted };
+}
+
 /** Without those that lose a conflict. */
 function settleChanges(
   files: DesiredState,
@@ -234,15 +267,19 @@ function settleChanges(
   const { exportNumber = 0 } = files;
   if (!hasSameRole(zone, settings)) return [];
   return changes.flatMap((change) => {
-    const { field, base, takenBy = Number.POSITIVE_INFINITY, said = {} } = change;
+    const { field, base, said = {} } = change;
+    const takenBy = change.takenBy ?? change.wasTakenBy ?? Number.POSITIVE_INFINITY;
     const text = fieldText(files, zone, field);
     const isKnown = saidBy(said, exportNumber) === text;
     if (isAlike(files, zone, decodeSettings(settings, files), field)) {
       const all = isKnown ? said : withSaid(said, exportNumber, text);
       return { field, base, takenBy: Math.min(takenBy, exportNumber), said: all };
     }
-    if (takenBy <= exportNumber && !isKnown) return change;
-    return isKnown || text === base ? { field, base, said } : [];
+    if (takenBy <= exportNumber && !isKnown) return { field, base, takenBy, said };
+    const isAhead = takenBy > exportNumber && Number.isFinite(takenBy);
+    return isKnown || text === base
+      ? { field, base, said, ...(isAhead && { wasTakenBy: takenBy }) }
+      : [];
   });
 }
 

@@ -36,6 +36,7 @@ import type { Log } from "../telemetry/log.ts";
 import { keysInExport, type LaterZone, zonesAfterExport } from "./after-export.ts";
 import {
   changedFields,
+  isEditedIn,
   lastExportIn,
   overriddenIn,
   settleHome,
@@ -218,9 +219,11 @@ function laterZones(s: State, files: DesiredState): Map<string, LaterZone> {
   try {
     const later = zonesAfterExport(s.reader(), files, ZONES_SCOPE, isOlder);
     for (const apex of keysInExport(s.reader(), files, ZONES_SCOPE)) {
-      const { settings } = s.rows.get(apex) ?? NO_ROW;
-      if (settings !== null && zoneAt(files, apex) === undefined)
-        later.set(apex, { settings, wasDeleted: false, isTakenOut: true });
+      const [row, zone] = [s.rows.get(apex) ?? NO_ROW, zoneAt(files, apex)];
+      const seen = { settings: row.settings ?? {}, wasDeleted: false };
+      if (!zone && row.settings !== null && !row.wasExported)
+        later.set(apex, { ...seen, isTakenOut: true });
+      else if (isEditedIn(files, zone, row)) later.set(apex, { ...seen, isEdited: true });
     }
     return later;
   } catch {

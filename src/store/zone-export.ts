@@ -28,7 +28,8 @@ const LINE = /^; azimuth export of ([0-9a-z,]+) with the changes up to (\d[\d.a-
 const HEAD_SIZE = 4096;
 const SOURCES_MAX = 4;
 
-const shortDigest = (digest: string): string => (digest === NO_FILE ? "api" : digest.slice(0, 12));
+export const shortDigest = (digest: string): string =>
+  digest === NO_FILE ? "api" : digest.slice(0, 12);
 
 /** An export leaves out the challenges of ACME. */
 export const isChallengeName = (owner: Uint8Array): boolean =>
@@ -62,6 +63,8 @@ export interface BesideExport {
   readonly isStale: boolean;
   /** It is not known which rows it was written with, so a row that it lacks may have been taken out. */
   readonly mayBeEdited?: boolean;
+  /** The version that it has seen, if it is known to be an export of this store. */
+  readonly version?: number | undefined;
 }
 
 export const NO_EXPORT: BesideExport = { later: new Map(), hasOthers: false, isStale: false };
@@ -79,20 +82,21 @@ export function besideExport(
   const { file, fileVersion } = readZoneHead(reader, scope);
   if (!made || !file) return NO_EXPORT;
   const version = versionAt(made.point);
-  const isNew = !applied.includes(made.point);
+  if (applied.includes(made.point)) return { ...NO_EXPORT, version };
+  const isOwn = isOwnPoint(reader, made.point);
+  const own = isOwn ? { version } : {};
   if (!made.sources.includes(shortDigest(file.digest))) {
-    const isChanged = (): boolean =>
-      isOwnPoint(reader, made.point) &&
-      readHistory(reader, version).some(({ apex }) => apex === apexOfScope(scope));
-    return { ...NO_EXPORT, isStale: isNew && (isChanged() || hasGapAfter(reader, version)) };
+    const isChanged =
+      isOwn && readHistory(reader, version).some(({ apex }) => apex === apexOfScope(scope));
+    return { ...NO_EXPORT, ...own, isStale: isChanged || hasGapAfter(reader, version) };
   }
   const keys = reader.keysBetween(scope, RRSET_KEYS, Math.max(version, fileVersion));
   const later = new Map<string, string | undefined>(keys.map((key) => [key, undefined]));
-  const hasOthers = fileVersion <= version && isOwnPoint(reader, made.point);
+  const hasOthers = fileVersion <= version && isOwn;
   // The oldest change comes last.
   for (const change of hasOthers && keys.length > 0 ? readHistory(reader, version) : [])
     for (const set of change.apex === apexOfScope(scope) ? (change.sets ?? []) : [])
       if (later.has(set[0])) later.set(set[0], baseOf(rrsetOf(set)));
-  const isStale = isNew && keys.length > 0 && hasGapAfter(reader, version);
-  return { later, hasOthers, isStale, mayBeEdited: isNew && !hasOthers };
+  const isStale = keys.length > 0 && hasGapAfter(reader, version);
+  return { ...own, later, hasOthers, isStale, mayBeEdited: !hasOthers };
 }

@@ -7,11 +7,26 @@
  *   staged r <owner> <type>    the digest of the file that was being rolled out when this RRset was changed
  *   taken r <owner> <type>     the changes of this RRset that files have taken up
  *   exports                    the last exports that have been in force
+ *   files                      the last files, and which of these changes they have seen (zone-seen.ts)
  */
 import type { StoreReader } from "./reader.ts";
 import type { Put } from "./transaction.ts";
-import { type BesideExport, besideExport, NO_EXPORT, type ZoneExport } from "./zone-export.ts";
+import {
+  type BesideExport,
+  besideExport,
+  NO_EXPORT,
+  shortDigest,
+  type ZoneExport,
+} from "./zone-export.ts";
 import { decodeRRset, encodeRRset, NO_FILE, type RRsetRow, readZoneHead } from "./zone-rows.ts";
+import {
+  encodeKnownFiles,
+  FILES_KEY,
+  type KnownFile,
+  readKnownFiles,
+  type Taken,
+  withFile,
+} from "./zone-seen.ts";
 
 const TTL_KEYS = "ttl ";
 export const STAGED_KEYS = "staged ";
@@ -24,21 +39,6 @@ const COMMON_TTLS: readonly number[] = [
   3600, 300, 86_400, 60, 0, 1, 5, 10, 15, 20, 30, 120, 180, 600, 900, 1200, 1800, 7200, 10_800,
   14_400, 21_600, 28_800, 38_400, 43_200, 172_800, 259_200, 604_800,
 ];
-
-export interface Taken {
-  /** As it is written in the first file that had the change. */
-  readonly serial: number;
-  readonly row: RRsetRow;
-  /** The serial of the file before that one; null if there was none. Not given: unknown. */
-  readonly replaced?: number | null | undefined;
-  /** A later file has taken the change back. */
-  readonly isUndone?: boolean;
-  /**
-   * The file in force is older, and the change has returned. The last of these is no change: it is what that
-   * file says, which is also what the API wants while it has no row.
-   */
-  readonly isAhead?: boolean;
-}
 
 export interface ZonePast {
   /** The TTLs that a base may have. */
@@ -55,6 +55,16 @@ export interface ZonePast {
   readonly undoneSize: number;
   /** The serial in the file that the rows belong to. Null: so far the zone has had no file. */
   readonly fileSerial: number | null | undefined;
+  /** That file comes first. */
+  readonly files: readonly KnownFile[];
+  /** The changed file, if it has been in force before. */
+  readonly known: KnownFile | undefined;
+  /** The zone returns to the API, which has no other side to conflict with. */
+  readonly losesFile: boolean;
+  /** There a file need not raise its serial. */
+  readonly isCluster: boolean;
+  /** Of the store: what the changed file takes up gets this version. */
+  readonly version: number;
 }
 
 export const NO_PAST: ZonePast = {
@@ -66,6 +76,11 @@ export const NO_PAST: ZonePast = {
   takenSize: 0,
   undoneSize: 0,
   fileSerial: undefined,
+  files: [],
+  known: undefined,
+  losesFile: false,
+  isCluster: false,
+  version: 0,
 };
 
 export interface ChangedFile {
@@ -81,23 +96,34 @@ export function readZonePast(reader: StoreReader, scope: string, changed?: Chang
     reader.list(scope, prefix).map(({ key, value }) => {
       return { key: key.slice(prefix.length), text: Buffer.from(value).toString() };
     });
+  const head = readZoneHead(reader, scope);
+  const files = readKnownFiles(reader, scope, head);
   const taken = list(TAKEN_KEYS).map(({ key, text }) => {
-    return { key, size: key.length + text.length, changes: decodeTaken(key, text) };
+    return {
+      key,
+      size: key.length + text.length,
+      changes: decodeTaken(key, text, files[0]?.lacks ?? []),
+    };
   });
   const sizeOf = (isUndone: boolean): number =>
     taken.reduce((sum, one) => sum + (areUndone(one.changes) === isUndone ? one.size : 0), 0);
-  const { file } = readZoneHead(reader, scope);
+  const exported = besideExport(reader, scope, changed?.exported, appliedExports(reader, scope));
   return {
     ttls: [...list(TTL_KEYS).map(({ key }) => Number(key)), ...COMMON_TTLS],
     later: new Set(
       list(STAGED_KEYS).flatMap(({ key, text }) => (text === changed?.digest ? key : [])),
     ),
-    exported: besideExport(reader, scope, changed?.exported, appliedExports(reader, scope)),
+    exported,
     isUnexported: changed?.isUnexported ?? NO_PAST.isUnexported,
     taken: new Map(taken.map(({ key, changes }) => [key, changes])),
     takenSize: sizeOf(false),
     undoneSize: sizeOf(true),
-    fileSerial: file?.digest === NO_FILE ? null : file?.serial,
+    fileSerial: head.file?.digest === NO_FILE ? null : head.file?.serial,
+    files,
+    losesFile: changed?.digest === NO_FILE,
+    isCluster: head.file?.revision !== undefined,
+    known: changed && files.find(({ digest }) => digest === shortDigest(changed.digest)),
+    version: exported.hasOthers ? exported.version! : head.version,
   };
 }
 
@@ -114,21 +140,46 @@ export function putApplied(reader: StoreReader, scope: string, made?: ZoneExport
 
 export const areUndone = (taken: readonly Taken[]): boolean => taken.every((one) => one.isUndone);
 
-function decodeTaken(key: string, text: string): Taken[] {
-  return (JSON.parse(text) as [number, string, Partial<Taken>?][]).map(([serial, digits, more]) => {
-    const value = new Uint8Array(Buffer.from(digits, "base64"));
-    return { ...more, serial, row: decodeRRset({ key, value }) };
+/** The exports count as new again: their first lines protect later deletions, and their edits get a warning. */
+export const forgetApplied = (scope: string): Put => putText(scope, EXPORTS_KEY, null);
+
+/** Makes the changed file the first of the known ones. */
+export function putKnownFile(scope: string, past: ZonePast, digest: string, lacks: Lacks): Put {
+  const file = { digest: shortDigest(digest), version: past.known?.version ?? past.version, lacks };
+  return putText(scope, FILES_KEY, encodeKnownFiles(withFile(past.files, file)));
+}
+
+type Lacks = KnownFile["lacks"];
+type EncodedTaken = [serial: number | null, row: string, more?: Partial<Taken>, version?: number];
+
+function decodeTaken(key: string, text: string, lacks: Lacks): Taken[] {
+  return (JSON.parse(text) as EncodedTaken[]).map(([serial, digits, more, version]) => {
+    const row = decodeRRset({ key, value: new Uint8Array(Buffer.from(digits, "base64")) });
+    return {
+      isAhead: version !== undefined && lacks.includes(version),
+      ...more,
+      serial,
+      version,
+      row,
+    };
   });
 }
 
-export function putTaken(scope: string, key: string, taken: readonly Taken[]): Put {
-  const list = taken.map(({ serial, row, ...more }) => [
-    serial,
-    Buffer.from(encodeRRset(row)).toString("base64"),
-    more,
-  ]);
-  return putText(scope, TAKEN_KEYS + key, taken.length === 0 ? null : JSON.stringify(list));
+/** Leaves out what `lacks` of the file in force implies, so that a rollback need not rewrite a whole export. */
+export function encodeTaken(taken: readonly Taken[], lacks: Lacks): string | null {
+  const list = taken.map(
+    ({ serial, row, version, replaced, isChance, isUndone, isAhead = false, result }) => {
+      const isImplied = isAhead === (version !== undefined && lacks.includes(version));
+      const more = { replaced, isChance, isUndone, result, ...(!isImplied && { isAhead }) };
+      const digits = Buffer.from(encodeRRset(row)).toString("base64");
+      return version === undefined ? [serial, digits, more] : [serial, digits, more, version];
+    },
+  );
+  return list.length === 0 ? null : JSON.stringify(list);
 }
+
+export const putTaken = (scope: string, key: string, text: string | null): Put =>
+  putText(scope, TAKEN_KEYS + key, text);
 
 /** For the TTLs of new bases. Most zones need none. */
 export function putTtls(reader: StoreReader, scope: string, ttls: Iterable<number>): Put[] {

@@ -5,11 +5,10 @@
  * Invariants
  *   file-wins-conflicts  Also if a row cannot stand beside a CNAME of the file, or is a CNAME beside its
  *       records. Only a row that was written during the rollout of that file wins its own RRset.
- *   unseen-stays  A change that a file has taken up, as an export does, returns with a file whose serial is
- *       lower: the author of that one has not seen it, and so has not removed it. If a later file has taken it
- *       back, it returns only with a serial from before the export, since a serial may also fall by accident.
- *   seen-is-no-edit  If the exported RRset then comes again, the API has seen it, and its later change stays.
- *       The serial alone does not show that: an edit of the older file raises it too.
+ *   unseen-stays  A change that a file has taken up, as an export does, returns with a file whose author has
+ *       not seen it (zone-seen.ts), and so has not removed it.
+ *   seen-is-no-edit  If a file that has seen it then comes again, its edits count again. Only what the API has
+ *       changed after the export is merged with it.
  */
 import { Type, typeText } from "../dns/iana.ts";
 import { equalName, nameToText } from "../dns/names.ts";
@@ -20,8 +19,9 @@ import { serialNewer, soaSerial } from "../zone/serial.ts";
 import type { ZoneValue } from "../zone/value.ts";
 import { nextCount } from "./transaction.ts";
 import { mergeRRset, squashRows } from "./zone-merge.ts";
-import { areUndone, NO_PAST, type Taken, type ZonePast } from "./zone-past.ts";
+import { areUndone, NO_PAST, type ZonePast } from "./zone-past.ts";
 import { baseOf, nameOfKey, ownerKeys, type RRsetRow, rowKey, type ZoneHead } from "./zone-rows.ts";
+import { type FileOrigin, hasSeen, type Taken } from "./zone-seen.ts";
 
 export interface ScannedFile {
   readonly value: ZoneValue;
@@ -37,23 +37,18 @@ export interface Verdict {
   readonly lostTtl?: number | undefined;
   /** The row as the store has it. Not given for a change that a file had taken up. */
   readonly stored?: RRsetRow | undefined;
-  /** What files have taken up of this RRset. Not given: as before. */
-  readonly taken?: readonly Taken[] | undefined;
+  /** What files have taken up of this RRset. */
+  readonly taken?: readonly Taken[];
 }
 
-interface Judging extends ZonePast {
+interface Judging extends ZonePast, FileOrigin {
   readonly file: ScannedFile;
   readonly isSigned: boolean;
-  /** As it is written; null for a zone without a file. */
-  readonly serial: number | null;
 }
 
 /** Changes of one RRset that are remembered apart. The oldest ones become one. */
 const TAKEN_MAX = 8;
-/**
- * Above this, changes that files have taken back are forgotten. So are exports that were rolled back: their first line
- * protects later deletions then (zone-export.ts). Octets.
- */
+/** Above this, changes that files have taken back are forgotten. Octets. */
 const UNDONE_SIZE_MAX = 1024 * 1024;
 
 /** What becomes of each change beside a changed file. Rows of one owner come next to each other. */
@@ -62,7 +57,13 @@ export function* judgeRows(
   rows: Iterable<RRsetRow>,
   past = NO_PAST,
 ): Generator<Verdict> {
-  const j: Judging = { ...past, file, isSigned: isSignedFile(file), serial: serialIn(file) };
+  const j: Judging = {
+    ...past,
+    file,
+    isSigned: isSignedFile(file),
+    serial: serialIn(file),
+    exportedAt: past.exported.version,
+  };
   const known = new Set([...past.taken.keys(), ...past.exported.later.keys()]);
   const takenAt = Map.groupBy(known, (key) => key.slice(0, key.lastIndexOf(" ") + 1));
   for (const group of byOwner(rows)) {
@@ -110,75 +111,94 @@ function judgeOwner(
     const clashes = (one: RRset): boolean =>
       row.rdatas.length > 0 && one.rdatas.length > 0 && excludes(one.type, row.type);
     const isLost = j.isSigned || served.some(clashes) || (!verdict.stored && newer.some(clashes));
-    return fate === "counts" && isLost
-      ? { ...verdict, fate: "overridden", lostTtl: undefined }
-      : verdict;
+    if (fate !== "counts" || !isLost) return verdict;
+    const taken = verdict.taken?.filter(({ isAhead }) => !isAhead) ?? [];
+    return { ...verdict, fate: "overridden", lostTtl: undefined, taken };
   });
 }
 
-function judgeRRset(j: Judging, key: string, stored: RRsetRow | undefined, inFile: RRset): Verdict {
-  const { serial } = j;
-  const all = j.taken.get(key) ?? [];
-  const said = baseOf(inFile);
-  const before = all.filter(({ isAhead }) => !isAhead);
-  const ahead = all.slice(before.length, -1);
-  const older = all.slice(before.length).at(-1)?.row;
-  const reached =
-    1 + ahead.findLastIndex((one) => !isUnseen(one, serial) && baseOf(one.row) === said);
-  const unseen = before.filter((one) => isUnseen(one, serial));
-  const verdict =
-    reached === 0
-      ? (judgeAfterExport(j, key, { before, unseen, stored }, inFile) ??
-        judgeChanges(j, key, { before, unseen, stored }, inFile))
-      : {
-          ...judgeChange({ ...(stored ?? older!), base: said }, inFile, j.ttls, true),
-          stored,
-          taken: [...before, ...ahead.slice(0, reached).map(({ isAhead: _, ...one }) => one)],
-        };
-  if (older === undefined && unseen.length === 0) return verdict;
-  if (older?.base === said && reached + unseen.length === 0 && !verdict.taken) return verdict;
-  const isKept =
-    (reached + unseen.length > 0 || older?.base === said) &&
-    !isOverride(verdict) &&
-    !unseen.some(({ isUndone }) => isUndone) &&
-    (stored !== undefined || j.takenSize <= UNDONE_SIZE_MAX);
-  const rest = isKept ? [...unseen, ...ahead.slice(reached)] : [];
-  if (rest.length > 0) rest.push({ serial: 0, row: { ...inFile, base: said } });
-  const taken = [...(verdict.taken ?? before), ...rest.map((one) => ({ ...one, isAhead: true }))];
-  return { ...verdict, taken };
+/** The changes of one RRset, in their order. */
+interface Changes {
+  /** By the changed file. */
+  readonly seen: readonly Taken[];
+  readonly unseen: readonly Taken[];
+  /** What the API has done after them. */
+  readonly own: RRsetRow | undefined;
+  /** All that is to be merged with the file. */
+  readonly sum: RRsetRow | undefined;
 }
 
-interface Changes {
-  readonly before: readonly Taken[];
-  /** Those of `before` that return. */
-  readonly unseen: readonly Taken[];
-  readonly stored: RRsetRow | undefined;
+const isChange = (row: RRsetRow): boolean => baseOf(row) !== row.base;
+
+function judgeRRset(j: Judging, key: string, stored: RRsetRow | undefined, inFile: RRset): Verdict {
+  const changes = changesOf(j, j.taken.get(key) ?? [], stored, inFile);
+  const verdict =
+    judgeAfterExport(j, key, changes, inFile) ?? judgeChanges(j, key, changes, inFile);
+  return { ...verdict, stored };
+}
+
+function changesOf(
+  j: Judging,
+  all: readonly Taken[],
+  stored: RRsetRow | undefined,
+  inFile: RRset,
+): Changes {
+  const last = all.at(-1);
+  if (last === undefined) return { seen: [], unseen: [], own: stored, sum: stored };
+  const said = baseOf(inFile);
+  const hasAll = j.exported.hasOthers && !j.isUnexported(last.row);
+  const count = hasAll ? all.length : 1 + all.findLastIndex((one) => hasSeen(j, one, said));
+  const seen = all
+    .slice(0, count)
+    .map(({ isAhead: _, result: __, ...one }) => (one.serial === null ? takenUp(j, one.row) : one));
+  const unseen = all.slice(count);
+  // The row includes what has returned. If it is gone, the API has deleted the RRset.
+  const own =
+    last.isAhead && last.result !== null
+      ? { ...(stored ?? { ...inFile, rdatas: [] }), base: last.result ?? baseOf(last.row) }
+      : stored;
+  const seesTheSame = all.every(({ isAhead }, i) => !isAhead === i < count);
+  const meetsBase = unseen[0]?.row.base === said && stored?.base !== said;
+  if (seesTheSame && !meetsBase) return { seen, unseen, own, sum: stored };
+  const rows = [...unseen.map(({ row }) => row), ...(own && isChange(own) ? [own] : [])];
+  const start = Math.max(
+    0,
+    rows.findIndex(({ base }) => base === said),
+  );
+  const sum = rows.length === 0 ? undefined : squashRows(rows.slice(start), j.ttls);
+  return { seen, unseen, own, sum };
+}
+
+function takenUp(j: Judging, row: RRsetRow): Taken {
+  const { serial, version, fileSerial: replaced } = j;
+  const isChance =
+    serialNewer(replaced ?? serial!, serial!) || (j.isCluster && j.known !== undefined);
+  return { row, serial, version, replaced, ...(isChance && { isChance }) };
 }
 
 /** What an export was written with is the base of its merge. Null if the usual merge applies. */
 function judgeAfterExport(
   j: Judging,
   key: string,
-  { before, unseen, stored }: Changes,
+  { seen, unseen, own }: Changes,
   inFile: RRset,
 ): Verdict | null {
   if (j.serial === null || unseen.length > 0) return null;
   const { later, hasOthers } = j.exported;
-  const row = stored ?? { ...inFile, rdatas: [], base: "" };
+  const row = own ?? { ...inFile, rdatas: [], base: "" };
   const base = baseOf(inFile);
-  const takenAs = (seen: RRsetRow) =>
-    withinLimit([...before, { serial: j.serial!, row: seen, replaced: j.fileSerial }], j.ttls);
+  const takenAs = (change: RRsetRow) => withinLimit([...seen, takenUp(j, change)], j.ttls);
   if (!later.has(key)) {
-    const isEdited = hasOthers && baseOf(row) !== row.base && baseOf(row) !== base;
+    const isEdited = hasOthers && isChange(row) && baseOf(row) !== base;
     if (!isEdited || j.isUnexported(row)) return null;
-    return { row, fate: "absorbed", stored, taken: takenAs(row) };
+    return { row, fate: "absorbed", taken: takenAs(row) };
   }
   const had = later.get(key) ?? base;
   if (had !== base && !j.isUnexported(row))
-    return { ...judgeChange({ ...row, base: had }, inFile, j.ttls, false), stored };
+    return { ...judgeChange({ ...row, base: had }, inFile, j.ttls, false), taken: seen };
   if (base === row.base) return null;
   const taken = takenAs({ ...inFile, base: row.base });
-  return { ...judgeChange({ ...row, base }, inFile, j.ttls, true), stored, taken };
+  return { ...judgeChange({ ...row, base }, inFile, j.ttls, true), taken };
 }
 
 function withinLimit(taken: readonly Taken[], ttls: readonly number[]): readonly Taken[] {
@@ -187,49 +207,43 @@ function withinLimit(taken: readonly Taken[], ttls: readonly number[]): readonly
   return withinLimit([{ ...first, row: squashRows([first.row, second.row], ttls) }, ...rest], ttls);
 }
 
-function judgeChanges(
-  j: Judging,
-  key: string,
-  { before, unseen, stored }: Changes,
-  inFile: RRset,
-): Verdict {
-  const { serial, ttls } = j;
+function judgeChanges(j: Judging, key: string, changes: Changes, inFile: RRset): Verdict {
+  const { seen, unseen, sum } = changes;
   const said = baseOf(inFile);
-  const changes = [...unseen.map(({ row }) => row), ...(stored ? [stored] : [])];
-  if (changes.length === 0) {
-    const row = before.at(-1)?.row ?? { ...inFile, base: said };
-    return { row, fate: "absorbed", taken: withUndone(j, before, said) };
-  }
-  const change = stored?.base === said ? stored : squashRows(changes, ttls);
-  const verdict = judgeChange(
-    change,
-    inFile,
-    ttls,
-    (serial === null && unseen.length > 0) || j.later.has(key),
-  );
-  const taken = before.filter((one) => !unseen.includes(one));
+  const change = sum ?? { ...inFile, base: said };
+  if (sum === undefined && unseen.length === 0)
+    return { row: change, fate: "absorbed", taken: withUndone(j, withinLimit(seen, j.ttls), said) };
+  const verdict = judgeChange(change, inFile, j.ttls, j.losesFile || j.later.has(key));
   // A zone of the API has to return whole, whatever its first file says.
-  const isTaken = verdict.fate === "absorbed" || (j.fileSerial === null && said !== "");
-  if (isTaken && serial !== null && baseOf(change) !== change.base)
-    taken.push({ serial, row: change, replaced: j.fileSerial });
-  else if (unseen.length === 0) return { ...verdict, stored };
-  return { ...verdict, stored, taken: withinLimit(taken, ttls) };
+  const isFirst = j.fileSerial === null && said !== "" && !j.taken.has(key);
+  if ((verdict.fate === "absorbed" || isFirst) && j.serial !== null && isChange(change))
+    return { ...verdict, taken: withinLimit([...seen, takenUp(j, change)], j.ttls) };
+  const isOlder = unseen.length > 0 || (j.losesFile && change.base !== "");
+  const ahead = isOlder && verdict.fate !== "overridden" ? aheadOf(j, changes, verdict) : [];
+  return { ...verdict, taken: [...withinLimit(seen, j.ttls), ...ahead] };
 }
 
-function isUnseen({ serial, replaced, isUndone }: Taken, inFile: number | null): boolean {
-  if (inFile === null) return true;
-  const isFromBefore = typeof replaced === "number" && !serialNewer(inFile, replaced);
-  return serialNewer(serial, inFile) && (!isUndone || isFromBefore);
+/** Each change keeps its own base, for the files that have seen those before it. */
+function aheadOf(j: Judging, { unseen, own }: Changes, { row, fate }: Verdict): Taken[] {
+  const open = unseen.filter(({ serial }) => serial === null);
+  if (own && isChange(own)) open.push({ row: own, serial: null });
+  const all = [...unseen.filter(({ serial }) => serial !== null), ...withinLimit(open, j.ttls)];
+  const result = fate === "counts" ? baseOf(row) : null;
+  return all.map((one, i) => ({
+    ...one,
+    isAhead: true,
+    isUndone: undefined,
+    result: i === all.length - 1 && result !== baseOf(one.row) ? result : undefined,
+  }));
 }
 
-/** What is remembered beside a file that has seen all these changes, and says `said`. Undefined: the same. */
-function withUndone(j: Judging, taken: readonly Taken[], said: string): Taken[] | undefined {
-  if (taken.length === 0) return undefined;
-  if (areUndone(taken)) return j.undoneSize > UNDONE_SIZE_MAX ? [] : undefined;
-  const isUndone =
-    said !== baseOf(taken.at(-1)!.row) &&
-    (said === "" || taken.some(({ row }) => row.base === said));
-  return isUndone ? taken.map((one) => ({ ...one, isUndone })) : undefined;
+/** What is remembered beside a file that has seen all these changes, and says `said`. */
+function withUndone(j: Judging, taken: readonly Taken[], said: string): readonly Taken[] {
+  if (taken.length === 0) return taken;
+  if (said === baseOf(taken.at(-1)!.row)) return taken.map(({ isUndone: _, ...one }) => one);
+  if (areUndone(taken)) return j.undoneSize > UNDONE_SIZE_MAX ? [] : taken;
+  const isUndone = said === "" || taken.some(({ row }) => row.base === said);
+  return isUndone ? taken.map((one) => ({ ...one, isUndone })) : taken;
 }
 
 function judgeChange(

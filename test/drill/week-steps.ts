@@ -203,7 +203,11 @@ export const WEEK_STEPS: Work = {
       writeFileSync(file, String(config));
       done = await week.change({ [CUSTOMER]: "REFUSED" }, `apply ${file} --yes --force`);
     }
-    await week.change(done?.before ?? {}, `rollback ${revision} --yes`);
+    const latest = await inForce(week);
+    const back = await week.change(done?.before ?? {}, `rollback ${revision} --yes`);
+    if (done === null || back === null) return;
+    await week.change(back.before, `rollback ${latest} --yes --force`);
+    await week.change(done.before, `rollback ${revision} --yes`);
   },
   async "roll out beside other changes"(week) {
     const [www, mail, later] = [anyAddress(week), anyAddress(week), anyAddress(week)];

@@ -16,7 +16,7 @@ import {
 import { stateFolder } from "../support/follow.ts";
 
 test("deletions in a zone with 16,000 exported RRsets", async (t) => {
-  const { step, cluster } = await createWorld(t);
+  const { step, cluster, editZone } = await createWorld(t);
   const socket = join(stateFolder(cluster, "one"), "control.sock");
   const url = "http://localhost/api/v1/zones/example.org/records";
   for (let from = 0; from < 16_000; from += 1000) {
@@ -30,6 +30,9 @@ test("deletions in a zone with 16,000 exported RRsets", async (t) => {
   await step(["export out", remove("host1"), apply("out")], { host1: "" });
   await step([remove("host2"), rollback(1)], { host2: "" });
   await step([remove("host3"), set("host4", 8), rollback(2)], { host3: "", host4: "8" });
+  await step([rollback(1)]);
+  editZone("out/zone", { host5: 0 });
+  await step([apply("out")], { host5: "" });
 });
 
 test("an export that the history cannot vouch for gets a warning", async (t) => {

@@ -16,6 +16,7 @@ import {
   removeSteered,
   rollback,
   SHOP,
+  set,
 } from "../support/export-cluster.ts";
 import { longTest } from "../support/long.ts";
 
@@ -68,6 +69,36 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
       await serve({ changed: "60", deleted: "61", old: "62", file: "63", same: "" });
       await serve({ "a.shop": "64", "b.shop": "65", img: "66", www: "67" });
     });
+  });
+
+  test("rolling forward removes again what a rollback has restored", async (t) => {
+    const { run, step, restart, editZone, editConfig } = await createWorld(t);
+    await run(set("app", 10), ...addSteered("img", 20), `endpoint set web/a v4=${ip(3)}`);
+    for (const label of ["shop", "gone"])
+      await run(addZone(label), set("a", 30, `${label}.example.org`));
+    await run("export out");
+    editZone("out/zone", { app: 0 });
+    editZone(`out/${SHOP}`, { a: 0 });
+    editConfig("out", {
+      "pools web endpoints a v4": ip(4),
+      "zones example.org steer img": null,
+      "zones gone.example.org": null,
+    });
+    const edited = { app: "", "a.shop": "", "a.gone": "", img: "", www: "4" };
+    const first = { app: "10", "a.shop": "30", "a.gone": "30", img: "20", www: "3" };
+    await step([apply("out")], edited);
+    await step([rollback(1)], first);
+    await restart();
+    const review = await run(`${rollback(2)} --dry-run`);
+    for (const name of ["app", "a.shop", "gone", "img"])
+      assert.match(review, RegExp(`warning: .*${name}\\.example\\.org`));
+    assert.doesNotMatch(review, /overrid/);
+    await step([set("later", 11), rollback(2)], { ...edited, later: "11" });
+    await step([rollback(1)], first);
+    // A new zone of that name has nothing to do with the one that was removed.
+    await step([apply("out")], edited);
+    await step([addZone("gone"), set("b", 31, "gone.example.org")], { "b.gone": "31" });
+    await step([rollback(1), rollback(2)]);
   });
 
   longTest("edits of a second export bring back what the API has ended", async (t) => {

@@ -15,6 +15,7 @@ import { signingOf } from "../../config/node/section.ts";
 import {
   afterDeletion,
   changedFields,
+  deletionIn,
   hasSameRole,
   withEdit,
   withFields,
@@ -234,11 +235,6 @@ function signingExcess({ configuration }: Host, before: Zone, after: Zone): stri
   if (before.steered.length === 0 || isToBeSigned(before) || !isToBeSigned(after)) return null;
   const state = withZones(configuration.desired(), [{ ...after, steered: before.steered }]);
   return budgetExcess(budgetOf(state), signingOf(configuration.state.loaded.node).variantsMax);
-}
-
-/** That an exported zone was deleted outlasts a new zone of its name. */
-function deletionIn({ deletedUntil, wasDeleted }: Partial<StoredZone> = {}): Partial<StoredZone> {
-  return { deletedUntil, wasDeleted };
 }
 
 function planRow(host: Host, { zone, row }: Checked): Plan {

@@ -51,7 +51,12 @@ export interface TakenChange extends Change {
   readonly isUndone?: boolean;
   /** The files in force are older, and the change has returned. */
   readonly isAhead?: boolean;
+  /** No export has it yet. It is kept for its base, which the files in force lack. */
+  readonly isOpen?: boolean;
 }
+
+export const isInExport = (change: TakenChange, exportNumber: number): boolean =>
+  !change.isOpen && change.exportNumber <= exportNumber;
 
 /** False for a row that says what the files say, and is kept for its note or for a rollback. */
 export const isChange = ({ base, value }: Override): boolean => base !== canonicalText(value);

@@ -12,7 +12,15 @@ import { zoneAt } from "../changes.ts";
 import { packedNames } from "../steered-names.ts";
 import type { SteeredNames } from "../types.ts";
 import { canonicalText } from "../written.ts";
-import { isChange, keyOf, keyText, type Override, type ResourceKey, resourceText } from "./keys.ts";
+import {
+  isChange,
+  isInExport,
+  keyOf,
+  keyText,
+  type Override,
+  type ResourceKey,
+  resourceText,
+} from "./keys.ts";
 import { RowMap } from "./row-map.ts";
 import { isSame, parseBase, type Rebased, rebase, rowValueIn } from "./three-way.ts";
 import { baseOf, endpointsOf, settingsOf, type View, valueIn, writtenName } from "./view.ts";
@@ -126,7 +134,7 @@ export function settleRow(setting: Setting, row: Override): Outcome {
   if (fits && rebased.conflicts.length > 0 && staysDeleted(setting, row)) {
     const { exportNumber = 0 } = files.state;
     const taken = (row.taken ?? []).map(({ isAhead: _, ...one }) =>
-      one.exportNumber > exportNumber ? { ...one, isAhead: true } : one,
+      isInExport(one, exportNumber) ? one : { ...one, isAhead: true },
     );
     return outcomeOf(setting, row, { value: null, wanted: null, conflicts: [], taken });
   }
@@ -158,7 +166,7 @@ function staysDeleted({ files, key, rows }: Setting, row: Override): boolean {
 
 /** Whether the files have seen just those changes that the row takes them to have. */
 const isSeenBy = ({ state }: View, { taken = [] }: Override): boolean =>
-  taken.every((one) => one.exportNumber <= (state.exportNumber ?? 0) === !one.isAhead);
+  taken.every((one) => isInExport(one, state.exportNumber ?? 0) === !one.isAhead);
 
 function outcomeOf({ files, key, revision }: Setting, before: Override, rebased: Rebased): Outcome {
   const { value, wanted, conflicts } = rebased;

@@ -6,11 +6,19 @@
  *   unseen-stays  A change that an export has taken up returns with files from before that export: their
  *       author has not seen it, and so has not removed it. If later files have taken it back, it returns only
  *       with a rollback, since files may also lose their number by accident.
- *   seen-is-no-edit  If that export then comes again, it is the base of the merge, so later changes stay.
+ *   seen-is-no-edit  If that export then comes again, it is the base of the merge: its edits count again,
+ *       and later changes stay.
  */
 import { valueAt } from "../place.ts";
 import { canonicalText, isMapping } from "../written.ts";
-import type { Change, Override, ResourceKey, TakenChange } from "./keys.ts";
+import {
+  type Change,
+  isChange,
+  isInExport,
+  type Override,
+  type ResourceKey,
+  type TakenChange,
+} from "./keys.ts";
 import { baseOf, settingsOf, type View, valueIn } from "./view.ts";
 
 export interface MergedValue {
@@ -59,70 +67,90 @@ const TAKEN_MAX = 8;
 
 /** A row on top of other files, which win conflicts. */
 export function rebase(files: View, key: ResourceKey, row: Override & Change): Rebased {
-  const { exportNumber = 0 } = files.state;
-  const all = row.taken ?? [];
-  const past = all.filter(({ isAhead }) => !isAhead);
-  const ahead = all.filter((one) => one.isAhead && one.exportNumber > exportNumber);
-  const reached = all.filter((one) => one.isAhead && one.exportNumber <= exportNumber);
-  const base = reached.length === 0 ? null : baseWith(files, key, row, reached);
-  const taken = base === null ? past : [...past, ...reached.map(({ isAhead: _, ...one }) => one)];
-  const rebased = rebaseChanges(files, key, { ...row, base: base ?? row.base, taken });
-  const unseen = past.filter((one) => one.exportNumber > exportNumber);
-  const hasReturned = row.base !== baseOf(files, key, row.value) || isCircle(unseen, row);
-  if (rebased.conflicts.length > 0 || unseen.some(({ isUndone }) => isUndone)) return rebased;
-  const rest = [...(hasReturned ? unseen : []), ...ahead].map((one) => ({ ...one, isAhead: true }));
-  return { ...rebased, taken: [...rebased.taken, ...rest] };
+  const { exportNumber = 0, isRollback = false } = files.state;
+  const { seen, unseen, change, isBack } = changesOf(files, key, row);
+  const theirs = rowValueIn(files, key);
+  const merged = mergeChange(files, key, change);
+  const withTaken = (taken: readonly TakenChange[]) => ({ ...merged, wanted: change.value, taken });
+  const isEdited = change.base !== baseOf(files, key, change.value);
+  const value = isEdited ? takenPart(change, theirs, merged) : undefined;
+  const hasConflict = merged.conflicts.length > 0;
+  // The files of a rollback agree with a change without having seen it.
+  if (value !== undefined && isRollback && !hasConflict) return withTaken([...seen, ...unseen]);
+  if (value !== undefined && exportNumber > 0)
+    return withTaken(withinLimit([...seen, { exportNumber, base: change.base, value }]));
+  if (unseen.every(({ isOpen }) => isOpen)) return withTaken(withUndone(withinLimit(seen), theirs));
+  return withTaken(hasConflict || (value !== undefined && !isBack) ? seen : [...seen, ...unseen]);
+}
+
+/** The changes of a row that these files have seen, the others, and what is to be merged with the files. */
+function changesOf(files: View, key: ResourceKey, row: Override & Change) {
+  const { exportNumber = 0, isRollback = false } = files.state;
+  const all = takenBeside(files, key, row);
+  const seen = all.filter((one) => isInExport(one, exportNumber));
+  const others = all.filter((one) => !seen.includes(one));
+  const unseen = withOwn(others, ownChange(key, row));
+  const isForward = seen.some(({ isAhead }) => isAhead);
+  const isBack = others.some(({ isAhead }) => !isAhead);
+  const theirs = rowValueIn(files, key);
+  const sum = squash(unseen.length > 0 ? unseen : [{ base: canonicalText(theirs), value: theirs }]);
+  const inFiles = baseOf(files, key, sum.value);
+  // A pool that was deleted beside older files lacks the endpoints in its base.
+  const base = isForward && sum.base === canonicalText(theirs) ? inFiles : sum.base;
+  const isOther = isForward || isBack || (isRollback && base === inFiles);
+  return {
+    seen: seen.map(({ isAhead: _, ...one }): TakenChange => one),
+    unseen: unseen.map(({ isUndone: _, ...one }): TakenChange => ({ ...one, isAhead: true })),
+    change: isOther ? { base, value: sum.value } : row,
+    isBack,
+  };
+}
+
+/** Files that have a lower number, say the same and are no rollback have lost that number by accident. */
+function takenBeside(
+  files: View,
+  key: ResourceKey,
+  row: Override & Change,
+): readonly TakenChange[] {
+  const { exportNumber = 0, isRollback = false } = files.state;
+  if (isRollback) return row.taken ?? [];
+  const all = (row.taken ?? []).filter((one) => !one.isUndone || isInExport(one, exportNumber));
+  const lost = all.filter((one) => !one.isAhead && !isInExport(one, exportNumber));
+  if (row.base !== baseOf(files, key, row.value) || isCircle(lost, row)) return all;
+  if (exportNumber === 0) return all.filter((one) => !lost.includes(one));
+  return all.map((one) => (lost.includes(one) ? { ...one, exportNumber } : one));
 }
 
 /** Several exports have led back to where they began, so files from before them look like the last one. */
 const isCircle = (unseen: readonly TakenChange[], { base }: Change): boolean =>
   unseen.length > 1 && unseen[0]!.base === base;
 
-/** The base of a row with these changes. Null if the files lack the result: what has returned is the API's. */
-function baseWith(
-  files: View,
-  key: ResourceKey,
-  { base, value }: Change,
-  changes: readonly Change[],
-): string | null {
+/** The change of a row without what has returned. */
+function ownChange(key: ResourceKey, { base, value, taken = [] }: Override & Change): Change {
+  const ahead = taken.filter(({ isAhead }) => isAhead);
+  if (ahead.length === 0) return { base, value };
   const from = key.kind === "pools" ? settingsOf(parseBase(base)) : parseBase(base);
-  const seen = squash([{ base, value: from }, ...changes]).value;
-  const theirs = rowValueIn(files, key);
-  if (isSame(seen, theirs)) return baseOf(files, key, value);
-  return theirs === null ? null : canonicalText(seen);
+  return { base: canonicalText(squash([{ base, value: from }, squash(ahead)]).value), value };
 }
 
-function rebaseChanges(files: View, key: ResourceKey, row: Override & Change): Rebased {
-  const { exportNumber = 0, isRollback = false } = files.state;
-  const before = (row.taken ?? []).filter(
-    (one) => !one.isUndone || isRollback || one.exportNumber <= exportNumber,
-  );
-  const seen = before.filter((one) => one.exportNumber <= exportNumber);
-  const unseen = before.slice(seen.length);
-  const isAsBefore =
-    row.base === baseOf(files, key, row.value) &&
-    !(isRollback && unseen.length > 0) &&
-    !isCircle(unseen, row);
-  const change = isAsBefore ? row : squash([...unseen, row]);
-  const theirs = rowValueIn(files, key);
-  const merged = mergeChange(files, key, change);
-  const result = { ...merged, wanted: change.value };
-  if (exportNumber === 0) return { ...result, taken: [] };
-  if (isAsBefore) {
-    const lowered = unseen.map((one) => ({ ...one, exportNumber }));
-    return { ...result, taken: [...seen, ...lowered] };
-  }
-  const value = takenPart(change, theirs, merged);
-  if (value === undefined) {
-    const isUndone =
-      unseen.length === 0 &&
-      (theirs === null || seen.some(({ base }) => base === canonicalText(theirs)));
-    return { ...result, taken: isUndone ? seen.map((one) => ({ ...one, isUndone })) : seen };
-  }
-  const taken = [...seen, { exportNumber, base: change.base, value }];
-  while (taken.length > TAKEN_MAX)
-    taken.splice(0, 2, { ...taken[0]!, ...squash(taken.slice(0, 2)) });
-  return { ...result, taken };
+/** What no export has is one change, and the last. */
+function withOwn(unseen: readonly TakenChange[], own: Change): readonly TakenChange[] {
+  const open = squash([...unseen.filter(({ isOpen }) => isOpen), own]);
+  const exported = unseen.filter(({ isOpen }) => !isOpen);
+  return isChange(open) ? [...exported, { ...open, exportNumber: 0, isOpen: true }] : exported;
+}
+
+function withinLimit(taken: readonly TakenChange[]): readonly TakenChange[] {
+  if (taken.length <= TAKEN_MAX) return taken;
+  return withinLimit([{ ...taken[0]!, ...squash(taken.slice(0, 2)) }, ...taken.slice(2)]);
+}
+
+/** What is remembered beside files that have seen all these changes, and say `theirs`. */
+function withUndone(taken: readonly TakenChange[], theirs: unknown): readonly TakenChange[] {
+  if (taken.length > 0 && isSame(taken.at(-1)!.value, theirs))
+    return taken.map(({ isUndone: _, ...one }) => one);
+  const isUndone = theirs === null || taken.some(({ base }) => base === canonicalText(theirs));
+  return isUndone ? taken.map((one) => ({ ...one, isUndone })) : taken;
 }
 
 function mergeChange(files: View, key: ResourceKey, { base, value }: Change): MergedValue {

@@ -28,7 +28,8 @@ const a = (name: string, last: number, ttl = 300): string => `${name} ${ttl} A 1
 async function edit(server: RecordServer, serial: number, ...lines: string[]): Promise<string[]> {
   await server.edit(serial, ...lines);
   const before = [server.served(), server.serial()];
-  assert.equal((await server.commit({ pin: true })).outcome, "done");
+  const { outcome, reason } = await server.commit({ pin: true });
+  assert.equal(outcome, "done", reason);
   await server.edit(serial, ...lines);
   assert.deepEqual([server.served(), server.serial()], before);
   return server.served();
@@ -160,3 +161,49 @@ test("seen-is-no-edit: also for a zone of the API", async (t) => {
   await server.configure();
   assert.deepEqual(server.served(), [a("www", 1)]);
 });
+
+test("a file means the same when it comes again, also without an export", async (t) => {
+  const server = await startServer(t, createSharedStore(t));
+  await server.update(a("gone", 1), a("moved", 1));
+  const both = server.served();
+  await edit(server, 10, ...both);
+  for (let round = 0; round < 2; round++) {
+    assert.deepEqual(await edit(server, 11, a("moved", 2)), [a("moved", 2)]);
+    assert.deepEqual(await edit(server, 1), both);
+    assert.deepEqual(await edit(server, 20, a("x", 1)), [...both, a("x", 1)]);
+    assert.deepEqual(await edit(server, 10, ...both), both);
+    assert.deepEqual(await edit(server, 20, a("x", 1)), [...both, a("x", 1)]);
+  }
+  assert.deepEqual(server.logged, []);
+});
+
+test("rolling forward takes back the TTL of the older file", async (t) => {
+  const server = await startServer(t, createSharedStore(t), { lines: [a("www", 1)] });
+  await server.put(a("www", 2));
+  await edit(server, 10, a("www", 2));
+  assert.deepEqual(await edit(server, 2, a("www", 1, 60)), [a("www", 2, 60)]);
+  assert.deepEqual(await edit(server, 10, a("www", 2)), [a("www", 2)]);
+});
+
+for (const [what, revision, serial] of [
+  ["on one server", undefined, 2],
+  ["in a cluster that keeps its serial", 1, 1],
+] as const) {
+  test(`a deletion outlasts a rollback to a file without the record ${what}`, async (t) => {
+    const shared = createSharedStore(t);
+    const server = await startServer(t, shared, { revision });
+    const bring = (serial: number, ...lines: string[]) => {
+      if (revision) server.state.revision = ++shared.revision;
+      return edit(server, serial, ...lines);
+    };
+    if (revision) await server.commit({ pin: true });
+    await bring(serial, a("new", 1));
+    await server.update("new 0 ANY A");
+    for (let round = 0; round < 2; round++) {
+      await bring(1);
+      assert.deepEqual(await bring(serial, a("new", 1)), []);
+    }
+    await bring(1);
+    assert.deepEqual(await bring(9, a("new", 1)), [a("new", 1)], "added again");
+  });
+}

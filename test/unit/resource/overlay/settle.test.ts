@@ -183,7 +183,7 @@ for (const revision of [undefined, 1]) {
       assert.equal(world.merged().updates.size, 0);
       return [A, D, E, POOL, NAME].map(world.value);
     };
-    edit(exported, 1);
+    world.edit(exported, 1);
     world.change(
       changeOf(A, { set: { weight: 6 } }),
       ...[D, POOL, NAME].map((key) => changeOf(key, { value: null })),
@@ -276,3 +276,28 @@ for (const revision of [undefined, 1]) {
     }
   });
 }
+
+test("rolling forward repeats the edits of an export, and keeps what the API has made of them", () => {
+  const world = createWorld({}, 1);
+  const [D, E] = ["endpoints edge d", "endpoints edge e"];
+  const [d, e] = [4, 5].map((last) => ({ pop: "fra", v4: `192.0.2.${last}` }));
+  world.change(changeOf(D, { value: d }), changeOf(E, { value: e }));
+  world.edit(endpoints({ d, e }), 1);
+  world.edit({}, 1);
+  world.change(changeOf(E, { value: { ...e, ...MOVED } }));
+  for (const number of [0, 1, 0, 1]) {
+    assert.deepEqual(world.edit({}, number, true).overridden, []);
+    assert.deepEqual([D, E].map(world.value), [number ? null : d, { ...e, ...MOVED }]);
+  }
+});
+
+test("a deletion outlasts a rollback to files without the endpoint, but not an edit that adds it", () => {
+  const [D, d] = ["endpoints edge d", { pop: "fra", v4: "192.0.2.4" }];
+  const world = createWorld(endpoints({ d }), 2);
+  world.change(changeOf(D, { value: null }));
+  for (const files of [{}, endpoints({ d }), {}]) {
+    assert.deepEqual([world.edit(files, 0, true).overridden, world.value(D)], [[], null]);
+  }
+  world.edit(endpoints({ d }));
+  assert.deepEqual(world.value(D), d);
+});
