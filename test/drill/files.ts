@@ -267,8 +267,6 @@ export function nodeSection(world: World, server: Server): string {
     proxy: { listen: [`${host.v4}:${STREAM_PORTS.proxy}`], allow: ["0.0.0.0/0"] },
     resolvers: shape.outside && [OUTSIDE],
     state: server.state,
-    // The default is more than the disk of a drill's server holds.
-    historyMiB: 16,
     api: `${host.v4}:8443`,
     apiAccess: {
       ...identity,

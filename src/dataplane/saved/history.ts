@@ -4,7 +4,7 @@
  * to its file, until the folder exceeds its size limit. A link writes no data, and it also has the
  * increments that are appended later, each with its time.
  */
-import { linkSync, readdirSync, rmSync, statSync } from "node:fs";
+import { linkSync, readdirSync, rmSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { makeFolder } from "../../system/folder.ts";
 
@@ -31,10 +31,16 @@ export function keepTable(
   // Of two in one second the later one is what clients got.
   rmSync(name, { force: true });
   linkSync(file, name);
+  const tables = earlierTables(stateFolder);
+  const { bavail, bsize } = statfsSync(folder);
+  // Changes need the disk more than the history does, so it leaves as much space free as it takes.
+  const share = tables.reduce((sum, one) => sum + one.octets, bavail * bsize) / 2;
   let octets = 0;
-  for (const earlier of earlierTables(stateFolder)) {
+  for (const earlier of tables) {
     octets += earlier.octets;
-    if (octets > octetsMax) rmSync(earlier.file, { force: true });
+    // The link to the table in force takes no space.
+    if (octets > octetsMax || (octets > share && earlier.file !== name))
+      rmSync(earlier.file, { force: true });
   }
 }
 
