@@ -24,7 +24,7 @@ import { unexportedIn } from "./stored-rows.ts";
 import { compileZone, type FileStamp, readZone, stampOf, type ZoneJob } from "./zone.ts";
 
 export interface NextZone extends Pick<Zone, "apex" | "steered" | "aliases"> {
-  /** Of its file in that revision. */
+  /** Of its file in that revision; "" if it returns to the API. */
   readonly path: string;
   /** What it is served from. */
   readonly files: readonly FileStamp[];
@@ -83,18 +83,18 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
   const found = noZones();
   try {
     const zones = job.zones.filter((zone) => !isServedFrom(zone, source.tree.get(zone.path)));
-    for (const { path } of zones) await fetchZone(source, path);
+    for (const { path } of zones) if (path !== "") await fetchZone(source, path);
     if (missing.size > 0) return { ...found, missing: [...missing] };
     const storeOf = (apex: string) =>
       readZoneHead(reader, zoneScope(apex)).version === 0 ? undefined : { stateFolder };
     const files = new Map<string, string>();
     for (const { path, owners, ...zone } of zones) {
-      const file = await fetchZone(source, path);
+      const file = path === "" ? "" : await fetchZone(source, path);
       files.set(zone.apex, file);
       const store = storeOf(zone.apex);
       const { harms, aliases, faults, types } = reviewNextZone(
         served,
-        { ...zone, file, store },
+        { ...zone, file, store, ...(file === "" && { isFromStore: true }) },
         owners,
       );
       found.harms.push(...harms);
@@ -106,7 +106,7 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
         const name = inRevision.startsWith("..") ? place.file : inRevision;
         found.faults.push({ ...rest, place: { ...place, file: name } });
       }
-      if (store)
+      if (store && file !== "")
         for (const line of overriddenBy(reader, zone.apex, file)) found.overridden.push(line);
     }
     for (const signed of job.signed) {

@@ -8,10 +8,12 @@
  * another one, that is an edit.
  */
 import { type ExportMark, isSameExport } from "../config/export-mark.ts";
+import { zoneAt } from "../resource/changes.ts";
 import {
   isChange,
   keyOf,
   keyText,
+  NO_OVERRIDES,
   type Override,
   type Overrides,
   resourceText,
@@ -33,7 +35,7 @@ import {
   versionAt,
 } from "../store/history-rows.ts";
 import type { StoreReader } from "../store/reader.ts";
-import { STEERING_SCOPE } from "../store/steering-rows.ts";
+import { STEERING_SCOPE, withRows as withStoredRows } from "../store/steering-rows.ts";
 import type { Key } from "../store/transaction.ts";
 import { staleExportText } from "../store/zone-export.ts";
 
@@ -61,10 +63,24 @@ export function staleExport(reader: StoreReader, inForce: ExportMark, next: Expo
   if (exportPoint === undefined || isRollback || ahead < 0 || isSameExport(inForce, next))
     return [];
   const version = versionAt(exportPoint);
-  const isOvertaken = (): boolean =>
-    readHistory(reader, version).some((one) => (one.exportNumber ?? -1) >= exportNumber);
-  const isStale = ahead === 0 || hasGapAfter(reader, version) || isOvertaken();
+  const history = readHistory(reader, version);
+  // It has been in force, so the rows know it.
+  if (ahead > 0 && history.some((one) => one.exportPoint === exportPoint)) return [];
+  const isOvertaken = history.some((one) => (one.exportNumber ?? -1) >= exportNumber);
+  const isStale =
+    ahead === 0 || isOvertaken || hasGapAfter(reader, version) || hasTwin(reader, next);
   return isStale && reader.head().version > version ? [staleExportText("this export")] : [];
+}
+
+/** Whether a later export with the same number has been in force. What only that one has would look removed. */
+function hasTwin(reader: StoreReader, mark: ExportMark): boolean {
+  const later = { ...readLater(reader, mark), isOpen: () => true };
+  return [...takenByExport(later, mark)].some(([key, { exportNumber, value }]) => {
+    const row = reader.get({ scope: STEERING_SCOPE, key });
+    const { taken = [] } = withStoredRows(NO_OVERRIDES, row ? [row] : []).rows.get(key) ?? {};
+    const first = taken.find((one) => one.exportNumber === exportNumber);
+    return first !== undefined && !isSame(first.value, value);
+  });
 }
 
 /** The keys of the rows that are as this store's export has seen them. */
@@ -89,24 +105,25 @@ export interface LaterZone {
 /** By apex. `scope`: that of their rows. `isOlder`: whether a row is known to be from before the export. */
 export function zonesAfterExport(
   reader: StoreReader,
-  mark: ExportMark,
+  files: DesiredState,
   scope: string,
   isOlder: (apex: string) => boolean,
 ): Map<string, LaterZone> {
-  const { changes, isOpen } = readLater(reader, mark);
+  const { changes, isOpen } = readLater(reader, files);
+  const isOwn = changes.length > 0 && isOwnExport(reader, files);
   const zones = new Map<string, LaterZone>();
   for (const [key, all] of Map.groupBy(changes, ({ zone, apex }) => zone && apex)) {
     const settings = all[0]!.zone?.properties?.settings;
     if (key === undefined || settings === undefined) continue;
     if (!isOpen({ scope, key }) && !isOlder(key)) continue;
+    if (!isOwn && zoneAt(files, key) === undefined) continue;
     zones.set(key, { settings, wasDeleted: all.some(({ zone }) => zone!.tag === null) });
   }
   return zones;
 }
 
 /** By the key of its row: the change that the export has. */
-function takenByExport(reader: StoreReader, mark: ExportMark): Map<string, TakenChange> {
-  const { changes, isOpen } = readLater(reader, mark);
+function takenByExport({ changes, isOpen }: Later, mark: ExportMark): Map<string, TakenChange> {
   const { exportNumber = 0 } = mark;
   const seen = new Set<string>();
   const taken = new Map<string, TakenChange>();
@@ -123,6 +140,21 @@ function takenByExport(reader: StoreReader, mark: ExportMark): Map<string, Taken
   }
   return taken;
 }
+
+/** Only an export of this store has had what it lacks now. */
+function takenIn(reader: StoreReader, state: DesiredState): Map<string, TakenChange> {
+  const taken = takenByExport(readLater(reader, state), state);
+  if (taken.size === 0 || state.written === undefined || isOwnExport(reader, state)) return taken;
+  const files = viewOfFiles(state, []);
+  return new Map(
+    [...taken].filter(
+      ([key, { value }]) => value === null || rowValueIn(files, keyOf(key)) !== null,
+    ),
+  );
+}
+
+const isOwnExport = (reader: StoreReader, { exportPoint }: ExportMark): boolean =>
+  exportPoint !== undefined && isOwnPoint(reader, exportPoint);
 
 type Former = readonly [key: string, value: unknown, inFiles: unknown];
 
@@ -155,7 +187,7 @@ export function createOverridesAfterExport(
       try {
         known = {
           mark: files,
-          taken: takenByExport(reader(), files),
+          taken: takenIn(reader(), files),
           edited: editedIn(reader(), files, given),
         };
       } catch {

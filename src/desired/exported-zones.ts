@@ -299,8 +299,15 @@ export function overriddenIn(files: DesiredState, apex: string, row: ZoneHome): 
   const { settings, exported } = settleHome(files, apex, row);
   const isLost = (field: Field): boolean =>
     settings === null && !exported?.changes.some((one) => one.field === field);
-  return changedFields(row.exported ?? exportedAgain(files, row))
-    .filter(isLost)
+  const before = row.exported ?? exportedAgain(files, row);
+  const isSeen = (field: Field): boolean =>
+    before!.changes.some(
+      (one) =>
+        one.field === field &&
+        (one.wasTakenBy ?? Number.POSITIVE_INFINITY) <= (files.exportNumber ?? 0),
+    );
+  return changedFields(before)
+    .filter((field) => isLost(field) && !isSeen(field))
     .map((field) => `${field} of the zone ${apex}, set by API, is replaced by the files`);
 }
 

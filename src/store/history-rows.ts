@@ -56,6 +56,7 @@ export interface HistoryEntry extends Author {
   readonly part?: number | undefined;
   /** Of the files in force, for a change of zones or resources. */
   readonly exportNumber?: number;
+  readonly exportPoint?: StorePoint | undefined;
   readonly apex?: string;
   readonly zone?: FormerZone;
   readonly sets?: readonly FormerSet[];

@@ -6,6 +6,7 @@
  * Edits keep the line. So it counts only while the rows belong to a file that the export was made from.
  */
 import { nameToText } from "../dns/names.ts";
+import type { RRset } from "../zone/records.ts";
 import {
   hasGapAfter,
   isOwnPoint,
@@ -15,7 +16,7 @@ import {
   versionAt,
 } from "./history-rows.ts";
 import type { StoreReader } from "./reader.ts";
-import { apexOfScope, baseOf, NO_FILE, RRSET_KEYS, readZoneHead } from "./zone-rows.ts";
+import { apexOfScope, NO_FILE, RRSET_KEYS, readZoneHead } from "./zone-rows.ts";
 
 export interface ZoneExport {
   readonly point: StorePoint;
@@ -55,8 +56,8 @@ export function zoneExportLine(
 }
 
 export interface BesideExport {
-  /** By key: the RRsets that were changed or deleted after it, and `baseOf` what it had, if that is known. */
-  readonly later: ReadonlyMap<string, string | undefined>;
+  /** By key: the RRsets that were changed or deleted after it, and what it had, if that is known. */
+  readonly later: ReadonlyMap<string, RRset | undefined>;
   /** It was written with all other rows, and has not been in force yet. */
   readonly hasOthers: boolean;
   /** The zone was changed after it, in a way that `later` does not tell. */
@@ -91,12 +92,12 @@ export function besideExport(
     return { ...NO_EXPORT, ...own, isStale: isChanged || hasGapAfter(reader, version) };
   }
   const keys = reader.keysBetween(scope, RRSET_KEYS, Math.max(version, fileVersion));
-  const later = new Map<string, string | undefined>(keys.map((key) => [key, undefined]));
+  const later = new Map<string, RRset | undefined>(keys.map((key) => [key, undefined]));
   const hasOthers = fileVersion <= version && isOwn;
   // The oldest change comes last.
   for (const change of hasOthers && keys.length > 0 ? readHistory(reader, version) : [])
     for (const set of change.apex === apexOfScope(scope) ? (change.sets ?? []) : [])
-      if (later.has(set[0])) later.set(set[0], baseOf(rrsetOf(set)));
+      if (later.has(set[0])) later.set(set[0], rrsetOf(set));
   const isStale = keys.length > 0 && hasGapAfter(reader, version);
   return { ...own, later, hasOthers, isStale, mayBeEdited: !hasOthers };
 }

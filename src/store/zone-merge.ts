@@ -42,6 +42,11 @@ export function mergeRRset(
   return { rrset: { ...data, ttl }, conflict: changed.size > 1 ? "ttl" : null };
 }
 
+/** With the TTL of its base, if the row has changed nothing else. */
+export function withoutTtlChange(row: RRsetRow, ttls: readonly number[]): RRsetRow {
+  return { ...row, ttl: ttls.find((ttl) => baseOf({ ...row, ttl }) === row.base) ?? row.ttl };
+}
+
 /** Changes that were made one after the other, as one. What files did between them is left out. */
 export function squashRows(rows: readonly RRsetRow[], ttls: readonly number[]): RRsetRow {
   return rows.reduce((sum, row) => ({

@@ -18,7 +18,7 @@ import type { RRset } from "../zone/records.ts";
 import { serialNewer, soaSerial } from "../zone/serial.ts";
 import type { ZoneValue } from "../zone/value.ts";
 import { nextCount } from "./transaction.ts";
-import { mergeRRset, squashRows } from "./zone-merge.ts";
+import { mergeRRset, squashRows, withoutTtlChange } from "./zone-merge.ts";
 import { areUndone, NO_PAST, type ZonePast } from "./zone-past.ts";
 import { baseOf, nameOfKey, ownerKeys, type RRsetRow, rowKey, type ZoneHead } from "./zone-rows.ts";
 import { type FileOrigin, hasSeen, type Taken } from "./zone-seen.ts";
@@ -130,8 +130,17 @@ interface Changes {
 
 const isChange = (row: RRsetRow): boolean => baseOf(row) !== row.base;
 
-function judgeRRset(j: Judging, key: string, stored: RRsetRow | undefined, inFile: RRset): Verdict {
-  const changes = changesOf(j, j.taken.get(key) ?? [], stored, inFile);
+function judgeRRset(
+  judging: Judging,
+  key: string,
+  stored: RRsetRow | undefined,
+  inFile: RRset,
+): Verdict {
+  const all = judging.taken.get(key) ?? [];
+  // A change may be the base of the next one.
+  const ttls = all.map(({ row }) => row.ttl).filter((ttl) => !judging.ttls.includes(ttl));
+  const j = ttls.length === 0 ? judging : { ...judging, ttls: [...ttls, ...judging.ttls] };
+  const changes = changesOf(j, all, stored, inFile);
   const verdict =
     judgeAfterExport(j, key, changes, inFile) ?? judgeChanges(j, key, changes, inFile);
   return { ...verdict, stored };
@@ -193,12 +202,13 @@ function judgeAfterExport(
     if (!isEdited || j.isUnexported(row)) return null;
     return { row, fate: "absorbed", taken: takenAs(row) };
   }
-  const had = later.get(key) ?? base;
-  if (had !== base && !j.isUnexported(row))
-    return { ...judgeChange({ ...row, base: had }, inFile, j.ttls, false), taken: seen };
-  if (base === row.base) return null;
-  const taken = takenAs({ ...inFile, base: row.base });
-  return { ...judgeChange({ ...row, base }, inFile, j.ttls, true), taken };
+  const had = (j.isUnexported(row) ? undefined : later.get(key)) ?? inFile;
+  const exported = { ...had, base: row.base };
+  if (baseOf(had) === base && !isChange(exported)) return null;
+  const verdict = judgeChange({ ...row, base: baseOf(had) }, inFile, [had.ttl, ...j.ttls], false);
+  // A later change that the editor has made too is taken up with the others.
+  const taken = verdict.fate === "absorbed" && !isOverride(verdict) ? row : exported;
+  return { ...verdict, taken: isChange(taken) ? takenAs(taken) : seen };
 }
 
 function withinLimit(taken: readonly Taken[], ttls: readonly number[]): readonly Taken[] {
@@ -216,8 +226,11 @@ function judgeChanges(j: Judging, key: string, changes: Changes, inFile: RRset):
   const verdict = judgeChange(change, inFile, j.ttls, j.losesFile || j.later.has(key));
   // A zone of the API has to return whole, whatever its first file says.
   const isFirst = j.fileSerial === null && said !== "" && !j.taken.has(key);
-  if ((verdict.fate === "absorbed" || isFirst) && j.serial !== null && isChange(change))
-    return { ...verdict, taken: withinLimit([...seen, takenUp(j, change)], j.ttls) };
+  if ((verdict.fate === "absorbed" || isFirst) && j.serial !== null && isChange(change)) {
+    const rest = verdict.lostTtl === undefined ? change : withoutTtlChange(change, j.ttls);
+    const taken = isChange(rest) ? [...seen, takenUp(j, rest)] : seen;
+    return { ...verdict, taken: withinLimit(taken, j.ttls) };
+  }
   const isOlder = unseen.length > 0 || (j.losesFile && change.base !== "");
   const ahead = isOlder && verdict.fate !== "overridden" ? aheadOf(j, changes, verdict) : [];
   return { ...verdict, taken: [...withinLimit(seen, j.ttls), ...ahead] };

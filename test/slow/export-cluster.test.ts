@@ -78,7 +78,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
       await run(addZone(label), set("a", 30, `${label}.example.org`));
     await run("export out");
     editZone("out/zone", { app: 0 });
-    editZone(`out/${SHOP}`, { a: 0 });
+    editZone(`out/${SHOP}`, { a: 0, hand: 32 });
     editConfig("out", {
       "pools web endpoints a v4": ip(4),
       "zones example.org steer img": null,
@@ -87,6 +87,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     const edited = { app: "", "a.shop": "", "a.gone": "", img: "", www: "4" };
     const first = { app: "10", "a.shop": "30", "a.gone": "30", img: "20", www: "3" };
     await step([apply("out")], edited);
+    assert.match(await run(`${rollback(1)} --dry-run`), /hand\.shop.*no records are left/);
     await step([rollback(1)], first);
     await restart();
     const review = await run(`${rollback(2)} --dry-run`);
@@ -99,6 +100,25 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     await step([apply("out")], edited);
     await step([addZone("gone"), set("b", 31, "gone.example.org")], { "b.gone": "31" });
     await step([rollback(1), rollback(2)]);
+  });
+
+  test("changes between an export and its edit outlast the way back and forward", async (t) => {
+    const { run, step, site, editZone, editConfig } = await createWorld(t);
+    await run(set("ttl", 10), set("both", 10), set("old", 10), ...addSteered("img", 20));
+    await run("export twin", `endpoint add web/c pop=ams v4=${ip(5)}`, "export out");
+    await run(set("ttl", 11), set("both", 11), remove("old"));
+    const text = readFileSync(site.path("out/zone"), "utf8");
+    site.write("out/zone", text.replaceAll(/^((?:ttl|old)\S+) 60/gm, "$1 55"));
+    editZone("out/zone", { both: 12 });
+    editConfig("out", { "pools web endpoints c": null });
+    await step([apply("out")], { ttl: "11", both: "12", old: "" });
+    await step([rollback(1)], { both: "10" });
+    assert.match(await run(`${apply("twin")} --dry-run`), /this export cannot be merged/);
+    await step([rollback(2), "endpoint set img/a weight=2", rollback(1)]);
+    editZone("out/zone", { more: 13 });
+    assert.doesNotMatch(await run(`${apply("out")} --staged --stages 50`), /cannot be merged/);
+    await step(["endpoint set web/c weight=3", "rollout promote --to 100"], { both: "12" });
+    assert.match(await run("endpoint show web/c"), /weight\W+3/);
   });
 
   longTest("edits of a second export bring back what the API has ended", async (t) => {

@@ -154,3 +154,29 @@ test("the export of another server takes nothing from this one", async (t) => {
   for (const name of ["own.example.org", "a.example.org"])
     assert.deepEqual(await ask(servers[0].v4, name), ["192.0.2.9"]);
 });
+
+test("the configuration of another server's export ends no zone and no endpoint", async (t) => {
+  const site = createSite(t, {});
+  const text = readFileSync(site.configFile, "utf8") + SECTIONS;
+  site.write("azimuth.yaml", text);
+  site.write("org.zone", zoneText(1));
+  const server = await startTestDaemon(site);
+  const call = async (path, method, body) => {
+    const reply = await server.api(`/api/v1/${path}`, method, body);
+    assert.ok(reply.status < 300, reply.text);
+  };
+  const setEndpoint = (v4) =>
+    call("resources", "POST", {
+      changes: [{ kind: "endpoints", id: "edge/b", value: { pop: "fra", v4 } }],
+    });
+  await call("zones", "POST", { zone: "api.example", nameservers: ["ns.example.com."] });
+  await setEndpoint("192.0.2.8");
+  exportFiles(site.configFile, site.path("out"), false);
+  await call("zones/api.example/settings", "PUT", { settings: { allowTransfer: ["127.0.0.2"] } });
+  await setEndpoint("192.0.2.9");
+  const before = await stateOf(server);
+  const [line] = readFileSync(site.path("out/azimuth.yaml"), "utf8").split("\n");
+  site.write("azimuth.yaml", `${line.replace(/\.\w{8}\.$/, ".00000000.")}\n${text}`);
+  await call("reload", "POST");
+  assert.deepEqual(await stateOf(server), before);
+});

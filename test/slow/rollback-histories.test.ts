@@ -191,6 +191,7 @@ for (const seed of SEEDS) {
       assert.equal(code, 0, out + err);
       if (step !== "roll") revisions.push(Object.assign(files, { number: await revision() }));
       inForce = files;
+      const before = { ...model.served };
       const conflicts = model.bring(files, step === "roll");
       const overridden = /^The files override.*\n( {2}.*\n)*/m.exec(out + err)?.[0] ?? "";
       const said = overridden + (out + err).match(/^.*(no longer served|needs it).*$/gm);
@@ -199,6 +200,12 @@ for (const seed of SEEDS) {
           object(item, "loses a change without a warning");
       for (const item of Object.keys(model.served))
         if (overridden.includes(item)) object(item, "has no conflict, but a warning");
+      const warnings = `${(out + err).match(/warning: .*/g)}`;
+      for (const item of Object.keys(model.served).filter((one) => /^(host|shop)/.test(one))) {
+        const ends = before[item] > 0 && model.served[item] === 0;
+        if (ends !== warnings.includes(item) && !/\d+ more/.test(warnings))
+          object(item, ends ? "ends without a warning" : "has a warning, but does not end");
+      }
       for (const wait of [0, SETTLE_MS]) {
         await pause(wait);
         for (const [item, value] of Object.entries(await read(Object.keys(model.served))))

@@ -71,9 +71,9 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
     if ("refusal" in checked) return checked;
     const revision = data.node.cluster ? { revision: now.revision ?? 0 } : {};
     const isKept = checked.writes.length > 0 || options.author?.undoes !== undefined;
-    const { exportNumber = 0 } = now.merged.files.state;
+    const { exportNumber = 0, exportPoint } = now.merged.files.state;
     const resources = formerResources(now, checked);
-    const entry = { by: "", ...options.author, exportNumber, resources };
+    const entry = { by: "", ...options.author, exportNumber, exportPoint, resources };
     const history = isKept ? [pendingEntry(entry)] : [];
     return {
       ...checked,

@@ -274,7 +274,12 @@ function stagedPart(
 ): Override["other"] {
   if (staged === null) return undefined;
   const base = baseOf(staged.files, key, value);
-  if (base === baseOf(files, key, value)) return undefined;
+  // An export that says the same as the files in force may have been edited to take a change back.
+  const mayUndo =
+    old !== undefined &&
+    value !== null &&
+    staged.files.state.exportNumber !== files.state.exportNumber;
+  if (base === baseOf(files, key, value) && !mayUndo) return undefined;
   const row = old && settleRow({ ...staged, key, fits: true }, old).row;
   const theirs = row === undefined ? rowValueIn(staged.files, key) : row.value;
   const merged = mergeValues(rowValueIn(view, key), value, theirs).value;

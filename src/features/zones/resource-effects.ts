@@ -102,8 +102,8 @@ export function historyOfTurn(
   const old = before && describeZone(host, before);
   const properties = old ? { settings: old.settings, attributes: old.attributes } : null;
   const zone = { properties, tag: after ? tag : null, serial };
-  const { exportNumber = 0 } = host.configuration.state.loaded.state;
-  const entry = { by: holder?.caller ?? "", undoes, exportNumber, apex, zone };
+  const { exportNumber = 0, exportPoint } = host.configuration.state.loaded.state;
+  const entry = { by: holder?.caller ?? "", undoes, exportNumber, exportPoint, apex, zone };
   if (before === undefined) return entry;
   const losesRecords = isPrimary(before) && !(after && isPrimary(after));
   const removed = losesRecords ? recordsOf(host, before, old!.serial) : [];

@@ -207,3 +207,14 @@ for (const [what, revision, serial] of [
     assert.deepEqual(await bring(9, a("new", 1)), [a("new", 1)], "added again");
   });
 }
+
+test("a TTL that has lost a conflict on the way forward does not return", async (t) => {
+  const server = await startServer(t, createSharedStore(t));
+  await server.put(a("www", 2, 333));
+  await edit(server, 10, a("www", 2, 333));
+  await edit(server, 11, a("www", 2, 55));
+  await edit(server, 1);
+  await server.put(a("www", 2, 99));
+  assert.deepEqual(await edit(server, 11, a("www", 2, 55)), [a("www", 2, 55)]);
+  assert.deepEqual(await edit(server, 1), [a("www", 2, 333)]);
+});

@@ -112,7 +112,13 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
   );
   const zones = await inThread(host, {
     changes,
-    zones: nextZones(host, changed, next, steering, lost.owners),
+    zones: nextZones(
+      host,
+      asServed(changed, before, after),
+      withApi ?? before,
+      steering,
+      lost.owners,
+    ),
     signed: signedZones(host, changed, after, next?.paths),
   });
   if (zones.missing.length > 0) return { ...NOTHING, missing: zones.missing };
@@ -161,14 +167,26 @@ function allZones(
   return { ...files, zones: withChanges(host.loop.core.desired.zones, { removed, put }, apexOf) };
 }
 
+/** A zone that returns to the API gets the path "". The file of one that the API has deleted or replaced is not served. */
+function asServed(
+  changed: readonly ChangedZone[],
+  before: DesiredState,
+  after: DesiredState,
+): ChangedZone[] {
+  return changed.flatMap((one) => {
+    const [old, zone] = [zoneAt(before, one.apex), zoneAt(after, one.apex)];
+    if (!zone?.isFromApi) return one;
+    return zone.isFromStore && old && !old.isFromApi ? { ...one, path: "" } : [];
+  });
+}
+
 function nextZones(
   { loop }: Host,
   changed: readonly ChangedZone[],
-  next: NextRevision | null,
+  state: DesiredState,
   steering: States | null,
   targets: readonly string[],
 ): NextZone[] {
-  const state = next?.state ?? loop.core.desired;
   const asked = steering ? [...ownersToKnow(...steering), ...targets] : [];
   const owners = Map.groupBy(asked, (owner) => zoneAbove(state, owner)?.apex);
   return changed.flatMap(({ apex, path }) => {
