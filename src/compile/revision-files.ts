@@ -14,7 +14,7 @@ import { checkState } from "../resource/check.ts";
 import { decodeState } from "../resource/decode.ts";
 import { hasOwnFile } from "../resource/roles.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
-import { writtenSections } from "../resource/written.ts";
+import { type Written, withDefaultMap, writtenSections } from "../resource/written.ts";
 import {
   changedTree,
   FILES_FOLDER,
@@ -96,7 +96,7 @@ export async function readRevisionConfig(source: RevisionSource): Promise<Revisi
   const octets = await read(digest);
   const { value, placeOf, faults, blocks } = parseConfig(SHARED_CONFIG_NAME, octets);
   if (hasError(faults) || typeof value !== "object") return null;
-  const raw = (value ?? {}) as Readonly<Record<string, unknown>>;
+  const raw = withDefaultMap((value ?? {}) as Written);
   const hasFolders = raw["zoneFolders"] !== undefined;
   // The names of files say which zones a folder has.
   for (const path of hasFolders ? [...tree.keys()].filter(isInside) : []) {

@@ -31,7 +31,7 @@ import { describe, keysOf } from "../resource/issues.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import { suggestionText } from "../resource/suggest.ts";
 import type { GeoMap, PlainState } from "../resource/types.ts";
-import { isMapping, writtenRows } from "../resource/written.ts";
+import { withDefaultMap, writtenRows } from "../resource/written.ts";
 import { budgetFaults } from "../sign/budget.ts";
 import { exportMarkOf } from "./export-mark.ts";
 import { expandFolders } from "./folders.ts";
@@ -176,15 +176,6 @@ export function loadConfigText(
   const isWaiting =
     isShared && !options.stagedFolder && (isOnlyNode(ownRaw) || hasJoined(stateFolder));
   return good(isWaiting ? { ...loaded, awaitsRevision: true } : loaded, faults);
-}
-
-/** Policies need no section `maps`. */
-function withDefaultMap(raw: Sections["raw"]): Sections["raw"] {
-  const isEmpty = (name: string): boolean => Object.keys(raw[name] ?? {}).length === 0;
-  const isAbsent = isEmpty("maps") && isMapping(raw["maps"] ?? {});
-  return isAbsent && !isEmpty("policies")
-    ? { ...raw, maps: { world: { database: "builtin" } } }
-    : raw;
 }
 
 /** What seems unused may be used by what an error has left out. */

@@ -51,3 +51,12 @@ export function mergePatch(value: unknown, patch: unknown): unknown {
   }
   return Object.fromEntries(merged);
 }
+
+/** Policies need no section `maps`. */
+export function withDefaultMap(raw: Written): Written {
+  const isEmpty = (name: string): boolean => Object.keys(raw[name] ?? {}).length === 0;
+  const isAbsent = isEmpty("maps") && isMapping(raw["maps"] ?? {});
+  return isAbsent && !isEmpty("policies")
+    ? { ...raw, maps: { world: { database: "builtin" } } }
+    : raw;
+}
