@@ -223,7 +223,7 @@ async function assemble(data: Data, context: ThreadContext) {
   const vantages = openVantages(view, (question) => peers?.askAll(question), post);
   const gather = createGatherer(driver);
   const leadership = leadershipOf(name, { driver, gather }, ask, view);
-  const submitter = createSubmitter(leadership);
+  const submitter = createSubmitter(leadership, disk);
   const replicaParts = { driver, leadership, view, ask, peers: () => peers };
   const replica: RaftReplica = openReplica(data, context, disk, replicaParts);
   const services = createServices(data, context, submitter, {

@@ -9,6 +9,7 @@ import {
   type Outcome,
 } from "../../../revision/changes.ts";
 import type { Agreement } from "../thread/agreement.ts";
+import type { Disk } from "../thread/disk.ts";
 
 /** Commands that are sent at once. */
 const PARTS_AT_ONCE = 16;
@@ -42,7 +43,10 @@ export interface Submitter extends Agreement {
   settle(outcome: Outcome): void;
 }
 
-export function createSubmitter(leadership: Omit<Leadership, "read" | "proposeBatch">): Submitter {
+export function createSubmitter(
+  leadership: Omit<Leadership, "read" | "proposeBatch">,
+  disk: Pick<Disk, "trouble">,
+): Submitter {
   const waiting = new Map<string, (outcome: Outcome) => void>();
 
   /** The leader, after a majority has confirmed it and this server has all that was committed before. */
@@ -80,9 +84,10 @@ export function createSubmitter(leadership: Omit<Leadership, "read" | "proposeBa
     } finally {
       waiting.delete(request);
     }
+    const cause = disk.trouble() && `. This server cannot confirm it, because ${disk.trouble()}`;
     // A1.
     throw new Error(
-      "the change was sent, but no majority has confirmed it: it may still be made. Look at `azimuth history` before you repeat it",
+      `the change was sent, but no majority has confirmed it: it may still be made${cause}. Look at \`azimuth history\` before you repeat it`,
     );
   };
 
