@@ -191,8 +191,8 @@ export function putTtls(reader: StoreReader, scope: string, ttls: Iterable<numbe
 }
 
 /** Goes with the write of an RRset during the rollout of the file with this digest. */
-export function putStaged({ scope, key, value }: Put, digest: string): Put {
-  return putText(scope, STAGED_KEYS + key, value && digest);
+export function putStaged({ scope, key }: Put, digest: string): Put {
+  return putText(scope, STAGED_KEYS + key, digest);
 }
 
 function putText(scope: string, key: string, text: string | null): Put {

@@ -205,7 +205,12 @@ function judgeAfterExport(
   const had = (j.isUnexported(row) ? undefined : later.get(key)) ?? inFile;
   const exported = { ...had, base: row.base };
   if (baseOf(had) === base && !isChange(exported)) return null;
-  const verdict = judgeChange({ ...row, base: baseOf(had) }, inFile, [had.ttl, ...j.ttls], false);
+  const verdict = judgeChange(
+    { ...row, base: baseOf(had) },
+    inFile,
+    [had.ttl, ...j.ttls],
+    j.later.has(key),
+  );
   // A later change that the editor has made too is taken up with the others.
   const taken = verdict.fate === "absorbed" && !isOverride(verdict) ? row : exported;
   return { ...verdict, taken: isChange(taken) ? takenAs(taken) : seen };

@@ -121,6 +121,17 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     assert.match(await run("endpoint show web/c"), /weight\W+3/);
   });
 
+  test("records that are changed during the rollout of an edited export win", async (t) => {
+    const { run, step, editZone, editConfig } = await createWorld(t);
+    await run(set("kept", 10), set("gone", 10), "export out");
+    editZone("out/zone", { kept: 0, gone: 12, old: 0 });
+    editConfig("out", { "policies all ttlSecs": 44 });
+    const review = await run(`${apply("out")} --staged --stages 50`);
+    assert.match(review, /old\.example\.org.*no records are left/);
+    await run(set("kept", 11), remove("gone"));
+    await step(["rollout promote --to 100"], { kept: "11", gone: "", old: "" });
+  });
+
   longTest("edits of a second export bring back what the API has ended", async (t) => {
     const { run, serve, site, editZone, editConfig } = await changeAroundExport(t);
     await run(apply("out"), "export again");
