@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { BATCH_SIZE_MAX } from "../../../src/features/cluster/store/batch.ts";
 import { keepMergedSerials } from "../../../src/features/zones/rebases.ts";
 import {
   putFile,
@@ -13,6 +14,7 @@ import {
   zoneScope,
 } from "../../../src/store/zone-rows.ts";
 import { until } from "../../support/daemon.ts";
+import { longTest } from "../../support/long.ts";
 import {
   APEX,
   apexText,
@@ -217,4 +219,21 @@ test("a TTL that has lost a conflict on the way forward does not return", async 
   await server.put(a("www", 2, 99));
   assert.deepEqual(await edit(server, 11, a("www", 2, 55)), [a("www", 2, 55)]);
   assert.deepEqual(await edit(server, 1), [a("www", 2, 333)]);
+});
+
+longTest("a rollback that restores very much stays within one transaction", async (t) => {
+  const shared = createSharedStore(t);
+  const server = await startServer(t, shared, { tableMiB: 64 });
+  const data = ` ${"x".repeat(250)}`.repeat(200);
+  const lines = Array.from({ length: 80 }, (_, i) => `n${i} 300 TXT${data}`);
+  assert.equal((await server.put(...lines)).outcome, "done");
+  for (const file of [[10, ...lines], [11]]) {
+    await server.edit(...file);
+    await server.commit({ pin: true });
+  }
+  await server.edit(1);
+  const { puts } = server.loop.rows.served(APEX).rebase;
+  const size = puts.reduce((sum, [, value]) => sum + Buffer.byteLength(value ?? "", "base64"), 0);
+  assert.ok(size < BATCH_SIZE_MAX, `${size} octets`);
+  assert.equal(server.served().length, lines.length);
 });
