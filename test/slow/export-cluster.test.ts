@@ -18,7 +18,7 @@ import {
   SHOP,
   set,
 } from "../support/export-cluster.ts";
-import { longTest } from "../support/long.ts";
+import { isLong, longTest } from "../support/long.ts";
 
 suite("exports in a cluster", { concurrency: 4 }, () => {
   test("changes after an export outlast its apply, a restart and rollbacks", async (t) => {
@@ -71,7 +71,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     });
   });
 
-  test("rolling forward removes again what a rollback has restored", async (t) => {
+  longTest("rolling forward removes again what a rollback has restored", async (t) => {
     const { run, step, restart, editZone, editConfig } = await createWorld(t);
     await run(set("app", 10), ...addSteered("img", 20), `endpoint set web/a v4=${ip(3)}`);
     for (const label of ["shop", "gone"])
@@ -103,7 +103,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
   });
 
   test("changes between an export and its edit outlast the way back and forward", async (t) => {
-    const { run, step, site, editZone, editConfig } = await createWorld(t);
+    const { run, step, site, editZone, editConfig } = await createWorld(t, { isAlone: !isLong });
     await run(set("ttl", 10), set("both", 10), set("old", 10), ...addSteered("img", 20));
     await run("export twin", `endpoint add web/c pop=ams v4=${ip(5)}`, "export out");
     await run(set("ttl", 11), set("both", 11), remove("old"));
@@ -122,7 +122,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
   });
 
   test("records that are changed during the rollout of an edited export win", async (t) => {
-    const { run, step, editZone, editConfig } = await createWorld(t);
+    const { run, step, editZone, editConfig } = await createWorld(t, { isAlone: !isLong });
     await run(set("kept", 10), set("gone", 10), "export out");
     editZone("out/zone", { kept: 0, gone: 12, old: 0 });
     editConfig("out", { "policies all ttlSecs": 44 });

@@ -10,7 +10,6 @@ import { ask } from "./daemon-client.ts";
 import { makeSubscriber } from "./follow.ts";
 import { createRecordCluster } from "./record-cluster.ts";
 
-const SERVERS = ["one", "two", "edge"];
 export const SHOP = "exported-zones/shop.example.org.zone";
 /** The server writes the merged rows a moment later, which must change nothing either. */
 const SETTLE_MS = 400;
@@ -20,14 +19,18 @@ export const endpoint = (last: number) => ({ pop: "fra", v4: ip(last) });
 /** By name below example.org: the last octets of its addresses. */
 type Answers = Readonly<Record<string, string>>;
 
-export async function createWorld(t: TestContext) {
-  const world = await createRecordCluster(t, { names: ["one", "two"] }, ["edge"]);
+/** `isAlone`: one voter and no follower, which takes less time. */
+export async function createWorld(t: TestContext, { isAlone = false } = {}) {
+  const [names, followers] = isAlone ? [["one"], []] : [["one", "two"], ["edge"]];
+  const servers = [...names, ...followers];
+  const world = await createRecordCluster(t, { names }, followers);
   const { cluster, site } = world;
-  const isWhole = () => cluster.until("one", (f) => !f.trouble && f.subscribers?.length === 1);
+  const isWhole = () =>
+    cluster.until("one", (f) => !f.trouble && (f.subscribers?.length ?? 0) === followers.length);
   const run = async (...lines: string[]): Promise<string> => {
     let text = "";
     for (const line of lines) {
-      const { code, out, err } = await world.verb("two", ...line.split(" "));
+      const { code, out, err } = await world.verb(names.at(-1), ...line.split(" "));
       text = out + err;
       assert.equal(code, 0, `${line}: ${text}`);
     }
@@ -45,12 +48,15 @@ export async function createWorld(t: TestContext) {
   const serve = async (answers: Answers): Promise<void> => {
     await until("all have the revision", () => run("fleet"));
     await pause(SETTLE_MS);
-    const served = await Promise.all(SERVERS.map((one) => answersOf(one, Object.keys(answers))));
-    assert.deepEqual(served, [answers, answers, answers]);
+    const served = await Promise.all(servers.map((one) => answersOf(one, Object.keys(answers))));
+    assert.deepEqual(
+      served,
+      servers.map(() => answers),
+    );
   };
   const wanted: Record<string, string> = {};
-  makeSubscriber(cluster, "edge", { follow: ["one", "two"] });
-  for (const name of SERVERS) cluster.start(name);
+  for (const name of followers) makeSubscriber(cluster, name, { follow: names });
+  for (const name of servers) cluster.start(name);
   await isWhole();
   await world.apply("one", 1, `old A ${ip(9)}`, `file A ${ip(9)}`);
   await takesChanges();
@@ -64,11 +70,11 @@ export async function createWorld(t: TestContext) {
       await serve(Object.assign(wanted, changes));
     },
     async restart(): Promise<void> {
-      await Promise.all(SERVERS.map((name) => cluster.end(name, "SIGTERM")));
-      for (const name of SERVERS) cluster.start(name);
+      await Promise.all(servers.map((name) => cluster.end(name, "SIGTERM")));
+      for (const name of servers) cluster.start(name);
       await isWhole();
       await takesChanges();
-      for (const name of SERVERS) await until(`${name} answers`, () => world.serialAt(name));
+      for (const name of servers) await until(`${name} answers`, () => world.serialAt(name));
     },
     /** Sets these addresses in an exported zone file; 0 removes the record. */
     editZone(path: string, addresses: Readonly<Record<string, number>>): void {
