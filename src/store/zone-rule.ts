@@ -237,7 +237,9 @@ function judgeChanges(j: Judging, key: string, changes: Changes, inFile: RRset):
     return { ...verdict, taken: withinLimit(taken, j.ttls) };
   }
   const isOlder = unseen.length > 0 || (j.losesFile && change.base !== "");
-  const ahead = isOlder && verdict.fate !== "overridden" ? aheadOf(j, changes, verdict) : [];
+  // A row that has won against a staged file has that file as its base, and the earlier bases would conflict with it.
+  const isOver = verdict.fate === "overridden" || (j.later.has(key) && change.base !== said);
+  const ahead = isOlder && !isOver ? aheadOf(j, changes, verdict) : [];
   return { ...verdict, taken: [...withinLimit(seen, j.ttls), ...ahead] };
 }
 

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { BATCH_SIZE_MAX } from "../../../src/features/cluster/store/batch.ts";
 import { keepMergedSerials } from "../../../src/features/zones/rebases.ts";
+import { pointAt } from "../../../src/store/history-rows.ts";
 import {
   putFile,
   putSerial,
@@ -236,4 +237,22 @@ longTest("a rollback that restores very much stays within one transaction", asyn
   const size = puts.reduce((sum, [, value]) => sum + Buffer.byteLength(value ?? "", "base64"), 0);
   assert.ok(size < BATCH_SIZE_MAX, `${size} octets`);
   assert.equal(server.served().length, lines.length);
+});
+
+test("a change that has won against a rollout outlasts the rollback of the next export", async (t) => {
+  const shared = createSharedStore(t);
+  const server = await startServer(t, shared, { lines: [a("mail", 1)] });
+  await server.put(a("mail", 2));
+  await edit(server, 10, a("mail", 2));
+  await edit(server, 1, a("mail", 1));
+  const file = join(shared.folder, "staged");
+  writeFileSync(file, `${apexText(2)}${a("mail", 3)}\n`);
+  server.loop.rows.stage({ zones: [{ ...server.loop.core.zones.get(APEX)!.zone, file }] });
+  await server.commit({ sets: setsOf(a("mail", 4)), author: { by: "test" } });
+  assert.deepEqual(await edit(server, 2, a("mail", 3)), [a("mail", 4)]);
+  const point = pointAt(shared.reader, shared.reader.head().version);
+  const source = server.loop.rows.served(APEX).file.slice(0, 12);
+  const line = `; azimuth export of ${source} with the changes up to ${point}:`;
+  await edit(server, 30, line, a("mail", 4));
+  assert.deepEqual(await edit(server, 2, a("mail", 3)), [a("mail", 4)]);
 });
