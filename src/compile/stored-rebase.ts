@@ -14,8 +14,9 @@ import {
   readZonePast,
   type ZonePast,
 } from "../store/zone-past.ts";
-import { baseOf, putRRset, type RRsetRow, rowKey } from "../store/zone-rows.ts";
+import { putRRset, type RRsetRow, rowKey } from "../store/zone-rows.ts";
 import {
+  isChange,
   isOverride,
   judgeRows,
   overrideText,
@@ -52,7 +53,7 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
   let kept = 0;
   let { isStale } = past.exported;
   const mayBeTakenOut = (row: RRsetRow): boolean =>
-    !past.exported.later.has(rowKey(row)) && !past.isUnexported(row) && baseOf(row) !== row.base;
+    !past.exported.later.has(rowKey(row)) && !past.isUnexported(row) && isChange(row);
   let addedSize = 0;
   const fits = (): boolean => past.takenSize + addedSize <= TAKEN_SIZE_MAX;
   for (const verdict of judgeRows(file, rows(), past)) {

@@ -4,7 +4,8 @@
  * the scope of the zone, which version 0.3.0 ignores.
  *
  *   ttl <seconds>              an uncommon TTL of a base. A base is a digest, so its TTL is found by trying
- *   staged r <owner> <type>    the digest of the file that was being rolled out when this RRset was changed
+ *   staged r <owner> <type>    the digest of the file that was being rolled out when this RRset was changed,
+ *                              and `baseOf` the RRset before that
  *   taken r <owner> <type>     the changes of this RRset that files have taken up
  *   exports                    the last exports that have been in force
  *   files                      the last files, and which of these changes they have seen (zone-seen.ts)
@@ -43,8 +44,8 @@ const COMMON_TTLS: readonly number[] = [
 export interface ZonePast {
   /** The TTLs that a base may have. */
   readonly ttls: readonly number[];
-  /** Keys of the RRsets that were changed while the file was being rolled out. */
-  readonly later: ReadonlySet<string>;
+  /** By key: `baseOf` the RRsets before they were changed while the file was being rolled out. */
+  readonly later: ReadonlyMap<string, string | undefined>;
   readonly exported: BesideExport;
   /** Whether an export leaves this row out. */
   readonly isUnexported: (row: RRsetRow) => boolean;
@@ -69,7 +70,7 @@ export interface ZonePast {
 
 export const NO_PAST: ZonePast = {
   ttls: COMMON_TTLS,
-  later: new Set(),
+  later: new Map(),
   exported: NO_EXPORT,
   isUnexported: () => true,
   taken: new Map(),
@@ -110,8 +111,11 @@ export function readZonePast(reader: StoreReader, scope: string, changed?: Chang
   const exported = besideExport(reader, scope, changed?.exported, appliedExports(reader, scope));
   return {
     ttls: [...list(TTL_KEYS).map(({ key }) => Number(key)), ...COMMON_TTLS],
-    later: new Set(
-      list(STAGED_KEYS).flatMap(({ key, text }) => (text === changed?.digest ? key : [])),
+    later: new Map(
+      list(STAGED_KEYS).flatMap(({ key, text }) => {
+        const [digest, before] = text.split(" ");
+        return digest === changed?.digest ? [[key, before]] : [];
+      }),
     ),
     exported,
     isUnexported: changed?.isUnexported ?? NO_PAST.isUnexported,
@@ -191,8 +195,15 @@ export function putTtls(reader: StoreReader, scope: string, ttls: Iterable<numbe
 }
 
 /** Goes with the write of an RRset during the rollout of the file with this digest. */
-export function putStaged({ scope, key }: Put, digest: string): Put {
-  return putText(scope, STAGED_KEYS + key, digest);
+export function putStaged(
+  reader: StoreReader,
+  { scope, key }: Put,
+  digest: string,
+  before: string,
+): Put[] {
+  const earlier = reader.get({ scope, key: STAGED_KEYS + key })?.value;
+  if (earlier && Buffer.from(earlier).toString().startsWith(digest)) return [];
+  return [putText(scope, STAGED_KEYS + key, `${digest} ${before}`)];
 }
 
 function putText(scope: string, key: string, text: string | null): Put {

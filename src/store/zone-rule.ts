@@ -64,7 +64,11 @@ export function* judgeRows(
     serial: serialIn(file),
     exportedAt: past.exported.version,
   };
-  const known = new Set([...past.taken.keys(), ...past.exported.later.keys()]);
+  const known = new Set([
+    ...past.taken.keys(),
+    ...past.exported.later.keys(),
+    ...past.later.keys(),
+  ]);
   const takenAt = Map.groupBy(known, (key) => key.slice(0, key.lastIndexOf(" ") + 1));
   for (const group of byOwner(rows)) {
     const prefix = ownerKeys(group[0]!.owner);
@@ -128,7 +132,7 @@ interface Changes {
   readonly sum: RRsetRow | undefined;
 }
 
-const isChange = (row: RRsetRow): boolean => baseOf(row) !== row.base;
+export const isChange = (row: RRsetRow): boolean => baseOf(row) !== row.base;
 
 function judgeRRset(
   judging: Judging,
@@ -143,7 +147,23 @@ function judgeRRset(
   const changes = changesOf(j, all, stored, inFile);
   const verdict =
     judgeAfterExport(j, key, changes, inFile) ?? judgeChanges(j, key, changes, inFile);
-  return { ...verdict, stored };
+  const back = verdict.fate === "absorbed" ? judgeWayBack(j, key, stored, inFile) : null;
+  if (back?.fate !== "counts") return { ...verdict, stored };
+  return { ...back, stored, taken: verdict.taken?.filter(({ isAhead }) => !isAhead) ?? [] };
+}
+
+/** A change during the rollout of the file wins even if it has led back to the base of the merge. */
+function judgeWayBack(
+  j: Judging,
+  key: string,
+  stored: RRsetRow | undefined,
+  inFile: RRset,
+): Verdict | null {
+  const base = j.later.get(key);
+  if (base === undefined) return null;
+  const row = { ...(stored ?? { ...inFile, rdatas: [] }), base };
+  const hasSameData = baseOf({ ...row, ttl: inFile.ttl }) === baseOf(inFile);
+  return hasSameData ? null : judgeChange(row, inFile, j.ttls, true);
 }
 
 function changesOf(
@@ -233,7 +253,9 @@ function judgeChanges(j: Judging, key: string, changes: Changes, inFile: RRset):
   const isFirst = j.fileSerial === null && said !== "" && !j.taken.has(key);
   if ((verdict.fate === "absorbed" || isFirst) && j.serial !== null && isChange(change)) {
     const rest = verdict.lostTtl === undefined ? change : withoutTtlChange(change, j.ttls);
-    const taken = isChange(rest) ? [...seen, takenUp(j, rest)] : seen;
+    const isWhole = rest === change && verdict.fate === "absorbed" && unseen.length > 0;
+    const added = isWhole ? takenApart(j, changes) : [takenUp(j, rest)];
+    const taken = isChange(rest) ? [...seen, ...added] : seen;
     return { ...verdict, taken: withinLimit(taken, j.ttls) };
   }
   const isOlder = unseen.length > 0 || (j.losesFile && change.base !== "");
@@ -241,6 +263,14 @@ function judgeChanges(j: Judging, key: string, changes: Changes, inFile: RRset):
   const isOver = verdict.fate === "overridden" || (j.later.has(key) && change.base !== said);
   const ahead = isOlder && !isOver ? aheadOf(j, changes, verdict) : [];
   return { ...verdict, taken: [...withinLimit(seen, j.ttls), ...ahead] };
+}
+
+/** A file agrees with the sum of these changes. Other files have seen only the first ones, which keep their bases. */
+function takenApart(j: Judging, { unseen, own }: Changes): Taken[] {
+  const all = own && isChange(own) ? [...unseen, { row: own, serial: null }] : unseen;
+  return all.map(({ isAhead: _, result: __, isUndone: ___, ...one }: Taken, i) =>
+    one.serial === null || i === all.length - 1 ? takenUp(j, one.row) : one,
+  );
 }
 
 /** Each change keeps its own base, for the files that have seen those before it. */

@@ -172,26 +172,26 @@ function readsOf(scope: string, owners: ReadonlyMap<string, Owner>): Range[] {
   );
 }
 
-function allWrites(
-  { store, scope, basis: { staged } }: StoredZoneInput,
-  owners: readonly Owner[],
-): Write[] {
-  const puts = owners.flatMap((owner) => writesOf(scope, owner));
+function allWrites(input: StoredZoneInput, owners: readonly Owner[]): Write[] {
+  const puts = owners.flatMap((owner) => writesOf(input, owner));
   if (puts.length === 0) return [];
   const baseTtls = owners.flatMap(({ changed, bases, stored }) =>
     [...changed].flatMap((type) => (bases.has(type) ? [] : (stored.get(type)?.ttl ?? []))),
   );
-  const marks = staged === undefined ? [] : puts.map((put) => putStaged(put, staged));
-  return [...puts, ...marks, ...putTtls(store, scope, baseTtls)];
+  return [...puts, ...putTtls(input.store, input.scope, baseTtls)];
 }
 
-function writesOf(scope: string, { name: owner, stored, now, bases, changed }: Owner): Put[] {
+function writesOf(
+  { store, scope, basis: { staged } }: StoredZoneInput,
+  { name: owner, stored, now, bases, changed }: Owner,
+): Put[] {
   return [...changed].flatMap((type) => {
     const before = stored.get(type) ?? null;
     const after = now.get(type) ?? null;
     // The serial has a row of its own.
     if ((type === Type.SOA || after === null) && baseOf(before) === baseOf(after)) return [];
     const base = bases.get(type) ?? baseOf(before);
-    return [putRRset(scope, { ...(after ?? { owner, type, ttl: 0, rdatas: [] }), base })];
+    const put = putRRset(scope, { ...(after ?? { owner, type, ttl: 0, rdatas: [] }), base });
+    return staged === undefined ? put : [put, ...putStaged(store, put, staged, baseOf(before))];
   });
 }
