@@ -75,7 +75,7 @@ export function staleExport(reader: StoreReader, inForce: ExportMark, next: Expo
 /** Whether a later export with the same number has been in force. What only that one has would look removed. */
 function hasTwin(reader: StoreReader, mark: ExportMark): boolean {
   const later = { ...readLater(reader, mark), isOpen: () => true };
-  return [...takenByExport(later, mark)].some(([key, { exportNumber, value }]) => {
+  return [...takenByExport(reader, later, mark)].some(([key, { exportNumber, value }]) => {
     const row = reader.get({ scope: STEERING_SCOPE, key });
     const { taken = [] } = withStoredRows(NO_OVERRIDES, row ? [row] : []).rows.get(key) ?? {};
     const first = taken.find((one) => one.exportNumber === exportNumber);
@@ -86,11 +86,12 @@ function hasTwin(reader: StoreReader, mark: ExportMark): boolean {
 /** The keys of the rows that are as this store's export has seen them. */
 export function keysInExport(
   reader: StoreReader,
-  { exportPoint }: ExportMark,
+  mark: ExportMark,
   scope: string,
+  prefix = "",
 ): string[] {
-  if (exportPoint === undefined || !isOwnPoint(reader, exportPoint)) return [];
-  return reader.keysBetween(scope, "", 0, versionAt(exportPoint));
+  if (!isOwnExport(reader, mark)) return [];
+  return reader.keysBetween(scope, prefix, 0, versionAt(mark.exportPoint!));
 }
 
 export interface LaterZone {
@@ -123,7 +124,11 @@ export function zonesAfterExport(
 }
 
 /** By the key of its row: the change that the export has. */
-function takenByExport({ changes, isOpen }: Later, mark: ExportMark): Map<string, TakenChange> {
+function takenByExport(
+  reader: StoreReader,
+  { changes, isOpen }: Later,
+  mark: ExportMark,
+): Map<string, TakenChange> {
   const { exportNumber = 0 } = mark;
   const seen = new Set<string>();
   const taken = new Map<string, TakenChange>();
@@ -132,7 +137,7 @@ function takenByExport({ changes, isOpen }: Later, mark: ExportMark): Map<string
     const pool = keyText({ kind: "pools", parent: "", id: former.parent });
     if (former.kind === "endpoints" && seen.has(pool)) continue;
     if (seen.has(keyText(former))) continue;
-    for (const [key, value, inFiles] of rowsOf(former)) {
+    for (const [key, value, inFiles] of rowsOf(reader, former)) {
       const isFirst = !seen.has(key) && seen.add(key);
       if (isFirst && isOpen({ scope: STEERING_SCOPE, key }))
         taken.set(key, { exportNumber, base: canonicalText(inFiles), value, isAhead: true });
@@ -143,7 +148,7 @@ function takenByExport({ changes, isOpen }: Later, mark: ExportMark): Map<string
 
 /** Only an export of this store has had what it lacks now. */
 function takenIn(reader: StoreReader, state: DesiredState): Map<string, TakenChange> {
-  const taken = takenByExport(readLater(reader, state), state);
+  const taken = takenByExport(reader, readLater(reader, state), state);
   if (taken.size === 0 || state.written === undefined || isOwnExport(reader, state)) return taken;
   const files = viewOfFiles(state, []);
   return new Map(
@@ -158,14 +163,16 @@ const isOwnExport = (reader: StoreReader, { exportPoint }: ExportMark): boolean 
 
 type Former = readonly [key: string, value: unknown, inFiles: unknown];
 
-function rowsOf(former: FormerResource): Former[] {
+function rowsOf(reader: StoreReader, former: FormerResource): Former[] {
   const { value, inFiles = value } = former;
   if (former.kind !== "pools") return [[keyText(former), value, inFiles]];
   const [ours, theirs] = [endpointsOf(value), endpointsOf(inFiles)];
-  const endpoints = [...new Set([...ours.keys(), ...theirs.keys()])].map((id): Former => {
-    const key = keyText({ kind: "endpoints", parent: former.id, id });
-    return [key, ours.get(id) ?? null, theirs.get(id) ?? null];
-  });
+  // The export has also seen that the pool lacked the endpoints that it has got since.
+  const prefix = keyText({ kind: "endpoints", parent: former.id, id: "" });
+  const stored = reader.keysBetween(STEERING_SCOPE, prefix, 0).map((key) => keyOf(key).id);
+  const endpoints = [...new Set([...ours.keys(), ...theirs.keys(), ...stored])].map(
+    (id): Former => [prefix + id, ours.get(id) ?? null, theirs.get(id) ?? null],
+  );
   return [[keyText(former), settingsOf(value), settingsOf(inFiles)], ...endpoints];
 }
 

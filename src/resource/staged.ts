@@ -28,6 +28,10 @@ export interface Staged {
   readonly share: number;
 }
 
+/** For a change by API that cannot go into the staged revision. */
+export const lostToRolloutText = (what: string, fate: "removes" | "replaces"): string =>
+  `the revision that is being rolled out ${fate} ${what}: this change lasts only until the rollout is complete`;
+
 export interface WithStaged {
   readonly state: DesiredState;
   /** Policies that differ, by their plain ids. */

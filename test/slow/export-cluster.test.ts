@@ -132,6 +132,13 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     await step(["rollout promote --to 100"], { kept: "11", gone: "", old: "" });
   });
 
+  test("a pool is deleted during its rollout, and added again after the next export", async (t) => {
+    const { run, step } = await createWorld(t, { isAlone: !isLong });
+    await run(...addSteered("img", 20), "export out", `${apply("out")} --staged --stages 50`);
+    await run(...removeSteered("img"), "rollout promote --to 100", rollback(1), "export again");
+    await step([...addSteered("img", 21), apply("again")], { img: "21" });
+  });
+
   longTest("edits of a second export bring back what the API has ended", async (t) => {
     const { run, serve, site, editZone, editConfig } = await changeAroundExport(t);
     await run(apply("out"), "export again");

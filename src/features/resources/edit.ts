@@ -8,6 +8,7 @@ import {
   keyOf,
   keyText,
   type Override,
+  type Overrides,
   pathOfKey,
   type ResourceKey,
   resourceText,
@@ -36,7 +37,12 @@ export interface EditInput extends Readable, Pick<Merged, "resting"> {
   /** Of the files, in a cluster. */
   readonly revision: number | undefined;
   /** The revision that is being rolled out. */
-  readonly staged: { readonly revision: number; readonly files: View } | null;
+  readonly staged: {
+    readonly revision: number;
+    readonly files: View;
+    /** As they count beside it. */
+    readonly overrides: Overrides;
+  } | null;
 }
 
 export interface Edit {
@@ -85,9 +91,30 @@ export function editResources(
       const isKept = !isReset && value !== undefined;
       rows.set(keyText(one), isKept ? overrideOf(input, one, value, change) : null);
     }
+    if (own !== null) forgetDeletion(input, key, rows);
     held.delete(text);
   }
   return { rows, held };
+}
+
+const rowIn = ({ rows, resting }: EditInput, key: ResourceKey): Override | undefined =>
+  rows.get(keyText(key)) ?? resting.get(keyText(key));
+
+/** The API changes a pool that it had deleted and the files have added again. No rollback may repeat the deletion. */
+function forgetDeletion(
+  input: EditInput,
+  pool: ResourceKey,
+  rows: Map<string, Override | null>,
+): void {
+  const forget = (key: ResourceKey): boolean => {
+    const row = rows.has(keyText(key)) ? rows.get(keyText(key)) : rowIn(input, key);
+    const last = row?.taken?.at(-1);
+    if (!row || row.value === null || isChange(row) || last?.value !== null || last.isAhead)
+      return false;
+    rows.set(keyText(key), { ...row, taken: row.taken!.slice(0, -1) });
+    return true;
+  };
+  if (forget(pool)) for (const key of keysIn(input, "endpoints", pool.id)) forget(key);
 }
 
 function fieldRefusal(status: 400 | 404, key: ResourceKey, detail: string, ...below: string[]) {
@@ -211,16 +238,18 @@ function poolValues(
   asked: ReadonlyMap<string, ResourceChange>,
 ): (readonly [ResourceKey, unknown])[] {
   const [before, pool] = [valueIn(input.view, key), valueIn(draft, key)];
+  const staged = pool === null && input.staged ? valueIn(input.staged.files, key) : null;
   const ids = new Set([
     ...keysIn(input, "endpoints", key.id).map(({ id }) => id),
-    ...[pool, valueIn(input.files, key)].flatMap((one) => [...endpointsOf(one).keys()]),
+    ...[pool, valueIn(input.files, key), staged].flatMap((one) => [...endpointsOf(one).keys()]),
   ]);
   const endpoints = [...ids].map((id) => ({ kind: "endpoints", parent: key.id, id }) as const);
   if (pool === null) {
     // If an export takes the deletion up and the pool is added again, older files must not bring these back.
     const isWritten = (one: ResourceKey): boolean =>
       valueIn(input.files, one) !== null ||
-      (input.rows.get(keyText(one)) ?? input.resting.get(keyText(one)))?.taken !== undefined;
+      endpointsOf(staged).has(one.id) ||
+      rowIn(input, one)?.taken !== undefined;
     const rows = endpoints.map((one) => [one, isWritten(one) ? null : undefined] as const);
     return [[key, null], ...rows];
   }
@@ -246,8 +275,8 @@ function overrideOf(
   value: unknown,
   change: ResourceChange | undefined,
 ): Override | null {
-  const { files, rows, resting, revision } = input;
-  const old = rows.get(keyText(key)) ?? resting.get(keyText(key));
+  const { files, revision } = input;
+  const old = rowIn(input, key);
   const note = change?.note;
   const other = stagedPart(input, key, { old, value, set: change?.set });
   const row: Override = {

@@ -6,11 +6,18 @@ import type { Memory } from "../../dataplane/memory.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { withZones, zoneAt } from "../../resource/changes.ts";
 import { type CombineContext, combine, withCombined } from "../../resource/overlay/combine.ts";
-import { keyOf, type Overrides, pathOfKey } from "../../resource/overlay/keys.ts";
+import {
+  keyOf,
+  keyText,
+  type Overrides,
+  pathOfKey,
+  resourceText,
+} from "../../resource/overlay/keys.ts";
 import { type Merged, merge, wantedCopies } from "../../resource/overlay/merge.ts";
-import { type View, withOverrides } from "../../resource/overlay/view.ts";
+import { type View, valueIn, withOverrides } from "../../resource/overlay/view.ts";
 import { applyPeriods } from "../../resource/periods.ts";
 import { pathText } from "../../resource/place.ts";
+import { lostToRolloutText } from "../../resource/staged.ts";
 import type { DesiredState, Zone } from "../../resource/types.ts";
 import { reviewAddresses } from "../../review/addresses.ts";
 import { NEEDS_FORCE } from "../../review/records.ts";
@@ -100,20 +107,43 @@ export function prepareChange(
   const rows = new Map([...merged.updates, ...edit.rows]);
   // A zone that is deleted at the same time must not keep its names.
   const zones = apexes.map((key): Range => ({ scope: "zones", key }));
+  const writes = steeringWrites(overrides, rows, wantedCopies(next));
   const known = new Set(merged.warnings.map(({ detail }) => detail));
   return {
     states,
     reads: [{ scope: STEERING_SCOPE, prefix: "" }, ...zones],
-    writes: steeringWrites(overrides, rows, wantedCopies(next)),
+    writes,
     steered: new Map(apexes.map((apex) => [apex, zoneAt(states[1], apex)?.steered ?? []])),
     keys: [...edit.rows.keys()],
     resources: changes.map((key) => resourceIn(next, key)),
     warnings: [
       ...lost,
       ...harms,
+      ...lostToRollout(present, changes, next.view, writes),
       ...next.warnings.map(({ detail }) => detail).filter((one) => !known.has(one)),
     ],
   };
+}
+
+/** A change wins against the staged revision, unless that removes its pool, or the two are not valid together. */
+function lostToRollout(
+  { staged, context }: Present,
+  changes: readonly ResourceChange[],
+  view: View,
+  writes: ReturnType<typeof steeringWrites>,
+): string[] {
+  const keys = changes.filter(
+    (key) => key.kind !== "names" && !key.reset && valueIn(view, key) !== null,
+  );
+  if (staged === null || keys.length === 0) return [];
+  const overrides = withRows(staged.overrides, writes);
+  const after = merge(staged.files, overrides, staged.revision, { ...context, cache: new Map() });
+  return keys.flatMap((key) => {
+    const what = `the ${resourceText(key)}`;
+    if (valueIn(after.view, key) === null) return lostToRolloutText(what, "removes");
+    const isLost = after.conflicting.has(keyText(key)) || after.suspended.has(keyText(key));
+    return isLost ? lostToRolloutText(what, "replaces") : [];
+  });
 }
 
 /** Steering may be removed on purpose, so these losses need `force` only as other harms do. */

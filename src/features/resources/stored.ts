@@ -110,7 +110,11 @@ export function createStored({ configuration, data, store, loop, memory }: Host)
       if (files?.written === undefined || !isConfigured || trouble !== null) return null;
       const { revision } = loaded;
       const merged = overlay.merged(files, beside(overrides, files), revision);
-      const next = staged && { revision: staged.revision, files: viewOfFiles(staged.state, []) };
+      const next = staged && {
+        revision: staged.revision,
+        files: viewOfFiles(staged.state, []),
+        overrides: besideStaged(overrides, staged.state),
+      };
       const { variantsMax } = signingOf(loaded.node);
       const { core } = loop;
       return { merged, overrides, revision, staged: next, context, core, memory, variantsMax };

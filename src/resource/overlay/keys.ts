@@ -45,7 +45,7 @@ export interface Change {
 }
 
 export interface TakenChange extends Change {
-  /** Of the first files that had it. */
+  /** Of the first files that had it; while it is open, of those in force. */
   readonly exportNumber: number;
   /** Later files have taken the change back. */
   readonly isUndone?: boolean;

@@ -129,12 +129,20 @@ export function settleRow(setting: Setting, row: Override): Outcome {
   if (isLater) return { isEarly: true };
   if (base === null) return at > (other?.until ?? 0) ? { update: null } : {};
   const rebased = rebase(files, key, { ...row, base });
-  // The revision that was being rolled out has come into force.
-  if (isOther) return outcomeOf(setting, row, { ...rebased, value, conflicts: [] });
+  const { exportNumber = 0 } = files.state;
+  // The revision that was being rolled out has come into force. It has not taken up a change that wins against it.
+  if (isOther) {
+    const seen = (row.taken ?? []).flatMap(({ isAhead: _, ...one }) =>
+      isInExport(one, exportNumber) ? one : [],
+    );
+    const taken = rebased.conflicts.length > 0 ? seen : rebased.taken;
+    return outcomeOf(setting, row, { ...rebased, value, taken, conflicts: [] });
+  }
   if (fits && rebased.conflicts.length > 0 && staysDeleted(setting, row)) {
-    const { exportNumber = 0 } = files.state;
     const taken = (row.taken ?? []).map(({ isAhead: _, ...one }) =>
-      isInExport(one, exportNumber) ? one : { ...one, isAhead: true },
+      isInExport(one, exportNumber)
+        ? one
+        : { ...one, ...(one.isOpen && { exportNumber }), isAhead: true },
     );
     return outcomeOf(setting, row, { value: null, wanted: null, conflicts: [], taken });
   }
@@ -165,8 +173,11 @@ function staysDeleted({ files, key, rows }: Setting, row: Override): boolean {
 }
 
 /** Whether the files have seen just those changes that the row takes them to have. */
-const isSeenBy = ({ state }: View, { taken = [] }: Override): boolean =>
-  taken.every((one) => isInExport(one, state.exportNumber ?? 0) === !one.isAhead);
+function isSeenBy({ state: { exportNumber = 0 } }: View, { taken = [] }: Override): boolean {
+  return taken.every((one) =>
+    one.isOpen ? one.exportNumber === exportNumber : isInExport(one, exportNumber) === !one.isAhead,
+  );
+}
 
 function outcomeOf({ files, key, revision }: Setting, before: Override, rebased: Rebased): Outcome {
   const { value, wanted, conflicts } = rebased;

@@ -89,7 +89,7 @@ function changesOf(files: View, key: ResourceKey, row: Override & Change) {
   const all = takenBeside(files, key, row);
   const seen = all.filter((one) => isInExport(one, exportNumber));
   const others = all.filter((one) => !seen.includes(one));
-  const unseen = withOwn(others, ownChange(key, row));
+  const unseen = withOwn(others, ownChange(key, row), exportNumber);
   const isForward = seen.some(({ isAhead }) => isAhead);
   const isBack = others.some(({ isAhead }) => !isAhead);
   const theirs = rowValueIn(files, key);
@@ -97,7 +97,11 @@ function changesOf(files: View, key: ResourceKey, row: Override & Change) {
   const inFiles = baseOf(files, key, sum.value);
   // A pool that was deleted beside older files lacks the endpoints in its base.
   const base = isForward && sum.base === canonicalText(theirs) ? inFiles : sum.base;
-  const isOther = isForward || isBack || (isRollback && base === inFiles);
+  // The files in force only happen to agree with these changes, so the row says nothing.
+  const isHidden =
+    !isChange(row) &&
+    others.some((one) => isRollback || (one.isOpen && one.exportNumber < exportNumber));
+  const isOther = isForward || isBack || isHidden || (isRollback && base === inFiles);
   return {
     seen: seen.map(({ isAhead: _, ...one }): TakenChange => one),
     unseen: unseen.map(({ isUndone: _, ...one }): TakenChange => ({ ...one, isAhead: true })),
@@ -134,10 +138,14 @@ function ownChange(key: ResourceKey, { base, value, taken = [] }: Override & Cha
 }
 
 /** What no export has is one change, and the last. */
-function withOwn(unseen: readonly TakenChange[], own: Change): readonly TakenChange[] {
+function withOwn(
+  unseen: readonly TakenChange[],
+  own: Change,
+  exportNumber: number,
+): readonly TakenChange[] {
   const open = squash([...unseen.filter(({ isOpen }) => isOpen), own]);
   const exported = unseen.filter(({ isOpen }) => !isOpen);
-  return isChange(open) ? [...exported, { ...open, exportNumber: 0, isOpen: true }] : exported;
+  return isChange(open) ? [...exported, { ...open, exportNumber, isOpen: true }] : exported;
 }
 
 function withinLimit(taken: readonly TakenChange[]): readonly TakenChange[] {

@@ -301,3 +301,59 @@ test("a deletion outlasts a rollback to files without the endpoint, but not an e
   world.edit(endpoints({ d }));
   assert.deepEqual(world.value(D), d);
 });
+
+const [SPARE, C] = ["pools  spare", "endpoints spare c"];
+const NO_SPARE = { pools: { spare: null } };
+
+test("a pool that the API has added again outlasts a rollback and a corrected export", () => {
+  const world = createWorld({}, 1);
+  const pool = world.value(SPARE);
+  world.edit(NO_SPARE, 1);
+  world.change(changeOf(SPARE, { value: pool }));
+  world.edit({}, 0, true);
+  assert.deepEqual([world.edit(NO_SPARE, 1).overridden, world.value(SPARE)], [[], pool]);
+  world.edit({}, 0, true);
+  // A new export has seen the pool, so its edit counts.
+  world.edit({}, 2);
+  assert.deepEqual([world.edit(NO_SPARE, 2).overridden, world.value(SPARE)], [[], null]);
+});
+
+test("a change that one rollback agrees with is named when the next one overrides it", () => {
+  const world = createWorld(weighs("a", 2), 1);
+  world.change(changeOf(A, { set: { weight: 5 } }));
+  world.edit(weighs("a", 5), 0, true);
+  assert.match(world.edit(weighs("a", 7), 0, true).overridden.join(), /^endpoint edge\/a, set/);
+});
+
+test("a rollback does not delete a pool again that the API has changed since", () => {
+  const world = createWorld({}, 1);
+  world.change(changeOf(SPARE, { value: null }));
+  world.edit(NO_SPARE, 1);
+  world.edit({}, 1);
+  world.change(changeOf(C, { set: MOVED }));
+  assert.deepEqual(world.edit({}, 0, true).overridden, []);
+  assert.deepEqual(world.value(C), { pop: "fra", ...MOVED });
+});
+
+test("a change that cannot go into the staged revision says so", () => {
+  const dual = endpoints({ a: { v6: "2001:db8::1" } });
+  const warningsOf = (staged: object, key: string, set: object): string => {
+    const world = createWorld(dual, 1);
+    world.staged = { revision: 2, files: viewOfFiles(loadFiles(staged).state) };
+    return world.change(changeOf(key, { set })).warnings.join();
+  };
+  assert.match(warningsOf(NO_SPARE, C, MOVED), /rolled out removes the endpoint spare\/c/);
+  assert.match(warningsOf({}, A, { v4: null }), /rolled out replaces the endpoint edge\/a/);
+  assert.doesNotMatch(warningsOf(NO_SPARE, A, MOVED), /rolled out/);
+});
+
+test("an export has not taken up a change that wins against its rollout", () => {
+  const [D, d] = ["endpoints edge d", { pop: "fra", v4: "192.0.2.4" }];
+  const world = createWorld({}, 1);
+  const state = { ...loadFiles(endpoints({ d })).state, exportNumber: 2 };
+  world.staged = { revision: 2, files: viewOfFiles(state) };
+  world.change(changeOf(D, { value: { ...d, ...MOVED } }));
+  world.edit(endpoints({ d }), 2);
+  const { overridden } = world.edit(endpoints({ d }), 1, true);
+  assert.deepEqual([overridden, world.value(D)], [[], { ...d, ...MOVED }]);
+});

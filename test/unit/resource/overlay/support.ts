@@ -53,14 +53,20 @@ export function createWorld(patch: object = {}, revision?: number) {
     files: viewOfFiles(state),
     overrides: NO_OVERRIDES,
     revision,
-    staged: null as Present["staged"],
+    staged: null as Omit<NonNullable<Present["staged"]>, "overrides"> | null,
     context,
     variantsMax: 1000,
     merged: () => merge(world.files, world.overrides, world.revision, context),
     value: (key: string) => valueIn(world.merged().view, keyOf(key)),
     prepare: (changes: readonly ResourceChange[], options: ChangeOptions = {}) =>
       prepareChange(
-        { ...world, merged: world.merged(), core: createCore(), memory },
+        {
+          ...world,
+          staged: world.staged && { ...world.staged, overrides: world.overrides },
+          merged: world.merged(),
+          core: createCore(),
+          memory,
+        },
         changes,
         options,
       ),
