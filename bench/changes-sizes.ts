@@ -3,7 +3,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { encodeStoredZone, ZONES_SCOPE } from "../src/desired/stored-zones.ts";
+import { encodeStoredZone, ZONES_SCOPE } from "../src/desired/stored-zone-rows.ts";
 import { nameFromText } from "../src/dns/names.ts";
 import type { Write } from "../src/store/transaction.ts";
 import { openStoreWriter } from "../src/store/writer.ts";

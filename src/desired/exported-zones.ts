@@ -5,13 +5,12 @@
  */
 
 import { sameValue } from "../base/same-value.ts";
-import { remoteAt } from "../resource/address-remote.ts";
-import { resourceOf, zoneAt } from "../resource/changes.ts";
+import { zoneAt } from "../resource/changes.ts";
 import { hasOwnFile, isSecondary } from "../resource/roles.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
-import { canonicalText } from "../resource/written.ts";
 import { decodeSettings, hasPrimaries, type ZoneSettings } from "../resource/zone-settings.ts";
 import type { LaterZone } from "./after-export.ts";
+import { FIELDS, type Field, fieldText, isAlike, writtenField } from "./zone-fields.ts";
 
 /** The part of a zone's row that says where its settings are. */
 export interface ZoneHome {
@@ -68,48 +67,6 @@ const withSaid = (said: Said | undefined, exportNumber: number, text: string): S
 const saidBy = (said: Said, exportNumber: number): string | undefined =>
   Object.entries(said).findLast(([number]) => Number(number) <= exportNumber)?.[1];
 
-const FIELDS = [
-  "primaries",
-  "notify",
-  "notifyNs",
-  "catalogGroups",
-  "allowTransfer",
-  "allowNotify",
-  "allowUpdate",
-  "transferSteered",
-  "strict",
-  "dnssec",
-] as const;
-type Field = (typeof FIELDS)[number];
-type Decoded = Pick<Zone, "transfer" | "strict" | "dnssec">;
-
-/** Equal for equal effects: an export names a server by an id where the API has its address. */
-function effectOf(
-  files: DesiredState,
-  { transfer, strict = false, dnssec }: Decoded,
-  field: Field,
-): unknown {
-  if (field === "strict") return strict;
-  const signing = dnssec ?? transfer.catalog?.members.dnssec;
-  if (field === "dnssec") return typeof signing === "object" ? signing.id : signing;
-  if (field === "transferSteered") return transfer.steered;
-  if (field !== "primaries" && field !== "notify") return transfer[field];
-  return transfer[field].map((id) => ({
-    ...(resourceOf(files.remotes, id) ?? remoteAt(id)),
-    id: "",
-  }));
-}
-
-function isAlike(files: DesiredState, a: Decoded, b: Decoded, field: Field): boolean {
-  return canonicalText(effectOf(files, a, field)) === canonicalText(effectOf(files, b, field));
-}
-
-/** An edit of `zoneDefaults` is no edit of the zone. */
-function fieldText(files: DesiredState, zone: Decoded, field: Field): string {
-  const isDefault = isAlike(files, zone, decodeSettings({}, files), field);
-  return isDefault ? "default" : canonicalText(effectOf(files, zone, field));
-}
-
 export function isDeleted(files: DesiredState, row: ZoneHome | undefined): boolean {
   const { exportNumber = 0, isRollback = false } = files;
   if (row?.wasDeleted === undefined) return exportNumber <= (row?.deletedUntil ?? -1);
@@ -138,7 +95,9 @@ export function settleHome<T extends ZoneHome>(files: DesiredState, apex: string
     return settleHome(files, apex, { ...row, deletedUntil: undefined, wasDeleted: deletion });
   }
   if (isWritten && wasDeleted !== undefined) {
-    const until = isDeleted(files, row) ? wasDeleted.until : undefined;
+    // A later export has a new zone of this name, which the earlier ones must not replace.
+    const counts = isDeleted(files, row) || exportNumber > wasDeleted.until;
+    const until = counts ? wasDeleted.until : undefined;
     return settleHome(files, apex, { ...row, deletedUntil: until, wasDeleted: undefined });
   }
   const zone = zoneOfFiles(files, apex, row);
@@ -201,8 +160,12 @@ export function withLater<T extends ZoneHome>(files: DesiredState, row: T, later
     return { ...row, settings: null, removed: { exportNumber, settings, changes: [] } };
   if (later.isEdited) return withAllTaken(files, row);
   if (wasDeleted) return { ...row, deletedUntil: exportNumber, wasDeleted: undefined };
-  if (row.settings !== null)
+  if (row.settings !== null) {
+    // An earlier export that was rolled back has had the zone too.
+    const isKnown = row.wasExported !== undefined && row.wasExported.exportNumber < exportNumber;
+    if (isKnown) return { ...withAllTaken(files, { ...row, settings }), settings: row.settings };
     return { ...row, wasExported: { exportNumber, settings, changes: [] } };
+  }
   if (row.exported === undefined) return row;
   const seen = decodeSettings(settings, files);
   const changes = row.exported.changes.map((one) => {
@@ -300,51 +263,34 @@ export function overriddenIn(files: DesiredState, apex: string, row: ZoneHome): 
   const isLost = (field: Field): boolean =>
     settings === null && !exported?.changes.some((one) => one.field === field);
   const before = row.exported ?? exportedAgain(files, row);
-  const isSeen = (field: Field): boolean =>
-    before!.changes.some(
-      (one) =>
-        one.field === field &&
-        (one.wasTakenBy ?? Number.POSITIVE_INFINITY) <= (files.exportNumber ?? 0),
-    );
-  return changedFields(before)
-    .filter((field) => isLost(field) && !isSeen(field))
-    .map((field) => `${field} of the zone ${apex}, set by API, is replaced by the files`);
+  const isUnseen = ({ takenBy, wasTakenBy }: FieldChange): boolean =>
+    (takenBy ?? wasTakenBy ?? Number.POSITIVE_INFINITY) > (files.exportNumber ?? 0);
+  return (before?.changes ?? [])
+    .filter((one) => isLost(one.field) && isUnseen(one))
+    .map(({ field }) => `${field} of the zone ${apex}, set by API, is replaced by the files`);
 }
 
-/** The zone of the files with these fields of the API. */
-export function withFields<Z extends Decoded>(zone: Z, ours: Decoded, fields: readonly Field[]): Z {
-  const take = <T extends object, K extends keyof T>(
-    to: T,
-    from: Partial<Record<K, unknown>>,
-    key: K,
-  ): T => {
-    const { [key]: _, ...rest } = to;
-    return (from[key] === undefined ? rest : { ...to, [key]: from[key] }) as T;
-  };
-  let [own, transfer] = [zone, zone.transfer];
-  for (const field of fields) {
-    if (field === "strict" || field === "dnssec") own = take(own, ours, field);
-    else transfer = take(transfer, ours.transfer, field === "transferSteered" ? "steered" : field);
-  }
-  const [catalog, wanted] = [transfer.catalog, ours.transfer.catalog];
-  if (catalog === null || wanted === null) return { ...own, transfer };
-  const members = withFields(catalog.members, wanted.members, fields);
-  return { ...own, transfer: { ...transfer, catalog: { ...catalog, members } } };
-}
-
-/** The settings of the API that are true of `zone`: the files may have changed others. */
+/** The settings of `zone`: as the API has written them, unless the files have changed them. */
 export function shownSettings(
   files: DesiredState,
   zone: Zone,
   { settings }: Exported,
 ): ZoneSettings {
   const ours = decodeSettings(settings, files);
-  const stale: string[] = FIELDS.filter((field) => !isAlike(files, zone, ours, field));
-  if (zone.transfer.catalog === null) stale.push("catalog");
-  const shown = Object.fromEntries(
-    Object.entries(settings).filter(([field]) => !stale.includes(field)),
+  const edits = FIELDS.filter((field) => !isAlike(files, zone, ours, field)).map(
+    (field) => [field, writtenField(files, zone, field)] as const,
   );
-  return isSecondary(zone) ? { primaries: zone.transfer.primaries, ...shown } : shown;
+  const catalog = zone.transfer.catalog === null ? undefined : settings.catalog;
+  return withValues({ ...settings, catalog }, edits);
+}
+
+/** Undefined removes a field. */
+function withValues(
+  settings: ZoneSettings,
+  values: readonly (readonly [Field, unknown])[],
+): ZoneSettings {
+  const all = Object.entries({ ...settings, ...Object.fromEntries(values) });
+  return Object.fromEntries(all.filter(([, value]) => value !== undefined));
 }
 
 /** After a request has turned the settings that it was `shown` into `wanted`. `zone`: as the files have it. */
@@ -366,8 +312,8 @@ export function withEdit(
       return { field, base, said: withSaid(said, files.exportNumber ?? 0, base) };
     }),
   ];
-  const unshown = Object.entries(exported.settings).filter(
-    ([field]) => !(field in shown) && field !== "primaries" && field !== "catalog",
-  );
-  return { ...exported, settings: { ...Object.fromEntries(unshown), ...wanted }, changes };
+  // What the files have set stays theirs, so that a rollback takes it back. The primaries give the zone its role.
+  const others = FIELDS.filter((field) => !edited.includes(field) && field !== "primaries");
+  const kept = others.map((field) => [field, exported.settings[field]] as const);
+  return { ...exported, settings: withValues(wanted, kept), changes };
 }

@@ -19,9 +19,9 @@ import { remembered } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
 import { withChanges } from "../base/sorted-list.ts";
 import { isSameExport } from "../config/export-mark.ts";
-import { packLists, unpackLists } from "../resource/added-lists.ts";
 import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
 import { savedFile } from "../resource/decode-zones.ts";
+import { lostToRolloutText } from "../resource/staged.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
 import { canonicalText } from "../resource/written.ts";
 import {
@@ -31,7 +31,6 @@ import {
   type ZoneSettings,
 } from "../resource/zone-settings.ts";
 import type { StoreReader } from "../store/reader.ts";
-import { type Write } from "../store/transaction.ts";
 import type { Log } from "../telemetry/log.ts";
 import { keysInExport, type LaterZone, zonesAfterExport } from "./after-export.ts";
 import {
@@ -40,49 +39,20 @@ import {
   lastExportIn,
   overriddenIn,
   settleHome,
-  withFields,
   withLater,
-  type ZoneHome,
   zoneOfFiles,
 } from "./exported-zones.ts";
 import type { StoreChanges } from "./store.ts";
-
-/** The key of a row is the apex. */
-export const ZONES_SCOPE = "zones";
+import {
+  decodeStoredZone,
+  listStoredZones,
+  type StoredZone,
+  ZONES_SCOPE,
+} from "./stored-zone-rows.ts";
+import { contestedFields, withFields } from "./zone-fields.ts";
 
 /** Below the state folder: what the secondaries among these zones have received. */
 const COPIES_FOLDER = "zones/api";
-
-/** Read at once. The garbage of a page dies young. */
-const PAGE_ROWS = 2000;
-
-export interface StoredZone extends ZoneHome {
-  /** Kept for clients; they mean nothing to the server. */
-  readonly attributes: Readonly<Record<string, string>>;
-  /** A4. Of a secondary: a random part of the name of its file. */
-  readonly copy?: string;
-}
-
-export const encodeStoredZone = (row: StoredZone): Uint8Array =>
-  Buffer.from(JSON.stringify(packLists(row)));
-
-/** Deletes a row that says nothing. */
-export function putStoredZone(apex: string, row: StoredZone): Write {
-  const { settings, exported, removed, deletedUntil, wasDeleted, attributes } = row;
-  const isEmpty =
-    (settings ?? exported ?? removed ?? deletedUntil ?? wasDeleted) === undefined &&
-    Object.keys(attributes).length === 0;
-  return {
-    kind: "put",
-    scope: ZONES_SCOPE,
-    key: apex,
-    value: isEmpty ? null : encodeStoredZone(row),
-  };
-}
-
-const decoder = new TextDecoder();
-export const decodeStoredZone = (value: Uint8Array): StoredZone =>
-  unpackLists(JSON.parse(decoder.decode(value)));
 
 export interface StoredZones {
   /** `state` with these zones. The same object as long as nothing changes. */
@@ -104,6 +74,10 @@ export interface StoredZones {
     readonly ended: readonly string[];
     readonly overridden: readonly string[];
   };
+  /** The files that are being rolled out; null if there are none any more. */
+  stage(files: DesiredState | null): void;
+  /** One line for each part of a change that will be lost when those files come into force. */
+  lostToRollout(before: Zone | undefined, after: Zone): readonly string[];
   /** What extend() gave is in force. Gives the files of secondaries that are gone. */
   handedOn(): readonly string[];
   warnings(): readonly string[];
@@ -126,6 +100,7 @@ interface State extends StoredZonesOptions {
   /** Rows that extend() has not seen. */
   readonly fresh: Set<string>;
   last: { readonly given: DesiredState; readonly state: DesiredState } | null;
+  staged: DesiredState | null;
   /** By the text of the settings: zones with equal ones share the result. */
   readonly decoded: Map<string, DecodedSettings>;
   readonly unsettled: Map<string, StoredZone>;
@@ -150,6 +125,7 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
     reading: "none",
     fresh: new Set(),
     last: null,
+    staged: null,
     decoded: new Map(),
     unsettled: new Map(),
     later: new Map(),
@@ -170,6 +146,10 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
     lastExport: () => s.rows.values().reduce((last, row) => Math.max(last, lastExportIn(row)), 0),
     overriddenOf: (apex) => overriddenIn(s.last!.given, apex, rowBeside(s, s.last!.given, apex)!),
     preview: (next) => preview(s, next),
+    stage(files) {
+      s.staged = files;
+    },
+    lostToRollout: (before, after) => lostToRollout(s, before, after),
     handedOn: () => s.forgotten.splice(0),
     brokenBy: (next) => brokenBy(s, next),
     warnings() {
@@ -181,10 +161,27 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
   };
 }
 
+/** For other files than those in force. `prefix`: of the zones that will be asked for. */
+function trialOf(s: State, files: DesiredState, prefix?: string): State {
+  const later = laterZones(s, files, prefix);
+  return { ...s, decoded: new Map(), unsettled: new Map(), broken: new Map(), later };
+}
+
+function lostToRollout(s: State, before: Zone | undefined, after: Zone): string[] {
+  if (s.staged === null) return [];
+  const { apex } = after;
+  const theirs = zoneOf(trialOf(s, s.staged, apex), s.staged, apex);
+  if (theirs === undefined) return before ? [lostToRolloutText(`the zone ${apex}`, "removes")] : [];
+  // Other `zoneDefaults` override nothing.
+  if (theirs.isFromApi) return [];
+  return contestedFields(s.staged, before, after, theirs).map((field) =>
+    lostToRolloutText(`${field} of the zone ${apex}`, "replaces"),
+  );
+}
+
 function preview(s: State, next: DesiredState): ReturnType<StoredZones["preview"]> {
-  const later = laterZones(s, next);
-  const trial: State = { ...s, decoded: new Map(), unsettled: new Map(), broken: new Map(), later };
-  const rows = [...new Set([...s.rows.keys(), ...later.keys()])]
+  const trial = trialOf(s, next);
+  const rows = [...new Set([...s.rows.keys(), ...trial.later.keys()])]
     .map((apex) => [apex, rowBeside(trial, next, apex) ?? NO_ROW] as const)
     .filter(
       ([apex, row]) =>
@@ -211,14 +208,14 @@ function preview(s: State, next: DesiredState): ReturnType<StoredZones["preview"
   return { state: { ...next, zones }, ended, overridden };
 }
 
-function laterZones(s: State, files: DesiredState): Map<string, LaterZone> {
+function laterZones(s: State, files: DesiredState, prefix?: string): Map<string, LaterZone> {
   const isOlder = (apex: string): boolean => {
     const last = lastExportIn(s.rows.get(apex) ?? NO_ROW);
     return last > 0 && last < (files.exportNumber ?? 0);
   };
   try {
     const later = zonesAfterExport(s.reader(), files, ZONES_SCOPE, isOlder);
-    for (const apex of keysInExport(s.reader(), files, ZONES_SCOPE)) {
+    for (const apex of keysInExport(s.reader(), files, ZONES_SCOPE, prefix)) {
       const [row, zone] = [s.rows.get(apex) ?? NO_ROW, zoneAt(files, apex)];
       const seen = { settings: row.settings ?? {}, wasDeleted: false };
       if (!zone && row.settings !== null && !row.wasExported)
@@ -257,7 +254,7 @@ function readAll(s: State): boolean {
   const isFirst = s.reading === "none";
   try {
     const reader = s.reader();
-    const list = reader.consistently(() => listRows(reader));
+    const list = reader.consistently(() => listStoredZones(reader));
     const found = new Set(s.rows.size === 0 ? [] : list.apexes);
     const gone = [...s.rows.keys()].filter((apex) => !found.has(apex) && put(s, apex, null));
     const others = list.apexes.filter((apex, i) => put(s, apex, list.rows[i]!));
@@ -275,21 +272,6 @@ function readAll(s: State): boolean {
   }
 }
 
-/** Most rows are equal, and share one object. */
-function listRows(reader: StoreReader): { apexes: string[]; rows: StoredZone[] } {
-  const known = new Map<string, StoredZone>();
-  const [apexes, rows]: [string[], StoredZone[]] = [[], []];
-  for (;;) {
-    const page = reader.texts(ZONES_SCOPE, { after: apexes.at(-1) ?? "", limit: PAGE_ROWS });
-    for (const [apex, text] of page) {
-      if (!known.has(text)) known.set(text, unpackLists(JSON.parse(text)));
-      apexes.push(apex);
-      rows.push(known.get(text)!);
-    }
-    if (page.length < PAGE_ROWS) return { apexes, rows };
-  }
-}
-
 /** False if the row is as it was. */
 function put(s: State, apex: string, row: StoredZone | null): boolean {
   const before = s.rows.get(apex) ?? null;
@@ -300,7 +282,7 @@ function put(s: State, apex: string, row: StoredZone | null): boolean {
   if (row === null) s.rows.delete(apex);
   else s.rows.set(apex, row);
   s.unsettled.delete(apex);
-  if (s.later.has(apex) && !laterZones(s, s.last!.given).has(apex)) s.later.delete(apex);
+  if (s.later.has(apex) && !laterZones(s, s.last!.given, apex).has(apex)) s.later.delete(apex);
   s.fresh.add(apex);
   return true;
 }

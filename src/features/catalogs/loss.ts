@@ -5,7 +5,7 @@
  */
 import { reasonOf } from "../../base/reason.ts";
 import { sameValue } from "../../base/same-value.ts";
-import { ZONES_SCOPE } from "../../desired/stored-zones.ts";
+import { ZONES_SCOPE } from "../../desired/stored-zone-rows.ts";
 import type { Host } from "../../host/service.ts";
 import { logProblem, parseRows, stateFile } from "../../state/state-file.ts";
 import { readStates } from "./rows.ts";

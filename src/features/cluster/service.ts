@@ -51,6 +51,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     report: (loaded) => post({ kind: "stage-loaded", ...loaded }),
     expand: host.composer.preview,
     withOverrides(next) {
+      host.storedZones.stage(next?.state ?? null);
       loop.rows.stage(next?.state ?? null);
       return services.get(resourceService).stage(next);
     },

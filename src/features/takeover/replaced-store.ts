@@ -13,7 +13,7 @@ import { loadConfig } from "../../config/load.ts";
 import { DATABASE_SCOPE } from "../../control/databases.ts";
 import { TSIG_SCOPE } from "../../desired/stored-keys.ts";
 import { combineContext, readStored } from "../../desired/stored-steering.ts";
-import { ZONES_SCOPE } from "../../desired/stored-zones.ts";
+import { ZONES_SCOPE } from "../../desired/stored-zone-rows.ts";
 import { AS_SERVED } from "../../reload/config-reader.ts";
 import { zoneAt } from "../../resource/changes.ts";
 import { merge } from "../../resource/overlay/merge.ts";

@@ -7,7 +7,7 @@
  * settings stay: a mistake in the files can be taken back, and the zone returns whole.
  */
 
-import { putStoredZone } from "../../desired/stored-zones.ts";
+import { putStoredZone } from "../../desired/stored-zone-rows.ts";
 import type { Host } from "../../host/service.ts";
 import { zoneAt } from "../../resource/changes.ts";
 

@@ -18,7 +18,6 @@ import {
   deletionIn,
   hasSameRole,
   withEdit,
-  withFields,
 } from "../../desired/exported-zones.ts";
 import type { Committed, Prepared } from "../../desired/store.ts";
 import {
@@ -26,7 +25,8 @@ import {
   putStoredZone,
   type StoredZone,
   ZONES_SCOPE,
-} from "../../desired/stored-zones.ts";
+} from "../../desired/stored-zone-rows.ts";
+import { withFields } from "../../desired/zone-fields.ts";
 import { nameFromText } from "../../dns/names.ts";
 import type { RecordNote } from "../../formats/records.ts";
 import type { Host } from "../../host/service.ts";

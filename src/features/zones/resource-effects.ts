@@ -82,7 +82,8 @@ export function reviewTurn(
   warnings.push(...idleSettings(old, changes.put, served));
   if (before && after && isPrimary(before) && !isPrimary(after))
     warnings.push(`${apex}: its records will be replaced by those of its primaries, or expire`);
-  if (after === undefined) {
+  if (after) warnings.push(...host.storedZones.lostToRollout(before, after));
+  else {
     const isShown = holder && createReadTest(holder);
     warnings.push(...reviewAliasesOfZones(host, configuration.desired(), changes, isShown));
   }

@@ -2,7 +2,7 @@
 /** A zone as a resource: where it comes from, its settings, and what a change of it can lead to. */
 import { hash } from "node:crypto";
 import { shownSettings } from "../../desired/exported-zones.ts";
-import type { StoredZone } from "../../desired/stored-zones.ts";
+import type { StoredZone } from "../../desired/stored-zone-rows.ts";
 import type { Converted } from "../../formats/convert.ts";
 import type { RecordNote } from "../../formats/records.ts";
 import type { Host } from "../../host/service.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Other settings, such as `dnssec: on`, may have a zone compiled or signed again although no record has changed. */
 import type { StoreChanges } from "../../desired/store.ts";
-import { ZONES_SCOPE } from "../../desired/stored-zones.ts";
+import { ZONES_SCOPE } from "../../desired/stored-zone-rows.ts";
 import type { Host } from "../../host/service.ts";
 import { isToBeSigned } from "../../resource/signing.ts";
 import type { Lag } from "../../store/progress.ts";

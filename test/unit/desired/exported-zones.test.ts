@@ -8,9 +8,12 @@ import {
   settleHome,
   shownSettings,
   withEdit,
+  withLater,
   type ZoneHome,
   zoneOfFiles,
 } from "../../../src/desired/exported-zones.ts";
+import { propertiesShape } from "../../../src/features/zones/schemas.ts";
+import { decodeSettings } from "../../../src/resource/zone-settings.ts";
 import { loadFiles } from "../resource/overlay/support.ts";
 
 const APEX = "a.example.";
@@ -113,4 +116,49 @@ test("a deletion covers all exports that have had the zone", () => {
       for (const next of all) assert.equal(zoneOfFiles(next, APEX, row), undefined);
     }
   }
+});
+
+test("settings from the files are shown, and do not become those of the API by another change", () => {
+  const edits = {
+    allowTransfer: ["192.0.2.0/24", { prefix: "2001:db8::/32", tls: true }],
+    allowNotify: ["any"],
+    catalogGroups: ["a"],
+    transferSteered: "flatten",
+    dnssec: "on",
+  };
+  const edited = files(1, { ...edits, notifyNs: true });
+  const shown = shownSettings(edited, edited.zones[0]!, taken.exported!);
+  assert.partialDeepStrictEqual(shown, edits);
+  const { settings } = propertiesShape.parse({ settings: shown, attributes: {} });
+  assert.deepEqual(decodeSettings(settings, edited).transfer, edited.zones[0]!.transfer);
+  const next = withEdit(edited, edited.zones[0]!, taken.exported!, [
+    shown,
+    { ...settings, catalogGroups: ["b"] },
+  ]);
+  assert.deepEqual(next.settings, { strict: true, catalogGroups: ["b"] });
+});
+
+test("the export of a deleted zone does not replace a new one that was exported too", () => {
+  const deleted = settleHome(files(0, null), APEX, { settings: null, deletedUntil: 1 });
+  const settings = { catalogGroups: ["new"] };
+  const second = settleHome(files(2, settings), APEX, { ...deleted, settings });
+  assert.deepEqual(settleHome({ ...first, isRollback: true }, APEX, second).settings, settings);
+});
+
+test("a setting that was changed after the second export outlasts the return of the first", () => {
+  const second = files(2, { strict: true });
+  const changed = { ...settleHome(files(0, null), APEX, taken), settings: { strict: false } };
+  const row = withLater(second, changed, { settings: { strict: true }, wasDeleted: false });
+  const back = settleHome(files(0, null), APEX, settleHome(second, APEX, row));
+  assert.deepEqual(changedFields(settleHome(first, APEX, back).exported), ["strict"]);
+});
+
+test("an exported setting is named when the edit of an earlier export overrides it", () => {
+  const settings = { strict: true, catalogGroups: ["ours"] };
+  const changed = { ...settleHome(files(0, null), APEX, taken), settings };
+  const row = settleHome(files(2, settings), APEX, changed);
+  assert.match(
+    overriddenIn(files(1, { catalogGroups: ["theirs"] }), APEX, row).join(),
+    /^catalogGroups/,
+  );
 });

@@ -5,11 +5,11 @@ import { dirname } from "node:path";
 import { type TestContext, test } from "node:test";
 import { NOTHING_DESIRED } from "../../../src/control/state.ts";
 import {
-  createStoredZones,
   encodeStoredZone,
   type StoredZone,
   ZONES_SCOPE,
-} from "../../../src/desired/stored-zones.ts";
+} from "../../../src/desired/stored-zone-rows.ts";
+import { createStoredZones } from "../../../src/desired/stored-zones.ts";
 import { remoteAt } from "../../../src/resource/address-remote.ts";
 import { zoneChanges } from "../../../src/resource/changes.ts";
 import type { DesiredState } from "../../../src/resource/types.ts";

@@ -305,7 +305,7 @@ function lostRows(
     host.store.reader.list(zoneScope(apex), RRSET_KEYS, { after: "", limit: 1 }).length > 0;
   return changed
     .filter(({ apex, path }) => path === null && !(after && zoneAt(after, apex)?.isFromApi))
-    .filter(({ apex }) => hasRows(apex))
+    .filter(({ apex }) => !zoneAt(host.loop.core.desired, apex)?.isFromApi && hasRows(apex))
     .map(({ apex }) => `all changed records of ${apex}, which has no file any more`);
 }
 

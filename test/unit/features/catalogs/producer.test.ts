@@ -2,7 +2,7 @@
 /** The rows of produced catalogs in a real store, read back as a secondary would. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { ZONES_SCOPE } from "../../../../src/desired/stored-zones.ts";
+import { ZONES_SCOPE } from "../../../../src/desired/stored-zone-rows.ts";
 import { nameFromText } from "../../../../src/dns/names.ts";
 import { createProducer, type Producer } from "../../../../src/features/catalogs/producer.ts";
 import { readStates, writesOfLaterSerial } from "../../../../src/features/catalogs/rows.ts";
