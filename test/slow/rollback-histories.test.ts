@@ -54,11 +54,8 @@ const KINDS = {
       if (from > 0) return `endpoint set ${id}/a v4=${ip(to)}`;
       return `pool add ${id} endpoints.a.pop=fra endpoints.a.v4=${ip(to)}`;
     },
-    edit({ config }, id, to) {
-      // The model has one number for a pool and its endpoint, so it cannot tell when both sides add the pool.
-      if (to === 0 && id in FIRST) return false;
-      put(config, ["pools", id], to && { endpoints: { a: endpoint(to) } });
-    },
+    edit: ({ config }, id, to) =>
+      void put(config, ["pools", id], to && { endpoints: { a: endpoint(to) } }),
     async read({ run }, id) {
       const { code, out } = await run(`pool show ${id}`);
       return code === 0 && (numberIn(out) ? out : ip(255));
@@ -83,8 +80,9 @@ const KINDS = {
       if (!config.hasIn(["zones", `${id}.test`])) return false;
       put(config, ["zones", `${id}.test`, ...(to ? ["allowTransfer"] : [])], to && [ip(to)]);
     },
-    async read({ server, transfersOf }, id) {
-      return (await ask(server, `${id}.test.`, "SOA")).length > 0 && transfersOf(`${id}.test.`);
+    async read({ server, run }, id) {
+      const isServed = (await ask(server, `${id}.test.`, "SOA")).length > 0;
+      return isServed && (await run(`zone settings ${id}.test`)).out;
     },
   },
 };
@@ -114,11 +112,8 @@ async function startWorld(t) {
   await run("zone add api.test --nameservers ns.invalid");
   for (const name of ["azimuth.yaml", "zone"]) cpSync(site.path(name), site.path(`0/${name}`));
   const server = { host: "127.0.0.1", port: cluster.port("ns1") };
-  /** Only an export shows the settings of the files together with those of the API. */
   const read = async (items: readonly string[]) => {
-    await run("export view --force");
-    const { zones } = configIn(site, "view").toJS();
-    const context = { run, server, transfersOf: (apex) => zones[apex.slice(0, -1)]?.allowTransfer };
+    const context = { run, server };
     const found = {};
     for (const item of items) found[item] = numberIn(await kindOf(item).read(context, item));
     return found;
@@ -137,7 +132,7 @@ for (const seed of SEEDS) {
     const { site, run, read, revision } = await startWorld(t);
     const values = Object.fromEntries(ITEMS.map((item) => [item, FIRST[item] ?? 0]));
     const revisions = [{ values, seen: 0, folder: "0", number: 1 }];
-    const model = createMergeModel(revisions[0]);
+    const model = createMergeModel(revisions[0], (item) => kindOf(item) === KINDS.customer);
     const log: [item: string, text: string][] = [];
     const some = (share: number) =>
       Object.keys(model.served).filter(() => nextRandom(prng) % 100 < share);
@@ -148,12 +143,13 @@ for (const seed of SEEDS) {
       faults.push(`${item} (${values[item]}) ${what}: ${story.join(", ")}`);
       delete model.served[item];
     };
-    const change = async (share: number) => {
-      for (const item of some(share)) {
+    const change = async (items: readonly string[], note = model.change) => {
+      for (const item of items) {
+        if (!(item in model.served)) continue;
         const [from, to] = [model.served[item], other(model.served[item])];
-        const { code, err } = await run(`${kindOf(item).command(item, to, from)} --force`);
+        const { code, out, err } = await run(`${kindOf(item).command(item, to, from)} --force`);
         log.push([item, `API ${to}`]);
-        if (code === 0) model.change(item, to);
+        if (code === 0) note(item, to, out + err);
         else object(item, err);
       }
     };
@@ -165,19 +161,21 @@ for (const seed of SEEDS) {
         edited[item] = to;
         log.push([item, `edit ${to}`]);
       }
+      // Only a change of the steering is rolled out in stages.
+      config.setIn(["policies", "to1", "ttlSecs"], 100 + Number(folder));
       site.write(`${folder}/azimuth.yaml`, String(config));
       return { ...files, values: edited, folder };
     };
     let inForce = revisions[0];
     for (let round = 1; round <= ROUNDS; round += 1) {
-      await change(round === 1 ? 70 : 8);
+      await change(some(round === 1 ? 70 : 8).flatMap((one) => pick([one, one, [one, one]])));
       const step = round === 1 ? "export" : pick(["export", "edit", "roll", "roll", "roll"]);
       let files = pick([revisions[0], ...revisions].filter((one) => one !== inForce));
       if (step === "export") {
         log.push(["", `export ${round}`]);
         assert.equal((await run(`export ${round}`)).code, 0);
         files = edit(model.export(), `${round}`);
-        await change(pick([0, 10]));
+        await change(some(pick([0, 10])));
       } else if (step === "edit") {
         // The files in force, or an export that was rolled back.
         const from = pick(revisions.filter((one) => one === inForce || one.seen > inForce.seen));
@@ -185,10 +183,22 @@ for (const seed of SEEDS) {
         cpSync(site.path(from.folder), site.path(`${round}`), { recursive: true });
         files = edit(from, `${round}`);
       }
-      log.push(["", `${step === "roll" ? "roll" : "apply"} ${files.folder}`]);
-      const line = step === "roll" ? `rollback ${files.number}` : `apply ${round}/azimuth.yaml`;
-      const { code, out, err } = await run(`${line} --yes --force`);
+      const way = step === "roll" ? "roll" : pick(["apply", "stage"]);
+      log.push(["", `${way} ${files.folder}`]);
+      const line = way === "roll" ? `rollback ${files.number}` : `apply ${round}/azimuth.yaml`;
+      const stages = way === "stage" ? " --staged --stages 50" : "";
+      const { code, out, err } = await run(`${line}${stages} --yes --force`);
       assert.equal(code, 0, out + err);
+      const during = new Map<string, { to: number; wins: boolean }>();
+      if (way === "stage") {
+        const differing = some(50).filter((one) => files.values[one] !== model.served[one]);
+        await change([...new Set([...differing, ...some(8)])], (item, to, reply) =>
+          during.set(item, { to, wins: !reply.includes("being rolled out") }),
+        );
+        log.push(["", "promote"]);
+        const promoted = await run("rollout promote --to 100");
+        assert.equal(promoted.code, 0, promoted.out + promoted.err);
+      }
       if (step !== "roll") revisions.push(Object.assign(files, { number: await revision() }));
       inForce = files;
       const before = { ...model.served };
@@ -196,15 +206,28 @@ for (const seed of SEEDS) {
       const overridden = /^The files override.*\n( {2}.*\n)*/m.exec(out + err)?.[0] ?? "";
       const said = overridden + (out + err).match(/^.*(no longer served|needs it).*$/gm);
       for (const [item, value] of Object.entries(await read(Object.keys(conflicts))))
-        if (value !== conflicts[item] && !said.includes(item))
+        if (value !== conflicts[item] && !during.has(item) && !said.includes(item))
           object(item, "loses a change without a warning");
       for (const item of Object.keys(model.served))
-        if (overridden.includes(item)) object(item, "has no conflict, but a warning");
+        if (overridden.includes(item))
+          object(item, `has no conflict, but "${overridden.match(`.*${item}.*`)}"`);
       const warnings = `${(out + err).match(/warning: .*/g)}`;
       for (const item of Object.keys(model.served).filter((one) => /^(host|shop)/.test(one))) {
         const ends = before[item] > 0 && model.served[item] === 0;
         if (ends !== warnings.includes(item) && !/\d+ more/.test(warnings))
           object(item, ends ? "ends without a warning" : "has a warning, but does not end");
+      }
+      for (const [item, value] of Object.entries(await read([...during.keys()]))) {
+        const { to, wins } = during.get(item);
+        if (wins !== (value === to))
+          object(item, wins ? "is lost in a rollout" : "has a warning, but stays");
+        // A pool that both sides add is no change of the API, though its endpoint is.
+        else if (
+          wins &&
+          !(item.startsWith("group") && before[item] === 0 && files.values[item] > 0)
+        )
+          model.changeDuring(files, item, to);
+        else delete model.served[item];
       }
       for (const wait of [0, SETTLE_MS]) {
         await pause(wait);

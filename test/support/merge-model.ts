@@ -9,18 +9,27 @@ export interface Files {
   readonly seen: number;
 }
 
-export function createMergeModel(first: Files) {
+/** `isZone`: one that is added is another than any before it, so its deletion cancels nothing. */
+export function createMergeModel(first: Files, isZone: (item: string) => boolean) {
   const changes: { item: string; from: number; to: number }[] = [];
   const served = { ...first.values };
   /** The files of a rollback have agreed with their changes. Only further rollbacks have a clear meaning. */
   const agreed = new Set<string>();
-  return {
+  /** How many changes there had been at the last export, or when the files came. */
+  let fixed = 0;
+  const forget = (item: string, start: number) => {
+    for (const one of changes.slice(start)) if (one.item === item) one.item = "";
+  };
+  const model = {
     /** Without the items that have had a conflict. */
     served,
     change(item: string, to: number): void {
       changes.push({ item, from: served[item], to });
       served[item] = to;
-      // Back to what an edit has made of a change: older files may or may not bring that change back.
+      // As in git, changes that cancel each other are none.
+      const { from } = changes.slice(fixed).find((one) => one.item === item);
+      if (from === to && !(isZone(item) && to === 0)) forget(item, fixed);
+      // They cancel each other beside some files, and not beside others.
       const own = changes.filter((one) => one.item === item);
       if (
         agreed.has(item) ||
@@ -28,15 +37,33 @@ export function createMergeModel(first: Files) {
       )
         delete served[item];
     },
-    export: (): Files => ({ values: { ...served }, seen: changes.length }),
+    /** A change that was made during the rollout of these files, which are in force now. It wins. */
+    changeDuring({ values, seen }: Files, item: string, to: number): void {
+      if (!(item in served)) {
+        forget(item, seen);
+        served[item] = values[item];
+      }
+      // Both sides have made it, so a rollback may keep it or not.
+      if (served[item] === to) delete served[item];
+      else model.change(item, to);
+    },
+    export(): Files {
+      fixed = changes.length;
+      return { values: { ...served }, seen: fixed };
+    },
     /** Gives the items that both sides have changed, with the value of the API. */
     bring({ values, seen }: Files, isRollback: boolean): Record<string, number> {
       const conflicts = {};
+      fixed = changes.length;
       for (const item of Object.keys(served)) {
         const unseen = changes.slice(seen).filter((one) => one.item === item);
         const before = served[item];
         served[item] = unseen.at(-1)?.to ?? values[item];
-        if (agreed.has(item) && !isRollback && values[item] !== before) {
+        // The first changes have cancelled each other, and the next one began with an edit.
+        const hasTwoBases = unseen.some(
+          ({ from }, i) => unseen[i - 1]?.to === unseen[0].from && from !== unseen[0].from,
+        );
+        if (hasTwoBases || (agreed.has(item) && !isRollback && values[item] !== before)) {
           delete served[item];
           continue;
         }
@@ -52,4 +79,5 @@ export function createMergeModel(first: Files) {
       return conflicts;
     },
   };
+  return model;
 }
