@@ -42,6 +42,18 @@ export interface Exported {
   readonly settings: ZoneSettings;
   /** The fields that it has changed since. */
   readonly changes: readonly FieldChange[];
+  readonly covered?: readonly CoveredEdit[];
+}
+
+/** An edit of the files that the API has changed again. If it changes it back, the value is still that of the files. */
+interface CoveredEdit {
+  readonly field: Field;
+  readonly exportNumber: number;
+  /** What the files said (`fieldText`). */
+  readonly text: string;
+  /** What the API had before the edit. */
+  readonly value: unknown;
+  readonly change?: FieldChange | undefined;
 }
 
 interface FieldChange {
@@ -116,6 +128,8 @@ export function settleHome<T extends ZoneHome>(files: DesiredState, apex: string
     return settleHome(files, apex, { ...row, exported: back, removed: undefined });
   }
   if (exported === undefined) return row;
+  const uncovered = withoutCancelled(files, exported);
+  if (uncovered !== exported) return settleHome(files, apex, { ...row, exported: uncovered });
   if (zone === undefined) {
     const isUnseen = exportNumber < exported.exportNumber;
     const rest = isUnseen
@@ -131,6 +145,26 @@ export function settleHome<T extends ZoneHome>(files: DesiredState, apex: string
     changes: settleChanges(files, zone, exported),
   };
   return sameValue(next, exported) ? row : { ...row, exported: next };
+}
+
+/** Older files take back an edit that the API has only restored. */
+function withoutCancelled(files: DesiredState, exported: Exported): Exported {
+  const { settings, changes, covered = [] } = exported;
+  const edit = covered.find(
+    ({ field, exportNumber, text }) =>
+      (files.exportNumber ?? 0) < exportNumber &&
+      changes.some(
+        (one) => one.field === field && one.takenBy !== undefined && one.base === text,
+      ) &&
+      fieldText(files, decodeSettings(settings, files), field) === text,
+  );
+  if (edit === undefined) return exported;
+  return {
+    ...exported,
+    settings: withValues(settings, [[edit.field, edit.value]]),
+    changes: changes.flatMap((one) => (one.field === edit.field ? (edit.change ?? []) : one)),
+    covered: covered.filter((one) => one !== edit),
+  };
 }
 
 /** With the changes since its export, if the files have come forward to that again. */
@@ -300,6 +334,7 @@ export function withEdit(
   exported: Exported,
   [shown, wanted]: readonly [ZoneSettings, ZoneSettings],
 ): Exported {
+  const { exportNumber = 0 } = files;
   const [before, after] = [decodeSettings(shown, files), decodeSettings(wanted, files)];
   const edited = FIELDS.filter(
     (field) => !sameValue(shown[field], wanted[field]) || !isAlike(files, before, after, field),
@@ -309,11 +344,22 @@ export function withEdit(
     ...edited.map((field) => {
       const base = fieldText(files, zone, field);
       const { said } = exported.changes.find((one) => one.field === field) ?? {};
-      return { field, base, said: withSaid(said, files.exportNumber ?? 0, base) };
+      const taken = isAlike(files, zone, after, field) && { takenBy: exportNumber };
+      return { field, base, ...taken, said: withSaid(said, exportNumber, base) };
     }),
   ];
   // What the files have set stays theirs, so that a rollback takes it back. The primaries give the zone its role.
   const others = FIELDS.filter((field) => !edited.includes(field) && field !== "primaries");
   const kept = others.map((field) => [field, exported.settings[field]] as const);
-  return { ...exported, settings: withValues(wanted, kept), changes };
+  const ours = decodeSettings(exported.settings, files);
+  const ofFiles = edited.filter((field) => !isAlike(files, before, ours, field));
+  const covered = [
+    ...(exported.covered ?? []).filter(({ field }) => !ofFiles.includes(field)),
+    ...ofFiles.map((field) => {
+      const change = exported.changes.find((one) => one.field === field);
+      const text = fieldText(files, zone, field);
+      return { field, exportNumber, text, value: exported.settings[field], change };
+    }),
+  ];
+  return { ...exported, settings: withValues(wanted, kept), changes, covered };
 }

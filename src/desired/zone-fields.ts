@@ -95,7 +95,7 @@ export function writtenField(files: DesiredState, zone: Zone, field: Field): unk
     case "allowTransfer":
     case "allowNotify":
     case "allowUpdate":
-      return transfer[field].map(writtenRule);
+      return zone.writtenLists?.[field] ?? transfer[field].map(writtenRule);
     default:
       return effectOf(files, zone, field) ?? false;
   }

@@ -169,10 +169,30 @@ export function decodeZones(
     // Nobody validates a catalog: its setting is for its members.
     const signed = transfer.catalog === null ? dnssec : null;
     const aliases = decodeAliases(name, fields, [...path, "aliases"], options.placeOf, faults);
-    zones.set(apex, { apex, file, steered: names, transfer, strict, ...signed, ...aliases });
+    const named = !isCommon && listsWithRemotes(fields, options.transfer.remoteIds);
+    zones.set(apex, {
+      apex,
+      file,
+      steered: names,
+      transfer,
+      strict,
+      ...signed,
+      ...aliases,
+      ...named,
+    });
   }
   const all = [...zones.values(), ...zonesWithoutRow(found, keys, usual, options)];
   return { zones: all.sort((a, b) => byCode(a.apex, b.apex)), steers, faults };
+}
+
+function listsWithRemotes(
+  { allowTransfer, allowNotify, allowUpdate }: ZoneOptions["defaults"],
+  remoteIds: ReadonlySet<unknown>,
+): Pick<Zone, "writtenLists"> {
+  const lists = Object.entries({ allowTransfer, allowNotify, allowUpdate }).filter(([, rows]) =>
+    rows?.some((row) => remoteIds.has(row)),
+  );
+  return lists.length === 0 ? {} : { writtenLists: Object.fromEntries(lists) };
 }
 
 const NO_NAMES: Zone["steered"] = [];

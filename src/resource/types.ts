@@ -470,6 +470,8 @@ export interface Zone {
   /** By the owners of ALIAS records; not given: none has regions. */
   readonly aliases?: Readonly<Record<string, AliasRegions>> | undefined;
   readonly transfer: ZoneTransfer;
+  /** Its access lists that name remotes, as they are written: `transfer` has only their addresses. */
+  readonly writtenLists?: Readonly<Record<string, unknown>>;
   /** Warnings refuse it, too. */
   readonly strict?: boolean;
   /** Not given: it is not signed, or stays signed if it was. */

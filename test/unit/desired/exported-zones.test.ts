@@ -162,3 +162,24 @@ test("an exported setting is named when the edit of an earlier export overrides 
     /^catalogGroups/,
   );
 });
+
+test("a change and its undo do not protect an edit from a rollback", () => {
+  const [edit, ours] = [{ allowTransfer: ["any"] }, { allowTransfer: ["192.0.2.4"] }];
+  const edited = files(1, edit);
+  const changed = withEdit(edited, edited.zones[0]!, taken.exported!, [edit, ours]);
+  const undone = withEdit(edited, edited.zones[0]!, changed, [ours, edit]);
+  assert.deepEqual(
+    [changed, undone].map(
+      (exported) => settleHome(files(0, null), APEX, { ...taken, exported }).settings,
+    ),
+    [{ strict: true, ...ours }, { strict: true }],
+  );
+});
+
+test("a rule of the files that names a remote is shown by that name", () => {
+  const zones = { [APEX]: { file: "a", allowTransfer: ["second"] } };
+  const { state } = loadFiles({ remotes: { second: { addresses: ["192.0.2.9"] } }, zones });
+  assert.deepEqual(shownSettings(state, state.zones[0]!, taken.exported!).allowTransfer, [
+    "second",
+  ]);
+});
