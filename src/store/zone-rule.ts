@@ -4,7 +4,7 @@
  *
  * Invariants
  *   file-wins-conflicts  Also if a row cannot stand beside a CNAME of the file, or is a CNAME beside its
- *       records. Only a row that was written during the rollout of that file wins its own RRset.
+ *       records. Only a row that was written during the rollout of that file wins.
  *   unseen-stays  A change that a file has taken up, as an export does, returns with a file whose author has
  *       not seen it (zone-seen.ts), and so has not removed it.
  *   seen-is-no-edit  If a file that has seen it then comes again, its edits count again. Only what the API has
@@ -98,11 +98,12 @@ function judgeOwner(
   const { owner } = rows[0] ?? nameOfKey(takenKeys[0]!);
   const inFile = rrsetsAt(j.file, owner);
   const stored = new Map(rows.map((row) => [rowKey(row), row]));
-  const verdicts = [...new Set([...stored.keys(), ...takenKeys])].map((key) => {
+  const judged = [...new Set([...stored.keys(), ...takenKeys])].map((key) => {
     const { type } = stored.get(key) ?? nameOfKey(key);
     const { ttl = 0, rdatas = [] } = inFile.find((one) => one.type === type) ?? {};
     return judgeRRset(j, key, stored.get(key), { owner, type, ttl, rdatas });
   });
+  const verdicts = j.later.size === 0 || j.isSigned ? judged : withWayCleared(j, judged, inFile);
   const isReplaced = ({ type }: RRset): boolean =>
     verdicts.some(({ row, fate }) => fate === "counts" && row.type === type);
   const served = inFile.filter((one) => !isReplaced(one));
@@ -119,6 +120,19 @@ function judgeOwner(
     const taken = verdict.taken?.filter(({ isAhead }) => !isAhead) ?? [];
     return { ...verdict, fate: "overridden", lostTtl: undefined, taken };
   });
+}
+
+/** Deletes the records of a staged file that cannot stand beside a row that wins against it. */
+function withWayCleared(j: Judging, verdicts: Verdict[], inFile: readonly RRset[]): Verdict[] {
+  const byType = new Map(verdicts.map((one) => [one.row.type, one]));
+  for (const { row, fate } of verdicts) {
+    if (fate !== "counts" || row.rdatas.length === 0 || !j.later.has(rowKey(row))) continue;
+    for (const set of inFile.filter(({ type }) => excludes(type, row.type))) {
+      const deletion = { ...set, rdatas: [], base: baseOf(set) };
+      byType.set(set.type, { ...byType.get(set.type), row: deletion, fate: "counts" });
+    }
+  }
+  return [...byType.values()];
 }
 
 /** The changes of one RRset, in their order. */

@@ -139,6 +139,15 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     await step([...addSteered("img", 21), apply("again")], { img: "21" });
   });
 
+  test("a change during a withdrawn rollout is named when the same files come again", async (t) => {
+    const { run, editConfig } = await createWorld(t, { isAlone: !isLong });
+    await run("export out");
+    editConfig("out", { "pools web endpoints a v4": ip(7) });
+    await run(`${apply("out")} --staged --stages 50`, `endpoint set web/a v4=${ip(3)}`);
+    const review = await run("rollout abort", `${apply("out")} --dry-run`);
+    assert.match(review, /endpoint web\/a, set by API/);
+  });
+
   longTest("edits of a second export bring back what the API has ended", async (t) => {
     const { run, serve, site, editZone, editConfig } = await changeAroundExport(t);
     await run(apply("out"), "export again");

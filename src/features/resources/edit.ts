@@ -309,12 +309,20 @@ function stagedPart(
     value !== null &&
     staged.files.state.exportNumber !== files.state.exportNumber;
   if (base === baseOf(files, key, value) && !mayUndo) return undefined;
-  const row = old && settleRow({ ...staged, key, fits: true }, old).row;
+  const stored = staged.overrides.rows.get(keyText(key));
+  const row = stored && settleRow({ ...staged, key, fits: true }, stored).row;
   const theirs = row === undefined ? rowValueIn(staged.files, key) : row.value;
-  const merged = mergeValues(rowValueIn(view, key), value, theirs).value;
+  const now = rowValueIn(view, key);
+  const began =
+    (old?.other?.from === staged.revision && old.other.began) || ([now, theirs] as const);
+  const span = { from: staged.revision, until: staged.revision + 1, began };
+  // An undo takes the change back in both versions.
+  if (set === undefined && isSame(value, began[0]) && !isSame(value, now))
+    return { ...span, base: baseOf(staged.files, key, began[1]), value: began[1] };
+  const merged = mergeValues(now, value, theirs).value;
   // A field that is named counts also if it is set to what the revision in force has.
   const patch = key.kind === "pools" ? settingsOf(set) : set;
   const isPatched = set !== undefined && key.kind !== "names" && merged !== null;
   const next = value === null ? null : isPatched ? mergePatch(merged, patch) : (merged ?? value);
-  return { base, from: staged.revision, until: staged.revision + 1, value: next };
+  return { ...span, base, value: next };
 }

@@ -8,9 +8,12 @@ import type { DesiredState } from "../../resource/types.ts";
 import { writtenRows } from "../../resource/written.ts";
 import { type Present, steeredPart } from "./prepare.ts";
 
+/** Not the next number, which a withdrawn rollout may have had: rows win against that revision alone. */
+const NEW_REVISION = Number.MAX_SAFE_INTEGER;
+
 /** `loaded`: what the files in force say, without the zones of the API and of catalogs. */
 export function previewRevision(
-  { merged, overrides, revision = 0, context }: Omit<Present, "core" | "memory" | "staged">,
+  { merged, overrides, context }: Omit<Present, "core" | "memory" | "staged">,
   loaded: DesiredState,
   next: NextRevision,
 ): RevisionEffects {
@@ -19,7 +22,7 @@ export function previewRevision(
     .flatMap((apex) => zoneAt(merged.files.state, apex) ?? []);
   const files = { ...next.state, written: writtenRows(next.raw) };
   const state = withZones(files, put);
-  const after = merge(viewOfFiles(state), overrides, revision + 1, {
+  const after = merge(viewOfFiles(state), overrides, NEW_REVISION, {
     ...context,
     cache: new Map(),
   });

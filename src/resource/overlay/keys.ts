@@ -30,6 +30,8 @@ export interface Override {
     readonly until: number;
     /** What is served with it. Not given: the same value. */
     readonly value?: unknown;
+    /** Both values before the first change during the rollout. */
+    readonly began?: readonly [inForce: unknown, staged: unknown];
   };
   /** Its earlier changes that exported files have taken up, the oldest first. */
   readonly taken?: readonly TakenChange[];

@@ -71,8 +71,10 @@ export function settle(
     // The deletion of an endpoint with its pool says nothing of its own, and ends when that of the pool does.
     const pool =
       key.kind === "endpoints" && before.value === null ? all.get(poolOf(key)) : undefined;
-    const isWithPool = pool?.value === null && pool.base !== null;
-    const isOver = isWithPool && lines.has(poolOf(key));
+    const wasGone = pool?.value === null && pool.base !== null;
+    const isOver = wasGone && lines.has(poolOf(key));
+    const isWithPool =
+      isOver || (wasGone && !(counting.get(poolOf(key)) ?? resting.get(poolOf(key)))?.value);
     const { row, update, line, isEarly, isMixed } = settleRow(
       { files, key, revision, fits: hasPool(key) && !unfit.has(text) && !isOver, rows: all },
       before,

@@ -257,18 +257,18 @@ test("a change that has won against a rollout outlasts the rollback of the next 
   assert.deepEqual(await edit(server, 2, a("mail", 3)), [a("mail", 4)]);
 });
 
-test("a change back to the file in force wins against a rollout, unless it only cancels another one", async (t) => {
+test("changes win against a rollout also with the old value or beside a CNAME, unless they cancel", async (t) => {
   const shared = createSharedStore(t);
   const server = await startServer(t, shared, { lines: [a("back", 1), a("twice", 1)] });
   await server.put(a("back", 2), a("gone", 2));
   const file = join(shared.folder, "staged");
-  const staged = [a("back", 3), a("gone", 3), a("twice", 3)];
+  const staged = [a("back", 3), a("gone", 3), a("twice", 3), "www CNAME back"];
   writeFileSync(file, `${apexText(2)}${staged.join("\n")}\n`);
   server.loop.rows.stage({ zones: [{ ...server.loop.core.zones.get(APEX)!.zone, file }] });
-  await server.put(a("twice", 2));
+  await server.put(a("twice", 2), a("www", 2));
   await server.put(a("back", 1), a("twice", 1));
   await server.update("gone 0 ANY A");
-  assert.deepEqual(await edit(server, 2, ...staged), [a("back", 1), a("twice", 3)]);
+  assert.deepEqual(await edit(server, 2, ...staged), [a("back", 1), a("twice", 3), a("www", 2)]);
 });
 
 test("a deletion outlasts a rollback to before the record, and the return of its export", async (t) => {

@@ -357,3 +357,24 @@ test("an export has not taken up a change that wins against its rollout", () => 
   const { overridden } = world.edit(endpoints({ d }), 1, true);
   assert.deepEqual([overridden, world.value(D)], [[], { ...d, ...MOVED }]);
 });
+
+test("an undo during a rollout leaves the staged edit as it is", () => {
+  for (const edit of [MOVED, null]) {
+    const [world, next] = [createWorld({}, 1), endpoints({ a: edit })];
+    world.staged = { revision: 2, files: viewOfFiles(loadFiles(next).state) };
+    world.change(changeOf(A, { set: { v4: "192.0.2.7" } }));
+    world.change(changeOf(A, { value: a() }));
+    assert.deepEqual(
+      [world.edit(next).overridden, world.value(A)],
+      [[], edit && { ...a(), ...edit }],
+    );
+  }
+});
+
+test("a rollback that restores a pool serves its endpoints before any row is written", () => {
+  const [world, img] = [createWorld({}, 1), { endpoints: { a: a() } }];
+  world.change(changeOf("pools  img", { value: img }));
+  world.edit({ pools: { img } }, 1);
+  world.edit({}, 1);
+  assert.deepEqual(world.edit({}, 0, true).view.sections.pools.get("img"), img);
+});
