@@ -113,6 +113,9 @@ function judgeOwner(
   );
   return verdicts.map((verdict): Verdict => {
     const { row, fate } = verdict;
+    // Repeated without the change that it has made way for, a deletion would leave the name empty.
+    if (fate === "absorbed" && verdicts.some((one) => hasMadeWay(row, one)))
+      return { ...verdict, taken: [] };
     const clashes = (one: RRset): boolean =>
       row.rdatas.length > 0 && one.rdatas.length > 0 && excludes(one.type, row.type);
     const isLost = j.isSigned || served.some(clashes) || (!verdict.stored && newer.some(clashes));
@@ -121,6 +124,13 @@ function judgeOwner(
     return { ...verdict, fate: "overridden", lostTtl: undefined, taken };
   });
 }
+
+const hasMadeWay = (deletion: RRsetRow, { row, fate }: Verdict): boolean =>
+  fate === "overridden" &&
+  row.rdatas.length > 0 &&
+  deletion.rdatas.length === 0 &&
+  isChange(deletion) &&
+  excludes(deletion.type, row.type);
 
 /** Deletes the records of a staged file that cannot stand beside a row that wins against it. */
 function withWayCleared(j: Judging, verdicts: Verdict[], inFile: readonly RRset[]): Verdict[] {

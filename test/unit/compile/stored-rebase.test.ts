@@ -280,3 +280,11 @@ test("a deletion outlasts a rollback to before the record, and the return of its
   await edit(server, 1);
   assert.deepEqual([await edit(server, 10, a("app", 2)), server.logged], [[], []]);
 });
+
+test("a CNAME returns with its file once the address that replaced it is overridden", async (t) => {
+  const server = await startServer(t, createSharedStore(t), { lines: [a("www", 1)] });
+  const served = await edit(server, 2, "www CNAME app");
+  await server.update("www 0 ANY CNAME", a("www", 2));
+  assert.deepEqual(await edit(server, 1, a("www", 1)), [a("www", 1)]);
+  assert.deepEqual(await edit(server, 2, "www CNAME app"), served);
+});
