@@ -22,7 +22,7 @@ import type {
 } from "./schema-transfer.ts";
 import { parseServer, type ServerAddress } from "./server-address.ts";
 import { suggestionText } from "./suggest.ts";
-import type { AccessRule, NsNotify, Remote, TsigKey, ZoneTransfer } from "./types.ts";
+import type { AccessRule, NsNotify, Remote, TsigKey, Zone, ZoneTransfer } from "./types.ts";
 
 export interface TransferContext {
   readonly placeOf: PlaceOf;
@@ -180,6 +180,16 @@ export function decodeDefaults(
   const allowTransfer = list("allowTransfer");
   const allowNotify = list("allowNotify");
   return { allowTransfer, allowNotify, allowUpdate: list("allowUpdate") };
+}
+
+export function listsWithRemotes(
+  { allowTransfer, allowNotify, allowUpdate }: ZoneDefaultsFields,
+  remoteIds: ReadonlySet<unknown>,
+): Pick<Zone, "writtenLists"> {
+  const lists = Object.entries({ allowTransfer, allowNotify, allowUpdate }).filter(([, rows]) =>
+    rows?.some((row) => remoteIds.has(row)),
+  );
+  return lists.length === 0 ? {} : { writtenLists: Object.fromEntries(lists) };
 }
 
 export function accessOf(

@@ -14,7 +14,12 @@ import { decodeCatalog } from "./decode-catalog.ts";
 import { decodeForward } from "./decode-forward.ts";
 import { byCode } from "./decode-rows.ts";
 import type { DnssecDecoder } from "./decode-signing.ts";
-import { type AccessDefaults, decodeTransfer, type TransferContext } from "./decode-transfer.ts";
+import {
+  type AccessDefaults,
+  decodeTransfer,
+  listsWithRemotes,
+  type TransferContext,
+} from "./decode-transfer.ts";
 import { keysOf } from "./issues.ts";
 import { type Path, type PlaceOf, valueAt } from "./place.ts";
 import { steerFields, type ZoneFields, zoneFields } from "./schema.ts";
@@ -183,16 +188,6 @@ export function decodeZones(
   }
   const all = [...zones.values(), ...zonesWithoutRow(found, keys, usual, options)];
   return { zones: all.sort((a, b) => byCode(a.apex, b.apex)), steers, faults };
-}
-
-function listsWithRemotes(
-  { allowTransfer, allowNotify, allowUpdate }: ZoneOptions["defaults"],
-  remoteIds: ReadonlySet<unknown>,
-): Pick<Zone, "writtenLists"> {
-  const lists = Object.entries({ allowTransfer, allowNotify, allowUpdate }).filter(([, rows]) =>
-    rows?.some((row) => remoteIds.has(row)),
-  );
-  return lists.length === 0 ? {} : { writtenLists: Object.fromEntries(lists) };
 }
 
 const NO_NAMES: Zone["steered"] = [];
