@@ -113,7 +113,7 @@ for (const dataPlane of [NATIVE, SCRIPT]) {
       const rate = { streamMicrosPerSecond: 50_000, streamMicrosAtOnce: 2_500_000 };
       thread.limit({ streamMode: 2, ...rate, keys: [3, 5] });
       const overHttp2 = (await askSlowly()).slice(3);
-      thread.exhaust("127.0.0.1");
+      await thread.exhaust("127.0.0.1");
       overHttp2[0]!.ask(WWW);
       await until("it is limited", () => thread.counted(COUNTER_TCP_LIMITED) === 1);
       await answerAndEnd(overHttp2);

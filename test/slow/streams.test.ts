@@ -265,7 +265,7 @@ test("the time limit closes and counts alike, in each role", { skip }, async (t)
       return stream;
     });
     for (const { got } of open) await got(1);
-    thread.exhaust("127.0.0.1");
+    await thread.exhaust("127.0.0.1");
     for (const { socket, replies, closed } of open) {
       socket.on("end", () => socket.destroy()).write(WWW);
       await closed;

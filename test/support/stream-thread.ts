@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import type { TestContext } from "node:test";
-import { MessageChannel, Worker } from "node:worker_threads";
+import { MessageChannel, postMessageToThread, Worker } from "node:worker_threads";
 import { createLimiter } from "../../src/answer/limit.ts";
-import { chargeTime } from "../../src/answer/limit-time.ts";
+import { chargeTime, limitTime } from "../../src/answer/limit-time.ts";
 import { createSettings, observeSettings } from "../../src/answer/settings.ts";
 import { counterBlock } from "../../src/dataplane/memory.ts";
 import {
@@ -24,6 +24,7 @@ import type {
   TcpLimits,
 } from "../../src/dataplane/threads.ts";
 import { parsePrefix } from "../../src/geo/prefix.ts";
+import { COUNTER_LIMITED_STREAM } from "../../src/layout/gen/counters.ts";
 import type { BoundAddress, ListenAddress } from "../../src/system/address.ts";
 import { writeAddress } from "../../src/system/address.ts";
 import { monotonicMs } from "../../src/system/clock.ts";
@@ -51,7 +52,7 @@ export interface StreamThread extends BoundStreams {
   /** Puts rate limits in force. */
   limit(values: Partial<LimitValues>): void;
   /** Charges so much time to a client that it is shut out for half a minute; its network is not. */
-  exhaust(address: string): void;
+  exhaust(address: string): Promise<void>;
   /** Opens the slow path; `answer` gets each request and a way to reply. */
   takeSlow(answer: (request: SlowRequest, reply: Replier) => void): SlowAsk[];
 }
@@ -103,10 +104,16 @@ export async function startStreamThread(
       writeSettings(memory.settings, { ...settingsOff, limits: { ...limitsOff, ...values } });
       observeSettings(settings);
     },
-    exhaust: (address) => {
+    async exhaust(address) {
       const octets = new Uint8Array(16);
       const family = writeAddress(address, octets, 0);
-      chargeTime(limiter, settings, octets, family, monotonicMs(), 10_000_000);
+      const uncounted = new Float64Array(counters.length);
+      // The thread charges a turn after its reply, and may overwrite a charge that comes between (L4 of limit.ts).
+      do {
+        chargeTime(limiter, settings, octets, family, monotonicMs(), 10_000_000);
+        await nextTurn(worker);
+        limitTime(limiter, settings, uncounted, octets, family, monotonicMs());
+      } while (uncounted[COUNTER_LIMITED_STREAM] === 0);
     },
     takeSlow(answer) {
       const { port1, port2 } = new MessageChannel();
@@ -124,6 +131,10 @@ export async function startStreamThread(
     },
   };
 }
+
+/** The thread has no listener for this message, and says so between two turns of its loop. */
+const nextTurn = ({ threadId }: Worker): Promise<void> =>
+  assert.rejects(postMessageToThread(threadId, null), { code: "ERR_WORKER_MESSAGING_FAILED" });
 
 export function prefixes(...texts: readonly string[]): StreamSettings["proxyAllow"] {
   return texts.map((text) => {

@@ -72,7 +72,7 @@ function openTls({ host, port }: BoundAddress, ca: string, options: ConnectionOp
 
 test("a new connection is refused before anything; a neighbour in the same /24 is served", async (t) => {
   const thread = await start(t);
-  thread.exhaust(SELF);
+  await thread.exhaust(SELF);
   const refused = await openStream(thread.tcp[0]!);
   refused.socket.write(query(1));
   await refused.closed;
@@ -92,7 +92,7 @@ test("a connection that stands is closed with its next query; settings change it
   const stream = await openStream(thread.tcp[0]!);
   stream.socket.write(query(1));
   await stream.got(1);
-  thread.exhaust(SELF);
+  await thread.exhaust(SELF);
   thread.limit({ ...ON, streamMode: 0 });
   stream.socket.write(query(2));
   await stream.got(2);
@@ -106,7 +106,7 @@ test("a connection that stands is closed with its next query; settings change it
 
 test("H08: a dry run serves and counts, and so is served who is on the list", async (t) => {
   const thread = await start(t, { ...ON, streamMode: 1 });
-  thread.exhaust(SELF);
+  await thread.exhaust(SELF);
   const dry = await openStream(thread.tcp[0]!);
   dry.socket.write(query(1));
   await dry.got(1);
@@ -136,7 +136,7 @@ test("a handshake is not begun for who has had its time since it connected", {
   const { host, port } = thread.tls[0]!;
   const socket = connectTcp({ host, port });
   await until("it is in", () => thread.counted(COUNTER_TCP_ACCEPTED) === 1);
-  thread.exhaust(SELF);
+  await thread.exhaust(SELF);
   const late = collect(connectTls({ socket, ca, servername: "dns.test" }));
   await late.closed;
   assert.equal(thread.counted(COUNTER_TLS_ACCEPTED), 0);
@@ -231,7 +231,7 @@ test("HTTPS: the connection is closed, over HTTP/2 and HTTP/1.1", { skip }, asyn
   const before = thread.counted(COUNTER_STREAM_MICROS);
   assert.equal(await overHttp2(), 200);
   await until("requests are charged", () => thread.counted(COUNTER_STREAM_MICROS) > before);
-  thread.exhaust(SELF);
+  await thread.exhaust(SELF);
   assert.deepEqual(await Promise.all([overHttp2(), overHttp2(), overHttp2()]), [0, 0, 0]);
   assert.equal(thread.counted(COUNTER_TCP_LIMITED), 1, "one connection, whatever it asks");
   const old = { host, port, path, ca, ALPNProtocols: ["http/1.1"], agent: false } as const;
@@ -254,8 +254,8 @@ test("behind a balancer the client of the header pays, not the balancer", async 
   const thread = await start(t, ON, streams);
   const from = (last: number): Buffer =>
     Buffer.from(`PROXY TCP4 192.0.2.${last} 192.0.2.99 4711 53\r\n`);
-  thread.exhaust("192.0.2.7");
-  thread.exhaust(SELF);
+  await thread.exhaust("192.0.2.7");
+  await thread.exhaust(SELF);
   const over = await openStream(thread.proxy[0]!);
   over.socket.write(Buffer.concat([from(7), query(1)]));
   await over.closed;
@@ -263,7 +263,7 @@ test("behind a balancer the client of the header pays, not the balancer", async 
   const other = await openStream(thread.proxy[0]!);
   other.socket.write(Buffer.concat([from(8), query(2)]));
   await other.got(1);
-  thread.exhaust("192.0.2.8");
+  await thread.exhaust("192.0.2.8");
   other.socket.write(query(3));
   await other.closed;
   assert.equal(other.replies.length, 1);
@@ -283,7 +283,7 @@ test("a transfer under way ends first: what is asked meanwhile waits, then the e
     send(false);
     return stream.replies.length > 0;
   });
-  thread.exhaust(SELF);
+  await thread.exhaust(SELF);
   const charged = thread.counted(COUNTER_STREAM_MICROS);
   stream.socket.write(query(8));
   await until("the query was seen", () => thread.counted(COUNTER_LIMITED_STREAM) > 0);
