@@ -11,6 +11,7 @@ import { isMainThread, workerData } from "node:worker_threads";
 import { move, transferableSymbol, valueSymbol } from "piscina";
 import { fault } from "../src/base/faults.ts";
 import { compileMap, type MapJob, type MapResult } from "../src/compile/map.ts";
+import type { AddedTypes, AddedTypesJob } from "../src/compile/next-zone.ts";
 import {
   type PackedZones,
   type PackJob,
@@ -150,6 +151,12 @@ export async function signHelper(link: WorkLink): Promise<void> {
 export async function revisionZones(job: RevisionZonesJob): Promise<RevisionZones> {
   if (isOther) throw new Error(OTHER);
   return (await import("../src/compile/revision-zones.ts")).reviewRevisionZones(job);
+}
+
+/** For the changes that are made during a rollout. */
+export async function addedTypes(job: AddedTypesJob): Promise<AddedTypes> {
+  if (isOther) throw new Error(OTHER);
+  return (await import("../src/compile/next-zone.ts")).findAddedTypes(job);
 }
 
 /** Reads the configuration of a revision that is not made yet. */

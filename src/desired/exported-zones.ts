@@ -66,6 +66,8 @@ interface FieldChange {
   readonly wasTakenBy?: number;
   /** What exports have said, by their number. If one says it again, that is no edit. */
   readonly said?: Said;
+  /** Files that were being rolled out agree with it without having seen it, so it outlasts their rollback. */
+  readonly isChance?: true;
 }
 
 type Said = Readonly<Record<number, string>>;
@@ -264,14 +266,17 @@ function settleChanges(
   const { exportNumber = 0 } = files;
   if (!hasSameRole(zone, settings)) return [];
   return changes.flatMap((change) => {
-    const { field, base, said = {} } = change;
+    const { field, base, said = {}, isChance } = change;
     const takenBy = change.takenBy ?? change.wasTakenBy ?? Number.POSITIVE_INFINITY;
     const text = fieldText(files, zone, field);
     const isKnown = saidBy(said, exportNumber) === text;
     if (isAlike(files, zone, decodeSettings(settings, files), field)) {
       const all = isKnown ? said : withSaid(said, exportNumber, text);
-      return { field, base, takenBy: Math.min(takenBy, exportNumber), said: all };
+      const chance = isChance && { isChance };
+      return { field, base, takenBy: Math.min(takenBy, exportNumber), said: all, ...chance };
     }
+    if (isChance && text === base && (files.isRollback || change.takenBy === undefined))
+      return { field, base, said: withSaid(said, exportNumber, text), isChance };
     if (takenBy <= exportNumber && !isKnown) return { field, base, takenBy, said };
     const isAhead = takenBy > exportNumber && Number.isFinite(takenBy);
     return isKnown || text === base
@@ -327,12 +332,16 @@ function withValues(
   return Object.fromEntries(all.filter(([, value]) => value !== undefined));
 }
 
-/** After a request has turned the settings that it was `shown` into `wanted`. `zone`: as the files have it. */
+/**
+ * After a request has turned the settings that it was `shown` into `wanted`. `zone`: as the files have it, and
+ * `staged`: as it will be after a rollout.
+ */
 export function withEdit(
   files: DesiredState,
   zone: Zone,
   exported: Exported,
   [shown, wanted]: readonly [ZoneSettings, ZoneSettings],
+  staged?: Zone,
 ): Exported {
   const { exportNumber = 0 } = files;
   const [before, after] = [decodeSettings(shown, files), decodeSettings(wanted, files)];
@@ -345,7 +354,9 @@ export function withEdit(
       const base = fieldText(files, zone, field);
       const { said } = exported.changes.find((one) => one.field === field) ?? {};
       const taken = isAlike(files, zone, after, field) && { takenBy: exportNumber };
-      return { field, base, ...taken, said: withSaid(said, exportNumber, base) };
+      const isChance = !taken && staged !== undefined && isAlike(files, staged, after, field);
+      const chance = isChance && { isChance };
+      return { field, base, ...taken, ...chance, said: withSaid(said, exportNumber, base) };
     }),
   ];
   // What the files have set stays theirs, so that a rollback takes it back. The primaries give the zone its role.

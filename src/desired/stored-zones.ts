@@ -76,6 +76,8 @@ export interface StoredZones {
   };
   /** The files that are being rolled out; null if there are none any more. */
   stage(files: DesiredState | null): void;
+  /** As it will be with those files, which may have removed it. */
+  stagedZone(apex: string): Zone | undefined;
   /** One line for each part of a change that will be lost when those files come into force. */
   lostToRollout(before: Zone | undefined, after: Zone): readonly string[];
   /** What extend() gave is in force. Gives the files of secondaries that are gone. */
@@ -149,6 +151,7 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
     stage(files) {
       s.staged = files;
     },
+    stagedZone: (apex) => stagedZone(s, apex),
     lostToRollout: (before, after) => lostToRollout(s, before, after),
     handedOn: () => s.forgotten.splice(0),
     brokenBy: (next) => brokenBy(s, next),
@@ -167,15 +170,18 @@ function trialOf(s: State, files: DesiredState, prefix?: string): State {
   return { ...s, decoded: new Map(), unsettled: new Map(), broken: new Map(), later };
 }
 
+const stagedZone = (s: State, apex: string): Zone | undefined =>
+  s.staged ? zoneOf(trialOf(s, s.staged, apex), s.staged, apex) : undefined;
+
 function lostToRollout(s: State, before: Zone | undefined, after: Zone): string[] {
   if (s.staged === null) return [];
   const { apex } = after;
-  const theirs = zoneOf(trialOf(s, s.staged, apex), s.staged, apex);
-  if (theirs === undefined) return before ? [lostToRolloutText(`the zone ${apex}`, "removes")] : [];
+  const theirs = stagedZone(s, apex);
+  if (theirs === undefined) return before ? [lostToRolloutText(`removes the zone ${apex}`)] : [];
   // Other `zoneDefaults` override nothing.
   if (theirs.isFromApi) return [];
   return contestedFields(s.staged, before, after, theirs).map((field) =>
-    lostToRolloutText(`${field} of the zone ${apex}`, "replaces"),
+    lostToRolloutText(`replaces ${field} of the zone ${apex}`),
   );
 }
 

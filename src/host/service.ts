@@ -29,6 +29,7 @@ import type { Transition, TransitionRing } from "../telemetry/transitions.ts";
 import type { ControlCommand, ControlData, ControlReport, LastGood } from "../threads/messages.ts";
 import type { Explainer } from "./explainer.ts";
 import type { EditReview } from "./review-edits.ts";
+import type { RolloutReview } from "./review-rollout.ts";
 
 /** A revision of a cluster that is not made yet, without the changes of the store. */
 export interface NextRevision {
@@ -146,6 +147,7 @@ export interface Sources {
   readonly joining: Joining;
   readonly transfer: ControlTransfer;
   readonly review: EditReview;
+  readonly rollout: RolloutReview;
   /** Reads all files again; resolves when they are in force or refused. */
   readonly reloadFiles: () => Promise<ReloadResult>;
   /** The same for an operator, who thereby confirms that catalogs remove most zones. */

@@ -29,8 +29,8 @@ export interface Staged {
 }
 
 /** For a change by API that cannot go into the staged revision. */
-export const lostToRolloutText = (what: string, fate: "removes" | "replaces"): string =>
-  `the revision that is being rolled out ${fate} ${what}: this change lasts only until the rollout is complete`;
+export const lostToRolloutText = (cause: string): string =>
+  `the revision that is being rolled out ${cause}: this change lasts only until the rollout is complete`;
 
 export interface WithStaged {
   readonly state: DesiredState;

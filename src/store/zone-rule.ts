@@ -222,10 +222,14 @@ function changesOf(
   return { seen, unseen, own, sum };
 }
 
+const isStagedLater = ({ later }: Judging, row: RRsetRow): boolean =>
+  later.has(rowKey(row)) && later.get(rowKey(row)) !== baseOf(row);
+
 function takenUp(j: Judging, row: RRsetRow): Taken {
   const { serial, version, fileSerial: replaced } = j;
-  const isChance =
+  const isRollback =
     serialNewer(replaced ?? serial!, serial!) || (j.isCluster && j.known !== undefined);
+  const isChance = isRollback || (j.later.size > 0 && isStagedLater(j, row));
   return { row, serial, version, replaced, ...(isChance && { isChance }) };
 }
 

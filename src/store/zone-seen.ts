@@ -23,7 +23,7 @@ export interface Taken {
   readonly version?: number | undefined;
   /** The serial of the file before that one; null if there was none. Not given: unknown. */
   readonly replaced?: number | null | undefined;
-  /** That file came with a rollback, and agrees with the change without having seen it. */
+  /** That file came with a rollback or was staged earlier, and agrees with the change without having seen it. */
   readonly isChance?: boolean | undefined;
   /** A later file has taken the change back. */
   readonly isUndone?: boolean | undefined;

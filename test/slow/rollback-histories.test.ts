@@ -143,10 +143,12 @@ for (const seed of SEEDS) {
       faults.push(`${item} (${values[item]}) ${what}: ${story.join(", ")}`);
       delete model.served[item];
     };
-    const change = async (items: readonly string[], note = model.change) => {
+    const change = async (items: readonly string[], note = model.change, staged = {}) => {
       for (const item of items) {
         if (!(item in model.served)) continue;
-        const [from, to] = [model.served[item], other(model.served[item])];
+        const from = model.served[item];
+        const isCopied = (staged[item] ?? from) !== from && pick([true, false]);
+        const to = isCopied ? staged[item] : other(from);
         const { code, out, err } = await run(`${kindOf(item).command(item, to, from)} --force`);
         log.push([item, `API ${to}`]);
         if (code === 0) note(item, to, out + err);
@@ -192,8 +194,10 @@ for (const seed of SEEDS) {
       const during = new Map<string, { to: number; wins: boolean }>();
       if (way === "stage") {
         const differing = some(50).filter((one) => files.values[one] !== model.served[one]);
-        await change([...new Set([...differing, ...some(8)])], (item, to, reply) =>
-          during.set(item, { to, wins: !reply.includes("being rolled out") }),
+        await change(
+          [...new Set([...differing, ...some(8)])],
+          (item, to, reply) => during.set(item, { to, wins: !reply.includes("being rolled out") }),
+          files.values,
         );
         log.push(["", "promote"]);
         const promoted = await run("rollout promote --to 100");
@@ -221,12 +225,7 @@ for (const seed of SEEDS) {
         const { to, wins } = during.get(item);
         if (wins !== (value === to))
           object(item, wins ? "is lost in a rollout" : "has a warning, but stays");
-        // A pool that both sides add is no change of the API, though its endpoint is.
-        else if (
-          wins &&
-          !(item.startsWith("group") && before[item] === 0 && files.values[item] > 0)
-        )
-          model.changeDuring(files, item, to);
+        else if (wins) model.changeDuring(files, item, before[item], to);
         else delete model.served[item];
       }
       for (const wait of [0, SETTLE_MS]) {

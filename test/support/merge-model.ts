@@ -38,14 +38,18 @@ export function createMergeModel(first: Files, isZone: (item: string) => boolean
         delete served[item];
     },
     /** A change that was made during the rollout of these files, which are in force now. It wins. */
-    changeDuring({ values, seen }: Files, item: string, to: number): void {
-      if (!(item in served)) {
+    changeDuring({ values, seen }: Files, item: string, from: number, to: number): void {
+      const hadConflict = !(item in served);
+      if (hadConflict) {
         forget(item, seen);
         served[item] = values[item];
       }
-      // Both sides have made it, so a rollback may keep it or not.
-      if (served[item] === to) delete served[item];
-      else model.change(item, to);
+      const isAlike = served[item] === to;
+      if (isAlike && hadConflict) return void delete served[item];
+      // The files agree with it without having seen it.
+      if (isAlike) served[item] = from;
+      model.change(item, to);
+      if (isAlike) agreed.add(item);
     },
     export(): Files {
       fixed = changes.length;

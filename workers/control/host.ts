@@ -28,6 +28,7 @@ import type { ProberReport } from "../../src/health/types.ts";
 import { createExplainer, type Explainer } from "../../src/host/explainer.ts";
 import { createNodeSettings, createZoneKinds } from "../../src/host/node-settings.ts";
 import { createEditReview } from "../../src/host/review-edits.ts";
+import { createRolloutReview } from "../../src/host/review-rollout.ts";
 import {
   adoptSteering,
   createRulesKeeper,
@@ -153,6 +154,7 @@ function openSources(
   return {
     ...sources,
     review,
+    rollout: createRolloutReview(host),
     reloadFiles: createReloads(() => reloadAll(host())),
     reload: () => reloadConfirming(host()),
     checkCatalogs() {

@@ -51,9 +51,10 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     report: (loaded) => post({ kind: "stage-loaded", ...loaded }),
     expand: host.composer.preview,
     withOverrides(next) {
-      host.storedZones.stage(next?.state ?? null);
-      loop.rows.stage(next?.state ?? null);
-      return services.get(resourceService).stage(next);
+      const [files, merged] = [next?.state ?? null, services.get(resourceService).stage(next)];
+      for (const part of [host.storedZones, loop.rows]) part.stage(files);
+      host.rollout.stage(files, merged?.state ?? null);
+      return merged;
     },
   });
   host.composer.use("rollout", { extend: staged.extend });

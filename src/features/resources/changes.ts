@@ -4,12 +4,14 @@
 import { listText } from "../../base/list-text.ts";
 import { reflattenedZones } from "../../desired/wanted-transfers.ts";
 import { reviewAliasesOfZones } from "../../host/review-aliases.ts";
+import type { ChangedType } from "../../host/review-rollout.ts";
 import type { Host } from "../../host/service.ts";
 import { createTurns } from "../../http/turns.ts";
 import { zoneAt } from "../../resource/changes.ts";
 import { isSame } from "../../resource/overlay/three-way.ts";
 import { valueIn } from "../../resource/overlay/view.ts";
 import { namesAt } from "../../resource/steered-names.ts";
+import { steeredTypes } from "../../review/addresses.ts";
 import { type FormerResource, pendingEntry, withHistory } from "../../store/history-rows.ts";
 import type { Unserved } from "../../store/progress.ts";
 import { STEERING_SCOPE } from "../../store/steering-rows.ts";
@@ -85,7 +87,10 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
     };
   };
   return {
-    prepare: async (changes, options) => prepare(changes, options),
+    async prepare(changes, options) {
+      const prepared = prepare(changes, options);
+      return "refusal" in prepared ? prepared : withLostNames(host, prepared.states, prepared);
+    },
     // Any two changes conflict, so each begins when the one before it is stored.
     change: (changes, options) =>
       new Promise((resolve) => {
@@ -101,7 +106,9 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
             : commit(host, again, present);
           resolve(
             done.then(async (made) =>
-              "refusal" in made ? made : raiseSerials(host, states!, made),
+              "refusal" in made
+                ? made
+                : raiseSerials(host, states!, await withLostNames(host, states!, made)),
             ),
           );
           await Promise.race([done, nextRows()]).catch(() => {});
@@ -114,9 +121,26 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
         if ("refusal" in prepared) return prepared;
         const deleted = options?.replacesRecords ? inTheWay(host, changes, prepared) : [];
         const warnings = [...prepared.warnings, ...deleted.flatMap(deletionText)];
-        return tryChange(host, { ...prepared, warnings }, stop, options?.shownPolicy);
+        const checked = await withLostNames(host, prepared.states, { ...prepared, warnings });
+        return tryChange(host, checked, stop, options?.shownPolicy);
       }),
   };
+}
+
+/** Warns of the steered names that the zones of a staged revision have no place for. */
+async function withLostNames<T extends Pick<Changed, "resources" | "warnings">>(
+  { rollout }: Host,
+  [, after]: Checked["states"],
+  made: T,
+): Promise<T> {
+  const names = made.resources.filter(({ kind }) => kind === "names");
+  const warnings = [...made.warnings];
+  for (const [apex, own] of Map.groupBy(names, ({ parent }) => parent)) {
+    const typesOf = (owner: string): ChangedType[] =>
+      steeredTypes(zoneAt(after, apex), owner).map((type) => ({ owner, type, change: "steer" }));
+    warnings.push(...(await rollout.losses(apex, () => own.flatMap(({ id }) => typesOf(id)))));
+  }
+  return { ...made, warnings };
 }
 
 function stranded(host: Host, { states: [before], steered: changed }: Checked): string[] {

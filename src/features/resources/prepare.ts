@@ -132,17 +132,19 @@ function lostToRollout(
   view: View,
   writes: ReturnType<typeof steeringWrites>,
 ): string[] {
-  const keys = changes.filter(
-    (key) => key.kind !== "names" && !key.reset && valueIn(view, key) !== null,
-  );
-  if (staged === null || keys.length === 0) return [];
+  if (staged === null) return [];
+  // The zones of the API are not among these files. host/review-rollout.ts judges the zone of a name.
+  const isKnown = ({ kind, parent }: ResourceChange): boolean =>
+    kind !== "names" || zoneAt(staged.files.state, parent) !== undefined;
+  const keys = changes.filter((key) => isKnown(key) && !key.reset && valueIn(view, key) !== null);
+  if (keys.length === 0) return [];
   const overrides = withRows(staged.overrides, writes);
   const after = merge(staged.files, overrides, staged.revision, { ...context, cache: new Map() });
   return keys.flatMap((key) => {
     const what = `the ${resourceText(key)}`;
-    if (valueIn(after.view, key) === null) return lostToRolloutText(what, "removes");
+    if (valueIn(after.view, key) === null) return lostToRolloutText(`removes ${what}`);
     const isLost = after.conflicting.has(keyText(key)) || after.suspended.has(keyText(key));
-    return isLost ? lostToRolloutText(what, "replaces") : [];
+    return isLost ? lostToRolloutText(`replaces ${what}`) : [];
   });
 }
 

@@ -259,10 +259,13 @@ function planExported(
   if (!before?.exported) return refuseForeign(host, now, "change its settings");
   if (!hasSameRole(zone, settings!) || !settings!.catalog !== !now.settings.catalog)
     return refuseForeign(host, now, "change its role");
-  const exported = withEdit(files, zoneAt(files, zone.apex)!, before.exported, [
-    now.settings,
-    settings!,
-  ]);
+  const exported = withEdit(
+    files,
+    zoneAt(files, zone.apex)!,
+    before.exported,
+    [now.settings, settings!],
+    host.storedZones.stagedZone(zone.apex),
+  );
   const next = withFields(zone, checked.zone, changedFields(exported));
   const excess = signingExcess(host, zone, next);
   if (excess !== null) return refused(INVALID, [{ field: "settings.dnssec", detail: excess }]);

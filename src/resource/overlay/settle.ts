@@ -22,7 +22,7 @@ import {
   resourceText,
 } from "./keys.ts";
 import { RowMap } from "./row-map.ts";
-import { isSame, parseBase, type Rebased, rebase, rowValueIn } from "./three-way.ts";
+import { afterRollout, isSame, parseBase, type Rebased, rebase, rowValueIn } from "./three-way.ts";
 import { baseOf, endpointsOf, settingsOf, type View, valueIn, writtenName } from "./view.ts";
 
 export interface Settled {
@@ -130,16 +130,9 @@ export function settleRow(setting: Setting, row: Override): Outcome {
   if (isAsBefore && (fits || !isChange(row))) return { row };
   if (isLater) return { isEarly: true };
   if (base === null) return at > (other?.until ?? 0) ? { update: null } : {};
+  if (isOther) return outcomeOf(setting, row, afterRollout(files, key, { ...row, base }, value));
   const rebased = rebase(files, key, { ...row, base });
   const { exportNumber = 0 } = files.state;
-  // The revision that was being rolled out has come into force. It has not taken up a change that wins against it.
-  if (isOther) {
-    const seen = (row.taken ?? []).flatMap(({ isAhead: _, ...one }) =>
-      isInExport(one, exportNumber) ? one : [],
-    );
-    const taken = rebased.conflicts.length > 0 ? seen : rebased.taken;
-    return outcomeOf(setting, row, { ...rebased, value, taken, conflicts: [] });
-  }
   if (fits && rebased.conflicts.length > 0 && staysDeleted(setting, row)) {
     const taken = (row.taken ?? []).map(({ isAhead: _, ...one }) =>
       isInExport(one, exportNumber)

@@ -79,8 +79,32 @@ export function rebase(files: View, key: ResourceKey, row: Override & Change): R
   if (value !== undefined && isRollback && !hasConflict) return withTaken([...seen, ...unseen]);
   if (value !== undefined && exportNumber > 0)
     return withTaken(withinLimit([...seen, { exportNumber, base: change.base, value }]));
-  if (unseen.every(({ isOpen }) => isOpen)) return withTaken(withUndone(withinLimit(seen), theirs));
+  if (unseen.every(({ isOpen }) => isOpen)) {
+    // An edit of other fields leaves a remembered change as it is.
+    const open = row.taken?.at(-1)?.isOpen ? unseen.filter((one) => isIn(merged.value, one)) : [];
+    return withTaken([...withUndone(withinLimit(seen), theirs), ...open]);
+  }
   return withTaken(hasConflict || (value !== undefined && !isBack) ? seen : [...seen, ...unseen]);
+}
+
+const isIn = (whole: unknown, { base, value }: Change): boolean =>
+  isSame(mergeValues(parseBase(base), value, whole).value, whole);
+
+/**
+ * A row that was written during the rollout of these files, and has `value` beside them. They have not seen its
+ * change even if they agree with it, so it is remembered for their rollback.
+ */
+export function afterRollout(
+  files: View,
+  key: ResourceKey,
+  row: Override & Change,
+  value: unknown,
+): Rebased {
+  const { seen, unseen, change } = changesOf(files, key, row);
+  // A row that has won a conflict has these files as its base. But a new pool must not outlast its endpoints.
+  const isKept = change.base === "" || mergeChange(files, key, change).conflicts.length === 0;
+  const taken = [...withinLimit(seen), ...(isKept ? unseen : [])];
+  return { value, wanted: change.value, conflicts: [], taken };
 }
 
 /** The changes of a row that these files have seen, the others, and what is to be merged with the files. */

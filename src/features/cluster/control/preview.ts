@@ -6,7 +6,6 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { reasonOf } from "../../../base/reason.ts";
 import { withChanges } from "../../../base/sorted-list.ts";
-import { createPool } from "../../../compile/pool.ts";
 import { type NextConfig, presentTree } from "../../../compile/revision-files.ts";
 import {
   type NextSignedZone,
@@ -16,13 +15,13 @@ import {
   type RevisionZonesJob,
 } from "../../../compile/revision-zones.ts";
 import { presentHealth } from "../../../control/lost-addresses.ts";
-import { releaseHold, takeHold } from "../../../dataplane/publisher.ts";
 import { staleExport } from "../../../desired/after-export.ts";
 import { settleHome, zoneOfFiles } from "../../../desired/exported-zones.ts";
 import { faultLine } from "../../../desired/unserved-text.ts";
 import { resentZones } from "../../../desired/wanted-transfers.ts";
 import { reviewAliases } from "../../../host/review-aliases.ts";
 import { childZones } from "../../../host/review-signing.ts";
+import { reviewInThread } from "../../../host/review-thread.ts";
 import type { Host, NextRevision } from "../../../host/service.ts";
 import { apexOf, zoneAbove, zoneAt, zoneChanges } from "../../../resource/changes.ts";
 import { sameNames } from "../../../resource/steered-names.ts";
@@ -54,7 +53,6 @@ import {
   treeText,
 } from "../../../revision/revision.ts";
 import { RRSET_KEYS, zoneScope } from "../../../store/zone-rows.ts";
-import { currentRoot } from "../../../table/publish.ts";
 import { digestOf } from "../thread/files.ts";
 import { type ChangedZone, changedZones, nextConfigOf } from "./changed-zones.ts";
 
@@ -145,10 +143,8 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
   };
 }
 
-/** After an export, a rollback merges with the changes by API in another way than other files do. */
+/** A rollback merges with the changes by API in another way than other files do. */
 async function asRollback(host: Previewer, next: NextConfig, tree: Tree): Promise<NextConfig> {
-  const { exportNumber = 0 } = host.configuration.state.loaded.state;
-  if (exportNumber === 0 && next.state.exportNumber === undefined) return next;
   const history = await host.ask({ kind: "history" });
   const revisions = history.kind === "answer" ? (history.value as readonly HistoryRow[]) : [];
   const isRollback = hadFiles(revisions, digestOf(Buffer.from(treeText(tree))));
@@ -231,16 +227,11 @@ function signedZones(
 }
 
 async function inThread(
-  { entries, loop, memory, stateFolder }: Host,
+  host: Host,
   job: Omit<RevisionZonesJob, "stateFolder" | "served">,
 ): Promise<RevisionZones> {
   if (job.zones.length + job.signed.length === 0) return noZones();
-  const [pool, hold] = [createPool(entries.compiler), takeHold(loop.publisher)];
-  const served = { views: memory.table, root: currentRoot(memory.control) };
-  return pool.run({ ...job, stateFolder, served }, { name: "revisionZones" }).finally(() => {
-    releaseHold(loop.publisher, hold);
-    void pool.destroy();
-  });
+  return reviewInThread(host, "revisionZones", job);
 }
 
 /** Before the first revision each server has files of its own, and all of them are replaced. */

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Compares zone files with the table in a thread of its own, so that no build waits for it. */
+import { createPool } from "../compile/pool.ts";
+import { releaseHold, takeHold } from "../dataplane/publisher.ts";
+import { currentRoot } from "../table/publish.ts";
+import type { Host } from "./service.ts";
+
+/** `name`: an export of workers/compiler.ts. It gets `job` with `stateFolder` and `served`. */
+export function reviewInThread<T>(
+  { entries, loop, memory, stateFolder }: Host,
+  name: "revisionZones" | "addedTypes",
+  job: object,
+): Promise<T> {
+  const [pool, hold] = [createPool(entries.compiler), takeHold(loop.publisher)];
+  const served = { views: memory.table, root: currentRoot(memory.control) };
+  return pool.run({ ...job, stateFolder, served }, { name }).finally(() => {
+    releaseHold(loop.publisher, hold);
+    void pool.destroy();
+  });
+}

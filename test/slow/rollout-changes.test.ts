@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+/** A change that is made during a rollout stays, or its reply says that it will not. */
+import assert from "node:assert/strict";
+import { appendFileSync } from "node:fs";
+import { test } from "node:test";
+import { zoneText } from "../support/daemon.ts";
+import {
+  addZone,
+  apply,
+  createWorld,
+  ip,
+  remove,
+  rollback,
+  set,
+} from "../support/export-cluster.ts";
+import { isLong } from "../support/long.ts";
+
+const stage = (folder: string) => `${apply(folder)} --staged --stages 50`;
+const PROMOTE = "rollout promote --to 100";
+const steer = (label: string) => `steer add ${label}.example.org policy=all`;
+
+test("what the staged files do too outlasts their rollback", async (t) => {
+  const { run, step, editZone, editConfig } = await createWorld(t, { isAlone: !isLong });
+  editConfig(".", { "pools web endpoints a": null, "pools web endpoints b weight": 5 });
+  editZone("zone", { old: 0, both: 10, theirs: 11 });
+  await run(stage("."), "endpoint remove web/a", `endpoint set web/b weight=5 v4=${ip(3)}`);
+  await step([remove("old"), set("both", 10), PROMOTE], { old: "", both: "10", theirs: "11" });
+  editConfig(".", { "pools web endpoints b v6": "2001:db8::1" });
+  await step([apply("."), rollback(1)], { www: "3", theirs: "" });
+  assert.match(await run("endpoint show web/b"), /weight\W+5/);
+  assert.doesNotMatch(await run("pool show web"), /192\.0\.2\.1|2001:db8/);
+
+  await run(addZone("shop"), "export out", apply("out"));
+  editConfig("out", {
+    "zones shop.example.org allowTransfer": [ip(7)],
+    "policies all ttlSecs": 44,
+  });
+  await run(stage("out"), `zone set shop.example.org --allow-transfer ${ip(7)}`);
+  await step([PROMOTE]);
+  await step([rollback(5)]);
+  assert.match(await run("zone settings shop.example.org"), /192\.0\.2\.7/);
+});
+
+test("the reply names what the staged zones will not serve, and nothing else", async (t) => {
+  const { run, serve, site, editConfig } = await createWorld(t, { isAlone: !isLong });
+  await run(addZone("gone"), "export out", apply("out"), addZone("api"));
+  const lines = ["sub NS ns.invalid.", "moved DNAME invalid.", `plain A ${ip(8)}`, "text TXT x"];
+  appendFileSync(site.path("out/zone"), `${lines.join("\n")}\n`);
+  site.write("out/child", zoneText(1));
+  editConfig("out", {
+    "zones gone.example.org": null,
+    "zones child.example.org": { file: "child" },
+    "zones example.org steer cdn": "all",
+    "pools web endpoints a": null,
+  });
+  await run(stage("out"));
+  const cases = [
+    ["a.gone", set("a", 5, "gone.example.org"), "", "removes the zone gone.example.org."],
+    ["b.gone", steer("b.gone"), "", "removes the zone gone.example.org."],
+    ["a.sub", set("A.Sub", 5), "", "delegates sub.example.org."],
+    ["b.sub", steer("b.sub"), "", "delegates sub.example.org."],
+    ["a.child", set("a.child", 5), "", "adds the zone child.example.org."],
+    ["a.moved", set("a.moved", 5), ",", "adds a DNAME at moved.example.org."],
+    ["cdn", set("cdn", 5), "2", "steers cdn.example.org."],
+    ["plain", steer("plain"), "8", "has records for plain.example.org."],
+    ["moved", set("moved", 5), "5"],
+    ["text", steer("text"), "2"],
+    ["a.api", set("a", 5, "api.example.org"), "5"],
+    ["b.api", steer("b.api"), "2"],
+  ];
+  for (const [, command, , cause] of cases) {
+    for (const line of [`${command} --dry-run`, command])
+      assert.equal(/being rolled out ?([^:]*):/.exec(await run(line))?.[1], cause, line);
+  }
+  await run(PROMOTE);
+  await serve(Object.fromEntries(cases.map(([label, , answer]) => [label, answer])));
+});
