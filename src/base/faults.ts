@@ -812,6 +812,11 @@ export const faults = {
     severity: "error",
     text: "a name and type can be either steered or in the zone file, not both",
   },
+  ZONE_EXPORT_LARGE: {
+    severity: "warning",
+    text: "a rollback keeps up to 6 MiB of the changes by API that a zone's files have taken up",
+    see: "docs/reference/operation-changes.md",
+  },
   ZONE_EXPORT_STALE: {
     severity: "warning",
     text: "an exported zone file should be applied before other files are, and while the history reaches back to it",

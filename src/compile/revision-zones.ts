@@ -75,6 +75,8 @@ export const noZones = (): RevisionZones => {
 const DATA_MAX = 120;
 const FAULTS_MAX = 1000;
 
+const isHarm = ({ key }: Fault): boolean => key === "ZONE_EXPORT_LARGE";
+
 export async function reviewRevisionZones(job: RevisionZonesJob): Promise<RevisionZones> {
   const { stateFolder, changes, served } = job;
   const missing = new Set<FileDigest>();
@@ -97,11 +99,12 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
         { ...zone, file, store, ...(file === "" && { isFromStore: true }) },
         owners,
       );
-      found.harms.push(...harms);
+      found.harms.push(...harms, ...faults.filter(isHarm).map(({ detail }) => detail));
       addEffects(found.aliases, aliases);
       found.edited.add(zone.apex);
       for (const [owner, own] of types) found.types.set(owner, own);
-      for (const { place, ...rest } of found.faults.length < FAULTS_MAX ? faults : []) {
+      const findings = found.faults.length < FAULTS_MAX ? faults.filter((one) => !isHarm(one)) : [];
+      for (const { place, ...rest } of findings) {
         const inRevision = relative(source.scratch.pathOf(source.name), place.file);
         const name = inRevision.startsWith("..") ? place.file : inRevision;
         found.faults.push({ ...rest, place: { ...place, file: name } });

@@ -1,20 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The rows that count beside a changed file, and what the store has to get so that they belong to it. */
+
+import type { FaultKey } from "../base/faults.ts";
 import type { Rebase } from "../dataplane/transfer-link.ts";
+import { nameToText } from "../dns/names.ts";
 import type { StoreReader } from "../store/reader.ts";
 import type { Put } from "../store/transaction.ts";
+import { staleExportText } from "../store/zone-export.ts";
 import {
   type ChangedFile,
   encodeTaken,
   forgetApplied,
   putApplied,
+  putForgotten,
   putKnownFile,
   putTaken,
   putTtls,
+  readForgotten,
   readZonePast,
   type ZonePast,
 } from "../store/zone-past.ts";
-import { putRRset, type RRsetRow, rowKey } from "../store/zone-rows.ts";
+import { ownerKeys, putRRset, type RRsetRow, rowKey } from "../store/zone-rows.ts";
 import {
   isChange,
   isOverride,
@@ -22,8 +28,10 @@ import {
   overrideText,
   rrsetsAt,
   type ScannedFile,
+  serialIn,
 } from "../store/zone-rule.ts";
 import type { Taken } from "../store/zone-seen.ts";
+import { serialNewer } from "../zone/serial.ts";
 
 export interface RebaseInput {
   readonly reader: StoreReader;
@@ -33,14 +41,15 @@ export interface RebaseInput {
   readonly isFlushed: boolean;
 }
 
+export type MergeWarning = readonly [key: FaultKey, detail: string];
+
 export interface Rebased extends Omit<Rebase, "fileSerial"> {
   readonly counted: Iterable<RRsetRow>;
   readonly overridden: readonly string[];
-  /** The file is an export, and the merge may have gone wrong. */
-  readonly isStale?: boolean;
+  readonly warnings?: readonly MergeWarning[];
 }
 
-/** What files have taken up comes and goes in one transaction, which a cluster must accept. Octets. */
+/** What files have taken up comes and goes in one transaction, and each later edit reads all of it. Octets. */
 const TAKEN_SIZE_MAX = 6 * 1024 * 1024;
 
 /** `rows` are read twice, since there may be too many to be held. */
@@ -54,7 +63,10 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
   let { isStale } = past.exported;
   const mayBeTakenOut = (row: RRsetRow): boolean =>
     !past.exported.later.has(rowKey(row)) && !past.isUnexported(row) && isChange(row);
-  let addedSize = 0;
+  let [addedSize, hasNew] = [0, false];
+  // A zone that returns to the API cannot be served without its SOA and NS.
+  const apexKeys = ownerKeys(file.value.apex);
+  const isKept = (key: string): boolean => past.taken.has(key) || key.startsWith(apexKeys);
   const fits = (): boolean => past.takenSize + addedSize <= TAKEN_SIZE_MAX;
   for (const verdict of judgeRows(file, rows(), past)) {
     const { row, fate, stored, taken: changes = [] } = verdict;
@@ -64,16 +76,20 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
     else if (stored !== undefined) dropped.push(rowKey(row));
     if (fate === "counts" && row !== stored) merged.push(row);
     const key = rowKey(row);
+    const isNew = !past.taken.has(key) && changes.length > 0 && !isFlushed;
+    hasNew ||= isNew && !isKept(key);
     if (past.taken.has(key)) taken.set(key, changes);
-    else if (changes.length > 0 && !isFlushed && fits()) {
+    else if (isNew && (fits() || isKept(key))) {
       taken.set(key, changes);
       addedSize += sizeOf([putTaken(scope, key, encodeTaken(changes, []))]);
     }
   }
-  if (!fits()) for (const key of taken.keys()) if (!past.taken.has(key)) taken.delete(key);
+  const isTooLarge = hasNew && !fits();
+  for (const key of isTooLarge ? taken.keys() : []) if (!isKept(key)) taken.delete(key);
   const ttls = merged.flatMap(({ owner }) => rrsetsAt(file, owner).map(({ ttl }) => ttl));
   const own = [...merged.map((row) => putRRset(scope, row)), ...putTtls(reader, scope, ttls)];
   const puts = [...own, ...pastPuts(input, past, taken, TAKEN_SIZE_MAX - sizeOf(own))];
+  if (isTooLarge) puts.push(...putForgotten(reader, scope, serialIn(file) ?? 0));
   function* counted(): Generator<RRsetRow> {
     yield* merged;
     if (kept === merged.length) return;
@@ -83,11 +99,36 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
   return {
     counted: counted(),
     overridden,
-    isStale,
+    warnings: [...warningsOf(input, past, { isStale, isTooLarge })],
     dropped: kept === 0 ? "all" : dropped,
     puts: puts.map(({ key, value }) => [key, value && Buffer.from(value).toString("base64")]),
     isMerged: merged.length > 0,
   };
+}
+
+function* warningsOf(
+  { reader, scope, file }: RebaseInput,
+  { fileSerial }: ZonePast,
+  { isStale, isTooLarge }: { readonly isStale: boolean; readonly isTooLarge: boolean },
+): Generator<MergeWarning> {
+  const apex = nameToText(file.value.apex);
+  const changes = "more changes by API than the server can remember";
+  if (isStale) yield ["ZONE_EXPORT_STALE", staleExportText(`this export of ${apex}`)];
+  if (isTooLarge)
+    yield [
+      "ZONE_EXPORT_LARGE",
+      `${apex}: a rollback will lose records, because this file has ${changes}`,
+    ];
+  const has = (serial: number | null | undefined, taken: number): boolean =>
+    typeof serial === "number" && !serialNewer(taken, serial);
+  const lost = readForgotten(reader, scope).find(
+    (one) => has(fileSerial, one) && !has(serialIn(file), one),
+  );
+  if (lost !== undefined)
+    yield [
+      "ZONE_EXPORT_LARGE",
+      `${apex}: records are lost until the file with serial ${lost} is applied again, because it had ${changes}`,
+    ];
 }
 
 const sizeOf = (puts: readonly Put[]): number =>

@@ -59,7 +59,7 @@ export interface Overlaid extends ScannedFile {
   readonly basis: ZoneBasis;
   /** The RRsets whose rows the file overrides, as "name TYPE". */
   readonly overridden: readonly string[];
-  readonly isStale?: boolean | undefined;
+  readonly warnings?: Rebased["warnings"];
 }
 
 const readers = new Map<string, StoreReader>();
@@ -110,7 +110,7 @@ export function overlayRows(
       return fault("ZONE_AWAITS_REVISION", { file: STORE_FILE, line: 0, column: 0 }, detail);
     }
     const isFlushed = head.file?.flushed === file.digest;
-    const { counted, overridden, isStale, ...writes }: Rebased = isChanged
+    const { counted, overridden, warnings, ...writes }: Rebased = isChanged
       ? rebaseRows(
           { reader, scope, file: { ...file, isUnexported: unexportedIn(file.steered) }, isFlushed },
           rows,
@@ -125,7 +125,7 @@ export function overlayRows(
     const basis = { file: file.digest, version, resets, counter, serial };
     const rebase: Rebase = { fileSerial, ...writes };
     const isSettled = !isChanged && (counter ?? serial) === serial;
-    return { value, index, overridden, isStale, basis: isSettled ? basis : { ...basis, rebase } };
+    return { value, index, overridden, warnings, basis: isSettled ? basis : { ...basis, rebase } };
   });
 }
 

@@ -15,7 +15,7 @@ import type { ZoneBasis } from "../dataplane/transfer-link.ts";
 import { lowerName, nameFromText } from "../dns/names.ts";
 import type { SteeredNames } from "../resource/types.ts";
 import { STORE_FILE } from "../store/database.ts";
-import { staleExportText, type ZoneExport, zoneExportOf } from "../store/zone-export.ts";
+import { type ZoneExport, zoneExportOf } from "../store/zone-export.ts";
 import { NO_FILE } from "../store/zone-rows.ts";
 import { sha256 } from "../system/digest.ts";
 import { FILE_SIZE_MAX, readRegular, sizeOf } from "../system/file.ts";
@@ -36,7 +36,7 @@ import { packZone, valueSize, zoneOfRRsets } from "../zone/records.ts";
 import { createScanner, type IncludedFile } from "../zone/scan.ts";
 import { FILES_MAX, POOL_SIZE_MAX } from "../zone/state.ts";
 import type { SteeredIndex } from "../zone/steered.ts";
-import { refusesStrict } from "../zone/strict.ts";
+import { failsStrictCheck, refusesStrict } from "../zone/strict.ts";
 import { RECORD_WORDS, type ZoneValue } from "../zone/value.ts";
 import { type AliasJob, withAliases } from "./aliases.ts";
 import { withoutUnfit } from "./left-out.ts";
@@ -224,7 +224,7 @@ export function compileZone(
   const faults = [...scanFaults, ...found, ...dates];
   if (built === null) return failed(faults);
   const strict = job.strict === true;
-  const isRefused = strict && faults.some((one) => job.isCheck === true || refusesStrict(one));
+  const isRefused = strict && faults.some(job.isCheck ? failsStrictCheck : refusesStrict);
   if (isRefused) return failed([...faults, refusedByWarning(job, faults)]);
   // An edit by span sees only what it changes, and a strict zone is looked at as a whole.
   const hasSource = faults.length === 0 && !strict && !changes.hasRows && changes.journal === null;
@@ -302,11 +302,10 @@ function withChanges(
   const file = { apex: job.apex, value: scanned.zone, index: scanned.index, digest, steered };
   const changed = applyChanges(job, changes, { ...file, exported: zoneExportOf(text) }, onSlow);
   if ("key" in changed) return changed;
-  const { value, index, isStale, ...standing } = changed;
+  const { value, index, warnings = [], ...standing } = changed;
   const place = { file: job.file, line: 1, column: 1 };
-  const detail = staleExportText(`this export of ${job.apex}`);
-  const stale = isStale ? [fault("ZONE_EXPORT_STALE", place, detail)] : [];
-  return { ...scanned, zone: value, index, faults: [...scanned.faults, ...stale], standing };
+  const found = warnings.map(([key, detail]) => fault(key, place, detail));
+  return { ...scanned, zone: value, index, faults: [...scanned.faults, ...found], standing };
 }
 
 /** Of a file with all that it includes, from the digests of each in the order in which they are read. */

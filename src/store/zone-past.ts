@@ -8,6 +8,7 @@
  *                              and `baseOf` the RRset before that
  *   taken r <owner> <type>     the changes of this RRset that files have taken up
  *   exports                    the last exports that have been in force
+ *   forgotten                  the serials of the last files that took up more changes than can be remembered
  *   files                      the last files, and which of these changes they have seen (zone-seen.ts)
  */
 import type { StoreReader } from "./reader.ts";
@@ -33,6 +34,7 @@ const TTL_KEYS = "ttl ";
 export const STAGED_KEYS = "staged ";
 const TAKEN_KEYS = "taken ";
 const EXPORTS_KEY = "exports";
+const FORGOTTEN_KEY = "forgotten";
 const EXPORTS_MAX = 16;
 
 /** These need no row, so none may leave the list. They also serve the bases that version 0.3.0 wrote. */
@@ -108,7 +110,12 @@ export function readZonePast(reader: StoreReader, scope: string, changed?: Chang
   });
   const sizeOf = (isUndone: boolean): number =>
     taken.reduce((sum, one) => sum + (areUndone(one.changes) === isUndone ? one.size : 0), 0);
-  const exported = besideExport(reader, scope, changed?.exported, appliedExports(reader, scope));
+  const exported = besideExport(
+    reader,
+    scope,
+    changed?.exported,
+    readList(reader, scope, EXPORTS_KEY),
+  );
   return {
     ttls: [...list(TTL_KEYS).map(({ key }) => Number(key)), ...COMMON_TTLS],
     later: new Map(
@@ -131,16 +138,25 @@ export function readZonePast(reader: StoreReader, scope: string, changed?: Chang
   };
 }
 
-function appliedExports(reader: StoreReader, scope: string): string[] {
-  const value = reader.get({ scope, key: EXPORTS_KEY })?.value;
+function readList(reader: StoreReader, scope: string, key: string): string[] {
+  const value = reader.get({ scope, key })?.value;
   return value ? Buffer.from(value).toString().split(" ") : [];
 }
 
-export function putApplied(reader: StoreReader, scope: string, made?: ZoneExport): Put[] {
-  const applied = appliedExports(reader, scope);
-  if (made === undefined || applied.includes(made.point)) return [];
-  return [putText(scope, EXPORTS_KEY, [made.point, ...applied].slice(0, EXPORTS_MAX).join(" "))];
+function addToList(reader: StoreReader, scope: string, key: string, item: string): Put[] {
+  const list = readList(reader, scope, key);
+  if (list.includes(item)) return [];
+  return [putText(scope, key, [item, ...list].slice(0, EXPORTS_MAX).join(" "))];
 }
+
+export const putApplied = (reader: StoreReader, scope: string, made?: ZoneExport): Put[] =>
+  made === undefined ? [] : addToList(reader, scope, EXPORTS_KEY, made.point);
+
+export const putForgotten = (reader: StoreReader, scope: string, serial: number): Put[] =>
+  addToList(reader, scope, FORGOTTEN_KEY, `${serial}`);
+
+export const readForgotten = (reader: StoreReader, scope: string): number[] =>
+  readList(reader, scope, FORGOTTEN_KEY).map(Number);
 
 export const areUndone = (taken: readonly Taken[]): boolean => taken.every((one) => one.isUndone);
 

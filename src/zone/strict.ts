@@ -21,6 +21,8 @@ const SPARED: ReadonlySet<Fault["key"]> = new Set([
   "ZONE_WARNINGS_MANY",
 ]);
 
-export function refusesStrict({ key }: Fault): boolean {
-  return !SPARED.has(key);
-}
+/** A finding about the merge of an export with the changes by API is no fault of the zone. */
+export const failsStrictCheck = ({ key }: Fault): boolean => !key.startsWith("ZONE_EXPORT_");
+
+export const refusesStrict = (fault: Fault): boolean =>
+  failsStrictCheck(fault) && !SPARED.has(fault.key);

@@ -3,7 +3,9 @@
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { suite, test } from "node:test";
+import { httpRequest } from "../support/daemon.ts";
 import {
   addSteered,
   addZone,
@@ -18,6 +20,7 @@ import {
   SHOP,
   set,
 } from "../support/export-cluster.ts";
+import { stateFolder } from "../support/follow.ts";
 import { isLong, longTest } from "../support/long.ts";
 
 suite("exports in a cluster", { concurrency: 4 }, () => {
@@ -137,6 +140,28 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     await run(...addSteered("img", 20), "export out", `${apply("out")} --staged --stages 50`);
     await run(...removeSteered("img"), "rollout promote --to 100", rollback(1), "export again");
     await step([...addSteered("img", 21), apply("again")], { img: "21" });
+  });
+
+  test("an export that is too large for a rollback says so, and so does its rollback", async (t) => {
+    const { run, step, cluster, editConfig } = await createWorld(t, { isAlone: !isLong });
+    const shop = "shop.example.org";
+    await run(addZone("shop"), set("a", 30, shop), set("small", 10));
+    const socket = join(stateFolder(cluster, "one"), "control.sock");
+    const data = [`"${"x".repeat(250)}" `.repeat(200).trim()];
+    for (let from = 0; from < 100; from += 20) {
+      const changes = Array.from({ length: 20 }, (_, i) => {
+        return { name: `n${from + i}.${shop}`, type: "TXT", ttl: 60, data };
+      });
+      const url = `http://localhost/api/v1/zones/${shop}/records`;
+      assert.equal((await httpRequest(url, "POST", socket, { changes })).status, 200);
+    }
+    await run("export out");
+    editConfig("out", { [`zones ${shop} strict`]: true });
+    assert.match(await run(apply("out")), /warning: shop\S+ a rollback will lose/);
+    await step([set("b", 31, shop)], { "a.shop": "30", "b.shop": "31", small: "10" });
+    assert.match(await run(rollback(1)), /warning: shop\S+ records are lost until/);
+    await step([set("c", 32, shop)], { "a.shop": "", "c.shop": "32" });
+    await step([rollback(2)], { "a.shop": "30" });
   });
 
   test("a change during a withdrawn rollout is named when the same files come again", async (t) => {
