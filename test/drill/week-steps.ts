@@ -220,6 +220,18 @@ export const WEEK_STEPS: Work = {
       return week.run("rollout promote --to 100");
     });
   },
+  async "hurry what is being rolled out, and roll back"(week) {
+    const [revision, www, mail] = [await inForce(week), anyAddress(week), anyAddress(week)];
+    await week.expect({ [WWW]: www, [MAIL]: mail }, async () => {
+      const staged = await week.run(`${week.apply({ ...week.files, www, mail })} --staged`);
+      if (staged.code !== 0) return staged;
+      await week.run(`record set cdn.example mail A ${mail}`);
+      await week.run(`endpoint set web/f1 v4=${www}`);
+      return week.run("rollout promote --to 100");
+    });
+    await week.change({}, `rollback ${revision} --yes`);
+    await week.change({ [WWW]: week.files.www }, "endpoint reset web/f1");
+  },
   async "a server joins"(week) {
     if (week.world.servers.some(({ name }) => name === NEW_SERVER)) return;
     await setRecord(week, "app");
