@@ -66,7 +66,7 @@ interface FieldChange {
   readonly wasTakenBy?: number;
   /** What exports have said, by their number. If one says it again, that is no edit. */
   readonly said?: Said;
-  /** Files that were being rolled out agree with it without having seen it, so it outlasts their rollback. */
+  /** The files of a rollout or rollback agree with it without having seen it, so it outlasts the next rollback. */
   readonly isChance?: true;
 }
 
@@ -272,7 +272,8 @@ function settleChanges(
     const isKnown = saidBy(said, exportNumber) === text;
     if (isAlike(files, zone, decodeSettings(settings, files), field)) {
       const all = isKnown ? said : withSaid(said, exportNumber, text);
-      const chance = isChance && { isChance };
+      const isUnseen = isChance || (files.isRollback && !Number.isFinite(takenBy));
+      const chance = isUnseen && { isChance: true as const };
       return { field, base, takenBy: Math.min(takenBy, exportNumber), said: all, ...chance };
     }
     if (isChance && text === base && (files.isRollback || change.takenBy === undefined))
@@ -360,7 +361,8 @@ export function withEdit(
     }),
   ];
   // What the files have set stays theirs, so that a rollback takes it back. The primaries give the zone its role.
-  const others = FIELDS.filter((field) => !edited.includes(field) && field !== "primaries");
+  const given = hasSameRole(zone, exported.settings) ? edited : [...edited, "primaries"];
+  const others = FIELDS.filter((field) => !given.includes(field));
   const kept = others.map((field) => [field, exported.settings[field]] as const);
   const ours = decodeSettings(exported.settings, files);
   const ofFiles = edited.filter((field) => !isAlike(files, before, ours, field));

@@ -279,7 +279,9 @@ function judgeChanges(j: Judging, key: string, changes: Changes, inFile: RRset):
   const verdict = judgeChange(change, inFile, j.ttls, j.losesFile || j.later.has(key));
   // A zone of the API has to return whole, whatever its first file says.
   const isFirst = j.fileSerial === null && said !== "" && !j.taken.has(key);
-  if ((verdict.fate === "absorbed" || isFirst) && j.serial !== null && isChange(change)) {
+  // Changes that later files have had stay theirs, even if the file of a rollback agrees with them.
+  const isTaken = verdict.fate === "absorbed" && !(j.isCluster && j.known && areExported(changes));
+  if ((isTaken || isFirst) && j.serial !== null && isChange(change)) {
     const rest = verdict.lostTtl === undefined ? change : withoutTtlChange(change, j.ttls);
     const isWhole = rest === change && verdict.fate === "absorbed" && unseen.length > 0;
     const added = isWhole ? takenApart(j, changes) : [takenUp(j, rest)];
@@ -292,6 +294,9 @@ function judgeChanges(j: Judging, key: string, changes: Changes, inFile: RRset):
   const ahead = isOlder && !isOver ? aheadOf(j, changes, verdict) : [];
   return { ...verdict, taken: [...withinLimit(seen, j.ttls), ...ahead] };
 }
+
+const areExported = ({ unseen, own }: Changes): boolean =>
+  !(own && isChange(own)) && unseen.every(({ serial, isChance }) => serial !== null && !isChance);
 
 /** A file agrees with the sum of these changes. Other files have seen only the first ones, which keep their bases. */
 function takenApart(j: Judging, { unseen, own }: Changes): Taken[] {

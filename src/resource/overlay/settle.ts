@@ -56,8 +56,6 @@ export function settle(
   const lines = new Map<string, string>();
   const mixed = new Set<string>();
   const early: string[] = [];
-  const poolOf = ({ parent }: ResourceKey): string =>
-    keyText({ kind: "pools", parent: "", id: parent });
   const hasPool = (key: ResourceKey): boolean =>
     key.kind !== "endpoints" ||
     files.sections.pools.has(key.parent) ||
@@ -93,6 +91,9 @@ export function settle(
   const [conflicting, overridden] = [new Set(lines.keys()), [...lines.values()].sort()];
   return { rows: all.with(counting), resting, mixed, conflicting, updates, overridden, early };
 }
+
+const poolOf = ({ parent }: ResourceKey): string =>
+  keyText({ kind: "pools", parent: "", id: parent });
 
 interface Setting {
   readonly files: View;
@@ -130,10 +131,23 @@ export function settleRow(setting: Setting, row: Override): Outcome {
   if (isAsBefore && (fits || !isChange(row))) return { row };
   if (isLater) return { isEarly: true };
   if (base === null) return at > (other?.until ?? 0) ? { update: null } : {};
-  if (isOther) return outcomeOf(setting, row, afterRollout(files, key, { ...row, base }, value));
+  if (isOther) {
+    const pool = key.kind === "endpoints" ? setting.rows?.get(poolOf(key)) : undefined;
+    const hasNewPool = pool?.base === "" && !pool.taken && pool.other?.from === other.from;
+    return outcomeOf(
+      setting,
+      row,
+      afterRollout(files, key, { ...row, base }, { value, hasNewPool }),
+    );
+  }
   const rebased = rebase(files, key, { ...row, base });
   const { exportNumber = 0 } = files.state;
-  if (fits && rebased.conflicts.length > 0 && staysDeleted(setting, row)) {
+  if (
+    fits &&
+    rebased.conflicts.length > 0 &&
+    rebased.wanted === null &&
+    staysDeleted(setting, row)
+  ) {
     const taken = (row.taken ?? []).map(({ isAhead: _, ...one }) =>
       isInExport(one, exportNumber)
         ? one
@@ -148,7 +162,7 @@ export function settleRow(setting: Setting, row: Override): Outcome {
 
 /** Whether a deleted pool differs in these files only by what the API itself has done to it before. */
 function staysDeleted({ files, key, rows }: Setting, row: Override): boolean {
-  if (key.kind !== "pools" || row.value !== null) return false;
+  if (key.kind !== "pools") return false;
   const now = valueIn(files, key);
   const versionsOf = (own?: Override): unknown[] =>
     (own?.taken ?? []).flatMap(({ base, value }) => [parseBase(base), value]);

@@ -98,11 +98,11 @@ export function afterRollout(
   files: View,
   key: ResourceKey,
   row: Override & Change,
-  value: unknown,
+  { value, hasNewPool }: { readonly value: unknown; readonly hasNewPool: boolean },
 ): Rebased {
   const { seen, unseen, change } = changesOf(files, key, row);
   // A row that has won a conflict has these files as its base. But a new pool must not outlast its endpoints.
-  const isKept = change.base === "" || mergeChange(files, key, change).conflicts.length === 0;
+  const isKept = hasNewPool || mergeChange(files, key, change).conflicts.length === 0;
   const taken = [...withinLimit(seen), ...(isKept ? unseen : [])];
   return { value, wanted: change.value, conflicts: [], taken };
 }

@@ -183,3 +183,24 @@ test("a rule of the files that names a remote is shown by that name", () => {
     "second",
   ]);
 });
+
+test("a setting outlasts a rollback to files that happen to have it, and the way back", () => {
+  const [theirs, ours] = [{ allowTransfer: ["any"] }, { allowTransfer: ["192.0.2.4"] }];
+  const edited = files(1, theirs);
+  let row = {
+    ...taken,
+    exported: withEdit(edited, edited.zones[0], taken.exported, [theirs, ours]),
+  };
+  for (const fields of [ours, theirs])
+    row = settleHome({ ...files(1, fields), isRollback: true }, APEX, row);
+  assert.deepEqual(changedFields(row.exported), ["allowTransfer"]);
+});
+
+test("primaries that the files have set go with a rollback, also after another change", () => {
+  const remotes = { old: { addresses: ["192.0.2.8"] }, next: { addresses: ["192.0.2.9"] } };
+  const shown = { primaries: ["next"] };
+  const { state } = loadFiles({ remotes, zones: { [APEX]: shown } });
+  const exported = { exportNumber: 1, settings: { primaries: ["old"] }, changes: [] };
+  const edit = [shown, { ...shown, allowTransfer: ["any"] }];
+  assert.deepEqual(withEdit(state, state.zones[0], exported, edit).settings.primaries, ["old"]);
+});

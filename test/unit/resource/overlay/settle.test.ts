@@ -378,3 +378,26 @@ test("a rollback that restores a pool serves its endpoints before any row is wri
   world.edit({}, 1);
   assert.deepEqual(world.edit({}, 0, true).view.sections.pools.get("img"), img);
 });
+
+test("a pool that both sides add during a rollout outlasts the rollback with its endpoint", () => {
+  const world = createWorld({}, 1);
+  const next = { pools: { fresh: { endpoints: { a: a(7) } } } };
+  world.staged = { revision: 2, files: viewOfFiles(loadFiles(next).state) };
+  world.change(changeOf("pools  fresh", { value: { endpoints: { a: a(5) } } }));
+  world.edit(next);
+  assert.deepEqual(
+    [world.edit({}, 0, true).overridden, world.value("endpoints fresh a")],
+    [[], a(5)],
+  );
+});
+
+test("a deleted pool that an edit has added again is deleted again beside the first files", () => {
+  const world = createWorld({}, 1);
+  const spare = (weight: number) => ({ pools: { spare: { endpoints: { c: { weight } } } } });
+  world.change(changeOf("endpoints spare c", { set: { weight: 4 } }));
+  world.edit(spare(4), 1);
+  world.change(changeOf("pools  spare", { value: null }));
+  world.edit({ pools: { spare: null } }, 2);
+  world.edit(spare(2), 2);
+  assert.deepEqual([world.edit({}, 0, true).overridden, world.value("pools  spare")], [[], null]);
+});
