@@ -14,6 +14,7 @@ import {
 import { createSite, httpRequest, startTestDaemon, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { skipEtcd, startEtcd } from "../support/etcd.ts";
+import { skipUnlessLong } from "../support/long.ts";
 import { freePort } from "../support/ports.ts";
 import { runVerb } from "../support/verbs.ts";
 import { type Cluster, filesOf, NAMES, STAGED, startCluster, TOKEN } from "./cluster.ts";
@@ -247,7 +248,7 @@ async function loseServers(page: Page, cluster: Cluster): Promise<void> {
 }
 
 test("with an etcd: a rollback, a guard that fails, and no etcd", {
-  skip: skipBrowser || skipEtcd,
+  skip: skipUnlessLong || skipBrowser || skipEtcd,
 }, async (t) => {
   const etcd = await startEtcd(t);
   const cluster = await startCluster(t, etcd.url);

@@ -13,7 +13,7 @@ import { type TestContext, test } from "node:test";
 import { changeFiles, createCluster, isWhole } from "../support/cluster.ts";
 import { createSite, until, zoneText } from "../support/daemon.ts";
 import { earlierProgram, lacksCommit } from "../support/earlier-version.ts";
-import { isLong, longTest } from "../support/long.ts";
+import { isLong, longTest, skipUnlessLong } from "../support/long.ts";
 import { netnsReason } from "../support/netns.ts";
 import { createStar } from "../support/netns-star.ts";
 
@@ -141,7 +141,7 @@ longTest(
 );
 
 test("a cluster takes changes while its servers are upgraded, one after the other", {
-  skip: skip || lacksCommit(EARLIER),
+  skip: skipUnlessLong || skip || lacksCommit(EARLIER),
 }, async (t) => {
   const { names, cluster, serve, change, whileAsked } = await prepare(t, 3, "lan");
   const earlier = earlierProgram(EARLIER);

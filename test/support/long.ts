@@ -6,6 +6,7 @@
 import { test } from "node:test";
 
 export const isLong = process.env["LONG"] !== undefined;
+export const skipUnlessLong = !isLong && "runs with LONG=1";
 
 /** The number of the form that runs. */
 export function rounds(short: number, long: number): number {
@@ -15,4 +16,4 @@ export function rounds(short: number, long: number): number {
 /** For a costly case of a feature that other tests cover: with etcd, an older release, or at a large size. */
 export const longTest = isLong
   ? test
-  : (name: string, ..._: unknown[]) => test(name, { skip: "runs with LONG=1" }, () => {});
+  : (name: string, ..._: unknown[]) => test(name, { skip: skipUnlessLong }, () => {});
