@@ -266,7 +266,12 @@ function withTaken(overrides: Overrides, taken: Map<string, TakenChange>): Overr
       base,
       value: isGone ? null : parseBase(base),
     };
-    const isDone = row.taken?.some((one) => !one.isAhead && one.exportNumber >= exportNumber);
+    // The export may have been in force, and rolled back.
+    const isDone = row.taken?.some((one) =>
+      one.isAhead
+        ? !one.isOpen && one.exportNumber === exportNumber && isSame(one.value, change.value)
+        : one.exportNumber >= exportNumber,
+    );
     const next = isDone || row.base === null ? row : withExport(row, change);
     if (next === row) taken.delete(key);
     else rows.set(key, next);

@@ -124,15 +124,16 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     assert.match(await run("endpoint show web/c"), /weight\W+3/);
   });
 
-  test("records that are changed during the rollout of an edited export win", async (t) => {
+  test("changes during the rollout of an edited export win", async (t) => {
     const { run, step, editZone, editConfig } = await createWorld(t, { isAlone: !isLong });
-    await run(set("kept", 10), set("gone", 10), "export out");
+    await run(set("kept", 10), set("gone", 10), `endpoint set web/a v4=${ip(3)}`, "export out");
     editZone("out/zone", { kept: 0, gone: 12, old: 0 });
-    editConfig("out", { "policies all ttlSecs": 44 });
+    editConfig("out", { "pools web endpoints a v4": ip(4) });
     const review = await run(`${apply("out")} --staged --stages 50`);
     assert.match(review, /old\.example\.org.*no records are left/);
-    await run(set("kept", 11), remove("gone"));
+    await run(set("kept", 11), remove("gone"), `endpoint set web/a v4=${ip(5)}`);
     await step(["rollout promote --to 100"], { kept: "11", gone: "", old: "" });
+    await step([rollback(1), "endpoint set web/b weight=2", rollback(2)], { www: "5" });
   });
 
   test("a pool is deleted during its rollout, and added again after the next export", async (t) => {
@@ -157,7 +158,9 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     }
     await run("export out");
     editConfig("out", { [`zones ${shop} strict`]: true });
-    assert.match(await run(apply("out")), /warning: shop\S+ a rollback will lose/);
+    const review = await run(apply("out"));
+    for (const text of [/ZONE_EXPORT_LARGE/, /warning: shop\S+ a rollback will lose/])
+      assert.match(review, text);
     await step([set("b", 31, shop)], { "a.shop": "30", "b.shop": "31", small: "10" });
     assert.match(await run(rollback(1)), /warning: shop\S+ records are lost until/);
     await step([set("c", 32, shop)], { "a.shop": "", "c.shop": "32" });
