@@ -11,7 +11,6 @@ import { isMainThread, workerData } from "node:worker_threads";
 import { move, transferableSymbol, valueSymbol } from "piscina";
 import { fault } from "../src/base/faults.ts";
 import { compileMap, type MapJob, type MapResult } from "../src/compile/map.ts";
-import type { AddedTypes, AddedTypesJob } from "../src/compile/next-zone.ts";
 import {
   type PackedZones,
   type PackJob,
@@ -25,6 +24,7 @@ import type { RevisionZones, RevisionZonesJob } from "../src/compile/revision-zo
 import { editRowsVerified, type RowEdit, type RowsJob } from "../src/compile/row-edit.ts";
 import { assist, dismiss, type WorkLink } from "../src/compile/shared-work.ts";
 import type { SignAnswer, SignTask } from "../src/compile/sign-pool.ts";
+import type { StagedZone, StagedZoneJob } from "../src/compile/staged-zone.ts";
 import {
   compileZone,
   stampOf,
@@ -154,9 +154,9 @@ export async function revisionZones(job: RevisionZonesJob): Promise<RevisionZone
 }
 
 /** For the changes that are made during a rollout. */
-export async function addedTypes(job: AddedTypesJob): Promise<AddedTypes> {
+export async function stagedZone(job: StagedZoneJob): Promise<StagedZone> {
   if (isOther) throw new Error(OTHER);
-  return (await import("../src/compile/next-zone.ts")).findAddedTypes(job);
+  return (await import("../src/compile/staged-zone.ts")).compareStagedZone(job);
 }
 
 /** Reads the configuration of a revision that is not made yet. */

@@ -8,11 +8,11 @@ import { steeredTypes } from "../review/addresses.ts";
 import { noEffects } from "../review/aliases.ts";
 import { childrenOf } from "../review/children.ts";
 import { isDelegated, isPointer, type RecordHarms } from "../review/records.ts";
-import { reviewVersion, typesInTable } from "../review/versions.ts";
-import { isSignedFile, rrsetsAt } from "../store/zone-rule.ts";
+import { reviewVersion } from "../review/versions.ts";
+import { rrsetsAt } from "../store/zone-rule.ts";
 import type { TableViews } from "../table/reader.ts";
 import { sourceZone } from "../table/zone-records.ts";
-import { ownerName, typesAt } from "../zone/owner-index.ts";
+import { typesAt } from "../zone/owner-index.ts";
 import { readChangedZone, type ZoneJob } from "./zone.ts";
 
 export interface ServedTable {
@@ -59,31 +59,4 @@ export function reviewNextZone(
   for (let step = work.next(); ; step = work.next()) {
     if (step.done) return { ...step.value, faults, types };
   }
-}
-
-/** By name. */
-export type AddedTypes = ReadonlyMap<string, readonly number[]>;
-
-export interface AddedTypesJob extends Pick<ZoneJob, "apex" | "file" | "aliases"> {
-  readonly stateFolder: string;
-  readonly served: ServedTable;
-}
-
-/** The types that a file gives to names which are served without them. Of a signed file: only those of its apex. */
-export function findAddedTypes({ stateFolder, served, ...job }: AddedTypesJob): AddedTypes {
-  const { zone } = readChangedZone({ ...job, steered: [], store: { stateFolder } });
-  const added = new Map<string, readonly number[]>();
-  // A file with errors is not loaded.
-  if (zone === null || served.root === 0) return added;
-  const before = sourceZone(served.views, served.root, zone.value.apex);
-  const compare = (owner: Uint8Array): void => {
-    const { records } = typesInTable(served.views, before, owner);
-    const types = typesAt(zone, owner).filter((type) => !records.includes(type));
-    if (types.length > 0) added.set(nameToText(owner), types);
-  };
-  if (isSignedFile(zone)) compare(zone.value.apex);
-  else
-    for (let i = 0; i < zone.index.ownerCount; i += 1)
-      compare(ownerName(zone.value, zone.index, i));
-  return added;
 }

@@ -16,13 +16,13 @@ import {
   RRSET_KEYS,
   SERIAL_KEY,
 } from "../store/zone-rows.ts";
-import { isSteeredAway } from "../store/zone-rule.ts";
 import { sha256 } from "../system/digest.ts";
 import type { BuiltZone } from "../table/build-zone.ts";
 import type { Children } from "../table/edit-tree.ts";
 import { editZone, withVerifiedShards } from "../table/edit-zone.ts";
 import { wholeNode, zoneNode, zoneSoa } from "../table/zone-records.ts";
 import { diffOfPairs } from "../zone/diff.ts";
+import { isSteeredAway } from "../zone/exclusion.ts";
 import type { RRset } from "../zone/records.ts";
 import { serialNewer, soaWithSerial } from "../zone/serial.ts";
 import type { ZoneInForce } from "./zone-source.ts";

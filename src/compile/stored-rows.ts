@@ -24,13 +24,13 @@ import type { ChangedFile } from "../store/zone-past.ts";
 import { readRRsetRows, readZoneHead, type ZoneHead, zoneScope } from "../store/zone-rows.ts";
 import {
   isSignedFile,
-  isSteeredAway,
   laterSerial,
   rrsetsAt,
   type ScannedFile,
   serialIn,
   serialOf,
 } from "../store/zone-rule.ts";
+import { isSteeredAway } from "../zone/exclusion.ts";
 import { findRRset, indexZone, rrsetEnd } from "../zone/owner-index.ts";
 import { type RRset, recordOwner, recordType, zoneOfRRsets } from "../zone/records.ts";
 import { soaWithSerial } from "../zone/serial.ts";

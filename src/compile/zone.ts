@@ -303,7 +303,7 @@ function withChanges(
   const changed = applyChanges(job, changes, { ...file, exported: zoneExportOf(text) }, onSlow);
   if ("key" in changed) return changed;
   const { value, index, warnings = [], ...standing } = changed;
-  const place = { file: job.file, line: 1, column: 1 };
+  const place = { file: job.file || STORE_FILE, line: 1, column: 1 };
   const found = warnings.map(([key, detail]) => fault(key, place, detail));
   return { ...scanned, zone: value, index, faults: [...scanned.faults, ...found], standing };
 }

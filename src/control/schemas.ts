@@ -569,6 +569,7 @@ export const challengeShape = z.looseObject({
   absent: texts
     .optional()
     .describe("Servers and followers that could not be reached. They get it later."),
+  warnings: texts.optional().describe("Why it will end early, with a rollout that is under way."),
 });
 
 export const upgradeShape = z.looseObject({

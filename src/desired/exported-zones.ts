@@ -90,6 +90,9 @@ export function isDeleted(files: DesiredState, row: ZoneHome | undefined): boole
   return exportNumber <= until && (isRollback || isOther);
 }
 
+export const ignoredZoneText = (apex: string): string =>
+  `${apex}: its file and settings in the new revision do not count, because the zone belongs to the API. Export it to edit it`;
+
 /** The zone of the files, unless the API has deleted it. */
 export function zoneOfFiles(
   files: DesiredState,

@@ -35,6 +35,9 @@ import type { Log } from "../telemetry/log.ts";
 import { keysInExport, type LaterZone, zonesAfterExport } from "./after-export.ts";
 import {
   changedFields,
+  deletionIn,
+  ignoredZoneText,
+  isDeleted,
   isEditedIn,
   lastExportIn,
   overriddenIn,
@@ -177,6 +180,9 @@ function lostToRollout(s: State, before: Zone | undefined, after: Zone): string[
   if (s.staged === null) return [];
   const { apex } = after;
   const theirs = stagedZone(s, apex);
+  const isReplaced =
+    !theirs || isDeleted(s.staged, { settings: null, ...deletionIn(s.rows.get(apex)) });
+  if (!before && isReplaced && zoneAt(s.staged, apex)) return [ignoredZoneText(apex)];
   if (theirs === undefined) return before ? [lostToRolloutText(`removes the zone ${apex}`)] : [];
   // Other `zoneDefaults` override nothing.
   if (theirs.isFromApi) return [];

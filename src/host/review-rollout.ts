@@ -5,18 +5,28 @@
  */
 import { reasonOf } from "../base/reason.ts";
 import { remembered } from "../base/remembered.ts";
-import type { AddedTypes } from "../compile/next-zone.ts";
-import { digestOfZoneFile } from "../compile/zone.ts";
+import type { StagedZone } from "../compile/staged-zone.ts";
+import type { ChangeResult } from "../control/documents.ts";
+import type { StoredZones } from "../desired/stored-zones.ts";
 import { Type } from "../dns/iana.ts";
+import { lowerName, nameToText } from "../dns/names.ts";
+import { digestOfStaged } from "../loop/served-rows.ts";
+import type { Configuration } from "../reload/configuration.ts";
 import { parentOf, zoneAt } from "../resource/changes.ts";
 import { hasOwnFile, isPrimary } from "../resource/roles.ts";
 import { lostToRolloutText } from "../resource/staged.ts";
+import { sameNames } from "../resource/steered-names.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
 import { steeredTypes } from "../review/addresses.ts";
-import { isAnswer } from "../review/records.ts";
-import { isSteeredAway } from "../store/zone-rule.ts";
-import { reviewInThread } from "./review-thread.ts";
-import type { Host } from "./service.ts";
+import { givesAddress, isAnswer } from "../review/records.ts";
+import { isSteeredAway } from "../zone/exclusion.ts";
+import type { RRset } from "../zone/records.ts";
+import { type ReviewHost, reviewInThread } from "./review-thread.ts";
+
+interface Host extends ReviewHost {
+  readonly configuration: Configuration;
+  readonly storedZones: StoredZones;
+}
 
 /** A type that a change gives to a name, or takes from it. */
 export interface ChangedType {
@@ -26,6 +36,12 @@ export interface ChangedType {
   readonly change: "set" | "steer" | "delete";
 }
 
+export function changedTypes({ diff }: ChangeResult): ChangedType[] {
+  const as = (change: ChangedType["change"], sets: readonly RRset[] = []) =>
+    sets.map(({ owner, type }) => ({ owner: nameToText(lowerName(owner)), type, change }));
+  return [...as("delete", diff?.removed), ...as("set", diff?.added)];
+}
+
 export interface RolloutReview {
   /** `files`: null without a rollout. `steering`: the same with the steering changes by API. */
   stage(files: DesiredState | null, steering: DesiredState | null): void;
@@ -33,44 +49,42 @@ export interface RolloutReview {
   losses(apex: string, changed: () => readonly ChangedType[]): Promise<string[]>;
 }
 
-/** What is found once for each zone. */
 interface Rollout {
   readonly files: DesiredState;
+  steering: DesiredState;
   readonly nextOf: (zone: Zone) => { readonly zone: Zone | undefined };
-  readonly added: Map<string, Promise<AddedTypes>>;
+  /** By apex: the last comparison. */
+  readonly compared: Map<string, Promise<StagedZone>>;
 }
 
 const LINES_MAX = 10;
+/** These decide whether other names and types are valid. */
+const STRUCTURAL: readonly number[] = [Type.NS, Type.DS, Type.DNAME, Type.ALIAS];
 
 export function createRolloutReview(host: () => Host): RolloutReview {
   let rollout: Rollout | null = null;
-  let steered: DesiredState | null = null;
+  const nextOf = ({ apex }: Zone) => ({ zone: host().storedZones.stagedZone(apex) });
   return {
     stage(files, steering) {
-      steered = steering;
-      if (files === (rollout?.files ?? null)) return;
-      const nextOf = remembered(({ apex }: Zone) => ({
-        zone: host().storedZones.stagedZone(apex),
-      }));
-      rollout = files && { files, nextOf, added: new Map() };
+      if (files === null || steering === null) rollout = null;
+      else if (files === rollout?.files) rollout.steering = steering;
+      else rollout = { files, steering, nextOf: remembered(nextOf), compared: new Map() };
     },
     async losses(apex, changed) {
-      if (rollout === null || steered === null) return [];
-      const { added } = rollout;
+      if (rollout === null) return [];
       try {
-        const causes = await causesIn(host(), { ...rollout, steered }, apex, changed());
-        return [...new Set(causes)].slice(0, LINES_MAX).map(lostToRolloutText);
+        return [...new Set(await lossesIn(host(), rollout, apex, changed()))].slice(0, LINES_MAX);
       } catch (error) {
-        added.delete(apex);
+        rollout?.compared.delete(apex);
         return [`not compared with the revision that is being rolled out: ${reasonOf(error)}`];
       }
     },
   };
 }
 
-async function causesIn(
+async function lossesIn(
   host: Host,
-  { files, steered, nextOf, added }: Rollout & { readonly steered: DesiredState },
+  rollout: Rollout,
   apex: string,
   changed: readonly ChangedType[],
 ): Promise<string[]> {
@@ -79,37 +93,68 @@ async function causesIn(
   // The members of a catalog are in no revision.
   const isConcerned = zone?.isFromApi || zoneAt(host.configuration.state.loaded.state, apex);
   if (zone === undefined || !isConcerned || changed.length === 0) return [];
-  const next = nextOf(zone).zone;
+  const found = rollout.nextOf(zone).zone;
   const given = changed.filter(({ change }) => change !== "delete");
-  if (next === undefined) return given.length > 0 ? [`removes the zone ${apex}`] : [];
-  if (!isPrimary(next) && changed.some(({ change }) => change !== "steer"))
-    return [`takes the records of ${apex} from other servers`];
-  if (!added.has(apex)) added.set(apex, addedBy(host, next));
-  const types = await added.get(apex)!;
-  if (types.get(apex)?.includes(Type.RRSIG)) return [`has a signed file for ${apex}`];
+  if (found === undefined) return given.map(() => lostToRolloutText(`removes the zone ${apex}`));
+  if (!isPrimary(found) && changed.some(({ change }) => change !== "steer"))
+    return [lostToRolloutText(`takes the records of ${apex} from other servers`)];
+  const { steered } = (!found.isFromApi && zoneAt(rollout.steering, apex)) || zone;
+  const next = { ...found, steered };
+  const { added, error } = await comparisonFor(host, rollout, [zone, next], changed);
+  if (error !== undefined)
+    return [`the revision that is being rolled out will fail if the zone stays as it is: ${error}`];
+  if (added.get(apex)?.includes(Type.RRSIG))
+    return [lostToRolloutText(`has a signed file for ${apex}`)];
   const isNewZone = (name: string): boolean =>
-    zoneAt(files, name) !== undefined &&
+    zoneAt(rollout.files, name) !== undefined &&
     zoneAt(desired, name) === undefined &&
     host.storedZones.stagedZone(name) !== undefined;
-  return given.flatMap(({ owner, type, change }) => {
-    for (let name = owner; ; name = parentOf(name)) {
-      if (name !== owner && types.get(name)?.includes(Type.DNAME)) return `adds a DNAME at ${name}`;
-      if (name.length <= apex.length) break;
-      if (name === owner && !isAnswer(type)) continue;
-      if (isNewZone(name)) return `adds the zone ${name}`;
-      if (types.get(name)?.includes(Type.NS)) return `delegates ${name}`;
-    }
-    if (change === "steer")
-      return isSteeredAway(types.get(owner) ?? [], type) ? `has records for ${owner}` : [];
-    const isNew = (one: number): boolean => !steeredTypes(zone, owner).includes(one);
-    const policies = steeredTypes(zoneAt(steered, apex), owner).filter(isNew);
-    return isSteeredAway(policies, type) ? `steers ${owner}` : [];
-  });
+  return given.flatMap((one) => causeOf(one, next, added, isNewZone) ?? []).map(lostToRolloutText);
 }
 
-async function addedBy(host: Host, next: Zone): Promise<AddedTypes> {
-  const { apex, file, aliases } = next;
-  if (!hasOwnFile(next) || digestOfZoneFile(file) === host.loop.rows.served(apex)?.file)
-    return new Map();
-  return reviewInThread(host, "addedTypes", { apex, file, aliases });
+/** What the staged zone does that keeps this type from being served. */
+function causeOf(
+  { owner, type, change }: ChangedType,
+  next: Zone,
+  added: StagedZone["added"],
+  isNewZone: (name: string) => boolean,
+): string | null {
+  for (let name = owner; ; name = parentOf(name)) {
+    if (name !== owner && added.get(name)?.includes(Type.DNAME)) return `adds a DNAME at ${name}`;
+    if (name.length <= next.apex.length) break;
+    if (name === owner && !isAnswer(type)) continue;
+    if (isNewZone(name)) return `adds the zone ${name}`;
+    if (added.get(name)?.includes(Type.NS)) return `delegates ${name}`;
+  }
+  const others = change === "steer" ? (added.get(owner) ?? []) : steeredTypes(next, owner);
+  const isLost = type === Type.ALIAS ? others.some(givesAddress) : isSteeredAway(others, type);
+  if (!isLost) return null;
+  return change === "steer" ? `has records for ${owner}` : `steers ${owner}`;
+}
+
+/** Most changes cannot alter the last result, and need not read the zone again. */
+async function comparisonFor(
+  host: Host,
+  { files, compared }: Rollout,
+  [zone, next]: readonly [inForce: Zone, next: Zone],
+  changed: readonly ChangedType[],
+): Promise<StagedZone> {
+  const { apex, file, aliases, steered, strict } = next;
+  const isAlike = (): boolean =>
+    digestOfStaged(zoneAt(files, apex)!) === host.loop.rows.served(apex)?.file &&
+    sameNames(zone.steered, steered) &&
+    zone.strict === strict;
+  if (!hasOwnFile(next) || isAlike()) return { added: new Map() };
+  const awaited = compared.get(apex);
+  const last = awaited && (await awaited);
+  const matters = ({ owner, type }: ChangedType) =>
+    STRUCTURAL.includes(type) || last?.added.has(owner);
+  if (last && !last.error && !strict && !changed.some(matters)) return last;
+  // Changes that have waited for the same comparison share the next one.
+  if (compared.get(apex) === awaited)
+    compared.set(
+      apex,
+      reviewInThread(host, "stagedZone", { apex, file, aliases, steered, strict }),
+    );
+  return compared.get(apex)!;
 }

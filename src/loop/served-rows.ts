@@ -59,7 +59,8 @@ export function createServedRows(s: RowParts): ServedRows {
       const basis = await askBasis(s, apex);
       const next = staged && zoneAt(staged, apex);
       if (typeof basis === "string" || !next || !hasOwnFile(next)) return basis;
-      return digestOf(next) === basis.file ? basis : { ...basis, staged: digestOf(next) };
+      const digest = digestOfStaged(next);
+      return digest === basis.file ? basis : { ...basis, staged: digest };
     },
     stage: (zones) => void (staged = zones),
     served: (apex) => s.bases.served.get(apex) ?? null,
@@ -69,7 +70,8 @@ export function createServedRows(s: RowParts): ServedRows {
   };
 }
 
-const digestOf = remembered(({ file }: Zone) => digestOfZoneFile(file));
+/** The files of a revision do not change. */
+export const digestOfStaged = remembered(({ file }: Zone) => digestOfZoneFile(file));
 
 const isEarly = (work: Work | undefined): boolean => work?.blocked?.by === "revision";
 

@@ -9,9 +9,9 @@
 import { Type } from "../dns/iana.ts";
 import { equalName } from "../dns/names.ts";
 import { equalRdata } from "../dns/rdata.ts";
+import { excludes } from "../zone/exclusion.ts";
 import type { RRset } from "../zone/records.ts";
 import { baseOf, type RRsetRow } from "./zone-rows.ts";
-import { excludes } from "./zone-rule.ts";
 
 /** The net effect of a journal on one RRset. Serials of a SOA are zero. */
 export interface RRsetChange {

@@ -12,7 +12,7 @@
  */
 import { Type, typeText } from "../dns/iana.ts";
 import { equalName, nameToText } from "../dns/names.ts";
-import { standsBesideCname } from "../zone/findings.ts";
+import { blockAlias, excludes } from "../zone/exclusion.ts";
 import { rrsetEnd, rrsetValue, type ZoneIndex } from "../zone/owner-index.ts";
 import type { RRset } from "../zone/records.ts";
 import { serialNewer, soaSerial } from "../zone/serial.ts";
@@ -137,7 +137,10 @@ function withWayCleared(j: Judging, verdicts: Verdict[], inFile: readonly RRset[
   const byType = new Map(verdicts.map((one) => [one.row.type, one]));
   for (const { row, fate } of verdicts) {
     if (fate !== "counts" || row.rdatas.length === 0 || !j.later.has(rowKey(row))) continue;
-    for (const set of inFile.filter(({ type }) => excludes(type, row.type))) {
+    // A file that has both uses the type of ALIAS for data of its own.
+    const isInTheWay = (set: RRset): boolean =>
+      excludes(set.type, row.type) || (blockAlias([set, row]) && !blockAlias(inFile));
+    for (const set of inFile.filter(isInTheWay)) {
       const deletion = { ...set, rdatas: [], base: baseOf(set) };
       byType.set(set.type, { ...byType.get(set.type), row: deletion, fate: "counts" });
     }
@@ -351,17 +354,6 @@ function judgeChange(
 export function serialIn(file: ScannedFile): number | null {
   const soa = rrsetsAt(file, file.value.apex).find(({ type }) => type === Type.SOA);
   return soa === undefined ? null : soaSerial(soa.rdatas[0]!);
-}
-
-/** Whether one name cannot have both types (RFC 2181 §10.1). */
-export function excludes(a: number, b: number): boolean {
-  if (a === b) return false;
-  return (a === Type.CNAME && !standsBesideCname(b)) || (b === Type.CNAME && !standsBesideCname(a));
-}
-
-/** Whether a policy answers in the place of this type. A row of it rests as long as that is so. */
-export function isSteeredAway(steeredTypes: readonly number[], type: number): boolean {
-  return steeredTypes.some((one) => one === type || excludes(one, type));
 }
 
 /** Any row, and any other serial, would break its signatures. */

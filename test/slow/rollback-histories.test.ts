@@ -196,7 +196,7 @@ for (const seed of SEEDS) {
         const differing = some(50).filter((one) => files.values[one] !== model.served[one]);
         await change(
           [...new Set([...differing, ...some(8)])],
-          (item, to, reply) => during.set(item, { to, wins: !reply.includes("being rolled out") }),
+          (item, to, reply) => during.set(item, { to, wins: !reply.includes("lasts only until") }),
           files.values,
         );
         log.push(["", "promote"]);

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync } from "node:fs";
 import { test } from "node:test";
-import { zoneText } from "../support/daemon.ts";
+import { until, zoneText } from "../support/daemon.ts";
 import {
   addZone,
   apply,
@@ -43,18 +43,31 @@ test("what the staged files do too outlasts their rollback", async (t) => {
 
 test("the reply names what the staged zones will not serve, and nothing else", async (t) => {
   const { run, serve, site, editConfig } = await createWorld(t, { isAlone: !isLong });
-  await run(addZone("gone"), "export out", apply("out"), addZone("api"));
+  await run(addZone("gone"), addZone("back"), "export out", apply("out"), addZone("api"));
   const lines = ["sub NS ns.invalid.", "moved DNAME invalid.", `plain A ${ip(8)}`, "text TXT x"];
+  lines.push("alias ALIAS file", `address A ${ip(8)}`, "cut NS ns.invalid.");
   appendFileSync(site.path("out/zone"), `${lines.join("\n")}\n`);
   site.write("out/child", zoneText(1));
   editConfig("out", {
     "zones gone.example.org": null,
     "zones child.example.org": { file: "child" },
     "zones example.org steer cdn": "all",
+    "zones example.org steer a.deep": "all",
     "pools web endpoints a": null,
   });
   await run(stage("out"));
+  assert.match(await run("record set example.org deep NS ns.invalid."), /will fail.*a\.deep/);
+  for (const line of [
+    "record remove example.org deep NS",
+    "record set example.org cut CNAME old.example.org.",
+  ])
+    assert.doesNotMatch(await run(line), /rolled out/);
+  assert.match(await run("zone remove back.example.org", "undo --yes"), /back\S+ .* do not count/);
+  assert.match(await run(`acme add child.example.org ${"x".repeat(43)}`), /adds the zone child/);
   const cases = [
+    ["alias", set("alias", 5), "5"],
+    ["address", "record set example.org address ALIAS old.example.org.", "9"],
+    ["a.cut", set("a.cut", 5), "5"],
     ["a.gone", set("a", 5, "gone.example.org"), "", "removes the zone gone.example.org."],
     ["b.gone", steer("b.gone"), "", "removes the zone gone.example.org."],
     ["a.sub", set("A.Sub", 5), "", "delegates sub.example.org."],
@@ -73,5 +86,10 @@ test("the reply names what the staged zones will not serve, and nothing else", a
       assert.equal(/being rolled out ?([^:]*):/.exec(await run(line))?.[1], cause, line);
   }
   await run(PROMOTE);
-  await serve(Object.fromEntries(cases.map(([label, , answer]) => [label, answer])));
+  const answers = Object.fromEntries(cases.map(([label, , answer]) => [label, answer]));
+  await until("the ALIAS has its address", () => serve(answers).then(() => true));
+  appendFileSync(site.path("out/exported-zones/back.example.org.zone"), `a 60 A ${ip(8)}\n`);
+  assert.match(await run(`${apply("out")} --dry-run`), /back\S+ .* do not count/);
+  await run(rollback(2), set("other", 5), `${rollback(3)} --force`);
+  await serve({ alias: "5" });
 });

@@ -27,8 +27,9 @@ export function createMergeModel(first: Files, isZone: (item: string) => boolean
       changes.push({ item, from: served[item], to });
       served[item] = to;
       // As in git, changes that cancel each other are none.
-      const { from } = changes.slice(fixed).find((one) => one.item === item);
-      if (from === to && !(isZone(item) && to === 0)) forget(item, fixed);
+      const open = changes.slice(fixed).filter((one) => one.item === item);
+      const isOtherZone = isZone(item) && open.some((one) => one.to === 0);
+      if (open[0].from === to && !isOtherZone) forget(item, fixed);
       // They cancel each other beside some files, and not beside others.
       const own = changes.filter((one) => one.item === item);
       if (

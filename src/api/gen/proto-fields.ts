@@ -20,7 +20,7 @@ export const protoFields: Readonly<Record<string, readonly string[]>> = {
   BusiestNetworks: "name queriesPerSecond marginPerSecond".split(" "),
   BusiestZones: "name queriesPerSecond marginPerSecond".split(" "),
   Caller: "name role server isLimited operations follows".split(" "),
-  Challenge: "name zone value until missing absent".split(" "),
+  Challenge: "name zone value until missing absent warnings".split(" "),
   ChangeRecordsRequest: "zone changes dryRun force".split(" "),
   ChangeRecordsRequestChanges: "ttl data name type ifTag".split(" "),
   ChangeResourcesRequest: "dryRun force changes replace".split(" "),

@@ -109,9 +109,13 @@ function runAcmeAdd(
     path: `${PATH}/present`,
     body: { fqdn: challengeName(name), value, for: duration },
     read: ({ challenge }) => challenge,
-    print: ({ name, until, absent = [] }) => {
+    print: ({ name, until, absent = [], warnings = [] }) => {
       const later = absent.length === 0 ? "" : ` ${absent.join(", ")} cannot be reached.`;
-      return `${printable(`${name} is served until ${until}.${later}`)}\n`;
+      const lines = [
+        `${name} is served until ${until}.${later}`,
+        ...warnings.map((one) => `warning: ${one}`),
+      ];
+      return lines.map((line) => `${printable(line)}\n`).join("");
     },
   });
 }

@@ -20,6 +20,7 @@ import type { ChallengeReply, ChallengeRequest, ChallengeStatus } from "../../co
 import type { StoreChanges } from "../../desired/store.ts";
 import type { ResourceRecord } from "../../dns/message.ts";
 import { nameFromText } from "../../dns/names.ts";
+import { changedTypes } from "../../host/review-rollout.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
 import { createTurns } from "../../http/turns.ts";
 import { servingOf } from "../../store/progress.ts";
@@ -233,7 +234,9 @@ async function change(
   const { outcome, reason, isOutdated, unserved = [] } = result;
   if (outcome !== "done") return isOutdated ? null : { refusal: reason, outcome };
   const absent = unserved.map(({ name }) => name);
-  return { challenge: { ...statusOf(challenge), ...(absent.length > 0 && { absent }) } };
+  const warnings = await host.rollout.losses(zone, () => changedTypes(result));
+  const more = { ...(absent.length > 0 && { absent }), ...(warnings.length > 0 && { warnings }) };
+  return { challenge: { ...statusOf(challenge), ...more } };
 }
 
 function untilDecided(c: Challenges, zone: string, attempt: Attempt): Promise<ChallengeReply> {

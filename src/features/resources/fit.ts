@@ -19,9 +19,9 @@ import { pathText, placeNowhere } from "../../resource/place.ts";
 import { namesAt } from "../../resource/steered-names.ts";
 import type { DesiredState, GeoMap, SteeredName } from "../../resource/types.ts";
 import { budgetExcess, budgetOf } from "../../sign/budget.ts";
-import { isSteeredAway } from "../../store/zone-rule.ts";
 import { currentRoot } from "../../table/publish.ts";
 import { sourceZone, zoneNode, zoneSoa } from "../../table/zone-records.ts";
+import { isSteeredAway } from "../../zone/exclusion.ts";
 import { masterFile } from "../../zone/master.ts";
 import type { RRset } from "../../zone/records.ts";
 

@@ -26,9 +26,9 @@ import {
 import { STEERING_SCOPE, withRows } from "../../store/steering-rows.ts";
 import type { Write } from "../../store/transaction.ts";
 import { readRRsetRows, zoneScope } from "../../store/zone-rows.ts";
-import { isSteeredAway } from "../../store/zone-rule.ts";
 import { currentRoot } from "../../table/publish.ts";
 import { sourceZone, zoneRRsets } from "../../table/zone-records.ts";
+import { isSteeredAway } from "../../zone/exclusion.ts";
 import type { RRset } from "../../zone/records.ts";
 import { soaWithSerial } from "../../zone/serial.ts";
 import {

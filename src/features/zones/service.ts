@@ -15,7 +15,7 @@ import type { SecondaryStatus, ZoneChange } from "../../dataplane/transfer-link.
 import { Type } from "../../dns/iana.ts";
 import { lowerName, nameToText } from "../../dns/names.ts";
 import { reviewAliases } from "../../host/review-aliases.ts";
-import type { ChangedType } from "../../host/review-rollout.ts";
+import { changedTypes } from "../../host/review-rollout.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
 import { apexOf } from "../../resource/changes.ts";
@@ -27,7 +27,6 @@ import { failingAliases } from "../../review/aliases.ts";
 import { DANGLING } from "../../review/records.ts";
 import type { Lag } from "../../store/progress.ts";
 import { zoneScope } from "../../store/zone-rows.ts";
-import type { RRset } from "../../zone/records.ts";
 import { serialAdd } from "../../zone/serial.ts";
 import { createZoneActions } from "./actions.ts";
 import { createExchanges } from "./exchange.ts";
@@ -224,12 +223,6 @@ function failingTargets(
     .filter(({ type, rdatas }) => type === Type.ALIAS && rdatas.length > 0)
     .map(({ owner, rdatas }) => [nameToText(owner), nameToText(lowerName(rdatas[0]!))] as const);
   return targets.length === 0 ? [] : failingAliases(targets, services.zonePart(zone).aliases);
-}
-
-function changedTypes({ diff }: ChangeResult): ChangedType[] {
-  const as = (change: ChangedType["change"], sets: readonly RRset[] = []) =>
-    sets.map(({ owner, type }) => ({ owner: nameToText(lowerName(owner)), type, change }));
-  return [...as("delete", diff?.removed), ...as("set", diff?.added)];
 }
 
 function logStranded(host: Host, zone: string, effects: AliasEffects): void {

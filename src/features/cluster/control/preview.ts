@@ -16,7 +16,7 @@ import {
 } from "../../../compile/revision-zones.ts";
 import { presentHealth } from "../../../control/lost-addresses.ts";
 import { staleExport } from "../../../desired/after-export.ts";
-import { settleHome, zoneOfFiles } from "../../../desired/exported-zones.ts";
+import { ignoredZoneText, settleHome, zoneOfFiles } from "../../../desired/exported-zones.ts";
 import { faultLine } from "../../../desired/unserved-text.ts";
 import { resentZones } from "../../../desired/wanted-transfers.ts";
 import { reviewAliases } from "../../../host/review-aliases.ts";
@@ -132,6 +132,7 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
   const refused = loaded.node.requireForce ? [...harms, ...losses] : [];
   const stranded = reviewAliases(host, zones.aliases, (apex) => zoneAt(after, apex) !== undefined);
   const warned = [...(refused.length === 0 ? harms : []), ...stranded, ...(ofZones?.idle ?? [])];
+  if (!next?.state.isRollback) warned.push(...ignoredZones(host, changed, next, after));
   const overridden = [...lostRows(host, changed, withApi), ...(effects?.overridden ?? [])];
   return {
     overridden: firstOf([...overridden, ...zones.overridden]),
@@ -174,6 +175,20 @@ function asServed(
     if (!zone?.isFromApi) return one;
     return zone.isFromStore && old && !old.isFromApi ? { ...one, path: "" } : [];
   });
+}
+
+function ignoredZones(
+  { configuration }: Host,
+  changed: readonly ChangedZone[],
+  next: NextConfig | null,
+  after: DesiredState,
+): string[] {
+  const edited = [
+    ...changed.filter(({ path }) => path !== null),
+    ...(next ? zoneChanges(configuration.state.loaded.state, next.state).put : []),
+  ];
+  const isIgnored = (apex: string): boolean => zoneAt(after, apex)?.isFromApi === true;
+  return [...new Set(edited.map(({ apex }) => apex))].filter(isIgnored).map(ignoredZoneText);
 }
 
 function nextZones(

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Which RRsets and steered types cannot stand at the same name. */
+import { Type } from "../dns/iana.ts";
+import { rdataNames } from "../dns/rdata.ts";
+import { standsBesideCname } from "./findings.ts";
+import type { RRset } from "./records.ts";
+
+/** Whether one name cannot have both types (RFC 2181 §10.1). */
+export function excludes(a: number, b: number): boolean {
+  if (a === b) return false;
+  return (a === Type.CNAME && !standsBesideCname(b)) || (b === Type.CNAME && !standsBesideCname(a));
+}
+
+/** Whether a policy answers in the place of this type. A row of it rests as long as that is so. */
+export function isSteeredAway(steeredTypes: readonly number[], type: number): boolean {
+  return steeredTypes.some((one) => one === type || excludes(one, type));
+}
+
+/** Whether these RRsets of one name have an ALIAS that addresses keep from being followed. */
+export function blockAlias(sets: readonly RRset[]): boolean {
+  const target = sets.find(({ type }) => type === Type.ALIAS)?.rdatas[0];
+  const isName = target !== undefined && rdataNames(Type.ALIAS, target)[0]?.size === target.length;
+  return isName && sets.some(({ type }) => type === Type.A || type === Type.AAAA);
+}
