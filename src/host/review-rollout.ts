@@ -45,8 +45,8 @@ export function changedTypes({ diff }: ChangeResult): ChangedType[] {
 export interface RolloutReview {
   /** `files`: null without a rollout. `steering`: the same with the steering changes by API. */
   stage(files: DesiredState | null, steering: DesiredState | null): void;
-  /** One line for each cause. `changed` is asked only during a rollout. */
-  losses(apex: string, changed: () => readonly ChangedType[]): Promise<string[]>;
+  /** One line for each cause. `changed` is asked only during a rollout. Errors are found only once it is made. */
+  losses(apex: string, changed: () => readonly ChangedType[], isMade: boolean): Promise<string[]>;
 }
 
 interface Rollout {
@@ -70,10 +70,11 @@ export function createRolloutReview(host: () => Host): RolloutReview {
       else if (files === rollout?.files) rollout.steering = steering;
       else rollout = { files, steering, nextOf: remembered(nextOf), compared: new Map() };
     },
-    async losses(apex, changed) {
+    async losses(apex, changed, isMade) {
       if (rollout === null) return [];
       try {
-        return [...new Set(await lossesIn(host(), rollout, apex, changed()))].slice(0, LINES_MAX);
+        const lines = await lossesIn(host(), rollout, apex, { changed: changed(), isMade });
+        return [...new Set(lines)].slice(0, LINES_MAX);
       } catch (error) {
         rollout?.compared.delete(apex);
         return [`not compared with the revision that is being rolled out: ${reasonOf(error)}`];
@@ -86,7 +87,7 @@ async function lossesIn(
   host: Host,
   rollout: Rollout,
   apex: string,
-  changed: readonly ChangedType[],
+  { changed, isMade }: { readonly changed: readonly ChangedType[]; readonly isMade: boolean },
 ): Promise<string[]> {
   const { desired } = host.loop.core;
   const zone = zoneAt(desired, apex);
@@ -101,7 +102,7 @@ async function lossesIn(
   const { steered } = (!found.isFromApi && zoneAt(rollout.steering, apex)) || zone;
   const next = { ...found, steered };
   const { added, error } = await comparisonFor(host, rollout, [zone, next], changed);
-  if (error !== undefined)
+  if (error !== undefined && isMade)
     return [`the revision that is being rolled out will fail if the zone stays as it is: ${error}`];
   if (added.get(apex)?.includes(Type.RRSIG))
     return [lostToRolloutText(`has a signed file for ${apex}`)];

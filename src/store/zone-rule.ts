@@ -12,7 +12,7 @@
  */
 import { Type, typeText } from "../dns/iana.ts";
 import { equalName, nameToText } from "../dns/names.ts";
-import { blockAlias, excludes } from "../zone/exclusion.ts";
+import { blockAlias, displaces, excludes } from "../zone/exclusion.ts";
 import { rrsetEnd, rrsetValue, type ZoneIndex } from "../zone/owner-index.ts";
 import type { RRset } from "../zone/records.ts";
 import { serialNewer, soaSerial } from "../zone/serial.ts";
@@ -130,7 +130,7 @@ const hasMadeWay = (deletion: RRsetRow, { row, fate }: Verdict): boolean =>
   row.rdatas.length > 0 &&
   deletion.rdatas.length === 0 &&
   isChange(deletion) &&
-  excludes(deletion.type, row.type);
+  displaces(deletion.type, row.type);
 
 /** Deletes the records of a staged file that cannot stand beside a row that wins against it. */
 function withWayCleared(j: Judging, verdicts: Verdict[], inFile: readonly RRset[]): Verdict[] {

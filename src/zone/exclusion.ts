@@ -16,9 +16,15 @@ export function isSteeredAway(steeredTypes: readonly number[], type: number): bo
   return steeredTypes.some((one) => one === type || excludes(one, type));
 }
 
+const isAddress = (type: number): boolean => type === Type.A || type === Type.AAAA;
+
+/** Whether a name has to lose one of these types to get the other. */
+export const displaces = (a: number, b: number): boolean =>
+  excludes(a, b) || ([a, b].includes(Type.ALIAS) && [a, b].some(isAddress));
+
 /** Whether these RRsets of one name have an ALIAS that addresses keep from being followed. */
 export function blockAlias(sets: readonly RRset[]): boolean {
   const target = sets.find(({ type }) => type === Type.ALIAS)?.rdatas[0];
   const isName = target !== undefined && rdataNames(Type.ALIAS, target)[0]?.size === target.length;
-  return isName && sets.some(({ type }) => type === Type.A || type === Type.AAAA);
+  return isName && sets.some(({ type }) => isAddress(type));
 }

@@ -42,10 +42,18 @@ test("what the staged files do too outlasts their rollback", async (t) => {
 });
 
 test("the reply names what the staged zones will not serve, and nothing else", async (t) => {
-  const { run, serve, site, editConfig } = await createWorld(t, { isAlone: !isLong });
-  await run(addZone("gone"), addZone("back"), "export out", apply("out"), addZone("api"));
+  const { run, serve, site, editZone, editConfig } = await createWorld(t, { isAlone: !isLong });
+  await run(
+    addZone("gone"),
+    addZone("back"),
+    set("swap", 7),
+    "export out",
+    apply("out"),
+    addZone("api"),
+  );
   const lines = ["sub NS ns.invalid.", "moved DNAME invalid.", `plain A ${ip(8)}`, "text TXT x"];
-  lines.push("alias ALIAS file", `address A ${ip(8)}`, "cut NS ns.invalid.");
+  editZone("out/zone", { swap: 0 });
+  lines.push("alias ALIAS file", "swap ALIAS file", `address A ${ip(8)}`, "cut NS ns.invalid.");
   appendFileSync(site.path("out/zone"), `${lines.join("\n")}\n`);
   site.write("out/child", zoneText(1));
   editConfig("out", {
@@ -57,15 +65,13 @@ test("the reply names what the staged zones will not serve, and nothing else", a
   });
   await run(stage("out"));
   assert.match(await run("record set example.org deep NS ns.invalid."), /will fail.*a\.deep/);
-  for (const line of [
-    "record remove example.org deep NS",
-    "record set example.org cut CNAME old.example.org.",
-  ])
+  for (const line of ["undo --yes", "record set example.org cut CNAME old.example.org."])
     assert.doesNotMatch(await run(line), /rolled out/);
   assert.match(await run("zone remove back.example.org", "undo --yes"), /back\S+ .* do not count/);
   assert.match(await run(`acme add child.example.org ${"x".repeat(43)}`), /adds the zone child/);
   const cases = [
     ["alias", set("alias", 5), "5"],
+    ["swap", set("swap", 5), "5"],
     ["address", "record set example.org address ALIAS old.example.org.", "9"],
     ["a.cut", set("a.cut", 5), "5"],
     ["a.gone", set("a", 5, "gone.example.org"), "", "removes the zone gone.example.org."],
@@ -91,5 +97,7 @@ test("the reply names what the staged zones will not serve, and nothing else", a
   appendFileSync(site.path("out/exported-zones/back.example.org.zone"), `a 60 A ${ip(8)}\n`);
   assert.match(await run(`${apply("out")} --dry-run`), /back\S+ .* do not count/);
   await run(rollback(2), set("other", 5), `${rollback(3)} --force`);
-  await serve({ alias: "5" });
+  await until("an overridden address gives way", () =>
+    serve({ alias: "5", swap: "9" }).then(() => true),
+  );
 });

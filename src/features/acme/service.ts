@@ -234,7 +234,7 @@ async function change(
   const { outcome, reason, isOutdated, unserved = [] } = result;
   if (outcome !== "done") return isOutdated ? null : { refusal: reason, outcome };
   const absent = unserved.map(({ name }) => name);
-  const warnings = await host.rollout.losses(zone, () => changedTypes(result));
+  const warnings = await host.rollout.losses(zone, () => changedTypes(result), true);
   const more = { ...(absent.length > 0 && { absent }), ...(warnings.length > 0 && { warnings }) };
   return { challenge: { ...statusOf(challenge), ...more } };
 }

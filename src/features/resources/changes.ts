@@ -108,7 +108,7 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
             done.then(async (made) =>
               "refusal" in made
                 ? made
-                : raiseSerials(host, states!, await withLostNames(host, states!, made)),
+                : raiseSerials(host, states!, await withLostNames(host, states!, made, true)),
             ),
           );
           await Promise.race([done, nextRows()]).catch(() => {});
@@ -132,13 +132,16 @@ async function withLostNames<T extends Pick<Changed, "resources" | "warnings">>(
   { rollout }: Host,
   [, after]: Checked["states"],
   made: T,
+  isMade = false,
 ): Promise<T> {
   const names = made.resources.filter(({ kind }) => kind === "names");
   const warnings = [...made.warnings];
   for (const [apex, own] of Map.groupBy(names, ({ parent }) => parent)) {
     const typesOf = (owner: string): ChangedType[] =>
       steeredTypes(zoneAt(after, apex), owner).map((type) => ({ owner, type, change: "steer" }));
-    warnings.push(...(await rollout.losses(apex, () => own.flatMap(({ id }) => typesOf(id)))));
+    warnings.push(
+      ...(await rollout.losses(apex, () => own.flatMap(({ id }) => typesOf(id)), isMade)),
+    );
   }
   return { ...made, warnings };
 }

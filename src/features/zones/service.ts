@@ -200,7 +200,7 @@ export const service = defineService("zones", (host): ZoneService => {
       const more = [
         ...(done.aliases ? reviewAliases(host, done.aliases, isShown) : []),
         ...failingTargets(host, zone, change, done),
-        ...(await host.rollout.losses(zone, () => changedTypes(done))),
+        ...(await host.rollout.losses(zone, () => changedTypes(done), !change.dryRun)),
       ];
       return more.length === 0 ? done : { ...done, warnings: [...(done.warnings ?? []), ...more] };
     },
