@@ -68,27 +68,69 @@ const TAKEN_MAX = 8;
 /** A row on top of other files, which win conflicts. */
 export function rebase(files: View, key: ResourceKey, row: Override & Change): Rebased {
   const { exportNumber = 0, isRollback = false } = files.state;
-  const { seen, unseen, change, isBack } = changesOf(files, key, row);
+  const { seen, unseen, change, isBack, isForward } = changesOf(files, key, row);
   const theirs = rowValueIn(files, key);
   const merged = mergeChange(files, key, change);
   const withTaken = (taken: readonly TakenChange[]) => ({ ...merged, wanted: change.value, taken });
   const isEdited = change.base !== baseOf(files, key, change.value);
   const value = isEdited ? takenPart(change, theirs, merged) : undefined;
   const hasConflict = merged.conflicts.length > 0;
+  const isBetweenExports = !isForward && !isNewExport(row, exportNumber) && areOpen(unseen);
+  const isRemembered = isBetweenExports && (isRollback || row.taken?.at(-1)?.isOpen);
+  const shared = isRemembered ? sharedFields(files, key, row, merged.value) : [];
+  if (shared.length > 0) return withTaken([...seen, ...shared]);
   // The files of a rollback agree with a change without having seen it.
   if (value !== undefined && isRollback && !hasConflict) return withTaken([...seen, ...unseen]);
   if (value !== undefined && exportNumber > 0)
     return withTaken(withinLimit([...seen, { exportNumber, base: change.base, value }]));
-  if (unseen.every(({ isOpen }) => isOpen)) {
+  if (areOpen(unseen)) {
     // An edit of other fields leaves a remembered change as it is.
-    const open = row.taken?.at(-1)?.isOpen ? unseen.filter((one) => isIn(merged.value, one)) : [];
+    const open = row.taken?.at(-1)?.isOpen && areIn(merged.value, unseen) ? unseen : [];
     return withTaken([...withUndone(withinLimit(seen), theirs), ...open]);
   }
-  return withTaken(hasConflict || (value !== undefined && !isBack) ? seen : [...seen, ...unseen]);
+  // An edit may also replace a field that the files only happened to have.
+  const isLost = hasConflict || (!isRollback && !areIn(merged.value, unseen));
+  if (!isLost && (value === undefined || isBack)) return withTaken([...seen, ...unseen]);
+  return withTaken([
+    ...seen,
+    ...(isLost && !isForward ? sharedFields(files, key, row, merged.value) : []),
+  ]);
 }
 
-const isIn = (whole: unknown, { base, value }: Change): boolean =>
-  isSame(mergeValues(parseBase(base), value, whole).value, whole);
+const areOpen = (changes: readonly TakenChange[]): boolean => changes.every(({ isOpen }) => isOpen);
+
+const isNewExport = ({ taken = [] }: Override, exportNumber: number): boolean =>
+  taken.some((one) => one.isOpen && one.exportNumber < exportNumber);
+
+/** A change together with the fields of an earlier one that its base only happens to have. */
+function withHidden(change: Change, earlier: Change): Change {
+  const [{ value }, base, first] = [change, parseBase(change.base), parseBase(earlier.base)];
+  if (![value, base, first, earlier.value].every(isMapping)) return change;
+  const without = mergeValues(earlier.value, value, first).value;
+  return { base: canonicalText(mergeValues(value, base, without).value), value };
+}
+
+const wholeChange = (row: Override & Change): Change =>
+  (row.taken ?? []).filter(({ isAhead }) => isAhead).reduceRight<Change>(withHidden, row);
+
+/** Remembers the fields of a row that these files have without having seen them. `value`: the row beside them. */
+function sharedFields(
+  files: View,
+  key: ResourceKey,
+  row: Override & Change,
+  value: unknown,
+): TakenChange[] {
+  const inFiles = baseOf(files, key, value);
+  const { base } = withHidden({ base: inFiles, value }, wholeChange(row));
+  const { exportNumber = 0 } = files.state;
+  return base === inFiles ? [] : [{ base, value, exportNumber, isOpen: true, isAhead: true }];
+}
+
+function areIn(whole: unknown, changes: readonly Change[]): boolean {
+  if (changes.length === 0) return true;
+  const { base, value } = squash(changes);
+  return isSame(mergeValues(parseBase(base), value, whole).value, whole);
+}
 
 /**
  * A row that was written during the rollout of these files, and has `value` beside them. They have not seen its
@@ -100,10 +142,13 @@ export function afterRollout(
   row: Override & Change,
   { value, hasNewPool }: { readonly value: unknown; readonly hasNewPool: boolean },
 ): Rebased {
-  const { seen, unseen, change } = changesOf(files, key, row);
+  const { seen, unseen, change, isForward } = changesOf(files, key, row);
+  const shared = isForward ? [] : sharedFields(files, key, row, value);
   // A row that has won a conflict has these files as its base. But a new pool must not outlast its endpoints.
-  const isKept = hasNewPool || mergeChange(files, key, change).conflicts.length === 0;
-  const taken = [...withinLimit(seen), ...(isKept ? unseen : [])];
+  const isKept =
+    hasNewPool || (mergeChange(files, key, change).conflicts.length === 0 && areIn(value, unseen));
+  const ahead = isKept ? unseen.filter(({ isOpen }) => !isOpen || shared.length === 0) : [];
+  const taken = [...withinLimit(seen), ...ahead, ...shared];
   return { value, wanted: change.value, conflicts: [], taken };
 }
 
@@ -121,17 +166,40 @@ function changesOf(files: View, key: ResourceKey, row: Override & Change) {
   const inFiles = baseOf(files, key, sum.value);
   // A pool that was deleted beside older files lacks the endpoints in its base.
   const base = isForward && sum.base === canonicalText(theirs) ? inFiles : sum.base;
+  const own = isRollback || isNewExport(row, exportNumber) ? wholeChange(row) : row;
   // The files in force only happen to agree with these changes, so the row says nothing.
   const isHidden =
-    !isChange(row) &&
+    !isChange(own) &&
     others.some((one) => isRollback || (one.isOpen && one.exportNumber < exportNumber));
   const isOther = isForward || isBack || isHidden || (isRollback && base === inFiles);
+  const change = isOther ? { base, value: sum.value } : own;
   return {
     seen: seen.map(({ isAhead: _, ...one }): TakenChange => one),
     unseen: unseen.map(({ isUndone: _, ...one }): TakenChange => ({ ...one, isAhead: true })),
-    change: isOther ? { base, value: sum.value } : row,
+    change: isRollback ? withKnownBases(change, others, theirs) : change,
     isBack,
+    isForward,
   };
+}
+
+/** A sum has the base of its first part. Files do not conflict with it where they have the base of a later one. */
+function withKnownBases(sum: Change, parts: readonly Change[], theirs: unknown): Change {
+  const [base, value] = [parseBase(sum.base), sum.value];
+  if (!isMapping(base) || !isMapping(value) || !isMapping(theirs)) return sum;
+  const beganWith = (field: string, part: Change): boolean => {
+    const [from, to] = [parseBase(part.base), part.value].map(
+      (one) => valueAt(one, [field]) ?? null,
+    );
+    return isSame(from, theirs[field] ?? null) && !isSame(from, to);
+  };
+  const known = mergeValues(base, theirs, value)
+    .conflicts.map(([field]) => field!)
+    .filter((field) => parts.some((part) => beganWith(field, part)));
+  const fields = Object.keys({ ...base, ...theirs }).flatMap((field) => {
+    const from = known.includes(field) ? theirs : base;
+    return field in from ? [[field, from[field]]] : [];
+  });
+  return { base: canonicalText(Object.fromEntries(fields)), value };
 }
 
 /** Files that have a lower number, say the same and are no rollback have lost that number by accident. */
