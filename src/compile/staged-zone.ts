@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Compares a zone of the revision that is being rolled out, with its rows, to what is served. */
-import { severityOf } from "../base/faults.ts";
 import { nameToText } from "../dns/names.ts";
 import { typesInTable } from "../review/versions.ts";
 import { isSignedFile } from "../store/zone-rule.ts";
 import { sourceZone } from "../table/zone-records.ts";
 import { ownerName, typesAt } from "../zone/owner-index.ts";
-import { refusesStrict } from "../zone/strict.ts";
+import { refusesZone } from "../zone/strict.ts";
 import type { ServedTable } from "./next-zone.ts";
 import { readChangedZone, type ZoneJob } from "./zone.ts";
 
@@ -31,7 +30,7 @@ export function compareStagedZone({
 }: StagedZoneJob): StagedZone {
   const { zone, faults } = readChangedZone({ ...job, store: { stateFolder } });
   const added = new Map<string, readonly number[]>();
-  const error = faults.find((one) => severityOf(one) === "error" || (strict && refusesStrict(one)));
+  const error = faults.find((one) => refusesZone(one, strict));
   if (zone === null || error || served.root === 0) return { added, error: error?.detail };
   const { value, index } = zone;
   const before = sourceZone(served.views, served.root, value.apex);

@@ -10,8 +10,8 @@ import { ALIAS_TYPES, type AliasRegions, aliasId, ZONE_ALIASES_MAX } from "../ba
 import type { Fault } from "../base/faults.ts";
 import { Type, typeText } from "../dns/iana.ts";
 import { lowerName, nameToText } from "../dns/names.ts";
-import { rdataNames } from "../dns/rdata.ts";
 import { coverOf } from "./check-steered.ts";
+import { isAliasTarget } from "./exclusion.ts";
 import { createFaultList } from "./fault-list.ts";
 import { type Check, describe, report, reportZone } from "./findings.ts";
 import {
@@ -155,7 +155,7 @@ const IN_THE_WAY = [Type.A, Type.AAAA, Type.CNAME];
 function obstacleOf(c: Check, record: number, owner: number): string | null {
   const { zone, index } = c;
   const [name, rdata] = [recordOwner(zone, record), recordRdata(zone, record)];
-  if (rdataNames(Type.ALIAS, rdata)[0]?.size !== rdata.length) return "has no name as its data";
+  if (!isAliasTarget(rdata)) return "has no name as its data";
   if (rdata.length === 1) return NO_TARGET;
   for (const type of IN_THE_WAY) {
     if (findRRset(zone, index, owner, type) >= 0) return `conflicts with ${typeText(type)}`;

@@ -22,9 +22,13 @@ const isAddress = (type: number): boolean => type === Type.A || type === Type.AA
 export const displaces = (a: number, b: number): boolean =>
   excludes(a, b) || ([a, b].includes(Type.ALIAS) && [a, b].some(isAddress));
 
+/** Data of the type of ALIAS that is no name is served as it is. */
+export const isAliasTarget = (rdata: Uint8Array): boolean =>
+  rdataNames(Type.ALIAS, rdata)[0]?.size === rdata.length;
+
 /** Whether these RRsets of one name have an ALIAS that addresses keep from being followed. */
 export function blockAlias(sets: readonly RRset[]): boolean {
   const target = sets.find(({ type }) => type === Type.ALIAS)?.rdatas[0];
-  const isName = target !== undefined && rdataNames(Type.ALIAS, target)[0]?.size === target.length;
+  const isName = target !== undefined && isAliasTarget(target);
   return isName && sets.some(({ type }) => isAddress(type));
 }

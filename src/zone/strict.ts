@@ -5,7 +5,7 @@
  * A zone that a released version has served must not stop answering after an upgrade. So a warning
  * about something that was served silently belongs on the list below. `azimuth check` spares none.
  */
-import type { Fault } from "../base/faults.ts";
+import { type Fault, severityOf } from "../base/faults.ts";
 
 const SPARED: ReadonlySet<Fault["key"]> = new Set([
   "ZONE_ALIAS_NUMBER",
@@ -26,3 +26,6 @@ export const failsStrictCheck = ({ key }: Fault): boolean => !key.startsWith("ZO
 
 export const refusesStrict = (fault: Fault): boolean =>
   failsStrictCheck(fault) && !SPARED.has(fault.key);
+
+export const refusesZone = (fault: Fault, isStrict = false): boolean =>
+  severityOf(fault) === "error" || (isStrict && refusesStrict(fault));

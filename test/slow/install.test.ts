@@ -5,9 +5,9 @@ import { existsSync, globSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import type { Site } from "../support/daemon.ts";
-import { install, skipInstall as skip, WAYS } from "../support/install.ts";
+import { install, skipInstall, WAYS } from "../support/install.ts";
 import { serveOnce, siteToServe } from "../support/installed.ts";
-import { isLong } from "../support/long.ts";
+import { skipUnlessLong } from "../support/long.ts";
 
 /** The installed package in `home` serves with its addon, and holds what it names. */
 async function assertWhole(t: TestContext, site: Site, home: string): Promise<void> {
@@ -26,8 +26,9 @@ async function assertWhole(t: TestContext, site: Site, home: string): Promise<vo
   }
 }
 
-// node-versions.test.ts installs the tarball too.
-for (const way of isLong ? WAYS : WAYS.slice(0, 1)) {
+for (const way of WAYS) {
+  // node-versions.test.ts installs the tarball too.
+  const skip = skipInstall || (way !== "its repository" && skipUnlessLong);
   test(`an install from ${way} gives a server with its addon`, { skip }, async (t) => {
     const site = siteToServe(t);
     await assertWhole(t, site, await install(t, site, way));

@@ -10,14 +10,13 @@
  */
 
 import { ZONE_ALIASES_MAX } from "../../base/alias-id.ts";
-import { severityOf } from "../../base/faults.ts";
 import { steeredIndex, steeredKind, steeredOwner } from "../../compile/steered-owners.ts";
 import type { ChangeResult } from "../../control/documents.ts";
 import type { WantedZone, ZoneChange } from "../../dataplane/transfer-link.ts";
 import { Class, isMetaType, Rcode, rcodeText, Type, typeText } from "../../dns/iana.ts";
 import type { ResourceRecord } from "../../dns/message.ts";
 import { equalName, lowerName, nameToText, parentName } from "../../dns/names.ts";
-import { equalRdata, rdataNames } from "../../dns/rdata.ts";
+import { equalRdata } from "../../dns/rdata.ts";
 import { namesAt, ownersBelow } from "../../resource/steered-names.ts";
 import type { SteeredNames } from "../../resource/types.ts";
 import type { Children } from "../../review/children.ts";
@@ -31,12 +30,12 @@ import { evaluateUpdate, SIGNER_TYPES, type UpdateView } from "../../transfer/up
 import { aliasError, aliasKey, tooManyAliases } from "../../zone/aliases.ts";
 import { checkZone } from "../../zone/check.ts";
 import type { ZoneDiff } from "../../zone/diff.ts";
-import { isSteeredAway } from "../../zone/exclusion.ts";
+import { isAliasTarget, isSteeredAway } from "../../zone/exclusion.ts";
 import { indexZone } from "../../zone/owner-index.ts";
 import { type RRset, rrsetKey, zoneOfRRsets } from "../../zone/records.ts";
 import { serialNewer, soaSerial, soaWithSerial } from "../../zone/serial.ts";
 import { type SteeredTypes, typesOfKind } from "../../zone/steered.ts";
-import { refusesStrict } from "../../zone/strict.ts";
+import { refusesZone } from "../../zone/strict.ts";
 import type { SteeredOwner } from "../../zone/value.ts";
 import { newFindings } from "./findings.ts";
 import type { StoredZone } from "./stored-zone.ts";
@@ -408,7 +407,7 @@ function findError(
   const index = indexZone(value);
   const steered = strict ? steeredIndex(steering.names) : steeredNear(steering, owners, after);
   const faults = checkZone(value, index, steered);
-  const wrong = faults.find((one) => (strict ? refusesStrict(one) : severityOf(one) === "error"));
+  const wrong = faults.find((one) => refusesZone(one, strict));
   const isOfAlias = diff.added.some((one) => concernsAlias(one, after));
   const detail =
     wrong?.detail ??
@@ -424,9 +423,7 @@ function aliasExcess(stored: StoredZone, diff: ZoneDiff): string | null {
   const added = diff.added.filter(isAlias).length;
   if (added === 0 || stored.aliasesAtMost() + added <= ZONE_ALIASES_MAX) return null;
   const all = [...patchRRsets(stored.all(), diff)].filter(isAlias);
-  const names = all.filter(
-    ({ rdatas: [one] }) => rdataNames(Type.ALIAS, one!)[0]?.size === one!.length,
-  );
+  const names = all.filter(({ rdatas: [one] }) => isAliasTarget(one!));
   const { size } = new Set(names.map(({ ttl, rdatas }) => aliasKey(ttl, rdatas[0]!)));
   return size > ZONE_ALIASES_MAX ? tooManyAliases(size) : null;
 }
@@ -436,7 +433,7 @@ function concernsAlias({ owner, type }: RRset, after: UpdateView): boolean {
   if (![Type.ALIAS, Type.A, Type.AAAA, Type.NS].some((one) => one === type)) return false;
   const alias = after.rrset(owner, Type.ALIAS);
   if (alias === null || (alias.isOpaque && type !== Type.ALIAS)) return false;
-  return alias.rdatas.some((rdata) => rdataNames(Type.ALIAS, rdata)[0]?.size === rdata.length);
+  return alias.rdatas.some(isAliasTarget);
 }
 
 /** The steered names at these owners, and below those of them that hide other names. */

@@ -10,7 +10,7 @@ import { withNewlines } from "../../zone/encoding.ts";
 import { indexZone, rrsetsOf } from "../../zone/owner-index.ts";
 import type { RRset } from "../../zone/records.ts";
 import { scanZone } from "../../zone/scan.ts";
-import { refusesStrict } from "../../zone/strict.ts";
+import { refusesZone } from "../../zone/strict.ts";
 import { type NewZone, refused, type ZoneFailure } from "./resource.ts";
 
 const WARNINGS_MAX = 20;
@@ -86,9 +86,7 @@ export function refusalOf(
   request: Given,
   strict: boolean,
 ): ZoneFailure | null {
-  const wrong = faults.filter(
-    (one) => severityOf(one) === "error" || (strict && refusesStrict(one)),
-  );
+  const wrong = faults.filter((one) => refusesZone(one, strict));
   const errors = textsOf(wrong, request).map((detail) => ({ field: fieldOf(request), detail }));
   return errors.length === 0 ? null : refused(INVALID, errors);
 }
