@@ -17,7 +17,7 @@ const OMITS_LINE = new RegExp(`^${OMITS}.*\\r?\\n?`, "m");
 
 export type ExportMark = Pick<
   DesiredState,
-  "exportNumber" | "exportPoint" | "exportOmits" | "isRollback"
+  "exportNumber" | "exportPoint" | "exportOmits" | "revision" | "restores"
 >;
 
 export function exportMarkOf(octets: Uint8Array): ExportMark {

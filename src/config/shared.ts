@@ -23,8 +23,8 @@ import { textOf } from "../base/text.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import {
   FILES_FOLDER,
-  isLoadedRollback,
   JOINED_FILE,
+  loadedNumbers,
   loadedTree,
   SHARED_CONFIG_NAME,
   SHARED_FOLDER,
@@ -112,7 +112,7 @@ export function sharedSections(
     raw: (value ?? {}) as Sections["raw"],
     placeOf: placesOf(own.placeOf, placeOf),
     blocks,
-    mark: { ...exportMarkOf(octets), ...(isLoadedRollback(stamp) && { isRollback: true }) },
+    mark: { ...exportMarkOf(octets), ...(stamp !== "" && loadedNumbers(stamp)) },
     resolvePath(path) {
       const shared = join(folder, path);
       return !isAbsolute(path) && existsSync(shared) ? shared : own.resolvePath(path);

@@ -8,7 +8,7 @@
  * another one, that is an edit.
  */
 import { type ExportMark, isSameExport } from "../config/export-mark.ts";
-import { zoneAt } from "../resource/changes.ts";
+import { isRollback, zoneAt } from "../resource/changes.ts";
 import {
   isChange,
   keyOf,
@@ -58,9 +58,9 @@ function readLater(reader: StoreReader, { exportNumber = 0, exportPoint }: Expor
 
 /** A harm if `next` is a new export, and the history does not tell all that was changed after it. */
 export function staleExport(reader: StoreReader, inForce: ExportMark, next: ExportMark): string[] {
-  const { exportNumber = 0, exportPoint, isRollback } = next;
+  const { exportNumber = 0, exportPoint } = next;
   const ahead = exportNumber - (inForce.exportNumber ?? 0);
-  if (exportPoint === undefined || isRollback || ahead < 0 || isSameExport(inForce, next))
+  if (exportPoint === undefined || isRollback(next) || ahead < 0 || isSameExport(inForce, next))
     return [];
   const version = versionAt(exportPoint);
   const history = readHistory(reader, version);
@@ -221,7 +221,7 @@ function editedIn(
     const [key, row] = [keyOf(text), rows.get(text)];
     if (row === undefined || row.base === null || omitted.has(resourceText(key))) continue;
     // A rollback takes up nothing by itself, and the export may have been in force too briefly for that.
-    if (state.isRollback || !isSame(row.value, rowValueIn(files, key))) edited.set(text, row);
+    if (isRollback(state) || !isSame(row.value, rowValueIn(files, key))) edited.set(text, row);
   }
   return edited;
 }

@@ -5,7 +5,7 @@
  */
 
 import { sameValue } from "../base/same-value.ts";
-import { zoneAt } from "../resource/changes.ts";
+import { isRollback, zoneAt } from "../resource/changes.ts";
 import { hasOwnFile, isSecondary } from "../resource/roles.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
 import { decodeSettings, hasPrimaries, type ZoneSettings } from "../resource/zone-settings.ts";
@@ -25,6 +25,14 @@ export interface ZoneHome {
   readonly deletedUntil?: number | undefined;
   /** The same while the files lack the zone. It counts again if the earlier ones return. */
   readonly wasDeleted?: Deletion | undefined;
+  readonly adopted?: Adoption | undefined;
+}
+
+/** Files can also get a zone of the API without an export. Then only revisions tell which files are older. */
+interface Adoption {
+  readonly revision: number;
+  /** Of the API; not given if they are in `exported`. */
+  readonly settings?: ZoneSettings;
 }
 
 interface Deletion {
@@ -82,12 +90,20 @@ const saidBy = (said: Said, exportNumber: number): string | undefined =>
   Object.entries(said).findLast(([number]) => Number(number) <= exportNumber)?.[1];
 
 export function isDeleted(files: DesiredState, row: ZoneHome | undefined): boolean {
-  const { exportNumber = 0, isRollback = false } = files;
+  const { exportNumber = 0 } = files;
   if (row?.wasDeleted === undefined) return exportNumber <= (row?.deletedUntil ?? -1);
   const { after, until } = row.wasDeleted;
   // Files may lose their number by accident.
   const isOther = exportNumber !== after && exportNumber > 0;
-  return exportNumber <= until && (isRollback || isOther);
+  return exportNumber <= until && (isRollback(files) || isOther);
+}
+
+/** Whether files have had the zone, so that other files may change its row. */
+export function hasFilePast(row: ZoneHome): boolean {
+  const { exported, wasExported, removed, deletedUntil, wasDeleted, adopted } = row;
+  return (
+    (exported ?? wasExported ?? removed ?? deletedUntil ?? wasDeleted ?? adopted) !== undefined
+  );
 }
 
 export const ignoredZoneText = (apex: string): string =>
@@ -104,18 +120,27 @@ export function zoneOfFiles(
 
 /** A row as it is to be beside these files; the same object if it is so. */
 export function settleHome<T extends ZoneHome>(files: DesiredState, apex: string, row: T): T {
+  const settled = settleExports(files, apex, row);
+  const { adopted, removed, ...rest } = settled;
+  const isOlder = adopted !== undefined && (files.restores ?? adopted.revision) < adopted.revision;
+  if (!isOlder || settled.settings !== null || zoneAt(files, apex)) return settled;
+  const { settings } = removed ?? adopted;
+  return settings === undefined ? settled : ({ ...rest, settings } as T);
+}
+
+function settleExports<T extends ZoneHome>(files: DesiredState, apex: string, row: T): T {
   const { exportNumber = 0 } = files;
   const { settings, exported, removed, deletedUntil, wasDeleted } = row;
   const isWritten = zoneAt(files, apex) !== undefined;
   if (!isWritten && deletedUntil !== undefined && exportNumber <= deletedUntil) {
     const deletion = { until: deletedUntil, after: exportNumber };
-    return settleHome(files, apex, { ...row, deletedUntil: undefined, wasDeleted: deletion });
+    return settleExports(files, apex, { ...row, deletedUntil: undefined, wasDeleted: deletion });
   }
   if (isWritten && wasDeleted !== undefined) {
     // A later export has a new zone of this name, which the earlier ones must not replace.
     const counts = isDeleted(files, row) || exportNumber > wasDeleted.until;
     const until = counts ? wasDeleted.until : undefined;
-    return settleHome(files, apex, { ...row, deletedUntil: until, wasDeleted: undefined });
+    return settleExports(files, apex, { ...row, deletedUntil: until, wasDeleted: undefined });
   }
   const zone = zoneOfFiles(files, apex, row);
   if (settings !== null) {
@@ -124,17 +149,19 @@ export function settleHome<T extends ZoneHome>(files: DesiredState, apex: string
     if (zone === undefined) return again ? ({ ...rest, settings: null, removed: again } as T) : row;
     // A mistake in the files must not cost a zone its records.
     if (!(hasOwnFile(zone) || hasPrimaries(settings))) return row;
-    if (again) return settleHome(files, apex, { ...rest, settings: null, exported: again } as T);
+    if (again) return settleExports(files, apex, { ...rest, settings: null, exported: again } as T);
     const taken = exportNumber === 0 ? undefined : { exportNumber, settings, changes: [] };
-    return { ...rest, settings: null, exported: taken } as T;
+    const { revision } = files;
+    const adoption = revision && { adopted: { revision, ...(!taken && { settings }) } };
+    return { ...rest, settings: null, exported: taken, ...adoption } as T;
   }
   if (removed !== undefined && (zone !== undefined || exportNumber < removed.exportNumber)) {
-    const back = files.isRollback ? removed : undefined;
-    return settleHome(files, apex, { ...row, exported: back, removed: undefined });
+    const back = isRollback(files) ? removed : undefined;
+    return settleExports(files, apex, { ...row, exported: back, removed: undefined });
   }
   if (exported === undefined) return row;
   const uncovered = withoutCancelled(files, exported);
-  if (uncovered !== exported) return settleHome(files, apex, { ...row, exported: uncovered });
+  if (uncovered !== exported) return settleExports(files, apex, { ...row, exported: uncovered });
   if (zone === undefined) {
     const isUnseen = exportNumber < exported.exportNumber;
     const rest = isUnseen
@@ -275,11 +302,11 @@ function settleChanges(
     const isKnown = saidBy(said, exportNumber) === text;
     if (isAlike(files, zone, decodeSettings(settings, files), field)) {
       const all = isKnown ? said : withSaid(said, exportNumber, text);
-      const isUnseen = isChance || (files.isRollback && !Number.isFinite(takenBy));
+      const isUnseen = isChance || (isRollback(files) && !Number.isFinite(takenBy));
       const chance = isUnseen && { isChance: true as const };
       return { field, base, takenBy: Math.min(takenBy, exportNumber), said: all, ...chance };
     }
-    if (isChance && text === base && (files.isRollback || change.takenBy === undefined))
+    if (isChance && text === base && (isRollback(files) || change.takenBy === undefined))
       return { field, base, said: withSaid(said, exportNumber, text), isChance };
     if (takenBy <= exportNumber && !isKnown) return { field, base, takenBy, said };
     const isAhead = takenBy > exportNumber && Number.isFinite(takenBy);

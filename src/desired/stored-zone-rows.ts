@@ -3,7 +3,7 @@
 import { packLists, unpackLists } from "../resource/added-lists.ts";
 import type { StoreReader } from "../store/reader.ts";
 import type { Write } from "../store/transaction.ts";
-import type { ZoneHome } from "./exported-zones.ts";
+import { hasFilePast, type ZoneHome } from "./exported-zones.ts";
 
 /** The key of a row is the apex. */
 export const ZONES_SCOPE = "zones";
@@ -23,10 +23,8 @@ export const encodeStoredZone = (row: StoredZone): Uint8Array =>
 
 /** Deletes a row that says nothing. */
 export function putStoredZone(apex: string, row: StoredZone): Write {
-  const { settings, exported, removed, deletedUntil, wasDeleted, attributes } = row;
   const isEmpty =
-    (settings ?? exported ?? removed ?? deletedUntil ?? wasDeleted) === undefined &&
-    Object.keys(attributes).length === 0;
+    row.settings === null && !hasFilePast(row) && Object.keys(row.attributes).length === 0;
   return {
     kind: "put",
     scope: ZONES_SCOPE,

@@ -36,6 +36,7 @@ import { keysInExport, type LaterZone, zonesAfterExport } from "./after-export.t
 import {
   changedFields,
   deletionIn,
+  hasFilePast,
   ignoredZoneText,
   isDeleted,
   isEditedIn,
@@ -195,11 +196,7 @@ function preview(s: State, next: DesiredState): ReturnType<StoredZones["preview"
   const trial = trialOf(s, next);
   const rows = [...new Set([...s.rows.keys(), ...trial.later.keys()])]
     .map((apex) => [apex, rowBeside(trial, next, apex) ?? NO_ROW] as const)
-    .filter(
-      ([apex, row]) =>
-        (row.exported ?? row.wasExported ?? row.removed ?? row.deletedUntil ?? row.wasDeleted) !==
-          undefined || s.unsettled.has(apex),
-    );
+    .filter(([apex, row]) => hasFilePast(row) || s.unsettled.has(apex));
   const overridden = rows.flatMap(([apex, row]) => {
     const wasDeleted =
       row.settings === null &&
@@ -351,7 +348,7 @@ function changesFor(s: State, given: DesiredState, apexes: Iterable<string>) {
 function noteChanges(s: State, before: DesiredState, given: DesiredState): void {
   const { removed, put } = zoneChanges(before, given);
   for (const apex of [...removed, ...put.map(apexOf)]) s.fresh.add(apex);
-  const parts = ["keys", "remotes", "signing", "zoneDefaults", "exportNumber"] as const;
+  const parts = ["keys", "remotes", "signing", "zoneDefaults", "exportNumber", "restores"] as const;
   if (parts.every((part) => sameValue(before[part], given[part]))) return;
   s.decoded.clear();
   for (const apex of s.rows.keys()) s.fresh.add(apex);

@@ -85,3 +85,6 @@ export function zoneAbove(state: Pick<DesiredState, "zones">, name: string): Zon
 
 /** Of the root it is the root. */
 export const parentOf = (name: string): string => name.replace(/^(?:\\.|[^.\\])*\./, "") || ".";
+
+export const isRollback = ({ restores }: Pick<DesiredState, "restores">): boolean =>
+  restores !== undefined;

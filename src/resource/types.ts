@@ -569,8 +569,10 @@ export interface DesiredState {
   readonly exportPoint?: string;
   /** The changes by API that were suspended then, each as its `resourceText`. */
   readonly exportOmits?: readonly string[];
-  /** The cluster has returned to the files of an earlier revision. */
-  readonly isRollback?: boolean;
+  /** In a cluster: the revision that has brought these files into force. */
+  readonly revision?: number;
+  /** Only after a rollback: the first revision that had them. */
+  readonly restores?: number | undefined;
   /** Not given: none. */
   readonly catalogs?: readonly ProducedCatalog[];
   /** The fields of this section, for zones that are made by API. Not given: none. */

@@ -19,8 +19,8 @@ export interface Revision {
   readonly tree: FileDigest;
   /** Only of a revision that is or was rolled out in stages. */
   readonly rollout?: Rollout;
-  /** Only for followers, which do not get the earlier revisions. */
-  readonly isRollback?: boolean;
+  /** See `restoredBy`. Only for followers, which do not get the earlier revisions. */
+  readonly restores?: number;
 }
 
 export const wasInForce = ({ rollout }: { readonly rollout?: Pick<Rollout, "percent"> }): boolean =>
@@ -53,15 +53,15 @@ export const STAGE_FILE = "cluster/stage";
 /** Marks that a revision was served. It is outside of `cluster`, which operators may remove. */
 export const JOINED_FILE = "cluster.joined";
 
-const ROLLBACK_MARK = " rollback\n";
-
-/** The number of a revision, whether it returns to earlier files, and its list of files. */
-export function loadedText(revision: number, tree: string, isRollback = false): string {
-  return `${revision}${isRollback ? ROLLBACK_MARK : "\n"}${tree}`;
+/** The number of a revision, that of the one whose files it restores, and its list of files. */
+export function loadedText(revision: number, tree: string, restores?: number): string {
+  return `${revision}${restores === undefined ? "" : ` restores ${restores}`}\n${tree}`;
 }
 
-export function isLoadedRollback(text: string): boolean {
-  return text.slice(0, text.indexOf("\n") + 1).endsWith(ROLLBACK_MARK);
+/** What the first line of such a text says. */
+export function loadedNumbers(text: string): { revision: number; restores?: number } {
+  const found = /^\d+ restores (\d+)\n/.exec(text);
+  return { revision: Number.parseInt(text, 10), ...(found && { restores: Number(found[1]) }) };
 }
 
 const ROLLBACK_REASON = "return to revision ";
@@ -73,19 +73,19 @@ export function rollbackReason(revision: number, given = ""): string {
   return revision === 0 ? `${own}: ${given}` : given;
 }
 
-/** Whether one of these revisions has had these files in force. */
-export function hadFiles(
-  revisions: readonly (Pick<Revision, "tree"> & Parameters<typeof wasInForce>[0])[],
+/** The number of the first of these revisions that has had these files in force. */
+export function firstWithFiles(
+  revisions: readonly (Pick<Revision, "number" | "tree"> & Parameters<typeof wasInForce>[0])[],
   tree: FileDigest,
-): boolean {
-  return revisions.some((one) => one.tree === tree && wasInForce(one));
+): number | undefined {
+  return revisions.find((one) => one.tree === tree && wasInForce(one))?.number;
 }
 
-/** Whether one revision of a list returns to earlier files. */
-export function isRollbackIn(revisions: readonly Revision[], revision: Revision): boolean {
-  if (revision.isRollback || revision.reason.startsWith(ROLLBACK_REASON)) return true;
+/** The revision to whose files one of a list returns; 0 if that is in no list. Undefined for new files. */
+export function restoredBy(revisions: readonly Revision[], revision: Revision): number | undefined {
   const earlier = revisions.filter(({ number }) => number < revision.number);
-  return hadFiles(earlier, revision.tree);
+  const found = revision.restores ?? firstWithFiles(earlier, revision.tree);
+  return found ?? (revision.reason.startsWith(ROLLBACK_REASON) ? 0 : undefined);
 }
 
 /** The list of files in such a text; empty if there is none. */

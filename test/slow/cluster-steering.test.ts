@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseDocument, stringify } from "yaml";
-import { isLoadedRollback, SHARED_LOADED } from "../../src/revision/revision.ts";
+import { loadedNumbers, SHARED_LOADED } from "../../src/revision/revision.ts";
 import { createCluster, isWhole } from "../support/cluster.ts";
 import { createSite, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
@@ -189,7 +189,8 @@ test("a rollback past an export: its preview, a follower, and revision 0", async
   const shop = (name: string) =>
     ask({ host: "127.0.0.1", port: cluster.port(name) }, "www.shop.example.");
   const isStamped = (name: string): boolean =>
-    isLoadedRollback(readFileSync(join(stateFolder(cluster, name), SHARED_LOADED), "utf8"));
+    "restores" in
+    loadedNumbers(readFileSync(join(stateFolder(cluster, name), SHARED_LOADED), "utf8"));
   /** The files then have another endpoint for IPv6, and lack the zone. */
   const exportAndEdit = async (folder: string): Promise<void> => {
     await run(`export ${folder}`);

@@ -101,3 +101,30 @@ test("the reply names what the staged zones will not serve, and nothing else", a
     serve({ alias: "5", swap: "9" }).then(() => true),
   );
 });
+
+test("a zone of the API that files add too outlasts their rollback, but not its removal", async (t) => {
+  const { run, step, site, editConfig } = await createWorld(t);
+  for (const [label, folder] of [
+    ["plain", "."],
+    ["numbered", "out"],
+  ]) {
+    const apex = `${label}.example.org`;
+    const answers = (ours, theirs, steered) => {
+      return { [`ours.${label}`]: ours, [`theirs.${label}`]: theirs, [`cdn.${label}`]: steered };
+    };
+    if (folder === "out") await run("export out", apply("out"));
+    else await run("endpoint remove web/a");
+    const before = Number(await run("revision"));
+    site.write(`${folder}/${label}`, `${zoneText(1)}theirs 60 A ${ip(8)}\n`);
+    editConfig(folder, { [`zones ${apex}`]: { file: label } });
+    await run(stage(folder), `${addZone(label)} --allow-transfer ${ip(7)}`, set("ours", 5, apex));
+    await step([steer(`cdn.${label}`), PROMOTE], answers("5", "8", "2"));
+    assert.doesNotMatch(await run(rollback(before)), /no longer served/);
+    await step([set("ours", 6, apex)], answers("6", "", "2"));
+    assert.match(await run(`zone settings ${apex}`), /192\.0\.2\.7/);
+    await run(`steer remove cdn.${apex}`, rollback(before + 1));
+    editConfig(folder, { [`zones ${apex}`]: null, "policies all ttlSecs": 40 + before });
+    await step([apply(folder), rollback(before + 1), rollback(before + 4)], answers("", "", ""));
+    await step([rollback(before)], answers("6", "", ""));
+  }
+});

@@ -66,7 +66,7 @@ function isAlike(before: DesiredState, state: DesiredState, apexes: ReadonlySet<
   const parts = [
     "written",
     "exportNumber",
-    "isRollback",
+    "restores",
     "pops",
     "probes",
     "loads",

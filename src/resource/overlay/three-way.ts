@@ -9,6 +9,7 @@
  *   seen-is-no-edit  If that export then comes again, it is the base of the merge: its edits count again,
  *       and later changes stay.
  */
+import { isRollback } from "../changes.ts";
 import { valueAt } from "../place.ts";
 import { canonicalText, isMapping } from "../written.ts";
 import {
@@ -67,7 +68,7 @@ const TAKEN_MAX = 8;
 
 /** A row on top of other files, which win conflicts. */
 export function rebase(files: View, key: ResourceKey, row: Override & Change): Rebased {
-  const { exportNumber = 0, isRollback = false } = files.state;
+  const { exportNumber = 0 } = files.state;
   const { seen, unseen, change, isBack, isForward } = changesOf(files, key, row);
   const theirs = rowValueIn(files, key);
   const merged = mergeChange(files, key, change);
@@ -76,11 +77,12 @@ export function rebase(files: View, key: ResourceKey, row: Override & Change): R
   const value = isEdited ? takenPart(change, theirs, merged) : undefined;
   const hasConflict = merged.conflicts.length > 0;
   const isBetweenExports = !isForward && !isNewExport(row, exportNumber) && areOpen(unseen);
-  const isRemembered = isBetweenExports && (isRollback || row.taken?.at(-1)?.isOpen);
+  const isRemembered = isBetweenExports && (isRollback(files.state) || row.taken?.at(-1)?.isOpen);
   const shared = isRemembered ? sharedFields(files, key, row, merged.value) : [];
   if (shared.length > 0) return withTaken([...seen, ...shared]);
   // The files of a rollback agree with a change without having seen it.
-  if (value !== undefined && isRollback && !hasConflict) return withTaken([...seen, ...unseen]);
+  if (value !== undefined && isRollback(files.state) && !hasConflict)
+    return withTaken([...seen, ...unseen]);
   if (value !== undefined && exportNumber > 0)
     return withTaken(withinLimit([...seen, { exportNumber, base: change.base, value }]));
   if (areOpen(unseen)) {
@@ -89,7 +91,7 @@ export function rebase(files: View, key: ResourceKey, row: Override & Change): R
     return withTaken([...withUndone(withinLimit(seen), theirs), ...open]);
   }
   // An edit may also replace a field that the files only happened to have.
-  const isLost = hasConflict || (!isRollback && !areIn(merged.value, unseen));
+  const isLost = hasConflict || (!isRollback(files.state) && !areIn(merged.value, unseen));
   if (!isLost && (value === undefined || isBack)) return withTaken([...seen, ...unseen]);
   return withTaken([
     ...seen,
@@ -154,7 +156,7 @@ export function afterRollout(
 
 /** The changes of a row that these files have seen, the others, and what is to be merged with the files. */
 function changesOf(files: View, key: ResourceKey, row: Override & Change) {
-  const { exportNumber = 0, isRollback = false } = files.state;
+  const { exportNumber = 0 } = files.state;
   const all = takenBeside(files, key, row);
   const seen = all.filter((one) => isInExport(one, exportNumber));
   const others = all.filter((one) => !seen.includes(one));
@@ -166,17 +168,19 @@ function changesOf(files: View, key: ResourceKey, row: Override & Change) {
   const inFiles = baseOf(files, key, sum.value);
   // A pool that was deleted beside older files lacks the endpoints in its base.
   const base = isForward && sum.base === canonicalText(theirs) ? inFiles : sum.base;
-  const own = isRollback || isNewExport(row, exportNumber) ? wholeChange(row) : row;
+  const own = isRollback(files.state) || isNewExport(row, exportNumber) ? wholeChange(row) : row;
   // The files in force only happen to agree with these changes, so the row says nothing.
   const isHidden =
     !isChange(own) &&
-    others.some((one) => isRollback || (one.isOpen && one.exportNumber < exportNumber));
-  const isOther = isForward || isBack || isHidden || (isRollback && base === inFiles);
+    others.some(
+      (one) => isRollback(files.state) || (one.isOpen && one.exportNumber < exportNumber),
+    );
+  const isOther = isForward || isBack || isHidden || (isRollback(files.state) && base === inFiles);
   const change = isOther ? { base, value: sum.value } : own;
   return {
     seen: seen.map(({ isAhead: _, ...one }): TakenChange => one),
     unseen: unseen.map(({ isUndone: _, ...one }): TakenChange => ({ ...one, isAhead: true })),
-    change: isRollback ? withKnownBases(change, others, theirs) : change,
+    change: isRollback(files.state) ? withKnownBases(change, others, theirs) : change,
     isBack,
     isForward,
   };
@@ -208,8 +212,8 @@ function takenBeside(
   key: ResourceKey,
   row: Override & Change,
 ): readonly TakenChange[] {
-  const { exportNumber = 0, isRollback = false } = files.state;
-  if (isRollback) return row.taken ?? [];
+  const { exportNumber = 0 } = files.state;
+  if (isRollback(files.state)) return row.taken ?? [];
   const all = (row.taken ?? []).filter((one) => !one.isUndone || isInExport(one, exportNumber));
   const lost = all.filter((one) => !one.isAhead && !isInExport(one, exportNumber));
   if (row.base !== baseOf(files, key, row.value) || isCircle(lost, row)) return all;

@@ -33,7 +33,7 @@ test("an exported zone returns with earlier files, and ends with an edit of the 
   const removed = settleHome(files(1, null), APEX, taken);
   assert.deepEqual([removed.settings, removed.exported], [null, undefined]);
   const rollBack = (to: ReturnType<typeof files>) =>
-    settleHome({ ...to, isRollback: true }, APEX, removed);
+    settleHome({ ...to, restores: 1 }, APEX, removed);
   assert.deepEqual(rollBack(files(0, null)).settings, { strict: true });
   assert.deepEqual(rollBack(first).exported, taken.exported);
   assert.equal(rollBack(files(1, null)), removed);
@@ -71,7 +71,7 @@ test("a deleted zone stays deleted on the way back and forward", () => {
   assert.equal(settleHome(first, APEX, back).deletedUntil, 1);
   assert.ok(zoneOfFiles(files(0, {}), APEX, back), "written into the older files by hand");
   const dropped = settleHome(files(1, null), APEX, row);
-  assert.equal(zoneOfFiles({ ...first, isRollback: true }, APEX, dropped), undefined);
+  assert.equal(zoneOfFiles({ ...first, restores: 1 }, APEX, dropped), undefined);
 });
 
 test("settings that the API has changed since the export stay on the way back and forward", () => {
@@ -142,7 +142,7 @@ test("the export of a deleted zone does not replace a new one that was exported 
   const deleted = settleHome(files(0, null), APEX, { settings: null, deletedUntil: 1 });
   const settings = { catalogGroups: ["new"] };
   const second = settleHome(files(2, settings), APEX, { ...deleted, settings });
-  assert.deepEqual(settleHome({ ...first, isRollback: true }, APEX, second).settings, settings);
+  assert.deepEqual(settleHome({ ...first, restores: 1 }, APEX, second).settings, settings);
 });
 
 test("a setting that was changed after the second export outlasts the return of the first", () => {
@@ -192,7 +192,7 @@ test("a setting outlasts a rollback to files that happen to have it, and the way
     exported: withEdit(edited, edited.zones[0], taken.exported, [theirs, ours]),
   };
   for (const fields of [ours, theirs])
-    row = settleHome({ ...files(1, fields), isRollback: true }, APEX, row);
+    row = settleHome({ ...files(1, fields), restores: 1 }, APEX, row);
   assert.deepEqual(changedFields(row.exported), ["allowTransfer"]);
 });
 

@@ -23,7 +23,7 @@ import { reviewAliases } from "../../../host/review-aliases.ts";
 import { childZones } from "../../../host/review-signing.ts";
 import { reviewInThread } from "../../../host/review-thread.ts";
 import type { Host, NextRevision } from "../../../host/service.ts";
-import { apexOf, zoneAbove, zoneAt, zoneChanges } from "../../../resource/changes.ts";
+import { apexOf, isRollback, zoneAbove, zoneAt, zoneChanges } from "../../../resource/changes.ts";
 import { sameNames } from "../../../resource/steered-names.ts";
 import type { DesiredState } from "../../../resource/types.ts";
 import {
@@ -45,7 +45,7 @@ import type {
 } from "../../../revision/documents.ts";
 import {
   changedTree,
-  hadFiles,
+  firstWithFiles,
   SHARED_CONFIG_NAME,
   type Tree,
   type TreeChanges,
@@ -132,7 +132,7 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
   const refused = loaded.node.requireForce ? [...harms, ...losses] : [];
   const stranded = reviewAliases(host, zones.aliases, (apex) => zoneAt(after, apex) !== undefined);
   const warned = [...(refused.length === 0 ? harms : []), ...stranded, ...(ofZones?.idle ?? [])];
-  if (!next?.state.isRollback) warned.push(...ignoredZones(host, changed, next, after));
+  if (!(next && isRollback(next.state))) warned.push(...ignoredZones(host, changed, next, after));
   const overridden = [...lostRows(host, changed, withApi), ...(effects?.overridden ?? [])];
   return {
     overridden: firstOf([...overridden, ...zones.overridden]),
@@ -148,8 +148,8 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
 async function asRollback(host: Previewer, next: NextConfig, tree: Tree): Promise<NextConfig> {
   const history = await host.ask({ kind: "history" });
   const revisions = history.kind === "answer" ? (history.value as readonly HistoryRow[]) : [];
-  const isRollback = hadFiles(revisions, digestOf(Buffer.from(treeText(tree))));
-  return { ...next, state: { ...next.state, isRollback } };
+  const restores = firstWithFiles(revisions, digestOf(Buffer.from(treeText(tree))));
+  return { ...next, state: { ...next.state, restores } };
 }
 
 /** With the zones that no file names, and with the steered names of the API. */

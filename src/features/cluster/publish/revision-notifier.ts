@@ -10,7 +10,7 @@ import {
   type SavedCluster,
   stagedRevision,
 } from "../../../revision/changes.ts";
-import { type FileDigest, isRollbackIn } from "../../../revision/revision.ts";
+import { type FileDigest, restoredBy } from "../../../revision/revision.ts";
 import type { Published, Signed } from "../follow/frames.ts";
 import type { Store } from "../thread/store.ts";
 import type { FollowerBoard } from "./followers.ts";
@@ -30,7 +30,10 @@ export function createRevisionNotifier(
     // The one in force, and the one that a part of the clients gets.
     const wanted = [currentRevision(revisions), stagedRevision(store.state)]
       .flatMap((one) => one ?? [])
-      .map((one) => (isRollbackIn(revisions, one) ? { ...one, isRollback: true } : one));
+      .map((one) => {
+        const restores = restoredBy(revisions, one);
+        return restores === undefined ? one : { ...one, restores };
+      });
     if (wanted.length === 0 || index === sent.index) return;
     const lists = wanted.map((one) => one.tree);
     const files = new Set([...lists, ...tree.values(), ...staged.values()]);

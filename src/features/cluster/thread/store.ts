@@ -48,12 +48,12 @@ import {
 import {
   FILES_FOLDER,
   type FileDigest,
-  isRollbackIn,
   JOINED_FILE,
   loadedText,
   loadedTree,
   parseTree,
   type Revision,
+  restoredBy,
   SHARED_CONFIG_NAME,
   SHARED_FOLDER,
   SHARED_INCOMPLETE,
@@ -234,7 +234,7 @@ async function showInForce(
   const latest = currentRevision(revisions);
   // Of a server that has lost its list the files go on serving.
   if (latest === undefined) return false;
-  const wanted = loadedText(latest.number, treeText(tree), isRollbackIn(revisions, latest));
+  const wanted = loadedText(latest.number, treeText(tree), restoredBy(revisions, latest));
   const at = join(stateFolder, SHARED_LOADED);
   const present = textIn(at);
   const marker = join(stateFolder, SHARED_INCOMPLETE);

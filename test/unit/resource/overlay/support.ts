@@ -78,7 +78,11 @@ export function createWorld(patch: object = {}, revision?: number) {
     },
     /** Brings other files into force, and writes what a server writes then. */
     edit(next: object, exportNumber = 0, isRollback = false) {
-      world.files = viewOfFiles({ ...loadFiles(next).state, exportNumber, isRollback });
+      world.files = viewOfFiles({
+        ...loadFiles(next).state,
+        exportNumber,
+        restores: isRollback ? 1 : undefined,
+      });
       if (world.revision !== undefined) world.revision += 1;
       const merged = world.merged();
       const writes = steeringWrites(world.overrides, merged.updates, wantedCopies(merged));
