@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Compares the file that a zone is to have, and its rows, with what a table serves of it. */
 import type { Fault } from "../base/faults.ts";
+import { listText } from "../base/list-text.ts";
 import { Type } from "../dns/iana.ts";
 import { nameFromText, nameToText } from "../dns/names.ts";
 import { digest } from "../keys/key-pair.ts";
 import { steeredTypes } from "../review/addresses.ts";
 import { noEffects } from "../review/aliases.ts";
 import { childrenOf } from "../review/children.ts";
+import { hiddenAdditions, type ZoneWithChildren } from "../review/hidden-additions.ts";
 import { isDelegated, isPointer, type RecordHarms } from "../review/records.ts";
-import { reviewVersion } from "../review/versions.ts";
+import { reviewVersion, typesInTable } from "../review/versions.ts";
 import { rrsetsAt } from "../store/zone-rule.ts";
 import type { TableViews } from "../table/reader.ts";
 import { sourceZone } from "../table/zone-records.ts";
@@ -23,22 +25,33 @@ export interface ServedTable {
 
 export interface NextZoneReview extends RecordHarms {
   readonly faults: readonly Fault[];
+  /** One line for each zone of the API that hides new names. */
+  readonly hidden: readonly string[];
   /** Of the records of `owners`. A zone with errors is not loaded, and has no harms and none of these. */
   readonly types: ReadonlyMap<string, readonly number[]>;
 }
 
+/** Names in one line. */
+const NAMED_MAX = 5;
+
 export function reviewNextZone(
   { views, root }: ServedTable,
-  job: Omit<ZoneJob, "known" | "strict">,
+  job: Omit<ZoneJob, "known" | "strict"> & ZoneWithChildren,
   owners: readonly string[],
 ): NextZoneReview {
   const { zone, faults } = readChangedZone(job);
-  if (zone === null) return { harms: [], aliases: noEffects(), faults, types: new Map() };
+  if (zone === null)
+    return { harms: [], hidden: [], aliases: noEffects(), faults, types: new Map() };
   const { value } = zone;
   const recordsAt = (name: Uint8Array) => typesAt(zone, name);
   const types = new Map(owners.map((one) => [one, recordsAt(nameFromText(one)!)]));
   const served = root === 0 ? null : sourceZone(views, root, value.apex);
-  if (served === null) return { harms: [], aliases: noEffects(), faults, types };
+  const hidden = Array.from(
+    hiddenAdditions(job, zone, (owner) => typesInTable(views, served, owner)),
+    ([child, names]) =>
+      `${listText([...names], NAMED_MAX)}: hidden in ${job.apex} by the zone ${child} of the API`,
+  );
+  if (served === null) return { harms: [], hidden, aliases: noEffects(), faults, types };
   const shards = Array.from(served.shardRefs, (ref) => ({ views, ref }));
   const work = reviewVersion(
     { apex: served.apex, shards, policies: served.aliases },
@@ -57,6 +70,6 @@ export function reviewNextZone(
     childrenOf(views, () => root, value.apex, digest),
   );
   for (let step = work.next(); ; step = work.next()) {
-    if (step.done) return { ...step.value, faults, types };
+    if (step.done) return { ...step.value, hidden, faults, types };
   }
 }

@@ -8,6 +8,7 @@ import { rdataToText } from "../dns/rdata.ts";
 import { isSecondary } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
 import { addEffects, noEffects } from "../review/aliases.ts";
+import type { ZoneWithChildren } from "../review/hidden-additions.ts";
 import type { SignedZone } from "../review/signed-zones.ts";
 import { servedSource, signingFindings } from "../review/signing.ts";
 import type { FileDigest, TreeChanges } from "../revision/revision.ts";
@@ -17,13 +18,17 @@ import { readZonePast } from "../store/zone-past.ts";
 import { type RRsetRow, readRRsetRows, readZoneHead, zoneScope } from "../store/zone-rows.ts";
 import { isOverride, judgeRows, overrideText, rrsetText } from "../store/zone-rule.ts";
 import { readRegular } from "../system/file.ts";
+import { refusesZone } from "../zone/strict.ts";
 import { reviewNextZone, type ServedTable } from "./next-zone.ts";
 import { fetchZone, nextRevision } from "./revision-files.ts";
 import { steeredIndex } from "./steered-owners.ts";
 import { unexportedIn } from "./stored-rows.ts";
 import { compileZone, type FileStamp, readZone, stampOf, type ZoneJob } from "./zone.ts";
 
-export interface NextZone extends Pick<Zone, "apex" | "steered" | "aliases"> {
+export interface NextZone extends ZoneWithChildren, Pick<Zone, "aliases"> {
+  readonly strict: boolean | undefined;
+  /** Only its settings change. */
+  readonly keepsFile: boolean;
   /** Of its file in that revision; "" if it returns to the API. */
   readonly path: string;
   /** What it is served from. */
@@ -50,6 +55,8 @@ export interface RevisionZonesJob {
 export interface RevisionZones {
   readonly overridden: string[];
   readonly harms: string[];
+  /** One line for each zone that servers would not load. */
+  readonly rejected: string[];
   readonly aliases: AliasEffects;
   readonly faults: Fault[];
   readonly types: Map<string, readonly number[]>;
@@ -63,6 +70,7 @@ export const noZones = (): RevisionZones => {
   return {
     overridden: [],
     harms: [],
+    rejected: [],
     aliases: noEffects(),
     faults: [],
     types: new Map(),
@@ -84,21 +92,27 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
   const reader = openStoreReader(stateFolder);
   const found = noZones();
   try {
-    const zones = job.zones.filter((zone) => !isServedFrom(zone, source.tree.get(zone.path)));
+    const zones = job.zones.filter(
+      (zone) => zone.keepsFile || !isServedFrom(zone, source.tree.get(zone.path)),
+    );
     for (const { path } of zones) if (path !== "") await fetchZone(source, path);
     if (missing.size > 0) return { ...found, missing: [...missing] };
     const storeOf = (apex: string) =>
       readZoneHead(reader, zoneScope(apex)).version === 0 ? undefined : { stateFolder };
     const files = new Map<string, string>();
-    for (const { path, owners, ...zone } of zones) {
+    for (const { path, owners, strict, keepsFile, ...zone } of zones) {
       const file = path === "" ? "" : await fetchZone(source, path);
-      files.set(zone.apex, file);
       const store = storeOf(zone.apex);
-      const { harms, aliases, faults, types } = reviewNextZone(
+      const { harms, hidden, aliases, faults, types } = reviewNextZone(
         served,
         { ...zone, file, store, ...(file === "" && { isFromStore: true }) },
         owners,
       );
+      const error = faults.find((one) => refusesZone(one, strict));
+      if (error) found.rejected.push(`servers will reject ${zone.apex}: ${error.detail}`);
+      found.harms.push(...hidden);
+      if (keepsFile) continue;
+      files.set(zone.apex, file);
       found.harms.push(...harms, ...faults.filter(isHarm).map(({ detail }) => detail));
       addEffects(found.aliases, aliases);
       found.edited.add(zone.apex);

@@ -12,19 +12,23 @@ import { Type } from "../dns/iana.ts";
 import { lowerName, nameToText } from "../dns/names.ts";
 import { digestOfStaged } from "../loop/served-rows.ts";
 import type { Configuration } from "../reload/configuration.ts";
-import { parentOf, zoneAt } from "../resource/changes.ts";
+import { parentOf, zoneAbove, zoneAt } from "../resource/changes.ts";
 import { hasOwnFile, isPrimary } from "../resource/roles.ts";
 import { lostToRolloutText } from "../resource/staged.ts";
-import { sameNames } from "../resource/steered-names.ts";
+import { namesIn, sameNames } from "../resource/steered-names.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
 import { steeredTypes } from "../review/addresses.ts";
 import { givesAddress, isAnswer } from "../review/records.ts";
+import { servedNames } from "../review/served-names.ts";
+import type { StoreReader } from "../store/reader.ts";
+import { nameOfKey, RRSET_KEYS, zoneScope } from "../store/zone-rows.ts";
 import { isSteeredAway } from "../zone/exclusion.ts";
 import type { RRset } from "../zone/records.ts";
 import { type ReviewHost, reviewInThread } from "./review-thread.ts";
 
 interface Host extends ReviewHost {
   readonly configuration: Configuration;
+  readonly store: { readonly reader: StoreReader };
   readonly storedZones: StoredZones;
 }
 
@@ -47,40 +51,67 @@ export interface RolloutReview {
   stage(files: DesiredState | null, steering: DesiredState | null): void;
   /** One line for each cause. `changed` is asked only during a rollout. Errors are found only once it is made. */
   losses(apex: string, changed: () => readonly ChangedType[], isMade: boolean): Promise<string[]>;
+  /** For a new zone. It names no names, which the caller may not be allowed to know. */
+  hiddenBy(apex: string): Promise<string[]>;
 }
 
 interface Rollout {
   readonly files: DesiredState;
   steering: DesiredState;
   readonly nextOf: (zone: Zone) => { readonly zone: Zone | undefined };
-  /** By apex: the last comparison. */
-  readonly compared: Map<string, Promise<StagedZone>>;
+  /** By apex: the last comparison, and the version of the store up to which it holds. */
+  readonly compared: Map<string, { readonly result: Promise<StagedZone>; version: number }>;
 }
 
 const LINES_MAX = 10;
+/** After so many changed rows a zone is compared again in any case. */
+const ROWS_MAX = 1000;
 /** These decide whether other names and types are valid. */
 const STRUCTURAL: readonly number[] = [Type.NS, Type.DS, Type.DNAME, Type.ALIAS];
 
 export function createRolloutReview(host: () => Host): RolloutReview {
   let rollout: Rollout | null = null;
   const nextOf = ({ apex }: Zone) => ({ zone: host().storedZones.stagedZone(apex) });
+  const linesOf = async (find: (rollout: Rollout) => Promise<string[]>): Promise<string[]> => {
+    if (rollout === null) return [];
+    try {
+      const lines = [...new Set(await find(rollout))];
+      const rest = lines.length - LINES_MAX;
+      return rest > 0 ? [...lines.slice(0, LINES_MAX), `and ${rest} more`] : lines;
+    } catch (error) {
+      rollout?.compared.clear();
+      return [`not compared with the revision that is being rolled out: ${reasonOf(error)}`];
+    }
+  };
   return {
     stage(files, steering) {
       if (files === null || steering === null) rollout = null;
       else if (files === rollout?.files) rollout.steering = steering;
       else rollout = { files, steering, nextOf: remembered(nextOf), compared: new Map() };
     },
-    async losses(apex, changed, isMade) {
-      if (rollout === null) return [];
-      try {
-        const lines = await lossesIn(host(), rollout, apex, { changed: changed(), isMade });
-        return [...new Set(lines)].slice(0, LINES_MAX);
-      } catch (error) {
-        rollout?.compared.delete(apex);
-        return [`not compared with the revision that is being rolled out: ${reasonOf(error)}`];
-      }
-    },
+    losses: (apex, changed, isMade) =>
+      linesOf((one) => lossesIn(host(), one, apex, { changed: changed(), isMade })),
+    hiddenBy: (apex) => linesOf((one) => hiddenBy(host(), one, apex)),
   };
+}
+
+async function hiddenBy(host: Host, rollout: Rollout, apex: string): Promise<string[]> {
+  const next = zoneAbove(rollout.steering, apex);
+  const zone = next && zoneAt(host.loop.core.desired, next.apex);
+  if (!next || next.apex === apex || !zoneAt(rollout.files, next.apex)) return [];
+  const { added } = await comparisonFor(host, rollout, [zone, next], []);
+  const { recordTypes } = servedNames(host.memory);
+  for (let name = apex; name !== next.apex; name = parentOf(name))
+    if ([...(added.get(name) ?? []), ...(recordTypes(name) ?? [])].includes(Type.NS)) return [];
+  const isBelow = (name: string): boolean => name === apex || name.endsWith(`.${apex}`);
+  const isHidden =
+    added.keys().some(isBelow) ||
+    Iterator.from(namesIn(next.steered)).some(
+      ({ owner }) => isBelow(owner) && (!zone || steeredTypes(zone, owner).length === 0),
+    );
+  return isHidden
+    ? [`${apex} hides names that the revision which is being rolled out adds to ${next.apex}`]
+    : [];
 }
 
 async function lossesIn(
@@ -137,25 +168,41 @@ function causeOf(
 async function comparisonFor(
   host: Host,
   { files, compared }: Rollout,
-  [zone, next]: readonly [inForce: Zone, next: Zone],
+  [zone, next]: readonly [inForce: Zone | undefined, next: Zone],
   changed: readonly ChangedType[],
 ): Promise<StagedZone> {
   const { apex, file, aliases, steered, strict } = next;
   const isAlike = (): boolean =>
     digestOfStaged(zoneAt(files, apex)!) === host.loop.rows.served(apex)?.file &&
+    zone !== undefined &&
     sameNames(zone.steered, steered) &&
     zone.strict === strict;
   if (!hasOwnFile(next) || isAlike()) return { added: new Map() };
   const awaited = compared.get(apex);
-  const last = awaited && (await awaited);
-  const matters = ({ owner, type }: ChangedType) =>
+  const last = awaited && (await awaited.result);
+  const { reader } = host.store;
+  const { version } = reader.head();
+  const matters = ({ owner, type }: Omit<ChangedType, "change">) =>
     STRUCTURAL.includes(type) || last?.added.has(owner);
-  if (last && !last.error && !strict && !changed.some(matters)) return last;
-  // Changes that have waited for the same comparison share the next one.
-  if (compared.get(apex) === awaited)
-    compared.set(
-      apex,
-      reviewInThread(host, "stagedZone", { apex, file, aliases, steered, strict }),
+  // By UPDATE, or on other servers.
+  const hasOthers = (since: number): boolean => {
+    const rows = reader.changes(since, ROWS_MAX);
+    const sets = rows
+      .filter(({ scope, key }) => scope === zoneScope(apex) && key.startsWith(RRSET_KEYS))
+      .map(({ key }) => nameOfKey(key));
+    return (
+      rows.length === ROWS_MAX ||
+      sets.some(({ owner, type }) => matters({ owner: nameToText(owner), type }))
     );
-  return compared.get(apex)!;
+  };
+  if (last && !last.error && !strict && !changed.some(matters) && !hasOthers(awaited.version)) {
+    awaited.version = version;
+    return last;
+  }
+  // Changes that have waited for the same comparison share the next one.
+  if (compared.get(apex) === awaited || !compared.has(apex)) {
+    const job = { apex, file, aliases, steered, strict };
+    compared.set(apex, { version, result: reviewInThread(host, "stagedZone", job) });
+  }
+  return compared.get(apex)!.result;
 }

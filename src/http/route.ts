@@ -107,6 +107,7 @@ export const REPORTS: ReadonlySet<string> = new Set([
   "reportAnycast",
   "putFile",
   "previewRevision",
+  "previewPromotion",
   "parseResource",
 ]);
 

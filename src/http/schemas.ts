@@ -32,6 +32,7 @@ import {
   clusterShape,
   filePartShape,
   previewShape,
+  promotionShape,
   revisionShape,
   rolloutShape,
 } from "../revision/schemas.ts";
@@ -78,6 +79,7 @@ export const shapes = {
   Policy: policyShape,
   Pop: popShape,
   Problem: problemShape,
+  PromotionPreview: promotionShape,
   RecordSet: recordSetShape,
   Revision: revisionShape,
   RevisionPreview: previewShape,

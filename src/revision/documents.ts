@@ -38,6 +38,8 @@ export interface MoveRequest {
   readonly after?: number | undefined;
   /** Nor does anything change if another revision is being rolled out. */
   readonly revision?: number | undefined;
+  /** All clients get it even if its review has refusals. */
+  readonly force?: boolean | undefined;
   readonly author: string;
   readonly reason: string;
 }
@@ -55,6 +57,9 @@ export type RevisionDocument = Plain<z.infer<typeof schemas.revisionShape>>;
 
 /** What new files would do to the changes that were made at run time. */
 export type PreviewDocument = Plain<z.infer<typeof schemas.previewShape>>;
+
+/** What the staged revision would do if all clients got it now. */
+export type PromotionDocument = Plain<z.infer<typeof schemas.promotionShape>>;
 
 /** The files in which two revisions differ. */
 export type ChangesDocument = Plain<z.infer<typeof schemas.changesShape>>;

@@ -19,6 +19,8 @@ export interface GuardLimits {
   readonly loadMaxRatio: number;
   /** Steered names may lose addresses: the author of the revision has allowed it. */
   readonly allowsLoss?: true;
+  /** The same for the other harms of the review. */
+  readonly isForced?: true;
 }
 
 export interface ProbeCounts {

@@ -70,6 +70,11 @@ export function nextStage({ stages, percent }: Pick<Rollout, "stages" | "percent
   return stages.find((one) => one > percent) ?? null;
 }
 
+/** In place of the review of a promotion. What cannot be found out is reported, and stops nothing. */
+export function unreviewed(why: string) {
+  return { warnings: [`cannot tell what the files do: ${why}`], refusals: [] };
+}
+
 /** Why another change is refused, and what to do. */
 export function busyText(revision: number, percent: number): string {
   return `revision ${revision} is being rolled out, and ${percent} % of the clients have it. End that with \`azimuth rollout promote --to 100\` or \`azimuth rollout abort\`, and repeat the change`;

@@ -172,6 +172,9 @@ export const rolloutShape = z.looseObject({
   obstacles: texts.describe(
     "What the next stage waits for, in addition to the time. After a withdrawal: the servers that still serve the revision.",
   ),
+  warnings: texts
+    .optional()
+    .describe("The review of its files. Only in the reply to a promotion to all clients."),
   /** Those that can be reached, while it is under way. */
   servers: z.array(
     z.looseObject({
@@ -186,6 +189,11 @@ export const rolloutShape = z.looseObject({
       ),
     }),
   ),
+});
+
+export const promotionShape = z.looseObject({
+  warnings: texts.describe("The review of its files, with the changes made at run time up to now."),
+  refusals: texts.describe("The warnings for which the promotion needs `force`."),
 });
 
 export const revisionShape = z.looseObject({
@@ -228,6 +236,7 @@ export const previewShape = z.looseObject({
     .optional()
     .describe("Steered names that would lose addresses, with the present health."),
   findings: texts.optional().describe("What `azimuth check` finds in the zones that change."),
+  rejected: texts.optional().describe("The harms for which servers would reject a zone."),
   missing: texts.describe(
     "Digests of files that the server needs first. Send them, and ask again; until then the other lists are empty.",
   ),

@@ -16,18 +16,26 @@ export async function askForChange<T>(
   flags: ChangeFlags,
   pathOf: (flags: ChangeFlags) => string,
 ): Promise<number> {
-  const { terminal, json } = server;
-  const isAsked =
-    terminal.ask !== undefined && terminal.errIsTerminal && !json && !flags.dryRun && !flags.force;
-  const trial =
-    isAsked &&
-    (await request(server, pathOf({ dryRun: true, force: true }), question.method, question.body));
+  const trial = () =>
+    request(server, pathOf({ dryRun: true, force: true }), question.method, question.body);
+  const accepted = await confirmWarnings(server, flags, trial);
+  if (accepted === null) return exitCodes.NEGATIVE;
+  return ask(server, { ...question, path: pathOf(accepted.length > 0 ? { force: true } : flags) });
+}
+
+/** Gives the warnings of `trial` that the person has accepted; null if the change is not wanted. */
+export async function confirmWarnings(
+  { terminal, json }: ServerContext,
+  { dryRun, force }: ChangeFlags,
+  trial: () => ReturnType<typeof request>,
+): Promise<readonly string[] | null> {
+  if (terminal.ask === undefined || !terminal.errIsTerminal || json || dryRun || force) return [];
+  const reply = await trial();
   // The change itself reports a refusal.
-  const { warnings = [] } = (trial && trial.kind === "document" ? trial.document : {}) as {
+  const { warnings = [] } = (reply.kind === "document" ? reply.document : {}) as {
     readonly warnings?: readonly string[];
   };
-  if (warnings.length === 0) return ask(server, { ...question, path: pathOf(flags) });
+  if (warnings.length === 0) return [];
   for (const line of warnings) terminal.err(`azimuth: warning: ${printable(line)}\n`);
-  if (!(await isConfirmed(terminal, "Make the change anyway?"))) return exitCodes.NEGATIVE;
-  return ask(server, { ...question, path: pathOf({ force: true }) });
+  return (await isConfirmed(terminal, "Make the change anyway?")) ? warnings : null;
 }

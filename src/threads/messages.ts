@@ -21,7 +21,7 @@ import type { DataPlane, ReaderInfo, ThreadReport, XdpStatus } from "../dataplan
 import type { Beliefs } from "../health/beliefs.ts";
 import type { LoadFigures, VantageReport, Vantages } from "../health/types.ts";
 import type { ForcedState } from "../health/verdict.ts";
-import type { AgreedForced } from "../revision/documents.ts";
+import type { AgreedForced, PromotionDocument } from "../revision/documents.ts";
 import type { FileDigest, TreeChanges } from "../revision/revision.ts";
 import type { StageFigures } from "../revision/rollout-guard.ts";
 import type { ServerReport, ZoneSerial } from "../revision/served.ts";
@@ -118,6 +118,7 @@ export type ControlCommand =
   | LoadNews
   | StoreChanged
   | RevisionProposed
+  | PromotionProposed
   | FollowerSerials
   /** Metrics of the thread of the cluster, in shared memory. */
   | { readonly kind: "cluster-figures"; readonly figures: SharedArrayBuffer }
@@ -182,6 +183,12 @@ export interface RevisionProposed {
   readonly changes: TreeChanges;
   /** By digest: the beginning of each changed file, and all of the configuration. */
   readonly heads: ReadonlyMap<FileDigest, Uint8Array>;
+}
+
+/** All clients are about to get the staged revision. It waits for the report "promotion-reviewed". */
+export interface PromotionProposed {
+  readonly kind: "promotion-proposed";
+  readonly id: string;
 }
 
 /** Control → main. */
@@ -261,6 +268,7 @@ export type ClusterReport =
   | ({ readonly kind: "loaded" } & RevisionLoaded)
   /** `refusal`: why the proposed revision must not be made now; "" if it may. */
   | { readonly kind: "revision-prepared"; readonly id: string; readonly refusal: string }
+  | ({ readonly kind: "promotion-reviewed"; readonly id: string } & PromotionDocument)
   /** What this server serves; sent when that changes. */
   | { readonly kind: "serving"; readonly report: ServerReport }
   /** How much of the store this server serves; sent when that changes. */
@@ -345,6 +353,7 @@ export interface BeliefsReport {
 export type RaftReport =
   | StoreChanged
   | RevisionProposed
+  | PromotionProposed
   | FollowerSerials
   | FollowedReport
   | LoadNews

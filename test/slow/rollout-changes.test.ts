@@ -14,6 +14,7 @@ import {
   set,
 } from "../support/export-cluster.ts";
 import { isLong } from "../support/long.ts";
+import { runVerbAt } from "../support/verbs.ts";
 
 const stage = (folder: string) => `${apply(folder)} --staged --stages 50`;
 const PROMOTE = "rollout promote --to 100";
@@ -103,7 +104,7 @@ test("the reply names what the staged zones will not serve, and nothing else", a
 });
 
 test("a zone of the API that files add too outlasts their rollback, but not its removal", async (t) => {
-  const { run, step, site, editConfig } = await createWorld(t);
+  const { run, step, site, editConfig } = await createWorld(t, { isAlone: !isLong });
   for (const [label, folder] of [
     ["plain", "."],
     ["numbered", "out"],
@@ -127,4 +128,49 @@ test("a zone of the API that files add too outlasts their rollback, but not its 
     await step([apply(folder), rollback(before + 1), rollback(before + 4)], answers("", "", ""));
     await step([rollback(before)], answers("6", "", ""));
   }
+});
+
+test("a promotion shows what has changed since the review, and brings no zone that servers reject", async (t) => {
+  const { run, step, verb, editZone, editConfig } = await createWorld(t, { isAlone: !isLong });
+  const delegate = "record set example.org deep NS ns.invalid.";
+  editConfig(".", { "zones example.org steer a.deep": "all", "pools web endpoints a": null });
+  await run(stage("."), delegate);
+  const { code, err } = await verb("one", ...PROMOTE.split(" "));
+  assert.match(`${code} ${err}`, /^1 .*stays at 50 %.*will reject example\.org.*a\.deep/);
+  await step([set("still", 5), "rollout abort"], { still: "5" });
+
+  await verb("one", ...`${stage(".")},100 --stage-time 1s`.split(" "));
+  await until("the servers withdraw it", async () =>
+    /3 was withdrawn.*will reject example\.org/.test((await verb("one", "rollout")).out),
+  );
+
+  editZone("zone", { "a.shop": 8 });
+  editConfig(".", { "zones example.org steer a.mall": "all" });
+  assert.doesNotMatch(await run("record remove example.org deep NS", stage(".")), /warning/);
+  for (const label of ["shop", "mall", "other"])
+    assert.equal(/hides names/.test(await run(addZone(label))), label !== "other", label);
+  assert.match(await run(PROMOTE), /a\.shop\S+ hidden .*\n.*a\.mall\S+ hidden /);
+  await step([], { "a.deep": "2" });
+});
+
+test("with requireForce a harmful promotion needs force, unless its revision had it", async (t) => {
+  const world = await createWorld(t, { isAlone: true, node: ["requireForce: true"] });
+  const { run, step, verb, site } = world;
+  appendFileSync(site.path("zone"), "sub NS ns.invalid.\n");
+  await step([stage("."), set("a.sub", 5)], { "a.sub": "5" });
+  const { code, err } = await verb("one", "rollout", "promote");
+  assert.match(`${code} ${err}`, /^1 .*stays at 50 %.*sub\.example/);
+  await step(["rollout promote --to 60"]);
+  const args = ["rollout", "promote", "-c", world.cluster.config("one")];
+  for (const [reply, wanted] of [
+    ["n", 1],
+    ["y", 0],
+  ]) {
+    const done = await runVerbAt(site, { errIsTerminal: true, ask: async () => reply }, args);
+    assert.deepEqual([done.code, /warning: .*sub\.example/.test(done.err)], [wanted, true]);
+  }
+  assert.match(
+    await run(`${rollback(1)} --force`, `${stage(".")} --force`, PROMOTE),
+    /warning: .*sub\.example/,
+  );
 });

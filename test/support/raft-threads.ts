@@ -107,6 +107,13 @@ export async function createRaftThreads(
     const post = (report: RaftReport): void => {
       own.push(report);
       // As the control thread does: a revision waits for its answer.
+      if (report.kind === "promotion-proposed")
+        commands.emit("command", {
+          ...report,
+          kind: "promotion-reviewed",
+          warnings: [],
+          refusals: [],
+        });
       if (report.kind !== "revision-proposed") return;
       commands.emit("command", { kind: "revision-prepared", id: report.id, refusal: "" });
     };

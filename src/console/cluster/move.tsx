@@ -3,12 +3,14 @@
  * Promote and abort. A dialog keeps the rollout as it was when it opened, and its request names that one,
  * so it cannot act on a rollout or a stage that has begun since.
  */
-import type { RolloutDocument } from "../../revision/documents.ts";
+import type { PromotionDocument, RolloutDocument } from "../../revision/documents.ts";
 import { apiPath, Refusal, refusalOf, request } from "../data/client.ts";
 import { change } from "../data/documents.ts";
 import { openDialog, tell } from "../parts/dialog.tsx";
-import { Field, Form, type Values } from "../parts/form.tsx";
+import { Check, Field, Form, type Values } from "../parts/form.tsx";
+import { Await } from "../parts/problem.tsx";
 import { Findings } from "./common.tsx";
+import { usePreview } from "./preview.ts";
 import { isRunning } from "./standing.ts";
 
 export function MoveButtons({ rollout, fails }: { rollout: RolloutDocument; fails: boolean }) {
@@ -36,13 +38,18 @@ const clientsText = (percent: number): string =>
 
 function Move({ seen, percent, close }: { seen: RolloutDocument; percent: number; close(): void }) {
   const { revision } = seen;
-  const submit = async ({ reason }: Values): Promise<void> => {
-    const body = { revision, reason, percent, after: seen.percent };
+  const path = percent === 100 ? apiPath(["rollout", "preview"]) : null;
+  const review = usePreview<PromotionDocument>("POST", path);
+  const submit = async ({ reason, force }: Values): Promise<void> => {
+    const body = { revision, reason, percent, after: seen.percent, force: force !== undefined };
     const sent =
       percent === 0
         ? change("DELETE", apiPath(["rollout"], { revision, reason }))
         : change("POST", apiPath(["rollout"]), { body });
-    await sent.catch((error) => explainConflict(error, seen));
+    await sent.catch((error) => {
+      review.read();
+      return explainConflict(error, seen);
+    });
     close();
     tell(
       `The servers have agreed to ${percent === 0 ? `withdraw revision ${revision}` : `give revision ${revision} to ${percent} % of the clients`}.`,
@@ -56,6 +63,7 @@ function Move({ seen, percent, close }: { seen: RolloutDocument; percent: number
     <Form
       submit={percent === 0 ? "Abort the rollout" : `Promote to ${percent} %`}
       isDangerous={percent === 0}
+      isBlocked={path !== null && review.data === undefined && !review.error}
       onSubmit={submit}
       onCancel={close}
     >
@@ -67,8 +75,20 @@ function Move({ seen, percent, close }: { seen: RolloutDocument; percent: number
       {percent > 0 && (
         <Findings tone="warn" title="The servers would wait" lines={seen.obstacles} />
       )}
+      {path !== null && <Await of={review}>{(data) => <Review {...data} />}</Await>}
       <Field label="Reason" name="reason" hint="Shown with the rollout, and in the audit log." />
     </Form>
+  );
+}
+
+function Review({ warnings, refusals }: PromotionDocument) {
+  const others = warnings.filter((line) => !refusals.includes(line));
+  return (
+    <>
+      <Findings tone="bad" title="The revision would do harm" lines={refusals} />
+      {refusals.length > 0 && <Check name="force" label="Promote it anyway" />}
+      <Findings tone="warn" title="Warnings" lines={others} />
+    </>
   );
 }
 

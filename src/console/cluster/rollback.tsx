@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The return to an earlier revision: what it would do, and its confirmation. */
-import { useEffect, useState } from "preact/hooks";
 import type { RevisionDocument, RollbackDocument } from "../../revision/documents.ts";
 import { apiPath, Refusal, refusalOf, request } from "../data/client.ts";
 import { change } from "../data/documents.ts";
 import { openDialog, tell } from "../parts/dialog.tsx";
-import { Check, Field, Form, useAction, type Values } from "../parts/form.tsx";
+import { Check, Field, Form, type Values } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { Findings } from "./common.tsx";
 import { Diff } from "./diff.tsx";
+import { usePreview } from "./preview.ts";
 
 export function RollbackButton({ revision, isSmall }: { revision: number; isSmall?: boolean }) {
   const title = `Roll back to revision ${revision}`;
@@ -25,23 +25,9 @@ export function RollbackButton({ revision, isSmall }: { revision: number; isSmal
   );
 }
 
-/** It is read only when asked: it is costly, and must not change unnoticed before it is confirmed. */
-function usePreview(path: string) {
-  const [data, setData] = useState<RollbackDocument>();
-  const { run, error } = useAction();
-  const read = (): void => {
-    setData(undefined);
-    run(async () =>
-      setData((await request<RollbackDocument>("GET", path, { isCostly: true })).data),
-    );
-  };
-  useEffect(read, [path]);
-  return { data, error, answer: undefined, isOutdated: false, read };
-}
-
 function Rollback({ revision, close }: { revision: number; close(): void }) {
   const path = apiPath(["revisions", String(revision), "rollback"]);
-  const preview = usePreview(path);
+  const preview = usePreview<RollbackDocument>("GET", path);
   const plan = preview.data;
   const submit = async ({ reason, force }: Values): Promise<void> => {
     const { inForce, withdraws } = plan!;

@@ -159,7 +159,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
   {
     name: "rollout promote",
     summary: "give the revision to more clients now",
-    doc: "Begins the next stage at once. The guards stay active. With --after, a repeated command cannot skip a stage.",
+    doc: "Begins the next stage at once. The guards stay active. The revision is reviewed again before all clients get it. With --after, a repeated command cannot skip a stage.",
     arguments: [],
     options: [
       {
@@ -175,11 +175,15 @@ const verbs: readonly Verb<ClusterActions>[] = [
         check: must((text) => /^[1-9]\d?$/.test(text), "It must be a percentage, 1 to 99."),
         doc: "Percentage that `azimuth rollout` has shown. If the rollout is elsewhere by now, nothing changes.",
       },
+      {
+        flags: "--force",
+        doc: "Give it to all clients without asking, whatever its review finds.",
+      },
       reason,
       ...ofServer,
     ],
     negative:
-      "there is no rollout, it is not where --after says, or no majority of the servers can be reached",
+      "there is no rollout, it is not where --after says, its review refuses it, or no majority of the servers can be reached",
     examples: [
       { line: "azimuth rollout promote --after 5", doc: "begin the stage after that of 5 %" },
       { line: "azimuth rollout promote --to 100", doc: "bring it into force now" },
@@ -334,8 +338,8 @@ function parseStages(text: string): readonly number[] {
 }
 
 function promote(call: ClusterCall): Promise<Outcome> {
-  const { to, after, reason } = call.options;
+  const { to, after, reason, force } = call.options;
   const seen = after === undefined ? {} : { after: Number(after) };
-  const move = { percent: to === undefined ? null : Number(to), ...seen };
+  const move = { percent: to === undefined ? null : Number(to), ...seen, ...(force && { force }) };
   return withServer(call, (server) => runRolloutMove(server, move, reason));
 }

@@ -20,8 +20,8 @@ import {
   reason,
   resultReply,
   revisionOf,
-  warningsOf,
 } from "./replies.ts";
+import { warningsOf } from "./review-lines.ts";
 import { service } from "./service.ts";
 
 const params = { revision: "Number of the revision, or `latest` for the one in force." };

@@ -75,12 +75,12 @@ async function answer(ask: Ask, question: ClusterQuestion, readers: Readers): Pr
     case "rollout":
       return read(await ask("GET", "/api/v1/rollout"), readers.rollout);
     case "move": {
-      const { percent, after, author, reason } = question;
+      const { percent, after, revision, force, author, reason } = question;
       const request = { author, reason, ...(percent && { percent }), ...(after && { after }) };
       const reply =
         percent === 0
           ? await ask("DELETE", `/api/v1/rollout?${new URLSearchParams({ author, reason })}`)
-          : await ask("POST", "/api/v1/rollout", request);
+          : await ask("POST", "/api/v1/rollout", { ...request, revision, force });
       return read(reply, readers.rollout);
     }
     case "files": {

@@ -10,7 +10,6 @@ import type {
   ClusterQuestion,
   ClusterReply,
   HistoryRow,
-  PreviewDocument,
   RevisionDocument,
 } from "../../revision/documents.ts";
 import { busyText } from "../../revision/rollout.ts";
@@ -69,13 +68,6 @@ export function revisionOf({
   const about = { number, at: new Date(atMs).toISOString(), author, reason };
   if (rollout === undefined) return about;
   return { ...about, rollout: { percent: rollout.percent, why: rollout.why } };
-}
-
-/** The review of a revision that is made. */
-export function warningsOf(review: Partial<PreviewDocument>): readonly string[] {
-  const { harms = [], losses = [], broken = [], overridden = [], findings = [] } = review;
-  const lost = overridden.map((line) => `the files override ${line}`);
-  return [...new Set([...harms, ...losses, ...broken, ...lost, ...findings])];
 }
 
 export function resultReply(

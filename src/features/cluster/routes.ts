@@ -32,8 +32,8 @@ import {
   reason,
   resultReply,
   revisionOf,
-  warningsOf,
 } from "./replies.ts";
+import { warningsOf } from "./review-lines.ts";
 import { type ClusterAccess, service } from "./service.ts";
 
 const route = routeOf(service);
@@ -101,6 +101,7 @@ const moveBody = z.strictObject({
       "Percentage of the clients that you have seen. If another one has the revision now, nothing changes, and the status is 422.",
     ),
   revision: z.int().min(1).optional().describe(SEEN),
+  force: z.boolean().optional().describe("Give it to all clients even if its review has refusals."),
 });
 
 const revisionBody = z.strictObject({
@@ -159,6 +160,18 @@ const stagedRoutes: readonly RouteRow[] = [
     replies: [one("Rollout", "The servers have agreed."), noCluster, refused],
     handle: (cluster, _, { caller }, { percent = null, ...given }) =>
       moveRollout(cluster, caller, { percent, ...given }),
+  }),
+  route({
+    id: "previewPromotion",
+    needsMember: true,
+    method: "POST",
+    role: "admin",
+    path: "/api/v1/rollout/preview",
+    doc: "What the revision would do if all clients got it now. Changes nothing.",
+    query: noQuery,
+    replies: [one("PromotionPreview", "The review; empty without a rollout."), noCluster],
+    handle: (cluster) =>
+      answer(cluster, { kind: "rollout" }, async () => jsonReply(await cluster.reviewPromotion())),
   }),
   route({
     id: "abortRollout",
@@ -386,8 +399,8 @@ async function createRevision(
     return breaksReply(review.broken);
   const make = (base: number): Promise<Reply> => {
     const who = { author: authorOf(body.author, caller), reason: body.reason };
-    const { staged } = body;
-    const request = { kind: "change", base, ...who, files, contents: [], staged } as const;
+    const how = { staged: body.staged, ...(body.force && { force: true as const }) };
+    const request = { kind: "change", base, ...who, files, contents: [], ...how } as const;
     return answer(cluster, request, (result) => resultReply(base, result, warningsOf(review)));
   };
   if (given !== null) return make(given);

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The handlers of `azimuth rollout`. Changes of the configuration are in run.ts. */
 import type { MoveRequest } from "../../revision/documents.ts";
+import { type ChangeFlags, confirmWarnings } from "../../terminal/confirm.ts";
 import { printDocument } from "../../terminal/context.ts";
+import { request } from "../../terminal/request.ts";
+import { printable } from "../../terminal/table.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
 import { rolloutText } from "./rollout-text.ts";
 import { isAwaited, watch, watchStage } from "./run.ts";
@@ -19,15 +22,22 @@ export function runRollout(context: ClusterContext): Promise<number> {
 /** Gives the revision to so many percent of the clients; null: the next stage. 0 withdraws it. */
 export function runRolloutMove(
   context: ClusterContext,
-  { percent, ...seen }: Pick<MoveRequest, "percent" | "after">,
+  { percent, ...given }: Pick<MoveRequest, "percent" | "after"> & Pick<ChangeFlags, "force">,
   reason = "",
 ): Promise<number> {
   return endWith(async () => {
     const author = context.terminal.user();
     // Two operators who promote at the same time mean the same stage.
-    const { next } = await ask(context, { kind: "rollout" });
+    const { next, revision } = await ask(context, { kind: "rollout" });
     const wanted = percent ?? next?.percent ?? null;
-    const moved = await ask(context, { kind: "move", percent: wanted, ...seen, author, reason });
+    const trial = () => request(context, "/api/v1/rollout/preview", "POST");
+    const accepted = (wanted ?? 100) === 100 ? await confirmWarnings(context, given, trial) : [];
+    if (accepted === null) return exitCodes.NEGATIVE;
+    const how = { ...given, ...(accepted.length > 0 && { force: true, revision }) };
+    const moved = await ask(context, { kind: "move", percent: wanted, ...how, author, reason });
+    const { warnings } = moved;
+    for (const line of warnings?.filter((one) => !accepted.includes(one)) ?? [])
+      context.terminal.err(`azimuth: warning: ${printable(line)}\n`);
     const rollout = await watchStage(context, moved.revision);
     const isLate = isAwaited(rollout, moved.revision);
     if (moved.percent === 0) {
@@ -35,7 +45,7 @@ export function runRolloutMove(
       printDocument(context, rollout.revision === moved.revision ? rollout : moved, rolloutText);
       return isLate ? exitCodes.NEGATIVE : exitCodes.GOOD;
     }
-    printDocument(context, rollout, rolloutText);
+    printDocument(context, { ...rollout, warnings }, rolloutText);
     if (rollout.percent === 100) return watch(context, rollout.revision);
     return rollout.percent === 0 || isLate ? exitCodes.NEGATIVE : exitCodes.GOOD;
   });

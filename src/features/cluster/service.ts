@@ -6,7 +6,7 @@ import { createPool } from "../../compile/pool.ts";
 import { type Symptom, warned } from "../../control/symptom.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
 import { watchCertificates } from "../../reload/expiries.ts";
-import type { ClusterQuestion, ClusterReply } from "../../revision/documents.ts";
+import type { ClusterQuestion, ClusterReply, PromotionDocument } from "../../revision/documents.ts";
 import type { Tree, TreeChanges } from "../../revision/revision.ts";
 import type { ServerReport } from "../../revision/served.ts";
 import type { LastGood } from "../../threads/messages.ts";
@@ -32,6 +32,7 @@ export interface ClusterAccess extends Service {
   preview(changes: TreeChanges): Promise<ClusterReply>;
   /** The same for all files of a revision. */
   previewFiles(files: Tree): Promise<ClusterReply>;
+  reviewPromotion(): Promise<PromotionDocument>;
   /** Runs a job on the files of two revisions. All share one thread, which ends when it is idle. */
   compare<K extends keyof RevisionJobs>(
     kind: K,
@@ -87,6 +88,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     pool ??= createPool(host.entries.compiler);
     return pool.run({ kind, stateFolder, job } satisfies RevisionTask, { name: "revisions" });
   };
+  const reviews = createReviews(host, cluster.ask, compare);
   const ofFleet = fleetSymptoms(host, cluster.ask);
   const surveys = data.node.cluster ? openSurveys(host) : null;
   return {
@@ -96,6 +98,9 @@ export const service = defineService("cluster", (host): ClusterAccess => {
       else if (command.kind === "load-news") load.take(command);
       else if (command.kind === "revision-proposed") {
         void import("./control/serials.ts").then(({ keepSerials }) => keepSerials(host, command));
+      } else if (command.kind === "promotion-proposed") {
+        const report = { kind: "promotion-reviewed", id: command.id } as const;
+        void reviews.reviewPromotion().then((review) => post({ ...report, ...review }));
       } else cluster.take(command);
     },
     onProbes(report) {
@@ -132,12 +137,25 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     role: cluster.role,
     awaitsFirstRows: () => Boolean(configuration.state.loaded.revision) && firstRows(),
     ask: cluster.ask,
-    preview: async (changes) =>
-      (await import("./control/preview.ts")).preview({ ...host, ask: cluster.ask }, changes),
-    previewFiles: async (files) =>
-      (await import("./control/preview.ts")).previewFiles({ ...host, ask: cluster.ask }, files),
+    ...reviews,
   };
 });
+
+function createReviews(
+  host: Host,
+  ask: ClusterAccess["ask"],
+  compare: ClusterAccess["compare"],
+): Pick<ClusterAccess, "preview" | "previewFiles" | "reviewPromotion"> {
+  const previews = () => import("./control/preview.ts");
+  return {
+    preview: async (changes) => (await previews()).preview({ ...host, ask }, changes),
+    previewFiles: async (files) => (await previews()).previewFiles({ ...host, ask }, files),
+    async reviewPromotion() {
+      const { reviewPromotion } = await import("./control/promotion.ts");
+      return reviewPromotion({ ...host, ask }, (trees) => compare("changes", trees));
+    },
+  };
+}
 
 const OWN_ZONES_MAX = 100;
 /** Servers send each other their reports every second. */

@@ -89,13 +89,14 @@ interface Plan {
   readonly notes?: readonly RecordNote[];
 }
 
-export function createZone(
+export async function createZone(
   host: Host,
   apex: string,
   request: NewZone,
   options: ZoneOptions = {},
 ): Promise<ZoneOutcome> {
-  return carryOut(host, apex, options, (present) => {
+  const hidden = await host.rollout.hiddenBy(apex);
+  const outcome = await carryOut(host, apex, options, (present) => {
     // A catalog that this server produces is among the zones only when it has records.
     const { catalogs = [] } = host.configuration.desired();
     if (present !== undefined || catalogs.some((one) => one.apex === apex))
@@ -109,6 +110,8 @@ export function createZone(
     const detail = "cannot be combined with primaries, from which a secondary gets its records";
     return refused(INVALID, [{ field: field === "sets" ? "records" : field, detail }]);
   });
+  if (outcome.outcome !== "done") return outcome;
+  return { ...outcome, warnings: [...outcome.warnings, ...hidden] };
 }
 
 export function changeZone(

@@ -60,7 +60,8 @@ export function createRaftThread(
       if (report.kind === "rollout-moved" || report.kind === "store-changed") sendToControl(report);
       else if (report.kind === "revision-proposed" || report.kind === "follower-serials")
         sendToControl(report);
-      else if (report.kind === "load-news") sendToControl(report);
+      else if (report.kind === "load-news" || report.kind === "promotion-proposed")
+        sendToControl(report);
       else if (isCached(report)) sendAndCache(report);
       else if (report.kind === "forced") sendAndCache({ ...report, kind: "shared-forced" });
       else if (report.kind === "cluster-clock") sendAndCache(report);

@@ -258,6 +258,7 @@ function passOn(report: ControlReport, handlers: ControlHandlers): void {
 /** A record, so that the compiler asks for each new kind. */
 const clusterReports: Readonly<Record<ClusterReport["kind"], true>> = {
   "revision-prepared": true,
+  "promotion-reviewed": true,
   serving: true,
   "store-progress": true,
   loaded: true,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The zones to which a next revision gives another file. */
+/** The zones to which a next revision gives another file, or other settings. */
 import { statSync } from "node:fs";
 import { join, relative, sep } from "node:path";
 import { createPool } from "../../../compile/pool.ts";
@@ -9,18 +9,24 @@ import {
   pathsOf,
   readNextConfig,
 } from "../../../compile/revision-files.ts";
+import { childZones } from "../../../host/review-signing.ts";
 import type { Host } from "../../../host/service.ts";
+import { zoneAt, zoneChanges } from "../../../resource/changes.ts";
+import { sameNames } from "../../../resource/steered-names.ts";
+import type { DesiredState } from "../../../resource/types.ts";
 import {
   FILES_FOLDER,
   SHARED_CONFIG_NAME,
   SHARED_FOLDER,
   type TreeChanges,
 } from "../../../revision/revision.ts";
+import { RRSET_KEYS, zoneScope } from "../../../store/zone-rows.ts";
 
 export interface ChangedZone {
   readonly apex: string;
   /** Of its file in the next revision; null if it has none there. */
   readonly path: string | null;
+  readonly keepsFile?: boolean;
 }
 
 type Parts = Pick<Host, "stateFolder" | "configuration" | "loop">;
@@ -70,3 +76,28 @@ export function changedZones(
     return isSame ? [] : { apex, path };
   });
 }
+
+/** The others whose new settings may clash with what the API has added. `after`: with all zones. */
+export function reconfiguredZones(
+  host: Host,
+  changed: readonly ChangedZone[],
+  next: NextConfig | null,
+  after: DesiredState,
+): ChangedZone[] {
+  if (next === null) return [];
+  const { state } = host.configuration.state.loaded;
+  const known = new Set(changed.map(({ apex }) => apex));
+  return zoneChanges(state, next.state).put.flatMap(({ apex, steered, strict }) => {
+    const [old, zone, path] = [zoneAt(state, apex), zoneAt(after, apex), next.paths.get(apex)];
+    if (!old || !zone || zone.isFromApi || path === undefined || known.has(apex)) return [];
+    if (sameNames(old.steered, steered) && (old.strict || !strict)) return [];
+    const mayClash = hasRows(host, apex) || childrenOfApi(after, apex).length > 0;
+    return mayClash ? { apex, path, keepsFile: true } : [];
+  });
+}
+
+export const hasRows = ({ store }: Host, apex: string): boolean =>
+  store.reader.list(zoneScope(apex), RRSET_KEYS, { after: "", limit: 1 }).length > 0;
+
+export const childrenOfApi = (state: DesiredState, apex: string): string[] =>
+  childZones(state, apex).flatMap((zone) => (zone.isFromApi ? zone.apex : []));

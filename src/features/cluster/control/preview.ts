@@ -52,11 +52,17 @@ import {
   treeChanges,
   treeText,
 } from "../../../revision/revision.ts";
-import { RRSET_KEYS, zoneScope } from "../../../store/zone-rows.ts";
 import { digestOf } from "../thread/files.ts";
-import { type ChangedZone, changedZones, nextConfigOf } from "./changed-zones.ts";
+import {
+  type ChangedZone,
+  changedZones,
+  childrenOfApi,
+  hasRows,
+  nextConfigOf,
+  reconfiguredZones,
+} from "./changed-zones.ts";
 
-interface Previewer extends Host {
+export interface Previewer extends Host {
   ask(question: ClusterQuestion): Promise<ClusterReply>;
 }
 
@@ -112,8 +118,8 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
     changes,
     zones: nextZones(
       host,
-      asServed(changed, before, after),
-      withApi ?? before,
+      [...asServed(changed, before, after), ...reconfiguredZones(host, changed, next, after)],
+      [withApi ?? before, after],
       steering,
       lost.owners,
     ),
@@ -124,7 +130,7 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
   const served: States | null = steering && [preview(steering[0]), preview(steering[1])];
   const stale = served ? staleHarms(host, served, zones.edited) : [];
   const ofZones = next && (await zoneFindings(host, next, stored!, steering![1]));
-  const harms = [...(ofZones?.harms ?? []), ...stale, ...zones.harms];
+  const harms = [...zones.rejected, ...(ofZones?.harms ?? []), ...stale, ...zones.harms];
   if (next) harms.push(...staleExport(host.store.reader, loaded.state, next.state));
   const types = typesAfter(host, withApi ?? before, zones);
   const losses = served ? lossesOf(host, served, types) : [];
@@ -139,6 +145,7 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
     broken: firstOf([...refused, ...(effects?.broken ?? [])]),
     ...(warned.length > 0 && { harms: firstOf(warned) }),
     losses: firstOf(losses),
+    ...(zones.rejected.length > 0 && { rejected: firstOf(zones.rejected) }),
     ...(zones.faults.length > 0 && { findings: firstOf(zones.faults.map(faultLine)) }),
     missing: [],
   };
@@ -194,13 +201,13 @@ function ignoredZones(
 function nextZones(
   { loop }: Host,
   changed: readonly ChangedZone[],
-  state: DesiredState,
+  [state, after]: readonly [files: DesiredState, all: DesiredState],
   steering: States | null,
   targets: readonly string[],
 ): NextZone[] {
   const asked = steering ? [...ownersToKnow(...steering), ...targets] : [];
   const owners = Map.groupBy(asked, (owner) => zoneAbove(state, owner)?.apex);
-  return changed.flatMap(({ apex, path }) => {
+  return changed.flatMap(({ apex, path, keepsFile = false }) => {
     const zone = (steering && zoneAt(steering[1], apex)) ?? zoneAt(state, apex);
     if (path === null || zone === undefined) return [];
     const { steered, aliases } = zone;
@@ -208,6 +215,9 @@ function nextZones(
     return {
       apex,
       path,
+      keepsFile,
+      strict: (zoneAt(state, apex) ?? zone).strict,
+      children: childrenOfApi(after, apex),
       steered,
       ...(aliases && { aliases }),
       files,
@@ -307,11 +317,9 @@ function lostRows(
   changed: readonly ChangedZone[],
   after: DesiredState | null,
 ): string[] {
-  const hasRows = (apex: string): boolean =>
-    host.store.reader.list(zoneScope(apex), RRSET_KEYS, { after: "", limit: 1 }).length > 0;
   return changed
     .filter(({ apex, path }) => path === null && !(after && zoneAt(after, apex)?.isFromApi))
-    .filter(({ apex }) => !zoneAt(host.loop.core.desired, apex)?.isFromApi && hasRows(apex))
+    .filter(({ apex }) => !zoneAt(host.loop.core.desired, apex)?.isFromApi && hasRows(host, apex))
     .map(({ apex }) => `all changed records of ${apex}, which has no file any more`);
 }
 

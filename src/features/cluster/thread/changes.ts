@@ -130,7 +130,7 @@ async function commandsFor(
 /** Undefined for a change that all clients get at once. */
 function planFor(
   defaults: RolloutPlan | null,
-  { base, staged }: ChangeRequest,
+  { base, staged, force }: ChangeRequest,
 ): RolloutPlan | undefined {
   // An undefined value arrives as null.
   if (defaults === null || (staged ?? null) === null) return undefined;
@@ -139,9 +139,11 @@ function planFor(
   const stageSecs = staged?.stageSecs ?? defaults.stageMs / 1000;
   const trouble = stagesTrouble(stages);
   if (trouble !== "") throw new Error(trouble);
-  const limits = staged?.force
-    ? { ...defaults.limits, allowsLoss: true as const }
-    : defaults.limits;
+  const limits: RolloutPlan["limits"] = {
+    ...defaults.limits,
+    ...(staged?.force && { allowsLoss: true }),
+    ...(force && { isForced: true }),
+  };
   return { stages, stageMs: stageSecs * 1000, limits };
 }
 

@@ -6,8 +6,13 @@
  * With the servers' own log the leader decides. With an etcd it is the first server by name that is
  * there. Two that decide at the same time do no harm (O2 of src/revision/rollout.ts).
  */
+import { listText } from "../../../base/list-text.ts";
 import { type ClusterState, type RolledOut, stagedRevision } from "../../../revision/changes.ts";
-import type { MoveRequest, RolloutDocument } from "../../../revision/documents.ts";
+import type {
+  MoveRequest,
+  PromotionDocument,
+  RolloutDocument,
+} from "../../../revision/documents.ts";
 import type { Revision } from "../../../revision/revision.ts";
 import {
   isRunning,
@@ -35,6 +40,8 @@ import type { ServerStatus } from "./status.ts";
 const ELAPSED_MS_MAX = 2000;
 /** Until a move that failed is tried again. Milliseconds. */
 const RETRY_MS = 5000;
+/** Refusals of a review that a reason names. */
+const REFUSALS_MAX = 3;
 
 export interface RolloutService {
   /** For the status of this server; null without a rollout. */
@@ -67,14 +74,16 @@ export interface RolloutOptions {
   readonly confirmed: () => Promise<unknown>;
   /** Resolves when a majority has the move; false if another one was faster. */
   readonly submit: (move: RolloutMove) => Promise<boolean>;
+  readonly review: () => Promise<PromotionDocument>;
   readonly notify: (moved: RolloutMoved) => void;
 }
 
 export function createRolloutService(options: RolloutOptions): RolloutService {
-  const { name, state, log, now, submit } = options;
+  const { name, state, log, now } = options;
   const own = createOwnStage(state);
   const notice = createNotice(state, options);
   let watch: StageWatch | null = null;
+  let wanted: Decided | null = null;
   let polledAt = now();
   let busyUntil = Number.NEGATIVE_INFINITY;
   /** Why the last move failed; it is logged once. */
@@ -84,11 +93,10 @@ export function createRolloutService(options: RolloutOptions): RolloutService {
     const others = [...options.statuses()].map(([of, { stage = null }]) => ({ name: of, stage }));
     return [{ name, stage: own.status() }, ...others].sort((a, b) => (a.name < b.name ? -1 : 1));
   };
-  const carryOut = (revision: RolledOut, percent: number, reason: string): void => {
-    const { number, rollout } = revision;
+  const carryOut = (revision: RolledOut, move: Decided): void => {
+    const { number } = revision;
     busyUntil = Number.POSITIVE_INFINITY;
-    const origin = { author: "", reason, atMs: Date.now() };
-    submit({ revision: number, step: rollout.step, percent, ...origin }).then(
+    moveByServer(options, revision, move, () => (watch === null ? null : wanted)).then(
       () => {
         busyUntil = Number.NEGATIVE_INFINITY;
         trouble = "";
@@ -115,27 +123,65 @@ export function createRolloutService(options: RolloutOptions): RolloutService {
         return;
       }
       const decision = decideStage(revision, servers(), watch, elapsedMs);
-      watch = decision.watch;
-      if (decision.move === null || now() < busyUntil) return;
-      carryOut(revision, decision.move.percent, decision.move.reason);
+      [watch, wanted] = [decision.watch, decision.move];
+      if (wanted !== null && now() >= busyUntil) carryOut(revision, wanted);
     },
     document: (trouble) => documentOf(state.revisions, servers(), trouble),
     async move(request) {
-      await options.confirmed();
-      const revision = stagedRevision(state);
-      if (revision === null) {
-        throw new Error(`no revision is being rolled out${placeOf(state.revisions, ": ")}`);
-      }
-      const { number, rollout } = revision;
-      const percent = wantedPercent(revision, request);
-      const origin = { author: request.author, reason: request.reason, atMs: Date.now() };
-      if (!(await submit({ revision: number, step: rollout.step, percent, ...origin }))) {
-        throw new Error(`another change came first${placeOf(state.revisions, ": ")}`);
-      }
-      return documentOf(state.revisions, servers());
+      const warnings = await moveByOperator(options, request);
+      return {
+        ...documentOf(state.revisions, servers()),
+        ...(warnings.length > 0 && { warnings }),
+      };
     },
     withdrawn: notice.withdrawn,
   };
+}
+
+type Decided = Pick<RolloutMove, "percent" | "reason">;
+
+const NO_FINDINGS: PromotionDocument = { warnings: [], refusals: [] };
+
+const refusalText = (refusals: readonly string[]): string =>
+  `it would do harm: ${listText(refusals, REFUSALS_MAX, "; ")}`;
+
+/** `wanted`: the latest decision, since a guard may begin to fail during a review. */
+async function moveByServer(
+  { review, submit, log }: RolloutOptions,
+  { number, rollout }: RolledOut,
+  decided: Decided,
+  wanted: () => Decided | null,
+): Promise<void> {
+  const { warnings, refusals } = decided.percent === 100 ? await review() : NO_FINDINGS;
+  if (wanted()?.percent !== decided.percent) return;
+  const move = refusals.length > 0 ? { percent: 0, reason: refusalText(refusals) } : decided;
+  const origin = { author: "", atMs: Date.now() };
+  const isMade = await submit({ revision: number, step: rollout.step, ...move, ...origin });
+  if (isMade && warnings.length > 0) log.warn({ warnings }, `the review of revision ${number}`);
+}
+
+/** Gives the warnings of its review. */
+async function moveByOperator(
+  { state, confirmed, review, submit }: RolloutOptions,
+  request: MoveRequest,
+): Promise<readonly string[]> {
+  await confirmed();
+  const revision = stagedRevision(state);
+  if (revision === null) {
+    throw new Error(`no revision is being rolled out${placeOf(state.revisions, ": ")}`);
+  }
+  const { number, rollout } = revision;
+  const percent = wantedPercent(revision, request);
+  const { warnings, refusals } = percent === 100 ? await review() : NO_FINDINGS;
+  if (refusals.length > 0 && !request.force) {
+    const advice = "Correct that, abort the rollout, or use force";
+    throw new Error(
+      `revision ${number} stays at ${rollout.percent} %, because ${refusalText(refusals)}. ${advice}`,
+    );
+  }
+  const origin = { author: request.author, reason: request.reason, atMs: Date.now() };
+  if (await submit({ revision: number, step: rollout.step, percent, ...origin })) return warnings;
+  throw new Error(`another change came first${placeOf(state.revisions, ": ")}`);
 }
 
 /** Throws if the request does not fit the present stage. */

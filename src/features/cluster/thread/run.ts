@@ -47,7 +47,7 @@ import {
   isAboutForced,
 } from "./forced.ts";
 import { listenToOperators } from "./operators.ts";
-import { createProposals } from "./proposals.ts";
+import { createProposals, type Proposals } from "./proposals.ts";
 import { createRolloutService, type RolloutService } from "./rollout.ts";
 import {
   ableToSave,
@@ -78,6 +78,7 @@ export interface ThreadContext {
   /** Handles the changes that followers pass on. */
   readonly passOn: PassOn;
   readonly surveys: Omit<Surveys, "close">;
+  readonly proposals: Proposals;
   readonly log: Log;
   readonly board: ReturnType<typeof createFigureBoard>;
   readonly post: Post;
@@ -143,7 +144,8 @@ export async function runBackend(
     void opened.promise.then((one) => one.replica.serving.followed(followers));
   const bulk: AskBulk = (question) => opened.promise.then(() => bulkPost.answer(question));
   const { load, ...onLoad } = openLoad(data.name, opened.promise, post);
-  const context = { store, storeFile, onFollowersProgress, bulk, log, board, post };
+  const proposals = createProposals(store, post);
+  const context = { store, storeFile, proposals, onFollowersProgress, bulk, log, board, post };
   const passing = openPassing(stateFolder);
   const surveys = deferSurveys(opened.promise.then((one) => openMemberSurveys(data, one)));
   const backend = await open({ ...context, ...onLoad, surveys, passOn: passing.handle });
@@ -152,7 +154,6 @@ export async function runBackend(
   opened.resolve(backend);
   const ended = Promise.withResolvers<Recovery | null>();
   const { replica, vantages, publishing, forced, rollout } = backend;
-  const proposals = createProposals(store, post);
   const socket = join(stateFolder, CLUSTER_SOCKET_NAME);
   const closeOperators = await listenToOperators(socket, async (asked) => {
     const question = await withFiles(backend.changes, asked as Question);
@@ -177,7 +178,8 @@ export async function runBackend(
   post({ kind: "ready", figures: board.shared });
   onCommand((command) => {
     if (command.kind === "stop") ended.resolve(null);
-    else if (command.kind === "revision-prepared") proposals.prepared(command);
+    else if (command.kind === "revision-prepared") proposals.take(command);
+    else if (command.kind === "promotion-reviewed") proposals.take(command);
     else if (command.kind === "vantage") vantages.change(command.report);
     else if (command.kind === "load-update") load((one) => one.change(command));
     else if (command.kind === "beliefs") publishing?.change(command.beliefs);
@@ -284,7 +286,7 @@ export interface ServicesOptions
 
 export function createServices(
   data: RaftData & { readonly cluster: RaftCluster | EtcdCluster },
-  { store, log, post }: ThreadContext,
+  { store, proposals, log, post }: ThreadContext,
   agreement: Agreement,
   { decides, ...options }: ServicesOptions,
 ): Services {
@@ -299,6 +301,7 @@ export function createServices(
     decides,
     confirmed: agreement.confirmed,
     submit: changes.moveRollout,
+    review: proposals.reviewPromotion,
     notify: post,
   });
   return { changes, forced, rollout };

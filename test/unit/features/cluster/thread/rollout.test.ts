@@ -20,7 +20,10 @@ const plan: RolloutPlan = {
   limits: { successMinRatio: 1, latencyMaxRatio: 2, servfailMaxRatio: 0, loadMaxRatio: 1 },
 };
 
-function world(submit: (move: RolloutMove) => Promise<boolean>) {
+function world(
+  submit: (move: RolloutMove) => Promise<boolean>,
+  review = async () => ({ warnings: [], refusals: [] }),
+) {
   const about = { atMs: 0, author: "ada", reason: "", tree: "" };
   const state: { revisions: Revision[] } = {
     revisions: [{ ...about, number: 1, request: "a" }],
@@ -29,7 +32,7 @@ function world(submit: (move: RolloutMove) => Promise<boolean>) {
   const statuses = new Map<string, never>();
   const clock = { now: 0, decides: true };
   const service = createRolloutService({
-    ...{ name: "ns1", state, submit, confirmed: async () => {} },
+    ...{ name: "ns1", state, submit, review, confirmed: async () => {} },
     log: createLog({ thread: "raft", level: "silent" }),
     now: () => clock.now,
     statuses: () => statuses,
@@ -216,4 +219,22 @@ test("commands wait for a server that lacks a share or a withdrawal, and name it
   made.load(0, 0);
   assert.deepEqual(seen({ stage }), [true, "ns2 still gives it to 5 % of its clients"]);
   assert.deepEqual(seen({}), [false]);
+});
+
+test("a server that refuses the revision during its last review still ends the rollout", async () => {
+  const moves: number[] = [];
+  const { promise, resolve } = Promise.withResolvers();
+  const made = world(
+    async ({ percent }) => moves.push(percent) > 0,
+    () => promise,
+  );
+  made.move({ revision: 2, step: 1, percent: 30, author: "", reason: "", atMs: 0 });
+  made.load(0.3);
+  made.pass(70_000);
+  made.statuses.set("ns2", { stage: { revision: 2, isRefused: true, reasons: [] } });
+  made.pass(500);
+  resolve({ warnings: [], refusals: [] });
+  await new Promise(setImmediate);
+  made.pass(500);
+  assert.deepEqual(moves, [0]);
 });

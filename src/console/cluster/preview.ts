@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+/** A review is read only when asked: it is costly, and must not change unnoticed before it is confirmed. */
+import { useEffect, useState } from "preact/hooks";
+import { request } from "../data/client.ts";
+import { useAction } from "../parts/form.tsx";
+
+export function usePreview<T>(method: "GET" | "POST", path: string | null) {
+  const [data, setData] = useState<T>();
+  const { run, error } = useAction();
+  const read = (): void => {
+    if (path === null) return;
+    setData(undefined);
+    run(async () => setData((await request<T>(method, path, { isCostly: true })).data));
+  };
+  useEffect(read, [path]);
+  return { data, error, answer: undefined, isOutdated: false, read };
+}

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reviews a staged revision again before all clients get it, since changes by API go on during its rollout. */
+import { reasonOf } from "../../../base/reason.ts";
+import { currentRevision } from "../../../revision/changes.ts";
+import type {
+  ClusterReply,
+  PreviewDocument,
+  PromotionDocument,
+} from "../../../revision/documents.ts";
+import type { Revision, TreeChanges } from "../../../revision/revision.ts";
+import { isRunning, unreviewed } from "../../../revision/rollout.ts";
+import { warningsOf } from "../review-lines.ts";
+import type { TwoTrees } from "../revision-jobs.ts";
+import { type Previewer, preview } from "./preview.ts";
+
+/** Never rejects. Without a rollout it finds nothing. */
+export async function reviewPromotion(
+  host: Previewer,
+  changesOf: (trees: TwoTrees) => Promise<TreeChanges>,
+): Promise<PromotionDocument> {
+  try {
+    const history = answerIn<readonly Revision[]>(await host.ask({ kind: "history" }));
+    const { rollout, tree: after = "" } = history.at(-1) ?? {};
+    if (!isRunning(rollout)) return { warnings: [], refusals: [] };
+    const changes = await changesOf({ before: currentRevision(history)!.tree, after });
+    const review = answerIn<PreviewDocument>(await preview(host, changes));
+    if (review.missing.length > 0) return unreviewed("this server lacks a file");
+    const { isForced, allowsLoss } = rollout.limits;
+    const refusesHarm =
+      host.configuration.state.loaded.node.requireForce && !isForced && !allowsLoss;
+    return {
+      warnings: warningsOf(review),
+      refusals: refusesHarm ? review.broken : (review.rejected ?? []),
+    };
+  } catch (error) {
+    return unreviewed(reasonOf(error));
+  }
+}
+
+function answerIn<T>(reply: ClusterReply): T {
+  if (reply.kind !== "answer") throw new Error(reply.detail);
+  return reply.value as T;
+}

@@ -1,0 +1,9 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The review of a revision as one list, for replies and logs. */
+import type { PreviewDocument } from "../../revision/documents.ts";
+
+export function warningsOf(review: Partial<PreviewDocument>): readonly string[] {
+  const { harms = [], losses = [], broken = [], overridden = [], findings = [] } = review;
+  const lost = overridden.map((line) => `the files override ${line}`);
+  return [...new Set([...harms, ...losses, ...broken, ...lost, ...findings])];
+}
