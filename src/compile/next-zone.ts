@@ -27,6 +27,8 @@ export interface NextZoneReview extends RecordHarms {
   readonly faults: readonly Fault[];
   /** One line for each zone of the API that hides new names. */
   readonly hidden: readonly string[];
+  /** The file wins against some row. */
+  readonly overrides: boolean;
   /** Of the records of `owners`. A zone with errors is not loaded, and has no harms and none of these. */
   readonly types: ReadonlyMap<string, readonly number[]>;
 }
@@ -39,9 +41,9 @@ export function reviewNextZone(
   job: Omit<ZoneJob, "known" | "strict"> & ZoneWithChildren,
   owners: readonly string[],
 ): NextZoneReview {
-  const { zone, faults } = readChangedZone(job);
-  if (zone === null)
-    return { harms: [], hidden: [], aliases: noEffects(), faults, types: new Map() };
+  const { zone, faults, overridden = [] } = readChangedZone(job);
+  const read = { harms: [], aliases: noEffects(), faults, overrides: overridden.length > 0 };
+  if (zone === null) return { ...read, hidden: [], types: new Map() };
   const { value } = zone;
   const recordsAt = (name: Uint8Array) => typesAt(zone, name);
   const types = new Map(owners.map((one) => [one, recordsAt(nameFromText(one)!)]));
@@ -51,7 +53,7 @@ export function reviewNextZone(
     ([child, names]) =>
       `${listText([...names], NAMED_MAX)}: hidden in ${job.apex} by the zone ${child} of the API`,
   );
-  if (served === null) return { harms: [], hidden, aliases: noEffects(), faults, types };
+  if (served === null) return { ...read, hidden, types };
   const shards = Array.from(served.shardRefs, (ref) => ({ views, ref }));
   const work = reviewVersion(
     { apex: served.apex, shards, policies: served.aliases },
@@ -70,6 +72,6 @@ export function reviewNextZone(
     childrenOf(views, () => root, value.apex, digest),
   );
   for (let step = work.next(); ; step = work.next()) {
-    if (step.done) return { ...step.value, hidden, faults, types };
+    if (step.done) return { ...read, ...step.value, hidden, types };
   }
 }

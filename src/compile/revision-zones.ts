@@ -103,7 +103,7 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
     for (const { path, owners, strict, keepsFile, ...zone } of zones) {
       const file = path === "" ? "" : await fetchZone(source, path);
       const store = storeOf(zone.apex);
-      const { harms, hidden, aliases, faults, types } = reviewNextZone(
+      const { harms, hidden, aliases, faults, types, overrides } = reviewNextZone(
         served,
         { ...zone, file, store, ...(file === "" && { isFromStore: true }) },
         owners,
@@ -123,7 +123,7 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
         const name = inRevision.startsWith("..") ? place.file : inRevision;
         found.faults.push({ ...rest, place: { ...place, file: name } });
       }
-      if (store && file !== "")
+      if (overrides && file !== "")
         for (const line of overriddenBy(reader, zone.apex, file)) found.overridden.push(line);
     }
     for (const signed of job.signed) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The rows that count beside a changed file, and what the store has to get so that they belong to it. */
 
+import { deflateRawSync } from "node:zlib";
 import type { FaultKey } from "../base/faults.ts";
 import type { Rebase } from "../dataplane/transfer-link.ts";
 import { nameToText } from "../dns/names.ts";
@@ -8,6 +9,7 @@ import type { StoreReader } from "../store/reader.ts";
 import type { Put } from "../store/transaction.ts";
 import { staleExportText } from "../store/zone-export.ts";
 import {
+  areUndone,
   type ChangedFile,
   encodeTaken,
   forgetApplied,
@@ -39,6 +41,8 @@ export interface RebaseInput {
   readonly file: ScannedFile & ChangedFile;
   /** The file was written by a flush, which hands the changes over for good. */
   readonly isFlushed: boolean;
+  /** Is called before a great many rows are read. */
+  readonly onMany: () => void;
 }
 
 export type MergeWarning = readonly [key: FaultKey, detail: string];
@@ -49,13 +53,18 @@ export interface Rebased extends Omit<Rebase, "fileSerial"> {
   readonly warnings?: readonly MergeWarning[];
 }
 
-/** What files have taken up comes and goes in one transaction, and each later edit reads all of it. Octets. */
-const TAKEN_SIZE_MAX = 6 * 1024 * 1024;
+const MIB = 1024 * 1024;
+/** Each later edit reads all that files have taken up. */
+const TAKEN_SIZE_MAX = 32 * MIB;
+/** Up to this, rows fit into one transaction of a cluster even if they cannot be compressed. */
+const PLAIN_SIZE_MAX = 6 * MIB;
+/** Else they get half of it, and leave the rest to deletions and to the encoding. */
+const COMPRESSED_SIZE_MAX = 4 * MIB;
 
 /** `rows` are read twice, since there may be too many to be held. */
 export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): Rebased {
   const { reader, scope, file, isFlushed } = input;
-  const past = readZonePast(reader, scope, file);
+  const past = readZonePast(reader, scope, file, input.onMany);
   const merged: RRsetRow[] = [];
   const [dropped, overridden]: [string[], string[]] = [[], []];
   const taken = new Map<string, readonly Taken[]>();
@@ -84,11 +93,17 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
       addedSize += sizeOf([putTaken(scope, key, encodeTaken(changes, []))]);
     }
   }
-  const isTooLarge = hasNew && !fits();
+  // They come and go in one transaction.
+  const remembered = (): Put[] =>
+    [...taken].flatMap(([key, all]) =>
+      areUndone(all) ? [] : putTaken(scope, key, encodeTaken(all, [])),
+    );
+  const isSmall = past.takenSize + addedSize <= PLAIN_SIZE_MAX;
+  const isTooLarge = hasNew && !isSmall && !(fits() && compresses(remembered()));
   for (const key of isTooLarge ? taken.keys() : []) if (!isKept(key)) taken.delete(key);
   const ttls = merged.flatMap(({ owner }) => rrsetsAt(file, owner).map(({ ttl }) => ttl));
   const own = [...merged.map((row) => putRRset(scope, row)), ...putTtls(reader, scope, ttls)];
-  const puts = [...own, ...pastPuts(input, past, taken, TAKEN_SIZE_MAX - sizeOf(own))];
+  const puts = [...own, ...pastPuts(input, past, taken, own)];
   if (isTooLarge) puts.push(...putForgotten(reader, scope, serialIn(file) ?? 0));
   function* counted(): Generator<RRsetRow> {
     yield* merged;
@@ -134,18 +149,25 @@ function* warningsOf(
 const sizeOf = (puts: readonly Put[]): number =>
   puts.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0);
 
-/** The rows of zone-past.ts beside the changed file. Above `room` octets, changes that have returned become plain rows. */
+function compresses(puts: readonly Put[]): boolean {
+  const parts = puts.flatMap(({ key, value }) => [Buffer.from(key), ...(value ? [value] : [])]);
+  return deflateRawSync(Buffer.concat(parts), { level: 1 }).length <= COMPRESSED_SIZE_MAX;
+}
+
+/** The rows of zone-past.ts beside the changed file. Without room beside `own`, changes that have returned become plain rows. */
 function pastPuts(
   { reader, scope, file }: RebaseInput,
   past: ZonePast,
   taken: ReadonlyMap<string, readonly Taken[]>,
-  room: number,
+  own: readonly Put[],
 ): Put[] {
   const applied = putApplied(reader, scope, file.exported);
   if (taken.size === 0 && !past.isCluster) return applied;
   const ahead = [...taken.values()].flat().filter(({ isAhead }) => isAhead);
   const lacks = [...new Set(ahead.flatMap(({ version }) => version ?? []))];
+  const lacksTheSame = `${lacks}` === `${past.files[0]?.lacks}`;
   const changed = [...taken].flatMap(([key, changes]) => {
+    if (lacksTheSame && changes === past.taken.get(key)) return [];
     const text = encodeTaken(changes, lacks);
     const before = encodeTaken(past.taken.get(key) ?? [], past.files[0]!.lacks);
     return text === before
@@ -153,7 +175,8 @@ function pastPuts(
       : { ...putTaken(scope, key, text), isAhead: changes.at(-1)?.isAhead };
   });
   const known = putKnownFile(scope, past, file.digest, lacks);
-  if (sizeOf(changed) <= room || !changed.some(({ isAhead }) => isAhead))
+  const all = [...own, ...changed];
+  if (!changed.some(({ isAhead }) => isAhead) || sizeOf(all) <= PLAIN_SIZE_MAX || compresses(all))
     return [...applied, known, ...changed];
   const rest = changed.map((put) => (put.isAhead ? { ...put, value: null } : put));
   return [forgetApplied(scope), known, ...rest];

@@ -112,7 +112,13 @@ export function overlayRows(
     const isFlushed = head.file?.flushed === file.digest;
     const { counted, overridden, warnings, ...writes }: Rebased = isChanged
       ? rebaseRows(
-          { reader, scope, file: { ...file, isUnexported: unexportedIn(file.steered) }, isFlushed },
+          {
+            reader,
+            scope,
+            file: { ...file, isUnexported: unexportedIn(file.steered) },
+            isFlushed,
+            onMany,
+          },
           rows,
         )
       : { counted: rows(), overridden: [], dropped: [] };

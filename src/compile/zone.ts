@@ -271,7 +271,7 @@ function scanChanged(
 /** A zone with its changes, checked; nothing is built of it. Null: not to be used. */
 export function readChangedZone(
   job: Omit<ZoneJob, "known" | "strict">,
-): Omit<ReturnType<typeof readZone>, "digest"> & { readonly basis?: ZoneBasis | undefined } {
+): Omit<ReturnType<typeof readZone>, "digest"> & Pick<ZoneResult, "basis" | "overridden"> {
   const changes = findChanges(job, () => {});
   if ("key" in changes) return { zone: null, faults: [changes] };
   const reading = openReading({ ...job, known: null }, [], null, true);
@@ -281,8 +281,7 @@ export function readChangedZone(
   const { zone, index, faults: cut } = fitZone(scanned.zone, scanned.index, scanned.steered);
   const found = checkAsServed({ zone, index, steered: scanned.steered }, reading);
   const faults = [...scanned.faults, ...cut, ...found];
-  const basis = scanned.standing?.basis;
-  return { zone: hasError(faults) ? null : { value: zone, index }, faults, basis };
+  return { zone: hasError(faults) ? null : { value: zone, index }, faults, ...scanned.standing };
 }
 
 /** For a reader that keeps the ALIAS records. */

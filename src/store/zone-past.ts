@@ -20,7 +20,14 @@ import {
   shortDigest,
   type ZoneExport,
 } from "./zone-export.ts";
-import { decodeRRset, encodeRRset, NO_FILE, type RRsetRow, readZoneHead } from "./zone-rows.ts";
+import {
+  decodeRRset,
+  encodeRRset,
+  NO_FILE,
+  type RRsetRow,
+  readInPages,
+  readZoneHead,
+} from "./zone-rows.ts";
 import {
   encodeKnownFiles,
   FILES_KEY,
@@ -94,9 +101,14 @@ export interface ChangedFile {
 }
 
 /** Throws if a row is damaged. */
-export function readZonePast(reader: StoreReader, scope: string, changed?: ChangedFile): ZonePast {
+export function readZonePast(
+  reader: StoreReader,
+  scope: string,
+  changed?: ChangedFile,
+  onMany?: () => void,
+): ZonePast {
   const list = (prefix: string) =>
-    reader.list(scope, prefix).map(({ key, value }) => {
+    Array.from(readInPages(reader, scope, prefix, onMany), ({ key, value }) => {
       return { key: key.slice(prefix.length), text: Buffer.from(value).toString() };
     });
   const head = readZoneHead(reader, scope);

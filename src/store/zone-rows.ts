@@ -64,6 +64,8 @@ export interface RRsetRow extends RRset {
 }
 
 const BASE_SIZE = 12;
+/** A merge asks many times in a row for the same records. */
+let last = { text: "", base: "" };
 
 /** Equal for RRsets with the same TTL and records, whatever the serial of a SOA; "" for none. */
 export function baseOf(rrset: RRset | null): string {
@@ -71,7 +73,9 @@ export function baseOf(rrset: RRset | null): string {
   const texts = withoutSerial(rrset).map((one) =>
     Buffer.from(canonicalRdata(rrset.type, one)).toString("hex"),
   );
-  return hash("sha256", `${rrset.ttl} ${[...new Set(texts)].sort()}`).slice(0, 2 * BASE_SIZE);
+  const text = `${rrset.ttl} ${texts.length === 1 ? texts[0] : [...new Set(texts)].sort()}`;
+  if (text !== last.text) last = { text, base: hash("sha256", text).slice(0, 2 * BASE_SIZE) };
+  return last.base;
 }
 
 function withoutSerial({ type, rdatas }: RRset): readonly Uint8Array[] {
@@ -192,19 +196,29 @@ const PAGE_ROWS = 1000;
 /** A few long RRsets take as long as many short ones. Bytes. */
 const PAGE_SIZE_MAX = 128 * 1024;
 
-/** All RRset rows, those of one owner next to each other. `onMany` is called after the first page, or before a large one. */
-export function* readRRsetRows(
+/** `onMany` is called after the first page, or before a large one. */
+export function* readInPages(
   reader: StoreReader,
   scope: string,
+  prefix: string,
   onMany: () => void = () => {},
-): Generator<RRsetRow> {
+): Generator<ReturnType<StoreReader["list"]>[number]> {
   for (let after = ""; ; onMany()) {
-    const page = reader.list(scope, RRSET_KEYS, { after, limit: PAGE_ROWS });
+    const page = reader.list(scope, prefix, { after, limit: PAGE_ROWS });
     if (page.reduce((sum, { value }) => sum + value.length, 0) > PAGE_SIZE_MAX) onMany();
-    for (const row of page) yield decodeRRset(row);
+    yield* page;
     if (page.length < PAGE_ROWS) return;
     after = page.at(-1)!.key;
   }
+}
+
+/** All RRset rows, those of one owner next to each other. */
+export function* readRRsetRows(
+  reader: StoreReader,
+  scope: string,
+  onMany?: () => void,
+): Generator<RRsetRow> {
+  for (const row of readInPages(reader, scope, RRSET_KEYS, onMany)) yield decodeRRset(row);
 }
 
 /** The rows of a zone without a file. `rrsets` were checked, have a SOA, and owners in lower case. */

@@ -168,6 +168,8 @@ function judgeRRset(
   inFile: RRset,
 ): Verdict {
   const all = judging.taken.get(key) ?? [];
+  if (stored === undefined && isUntouched(judging, key, all, inFile))
+    return { row: { ...inFile, base: baseOf(inFile) }, fate: "absorbed", taken: all };
   // A change may be the base of the next one.
   const ttls = all.map(({ row }) => row.ttl).filter((ttl) => !judging.ttls.includes(ttl));
   const j = ttls.length === 0 ? judging : { ...judging, ttls: [...ttls, ...judging.ttls] };
@@ -177,6 +179,14 @@ function judgeRRset(
   const back = verdict.fate === "absorbed" ? judgeWayBack(j, key, stored, inFile) : null;
   if (back?.fate !== "counts") return { ...verdict, stored };
   return { ...back, stored, taken: verdict.taken?.filter(({ isAhead }) => !isAhead) ?? [] };
+}
+
+/** The file still has its one change. That is so for nearly all RRsets when an export is edited. */
+function isUntouched(j: Judging, key: string, all: readonly Taken[], inFile: RRset): boolean {
+  const [only, said] = [all[0], baseOf(inFile)];
+  if (!only || all.length > 1 || only.isAhead || only.isUndone) return false;
+  const isLater = j.later.has(key) || j.exported.later.has(key);
+  return !isLater && baseOf(only.row) === said && hasSeen(j, only, said);
 }
 
 /** A change during the rollout of the file wins even if it has led back to the base of the merge. */

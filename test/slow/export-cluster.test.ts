@@ -2,6 +2,7 @@
 /** Exports in a cluster with a follower: later changes by API stay, and edits of the exported files count. */
 
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
@@ -148,10 +149,14 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     const shop = "shop.example.org";
     await run(addZone("shop"), set("a", 30, shop), set("small", 10));
     const socket = join(stateFolder(cluster, "one"), "control.sock");
-    const data = [`"${"x".repeat(250)}" `.repeat(200).trim()];
+    const noise = () =>
+      randomBytes(37_500)
+        .toString("base64")
+        .replace(/.{250}/g, '"$&" ')
+        .trim();
     for (let from = 0; from < 100; from += 20) {
       const changes = Array.from({ length: 20 }, (_, i) => {
-        return { name: `n${from + i}.${shop}`, type: "TXT", ttl: 60, data };
+        return { name: `n${from + i}.${shop}`, type: "TXT", ttl: 60, data: [noise()] };
       });
       const url = `http://localhost/api/v1/zones/${shop}/records`;
       assert.equal((await httpRequest(url, "POST", socket, { changes })).status, 200);

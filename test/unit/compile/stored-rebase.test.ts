@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Changes of records through edits, exports, rollouts and rollbacks of their zone file. */
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { steeredIndex } from "../../../src/compile/steered-owners.ts";
+import { overlayRows } from "../../../src/compile/stored-rows.ts";
+import { readZone } from "../../../src/compile/zone.ts";
 import { BATCH_SIZE_MAX } from "../../../src/features/cluster/store/batch.ts";
 import { keepMergedSerials } from "../../../src/features/zones/rebases.ts";
 import { pointAt } from "../../../src/store/history-rows.ts";
@@ -222,11 +226,32 @@ test("a TTL that has lost a conflict on the way forward does not return", async 
   assert.deepEqual(await edit(server, 1), [a("www", 2, 333)]);
 });
 
-longTest("a rollback that restores very much stays within one transaction", async (t) => {
+test("an export that fits into a transaction only compressed is rolled back, and not in the control thread", async (t) => {
   const shared = createSharedStore(t);
   const server = await startServer(t, shared, { tableMiB: 64 });
   const data = ` ${"x".repeat(250)}`.repeat(200);
-  const lines = Array.from({ length: 80 }, (_, i) => `n${i} 300 TXT${data}`);
+  const lines = Array.from({ length: 100 }, (_, i) => `n${i} 300 TXT${data}`);
+  await server.put(...lines);
+  await server.edit(10, ...lines);
+  await server.commit({ pin: true });
+  const file = join(shared.folder, "small");
+  writeFileSync(file, apexText(1));
+  const { zone, digest } = readZone({ apex: APEX, file, steered: [] });
+  const small = { ...zone, digest, apex: APEX, steered: steeredIndex([]) };
+  const onMany = () => assert.fail("it takes long");
+  assert.throws(() => overlayRows({ stateFolder: shared.folder }, small, onMany), /takes long/);
+  await server.edit(1);
+  assert.equal(server.served().length, lines.length);
+});
+
+longTest("a rollback that restores very much stays within one transaction", async (t) => {
+  const shared = createSharedStore(t);
+  const server = await startServer(t, shared, { tableMiB: 64 });
+  const noise = () =>
+    randomBytes(37_500)
+      .toString("base64")
+      .replace(/.{250}/g, " $&");
+  const lines = Array.from({ length: 80 }, (_, i) => `n${i} 300 TXT${noise()}`);
   assert.equal((await server.put(...lines)).outcome, "done");
   for (const file of [[10, ...lines], [11]]) {
     await server.edit(...file);
