@@ -814,7 +814,7 @@ export const faults = {
   },
   ZONE_EXPORT_LARGE: {
     severity: "warning",
-    text: "a rollback keeps up to 6 MiB of the changes by API that a zone's files have taken up",
+    text: "a rollback keeps up to 32 MiB of the changes by API that a zone's files have taken up",
     see: "docs/reference/operation-changes.md",
   },
   ZONE_EXPORT_STALE: {

@@ -8,13 +8,13 @@ import { digest } from "../keys/key-pair.ts";
 import { steeredTypes } from "../review/addresses.ts";
 import { noEffects } from "../review/aliases.ts";
 import { childrenOf } from "../review/children.ts";
-import { hiddenAdditions, type ZoneWithChildren } from "../review/hidden-additions.ts";
 import { isDelegated, isPointer, type RecordHarms } from "../review/records.ts";
 import { reviewVersion, typesInTable } from "../review/versions.ts";
 import { rrsetsAt } from "../store/zone-rule.ts";
 import type { TableViews } from "../table/reader.ts";
 import { sourceZone } from "../table/zone-records.ts";
 import { typesAt } from "../zone/owner-index.ts";
+import { hiddenAdditions, type ZoneWithChildren } from "./hidden-additions.ts";
 import { readChangedZone, type ZoneJob } from "./zone.ts";
 
 export interface ServedTable {

@@ -8,7 +8,6 @@ import { rdataToText } from "../dns/rdata.ts";
 import { isSecondary } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
 import { addEffects, noEffects } from "../review/aliases.ts";
-import type { ZoneWithChildren } from "../review/hidden-additions.ts";
 import type { SignedZone } from "../review/signed-zones.ts";
 import { servedSource, signingFindings } from "../review/signing.ts";
 import type { FileDigest, TreeChanges } from "../revision/revision.ts";
@@ -19,6 +18,7 @@ import { type RRsetRow, readRRsetRows, readZoneHead, zoneScope } from "../store/
 import { isOverride, judgeRows, overrideText, rrsetText } from "../store/zone-rule.ts";
 import { readRegular } from "../system/file.ts";
 import { refusesZone } from "../zone/strict.ts";
+import type { ZoneWithChildren } from "./hidden-additions.ts";
 import { reviewNextZone, type ServedTable } from "./next-zone.ts";
 import { fetchZone, nextRevision } from "./revision-files.ts";
 import { steeredIndex } from "./steered-owners.ts";

@@ -138,13 +138,25 @@ async function abortLate(page: Page, cluster: Cluster): Promise<void> {
   await sees(page, /clients get revision 4/);
   await press(page, "Abort");
   await cluster.ask("ns2", { kind: "move", percent: 0, author: "deploy", reason: "" });
-  await cluster.apply(filesOf(4, 26), "third try", STAGED);
+  const files = filesOf(4, 26);
+  files["azimuth.yaml"] = files["azimuth.yaml"].replace(
+    "{ www: www }",
+    "{ www: www, a.deep: www }",
+  );
+  await cluster.apply(files, "third try", STAGED);
   await confirm(page, "Abort the rollout", "typed");
   await sees(page.getByRole("dialog"), /deploy has begun that of revision 5: third try/);
   assert.equal((await cluster.ask("ns1", { kind: "rollout" })).percent, 20);
   await press(page, "Cancel");
   await sees(page, /clients get revision 5/);
+  const cut = `${cluster.url("ns1")}/api/v1/zones/example.org/records/deep.example.org/NS`;
+  await httpRequest(cut, "PUT", undefined, { data: ["ns.invalid."] });
   await press(page, "Promote to all");
+  await sees(
+    page.getByRole("dialog"),
+    /would do harm.*will reject example.org.*Promote it anyway/s,
+  );
+  await httpRequest(cut, "DELETE");
   await confirm(page, "Promote to 100 %");
   await sees(page, /Revision 5 has reached all clients.*Roll back to revision 2/s);
   await cluster.untilShare("192.0.2.4", 50, 50);

@@ -47,6 +47,7 @@ export const FIRST: Answers = {
   "shops.example AXFR": "sent",
   [`www.${SIGNED} A`]: "192.0.2.105",
   "www.customer.example A": "REFUSED",
+  "www.urgent.example A": "REFUSED",
   "www.imported.example A": "REFUSED",
   "www.imported.example AAAA": "REFUSED",
   "www.brought.example A": "REFUSED",

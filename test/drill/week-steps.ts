@@ -13,6 +13,7 @@ import { joinCluster, upgrade } from "./week-servers.ts";
 
 const [WWW, IMG, MAIL, NEWS] = ["www", "img", "mail", "news"].map((one) => `${one}.cdn.example A`);
 const CUSTOMER = "www.customer.example A";
+const URGENT = "www.urgent.example A";
 const SHOP = "www.shops.example";
 /** Several times `parentCheckSecs`. */
 const PARENT_MS = 10_000;
@@ -231,6 +232,21 @@ export const WEEK_STEPS: Work = {
     });
     await week.change({}, `rollback ${revision} --yes`);
     await week.change({ [WWW]: week.files.www }, "endpoint reset web/f1");
+  },
+  async "add a zone that is being rolled out too, and roll back"(week) {
+    const [revision, address] = [await inForce(week), anyAddress(week)];
+    const { imported } = week.files;
+    const zones = { ...imported.zones, "urgent.example": { file: "edge.zone" } };
+    await week.expect({ [URGENT]: address }, async () => {
+      const staged = await week.run(
+        `${week.apply({ ...week.files, imported: { ...imported, zones } })} --staged`,
+      );
+      if (staged.code !== 0) return staged;
+      await week.run(addZone(week, "urgent.example", `www A ${address}`));
+      return week.run("rollout promote --to 100");
+    });
+    await week.change({}, `rollback ${revision} --yes`);
+    await week.change({ [URGENT]: "REFUSED" }, "zone remove urgent.example");
   },
   async "a server joins"(week) {
     if (week.world.servers.some(({ name }) => name === NEW_SERVER)) return;

@@ -4,9 +4,9 @@ import { nameFromText, nameToText } from "../dns/names.ts";
 import { parentOf } from "../resource/changes.ts";
 import { namesIn } from "../resource/steered-names.ts";
 import type { Zone } from "../resource/types.ts";
+import { isDelegated } from "../review/records.ts";
 import type { ScannedFile } from "../store/zone-rule.ts";
 import { ownerName, typesAt } from "../zone/owner-index.ts";
-import { isDelegated } from "./records.ts";
 
 type NameTypes = Readonly<Record<"records" | "steered", readonly number[]>>;
 
