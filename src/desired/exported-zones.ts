@@ -51,6 +51,8 @@ export interface Exported {
   /** The fields that it has changed since. */
   readonly changes: readonly FieldChange[];
   readonly covered?: readonly CoveredEdit[];
+  /** Only in `removed`: no edit has removed it, so it also returns with a corrected copy of its export. */
+  readonly isRolledBack?: true;
 }
 
 /** An edit of the files that the API has changed again. If it changes it back, the value is still that of the files. */
@@ -146,7 +148,8 @@ function settleExports<T extends ZoneHome>(files: DesiredState, apex: string, ro
   if (settings !== null) {
     const { wasExported: _, ...rest } = row;
     const again = exportedAgain(files, row);
-    if (zone === undefined) return again ? ({ ...rest, settings: null, removed: again } as T) : row;
+    if (zone === undefined)
+      return again ? ({ ...rest, settings: null, removed: asRemoved(files, again) } as T) : row;
     // A mistake in the files must not cost a zone its records.
     if (!(hasOwnFile(zone) || hasPrimaries(settings))) return row;
     if (again) return settleExports(files, apex, { ...rest, settings: null, exported: again } as T);
@@ -156,7 +159,10 @@ function settleExports<T extends ZoneHome>(files: DesiredState, apex: string, ro
     return { ...rest, settings: null, exported: taken, ...adoption } as T;
   }
   if (removed !== undefined && (zone !== undefined || exportNumber < removed.exportNumber)) {
-    const back = isRollback(files) ? removed : undefined;
+    const { isRolledBack, ...earlier } = removed;
+    const isCopy =
+      isRolledBack && exportNumber >= removed.exportNumber && exportNumber <= lastOf(removed);
+    const back = isRollback(files) || isCopy ? earlier : undefined;
     return settleExports(files, apex, { ...row, exported: back, removed: undefined });
   }
   if (exported === undefined) return row;
@@ -166,7 +172,7 @@ function settleExports<T extends ZoneHome>(files: DesiredState, apex: string, ro
     const isUnseen = exportNumber < exported.exportNumber;
     const rest = isUnseen
       ? { settings: exported.settings, wasExported: exported }
-      : { removed: exported };
+      : { removed: asRemoved(files, exported) };
     return { ...row, exported: undefined, ...rest };
   }
   const lastNumber = Math.max(exportNumber, lastOf(exported));
@@ -178,6 +184,9 @@ function settleExports<T extends ZoneHome>(files: DesiredState, apex: string, ro
   };
   return sameValue(next, exported) ? row : { ...row, exported: next };
 }
+
+const asRemoved = (files: DesiredState, exported: Exported): Exported =>
+  isRollback(files) ? { ...exported, isRolledBack: true } : exported;
 
 /** Older files take back an edit that the API has only restored. */
 function withoutCancelled(files: DesiredState, exported: Exported): Exported {
@@ -337,8 +346,26 @@ export function overriddenIn(files: DesiredState, apex: string, row: ZoneHome): 
     (takenBy ?? wasTakenBy ?? Number.POSITIVE_INFINITY) > (files.exportNumber ?? 0);
   return (before?.changes ?? [])
     .filter((one) => isLost(one.field) && isUnseen(one))
-    .map(({ field }) => `${field} of the zone ${apex}, set by API, is replaced by the files`);
+    .map(({ field }) => replacedText(field, apex));
 }
+
+/** The same for files that get a zone of the API, if their author has not seen it. */
+export function lostByAdoption(files: DesiredState, apex: string, row: ZoneHome): string[] {
+  const [{ settings }, zone] = [row, zoneOfFiles(files, apex, row)];
+  if (settings === null || zone === undefined || exportedAgain(files, row)) return [];
+  const ours = decodeSettings(settings, files);
+  const lost = FIELDS.filter((field) => field in settings && !isAlike(files, zone, ours, field));
+  const rests = !hasOwnFile(zone) && !hasPrimaries(settings);
+  return [
+    ...lost.map((field) => replacedText(field, apex)),
+    ...(rests
+      ? [`all records of the zone ${apex}, set by API, until it is removed from the files`]
+      : []),
+  ];
+}
+
+const replacedText = (field: Field, apex: string): string =>
+  `${field} of the zone ${apex}, set by API, is replaced by the files`;
 
 /** The settings of `zone`: as the API has written them, unless the files have changed them. */
 export function shownSettings(

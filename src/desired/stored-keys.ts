@@ -82,6 +82,7 @@ export function withStoredKeys(zones: StoredZones, reader: () => StoreReader): S
       const isDue = !isRead || (changes?.some(({ scope }) => scope === TSIG_SCOPE) ?? true);
       return [isDue && read(), zones.take(changes)].includes(true);
     },
+    stage: (files) => zones.stage(files && add(files)),
     preview: (next) => zones.preview(add(next)),
     brokenBy: (next) => zones.brokenBy(add(next)),
   };

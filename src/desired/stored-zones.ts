@@ -41,6 +41,7 @@ import {
   isDeleted,
   isEditedIn,
   lastExportIn,
+  lostByAdoption,
   overriddenIn,
   settleHome,
   withLater,
@@ -150,7 +151,8 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
     rowOf: (apex) => s.unsettled.get(apex) ?? s.rows.get(apex),
     unsettled: s.unsettled,
     lastExport: () => s.rows.values().reduce((last, row) => Math.max(last, lastExportIn(row)), 0),
-    overriddenOf: (apex) => overriddenIn(s.last!.given, apex, rowBeside(s, s.last!.given, apex)!),
+    overriddenOf: (apex) =>
+      overriddenBy(s, s.last!.given, apex, rowBeside(s, s.last!.given, apex)!),
     preview: (next) => preview(s, next),
     stage(files) {
       s.staged = files;
@@ -194,9 +196,11 @@ function lostToRollout(s: State, before: Zone | undefined, after: Zone): string[
 
 function preview(s: State, next: DesiredState): ReturnType<StoredZones["preview"]> {
   const trial = trialOf(s, next);
+  const isAdopted = (apex: string) =>
+    s.last && zoneAt(next, apex) && zoneAt(s.last.state, apex)?.isFromApi;
   const rows = [...new Set([...s.rows.keys(), ...trial.later.keys()])]
     .map((apex) => [apex, rowBeside(trial, next, apex) ?? NO_ROW] as const)
-    .filter(([apex, row]) => hasFilePast(row) || s.unsettled.has(apex));
+    .filter(([apex, row]) => hasFilePast(row) || s.unsettled.has(apex) || isAdopted(apex));
   const overridden = rows.flatMap(([apex, row]) => {
     const wasDeleted =
       row.settings === null &&
@@ -205,7 +209,7 @@ function preview(s: State, next: DesiredState): ReturnType<StoredZones["preview"
       !zoneAt(s.last.state, apex);
     if (wasDeleted && zoneOfFiles(next, apex, row))
       return `the zone ${apex}, deleted by API, returns with the files`;
-    return overriddenIn(next, apex, row);
+    return isAdopted(apex) ? overriddenBy(s, next, apex, row) : overriddenIn(next, apex, row);
   });
   const changes = changesFor(
     trial,
@@ -215,6 +219,13 @@ function preview(s: State, next: DesiredState): ReturnType<StoredZones["preview"
   const ended = changes.removed.filter((apex) => s.last && zoneAt(s.last.state, apex)?.isFromApi);
   const zones = withChanges(next.zones, changes, apexOf);
   return { state: { ...next, zones }, ended, overridden };
+}
+
+function overriddenBy(s: State, files: DesiredState, apex: string, row: StoredZone): string[] {
+  const lost = lostByAdoption(files, apex, row);
+  const isUnseen =
+    lost.length > 0 && !keysInExport(s.reader(), files, ZONES_SCOPE, apex).includes(apex);
+  return isUnseen ? lost : overriddenIn(files, apex, row);
 }
 
 function laterZones(s: State, files: DesiredState, prefix?: string): Map<string, LaterZone> {

@@ -9,7 +9,7 @@ import type { StagedZone } from "../compile/staged-zone.ts";
 import type { ChangeResult } from "../control/documents.ts";
 import type { StoredZones } from "../desired/stored-zones.ts";
 import { Type } from "../dns/iana.ts";
-import { lowerName, nameToText } from "../dns/names.ts";
+import { lowerName, nameFromText, nameToText } from "../dns/names.ts";
 import { digestOfStaged } from "../loop/served-rows.ts";
 import type { Configuration } from "../reload/configuration.ts";
 import { parentOf, zoneAbove, zoneAt } from "../resource/changes.ts";
@@ -19,7 +19,7 @@ import { namesIn, sameNames } from "../resource/steered-names.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
 import { steeredTypes } from "../review/addresses.ts";
 import { givesAddress, isAnswer } from "../review/records.ts";
-import { servedNames } from "../review/served-names.ts";
+import { type ServedNames, servedNames } from "../review/served-names.ts";
 import type { StoreReader } from "../store/reader.ts";
 import { nameOfKey, RRSET_KEYS, zoneScope } from "../store/zone-rows.ts";
 import { isSteeredAway } from "../zone/exclusion.ts";
@@ -46,13 +46,15 @@ export function changedTypes({ diff }: ChangeResult): ChangedType[] {
   return [...as("delete", diff?.removed), ...as("set", diff?.added)];
 }
 
+export type Hidden = ReturnType<ServedNames["hiddenBy"]>;
+
 export interface RolloutReview {
   /** `files`: null without a rollout. `steering`: the same with the steering changes by API. */
   stage(files: DesiredState | null, steering: DesiredState | null): void;
   /** One line for each cause. `changed` is asked only during a rollout. Errors are found only once it is made. */
   losses(apex: string, changed: () => readonly ChangedType[], isMade: boolean): Promise<string[]>;
-  /** For a new zone. It names no names, which the caller may not be allowed to know. */
-  hiddenBy(apex: string): Promise<string[]>;
+  /** The names that it adds, and that a new zone would hide. If that is not known, the promotion tells. */
+  hiddenBy(apex: string): Promise<Hidden>;
 }
 
 interface Rollout {
@@ -72,46 +74,54 @@ const STRUCTURAL: readonly number[] = [Type.NS, Type.DS, Type.DNAME, Type.ALIAS]
 export function createRolloutReview(host: () => Host): RolloutReview {
   let rollout: Rollout | null = null;
   const nextOf = ({ apex }: Zone) => ({ zone: host().storedZones.stagedZone(apex) });
-  const linesOf = async (find: (rollout: Rollout) => Promise<string[]>): Promise<string[]> => {
-    if (rollout === null) return [];
-    try {
-      const lines = [...new Set(await find(rollout))];
-      const rest = lines.length - LINES_MAX;
-      return rest > 0 ? [...lines.slice(0, LINES_MAX), `and ${rest} more`] : lines;
-    } catch (error) {
-      rollout?.compared.clear();
-      return [`not compared with the revision that is being rolled out: ${reasonOf(error)}`];
-    }
-  };
   return {
     stage(files, steering) {
       if (files === null || steering === null) rollout = null;
       else if (files === rollout?.files) rollout.steering = steering;
       else rollout = { files, steering, nextOf: remembered(nextOf), compared: new Map() };
     },
-    losses: (apex, changed, isMade) =>
-      linesOf((one) => lossesIn(host(), one, apex, { changed: changed(), isMade })),
-    hiddenBy: (apex) => linesOf((one) => hiddenBy(host(), one, apex)),
+    async losses(apex, changed, isMade) {
+      if (rollout === null) return [];
+      try {
+        const found = await lossesIn(host(), rollout, apex, { changed: changed(), isMade });
+        const lines = [...new Set(found)];
+        const rest = lines.length - LINES_MAX;
+        return rest > 0 ? [...lines.slice(0, LINES_MAX), `and ${rest} more`] : lines;
+      } catch (error) {
+        rollout?.compared.delete(apex);
+        return [`not compared with the revision that is being rolled out: ${reasonOf(error)}`];
+      }
+    },
+    async hiddenBy(apex) {
+      try {
+        return rollout && (await hiddenBy(host(), rollout, apex));
+      } catch {
+        rollout?.compared.clear();
+        return null;
+      }
+    },
   };
 }
 
-async function hiddenBy(host: Host, rollout: Rollout, apex: string): Promise<string[]> {
+async function hiddenBy(host: Host, rollout: Rollout, apex: string): Promise<Hidden> {
+  const { desired } = host.loop.core;
   const next = zoneAbove(rollout.steering, apex);
-  const zone = next && zoneAt(host.loop.core.desired, next.apex);
-  if (!next || next.apex === apex || !zoneAt(rollout.files, next.apex)) return [];
+  if (!next || next.apex === apex || !zoneAt(rollout.files, next.apex)) return null;
+  const [zone, parent] = [zoneAt(desired, next.apex), zoneAbove(desired, apex)];
+  // A zone in between hides them already.
+  if (parent?.isFromApi && parent.apex.length > next.apex.length) return null;
   const { added } = await comparisonFor(host, rollout, [zone, next], []);
   const { recordTypes } = servedNames(host.memory);
   for (let name = apex; name !== next.apex; name = parentOf(name))
-    if ([...(added.get(name) ?? []), ...(recordTypes(name) ?? [])].includes(Type.NS)) return [];
+    if ([...(added.get(name) ?? []), ...(recordTypes(name) ?? [])].includes(Type.NS)) return null;
   const isBelow = (name: string): boolean => name === apex || name.endsWith(`.${apex}`);
-  const isHidden =
-    added.keys().some(isBelow) ||
-    Iterator.from(namesIn(next.steered)).some(
-      ({ owner }) => isBelow(owner) && (!zone || steeredTypes(zone, owner).length === 0),
-    );
-  return isHidden
-    ? [`${apex} hides names that the revision which is being rolled out adds to ${next.apex}`]
-    : [];
+  const steered = Iterator.from(namesIn(next.steered))
+    .filter(({ owner }) => isBelow(owner) && (!zone || steeredTypes(zone, owner).length === 0))
+    .map(({ owner }) => [owner, steeredTypes(next, owner)] as const);
+  const sets = [...added.entries().filter(([name]) => isBelow(name)), ...steered].flatMap(
+    ([name, types]) => types.map((type) => ({ owner: nameFromText(name)!, type })),
+  );
+  return sets.length === 0 ? null : { parent: next.apex, sets };
 }
 
 async function lossesIn(

@@ -155,7 +155,9 @@ function findBasis(s: RowParts, apex: string, waitedMs: number): ZoneBasis | str
   if (waiting && waiting.file !== served?.file) return refusalOf(s.core, apex)[0]?.detail ?? null;
   const revision = s.revision?.();
   // The other servers may have loaded the file that fails here.
-  if (!served || (!isGood && revision !== undefined)) return uncompiledText(record.faults);
+  if (served && !isGood && revision !== undefined)
+    return `${uncompiledText(record.faults)}; apply corrected files, or roll back`;
+  if (!served) return uncompiledText(record.faults);
   if (served.file === null)
     return isLate ? "the journal of an earlier version is not in the store yet" : null;
   const trouble = work?.rows && (isReceived ? lagOf(s, work).reason : failureOf(s, work));

@@ -569,8 +569,8 @@ export interface DesiredState {
   readonly exportPoint?: string;
   /** The changes by API that were suspended then, each as its `resourceText`. */
   readonly exportOmits?: readonly string[];
-  /** In a cluster: the revision that has brought these files into force. */
-  readonly revision?: number;
+  /** In a cluster: the revision that brings these files into force. */
+  readonly revision?: number | undefined;
   /** Only after a rollback: the first revision that had them. */
   readonly restores?: number | undefined;
   /** Not given: none. */

@@ -103,9 +103,15 @@ export function endedZones(apexes: readonly string[]): string[] {
 
 function hiddenBy({ apex }: Zone, served: ServedNames): string[] {
   const hidden = served.hiddenBy(apex);
-  if (hidden === null) return [];
+  return hidden === null ? [] : [hiddenText(apex, hidden)];
+}
+
+export function hiddenText(
+  apex: string,
+  hidden: NonNullable<ReturnType<ServedNames["hiddenBy"]>>,
+): string {
   const names = [...new Set(hidden.sets.map(({ owner }) => nameToText(owner)))].sort();
-  return [`${listText(names, NAMED_MAX)}: hidden in ${hidden.parent} by the new zone ${apex}`];
+  return `${listText(names, NAMED_MAX)}: hidden in ${hidden.parent} by the new zone ${apex}`;
 }
 
 const refusesAll = ({ steered, transfer }: Zone): boolean =>

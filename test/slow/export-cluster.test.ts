@@ -133,7 +133,8 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     const review = await run(`${apply("out")} --staged --stages 50`);
     assert.match(review, /old\.example\.org.*no records are left/);
     await run(set("kept", 11), remove("gone"), `endpoint set web/a v4=${ip(5)}`);
-    await step(["rollout promote --to 100"], { kept: "11", gone: "", old: "" });
+    assert.doesNotMatch(await run("rollout promote --to 100"), /override/);
+    await step([], { kept: "11", gone: "", old: "" });
     await step([rollback(1), "endpoint set web/b weight=2", rollback(2)], { www: "5" });
   });
 

@@ -202,6 +202,9 @@ for (const seed of SEEDS) {
         log.push(["", "promote"]);
         const promoted = await run("rollout promote --to 100");
         assert.equal(promoted.code, 0, promoted.out + promoted.err);
+        const lost = `${promoted.err.match(/the files override .*/g)}`;
+        for (const [item, { wins }] of during)
+          if (wins && lost.includes(item)) object(item, `wins, but "${lost}"`);
       }
       if (step !== "roll") revisions.push(Object.assign(files, { number: await revision() }));
       inForce = files;

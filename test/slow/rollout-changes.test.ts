@@ -123,7 +123,10 @@ test("a zone of the API that files add too outlasts their rollback, but not its 
     assert.doesNotMatch(await run(rollback(before)), /no longer served/);
     await step([set("ours", 6, apex)], answers("6", "", "2"));
     assert.match(await run(`zone settings ${apex}`), /192\.0\.2\.7/);
-    await run(`steer remove cdn.${apex}`, rollback(before + 1));
+    assert.match(
+      await run(`steer remove cdn.${apex}`, rollback(before + 1)),
+      /allowTransfer of the zone .* is replaced/,
+    );
     editConfig(folder, { [`zones ${apex}`]: null, "policies all ttlSecs": 40 + before });
     await step([apply(folder), rollback(before + 1), rollback(before + 4)], answers("", "", ""));
     await step([rollback(before)], answers("6", "", ""));
@@ -148,7 +151,11 @@ test("a promotion shows what has changed since the review, and brings no zone th
   editConfig(".", { "zones example.org steer a.mall": "all" });
   assert.doesNotMatch(await run("record remove example.org deep NS", stage(".")), /warning/);
   for (const label of ["shop", "mall", "other"])
-    assert.equal(/hides names/.test(await run(addZone(label))), label !== "other", label);
+    assert.equal(
+      /rolled out adds a\.\S+ hidden/.test(await run(addZone(label))),
+      label !== "other",
+      label,
+    );
   assert.match(await run(PROMOTE), /a\.shop\S+ hidden .*\n.*a\.mall\S+ hidden /);
   await step([], { "a.deep": "2" });
 });
@@ -156,10 +163,11 @@ test("a promotion shows what has changed since the review, and brings no zone th
 test("with requireForce a harmful promotion needs force, unless its revision had it", async (t) => {
   const world = await createWorld(t, { isAlone: true, node: ["requireForce: true"] });
   const { run, step, verb, site } = world;
-  appendFileSync(site.path("zone"), "sub NS ns.invalid.\n");
+  appendFileSync(site.path("zone"), "sub NS ns.invalid.\na.shop TXT x\n");
   await step([stage("."), set("a.sub", 5)], { "a.sub": "5" });
   const { code, err } = await verb("one", "rollout", "promote");
   assert.match(`${code} ${err}`, /^1 .*stays at 50 %.*sub\.example/);
+  assert.match((await verb("one", ...addZone("shop").split(" "))).err, /force.*a\.shop/s);
   await step(["rollout promote --to 60"]);
   const args = ["rollout", "promote", "-c", world.cluster.config("one")];
   for (const [reply, wanted] of [

@@ -51,6 +51,8 @@ export function createMergeModel(first: Files, isZone: (item: string) => boolean
       if (isAlike) served[item] = from;
       model.change(item, to);
       if (isAlike) agreed.add(item);
+      // It was made before these files came, so a later change to their value does not cancel it.
+      fixed = changes.length;
     },
     export(): Files {
       fixed = changes.length;

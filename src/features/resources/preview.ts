@@ -22,7 +22,7 @@ export function previewRevision(
     .flatMap((apex) => zoneAt(merged.files.state, apex) ?? []);
   const files = { ...next.state, written: writtenRows(next.raw) };
   const state = withZones(files, put);
-  const after = merge(viewOfFiles(state), overrides, NEW_REVISION, {
+  const after = merge(viewOfFiles(state), overrides, state.revision ?? NEW_REVISION, {
     ...context,
     cache: new Map(),
   });

@@ -89,14 +89,13 @@ interface Plan {
   readonly notes?: readonly RecordNote[];
 }
 
-export async function createZone(
+export function createZone(
   host: Host,
   apex: string,
   request: NewZone,
   options: ZoneOptions = {},
 ): Promise<ZoneOutcome> {
-  const hidden = await host.rollout.hiddenBy(apex);
-  const outcome = await carryOut(host, apex, options, (present) => {
+  return carryOut(host, apex, options, (present) => {
     // A catalog that this server produces is among the zones only when it has records.
     const { catalogs = [] } = host.configuration.desired();
     if (present !== undefined || catalogs.some((one) => one.apex === apex))
@@ -110,8 +109,6 @@ export async function createZone(
     const detail = "cannot be combined with primaries, from which a secondary gets its records";
     return refused(INVALID, [{ field: field === "sets" ? "records" : field, detail }]);
   });
-  if (outcome.outcome !== "done") return outcome;
-  return { ...outcome, warnings: [...outcome.warnings, ...hidden] };
 }
 
 export function changeZone(
@@ -382,6 +379,8 @@ async function carryOut(
   let made: Done | undefined;
   let before: Zone | undefined;
   let zone: Zone | undefined;
+  const isNew = zoneAt(host.loop.core.desired, apex) === undefined;
+  const staged = isNew ? await host.rollout.hiddenBy(apex) : null;
   const result = await store.commit(async (): Promise<Prepared<ZoneOutcome>> => {
     const { isConfigured, loaded } = configuration.state;
     if (!isConfigured) return { declined: unavailable("the server has no configuration") };
@@ -389,7 +388,7 @@ async function carryOut(
     const planned = await plan(before);
     if ("outcome" in planned) return { declined: planned };
     zone = planned.zone;
-    const turn = { before, after: zone, resource: planned.resource };
+    const turn = { before, after: zone, resource: planned.resource, staged };
     const harms = reviewTurn(host, turn, options);
     if ("outcome" in harms) return { declined: harms };
     const others = (await also?.()) ?? { reads: [], writes: [] };

@@ -6,6 +6,7 @@ import { sameValue } from "../../base/same-value.ts";
 import { Type } from "../../dns/iana.ts";
 import { nameFromText, nameToText } from "../../dns/names.ts";
 import { reviewAliasesOfZones } from "../../host/review-aliases.ts";
+import type { Hidden } from "../../host/review-rollout.ts";
 import type { Host } from "../../host/service.ts";
 import { createReadTest, refuseWrite } from "../../http/rights.ts";
 import { keyText, NO_OVERRIDES } from "../../resource/overlay/keys.ts";
@@ -16,7 +17,7 @@ import type { Zone } from "../../resource/types.ts";
 import { steeredTypes } from "../../review/addresses.ts";
 import { NEEDS_FORCE } from "../../review/records.ts";
 import { servedNames } from "../../review/served-names.ts";
-import { idleSettings, reviewZones, trustWarnings } from "../../review/zones.ts";
+import { hiddenText, idleSettings, reviewZones, trustWarnings } from "../../review/zones.ts";
 import {
   type FormerResource,
   formerNotes,
@@ -44,20 +45,25 @@ export interface ZoneTurn {
   readonly before: Zone | undefined;
   readonly after: Zone | undefined;
   readonly resource: ZoneResource;
+  /** What a new zone hides of the revision that is being rolled out. */
+  readonly staged: Hidden;
 }
 
 /** Its harms, or its refusal. */
 export function reviewTurn(
   host: Host,
-  { before, after, resource: { zone: apex } }: ZoneTurn,
+  { before, after, resource: { zone: apex }, staged }: ZoneTurn,
   { holder, refusesHarm, dryRun, sets }: ZoneOptions,
 ): readonly string[] | ZoneFailure {
   const { memory, loop, catalogs, configuration } = host;
   const served = servedNames(memory);
   const hidden = before === undefined && holder?.rights ? served.hiddenBy(apex) : null;
   // The caller may not be allowed to know these names.
-  if (hidden !== null && refuseWrite(holder!, hidden.parent, hidden.sets) !== null) {
-    const reason = `The zone ${apex} would hide records of another zone, which the ${holder!.caller} may not change`;
+  if (
+    holder?.rights &&
+    [hidden, staged].some((one) => one && refuseWrite(holder, one.parent, one.sets) !== null)
+  ) {
+    const reason = `The zone ${apex} would hide records of another zone, which the ${holder.caller} may not change`;
     return { outcome: "forbidden", reason };
   }
   const [was, is] = [before?.transfer.catalog ?? null, after?.transfer.catalog ?? null];
@@ -70,6 +76,7 @@ export function reviewTurn(
     : { removed: [apex], put: [] };
   const old = { zones: before ? [before] : [] };
   const harms = reviewZones(old, changes, served);
+  if (staged) harms.push(`the revision that is being rolled out adds ${hiddenText(apex, staged)}`);
   const members = was && !is ? (catalogs.statusOf(apex)?.members ?? 0) : 0;
   if (members > 0)
     harms.push(`${apex}: the zones of this catalog are no longer served: ${members}`);

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import {
   afterDeletion,
   changedFields,
+  lostByAdoption,
   overriddenIn,
   settleHome,
   shownSettings,
@@ -40,6 +41,20 @@ test("an exported zone returns with earlier files, and ends with an edit of the 
   // Files that have only lost their number, and a new zone of that name.
   assert.equal(settleHome(files(0, null), APEX, removed).settings, null);
   assert.equal(settleHome(first, APEX, removed).exported, undefined);
+});
+
+test("a zone that only a rollback has removed is the API's again with a copy of its export", () => {
+  const second = files(2, { strict: true });
+  const exported = settleHome(second, APEX, taken);
+  const removed = settleHome({ ...files(1, null), restores: 2 }, APEX, exported);
+  assert.deepEqual(settleHome(second, APEX, removed).exported, exported.exported);
+  assert.equal(settleHome(files(3, {}), APEX, removed).exported, undefined);
+});
+
+test("files that make a secondary of a zone of the API override its records", () => {
+  const secondary = files(0, { primaries: ["192.0.2.1"] });
+  assert.match(`${lostByAdoption(secondary, APEX, { settings: {} })}`, /^all records/);
+  assert.deepEqual(lostByAdoption(first, APEX, { settings: {} }), []);
 });
 
 test("its settings are merged by field", () => {

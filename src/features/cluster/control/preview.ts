@@ -73,11 +73,16 @@ const NOTHING: PreviewDocument = { overridden: [], broken: [], losses: [], missi
 /** Lines of one list; of more the number is given. */
 const LINES_MAX = 1000;
 
-export async function preview(host: Previewer, changes: TreeChanges): Promise<ClusterReply> {
+/** `staged`: its number, if it is being rolled out. */
+export async function preview(
+  host: Previewer,
+  changes: TreeChanges,
+  staged?: number,
+): Promise<ClusterReply> {
   if (!host.data.node.cluster) return { kind: "unreachable", detail: "this server has no cluster" };
   try {
     host.store.poll();
-    return { kind: "answer", value: await effectsOf(host, changes) };
+    return { kind: "answer", value: await effectsOf(host, changes, staged) };
   } catch (error) {
     return { kind: "refused", detail: reasonOf(error) };
   }
@@ -88,7 +93,11 @@ export function previewFiles(host: Previewer, files: Tree): Promise<ClusterReply
   return preview(host, treeChanges(presentTree(host.stateFolder), files));
 }
 
-async function effectsOf(host: Previewer, changes: TreeChanges): Promise<PreviewDocument> {
+async function effectsOf(
+  host: Previewer,
+  changes: TreeChanges,
+  staged?: number,
+): Promise<PreviewDocument> {
   const { configuration, services } = host;
   const { loaded } = configuration.state;
   const present = presentTree(host.stateFolder);
@@ -100,7 +109,7 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
     : null;
   if (read?.missing.length) return { ...NOTHING, missing: read.missing };
   if (read?.next === null) throw new Error("the new configuration has errors");
-  const next = read && (await asRollback(host, read.next, changedTree(present, changes)));
+  const next = read && (await withNumbers(host, read.next, changedTree(present, changes), staged));
   await turn();
   const effects = next && (await services.previewRevision(next));
   const changed = changedZones(host, changes, next);
@@ -151,12 +160,17 @@ async function effectsOf(host: Previewer, changes: TreeChanges): Promise<Preview
   };
 }
 
-/** A rollback merges with the changes by API in another way than other files do. */
-async function asRollback(host: Previewer, next: NextConfig, tree: Tree): Promise<NextConfig> {
+/** A rollback and a promotion merge with the changes by API in other ways than other files do. */
+async function withNumbers(
+  host: Previewer,
+  next: NextConfig,
+  tree: Tree,
+  revision?: number,
+): Promise<NextConfig> {
   const history = await host.ask({ kind: "history" });
   const revisions = history.kind === "answer" ? (history.value as readonly HistoryRow[]) : [];
   const restores = firstWithFiles(revisions, digestOf(Buffer.from(treeText(tree))));
-  return { ...next, state: { ...next.state, restores } };
+  return { ...next, state: { ...next.state, revision, restores } };
 }
 
 /** With the zones that no file names, and with the steered names of the API. */

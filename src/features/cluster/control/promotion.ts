@@ -20,10 +20,10 @@ export async function reviewPromotion(
 ): Promise<PromotionDocument> {
   try {
     const history = answerIn<readonly Revision[]>(await host.ask({ kind: "history" }));
-    const { rollout, tree: after = "" } = history.at(-1) ?? {};
+    const { number, rollout, tree: after = "" } = history.at(-1) ?? {};
     if (!isRunning(rollout)) return { warnings: [], refusals: [] };
     const changes = await changesOf({ before: currentRevision(history)!.tree, after });
-    const review = answerIn<PreviewDocument>(await preview(host, changes));
+    const review = answerIn<PreviewDocument>(await preview(host, changes, number));
     if (review.missing.length > 0) return unreviewed("this server lacks a file");
     const { isForced, allowsLoss } = rollout.limits;
     const refusesHarm =

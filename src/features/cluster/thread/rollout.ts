@@ -174,9 +174,8 @@ async function moveByOperator(
   const percent = wantedPercent(revision, request);
   const { warnings, refusals } = percent === 100 ? await review() : NO_FINDINGS;
   if (refusals.length > 0 && !request.force) {
-    const advice = "Correct that, abort the rollout, or use force";
     throw new Error(
-      `revision ${number} stays at ${rollout.percent} %, because ${refusalText(refusals)}. ${advice}`,
+      `revision ${number} stays at ${rollout.percent} % unless you use force, because ${refusalText(refusals)}`,
     );
   }
   const origin = { author: request.author, reason: request.reason, atMs: Date.now() };
