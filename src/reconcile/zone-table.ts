@@ -297,5 +297,7 @@ export function isSameZone(a: Zone, b: Zone): boolean {
   if (a.file !== b.file || (a.strict === true) !== (b.strict === true)) return false;
   // An operator may name the file in which a secondary was kept.
   if (isSecondary(a) !== isSecondary(b)) return false;
+  // A zone of the API has no file either.
+  if ((a.forward === undefined) !== (b.forward === undefined)) return false;
   return sameNames(a.steered, b.steered) && sameValue(a.aliases, b.aliases);
 }
