@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the zone files of a next revision would end, and which RRsets of the store would give way to them. */
 import { hash } from "node:crypto";
-import { relative } from "node:path";
+import { join, sep } from "node:path";
 import type { AliasEffects } from "../base/alias-id.ts";
 import type { Fault } from "../base/faults.ts";
 import { rdataToText } from "../dns/rdata.ts";
@@ -103,12 +103,18 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
     for (const { path, owners, strict, keepsFile, ...zone } of zones) {
       const file = path === "" ? "" : await fetchZone(source, path);
       const store = storeOf(zone.apex);
-      const { harms, hidden, aliases, faults, types, overrides } = reviewNextZone(
+      const { harms, hidden, aliases, types, overrides, ...review } = reviewNextZone(
         served,
         { ...zone, file, store, ...(file === "" && { isFromStore: true }) },
         owners,
       );
-      const error = faults.find((one) => refusesZone(one, strict));
+      const faults = review.faults.map((one) =>
+        inRevision(one, source.scratch.pathOf(source.name)),
+      );
+      // The store of this server says nothing about the others.
+      const error = faults.find(
+        (one) => refusesZone(one, strict) && one.key !== "ZONE_STORE_UNREADABLE",
+      );
       if (error) found.rejected.push(`servers will reject ${zone.apex}: ${error.detail}`);
       found.harms.push(...hidden);
       if (keepsFile) continue;
@@ -118,11 +124,7 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
       found.edited.add(zone.apex);
       for (const [owner, own] of types) found.types.set(owner, own);
       const findings = found.faults.length < FAULTS_MAX ? faults.filter((one) => !isHarm(one)) : [];
-      for (const { place, ...rest } of findings) {
-        const inRevision = relative(source.scratch.pathOf(source.name), place.file);
-        const name = inRevision.startsWith("..") ? place.file : inRevision;
-        found.faults.push({ ...rest, place: { ...place, file: name } });
-      }
+      for (const one of findings) found.faults.push(one);
       if (overrides && file !== "")
         for (const line of overriddenBy(reader, zone.apex, file)) found.overridden.push(line);
     }
@@ -142,6 +144,12 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
     reader.close();
     source.scratch.remove();
   }
+}
+
+/** With the paths that the operator knows, instead of those of the copy in `folder`. */
+function inRevision({ place, detail, ...rest }: Fault, folder: string): Fault {
+  const short = (text: string): string => text.replaceAll(join(folder, sep), "");
+  return { ...rest, detail: short(detail), place: { ...place, file: short(place.file) } };
 }
 
 /** Without `file` the zone stays as it is served. Null if it has errors, or no records. */

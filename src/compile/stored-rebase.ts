@@ -58,8 +58,8 @@ const MIB = 1024 * 1024;
 const TAKEN_SIZE_MAX = 32 * MIB;
 /** Up to this, rows fit into one transaction of a cluster even if they cannot be compressed. */
 const PLAIN_SIZE_MAX = 6 * MIB;
-/** Else they get half of it, and leave the rest to deletions and to the encoding. */
-const COMPRESSED_SIZE_MAX = 4 * MIB;
+/** The deletion of the rows that they replace may take as much again. */
+const COMPRESSED_SIZE_MAX = 3 * MIB;
 
 /** `rows` are read twice, since there may be too many to be held. */
 export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): Rebased {

@@ -70,7 +70,7 @@ export interface StoredZones {
   readonly unsettled: ReadonlyMap<string, StoredZone>;
   /** The highest number of an export that any row knows. */
   lastExport(): number;
-  /** What the files override of a row that is unsettled. */
+  /** What the files override of a row, until it is settled. */
   overriddenOf(apex: string): readonly string[];
   /** Other files with the exported zones as they would be, and what they would override. */
   preview(next: DesiredState): {
@@ -152,7 +152,7 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
     unsettled: s.unsettled,
     lastExport: () => s.rows.values().reduce((last, row) => Math.max(last, lastExportIn(row)), 0),
     overriddenOf: (apex) =>
-      overriddenBy(s, s.last!.given, apex, rowBeside(s, s.last!.given, apex)!),
+      overriddenBy(s, s.last!.given, apex, rowBeside(s, s.last!.given, apex) ?? NO_ROW),
     preview: (next) => preview(s, next),
     stage(files) {
       s.staged = files;

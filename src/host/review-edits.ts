@@ -19,6 +19,7 @@ import type { ZoneStatus } from "../control/documents.ts";
 import { presentHealth } from "../control/lost-addresses.ts";
 import type { Memory } from "../dataplane/memory.ts";
 import { staleExport } from "../desired/after-export.ts";
+import type { StoredZones } from "../desired/stored-zones.ts";
 import { faultLine } from "../desired/unserved-text.ts";
 import { resentZones } from "../desired/wanted-transfers.ts";
 import { nameToText } from "../dns/names.ts";
@@ -44,6 +45,7 @@ import { sourceZone } from "../table/zone-records.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { LastGood } from "../threads/messages.ts";
 import { type AliasSources, reviewAliases } from "./review-aliases.ts";
+import { steeredAwayRows } from "./review-rows.ts";
 import { createSigningReview } from "./review-signing.ts";
 import { findingsOf, type Steering, steeringOf } from "./review-steering.ts";
 
@@ -76,6 +78,7 @@ export function createEditReview(
   parts: Surroundings,
   loop: () => Loop,
   reader: () => StoreReader,
+  storedZones: Pick<StoredZones, "unsettled" | "overriddenOf">,
 ): EditReview {
   const { memory, log } = parts;
   /** Each line with its zone, if a zone file has brought it. */
@@ -169,6 +172,13 @@ export function createEditReview(
         ...reviewAliases(parts, lost.effects(recordTypes)),
       ];
     };
+    keep([...steeredAwayRows(reader(), before, changes.put, served.recordTypes)]);
+    for (const { apex, isFromApi } of changes.put) {
+      // The log gets those when the row is settled.
+      if (storedZones.unsettled.has(apex))
+        for (const line of storedZones.overriddenOf(apex)) hold(line);
+      else if (!isFromApi && zoneAt(before, apex)?.isFromApi) keep(storedZones.overriddenOf(apex));
+    }
   };
   return {
     configured(loaded, state, faults) {

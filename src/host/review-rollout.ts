@@ -15,7 +15,7 @@ import type { Configuration } from "../reload/configuration.ts";
 import { parentOf, zoneAbove, zoneAt } from "../resource/changes.ts";
 import { hasOwnFile, isPrimary } from "../resource/roles.ts";
 import { lostToRolloutText } from "../resource/staged.ts";
-import { namesIn, sameNames } from "../resource/steered-names.ts";
+import { ownersBelow, sameNames } from "../resource/steered-names.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
 import { steeredTypes } from "../review/addresses.ts";
 import { givesAddress, isAnswer } from "../review/records.ts";
@@ -115,9 +115,9 @@ async function hiddenBy(host: Host, rollout: Rollout, apex: string): Promise<Hid
   for (let name = apex; name !== next.apex; name = parentOf(name))
     if ([...(added.get(name) ?? []), ...(recordTypes(name) ?? [])].includes(Type.NS)) return null;
   const isBelow = (name: string): boolean => name === apex || name.endsWith(`.${apex}`);
-  const steered = Iterator.from(namesIn(next.steered))
-    .filter(({ owner }) => isBelow(owner) && (!zone || steeredTypes(zone, owner).length === 0))
-    .map(({ owner }) => [owner, steeredTypes(next, owner)] as const);
+  const steered = [apex, ...ownersBelow(next.steered, apex)]
+    .filter((owner) => steeredTypes(zone, owner).length === 0)
+    .map((owner) => [owner, steeredTypes(next, owner)] as const);
   const sets = [...added.entries().filter(([name]) => isBelow(name)), ...steered].flatMap(
     ([name, types]) => types.map((type) => ({ owner: nameFromText(name)!, type })),
   );

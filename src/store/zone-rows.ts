@@ -192,6 +192,9 @@ export function readZoneHeads(reader: StoreReader, scopes: readonly string[]): Z
   });
 }
 
+export const hasRRsetRows = (reader: StoreReader, apex: string): boolean =>
+  reader.list(zoneScope(apex), RRSET_KEYS, { after: "", limit: 1 }).length > 0;
+
 const PAGE_ROWS = 1000;
 /** A few long RRsets take as long as many short ones. Bytes. */
 const PAGE_SIZE_MAX = 128 * 1024;

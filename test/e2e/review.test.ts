@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import { test } from "node:test";
 import fc from "fast-check";
+import { parseDocument } from "yaml";
 import { Rcode } from "../../src/dns/iana.ts";
 import { startAliasResolver } from "../support/alias-resolver.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
@@ -420,4 +421,35 @@ test("a reload warns once of transfers that a steered name rules out", async (t)
   };
   assert.match(await reload({}), /secondaries are refused/);
   assert.doesNotMatch(await reload({ strict: true }), /secondaries are refused/);
+});
+
+test("a reload names what the files take from the API, and a forwarded zone loses its records", async (t) => {
+  const site = createSite(t, sections());
+  for (const file of ["zone", "api"]) site.write(file, zoneText(1));
+  const server = await startTestDaemon(site);
+  const run = async (words: string): Promise<string> => {
+    const { code, out, err } = await runVerb(site, ...words.split(" "));
+    assert.equal(code, 0, out + err);
+    return out + err;
+  };
+  for (const apex of ["file.test", "away.test"])
+    await run(`zone add ${apex} --nameservers ns.invalid --allow-transfer 192.0.2.7`);
+  for (const apex of ["example.org", "away.test"]) await run(`record set ${apex} a A ${DATA.A}`);
+  const first = readFileSync(site.path("azimuth.yaml"), "utf8");
+  const config = parseDocument(first);
+  config.setIn(["zones", "example.org", "steer", "a"], "four");
+  config.setIn(["zones", "file.test"], { file: "api" });
+  config.setIn(["zones", "away.test"], { forward: [`127.0.0.1:${await freePort()}`] });
+  site.write("azimuth.yaml", String(config));
+  const review = await run("reload");
+  for (const line of [
+    /a\.example\.org\. A, set at/,
+    /allowTransfer of the zone file/,
+    /all records of the zone away/,
+  ])
+    assert.match(review, line);
+  assert.deepEqual(await ask(server.v4, "a.away.test."), []);
+  site.write("azimuth.yaml", first);
+  await run("reload");
+  assert.deepEqual(await ask(server.v4, "a.away.test."), [DATA.A]);
 });

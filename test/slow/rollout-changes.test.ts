@@ -13,7 +13,9 @@ import {
   rollback,
   set,
 } from "../support/export-cluster.ts";
+import { requesterOf, tokensOf } from "../support/limited.ts";
 import { isLong } from "../support/long.ts";
+import { freePort } from "../support/ports.ts";
 import { runVerbAt } from "../support/verbs.ts";
 
 const stage = (folder: string) => `${apply(folder)} --staged --stages 50`;
@@ -92,7 +94,11 @@ test("the reply names what the staged zones will not serve, and nothing else", a
     for (const line of [`${command} --dry-run`, command])
       assert.equal(/being rolled out ?([^:]*):/.exec(await run(line))?.[1], cause, line);
   }
-  await run(PROMOTE);
+  const review = await run(PROMOTE);
+  assert.deepEqual(review.match(/\S+ A, set at run time/g), [
+    "cdn.example.org. A, set at run time",
+  ]);
+  assert.doesNotMatch(review, /scratch/);
   const answers = Object.fromEntries(cases.map(([label, , answer]) => [label, answer]));
   await until("the ALIAS has its address", () => serve(answers).then(() => true));
   appendFileSync(site.path("out/exported-zones/back.example.org.zone"), `a 60 A ${ip(8)}\n`);
@@ -161,13 +167,22 @@ test("a promotion shows what has changed since the review, and brings no zone th
 });
 
 test("with requireForce a harmful promotion needs force, unless its revision had it", async (t) => {
-  const world = await createWorld(t, { isAlone: true, node: ["requireForce: true"] });
+  const tokens = tokensOf({ shop: [{ zones: ["shop.example.org"], manage: true }] });
+  const node = ["requireForce: true", `apiAccess: ${JSON.stringify({ tokens })}`];
+  const api = `127.0.0.1:${await freePort()}`;
+  const world = await createWorld(t, { isAlone: true, node, api });
   const { run, step, verb, site } = world;
   appendFileSync(site.path("zone"), "sub NS ns.invalid.\na.shop TXT x\n");
   await step([stage("."), set("a.sub", 5)], { "a.sub": "5" });
   const { code, err } = await verb("one", "rollout", "promote");
   assert.match(`${code} ${err}`, /^1 .*stays at 50 %.*sub\.example/);
   assert.match((await verb("one", ...addZone("shop").split(" "))).err, /force.*a\.shop/s);
+  const request = requesterOf({ daemon: { api: [`http://${api}`] } }, "shop");
+  const { status, text } = await request("POST", "/api/v1/zones?force=true", {
+    zone: "shop.example.org",
+    nameservers: ["ns.invalid"],
+  });
+  assert.match(`${status} ${text}`, /^403 .*would hide records of another zone/s);
   await step(["rollout promote --to 60"]);
   const args = ["rollout", "promote", "-c", world.cluster.config("one")];
   for (const [reply, wanted] of [

@@ -20,10 +20,17 @@ export const endpoint = (last: number) => ({ pop: "fra", v4: ip(last) });
 type Answers = Readonly<Record<string, string>>;
 
 /** `isAlone`: one voter and no follower, which takes less time. */
-export async function createWorld(t: TestContext, { isAlone = false, node = [] as string[] } = {}) {
+export async function createWorld(
+  t: TestContext,
+  { isAlone = false, node = [] as string[], api = "off" } = {},
+) {
   const [names, followers] = isAlone ? [["one"], []] : [["one", "two"], ["edge"]];
   const servers = [...names, ...followers];
-  const world = await createRecordCluster(t, { names, more: () => node }, followers);
+  const world = await createRecordCluster(
+    t,
+    { names, more: () => node, api: () => api },
+    followers,
+  );
   const { cluster, site } = world;
   const isWhole = () =>
     cluster.until("one", (f) => !f.trouble && (f.subscribers?.length ?? 0) === followers.length);

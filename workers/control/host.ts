@@ -143,6 +143,7 @@ function openSources(
     basics,
     () => host().loop,
     () => host().store.reader,
+    storedZones,
   );
   const configuration = traced(
     openConfiguration({ ...basics, composer, joining, onApply }),

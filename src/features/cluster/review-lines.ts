@@ -4,6 +4,6 @@ import type { PreviewDocument } from "../../revision/documents.ts";
 
 export function warningsOf(review: Partial<PreviewDocument>): readonly string[] {
   const { harms = [], losses = [], broken = [], overridden = [], findings = [] } = review;
-  const lost = overridden.map((line) => `the files override ${line}`);
+  const lost = overridden.map((line) => `the files override a change: ${line}`);
   return [...new Set([...harms, ...losses, ...broken, ...lost, ...findings])];
 }

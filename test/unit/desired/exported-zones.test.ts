@@ -4,7 +4,6 @@ import { test } from "node:test";
 import {
   afterDeletion,
   changedFields,
-  lostByAdoption,
   overriddenIn,
   settleHome,
   shownSettings,
@@ -49,12 +48,6 @@ test("a zone that only a rollback has removed is the API's again with a copy of 
   const removed = settleHome({ ...files(1, null), restores: 2 }, APEX, exported);
   assert.deepEqual(settleHome(second, APEX, removed).exported, exported.exported);
   assert.equal(settleHome(files(3, {}), APEX, removed).exported, undefined);
-});
-
-test("files that make a secondary of a zone of the API override its records", () => {
-  const secondary = files(0, { primaries: ["192.0.2.1"] });
-  assert.match(`${lostByAdoption(secondary, APEX, { settings: {} })}`, /^all records/);
-  assert.deepEqual(lostByAdoption(first, APEX, { settings: {} }), []);
 });
 
 test("its settings are merged by field", () => {

@@ -20,7 +20,7 @@ import {
   SHARED_FOLDER,
   type TreeChanges,
 } from "../../../revision/revision.ts";
-import { RRSET_KEYS, zoneScope } from "../../../store/zone-rows.ts";
+import { hasRRsetRows } from "../../../store/zone-rows.ts";
 
 export interface ChangedZone {
   readonly apex: string;
@@ -91,13 +91,10 @@ export function reconfiguredZones(
     const [old, zone, path] = [zoneAt(state, apex), zoneAt(after, apex), next.paths.get(apex)];
     if (!old || !zone || zone.isFromApi || path === undefined || known.has(apex)) return [];
     if (sameNames(old.steered, steered) && (old.strict || !strict)) return [];
-    const mayClash = hasRows(host, apex) || childrenOfApi(after, apex).length > 0;
+    const mayClash = hasRRsetRows(host.store.reader, apex) || childrenOfApi(after, apex).length > 0;
     return mayClash ? { apex, path, keepsFile: true } : [];
   });
 }
-
-export const hasRows = ({ store }: Host, apex: string): boolean =>
-  store.reader.list(zoneScope(apex), RRSET_KEYS, { after: "", limit: 1 }).length > 0;
 
 export const childrenOfApi = (state: DesiredState, apex: string): string[] =>
   childZones(state, apex).flatMap((zone) => (zone.isFromApi ? zone.apex : []));

@@ -20,6 +20,7 @@ import { ignoredZoneText, settleHome, zoneOfFiles } from "../../../desired/expor
 import { faultLine } from "../../../desired/unserved-text.ts";
 import { resentZones } from "../../../desired/wanted-transfers.ts";
 import { reviewAliases } from "../../../host/review-aliases.ts";
+import { steeredAwayRows } from "../../../host/review-rows.ts";
 import { childZones } from "../../../host/review-signing.ts";
 import { reviewInThread } from "../../../host/review-thread.ts";
 import type { Host, NextRevision } from "../../../host/service.ts";
@@ -52,12 +53,12 @@ import {
   treeChanges,
   treeText,
 } from "../../../revision/revision.ts";
+import { hasRRsetRows } from "../../../store/zone-rows.ts";
 import { digestOf } from "../thread/files.ts";
 import {
   type ChangedZone,
   changedZones,
   childrenOfApi,
-  hasRows,
   nextConfigOf,
   reconfiguredZones,
 } from "./changed-zones.ts";
@@ -120,9 +121,8 @@ async function effectsOf(
     withApi && (effects?.steering ?? [host.storedZones.preview(loaded.state).state, withApi]);
   const before = host.loop.core.desired;
   const after = stored ? allZones(host, stored, effects?.steering?.[1]) : before;
-  const lost = lostTargets(before, zoneChanges(before, after), () =>
-    services.aliasTargets().keys(),
-  );
+  const ofAll = zoneChanges(before, after);
+  const lost = lostTargets(before, ofAll, () => services.aliasTargets().keys());
   const zones = await inThread(host, {
     changes,
     zones: nextZones(
@@ -148,7 +148,11 @@ async function effectsOf(
   const stranded = reviewAliases(host, zones.aliases, (apex) => zoneAt(after, apex) !== undefined);
   const warned = [...(refused.length === 0 ? harms : []), ...stranded, ...(ofZones?.idle ?? [])];
   if (!(next && isRollback(next.state))) warned.push(...ignoredZones(host, changed, next, after));
-  const overridden = [...lostRows(host, changed, withApi), ...(effects?.overridden ?? [])];
+  const overridden = [
+    ...lostRows(host, changed, withApi),
+    ...steeredAwayRows(host.store.reader, before, ofAll.put, servedNames(host.memory).recordTypes),
+    ...(effects?.overridden ?? []),
+  ];
   return {
     overridden: firstOf([...overridden, ...zones.overridden]),
     broken: firstOf([...refused, ...(effects?.broken ?? [])]),
@@ -333,7 +337,10 @@ function lostRows(
 ): string[] {
   return changed
     .filter(({ apex, path }) => path === null && !(after && zoneAt(after, apex)?.isFromApi))
-    .filter(({ apex }) => !zoneAt(host.loop.core.desired, apex)?.isFromApi && hasRows(host, apex))
+    .filter(
+      ({ apex }) =>
+        !zoneAt(host.loop.core.desired, apex)?.isFromApi && hasRRsetRows(host.store.reader, apex),
+    )
     .map(({ apex }) => `all changed records of ${apex}, which has no file any more`);
 }
 
