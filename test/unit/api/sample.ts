@@ -246,7 +246,13 @@ export function servicesOf(all: SampleView): Readonly<Record<string, object>> {
   return {
     acme: { list: all.challenges, add: all.addChallenge, remove: all.removeChallenge },
     anycast: { report: all.reportAnycast },
-    cluster: { ask: all.fleet, preview: all.preview, previewFiles: all.previewFiles, compare },
+    cluster: {
+      ask: all.fleet,
+      preview: all.preview,
+      previewFiles: all.previewFiles,
+      reviewPromotion: async () => ({ warnings: [], refusals: [] }),
+      compare,
+    },
     databases: { list: all.databases, put: all.putDatabase, change: all.changeDatabase },
     drain: all,
     explain: all,
