@@ -84,6 +84,7 @@ export function createRolloutService(options: RolloutOptions): RolloutService {
   const notice = createNotice(state, options);
   let watch: StageWatch | null = null;
   let wanted: Decided | null = null;
+  let tried: Decided | null = null;
   let polledAt = now();
   let busyUntil = Number.NEGATIVE_INFINITY;
   /** Why the last move failed; it is logged once. */
@@ -95,6 +96,7 @@ export function createRolloutService(options: RolloutOptions): RolloutService {
   };
   const carryOut = (revision: RolledOut, move: Decided): void => {
     const { number } = revision;
+    tried = move;
     busyUntil = Number.POSITIVE_INFINITY;
     moveByServer(options, revision, move, () => (watch === null ? null : wanted)).then(
       () => {
@@ -124,7 +126,9 @@ export function createRolloutService(options: RolloutOptions): RolloutService {
       }
       const decision = decideStage(revision, servers(), watch, elapsedMs);
       [watch, wanted] = [decision.watch, decision.move];
-      if (wanted !== null && now() >= busyUntil) carryOut(revision, wanted);
+      // A withdrawal does not wait for the review of a promotion.
+      const isUrgent = wanted?.percent === 0 && tried?.percent === 100;
+      if (wanted !== null && (isUrgent || now() >= busyUntil)) carryOut(revision, wanted);
     },
     document: (trouble) => documentOf(state.revisions, servers(), trouble),
     async move(request) {

@@ -225,7 +225,10 @@ test("a server that refuses the revision during its last review still ends the r
   const moves: number[] = [];
   const { promise, resolve } = Promise.withResolvers();
   const made = world(
-    async ({ percent }) => moves.push(percent) > 0,
+    async (move) => {
+      made.move(move);
+      return moves.push(move.percent) > 0;
+    },
     () => promise,
   );
   made.move({ revision: 2, step: 1, percent: 30, author: "", reason: "", atMs: 0 });
@@ -233,6 +236,7 @@ test("a server that refuses the revision during its last review still ends the r
   made.pass(70_000);
   made.statuses.set("ns2", { stage: { revision: 2, isRefused: true, reasons: [] } });
   made.pass(500);
+  assert.deepEqual(moves, [0], "it does not wait for the review");
   resolve({ warnings: [], refusals: [] });
   await new Promise(setImmediate);
   made.pass(500);
