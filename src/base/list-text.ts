@@ -6,3 +6,9 @@ export function listText(names: readonly string[], namedMax: number, separator =
   const more = names.length - namedMax;
   return `${names.slice(0, namedMax).join(separator)}${more > 0 ? ` and ${more} more` : ""}`;
 }
+
+/** The first lines, and one with the number of the rest. */
+export function firstLines(lines: readonly string[], linesMax: number): string[] {
+  const rest = lines.length - linesMax;
+  return [...lines.slice(0, linesMax), ...(rest > 0 ? [`and ${rest} more`] : [])];
+}

@@ -5,10 +5,9 @@ import { parentOf } from "../resource/changes.ts";
 import { namesIn } from "../resource/steered-names.ts";
 import type { Zone } from "../resource/types.ts";
 import { isDelegated } from "../review/records.ts";
+import type { NameTypes } from "../review/versions.ts";
 import type { ScannedFile } from "../store/zone-rule.ts";
 import { ownerName, typesAt } from "../zone/owner-index.ts";
-
-type NameTypes = Readonly<Record<"records" | "steered", readonly number[]>>;
 
 export interface ZoneWithChildren extends Pick<Zone, "apex" | "steered"> {
   /** The apexes of those that come from the API. */

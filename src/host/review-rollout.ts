@@ -3,6 +3,7 @@
  * Finds the records and steered names of a change that the revision which is being rolled out will not serve. The
  * review of that revision came before the change, and could not name them.
  */
+import { firstLines } from "../base/list-text.ts";
 import { reasonOf } from "../base/reason.ts";
 import { remembered } from "../base/remembered.ts";
 import type { StagedZone } from "../compile/staged-zone.ts";
@@ -84,9 +85,7 @@ export function createRolloutReview(host: () => Host): RolloutReview {
       if (rollout === null) return [];
       try {
         const found = await lossesIn(host(), rollout, apex, { changed: changed(), isMade });
-        const lines = [...new Set(found)];
-        const rest = lines.length - LINES_MAX;
-        return rest > 0 ? [...lines.slice(0, LINES_MAX), `and ${rest} more`] : lines;
+        return firstLines([...new Set(found)], LINES_MAX);
       } catch (error) {
         rollout?.compared.delete(apex);
         return [`not compared with the revision that is being rolled out: ${reasonOf(error)}`];

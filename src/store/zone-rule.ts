@@ -183,8 +183,9 @@ function judgeRRset(
 
 /** The file still has its one change. That is so for nearly all RRsets when an export is edited. */
 function isUntouched(j: Judging, key: string, all: readonly Taken[], inFile: RRset): boolean {
-  const [only, said] = [all[0], baseOf(inFile)];
+  const [only] = all;
   if (!only || all.length > 1 || only.isAhead || only.isUndone) return false;
+  const said = baseOf(inFile);
   const isLater = j.later.has(key) || j.exported.later.has(key);
   return !isLater && baseOf(only.row) === said && hasSeen(j, only, said);
 }

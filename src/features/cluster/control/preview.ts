@@ -4,6 +4,7 @@
  * that change are read, in a thread of their own.
  */
 import { setImmediate as turn } from "node:timers/promises";
+import { firstLines } from "../../../base/list-text.ts";
 import { reasonOf } from "../../../base/reason.ts";
 import { withChanges } from "../../../base/sorted-list.ts";
 import { type NextConfig, presentTree } from "../../../compile/revision-files.ts";
@@ -344,7 +345,4 @@ function lostRows(
     .map(({ apex }) => `all changed records of ${apex}, which has no file any more`);
 }
 
-function firstOf(lines: readonly string[]): readonly string[] {
-  const rest = lines.length - LINES_MAX;
-  return rest > 0 ? [...lines.slice(0, LINES_MAX), `and ${rest} more`] : lines;
-}
+const firstOf = (lines: readonly string[]): string[] => firstLines(lines, LINES_MAX);
