@@ -43,6 +43,8 @@ export interface Transaction {
   readonly writes: readonly Write[];
   /** In a cluster it counts only while this revision of the configuration is in force. */
   readonly revision?: number;
+  /** No user could split it, so a cluster takes it at any size. */
+  readonly isIndivisible?: true;
 }
 
 export type Result =

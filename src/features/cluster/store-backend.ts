@@ -22,7 +22,8 @@ export function createClusterBackend(stateFolder: string): StoreBackend {
   return {
     async apply(transactions) {
       const batch = await encodeBatch(transactions);
-      if (batch.length <= BATCH_SIZE_MAX) return call({ method: "apply", batch });
+      if (batch.length <= BATCH_SIZE_MAX || transactions.some((one) => one.isIndivisible))
+        return call({ method: "apply", batch });
       const size = `${Math.ceil(batch.length / MIB)} MiB after compression`;
       throw new TooLarge(
         `the change has ${size}, and a cluster takes ${BATCH_SIZE_MAX / MIB} MiB at a time: split it`,

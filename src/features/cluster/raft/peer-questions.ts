@@ -20,6 +20,7 @@ import type { VantageBoard } from "../thread/vantages.ts";
 import type { Driver } from "./driver.ts";
 import type { Gather } from "./gather.ts";
 import { PIECE_SIZE } from "./install.ts";
+import { type BatchPart, needsParts, sendInParts, type TakePart } from "./large-batches.ts";
 import type { Leadership } from "./submit.ts";
 
 /** The longest that a read waits until this server has what the leader has. Milliseconds. */
@@ -30,6 +31,7 @@ export type PeerQuestion =
   | VaultQuestion
   | BulkQuestion
   | BranchSurvey
+  | BatchPart
   | { readonly kind: "status" }
   /** `base`: see `propose`. Earlier versions ignore it. */
   | {
@@ -58,6 +60,7 @@ export type AskPeer = (to: string, question: PeerQuestion) => Promise<unknown>;
 export interface Answering {
   readonly driver: Driver;
   readonly gather: Gather;
+  readonly takePart: TakePart;
   readonly store: Store;
   readonly vantages: VantageBoard;
   readonly vault: RaftVault;
@@ -99,10 +102,11 @@ export function leadershipOf(
       leader === name
         ? propose(driver, view().state.index, data, base)
         : (await ask(leader, { kind: "propose", data, base: base ?? null })) === true,
-    proposeBatch: async (leader, data) =>
-      leader === name
-        ? gather(data)
-        : (await ask(leader, { kind: "propose", data, base: null, isBatch: true })) === true,
+    async proposeBatch(leader, data) {
+      if (leader === name) return gather(data);
+      if (needsParts(data)) return sendInParts(data, (part) => ask(leader, part));
+      return (await ask(leader, { kind: "propose", data, base: null, isBatch: true })) === true;
+    },
     async catchUp(leader) {
       const index = await read(leader);
       if (index === null) return false;
@@ -136,6 +140,7 @@ export async function answerPeer(
   {
     driver,
     gather,
+    takePart,
     store,
     vantages,
     view,
@@ -180,6 +185,8 @@ export async function answerPeer(
     case "propose":
       if (question.isBatch) return gather(question.data);
       return propose(driver, store.state.index, question.data, question.base);
+    case "batch-part":
+      return takePart(question);
     case "time":
       return Date.now();
     case "read":

@@ -63,6 +63,7 @@ import { createDriver, type Driver } from "./driver.ts";
 import { createGatherer } from "./gather.ts";
 import { resumePoint } from "./history.ts";
 import { installFrom } from "./install.ts";
+import { createPartJoiner } from "./large-batches.ts";
 import { openLogFile } from "./log-file.ts";
 import { openLogOrigin } from "./log-origin.ts";
 import { changeServer, checkMembers } from "./membership.ts";
@@ -240,7 +241,8 @@ async function assemble(data: Data, context: ThreadContext) {
   };
   // A cluster of one elects itself without a message.
   resumeIfLost(driver, view(), state.index, log);
-  const parts = { driver, gather, store, vantages, view, own, publishing, replica, bulk };
+  const takePart = createPartJoiner(gather);
+  const parts = { driver, gather, takePart, store, vantages, view, own, publishing, replica, bulk };
   const answering = { ...context, ...parts, vault: openRaftVault(data.stateFolder, view, ask) };
   const joins = openJoins(data, context, { replica, view }, services.changes);
   const connecting = { ...joins, knowledge, publishing, install, log, catchUp, disk, notifier };

@@ -8,7 +8,7 @@ import { deflateRaw, inflateRawSync } from "node:zlib";
 import { decode, encode } from "@msgpack/msgpack";
 import type { Transaction } from "../../../store/transaction.ts";
 
-/** Bytes after compression. A batch goes to the leader in one message. */
+/** Bytes of a change after compression. Every version takes that in one message. */
 export const BATCH_SIZE_MAX = 8 * 1024 * 1024;
 /** Bytes of a piece of it in a log. */
 export const PIECE_SIZE = 256 * 1024;

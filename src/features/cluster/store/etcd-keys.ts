@@ -15,11 +15,13 @@
  */
 import { randomInt } from "node:crypto";
 import type { Head } from "../../../store/transaction.ts";
-import type { EtcdClient } from "../etcd/client.ts";
+import { type EtcdClient, keyAfter } from "../etcd/client.ts";
 import { piecesOf } from "./batch.ts";
 
 /** Pieces in one request, of which etcd accepts 1.5 MiB. */
 const PIECES_AT_ONCE = 4;
+/** In one response, which has a few seconds. */
+const PIECES_READ = 16;
 
 export interface Tip {
   /** Random id of the store, made with its first entry or snapshot. */
@@ -78,9 +80,11 @@ export function positionAfter(previous: number): number {
   return Math.max(previous, Date.now() * 1000) + randomInt(1, 1000);
 }
 
+const pieceKey = (prefix: string, i: number): string => `${prefix}${String(i).padStart(4, "0")}`;
+
 export async function putPieces(client: EtcdClient, prefix: string, bytes: Uint8Array) {
   const puts = piecesOf(bytes).map((value, i) => ({
-    key: `${prefix}${String(i).padStart(4, "0")}`,
+    key: pieceKey(prefix, i),
     value,
   }));
   for (let at = 0; at < puts.length; at += PIECES_AT_ONCE) {
@@ -90,5 +94,12 @@ export async function putPieces(client: EtcdClient, prefix: string, bytes: Uint8
 
 /** None if they were removed, which happens to all at once. */
 export async function getPieces(client: EtcdClient, prefix: string): Promise<Uint8Array[]> {
-  return (await client.list(prefix)).keys.map(({ value }) => value);
+  const pieces: Uint8Array[] = [];
+  // Each response begins with the last piece of the one before, which tells a removal from the end.
+  for (let at = 0; ; at += PIECES_READ - 1) {
+    const found = await client.range(pieceKey(prefix, at), keyAfter(prefix), PIECES_READ);
+    if (found.length === 0) return [];
+    for (const [i, { value }] of found.entries()) pieces[at + i] = value;
+    if (found.length < PIECES_READ) return pieces;
+  }
 }

@@ -23,6 +23,7 @@ import {
   REFUSAL_MS,
   RESULT_MS,
   stopwatch,
+  transportMs,
   unless,
   WRITE_MS,
 } from "./waiting.ts";
@@ -85,7 +86,8 @@ export function createEtcdRequests(options: EtcdRequestsOptions) {
       const elapsed = stopwatch();
       let failure: unknown = new Error("etcd is too slow, or too busy: try again");
       sendings.set(id, sending);
-      const isLate = (): boolean => elapsed() > (sending.isAgreed ? WRITE_MS : RESULT_MS);
+      const isLate = (): boolean =>
+        elapsed() > (sending.isAgreed ? WRITE_MS : RESULT_MS) + transportMs(batch);
       await unless(send(sending), isLate).catch((error) => {
         failure = error;
       });

@@ -11,6 +11,7 @@ import {
   REFUSAL_MS,
   RESULT_MS,
   stopwatch,
+  transportMs,
   unless,
   WRITE_MS,
 } from "./waiting.ts";
@@ -64,7 +65,7 @@ export function createRequests({ leadership, origin, reach, hasDiskTrouble }: Re
       if (own.isAgreed && !hasDiskTrouble()) return WRITE_MS;
       return isInDoubt || leadership.leader() === "" ? REFUSAL_MS : RESULT_MS;
     };
-    const outcome = await unless(promise, () => elapsed() > limit());
+    const outcome = await unless(promise, () => elapsed() > limit() + transportMs(batch));
     sent.delete(about.id);
     if (outcome === null || outcome === "unknown") throw new Error(MAY_BE_MADE);
     return outcome === "again" ? null : outcome;

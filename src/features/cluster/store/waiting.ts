@@ -9,6 +9,9 @@ export const RESULT_MS = 15_000;
 export const WRITE_MS = 60_000;
 export const CHECK_MS = 50;
 
+/** Added to these for the transport of a batch, at a megabyte per second. */
+export const transportMs = (batch: Uint8Array): number => batch.length / 1000;
+
 export const MAY_BE_MADE =
   "the change was sent, but it was not confirmed: it may still be made. Read it before you repeat it";
 

@@ -52,6 +52,21 @@ async function takeLargeChanges({ store }: World): Promise<void> {
   await assert.rejects(store.put("ns3", "huge", randomBytes(8_400_000)), TooLarge);
 }
 
+/** At least one of the two servers does not lead. */
+async function takeIndivisible({ store }: World): Promise<void> {
+  for (const name of ["ns1", "ns2"]) {
+    const writes = Array.from({ length: 85 }, (_, i) => {
+      return { kind: "put", scope: "merge", key: `${i}`, value: randomBytes(200_000) };
+    });
+    await store.backend(name).confirm();
+    const transaction = { base: store.head(name).version, reads: [], writes, isIndivisible: true };
+    assert.equal((await store.backend(name).apply([transaction]))[0].kind, "done");
+    await until("all have it", () =>
+      NAMES.every((one) => store.head(one).digest === store.head(name).digest),
+    );
+  }
+}
+
 async function checkRevisions({ threads, store }: World): Promise<void> {
   const text = Buffer.from("first");
   const files = [["azimuth.yaml", hash("sha256", text)] as const];
@@ -134,6 +149,7 @@ async function run(t: TestContext, etcd: Etcd | null): Promise<void> {
   await t.test("a change counts only under its revision", () => checkRevisions(world));
   await t.test("servers that do not serve a change are named", () => waitForOthers(world));
   await t.test("a damaged or removed store is fetched again", () => fetchLostFiles(world));
+  await t.test("a merge may be larger than any message", () => takeIndivisible(world));
   await t.test("a server alone refuses changes", () => refuseAlone(world));
 }
 
