@@ -813,8 +813,8 @@ export const faults = {
     text: "a name and type can be either steered or in the zone file, not both",
   },
   ZONE_EXPORT_LARGE: {
-    severity: "warning",
-    text: "a rollback keeps up to 32 MiB of the changes by API that a zone's files have taken up",
+    severity: "error",
+    text: "a zone's files can take up 128 MiB of run-time changes",
     see: "docs/reference/operation-changes.md",
   },
   ZONE_EXPORT_STALE: {

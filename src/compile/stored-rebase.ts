@@ -1,28 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The rows that count beside a changed file, and what the store has to get so that they belong to it. */
 
-import { deflateRawSync } from "node:zlib";
-import type { FaultKey } from "../base/faults.ts";
+import { type Fault, type FaultKey, fault } from "../base/faults.ts";
 import type { Rebase } from "../dataplane/transfer-link.ts";
 import { nameToText } from "../dns/names.ts";
+import { createPacker, unpackPuts } from "../store/packed-puts.ts";
 import type { StoreReader } from "../store/reader.ts";
 import type { Put } from "../store/transaction.ts";
 import { staleExportText } from "../store/zone-export.ts";
 import {
-  areUndone,
   type ChangedFile,
+  decodeTaken,
   encodeTaken,
-  forgetApplied,
   putApplied,
-  putForgotten,
   putKnownFile,
   putTaken,
   putTtls,
-  readForgotten,
   readZonePast,
   type ZonePast,
 } from "../store/zone-past.ts";
-import { ownerKeys, putRRset, type RRsetRow, rowKey } from "../store/zone-rows.ts";
+import { decodeRRset, putRRset, type RRsetRow, rowKey } from "../store/zone-rows.ts";
 import {
   isChange,
   isOverride,
@@ -30,10 +27,9 @@ import {
   overrideText,
   rrsetsAt,
   type ScannedFile,
-  serialIn,
+  type Verdict,
 } from "../store/zone-rule.ts";
-import type { Taken } from "../store/zone-seen.ts";
-import { serialNewer } from "../zone/serial.ts";
+import { goneBefore } from "../store/zone-seen.ts";
 
 export interface RebaseInput {
   readonly reader: StoreReader;
@@ -54,130 +50,103 @@ export interface Rebased extends Omit<Rebase, "fileSerial"> {
 }
 
 const MIB = 1024 * 1024;
-/** Each later edit reads all that files have taken up. */
-const TAKEN_SIZE_MAX = 32 * MIB;
-/** Up to this, rows fit into one transaction of a cluster even if they cannot be compressed. */
-const PLAIN_SIZE_MAX = 6 * MIB;
-/** The deletion of the rows that they replace may take as much again. */
-const COMPRESSED_SIZE_MAX = 3 * MIB;
+/** Each later edit reads all that files have taken up, within the memory of one thread. */
+const TAKEN_SIZE_MAX = 128 * MIB;
+const LARGE_SIZE = MIB;
 
 /** `rows` are read twice, since there may be too many to be held. */
-export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): Rebased {
-  const { reader, scope, file, isFlushed } = input;
+export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): Rebased | Fault {
+  const { reader, scope, file } = input;
   const past = readZonePast(reader, scope, file, input.onMany);
-  const merged: RRsetRow[] = [];
-  const [dropped, overridden]: [string[], string[]] = [[], []];
-  const taken = new Map<string, readonly Taken[]>();
+  const [merged, others] = [createPacker(), createPacker()];
+  const [dropped, rewritten, overridden]: [string[], string[], string[]] = [[], [], []];
+  const next = createNextPast(input, past);
+  const ttls = new Set<number>();
   let kept = 0;
   let { isStale } = past.exported;
-  const mayBeTakenOut = (row: RRsetRow): boolean =>
-    !past.exported.later.has(rowKey(row)) && !past.isUnexported(row) && isChange(row);
-  let [addedSize, hasNew] = [0, false];
-  // A zone that returns to the API cannot be served without its SOA and NS.
-  const apexKeys = ownerKeys(file.value.apex);
-  const isKept = (key: string): boolean => past.taken.has(key) || key.startsWith(apexKeys);
-  const fits = (): boolean => past.takenSize + addedSize <= TAKEN_SIZE_MAX;
   for (const verdict of judgeRows(file, rows(), past)) {
-    const { row, fate, stored, taken: changes = [] } = verdict;
-    if (isOverride(verdict)) overridden.push(overrideText(verdict));
-    if (past.exported.mayBeEdited && fate === "counts") isStale ||= mayBeTakenOut(row);
-    if (fate === "counts") kept += 1;
-    else if (stored !== undefined) dropped.push(rowKey(row));
-    if (fate === "counts" && row !== stored) merged.push(row);
+    const { row, fate, stored } = verdict;
     const key = rowKey(row);
-    const isNew = !past.taken.has(key) && changes.length > 0 && !isFlushed;
-    hasNew ||= isNew && !isKept(key);
-    if (past.taken.has(key)) taken.set(key, changes);
-    else if (isNew && (fits() || isKept(key))) {
-      taken.set(key, changes);
-      addedSize += sizeOf([putTaken(scope, key, encodeTaken(changes, []))]);
+    next.add(key, verdict);
+    if (next.isTooLarge()) return tooLarge(file);
+    if (isOverride(verdict)) overridden.push(overrideText(verdict));
+    if (fate !== "counts") {
+      if (stored !== undefined) dropped.push(key);
+      continue;
     }
+    kept += 1;
+    if (past.exported.mayBeEdited)
+      isStale ||= !past.exported.later.has(key) && !past.isUnexported(row) && isChange(row);
+    if (row === stored) continue;
+    merged.add(putRRset(scope, row));
+    rewritten.push(key);
+    for (const { ttl } of rrsetsAt(file, row.owner)) ttls.add(ttl);
   }
-  // They come and go in one transaction.
-  const remembered = (): Put[] =>
-    [...taken].flatMap(([key, all]) =>
-      areUndone(all) ? [] : putTaken(scope, key, encodeTaken(all, [])),
-    );
-  const isSmall = past.takenSize + addedSize <= PLAIN_SIZE_MAX;
-  const isTooLarge = hasNew && !isSmall && !(fits() && compresses(remembered()));
-  for (const key of isTooLarge ? taken.keys() : []) if (!isKept(key)) taken.delete(key);
-  const ttls = merged.flatMap(({ owner }) => rrsetsAt(file, owner).map(({ ttl }) => ttl));
-  const own = [...merged.map((row) => putRRset(scope, row)), ...putTtls(reader, scope, ttls)];
-  const puts = [...own, ...pastPuts(input, past, taken, own)];
-  if (isTooLarge) puts.push(...putForgotten(reader, scope, serialIn(file) ?? 0));
+  for (const put of putTtls(reader, scope, ttls)) others.add(put);
+  for (const put of next.puts()) others.add(put);
+  const puts = [...merged.finish(), ...others.finish()];
   function* counted(): Generator<RRsetRow> {
-    yield* merged;
-    if (kept === merged.length) return;
-    const replaced = new Set([...dropped, ...merged.map(rowKey)]);
+    for (const { key, value } of unpackPuts(scope, merged.finish()))
+      if (value !== null) yield decodeRRset({ key, value });
+    if (kept === rewritten.length) return;
+    const replaced = new Set([...dropped, ...rewritten]);
     for (const row of rows()) if (!replaced.has(rowKey(row))) yield row;
   }
+  const stale = staleExportText(`this export of ${nameToText(file.value.apex)}`);
+  const size = [...puts, ...dropped].reduce((sum, text) => sum + text.length, 0);
   return {
     counted: counted(),
     overridden,
-    warnings: [...warningsOf(input, past, { isStale, isTooLarge })],
+    warnings: isStale ? [["ZONE_EXPORT_STALE", stale]] : [],
     dropped: kept === 0 ? "all" : dropped,
-    puts: puts.map(({ key, value }) => [key, value && Buffer.from(value).toString("base64")]),
-    isMerged: merged.length > 0,
+    puts,
+    isMerged: rewritten.length > 0,
+    isLarge: size > LARGE_SIZE,
   };
 }
 
-function* warningsOf(
-  { reader, scope, file }: RebaseInput,
-  { fileSerial }: ZonePast,
-  { isStale, isTooLarge }: { readonly isStale: boolean; readonly isTooLarge: boolean },
-): Generator<MergeWarning> {
-  const apex = nameToText(file.value.apex);
-  const changes = "more changes by API than the server can remember";
-  if (isStale) yield ["ZONE_EXPORT_STALE", staleExportText(`this export of ${apex}`)];
-  if (isTooLarge)
-    yield [
-      "ZONE_EXPORT_LARGE",
-      `${apex}: a rollback will lose records, because this file has ${changes}`,
-    ];
-  const has = (serial: number | null | undefined, taken: number): boolean =>
-    typeof serial === "number" && !serialNewer(taken, serial);
-  const lost = readForgotten(reader, scope).find(
-    (one) => has(fileSerial, one) && !has(serialIn(file), one),
-  );
-  if (lost !== undefined)
-    yield [
-      "ZONE_EXPORT_LARGE",
-      `${apex}: records are lost until the file with serial ${lost} is applied again, because it had ${changes}`,
-    ];
+function tooLarge({ value: { apex, files } }: ScannedFile): Fault {
+  const detail = `the file of ${nameToText(apex)} has more than ${TAKEN_SIZE_MAX / MIB} MiB of run-time changes, which no rollback could restore. Keep this zone as it was before the export`;
+  return fault("ZONE_EXPORT_LARGE", { file: files[0]!, line: 0, column: 0 }, detail);
 }
 
-const sizeOf = (puts: readonly Put[]): number =>
-  puts.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0);
-
-function compresses(puts: readonly Put[]): boolean {
-  const parts = puts.flatMap(({ key, value }) => [Buffer.from(key), ...(value ? [value] : [])]);
-  return deflateRawSync(Buffer.concat(parts), { level: 1 }).length <= COMPRESSED_SIZE_MAX;
-}
-
-/** The rows of zone-past.ts beside the changed file. Without room beside `own`, changes that have returned become plain rows. */
-function pastPuts(
-  { reader, scope, file }: RebaseInput,
-  past: ZonePast,
-  taken: ReadonlyMap<string, readonly Taken[]>,
-  own: readonly Put[],
-): Put[] {
-  const applied = putApplied(reader, scope, file.exported);
-  if (taken.size === 0 && !past.isCluster) return applied;
-  const ahead = [...taken.values()].flat().filter(({ isAhead }) => isAhead);
-  const lacks = [...new Set(ahead.flatMap(({ version }) => version ?? []))];
-  const lacksTheSame = `${lacks}` === `${past.files[0]?.lacks}`;
-  const changed = [...taken].flatMap(([key, changes]) => {
-    if (lacksTheSame && changes === past.taken.get(key)) return [];
-    const text = encodeTaken(changes, lacks);
-    const before = encodeTaken(past.taken.get(key) ?? [], past.files[0]!.lacks);
-    return text === before
-      ? []
-      : { ...putTaken(scope, key, text), isAhead: changes.at(-1)?.isAhead };
-  });
-  const known = putKnownFile(scope, past, file.digest, lacks);
-  const all = [...own, ...changed];
-  if (!changed.some(({ isAhead }) => isAhead) || sizeOf(all) <= PLAIN_SIZE_MAX || compresses(all))
-    return [...applied, known, ...changed];
-  const rest = changed.map((put) => (put.isAhead ? { ...put, value: null } : put));
-  return [forgetApplied(scope), known, ...rest];
+/** Collects the rows of zone-past.ts beside the changed file. */
+function createNextPast({ reader, scope, file, isFlushed }: RebaseInput, past: ZonePast) {
+  /** Of the changes that are not as the store has them. They are encoded without `lacks`, which is known last. */
+  const texts = new Map<string, string | null>();
+  const lacking = new Set<number>();
+  const isExpired = past.takenSize > TAKEN_SIZE_MAX / 2 ? goneBefore(past.files) : () => false;
+  const isRollback = past.known !== undefined || past.losesFile;
+  let [size, hasNew] = [0, false];
+  return {
+    add(key: string, { taken = [], isUntouched }: Verdict): void {
+      let text = past.taken.get(key) ?? null;
+      if (text === null && (taken.length === 0 || isFlushed)) return;
+      hasNew ||= text === null;
+      if (!isUntouched) {
+        text = isExpired(taken) ? null : encodeTaken(taken, []);
+        texts.set(key, text);
+      }
+      if (text !== null) size += key.length + text.length;
+      for (const { isAhead, version } of taken)
+        if (isAhead && version !== undefined) lacking.add(version);
+    },
+    isTooLarge: (): boolean => hasNew && !isRollback && size > TAKEN_SIZE_MAX,
+    *puts(): Generator<Put> {
+      yield* putApplied(reader, scope, file.exported);
+      if (past.taken.size + texts.size === 0 && !past.isCluster) return;
+      const lacks = [...lacking];
+      yield putKnownFile(scope, past, file.digest, lacks);
+      const changed = (key: string, text: string | null): Put[] =>
+        text === past.taken.get(key) ? [] : [putTaken(scope, key, text)];
+      for (const [key, text] of texts)
+        yield* changed(
+          key,
+          lacks.length === 0 ? text : encodeTaken(decodeTaken(key, text, []), lacks),
+        );
+      if (`${lacks}` === `${past.files[0]?.lacks}`) return;
+      for (const key of past.taken.keys())
+        if (!texts.has(key)) yield* changed(key, encodeTaken(past.takenOf(key), lacks));
+    },
+  };
 }

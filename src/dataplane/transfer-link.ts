@@ -260,10 +260,12 @@ export interface Rebase {
   readonly fileSerial: number;
   /** Keys of the RRsets that give way to the file. */
   readonly dropped: readonly string[] | "all";
-  /** Other rows of the zone to write, with values in Base64. Not given by version 0.3.0. */
-  readonly puts?: readonly (readonly [key: string, value: string | null])[];
+  /** Other rows of the zone to write (src/store/packed-puts.ts). Not given by version 0.3.0. */
+  readonly puts?: readonly string[];
   /** RRsets are among them. */
   readonly isMerged?: boolean;
+  /** Only one server of a cluster is to send it, and only to the store. */
+  readonly isLarge?: boolean;
 }
 
 /** How one secondary fares. Times are milliseconds of UNIX time. */

@@ -8,7 +8,6 @@
  *                              and `baseOf` the RRset before that
  *   taken r <owner> <type>     the changes of this RRset that files have taken up
  *   exports                    the last exports that have been in force
- *   forgotten                  the serials of the last files that took up more changes than can be remembered
  *   files                      the last files, and which of these changes they have seen (zone-seen.ts)
  */
 import type { StoreReader } from "./reader.ts";
@@ -41,7 +40,6 @@ const TTL_KEYS = "ttl ";
 export const STAGED_KEYS = "staged ";
 const TAKEN_KEYS = "taken ";
 const EXPORTS_KEY = "exports";
-const FORGOTTEN_KEY = "forgotten";
 const EXPORTS_MAX = 16;
 
 /** These need no row, so none may leave the list. They also serve the bases that version 0.3.0 wrote. */
@@ -58,9 +56,11 @@ export interface ZonePast {
   readonly exported: BesideExport;
   /** Whether an export leaves this row out. */
   readonly isUnexported: (row: RRsetRow) => boolean;
-  /** By the key of the RRset, the oldest first. */
-  readonly taken: ReadonlyMap<string, readonly Taken[]>;
-  /** Of the rows of `taken`, without those that are undone. Octets. */
+  /** By the key of the RRset: its row of `taken`. Decoded, all of them would take ten times the memory. */
+  readonly taken: ReadonlyMap<string, string>;
+  /** The changes in such a row, the oldest first. */
+  readonly takenOf: (key: string) => readonly Taken[];
+  /** Of all these rows, and of those that are undone. Octets. */
   readonly takenSize: number;
   readonly undoneSize: number;
   /** The serial in the file that the rows belong to. Null: so far the zone has had no file. */
@@ -83,6 +83,7 @@ export const NO_PAST: ZonePast = {
   exported: NO_EXPORT,
   isUnexported: () => true,
   taken: new Map(),
+  takenOf: () => [],
   takenSize: 0,
   undoneSize: 0,
   fileSerial: undefined,
@@ -108,26 +109,12 @@ export function readZonePast(
   onMany?: () => void,
 ): ZonePast {
   const list = (prefix: string) =>
-    Array.from(readInPages(reader, scope, prefix, onMany), ({ key, value }) => {
+    readInPages(reader, scope, prefix, onMany).map(({ key, value }) => {
       return { key: key.slice(prefix.length), text: Buffer.from(value).toString() };
     });
   const head = readZoneHead(reader, scope);
   const files = readKnownFiles(reader, scope, head);
-  const taken = list(TAKEN_KEYS).map(({ key, text }) => {
-    return {
-      key,
-      size: key.length + text.length,
-      changes: decodeTaken(key, text, files[0]?.lacks ?? []),
-    };
-  });
-  const sizeOf = (isUndone: boolean): number =>
-    taken.reduce((sum, one) => sum + (areUndone(one.changes) === isUndone ? one.size : 0), 0);
-  const exported = besideExport(
-    reader,
-    scope,
-    changed?.exported,
-    readList(reader, scope, EXPORTS_KEY),
-  );
+  const exported = besideExport(reader, scope, changed?.exported, readApplied(reader, scope));
   return {
     ttls: [...list(TTL_KEYS).map(({ key }) => Number(key)), ...COMMON_TTLS],
     later: new Map(
@@ -138,9 +125,7 @@ export function readZonePast(
     ),
     exported,
     isUnexported: changed?.isUnexported ?? NO_PAST.isUnexported,
-    taken: new Map(taken.map(({ key, changes }) => [key, changes])),
-    takenSize: sizeOf(false),
-    undoneSize: sizeOf(true),
+    ...takenIn(list(TAKEN_KEYS), files[0]?.lacks ?? []),
     fileSerial: head.file?.digest === NO_FILE ? null : head.file?.serial,
     files,
     losesFile: changed?.digest === NO_FILE,
@@ -150,30 +135,31 @@ export function readZonePast(
   };
 }
 
-function readList(reader: StoreReader, scope: string, key: string): string[] {
-  const value = reader.get({ scope, key })?.value;
+function takenIn(rows: Iterable<{ key: string; text: string }>, lacks: Lacks) {
+  const taken = new Map<string, string>();
+  const takenOf = (key: string): Taken[] => decodeTaken(key, taken.get(key) ?? null, lacks);
+  let [takenSize, undoneSize] = [0, 0];
+  for (const { key, text } of rows) {
+    taken.set(key, text);
+    takenSize += key.length + text.length;
+    if (text.includes('"isUndone"') && areUndone(takenOf(key)))
+      undoneSize += key.length + text.length;
+  }
+  return { taken, takenOf, takenSize, undoneSize };
+}
+
+function readApplied(reader: StoreReader, scope: string): string[] {
+  const value = reader.get({ scope, key: EXPORTS_KEY })?.value;
   return value ? Buffer.from(value).toString().split(" ") : [];
 }
 
-function addToList(reader: StoreReader, scope: string, key: string, item: string): Put[] {
-  const list = readList(reader, scope, key);
-  if (list.includes(item)) return [];
-  return [putText(scope, key, [item, ...list].slice(0, EXPORTS_MAX).join(" "))];
+export function putApplied(reader: StoreReader, scope: string, made?: ZoneExport): Put[] {
+  const list = readApplied(reader, scope);
+  if (made === undefined || list.includes(made.point)) return [];
+  return [putText(scope, EXPORTS_KEY, [made.point, ...list].slice(0, EXPORTS_MAX).join(" "))];
 }
 
-export const putApplied = (reader: StoreReader, scope: string, made?: ZoneExport): Put[] =>
-  made === undefined ? [] : addToList(reader, scope, EXPORTS_KEY, made.point);
-
-export const putForgotten = (reader: StoreReader, scope: string, serial: number): Put[] =>
-  addToList(reader, scope, FORGOTTEN_KEY, `${serial}`);
-
-export const readForgotten = (reader: StoreReader, scope: string): number[] =>
-  readList(reader, scope, FORGOTTEN_KEY).map(Number);
-
 export const areUndone = (taken: readonly Taken[]): boolean => taken.every((one) => one.isUndone);
-
-/** The exports count as new again: their first lines protect later deletions, and their edits get a warning. */
-export const forgetApplied = (scope: string): Put => putText(scope, EXPORTS_KEY, null);
 
 /** Makes the changed file the first of the known ones. */
 export function putKnownFile(scope: string, past: ZonePast, digest: string, lacks: Lacks): Put {
@@ -184,7 +170,8 @@ export function putKnownFile(scope: string, past: ZonePast, digest: string, lack
 type Lacks = KnownFile["lacks"];
 type EncodedTaken = [serial: number | null, row: string, more?: Partial<Taken>, version?: number];
 
-function decodeTaken(key: string, text: string, lacks: Lacks): Taken[] {
+export function decodeTaken(key: string, text: string | null, lacks: Lacks): Taken[] {
+  if (text === null) return [];
   return (JSON.parse(text) as EncodedTaken[]).map(([serial, digits, more, version]) => {
     const row = decodeRRset({ key, value: new Uint8Array(Buffer.from(digits, "base64")) });
     return {

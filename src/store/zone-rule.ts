@@ -39,6 +39,8 @@ export interface Verdict {
   readonly stored?: RRsetRow | undefined;
   /** What files have taken up of this RRset. */
   readonly taken?: readonly Taken[];
+  /** `taken` is as the store has it. */
+  readonly isUntouched?: true;
 }
 
 interface Judging extends ZonePast, FileOrigin {
@@ -167,9 +169,14 @@ function judgeRRset(
   stored: RRsetRow | undefined,
   inFile: RRset,
 ): Verdict {
-  const all = judging.taken.get(key) ?? [];
+  const all = judging.takenOf(key);
   if (stored === undefined && isUntouched(judging, key, all, inFile))
-    return { row: { ...inFile, base: baseOf(inFile) }, fate: "absorbed", taken: all };
+    return {
+      row: { ...inFile, base: baseOf(inFile) },
+      fate: "absorbed",
+      taken: all,
+      isUntouched: true,
+    };
   // A change may be the base of the next one.
   const ttls = all.map(({ row }) => row.ttl).filter((ttl) => !judging.ttls.includes(ttl));
   const j = ttls.length === 0 ? judging : { ...judging, ttls: [...ttls, ...judging.ttls] };

@@ -69,6 +69,15 @@ export function hasSeen(file: FileOrigin, change: Taken, said: string): boolean 
   return !change.isAhead || version <= exportedAt || baseOf(change.row) === said;
 }
 
+/** Tells the RRsets that have come and gone before all known files, once no revision has an older file. */
+export function goneBefore(files: readonly KnownFile[]): (changes: readonly Taken[]) => boolean {
+  const oldest = files.length < FILES_MAX ? 0 : Math.min(...files.map(({ version }) => version));
+  return (changes) =>
+    changes[0]?.row.base === "" &&
+    changes.at(-1)!.row.rdatas.length === 0 &&
+    changes.every(({ version = oldest, isAhead }) => version < oldest && !isAhead);
+}
+
 /** The file that the rows belong to comes first. */
 export function readKnownFiles(reader: StoreReader, scope: string, head: ZoneHead): KnownFile[] {
   if (head.file === null) return [];

@@ -6,7 +6,7 @@ import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { httpRequest } from "../support/daemon.ts";
+import { httpRequest, until } from "../support/daemon.ts";
 import {
   addSteered,
   addZone,
@@ -145,7 +145,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     await step([...addSteered("img", 21), apply("again")], { img: "21" });
   });
 
-  test("an export that is too large for a rollback says so, and so does its rollback", async (t) => {
+  test("an export that is larger than any change is rolled back", async (t) => {
     const { run, step, cluster, editConfig } = await createWorld(t, { isAlone: !isLong });
     const shop = "shop.example.org";
     await run(addZone("shop"), set("a", 30, shop), set("small", 10));
@@ -155,7 +155,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
         .toString("base64")
         .replace(/.{250}/g, '"$&" ')
         .trim();
-    for (let from = 0; from < 100; from += 20) {
+    for (let from = 0; from < 240; from += 20) {
       const changes = Array.from({ length: 20 }, (_, i) => {
         return { name: `n${from + i}.${shop}`, type: "TXT", ttl: 60, data: [noise()] };
       });
@@ -164,13 +164,12 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     }
     await run("export out");
     editConfig("out", { [`zones ${shop} strict`]: true });
-    const review = await run(apply("out"));
-    for (const text of [/ZONE_EXPORT_LARGE/, /warning: shop\S+ a rollback will lose/])
-      assert.match(review, text);
-    await step([set("b", 31, shop)], { "a.shop": "30", "b.shop": "31", small: "10" });
-    assert.match(await run(rollback(1)), /warning: shop\S+ records are lost until/);
-    await step([set("c", 32, shop)], { "a.shop": "", "c.shop": "32" });
-    await step([rollback(2)], { "a.shop": "30" });
+    assert.doesNotMatch(await run(apply("out")), /warning: /);
+    const change = (line: string) => until("the merge is stored", () => run(line));
+    await change(set("b", 31, shop));
+    await step([rollback(1)], { "a.shop": "30", "b.shop": "31", small: "10" });
+    await change(remove("a", shop));
+    await step([rollback(2)], { "a.shop": "" });
   });
 
   test("a change during a withdrawn rollout is named when the same files come again", async (t) => {

@@ -168,7 +168,7 @@ async function store(
   requests: readonly ChangeRequest[],
 ): Promise<Stored> {
   const { storeLog } = context;
-  const until = performance.now() + CONFLICTS_MS_MAX;
+  let until = performance.now() + CONFLICTS_MS_MAX;
   let isConfirmed = false;
   for (let tries = 0; ; tries += 1) {
     const basis = (await context.basisOf(apex)) ?? "the control thread was restarted";
@@ -179,10 +179,15 @@ async function store(
     if (prepared.kind === "behind") {
       if (basis.trouble !== undefined) throw new Error(basis.trouble);
     } else if (prepared.transaction.writes.length > 0) {
+      const sentAt = performance.now();
       const result = await storeLog.submit(prepared.transaction);
       if (result.kind === "done" && prepared.kind === "changes")
         return storedBy(apex, prepared, result);
-      if (result.kind === "done") context.count(COUNTER_UPDATE_FOLDED);
+      if (result.kind === "done" && prepared.kind === "rebase") {
+        context.count(COUNTER_UPDATE_FOLDED);
+        // A large one takes longer than conflicts may.
+        until += performance.now() - sentAt;
+      }
     } else if (prepared.kind === "changes") {
       // C2
       if (isConfirmed) return storedBy(apex, prepared, null);

@@ -21,6 +21,7 @@ import {
   type HistoryEntry,
   withHistory,
 } from "../../store/history-rows.ts";
+import { unpackPuts } from "../../store/packed-puts.ts";
 import type { StoreReader } from "../../store/reader.ts";
 import { horizonOf, type Range, type Transaction, type Write } from "../../store/transaction.ts";
 import { STAGED_KEYS } from "../../store/zone-past.ts";
@@ -42,7 +43,7 @@ import { openStoredZone, type StoredZone, TableBehind } from "./stored-zone.ts";
 export type Prepared =
   /** The zone in force is not as far as the store. */
   | { readonly kind: "behind" }
-  | { readonly kind: "rebase"; readonly transaction: Transaction }
+  | { readonly kind: "claim" | "rebase"; readonly transaction: Transaction }
   | PreparedChanges;
 
 export interface PreparedChanges {
@@ -86,6 +87,11 @@ function prepareAt(
   if (basis.version > 0 && basis.resets !== resets) throw new TableBehind();
   if (basis.rebase !== undefined) {
     if (basis.version !== head.version) throw new TableBehind();
+    const claim =
+      basis.rebase.isLarge &&
+      revision !== undefined &&
+      claimRebase(store, scope, storeLog.name, revision);
+    if (claim) return { kind: "claim", transaction: { ...against, ...claim } };
     return { kind: "rebase", transaction: { ...against, ...rebase(scope, basis) } };
   }
   const header = sourceZone(table, root, nameFromText(zone.apex)!);
@@ -161,18 +167,36 @@ function isOutdated(store: StoreReader, also: Transaction, revision: number | un
   return base > version || base < horizonOf(version) || [...reads, ...puts].some(isChanged);
 }
 
+const CLAIM_KEY = "claim";
+/** After this another server takes over. Milliseconds. */
+const CLAIM_MS = 60_000;
+
+/** Without a claim, each server would put its copy of a large rebase into the log. Null if this one has it. */
+function claimRebase(
+  store: StoreReader,
+  scope: string,
+  name: string,
+  revision: number,
+): Omit<Transaction, "base"> | null {
+  const row = store.get({ scope, key: CLAIM_KEY })?.value;
+  const own = { name, revision, atMs: Date.now() };
+  const held: typeof own | undefined = row && JSON.parse(Buffer.from(row).toString());
+  if (held?.revision === revision && Math.abs(own.atMs - held.atMs) < CLAIM_MS) {
+    if (held.name === name) return null;
+    throw new TableBehind();
+  }
+  const value = new TextEncoder().encode(JSON.stringify(own));
+  return { reads: [], writes: [{ kind: "put", scope, key: CLAIM_KEY, value }] };
+}
+
 /** P3. Overridden rows cannot come back with the old file. */
-function rebase(scope: string, basis: ZoneBasis): Pick<Transaction, "reads" | "writes"> {
+function rebase(scope: string, basis: ZoneBasis): Omit<Transaction, "base"> {
   const { dropped, fileSerial, puts = [] } = basis.rebase!;
   const deletions: Write[] =
     dropped === "all"
       ? [{ kind: "clear", scope, prefix: RRSET_KEYS }]
       : dropped.map((key) => ({ kind: "put", scope, key, value: null }));
-  const others = puts.map(([key, digits]): Write => {
-    const value = digits === null ? null : new Uint8Array(Buffer.from(digits, "base64"));
-    return { kind: "put", scope, key, value };
-  });
-  const unstaged: Write = { kind: "clear", scope, prefix: STAGED_KEYS };
+  const ended = [STAGED_KEYS, CLAIM_KEY].map((prefix): Write => ({ kind: "clear", scope, prefix }));
   const file = putFile(scope, {
     digest: basis.file!,
     serial: fileSerial,
@@ -180,6 +204,13 @@ function rebase(scope: string, basis: ZoneBasis): Pick<Transaction, "reads" | "w
   });
   return {
     reads: [FILE_KEY, SERIAL_KEY].map((key) => ({ scope, key })),
-    writes: [...deletions, ...others, unstaged, file, putSerial(scope, basis.serial)],
+    writes: [
+      ...deletions,
+      ...unpackPuts(scope, puts),
+      ...ended,
+      file,
+      putSerial(scope, basis.serial),
+    ],
+    isIndivisible: true,
   };
 }

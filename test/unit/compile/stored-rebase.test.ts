@@ -5,10 +5,10 @@ import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
 import { steeredIndex } from "../../../src/compile/steered-owners.ts";
 import { overlayRows } from "../../../src/compile/stored-rows.ts";
 import { readZone } from "../../../src/compile/zone.ts";
-import { BATCH_SIZE_MAX } from "../../../src/features/cluster/store/batch.ts";
 import { keepMergedSerials } from "../../../src/features/zones/rebases.ts";
 import { pointAt } from "../../../src/store/history-rows.ts";
 import {
@@ -18,6 +18,7 @@ import {
   writesOfNewZone,
   zoneScope,
 } from "../../../src/store/zone-rows.ts";
+import { goneBefore } from "../../../src/store/zone-seen.ts";
 import { until } from "../../support/daemon.ts";
 import { longTest } from "../../support/long.ts";
 import {
@@ -30,6 +31,9 @@ import {
 } from "../../support/record-servers.ts";
 
 const a = (name: string, last: number, ttl = 300): string => `${name} ${ttl} A 192.0.2.${last}`;
+
+const BULK = ` ${"x".repeat(250)}`.repeat(200);
+const bulk = (count: number) => Array.from({ length: count }, (_, i) => `n${i} 300 TXT${BULK}`);
 
 /** What is served with this file. The rebase changes neither that nor the serial. */
 async function edit(server: RecordServer, serial: number, ...lines: string[]): Promise<string[]> {
@@ -226,11 +230,10 @@ test("a TTL that has lost a conflict on the way forward does not return", async 
   assert.deepEqual(await edit(server, 1), [a("www", 2, 333)]);
 });
 
-test("an export that fits into a transaction only compressed is rolled back, and not in the control thread", async (t) => {
+test("a large export is rolled back, and not in the control thread", async (t) => {
   const shared = createSharedStore(t);
   const server = await startServer(t, shared, { tableMiB: 64 });
-  const data = ` ${"x".repeat(250)}`.repeat(200);
-  const lines = Array.from({ length: 100 }, (_, i) => `n${i} 300 TXT${data}`);
+  const lines = bulk(100);
   await server.put(...lines);
   await server.edit(10, ...lines);
   await server.commit({ pin: true });
@@ -244,24 +247,49 @@ test("an export that fits into a transaction only compressed is rolled back, and
   assert.equal(server.served().length, lines.length);
 });
 
-longTest("a rollback that restores very much stays within one transaction", async (t) => {
+longTest("an export above the limit is not loaded, and no record is lost", async (t) => {
+  const server = await startServer(t, createSharedStore(t), { tableMiB: 512, lines: [] });
+  const lines = bulk(2050);
+  assert.equal((await server.put(...lines)).outcome, "done");
+  await server.edit(10, ...lines);
+  assert.equal(server.loop.core.zones.get(APEX).faults[0].key, "ZONE_EXPORT_LARGE");
+  assert.equal((await edit(server, 1)).length, lines.length);
+});
+
+test("only records that came and went before the last 100 files can be forgotten", () => {
+  const files = Array.from({ length: 101 }, (_, i) => ({ version: 110 - i }));
+  const added = { version: 1, row: { base: "", rdatas: [[1]] } };
+  const deleted = (version: number) => ({ version, row: { base: "ab", rdatas: [] } });
+  const cases = [[added, deleted(9)], [added, deleted(10)], [added], [deleted(9)], []];
+  assert.deepEqual(cases.map(goneBefore(files)), [true, false, false, false, false]);
+  assert.equal(goneBefore(files.slice(1))(cases[0]), false);
+});
+
+test("a large merge waits for the server that has claimed it, until the claim is old", async (t) => {
   const shared = createSharedStore(t);
-  const server = await startServer(t, shared, { tableMiB: 64 });
+  const server = await startServer(t, shared, { tableMiB: 64, revision: 1 });
   const noise = () =>
     randomBytes(37_500)
       .toString("base64")
       .replace(/.{250}/g, " $&");
-  const lines = Array.from({ length: 80 }, (_, i) => `n${i} 300 TXT${noise()}`);
-  assert.equal((await server.put(...lines)).outcome, "done");
-  for (const file of [[10, ...lines], [11]]) {
-    await server.edit(...file);
-    await server.commit({ pin: true });
-  }
-  await server.edit(1);
-  const { puts } = server.loop.rows.served(APEX).rebase;
-  const size = puts.reduce((sum, [, value]) => sum + Buffer.byteLength(value ?? "", "base64"), 0);
-  assert.ok(size < BATCH_SIZE_MAX, `${size} octets`);
-  assert.equal(server.served().length, lines.length);
+  const lines = Array.from({ length: 30 }, (_, i) => `n${i} 300 TXT${noise()}`);
+  await server.put(...lines);
+  shared.revision = server.state.revision = 2;
+  await server.edit(10, ...lines);
+  const key = { scope: zoneScope(APEX), key: "claim" };
+  const claim = (atMs: number) =>
+    shared.write([
+      {
+        kind: "put",
+        ...key,
+        value: Buffer.from(JSON.stringify({ name: "other", revision: 2, atMs })),
+      },
+    ]);
+  claim(Date.now());
+  const merged = server.commit({ pin: true });
+  assert.equal(await Promise.race([merged, pause(1000, "waits")]), "waits");
+  claim(0);
+  assert.deepEqual([(await merged).outcome, shared.reader.get(key).value], ["done", null]);
 });
 
 test("a change that has won against a rollout outlasts the rollback of the next export", async (t) => {

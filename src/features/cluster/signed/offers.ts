@@ -191,10 +191,11 @@ function offerOf(s: State, apex: string, sequence: number): Offer {
   if (outline !== null) s.kept.offer(apex, sequence);
   else if (record === undefined) s.latest.delete(apex);
   const served = rows.served(apex);
+  const rebase = served?.rebase?.isLarge ? undefined : served?.rebase;
   const status: OfferStatus = {
     ...s.troubles.get(apex),
     // A journal is a file of this server.
-    basis: served === null ? undefined : ({ ...served, journal: undefined } as never),
+    basis: served === null ? undefined : ({ ...served, rebase, journal: undefined } as never),
     faults: errorsFirst(record?.faults ?? []).slice(0, FAULTS_MAX),
   };
   return { apex, sequence, outline, status: JSON.stringify(status) };
