@@ -1,20 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Compares the file that a zone is to have, and its rows, with what a table serves of it. */
 import type { Fault } from "../base/faults.ts";
-import { listText } from "../base/list-text.ts";
 import { Type } from "../dns/iana.ts";
 import { nameFromText, nameToText } from "../dns/names.ts";
 import { digest } from "../keys/key-pair.ts";
 import { steeredTypes } from "../review/addresses.ts";
 import { noEffects } from "../review/aliases.ts";
 import { childrenOf } from "../review/children.ts";
+import { createHiddenNames } from "../review/hidden-names.ts";
 import { isDelegated, isPointer, type RecordHarms } from "../review/records.ts";
 import { reviewVersion, typesInTable } from "../review/versions.ts";
 import { rrsetsAt } from "../store/zone-rule.ts";
 import type { TableViews } from "../table/reader.ts";
 import { sourceZone } from "../table/zone-records.ts";
-import { typesAt } from "../zone/owner-index.ts";
-import { hiddenAdditions, type ZoneWithChildren } from "./hidden-additions.ts";
+import { ownerName, typesAt } from "../zone/owner-index.ts";
 import { readChangedZone, type ZoneJob } from "./zone.ts";
 
 export interface ServedTable {
@@ -25,35 +24,35 @@ export interface ServedTable {
 
 export interface NextZoneReview extends RecordHarms {
   readonly faults: readonly Fault[];
-  /** One line for each zone of the API that hides new names. */
-  readonly hidden: readonly string[];
   /** The file wins against some row. */
   readonly overrides: boolean;
   /** Of the records of `owners`. A zone with errors is not loaded, and has no harms and none of these. */
   readonly types: ReadonlyMap<string, readonly number[]>;
 }
 
-/** Names in one line. */
-const NAMED_MAX = 5;
+export interface NextZoneJob extends Omit<ZoneJob, "known" | "strict"> {
+  /** The apexes of the zones below it. */
+  readonly children: readonly string[];
+}
 
 export function reviewNextZone(
   { views, root }: ServedTable,
-  job: Omit<ZoneJob, "known" | "strict"> & ZoneWithChildren,
+  job: NextZoneJob,
   owners: readonly string[],
 ): NextZoneReview {
   const { zone, faults, overridden = [] } = readChangedZone(job);
   const read = { harms: [], aliases: noEffects(), faults, overrides: overridden.length > 0 };
-  if (zone === null) return { ...read, hidden: [], types: new Map() };
-  const { value } = zone;
+  if (zone === null) return { ...read, types: new Map() };
+  const { value, index } = zone;
   const recordsAt = (name: Uint8Array) => typesAt(zone, name);
   const types = new Map(owners.map((one) => [one, recordsAt(nameFromText(one)!)]));
   const served = root === 0 ? null : sourceZone(views, root, value.apex);
-  const hidden = Array.from(
-    hiddenAdditions(job, zone, (owner) => typesInTable(views, served, owner)),
-    ([child, names]) =>
-      `${listText([...names], NAMED_MAX)}: hidden in ${job.apex} by the zone ${child} of the API`,
-  );
-  if (served === null) return { ...read, hidden, types };
+  const children = new Set(job.children);
+  const hidden = createHiddenNames(job.apex, (name) => children.has(name));
+  const servedAt = (owner: Uint8Array) => typesInTable(views, served, owner).records;
+  for (let i = 0; children.size > 0 && i < index.ownerCount; i += 1)
+    hidden.addRecords(ownerName(value, index, i), servedAt, recordsAt);
+  if (served === null) return { ...read, harms: hidden.harms(), types };
   const shards = Array.from(served.shardRefs, (ref) => ({ views, ref }));
   const work = reviewVersion(
     { apex: served.apex, shards, policies: served.aliases },
@@ -72,6 +71,7 @@ export function reviewNextZone(
     childrenOf(views, () => root, value.apex, digest),
   );
   for (let step = work.next(); ; step = work.next()) {
-    if (step.done) return { ...read, ...step.value, hidden, types };
+    if (step.done)
+      return { ...read, ...step.value, harms: [...step.value.harms, ...hidden.harms()], types };
   }
 }

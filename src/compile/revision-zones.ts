@@ -18,14 +18,13 @@ import { type RRsetRow, readRRsetRows, readZoneHead, zoneScope } from "../store/
 import { isOverride, judgeRows, overrideText, rrsetText } from "../store/zone-rule.ts";
 import { readRegular } from "../system/file.ts";
 import { refusesZone } from "../zone/strict.ts";
-import type { ZoneWithChildren } from "./hidden-additions.ts";
-import { reviewNextZone, type ServedTable } from "./next-zone.ts";
+import { type NextZoneJob, reviewNextZone, type ServedTable } from "./next-zone.ts";
 import { fetchZone, nextRevision } from "./revision-files.ts";
 import { steeredIndex } from "./steered-owners.ts";
 import { unexportedIn } from "./stored-rows.ts";
 import { compileZone, type FileStamp, readZone, stampOf, type ZoneJob } from "./zone.ts";
 
-export interface NextZone extends ZoneWithChildren, Pick<Zone, "aliases"> {
+export interface NextZone extends Pick<NextZoneJob, "apex" | "steered" | "aliases" | "children"> {
   readonly strict: boolean | undefined;
   /** Only its settings change. */
   readonly keepsFile: boolean;
@@ -83,8 +82,6 @@ export const noZones = (): RevisionZones => {
 const DATA_MAX = 120;
 const FAULTS_MAX = 1000;
 
-const isHarm = ({ key }: Fault): boolean => key === "ZONE_EXPORT_LARGE";
-
 export async function reviewRevisionZones(job: RevisionZonesJob): Promise<RevisionZones> {
   const { stateFolder, changes, served } = job;
   const missing = new Set<FileDigest>();
@@ -103,7 +100,7 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
     for (const { path, owners, strict, keepsFile, ...zone } of zones) {
       const file = path === "" ? "" : await fetchZone(source, path);
       const store = storeOf(zone.apex);
-      const { harms, hidden, aliases, types, overrides, ...review } = reviewNextZone(
+      const { harms, aliases, types, overrides, ...review } = reviewNextZone(
         served,
         { ...zone, file, store, ...(file === "" && { isFromStore: true }) },
         owners,
@@ -116,15 +113,13 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
         (one) => refusesZone(one, strict) && one.key !== "ZONE_STORE_UNREADABLE",
       );
       if (error) found.rejected.push(`servers will reject ${zone.apex}: ${error.detail}`);
-      found.harms.push(...hidden);
       if (keepsFile) continue;
       files.set(zone.apex, file);
-      found.harms.push(...harms, ...faults.filter(isHarm).map(({ detail }) => detail));
+      found.harms.push(...harms);
       addEffects(found.aliases, aliases);
       found.edited.add(zone.apex);
       for (const [owner, own] of types) found.types.set(owner, own);
-      const findings = found.faults.length < FAULTS_MAX ? faults.filter((one) => !isHarm(one)) : [];
-      for (const one of findings) found.faults.push(one);
+      for (const one of found.faults.length < FAULTS_MAX ? faults : []) found.faults.push(one);
       if (overrides && file !== "")
         for (const line of overriddenBy(reader, zone.apex, file)) found.overridden.push(line);
     }

@@ -358,13 +358,16 @@ export function lostByAdoption(files: DesiredState, apex: string, row: ZoneHome)
   const rests = !hasOwnFile(zone) && !hasPrimaries(settings);
   return [
     ...lost.map((field) => replacedText(field, apex)),
+    ...(sameValue(ours.transfer.catalog, zone.transfer.catalog) || !ours.transfer.catalog
+      ? []
+      : [replacedText("catalog", apex)]),
     ...(rests
       ? [`all records of the zone ${apex}, set by API, until it is removed from the files`]
       : []),
   ];
 }
 
-const replacedText = (field: Field, apex: string): string =>
+const replacedText = (field: Field | "catalog", apex: string): string =>
   `${field} of the zone ${apex}, set by API, is replaced by the files`;
 
 /** The settings of `zone`: as the API has written them, unless the files have changed them. */

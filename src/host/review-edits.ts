@@ -36,7 +36,7 @@ import { lostTargets, ownersToKnow, reviewAddresses } from "../review/addresses.
 import { addEffects, failingAliases, noEffects } from "../review/aliases.ts";
 import { childrenOf } from "../review/children.ts";
 import { servedNames } from "../review/served-names.ts";
-import { reviewBuilt, typesInTable } from "../review/versions.ts";
+import { reviewAdded, reviewBuilt, typesInTable } from "../review/versions.ts";
 import { idleSettings, reviewZones, staleSecondaries } from "../review/zones.ts";
 import type { StoreReader } from "../store/reader.ts";
 import { unpackZone } from "../table/packed-zone.ts";
@@ -95,6 +95,8 @@ export function createEditReview(
   let steering: Steering | null = null;
   /** By apex. A new target is looked up before its zone is served. */
   const aliases = new Map<string, AliasEffects>();
+  /** New zones, whose names are known only when they are compiled. */
+  const added: string[] = [];
   const signing = createSigningReview(loop);
   let lastFaults: readonly Fault[] = [];
   const hold = (line: string, apex?: string): void => {
@@ -128,6 +130,17 @@ export function createEditReview(
       if (serial === null || serial !== loop().signing.sourceSerial(apex) || isSigned(apex))
         resent.delete(apex);
     return staleSecondaries([...resent.keys()]);
+  };
+  const isZone = (name: string): boolean => zoneAt(loop().core.desired, name) !== undefined;
+  const sourceOf = (apex: Uint8Array) =>
+    sourceZone(memory.table, currentRoot(memory.control), apex);
+  const settleAdded = (): void => {
+    if (added.length === 0) return;
+    const found = finishInSlices(reviewAdded(memory.table, added.splice(0), sourceOf, isZone)).then(
+      keep,
+      fail,
+    );
+    running = running.then(() => found);
   };
   const settle = (): void => {
     try {
@@ -174,6 +187,7 @@ export function createEditReview(
     };
     keep([...steeredAwayRows(reader(), before, changes.put, served.recordTypes)]);
     for (const { apex, isFromApi } of changes.put) {
+      if (!isFromApi && !zoneAt(before, apex)) added.push(apex);
       // The log gets those when the row is settled.
       if (storedZones.unsettled.has(apex))
         for (const line of storedZones.overriddenOf(apex)) hold(line);
@@ -218,10 +232,11 @@ export function createEditReview(
       const apex = nameToText(next.apex);
       if (!isJoining) signing.edited(apex);
       const root = () => currentRoot(memory.control);
-      const inTable = (owner: Uint8Array) =>
-        typesInTable(views, sourceZone(views, root(), next.apex), owner);
+      const inTable = (owner: Uint8Array) => typesInTable(views, sourceOf(next.apex), owner);
       const children = childrenOf(views, root, next.apex, digest);
-      const work = finishInSlices(reviewBuilt(views, header, policies, next, inTable, children));
+      const work = finishInSlices(
+        reviewBuilt(views, header, policies, next, { inTable, children, isZone }),
+      );
       const reviewed = work.catch((error) => void fail(error));
       const findings = isJoining ? null : faults;
       // In the order of the edits, since each may have mended what those before it have found.
@@ -240,6 +255,7 @@ export function createEditReview(
       if ((addresses !== null || signing.isDue()) && loop().serving.awaited() !== "job") {
         settle();
         settleSigning();
+        settleAdded();
       }
       if (aliases.size > 0 && loop().serving.awaited() !== "job") settleAliases();
       if ((unreported.lines.size > 0 || steering) && performance.now() > unreported.at + KEPT_MS)
@@ -248,6 +264,7 @@ export function createEditReview(
     async take() {
       settle();
       settleSigning();
+      settleAdded();
       await running;
       settleAliases();
       if (steering !== null) {

@@ -54,8 +54,8 @@ export interface RolloutReview {
   stage(files: DesiredState | null, steering: DesiredState | null): void;
   /** One line for each cause. `changed` is asked only during a rollout. Errors are found only once it is made. */
   losses(apex: string, changed: () => readonly ChangedType[], isMade: boolean): Promise<string[]>;
-  /** The names that it adds, and that a new zone would hide. If that is not known, the promotion tells. */
-  hiddenBy(apex: string): Promise<Hidden>;
+  /** The names that it adds, and that a new zone would hide. A text says why that is not known. */
+  hiddenBy(apex: string): Promise<Hidden | string>;
 }
 
 interface Rollout {
@@ -71,6 +71,9 @@ const LINES_MAX = 10;
 const ROWS_MAX = 1000;
 /** These decide whether other names and types are valid. */
 const STRUCTURAL: readonly number[] = [Type.NS, Type.DS, Type.DNAME, Type.ALIAS];
+
+const notCompared = (error: unknown): string =>
+  `not compared with the revision that is being rolled out: ${reasonOf(error)}`;
 
 export function createRolloutReview(host: () => Host): RolloutReview {
   let rollout: Rollout | null = null;
@@ -88,15 +91,15 @@ export function createRolloutReview(host: () => Host): RolloutReview {
         return firstLines([...new Set(found)], LINES_MAX);
       } catch (error) {
         rollout?.compared.delete(apex);
-        return [`not compared with the revision that is being rolled out: ${reasonOf(error)}`];
+        return [notCompared(error)];
       }
     },
     async hiddenBy(apex) {
       try {
         return rollout && (await hiddenBy(host(), rollout, apex));
-      } catch {
+      } catch (error) {
         rollout?.compared.clear();
-        return null;
+        return notCompared(error);
       }
     },
   };

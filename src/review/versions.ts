@@ -6,7 +6,7 @@
 import { aliasOf } from "../base/alias-id.ts";
 import { compareOctets } from "../base/octets.ts";
 import { Type } from "../dns/iana.ts";
-import { equalName, nameFromText } from "../dns/names.ts";
+import { equalName, nameFromText, nameToText } from "../dns/names.ts";
 import { NODE_FLAG_CUT, NODE_FLAG_OCCLUDED, RRSET_FLAG_STEERED } from "../layout/gen/enums.ts";
 import * as layout from "../layout/gen/table.ts";
 import { type BuiltZone, shardOctets } from "../table/build-zone.ts";
@@ -16,6 +16,7 @@ import { findNode, readNames, readRRset } from "../table/shard-nodes.ts";
 import type { ZoneHeader } from "../table/table-image.ts";
 import { ownerShard, type ZonePlace } from "../table/zone-records.ts";
 import type { Children } from "./children.ts";
+import { createHiddenNames, type IsZone } from "./hidden-names.ts";
 import { createRecordReview, givesAddress, HIDDEN, isAnswer, type RecordHarms } from "./records.ts";
 
 export interface NameTypes {
@@ -52,10 +53,7 @@ export function* reviewVersion(
   const typesAfter = (owner: Uint8Array) => allOf(after(owner));
   const review = createRecordReview({ apex, typesAfter, children });
   for (const shard of before.shards) {
-    for (const labels of readNames(shard.views, shard.ref)) {
-      const owner = new Uint8Array(labels.length + apex.length);
-      owner.set(labels);
-      owner.set(apex, labels.length);
+    for (const owner of ownersIn(shard, apex)) {
       const [was, is] = [typesIn(shard, before, owner), after(owner)];
       const isNewlySteered = was.steered.length === 0 && is.steered.length > 0;
       const gone = was.records.filter((type) => !is.records.includes(type));
@@ -77,7 +75,22 @@ export function* reviewVersion(
   return review.result();
 }
 
+function* ownersIn({ views, ref }: Shard, apex: Uint8Array): Generator<Uint8Array> {
+  for (const labels of readNames(views, ref)) {
+    const owner = new Uint8Array(labels.length + apex.length);
+    owner.set(labels);
+    owner.set(apex, labels.length);
+    yield owner;
+  }
+}
+
 const allOf = ({ records, steered }: NameTypes): readonly number[] => [...records, ...steered];
+
+interface Neighbours {
+  readonly inTable: (owner: Uint8Array) => NameTypes;
+  readonly children: Children;
+  readonly isZone: IsZone;
+}
 
 /**
  * The shards in which `built` differs are copied at once, so the table may change during the review. `built` may lack
@@ -88,26 +101,62 @@ export function reviewBuilt(
   header: ZoneHeader,
   policies: readonly string[],
   built: BuiltZone,
-  inTable: (owner: Uint8Array) => NameTypes,
-  children: Children,
+  { inTable, children, isZone }: Neighbours,
 ): Generator<void, RecordHarms> {
   const [old, next] = [header.shardDigests, built.shards.digests];
   const isSame = (at: number): boolean =>
     old.length === next.length && compareOctets(old, at, DIGEST_SIZE, next, at, DIGEST_SIZE) === 0;
-  const shards = [...header.shardRefs]
-    .filter((_, i) => !isSame(i * DIGEST_SIZE))
-    .map((ref) => views.u8.slice(ref, ref + views.u32[(ref + layout.SEGMENT_LENGTH) >> 2]!))
-    .map((copy) => ({ views: viewsOf(copy), ref: 0 }));
+  const copies = Array.from(header.shardRefs, (ref, i): Shard | null => {
+    if (isSame(i * DIGEST_SIZE)) return null;
+    const end = ref + views.u32[(ref + layout.SEGMENT_LENGTH) >> 2]!;
+    return { views: viewsOf(views.u8.slice(ref, end)), ref: 0 };
+  });
+  const before = { apex: built.apex, shards: copies.filter((one) => one !== null), policies };
   const opened: Shard[] = [];
-  return reviewVersion(
-    { apex: built.apex, shards, policies },
-    (owner) => {
-      const i = ownerShard(built, owner);
-      opened[i] ??= { views: viewsOf(shardOctets(built.shards, i)), ref: 0 };
-      return opened[i].views.u8.length === 0 ? inTable(owner) : typesIn(opened[i], built, owner);
-    },
-    children,
-  );
+  const open = (i: number): Shard =>
+    (opened[i] ??= { views: viewsOf(shardOctets(built.shards, i)), ref: 0 });
+  const after = (owner: Uint8Array): NameTypes => {
+    const shard = open(ownerShard(built, owner));
+    return shard.views.u8.length === 0 ? inTable(owner) : typesIn(shard, built, owner);
+  };
+  const had = (owner: Uint8Array) =>
+    typesIn(copies[ownerShard(header, owner)]!, before, owner).records;
+  function* review(): Generator<void, RecordHarms> {
+    const { harms, aliases } = yield* reviewVersion(before, after, children);
+    const hidden = createHiddenNames(nameToText(built.apex), isZone);
+    const count = next.length / DIGEST_SIZE;
+    for (let i = 0; i < count; i += 1) {
+      if (copies[i] === null) continue;
+      for (const owner of ownersIn(open(i), built.apex))
+        hidden.addRecords(owner, had, (name) => after(name).records);
+      yield;
+    }
+    return { harms: [...harms, ...hidden.harms()], aliases };
+  }
+  return review();
+}
+
+/** The hidden names of zones that were added. The table may change after each shard, so `find` is asked each time. */
+export function* reviewAdded(
+  views: TableViews,
+  apexes: readonly string[],
+  find: (apex: Uint8Array) => ZonePlace | null,
+  isZone: IsZone,
+): Generator<void, string[]> {
+  const harms: string[] = [];
+  for (const text of apexes) {
+    const [apex, hidden] = [nameFromText(text)!, createHiddenNames(text, isZone)];
+    for (let i = 0; ; i += 1) {
+      const zone = find(apex);
+      const ref = zone?.shardRefs[i];
+      if (ref === undefined) break;
+      const has = (name: Uint8Array) => typesInTable(views, zone, name).records;
+      for (const owner of ownersIn({ views, ref }, apex)) hidden.addRecords(owner, () => [], has);
+      yield;
+    }
+    for (const line of hidden.harms()) harms.push(line);
+  }
+  return harms;
 }
 
 function typesIn(

@@ -7,10 +7,12 @@ import { sameValue } from "../base/same-value.ts";
 import type { ListChanges } from "../base/sorted-list.ts";
 import { Type } from "../dns/iana.ts";
 import { nameToText } from "../dns/names.ts";
-import { zoneAt } from "../resource/changes.ts";
+import { apexOf, zoneAt } from "../resource/changes.ts";
 import { isSecondary } from "../resource/roles.ts";
 import { isToBeSigned } from "../resource/signing.ts";
+import { changedNames } from "../resource/steered-names.ts";
 import type { AccessRule, DesiredState, Zone } from "../resource/types.ts";
+import { createHiddenNames, type IsZone } from "./hidden-names.ts";
 import type { ServedNames } from "./served-names.ts";
 
 /** Zones or names in one line. */
@@ -20,16 +22,23 @@ const HIDING_MAX = 20;
 const REFUSED = "secondaries are refused, because steered names need `transferSteered: flatten`";
 const STAYS_SIGNED = "the zone stays signed until it gets `dnssec: off`";
 
-/** `changes.put` may have unchanged zones. Zones with the same harm share a line. */
+/** `changes.put` may have unchanged zones. Zones with the same harm share a line. `all`: if `before` is an excerpt. */
 export function reviewZones(
   before: Pick<DesiredState, "zones">,
   { removed, put }: ListChanges<Zone>,
   served: ServedNames,
+  all = before,
 ): string[] {
   const hiding: string[] = [];
+  const [ended, given] = [new Set(removed), new Set(put.map(apexOf))];
+  const isZone: IsZone = (name) =>
+    given.has(name) || (!ended.has(name) && zoneAt(all, name) !== undefined);
   for (const zone of put) {
-    if (hiding.length < HIDING_MAX && !zoneAt(before, zone.apex))
-      hiding.push(...hiddenBy(zone, served));
+    if (hiding.length >= HIDING_MAX) break;
+    const old = zoneAt(before, zone.apex);
+    if (!old) hiding.push(...hiddenBy(zone, served));
+    if (zone.steered.length > 0)
+      hiding.push(...hiddenSteering(old, zone, isZone).slice(0, HIDING_MAX));
   }
   const others = linesOf(before, put, (old, zone) => [
     ...transferHarms(old, zone),
@@ -104,6 +113,13 @@ export function endedZones(apexes: readonly string[]): string[] {
 function hiddenBy({ apex }: Zone, served: ServedNames): string[] {
   const hidden = served.hiddenBy(apex);
   return hidden === null ? [] : [hiddenText(apex, hidden)];
+}
+
+function hiddenSteering(old: Zone | undefined, { apex, steered }: Zone, isZone: IsZone): string[] {
+  const hidden = createHiddenNames(apex, isZone);
+  for (const [owner, was] of changedNames(old?.steered ?? [], steered))
+    if (was === undefined) hidden.addSteered(owner);
+  return hidden.harms();
 }
 
 export function hiddenText(

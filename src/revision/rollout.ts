@@ -70,7 +70,7 @@ export function nextStage({ stages, percent }: Pick<Rollout, "stages" | "percent
   return stages.find((one) => one > percent) ?? null;
 }
 
-/** In place of the review of a promotion. What cannot be found out is reported, and stops nothing. */
+/** In place of a review that has failed. */
 export function unreviewed(why: string) {
   return { warnings: [`cannot tell what the files do: ${why}`], refusals: [] };
 }

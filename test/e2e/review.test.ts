@@ -453,3 +453,41 @@ test("a reload names what the files take from the API, and a forwarded zone lose
   await run("reload");
   assert.deepEqual(await ask(server.v4, "a.away.test."), [DATA.A]);
 });
+
+test("names that are added below a zone of the API are reported once", async (t) => {
+  const site = createSite(t, sections());
+  const hosts = Array.from({ length: 5000 }, (_, i) => `h${i} A 192.0.2.1`).join("\n");
+  for (const file of ["zone", "api"]) site.write(file, zoneText(1));
+  await startTestDaemon(site);
+  const hiddenBy = async (words: string) => {
+    const { code, out, err } = await runVerb(site, ...words.split(" "));
+    assert.equal(code, 0, out + err);
+    return `${(out + err).match(/(\S+, )*\S+(?=: hidden in)/g) ?? ""}`;
+  };
+  for (const apex of [
+    "shop.example.org",
+    "cut.example.org",
+    "shop.new.example",
+    "shop.more.example",
+  ])
+    await hiddenBy(`zone add ${apex} --nameservers ns.invalid`);
+  const lines: string[] = [];
+  for (const [more, hidden] of [
+    [`${hosts}\na.shop TXT x`, "a.shop.example.org."],
+    ["B.Shop TXT x", "b.shop.example.org."],
+    ["cut NS ns.cut\nns.cut A 192.0.2.1\na.shop TXT y", ""],
+  ]) {
+    lines.push(more);
+    site.write("zone", zoneText(lines.length + 1, ...lines));
+    assert.equal(await hiddenBy("reload"), hidden);
+  }
+  const all = sections({ "c.shop": "four" });
+  site.configure(all);
+  assert.equal(await hiddenBy("reload"), "c.shop.example.org.");
+  site.write("parent", zoneText(1, "a.shop TXT x"));
+  site.configure({ ...all, zones: { ...all.zones, "new.example": { file: "parent" } } });
+  assert.equal(await hiddenBy("reload"), "a.shop.new.example.");
+  assert.equal(await hiddenBy("zone add more.example --file parent"), "a.shop.more.example.");
+  await hiddenBy("steer remove c.shop.example.org");
+  assert.match(await hiddenBy("undo --yes"), /^c\.shop\.example\.org/);
+});

@@ -40,6 +40,7 @@ const sections = () => ({
   zones: {
     "a.example": { file: "a.zone", steer: { cdn: "web" }, ...ACCESS },
     "kid.a.example": { file: "b.zone" },
+    "own.a.example": { file: "b.zone" },
     "b.example": { file: "b.zone", allowTransfer: ["192.0.2.0/24"] },
     "c.example": { file: "c.zone" },
   },
@@ -103,6 +104,14 @@ const HARMS = [
     finding: "www.a.example.: hidden in a.example. by the new zone www.a.example.",
     edit: (all) => (all.zones["www.a.example"] = { file: "b.zone" }),
     command: "zone add www.a.example --file b.zone",
+  },
+  {
+    finding: "x.own.a.example.: hidden in a.example. by the zone own.a.example.",
+    more: "x.own TXT x",
+  },
+  {
+    finding: "y.own.a.example.: hidden in a.example. by the zone own.a.example.",
+    edit: (all) => (all.zones["a.example"].steer["y.own"] = "web"),
   },
   {
     finding: "b.example.: transfers are no longer allowed to 192.0.2.0/24",
@@ -258,7 +267,7 @@ test("a cluster: apply, rollout, REST, rollback, joining, and the way back from 
   site.replace("azimuth.yaml", "zones: {}\n");
   names(
     await on("apply azimuth.yaml --yes"),
-    "a.example., b.example., c.example., kid.a.example.: these zones are no longer served",
+    "a.example., b.example., c.example., kid.a.example., own.a.example.: these zones are no longer served",
     "apply",
   );
   assert.deepEqual(await www(), []);

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A change that is made during a rollout stays, or its reply says that it will not. */
 import assert from "node:assert/strict";
+import { hash } from "node:crypto";
 import { appendFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
-import { until, zoneText } from "../support/daemon.ts";
+import { httpRequest, until, zoneText } from "../support/daemon.ts";
 import {
   addZone,
   apply,
@@ -13,6 +15,7 @@ import {
   rollback,
   set,
 } from "../support/export-cluster.ts";
+import { stateFolder } from "../support/follow.ts";
 import { requesterOf, tokensOf } from "../support/limited.ts";
 import { isLong } from "../support/long.ts";
 import { freePort } from "../support/ports.ts";
@@ -162,7 +165,7 @@ test("a promotion shows what has changed since the review, and brings no zone th
       label !== "other",
       label,
     );
-  assert.match(await run(PROMOTE), /a\.shop\S+ hidden .*\n.*a\.mall\S+ hidden /);
+  assert.match(await run(PROMOTE), /a\.mall\S+ hidden .*\n.*a\.shop\S+ hidden /);
   await step([], { "a.deep": "2" });
 });
 
@@ -197,3 +200,27 @@ test("with requireForce a harmful promotion needs force, unless its revision had
     /warning: .*sub\.example/,
   );
 });
+
+for (const requireForce of [false, true]) {
+  test(`a revision whose review fails ${requireForce ? "needs force" : "gets a warning"}`, async (t) => {
+    const { cluster } = await createWorld(t, {
+      isAlone: true,
+      node: [`requireForce: ${requireForce}`],
+    });
+    const socket = join(stateFolder(cluster, "one"), "control.sock");
+    const send = (method, path, body) =>
+      httpRequest(`http://localhost/api/v1/${path}`, method, socket, body);
+    const config = "zones: 1";
+    const digest = hash("sha256", config);
+    await send("PUT", `revisions/files/${digest}`, {
+      size: config.length,
+      offset: 0,
+      data: btoa(config),
+    });
+    const { status, text } = await send("POST", "revisions", {
+      files: [{ path: "azimuth.yaml", digest }],
+    });
+    assert.match(text, /cannot tell what the files do/);
+    assert.equal(status >= 400, requireForce);
+  });
+}

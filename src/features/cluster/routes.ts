@@ -18,7 +18,12 @@ import type {
   PreviewDocument,
   RevisionFiles,
 } from "../../revision/documents.ts";
-import { STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../../revision/rollout.ts";
+import {
+  STAGE_SECS_MAX,
+  STAGES_WANTED,
+  stagesTrouble,
+  unreviewed,
+} from "../../revision/rollout.ts";
 import { fleetPage } from "./fleet-page.ts";
 import { historyRoutes } from "./history-routes.ts";
 import {
@@ -394,7 +399,9 @@ async function createRevision(
   const preview = await cluster.previewFiles(new Map(files));
   // The cluster refuses a file that was not sent, and each server one with errors.
   const review: Partial<PreviewDocument> =
-    preview.kind === "answer" ? (preview.value as PreviewDocument) : {};
+    preview.kind === "answer"
+      ? (preview.value as PreviewDocument)
+      : { harms: unreviewed(preview.detail).warnings };
   if (review.broken?.length && !body.force && !body.staged?.force)
     return breaksReply(review.broken);
   const make = (base: number): Promise<Reply> => {

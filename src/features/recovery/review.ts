@@ -24,6 +24,7 @@ import type { DesiredState, Zone } from "../../resource/types.ts";
 import { lostTargets, ownersToKnow, reviewAddresses } from "../../review/addresses.ts";
 import { addEffects, noEffects, strandedAliases, targetsIn } from "../../review/aliases.ts";
 import { namesAtRoot } from "../../review/served-names.ts";
+import { createZoneTree } from "../../review/zone-tree.ts";
 import { idleSettings, reviewZones } from "../../review/zones.ts";
 import { STORE_FILE } from "../../store/database.ts";
 import { openStoreReader } from "../../store/reader.ts";
@@ -105,8 +106,15 @@ function compare(
   const owners = Map.groupBy(asked, (one) => zoneAbove(after, one)?.apex);
   const types = new Map<string, readonly number[]>();
   const aliases = noEffects();
+  const childZones = createZoneTree();
   for (const zone of changedZones(before, after, sources)) {
-    const job = { ...zone, copies: sources.copies, store: { stateFolder: sources.folders[1] } };
+    const children = childZones(after, zone.apex).map(apexOf);
+    const job = {
+      ...zone,
+      children,
+      copies: sources.copies,
+      store: { stateFolder: sources.folders[1] },
+    };
     const found = reviewNextZone(table, job, owners.get(zone.apex) ?? []);
     harms.push(...found.harms);
     addEffects(aliases, found.aliases);

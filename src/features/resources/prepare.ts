@@ -87,6 +87,7 @@ export function prepareChange(
     states,
     apexes.filter((one) => !options.newZones?.includes(one)),
     served,
+    core.desired,
   );
   const lost = lossesOf(core, states, served.hasAddress);
   // With `replacesRecords` the same transaction may give a name records.
@@ -160,11 +161,12 @@ function harmsOf(
   states: Checked["states"],
   apexes: readonly string[],
   served: ServedNames,
+  all: DesiredState,
 ): string[] {
   const [zones, put] = states.map((state) =>
     apexes.toSorted().flatMap((apex) => zoneAt(state, apex) ?? zoneAt(files.state, apex) ?? []),
   );
-  return reviewZones({ zones: zones! }, { removed: [], put: put! }, served);
+  return reviewZones({ zones: zones! }, { removed: [], put: put! }, served, all);
 }
 
 /** Steering needs no more of a zone than its name. */

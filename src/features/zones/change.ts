@@ -102,17 +102,19 @@ export function evaluateChange(
   const after = withDiff(view, diff);
   const undone = request.isStrict ? findUndone(after, records) : null;
   if (undone !== null) return undone;
-  const hidden = request.isStrict ? findHidden(after, sets, setting.children.isZone) : null;
-  if (hidden !== null && !request.allowsHidden) return hidden;
+  const { children } = setting;
+  const given = request.isStrict ? sets : diff.added.filter(({ owner }) => children.has(owner));
+  const hidden = findHidden(after, given, children.isZone);
+  if (hidden !== null && request.isStrict && !request.allowsHidden) return hidden;
   const soa = diff.added.find(({ type }) => type === Type.SOA);
   const changed = withoutSerial(diff);
   const typesAfter = (owner: Uint8Array) => [...after.types(owner), ...steering.typesOf(owner)];
   // Without a node there is nothing below, and the zone need not be searched.
   const below = (cut: Uint8Array) =>
-    setting.children.isZone(cut) || !stored.hasNode(cut) ? null : view.below(cut);
+    children.isZone(cut) || !stored.hasNode(cut) ? null : view.below(cut);
   const review =
     request.author && !isPlain(changed)
-      ? reviewRecords(changed, { apex: view.apex, typesAfter, below, children: setting.children })
+      ? reviewRecords(changed, { apex: view.apex, typesAfter, below, children })
       : null;
   const harms = review?.harms ?? [];
   const ending = review !== null && review.aliases.ended.size > 0 && { aliases: review.aliases };

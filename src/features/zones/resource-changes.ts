@@ -388,7 +388,7 @@ async function carryOut(
     const planned = await plan(before);
     if ("outcome" in planned) return { declined: planned };
     zone = planned.zone;
-    const turn = { before, after: zone, resource: planned.resource, staged };
+    const turn = { before, after: zone, resource: planned.resource, records: planned.sets, staged };
     const harms = reviewTurn(host, turn, options);
     if ("outcome" in harms) return { declined: harms };
     const others = (await also?.()) ?? { reads: [], writes: [] };

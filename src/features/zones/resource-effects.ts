@@ -4,17 +4,19 @@
 import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { Type } from "../../dns/iana.ts";
-import { nameFromText, nameToText } from "../../dns/names.ts";
+import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
 import { reviewAliasesOfZones } from "../../host/review-aliases.ts";
 import type { Hidden } from "../../host/review-rollout.ts";
 import type { Host } from "../../host/service.ts";
 import { createReadTest, refuseWrite } from "../../http/rights.ts";
+import { zoneAt } from "../../resource/changes.ts";
 import { keyText, NO_OVERRIDES } from "../../resource/overlay/keys.ts";
 import { writtenName } from "../../resource/overlay/view.ts";
 import { isPrimary } from "../../resource/roles.ts";
 import { countNames, namesIn } from "../../resource/steered-names.ts";
-import type { Zone } from "../../resource/types.ts";
+import type { DesiredState, Zone } from "../../resource/types.ts";
 import { steeredTypes } from "../../review/addresses.ts";
+import { createHiddenNames } from "../../review/hidden-names.ts";
 import { NEEDS_FORCE } from "../../review/records.ts";
 import { servedNames } from "../../review/served-names.ts";
 import { hiddenText, idleSettings, reviewZones, trustWarnings } from "../../review/zones.ts";
@@ -45,18 +47,23 @@ export interface ZoneTurn {
   readonly before: Zone | undefined;
   readonly after: Zone | undefined;
   readonly resource: ZoneResource;
-  /** What a new zone hides of the revision that is being rolled out. */
-  readonly staged: Hidden;
+  /** Those that it gets. */
+  readonly records: readonly RRset[] | undefined;
+  /** What a new zone hides of the revision that is being rolled out, or why that is not known. */
+  readonly staged: Hidden | string;
 }
 
 /** Its harms, or its refusal. */
 export function reviewTurn(
   host: Host,
-  { before, after, resource: { zone: apex }, staged }: ZoneTurn,
+  { before, after, resource: { zone: apex }, records, staged: found }: ZoneTurn,
   { holder, refusesHarm, dryRun, sets }: ZoneOptions,
 ): readonly string[] | ZoneFailure {
   const { memory, loop, catalogs, configuration } = host;
   const served = servedNames(memory);
+  const [staged, failure] = typeof found === "string" ? [null, found] : [found, null];
+  if (failure !== null && holder?.rights)
+    return { outcome: "unavailable", reason: "the rights to staged names cannot be checked now" };
   const hidden = before === undefined && holder?.rights ? served.hiddenBy(apex) : null;
   // The caller may not be allowed to know these names.
   if (
@@ -76,6 +83,7 @@ export function reviewTurn(
     : { removed: [apex], put: [] };
   const old = { zones: before ? [before] : [] };
   const harms = reviewZones(old, changes, served);
+  if (before === undefined && records) harms.push(...hiddenSets(loop.core.desired, apex, records));
   if (staged) harms.push(`the revision that is being rolled out adds ${hiddenText(apex, staged)}`);
   const members = was && !is ? (catalogs.statusOf(apex)?.members ?? 0) : 0;
   if (members > 0)
@@ -84,8 +92,9 @@ export function reviewTurn(
   if (isPromoted && sets === undefined && !loop.core.zones.get(apex)?.inForce)
     harms.push(`${apex}: all names are denied, because no records have come from its primaries`);
   const isNewPrimary = before === undefined && after !== undefined && isPrimary(after);
-  const hasKeys = sets?.some(({ type }) => type === Type.DNSKEY) === true;
+  const hasKeys = records?.some(({ type }) => type === Type.DNSKEY) === true;
   const warnings = isNewPrimary ? trustWarnings(after, hasKeys, served) : [];
+  if (failure !== null) warnings.push(failure);
   warnings.push(...idleSettings(old, changes.put, served));
   if (before && after && isPrimary(before) && !isPrimary(after))
     warnings.push(`${apex}: its records will be replaced by those of its primaries, or expire`);
@@ -99,6 +108,17 @@ export function reviewTurn(
     NEEDS_FORCE,
     harms.map((detail) => ({ field: "force", detail })),
   );
+}
+
+function hiddenSets(state: DesiredState, apex: string, sets: readonly RRset[]): string[] {
+  const hidden = createHiddenNames(apex, (name) => zoneAt(state, name) !== undefined);
+  let byOwner: Map<string, RRset[]> | undefined;
+  const typesAt = (name: Uint8Array): number[] => {
+    byOwner ??= Map.groupBy(sets, ({ owner }) => nameToText(lowerName(owner)));
+    return (byOwner.get(nameToText(name)) ?? []).map(({ type }) => type);
+  };
+  for (const { owner } of sets) hidden.addRecords(lowerName(owner), () => [], typesAt);
+  return hidden.harms();
 }
 
 export function historyOfTurn(

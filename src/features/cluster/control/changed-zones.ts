@@ -9,7 +9,6 @@ import {
   pathsOf,
   readNextConfig,
 } from "../../../compile/revision-files.ts";
-import { childZones } from "../../../host/review-signing.ts";
 import type { Host } from "../../../host/service.ts";
 import { zoneAt, zoneChanges } from "../../../resource/changes.ts";
 import { sameNames } from "../../../resource/steered-names.ts";
@@ -91,10 +90,6 @@ export function reconfiguredZones(
     const [old, zone, path] = [zoneAt(state, apex), zoneAt(after, apex), next.paths.get(apex)];
     if (!old || !zone || zone.isFromApi || path === undefined || known.has(apex)) return [];
     if (sameNames(old.steered, steered) && (old.strict || !strict)) return [];
-    const mayClash = hasRRsetRows(host.store.reader, apex) || childrenOfApi(after, apex).length > 0;
-    return mayClash ? { apex, path, keepsFile: true } : [];
+    return hasRRsetRows(host.store.reader, apex) ? { apex, path, keepsFile: true } : [];
   });
 }
-
-export const childrenOfApi = (state: DesiredState, apex: string): string[] =>
-  childZones(state, apex).flatMap((zone) => (zone.isFromApi ? zone.apex : []));

@@ -54,12 +54,12 @@ import {
   treeChanges,
   treeText,
 } from "../../../revision/revision.ts";
+import { unreviewed } from "../../../revision/rollout.ts";
 import { hasRRsetRows } from "../../../store/zone-rows.ts";
 import { digestOf } from "../thread/files.ts";
 import {
   type ChangedZone,
   changedZones,
-  childrenOfApi,
   nextConfigOf,
   reconfiguredZones,
 } from "./changed-zones.ts";
@@ -86,7 +86,9 @@ export async function preview(
     host.store.poll();
     return { kind: "answer", value: await effectsOf(host, changes, staged) };
   } catch (error) {
-    return { kind: "refused", detail: reasonOf(error) };
+    const detail = reasonOf(error);
+    if (!host.configuration.state.loaded.node.requireForce) return { kind: "refused", detail };
+    return { kind: "answer", value: { ...NOTHING, broken: unreviewed(detail).warnings } };
   }
 }
 
@@ -236,7 +238,7 @@ function nextZones(
       path,
       keepsFile,
       strict: (zoneAt(state, apex) ?? zone).strict,
-      children: childrenOfApi(after, apex),
+      children: childZones(after, apex).map(apexOf),
       steered,
       ...(aliases && { aliases }),
       files,
