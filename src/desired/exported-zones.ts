@@ -44,6 +44,8 @@ interface Deletion {
 export interface Exported {
   /** Of the first files that had the zone. */
   readonly exportNumber: number;
+  /** What that was before files without a number made it 0. */
+  readonly firstNumber?: number;
   /** Of the last ones, if that is another. */
   readonly lastNumber?: number;
   /** As the API has set them, before the export and since. */
@@ -127,6 +129,14 @@ export function settleHome<T extends ZoneHome>(files: DesiredState, apex: string
   const isOlder = adopted !== undefined && (files.restores ?? adopted.revision) < adopted.revision;
   if (!isOlder || settled.settings !== null || zoneAt(files, apex)) return settled;
   const { settings } = removed ?? adopted;
+  const { firstNumber = 0, isRolledBack: _, ...earlier } = removed ?? {};
+  if (firstNumber > (files.exportNumber ?? 0))
+    return {
+      ...rest,
+      adopted,
+      settings,
+      wasExported: { ...earlier, exportNumber: firstNumber },
+    } as T;
   return settings === undefined ? settled : ({ ...rest, settings } as T);
 }
 
@@ -179,6 +189,7 @@ function settleExports<T extends ZoneHome>(files: DesiredState, apex: string, ro
   const next = {
     ...exported,
     ...(lastNumber > Math.min(exportNumber, exported.exportNumber) && { lastNumber }),
+    ...(exportNumber === 0 && exported.exportNumber > 0 && { firstNumber: exported.exportNumber }),
     exportNumber: Math.min(exportNumber, exported.exportNumber),
     changes: settleChanges(files, zone, exported),
   };
@@ -358,9 +369,7 @@ export function lostByAdoption(files: DesiredState, apex: string, row: ZoneHome)
   const rests = !hasOwnFile(zone) && !hasPrimaries(settings);
   return [
     ...lost.map((field) => replacedText(field, apex)),
-    ...(sameValue(ours.transfer.catalog, zone.transfer.catalog) || !ours.transfer.catalog
-      ? []
-      : [replacedText("catalog", apex)]),
+    ...(ours.transfer.catalog && !zone.transfer.catalog ? [replacedText("catalog", apex)] : []),
     ...(rests
       ? [`all records of the zone ${apex}, set by API, until it is removed from the files`]
       : []),

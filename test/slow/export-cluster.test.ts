@@ -172,6 +172,18 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     await step([rollback(2)], { "a.shop": "" });
   });
 
+  test("files that have lost their export line cost no later setting", async (t) => {
+    const { run, site } = await createWorld(t, { isAlone: !isLong });
+    const allow = (last: number) => `zone set shop.example.org --allow-transfer ${ip(last)}`;
+    await run(addZone("shop"), allow(1), "export out", apply("out"), allow(2), "export bare");
+    const text = readFileSync(site.path("bare/azimuth.yaml"), "utf8");
+    site.write("bare/azimuth.yaml", text.replace(/^# azimuth export.*\n/, ""));
+    for (const [last, ...lines] of [[2], [3, rollback(2), allow(3)]]) {
+      await run(apply("bare"), ...lines, rollback(1), rollback(2));
+      assert.ok((await run("zone settings shop.example.org")).includes(ip(last)), `${last}`);
+    }
+  });
+
   test("a change during a withdrawn rollout is named when the same files come again", async (t) => {
     const { run, editConfig } = await createWorld(t, { isAlone: !isLong });
     await run("export out");
