@@ -11,7 +11,7 @@ export interface Files {
 
 /** `isZone`: one that is added is another than any before it, so its deletion cancels nothing. */
 export function createMergeModel(first: Files, isZone: (item: string) => boolean) {
-  const changes: { item: string; from: number; to: number }[] = [];
+  const changes: { item: string; from: number; to: number; unstaged?: number }[] = [];
   const served = { ...first.values };
   /** The files of a rollback have agreed with their changes. Only further rollbacks have a clear meaning. */
   const agreed = new Set<string>();
@@ -34,7 +34,9 @@ export function createMergeModel(first: Files, isZone: (item: string) => boolean
       const own = changes.filter((one) => one.item === item);
       if (
         agreed.has(item) ||
-        own.some(({ from }, i) => i > 0 && from === to && own[i - 1].to !== to)
+        own.some(
+          ({ from, unstaged }, i) => i > 0 && [from, unstaged].includes(to) && own[i - 1].to !== to,
+        )
       )
         delete served[item];
     },
@@ -50,6 +52,7 @@ export function createMergeModel(first: Files, isZone: (item: string) => boolean
       // The files agree with it without having seen it.
       if (isAlike) served[item] = from;
       model.change(item, to);
+      changes.at(-1).unstaged = from;
       if (isAlike) agreed.add(item);
       // It was made before these files came, so a later change to their value does not cancel it.
       fixed = changes.length;
