@@ -35,6 +35,7 @@ import type { DesiredState, Zone } from "../resource/types.ts";
 import { lostTargets, ownersToKnow, reviewAddresses } from "../review/addresses.ts";
 import { addEffects, failingAliases, noEffects } from "../review/aliases.ts";
 import { childrenOf } from "../review/children.ts";
+import { isNoLongerHidden } from "../review/hidden-names.ts";
 import { servedNames } from "../review/served-names.ts";
 import { reviewAdded, reviewBuilt, typesInTable } from "../review/versions.ts";
 import { idleSettings, reviewZones, staleSecondaries } from "../review/zones.ts";
@@ -271,7 +272,10 @@ export function createEditReview(
         const placeOf = (last as Partial<Loaded>).placeOf ?? placeNowhere(parts.data.configFile);
         holdFindings(findingsOf(steering, placeOf), findingsOf(steeringOf(loop().core), placeOf));
       }
-      const [lines, { more }] = [[...unreported.lines.keys(), ...stale()], unreported];
+      const [lines, { more }] = [
+        [...unreported.lines.keys().filter((line) => !isNoLongerHidden(line, isZone)), ...stale()],
+        unreported,
+      ];
       resent.clear();
       forget();
       return more === 0 ? lines : [...lines, `and ${more} more, which the log has`];

@@ -38,3 +38,9 @@ export function createHiddenNames(apex: string, isZone: IsZone) {
       ).sort(),
   };
 }
+
+/** Whether this is such a harm, and its child zone is gone. A watcher may see one half of an edit first. */
+export function isNoLongerHidden(harm: string, isZone: IsZone): boolean {
+  const child = /: hidden in \S+ by the zone (\S+)$/.exec(harm)?.[1];
+  return child !== undefined && !isZone(child);
+}

@@ -110,6 +110,20 @@ export function endedZones(apexes: readonly string[]): string[] {
   return [`${listText(apexes, NAMED_MAX)}: ${what} no longer served`];
 }
 
+/** `membersOf`: undefined if their number is not known. */
+export function endedCatalogs(
+  before: Pick<DesiredState, "zones">,
+  { removed, put }: ListChanges<Zone>,
+  membersOf: (apex: string) => number | undefined,
+): string[] {
+  const plain = put.filter(({ transfer }) => !transfer.catalog).map(apexOf);
+  return [...removed, ...plain].flatMap((apex) => {
+    const members = zoneAt(before, apex)?.transfer.catalog ? membersOf(apex) : 0;
+    const harm = `${apex}: the zones of this catalog are no longer served`;
+    return members === 0 ? [] : `${harm}${members ? `: ${members}` : ""}`;
+  });
+}
+
 function hiddenBy({ apex }: Zone, served: ServedNames): string[] {
   const hidden = served.hiddenBy(apex);
   return hidden === null ? [] : [hiddenText(apex, hidden)];

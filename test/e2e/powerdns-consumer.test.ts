@@ -85,6 +85,18 @@ test("a Consumer zone", async (t) => {
     });
   });
 
+  await t.test("loses its members by an edit, with a warning", async () => {
+    const text = readFileSync(site.configFile, "utf8");
+    site.replace("azimuth.yaml", text.replace(/ *catalog: true\n/, ""));
+    assert.match(
+      (await server.api("/api/v1/reload", "POST")).text,
+      /one\.test\S+ the zone is no longer/,
+    );
+    site.replace("azimuth.yaml", text);
+    await server.api("/api/v1/reload", "POST");
+    await servesMember();
+  });
+
   await t.test("is deleted with its members, and with a warning", async () => {
     const { text } = await server.api("/api/v1/zones/list.test?dryRun=true", "DELETE");
     assert.match(text, /the zones of this catalog are no longer served: 1/);

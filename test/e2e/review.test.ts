@@ -488,6 +488,11 @@ test("names that are added below a zone of the API are reported once", async (t)
   site.configure({ ...all, zones: { ...all.zones, "new.example": { file: "parent" } } });
   assert.equal(await hiddenBy("reload"), "a.shop.new.example.");
   assert.equal(await hiddenBy("zone add more.example --file parent"), "a.shop.more.example.");
+  // A dry run loads the file, as the watcher would.
+  site.write("parent", zoneText(2, "a.shop TXT x", "b.shop TXT x"));
+  await hiddenBy("record set new.example x TXT x --dry-run");
+  await hiddenBy("zone remove shop.new.example");
+  assert.equal(await hiddenBy("reload"), "");
   await hiddenBy("steer remove c.shop.example.org");
   assert.match(await hiddenBy("undo --yes"), /^c\.shop\.example\.org/);
 });

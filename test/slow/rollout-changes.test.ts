@@ -5,7 +5,7 @@ import { hash } from "node:crypto";
 import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { httpRequest, until, zoneText } from "../support/daemon.ts";
+import { createSite, httpRequest, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import {
   addZone,
   apply,
@@ -224,3 +224,24 @@ for (const requireForce of [false, true]) {
     assert.equal(status >= 400, requireForce);
   });
 }
+
+test("a revision that ends a catalog names its members", async (t) => {
+  const zoneDefaults = { allowTransfer: ["127.0.0.0/8"] };
+  const primary = await startTestDaemon(
+    createSite(t, { zoneDefaults, catalogs: { "list.test": {} }, zones: {} }),
+  );
+  await primary.api("/api/v1/zones", "POST", { zone: "one.test", nameservers: ["ns.invalid"] });
+  const { run, cluster, editConfig } = await createWorld(t, { isAlone: true });
+  const settings = { primaries: [`127.0.0.1:${primary.v4.port}`], catalog: true };
+  const socket = join(stateFolder(cluster, "one"), "control.sock");
+  await httpRequest("http://localhost/api/v1/zones", "POST", socket, {
+    zone: "list.test",
+    settings,
+  });
+  await until("the member is served", async () => /one\.test\S+ +loaded/.test(await run("zones")));
+  const review = () => run(`${apply("out")} --dry-run`);
+  await run("export out");
+  assert.doesNotMatch(await review(), /no longer served/);
+  editConfig("out", { "zones list.test catalog": null });
+  assert.match(await review(), /zones of this catalog are no longer served: 1/);
+});

@@ -25,7 +25,7 @@ import { lostTargets, ownersToKnow, reviewAddresses } from "../../review/address
 import { addEffects, noEffects, strandedAliases, targetsIn } from "../../review/aliases.ts";
 import { namesAtRoot } from "../../review/served-names.ts";
 import { createZoneTree } from "../../review/zone-tree.ts";
-import { idleSettings, reviewZones } from "../../review/zones.ts";
+import { endedCatalogs, idleSettings, reviewZones } from "../../review/zones.ts";
 import { STORE_FILE } from "../../store/database.ts";
 import { openStoreReader } from "../../store/reader.ts";
 import { readZoneHead, zoneScope } from "../../store/zone-rows.ts";
@@ -98,6 +98,7 @@ function compare(
   const changes = zoneChanges(before, after);
   const harms = [
     ...reviewZones(before, changes, served),
+    ...endedCatalogs(before, changes, () => undefined),
     ...idleSettings(before, changes.put, served),
   ];
   const apexes = Array.from(after.zones, apexOf);

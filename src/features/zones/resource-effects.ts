@@ -19,7 +19,13 @@ import { steeredTypes } from "../../review/addresses.ts";
 import { createHiddenNames } from "../../review/hidden-names.ts";
 import { NEEDS_FORCE } from "../../review/records.ts";
 import { servedNames } from "../../review/served-names.ts";
-import { hiddenText, idleSettings, reviewZones, trustWarnings } from "../../review/zones.ts";
+import {
+  endedCatalogs,
+  hiddenText,
+  idleSettings,
+  reviewZones,
+  trustWarnings,
+} from "../../review/zones.ts";
 import {
   type FormerResource,
   formerNotes,
@@ -85,9 +91,7 @@ export function reviewTurn(
   const harms = reviewZones(old, changes, served);
   if (before === undefined && records) harms.push(...hiddenSets(loop.core.desired, apex, records));
   if (staged) harms.push(`the revision that is being rolled out adds ${hiddenText(apex, staged)}`);
-  const members = was && !is ? (catalogs.statusOf(apex)?.members ?? 0) : 0;
-  if (members > 0)
-    harms.push(`${apex}: the zones of this catalog are no longer served: ${members}`);
+  harms.push(...endedCatalogs(old, changes, (one) => catalogs.statusOf(one)?.members ?? 0));
   const isPromoted = before && after && !isPrimary(before) && isPrimary(after);
   if (isPromoted && sets === undefined && !loop.core.zones.get(apex)?.inForce)
     harms.push(`${apex}: all names are denied, because no records have come from its primaries`);

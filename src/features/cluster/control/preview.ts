@@ -37,7 +37,13 @@ import {
 import { addEffects } from "../../../review/aliases.ts";
 import { servedNames } from "../../../review/served-names.ts";
 import { concernedZones, isSigned, withChildren } from "../../../review/signed-zones.ts";
-import { endedZones, idleSettings, reviewZones, staleSecondaries } from "../../../review/zones.ts";
+import {
+  endedCatalogs,
+  endedZones,
+  idleSettings,
+  reviewZones,
+  staleSecondaries,
+} from "../../../review/zones.ts";
 import type {
   ClusterDocument,
   ClusterQuestion,
@@ -304,6 +310,13 @@ async function zoneFindings(
   }));
   const removed = [...new Set([...ended, ...withApi.ended])].sort();
   const own = reviewZones(before, { removed, put: next }, served);
+  own.push(
+    ...endedCatalogs(
+      before,
+      { removed, put: next },
+      (one) => host.catalogs.statusOf(one)?.members ?? 0,
+    ),
+  );
   const fleet = loaded.revision === undefined ? await host.ask({ kind: "fleet" }) : null;
   const members = fleet?.kind === "answer" ? (fleet.value as ClusterDocument).members : [];
   const isLost = (apex: string) => !zoneAt(state, apex) && !zoneAt(loaded.state, apex);
