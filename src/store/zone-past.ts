@@ -56,7 +56,7 @@ export interface ZonePast {
   readonly exported: BesideExport;
   /** Whether an export leaves this row out. */
   readonly isUnexported: (row: RRsetRow) => boolean;
-  /** By the key of the RRset: its row of `taken`. Decoded, all of them would take ten times the memory. */
+  /** By the key of the RRset: its row of `taken`. Decoded, all of them would take far more memory. */
   readonly taken: ReadonlyMap<string, string>;
   /** The changes in such a row, the oldest first. */
   readonly takenOf: (key: string) => readonly Taken[];
