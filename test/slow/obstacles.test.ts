@@ -37,7 +37,9 @@ async function start(t, big?: object) {
 test("a zone that does not fit holds up no records, zones or steering", async (t) => {
   const { site, server, run } = await start(t, { dnssec: "own" });
   await run("reload");
-  site.write("big", zoneText(2, `$GENERATE 1-25000 h$ TXT ${"x".repeat(200)}`));
+  // Few large records: on a busy machine, signing many small ones outlasts the wait of a reload.
+  const data = ` ${"x".repeat(250)}`.repeat(200);
+  site.write("big", zoneText(2, ...Array.from({ length: 250 }, (_, i) => `h${i} TXT${data}`)));
   const refusal = await run("reload", 1);
   assert.match(refusal, /TABLE_FULL.* big\.test\. with \d+ KiB/);
   assert.doesNotMatch(refusal, /previous one stays/);
