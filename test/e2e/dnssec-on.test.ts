@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `dnssec: on` from a zone file to valid answers. test/slow/dnssec-operation.test.ts has all else. */
 import assert from "node:assert/strict";
-import { rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { askSigned, keysOf, validate } from "../support/validate.ts";
@@ -42,7 +42,8 @@ test("a zone of the API is signed when the reply to that setting comes", async (
   assert.deepEqual([reply.status, (await keysOf(server.v4, "shop.test.")).length], [200, 1]);
   assert.deepEqual(reply.body.warnings, []);
 
-  // A file in the place of the folder for its keys.
+  // A file in the place of the folder for its keys. The server still writes to that of the first zone.
+  writeFileSync(site.path("state/dnssec/late.test"), "");
   await runVerb(
     site,
     "zone",
@@ -53,8 +54,6 @@ test("a zone of the API is signed when the reply to that setting comes", async (
     "--socket",
     site.socket,
   );
-  rmSync(site.path("state/dnssec"), { recursive: true });
-  writeFileSync(site.path("state/dnssec"), "");
   const { body } = await server.api("/api/v1/zones/late.test/settings", "POST", { settings });
   assert.match(body.warnings.join(), /late\.test\. is not signed yet/);
   const again = await server.api("/api/v1/zones/late.test/settings", "POST", { settings });
