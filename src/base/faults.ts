@@ -812,11 +812,6 @@ export const faults = {
     severity: "error",
     text: "a name and type can be either steered or in the zone file, not both",
   },
-  ZONE_EXPORT_LARGE: {
-    severity: "error",
-    text: "a zone's files can take up 128 MiB of run-time changes",
-    see: "docs/reference/operation-changes.md",
-  },
   ZONE_EXPORT_STALE: {
     severity: "warning",
     text: "an exported zone file should be applied before other files are, and while the history reaches back to it",

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The rows that count beside a changed file, and what the store has to get so that they belong to it. */
 
-import { type Fault, type FaultKey, fault } from "../base/faults.ts";
+import type { FaultKey } from "../base/faults.ts";
 import type { Rebase } from "../dataplane/transfer-link.ts";
 import { nameToText } from "../dns/names.ts";
-import { createPacker, unpackPuts } from "../store/packed-puts.ts";
+import { createPacker } from "../store/packed-puts.ts";
 import type { StoreReader } from "../store/reader.ts";
 import type { Put } from "../store/transaction.ts";
 import { staleExportText } from "../store/zone-export.ts";
@@ -19,7 +19,7 @@ import {
   readZonePast,
   type ZonePast,
 } from "../store/zone-past.ts";
-import { decodeRRset, putRRset, type RRsetRow, rowKey } from "../store/zone-rows.ts";
+import { decodeRRset, encodeRRset, type RRsetRow, rowKey } from "../store/zone-rows.ts";
 import {
   isChange,
   isOverride,
@@ -50,25 +50,24 @@ export interface Rebased extends Omit<Rebase, "fileSerial"> {
 }
 
 const MIB = 1024 * 1024;
-/** Each later edit reads all that files have taken up, within the memory of one thread. */
-const TAKEN_SIZE_MAX = 128 * MIB;
+/** Each edit reads all that files have taken up. Above this size, what no known file needs is forgotten. */
+const EXPIRY_SIZE = 64 * MIB;
 const LARGE_SIZE = MIB;
 
 /** `rows` are read twice, since there may be too many to be held. */
-export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): Rebased | Fault {
+export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): Rebased {
   const { reader, scope, file } = input;
   const past = readZonePast(reader, scope, file, input.onMany);
   const [merged, others] = [createPacker(), createPacker()];
   const [dropped, rewritten, overridden]: [string[], string[], string[]] = [[], [], []];
   const next = createNextPast(input, past);
   const ttls = new Set<number>();
-  let kept = 0;
+  let [kept, written] = [0, 0];
   let { isStale } = past.exported;
   for (const verdict of judgeRows(file, rows(), past)) {
     const { row, fate, stored } = verdict;
     const key = rowKey(row);
     next.add(key, verdict);
-    if (next.isTooLarge()) return tooLarge(file);
     if (isOverride(verdict)) overridden.push(overrideText(verdict));
     if (fate !== "counts") {
       if (stored !== undefined) dropped.push(key);
@@ -78,17 +77,17 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
     if (past.exported.mayBeEdited)
       isStale ||= !past.exported.later.has(key) && !past.isUnexported(row) && isChange(row);
     if (row === stored) continue;
-    merged.add(putRRset(scope, row));
-    rewritten.push(key);
+    merged.add(key, encodeRRset(row));
+    written += 1;
+    if (stored !== undefined) rewritten.push(key);
     for (const { ttl } of rrsetsAt(file, row.owner)) ttls.add(ttl);
   }
-  for (const put of putTtls(reader, scope, ttls)) others.add(put);
-  for (const put of next.puts()) others.add(put);
+  for (const { key, value } of putTtls(reader, scope, ttls)) others.add(key, value);
+  for (const { key, value } of next.puts()) others.add(key, value);
   const puts = [...merged.finish(), ...others.finish()];
   function* counted(): Generator<RRsetRow> {
-    for (const { key, value } of unpackPuts(scope, merged.finish()))
-      if (value !== null) yield decodeRRset({ key, value });
-    if (kept === rewritten.length) return;
+    for (const [key, value] of merged.rows()) if (value !== null) yield decodeRRset({ key, value });
+    if (kept === written) return;
     const replaced = new Set([...dropped, ...rewritten]);
     for (const row of rows()) if (!replaced.has(rowKey(row))) yield row;
   }
@@ -100,53 +99,42 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
     warnings: isStale ? [["ZONE_EXPORT_STALE", stale]] : [],
     dropped: kept === 0 ? "all" : dropped,
     puts,
-    isMerged: rewritten.length > 0,
+    isMerged: written > 0,
     isLarge: size > LARGE_SIZE,
   };
 }
 
-function tooLarge({ value: { apex, files } }: ScannedFile): Fault {
-  const detail = `the file of ${nameToText(apex)} has more than ${TAKEN_SIZE_MAX / MIB} MiB of run-time changes, which no rollback could restore. Keep this zone as it was before the export`;
-  return fault("ZONE_EXPORT_LARGE", { file: files[0]!, line: 0, column: 0 }, detail);
-}
-
 /** Collects the rows of zone-past.ts beside the changed file. */
 function createNextPast({ reader, scope, file, isFlushed }: RebaseInput, past: ZonePast) {
-  /** Of the changes that are not as the store has them. They are encoded without `lacks`, which is known last. */
-  const texts = new Map<string, string | null>();
+  /** `after` is encoded without `lacks`, which is known last. An untouched row has none. */
+  const drafts = createPacker<[key: string, before: string | null, after?: string | null]>();
   const lacking = new Set<number>();
-  const isExpired = past.takenSize > TAKEN_SIZE_MAX / 2 ? goneBefore(past.files) : () => false;
-  const isRollback = past.known !== undefined || past.losesFile;
-  let [size, hasNew] = [0, false];
+  const isGone = goneBefore(past.files);
   return {
-    add(key: string, { taken = [], isUntouched }: Verdict): void {
-      let text = past.taken.get(key) ?? null;
-      if (text === null && (taken.length === 0 || isFlushed)) return;
-      hasNew ||= text === null;
-      if (!isUntouched) {
-        text = isExpired(taken) ? null : encodeTaken(taken, []);
-        texts.set(key, text);
-      }
-      if (text !== null) size += key.length + text.length;
+    add(key: string, { taken = [], takenText = null, isUntouched }: Verdict): void {
+      if (takenText === null && (taken.length === 0 || isFlushed)) return;
+      if (isUntouched) drafts.add(key, takenText);
+      else if (isGone(taken) && past.takenSizes().all > EXPIRY_SIZE)
+        drafts.add(key, takenText, null);
+      else drafts.add(key, takenText, encodeTaken(taken, []));
       for (const { isAhead, version } of taken)
         if (isAhead && version !== undefined) lacking.add(version);
     },
-    isTooLarge: (): boolean => hasNew && !isRollback && size > TAKEN_SIZE_MAX,
     *puts(): Generator<Put> {
       yield* putApplied(reader, scope, file.exported);
-      if (past.taken.size + texts.size === 0 && !past.isCluster) return;
-      const lacks = [...lacking];
+      if (drafts.finish().length === 0 && !past.isCluster) return;
+      const [lacks, lacked] = [[...lacking], past.files[0]?.lacks ?? []];
       yield putKnownFile(scope, past, file.digest, lacks);
-      const changed = (key: string, text: string | null): Put[] =>
-        text === past.taken.get(key) ? [] : [putTaken(scope, key, text)];
-      for (const [key, text] of texts)
-        yield* changed(
-          key,
-          lacks.length === 0 ? text : encodeTaken(decodeTaken(key, text, []), lacks),
-        );
-      if (`${lacks}` === `${past.files[0]?.lacks}`) return;
-      for (const key of past.taken.keys())
-        if (!texts.has(key)) yield* changed(key, encodeTaken(past.takenOf(key), lacks));
+      const recoder = (from: readonly number[]) => {
+        const isSame = `${from}` === `${lacks}`;
+        return (key: string, text: string | null) =>
+          isSame ? text : encodeTaken(decodeTaken(key, text, from), lacks);
+      };
+      const [recodeStored, recodeDraft] = [recoder(lacked), recoder([])];
+      for (const [key, before, after] of drafts.rows()) {
+        const text = after === undefined ? recodeStored(key, before) : recodeDraft(key, after);
+        if (text !== before) yield putTaken(scope, key, text);
+      }
     },
   };
 }

@@ -110,7 +110,7 @@ export function overlayRows(
       return fault("ZONE_AWAITS_REVISION", { file: STORE_FILE, line: 0, column: 0 }, detail);
     }
     const isFlushed = head.file?.flushed === file.digest;
-    const rebased: Rebased | Fault = isChanged
+    const rebased: Rebased = isChanged
       ? rebaseRows(
           {
             reader,
@@ -122,7 +122,6 @@ export function overlayRows(
           rows,
         )
       : { counted: rows(), overridden: [], dropped: [] };
-    if ("key" in rebased) return rebased;
     const { counted, overridden, warnings, ...writes } = rebased;
     const next = isSignedFile(file) ? fileSerial : serialFor(head, file.digest, fileSerial, job);
     // merged-serial

@@ -6,33 +6,37 @@ import type { Put } from "./transaction.ts";
 
 export type PackedPuts = readonly string[];
 
-type Page = [key: string, value: Put["value"]][];
+type Field = string | Uint8Array | null;
+type PackedPut = [key: string, value: Put["value"]];
 
 /** Octets before compression. */
 const PAGE_SIZE = 256 * 1024;
 
-export function createPacker() {
+export function createPacker<Row extends readonly (Field | undefined)[] = PackedPut>() {
   const pages: string[] = [];
-  let page: Page = [];
+  let page: Row[] = [];
   let size = 0;
-  const finish = (): PackedPuts => {
+  const finish = (): readonly string[] => {
     if (page.length > 0) pages.push(deflateRawSync(encode(page), { level: 1 }).toString("base64"));
     [page, size] = [[], 0];
     return pages;
   };
   return {
-    add({ key, value }: Put): void {
-      page.push([key, value]);
-      size += key.length + (value?.length ?? 0);
+    add(...row: Row): void {
+      page.push(row);
+      for (const field of row) size += field?.length ?? 0;
       if (size >= PAGE_SIZE) finish();
     },
     finish,
+    rows: (): Generator<Row> => unpack(finish()),
   };
 }
 
+function* unpack<Row>(pages: readonly string[]): Generator<Row> {
+  for (const page of pages)
+    yield* decode(new Uint8Array(inflateRawSync(Buffer.from(page, "base64")))) as Row[];
+}
+
 export function* unpackPuts(scope: string, pages: PackedPuts): Generator<Put> {
-  for (const page of pages) {
-    const octets = new Uint8Array(inflateRawSync(Buffer.from(page, "base64")));
-    for (const [key, value] of decode(octets) as Page) yield { kind: "put", scope, key, value };
-  }
+  for (const [key, value] of unpack<PackedPut>(pages)) yield { kind: "put", scope, key, value };
 }

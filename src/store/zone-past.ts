@@ -48,6 +48,12 @@ const COMMON_TTLS: readonly number[] = [
   14_400, 21_600, 28_800, 38_400, 43_200, 172_800, 259_200, 604_800,
 ];
 
+export interface TakenRow {
+  /** Of the RRset. */
+  readonly key: string;
+  readonly text: string;
+}
+
 export interface ZonePast {
   /** The TTLs that a base may have. */
   readonly ttls: readonly number[];
@@ -56,13 +62,10 @@ export interface ZonePast {
   readonly exported: BesideExport;
   /** Whether an export leaves this row out. */
   readonly isUnexported: (row: RRsetRow) => boolean;
-  /** By the key of the RRset: its row of `taken`. Decoded, all of them would take far more memory. */
-  readonly taken: ReadonlyMap<string, string>;
-  /** The changes in such a row, the oldest first. */
-  readonly takenOf: (key: string) => readonly Taken[];
+  /** In the order of their keys. They are read page by page, since an export may have millions. */
+  readonly taken: () => Iterable<TakenRow>;
   /** Of all these rows, and of those that are undone. Octets. */
-  readonly takenSize: number;
-  readonly undoneSize: number;
+  readonly takenSizes: () => { readonly all: number; readonly undone: number };
   /** The serial in the file that the rows belong to. Null: so far the zone has had no file. */
   readonly fileSerial: number | null | undefined;
   /** That file comes first. */
@@ -82,10 +85,8 @@ export const NO_PAST: ZonePast = {
   later: new Map(),
   exported: NO_EXPORT,
   isUnexported: () => true,
-  taken: new Map(),
-  takenOf: () => [],
-  takenSize: 0,
-  undoneSize: 0,
+  taken: () => [],
+  takenSizes: () => ({ all: 0, undone: 0 }),
   fileSerial: undefined,
   files: [],
   known: undefined,
@@ -115,6 +116,7 @@ export function readZonePast(
   const head = readZoneHead(reader, scope);
   const files = readKnownFiles(reader, scope, head);
   const exported = besideExport(reader, scope, changed?.exported, readApplied(reader, scope));
+  let sizes: ReturnType<typeof sizesOf> | undefined;
   return {
     ttls: [...list(TTL_KEYS).map(({ key }) => Number(key)), ...COMMON_TTLS],
     later: new Map(
@@ -125,7 +127,8 @@ export function readZonePast(
     ),
     exported,
     isUnexported: changed?.isUnexported ?? NO_PAST.isUnexported,
-    ...takenIn(list(TAKEN_KEYS), files[0]?.lacks ?? []),
+    taken: () => list(TAKEN_KEYS),
+    takenSizes: () => (sizes ??= sizesOf(list(TAKEN_KEYS))),
     fileSerial: head.file?.digest === NO_FILE ? null : head.file?.serial,
     files,
     losesFile: changed?.digest === NO_FILE,
@@ -135,17 +138,14 @@ export function readZonePast(
   };
 }
 
-function takenIn(rows: Iterable<{ key: string; text: string }>, lacks: Lacks) {
-  const taken = new Map<string, string>();
-  const takenOf = (key: string): Taken[] => decodeTaken(key, taken.get(key) ?? null, lacks);
-  let [takenSize, undoneSize] = [0, 0];
+function sizesOf(rows: Iterable<TakenRow>): { all: number; undone: number } {
+  const sizes = { all: 0, undone: 0 };
   for (const { key, text } of rows) {
-    taken.set(key, text);
-    takenSize += key.length + text.length;
-    if (text.includes('"isUndone"') && areUndone(takenOf(key)))
-      undoneSize += key.length + text.length;
+    sizes.all += key.length + text.length;
+    if (text.includes('"isUndone"') && areUndone(decodeTaken(key, text, [])))
+      sizes.undone += key.length + text.length;
   }
-  return { taken, takenOf, takenSize, undoneSize };
+  return sizes;
 }
 
 function readApplied(reader: StoreReader, scope: string): string[] {
@@ -170,6 +170,7 @@ export function putKnownFile(scope: string, past: ZonePast, digest: string, lack
 type Lacks = KnownFile["lacks"];
 type EncodedTaken = [serial: number | null, row: string, more?: Partial<Taken>, version?: number];
 
+/** The oldest change comes first. */
 export function decodeTaken(key: string, text: string | null, lacks: Lacks): Taken[] {
   if (text === null) return [];
   return (JSON.parse(text) as EncodedTaken[]).map(([serial, digits, more, version]) => {

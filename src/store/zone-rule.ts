@@ -11,7 +11,7 @@
  *       changed after the export is merged with it.
  */
 import { Type, typeText } from "../dns/iana.ts";
-import { equalName, nameToText } from "../dns/names.ts";
+import { nameToText } from "../dns/names.ts";
 import { blockAlias, displaces, excludes } from "../zone/exclusion.ts";
 import { rrsetEnd, rrsetValue, type ZoneIndex } from "../zone/owner-index.ts";
 import type { RRset } from "../zone/records.ts";
@@ -19,8 +19,9 @@ import { serialNewer, soaSerial } from "../zone/serial.ts";
 import type { ZoneValue } from "../zone/value.ts";
 import { nextCount } from "./transaction.ts";
 import { mergeRRset, squashRows, withoutTtlChange } from "./zone-merge.ts";
-import { areUndone, NO_PAST, type ZonePast } from "./zone-past.ts";
-import { baseOf, nameOfKey, ownerKeys, type RRsetRow, rowKey, type ZoneHead } from "./zone-rows.ts";
+import { type OwnerRows, rowsByOwner } from "./zone-owners.ts";
+import { areUndone, decodeTaken, NO_PAST, type ZonePast } from "./zone-past.ts";
+import { baseOf, type RRsetRow, rowKey, type ZoneHead } from "./zone-rows.ts";
 import { type FileOrigin, hasSeen, type Taken } from "./zone-seen.ts";
 
 export interface ScannedFile {
@@ -39,7 +40,9 @@ export interface Verdict {
   readonly stored?: RRsetRow | undefined;
   /** What files have taken up of this RRset. */
   readonly taken?: readonly Taken[];
-  /** `taken` is as the store has it. */
+  /** The row of zone-past.ts that had `taken` so far. */
+  readonly takenText?: string | null;
+  /** `taken` is as in that row. */
   readonly isUntouched?: true;
 }
 
@@ -53,7 +56,7 @@ const TAKEN_MAX = 8;
 /** Above this, changes that files have taken back are forgotten. Octets. */
 const UNDONE_SIZE_MAX = 1024 * 1024;
 
-/** What becomes of each change beside a changed file. Rows of one owner come next to each other. */
+/** What becomes of each change beside a changed file. For the order of `rows`, see `rowsByOwner`. */
 export function* judgeRows(
   file: ScannedFile,
   rows: Iterable<RRsetRow>,
@@ -66,44 +69,17 @@ export function* judgeRows(
     serial: serialIn(file),
     exportedAt: past.exported.version,
   };
-  const known = new Set([
-    ...past.taken.keys(),
-    ...past.exported.later.keys(),
-    ...past.later.keys(),
-  ]);
-  const takenAt = Map.groupBy(known, (key) => key.slice(0, key.lastIndexOf(" ") + 1));
-  for (const group of byOwner(rows)) {
-    const prefix = ownerKeys(group[0]!.owner);
-    yield* judgeOwner(j, group, takenAt.get(prefix) ?? []);
-    takenAt.delete(prefix);
-  }
-  for (const keys of takenAt.values()) yield* judgeOwner(j, [], keys);
+  const laterKeys = [...past.exported.later.keys(), ...past.later.keys()];
+  for (const owner of rowsByOwner(rows, past.taken(), laterKeys)) yield* judgeOwner(j, owner);
 }
 
-function* byOwner(rows: Iterable<RRsetRow>): Generator<RRsetRow[]> {
-  let group: RRsetRow[] = [];
-  for (const row of rows) {
-    if (group.length > 0 && !equalName(group[0]!.owner, row.owner)) {
-      yield group;
-      group = [];
-    }
-    group.push(row);
-  }
-  if (group.length > 0) yield group;
-}
-
-function judgeOwner(
-  j: Judging,
-  rows: readonly RRsetRow[],
-  takenKeys: readonly string[],
-): Verdict[] {
-  const { owner } = rows[0] ?? nameOfKey(takenKeys[0]!);
+function judgeOwner(j: Judging, { owner, rrsets }: OwnerRows): Verdict[] {
   const inFile = rrsetsAt(j.file, owner);
-  const stored = new Map(rows.map((row) => [rowKey(row), row]));
-  const judged = [...new Set([...stored.keys(), ...takenKeys])].map((key) => {
-    const { type } = stored.get(key) ?? nameOfKey(key);
+  const judged: Verdict[] = rrsets.map(({ key, type, stored, takenText }) => {
     const { ttl = 0, rdatas = [] } = inFile.find((one) => one.type === type) ?? {};
-    return judgeRRset(j, key, stored.get(key), { owner, type, ttl, rdatas });
+    const taken = decodeTaken(key, takenText, j.files[0]?.lacks ?? []);
+    const verdict = judgeRRset(j, key, stored, taken, { owner, type, ttl, rdatas });
+    return Object.assign(verdict, { stored, takenText });
   });
   const verdicts = j.later.size === 0 || j.isSigned ? judged : withWayCleared(j, judged, inFile);
   const isReplaced = ({ type }: RRset): boolean =>
@@ -167,9 +143,9 @@ function judgeRRset(
   judging: Judging,
   key: string,
   stored: RRsetRow | undefined,
+  all: readonly Taken[],
   inFile: RRset,
 ): Verdict {
-  const all = judging.takenOf(key);
   if (stored === undefined && isUntouched(judging, key, all, inFile))
     return {
       row: { ...inFile, base: baseOf(inFile) },
@@ -184,8 +160,8 @@ function judgeRRset(
   const verdict =
     judgeAfterExport(j, key, changes, inFile) ?? judgeChanges(j, key, changes, inFile);
   const back = verdict.fate === "absorbed" ? judgeWayBack(j, key, stored, inFile) : null;
-  if (back?.fate !== "counts") return { ...verdict, stored };
-  return { ...back, stored, taken: verdict.taken?.filter(({ isAhead }) => !isAhead) ?? [] };
+  if (back?.fate !== "counts") return verdict;
+  return { ...back, taken: verdict.taken?.filter(({ isAhead }) => !isAhead) ?? [] };
 }
 
 /** The file still has its one change. That is so for nearly all RRsets when an export is edited. */
@@ -299,7 +275,7 @@ function judgeChanges(j: Judging, key: string, changes: Changes, inFile: RRset):
     return { row: change, fate: "absorbed", taken: withUndone(j, withinLimit(seen, j.ttls), said) };
   const verdict = judgeChange(change, inFile, j.ttls, j.losesFile || j.later.has(key));
   // A zone of the API has to return whole, whatever its first file says.
-  const isFirst = j.fileSerial === null && said !== "" && !j.taken.has(key);
+  const isFirst = j.fileSerial === null && said !== "" && seen.length + unseen.length === 0;
   // Changes that later files have had stay theirs, even if the file of a rollback agrees with them.
   const isTaken = verdict.fate === "absorbed" && !(j.isCluster && j.known && areExported(changes));
   if ((isTaken || isFirst) && j.serial !== null && isChange(change)) {
@@ -345,7 +321,7 @@ function aheadOf(j: Judging, { unseen, own }: Changes, { row, fate }: Verdict): 
 function withUndone(j: Judging, taken: readonly Taken[], said: string): readonly Taken[] {
   if (taken.length === 0) return taken;
   if (said === baseOf(taken.at(-1)!.row)) return taken.map(({ isUndone: _, ...one }) => one);
-  if (areUndone(taken)) return j.undoneSize > UNDONE_SIZE_MAX ? [] : taken;
+  if (areUndone(taken)) return j.takenSizes().undone > UNDONE_SIZE_MAX ? [] : taken;
   const isUndone = said === "" || taken.some(({ row }) => row.base === said);
   return isUndone ? taken.map((one) => ({ ...one, isUndone })) : taken;
 }

@@ -247,12 +247,11 @@ test("a large export is rolled back, and not in the control thread", async (t) =
   assert.equal(server.served().length, lines.length);
 });
 
-longTest("an export above the limit is not loaded, and no record is lost", async (t) => {
+longTest("an export of 100 MB is loaded and rolled back", async (t) => {
   const server = await startServer(t, createSharedStore(t), { tableMiB: 512, lines: [] });
   const lines = bulk(2050);
   assert.equal((await server.put(...lines)).outcome, "done");
-  await server.edit(10, ...lines);
-  assert.equal(server.loop.core.zones.get(APEX).faults[0].key, "ZONE_EXPORT_LARGE");
+  assert.equal((await edit(server, 10, ...lines, a("new", 1))).length, lines.length + 1);
   assert.equal((await edit(server, 1)).length, lines.length);
 });
 
