@@ -8,9 +8,10 @@ import { steeredTypes } from "../review/addresses.ts";
 import { noEffects } from "../review/aliases.ts";
 import { childrenOf } from "../review/children.ts";
 import { createHiddenNames } from "../review/hidden-names.ts";
+import { reachedTypes } from "../review/pointers.ts";
 import { isDelegated, isPointer, type RecordHarms } from "../review/records.ts";
-import { reviewVersion, typesInTable } from "../review/versions.ts";
-import { rrsetsAt } from "../store/zone-rule.ts";
+import { type NameTypes, reviewVersion, typesInTable } from "../review/versions.ts";
+import { rrsetsAt, type ScannedFile } from "../store/zone-rule.ts";
 import type { TableViews } from "../table/reader.ts";
 import { sourceZone } from "../table/zone-records.ts";
 import { ownerName, typesAt } from "../zone/owner-index.ts";
@@ -28,6 +29,8 @@ export interface NextZoneReview extends RecordHarms {
   readonly overrides: boolean;
   /** Of the records of `owners`. A zone with errors is not loaded, and has no harms and none of these. */
   readonly types: ReadonlyMap<string, readonly number[]>;
+  /** For those of them with a CNAME or ALIAS that can be followed: the types at its end. */
+  readonly reached: ReadonlyMap<string, readonly number[]>;
 }
 
 export interface NextZoneJob extends Omit<ZoneJob, "known" | "strict"> {
@@ -41,37 +44,48 @@ export function reviewNextZone(
   owners: readonly string[],
 ): NextZoneReview {
   const { zone, faults, overridden = [] } = readChangedZone(job);
-  const read = { harms: [], aliases: noEffects(), faults, overrides: overridden.length > 0 };
-  if (zone === null) return { ...read, types: new Map() };
+  const [types, reached] = [
+    new Map<string, readonly number[]>(),
+    new Map<string, readonly number[]>(),
+  ];
+  const read = { aliases: noEffects(), faults, overrides: overridden.length > 0, types, reached };
+  if (zone === null) return { ...read, harms: [] };
   const { value, index } = zone;
+  const children = childrenOf(views, () => root, value.apex, digest);
+  const next = (owner: Uint8Array) => typesInFile(zone, job, owner);
   const recordsAt = (name: Uint8Array) => typesAt(zone, name);
-  const types = new Map(owners.map((one) => [one, recordsAt(nameFromText(one)!)]));
+  for (const text of owners) {
+    const owner = nameFromText(text)!;
+    types.set(text, recordsAt(owner));
+    const atTarget =
+      types.get(text)!.some(isPointer) && reachedTypes(owner, value.apex, next, children.has);
+    if (atTarget) reached.set(text, atTarget);
+  }
   const served = root === 0 ? null : sourceZone(views, root, value.apex);
-  const children = new Set(job.children);
-  const hidden = createHiddenNames(job.apex, (name) => children.has(name));
-  const servedAt = (owner: Uint8Array) => typesInTable(views, served, owner).records;
-  for (let i = 0; children.size > 0 && i < index.ownerCount; i += 1)
-    hidden.addRecords(ownerName(value, index, i), servedAt, recordsAt);
-  if (served === null) return { ...read, harms: hidden.harms(), types };
+  const apexes = new Set(job.children);
+  const hidden = createHiddenNames(job.apex, (name) => apexes.has(name));
+  const servedAt = (owner: Uint8Array) => typesInTable(views, served, owner);
+  for (let i = 0; apexes.size > 0 && i < index.ownerCount; i += 1)
+    hidden.addRecords(ownerName(value, index, i), (name) => servedAt(name).records, recordsAt);
+  if (served === null) return { ...read, harms: hidden.harms() };
   const shards = Array.from(served.shardRefs, (ref) => ({ views, ref }));
-  const work = reviewVersion(
-    { apex: served.apex, shards, policies: served.aliases },
-    (owner) => {
-      const records = recordsAt(owner);
-      const pointer = records.find(isPointer);
-      const sets = pointer !== undefined || records.includes(Type.DS) ? rrsetsAt(zone, owner) : [];
-      return {
-        records,
-        steered: job.steered.length === 0 ? [] : steeredTypes(job, nameToText(owner)),
-        target: sets.find(({ type }) => type === pointer)?.rdatas[0] ?? null,
-        ds: sets.find(({ type }) => type === Type.DS)?.rdatas ?? [],
-        isDelegated: isDelegated(owner, value.apex, recordsAt),
-      };
-    },
-    childrenOf(views, () => root, value.apex, digest),
-  );
+  const before = { apex: served.apex, shards, policies: served.aliases, recordsAt: servedAt };
+  const work = reviewVersion(before, next, children);
   for (let step = work.next(); ; step = work.next()) {
     if (step.done)
-      return { ...read, ...step.value, harms: [...step.value.harms, ...hidden.harms()], types };
+      return { ...read, ...step.value, harms: [...step.value.harms, ...hidden.harms()] };
   }
+}
+
+function typesInFile(zone: ScannedFile, job: NextZoneJob, owner: Uint8Array): NameTypes {
+  const records = typesAt(zone, owner);
+  const pointer = records.find(isPointer);
+  const sets = pointer !== undefined || records.includes(Type.DS) ? rrsetsAt(zone, owner) : [];
+  return {
+    records,
+    steered: job.steered.length === 0 ? [] : steeredTypes(job, nameToText(owner)),
+    target: sets.find(({ type }) => type === pointer)?.rdatas[0] ?? null,
+    ds: sets.find(({ type }) => type === Type.DS)?.rdatas ?? [],
+    isDelegated: isDelegated(owner, zone.value.apex, (name) => typesAt(zone, name)),
+  };
 }

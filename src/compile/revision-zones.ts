@@ -59,6 +59,7 @@ export interface RevisionZones {
   readonly aliases: AliasEffects;
   readonly faults: Fault[];
   readonly types: Map<string, readonly number[]>;
+  readonly reached: Map<string, readonly number[]>;
   /** The zones that get other records. */
   readonly edited: Set<string>;
   /** Files that the server needs first. */
@@ -73,6 +74,7 @@ export const noZones = (): RevisionZones => {
     aliases: noEffects(),
     faults: [],
     types: new Map(),
+    reached: new Map(),
     edited: new Set(),
     missing: [],
   };
@@ -119,6 +121,7 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
       addEffects(found.aliases, aliases);
       found.edited.add(zone.apex);
       for (const [owner, own] of types) found.types.set(owner, own);
+      for (const [owner, own] of review.reached) found.reached.set(owner, own);
       for (const one of found.faults.length < FAULTS_MAX ? faults : []) found.faults.push(one);
       if (overrides && file !== "")
         for (const line of overriddenBy(reader, zone.apex, file)) found.overridden.push(line);

@@ -174,15 +174,20 @@ export function createEditReview(
   const compare = (before: DesiredState, state: DesiredState, changes: ListChanges<Zone>): void => {
     const served = servedNames(memory);
     keep([...reviewZones(before, changes, served), ...idleSettings(before, changes.put, served)]);
-    const had = new Map(ownersToKnow(before, state).map((one) => [one, served.recordTypes(one)]));
+    const had = new Map(ownersToKnow(before, state).map((one) => [one, served.reachedTypes(one)]));
     for (const apex of resentZones(before, state))
       resent.set(apex, loop().signing.sourceSerial(apex));
     const lost = lostTargets(before, changes, () => parts.services.aliasTargets().keys());
     addresses = () => {
-      const { recordTypes } = servedNames(memory);
+      const { recordTypes, reachedTypes } = servedNames(memory);
       const old = { state: before, recordTypes: (owner: string) => had.get(owner) ?? null };
       return [
-        ...reviewAddresses(old, { state, recordTypes }, presentHealth(loop().core), Date.now()),
+        ...reviewAddresses(
+          old,
+          { state, recordTypes: reachedTypes },
+          presentHealth(loop().core),
+          Date.now(),
+        ),
         ...reviewAliases(parts, lost.effects(recordTypes)),
       ];
     };

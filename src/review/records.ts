@@ -7,12 +7,13 @@ import type { ZoneDiff } from "../zone/diff.ts";
 import { rrsetKey } from "../zone/records.ts";
 import { noEffects } from "./aliases.ts";
 import type { Children } from "./children.ts";
+import { type RecordsAt, reachedTypes } from "./pointers.ts";
 
 /** Names in one line. */
 const NAMED_MAX = 3;
 const [UNDERSCORE, ASTERISK] = [0x5f, 0x2a];
 
-/** The target of these is taken to have addresses. */
+/** A target that cannot be followed (pointers.ts) is taken to have addresses. */
 export const isPointer = (type: number): boolean => type === Type.CNAME || type === Type.ALIAS;
 
 /** Of the records and policies of a name in lower case. */
@@ -35,6 +36,8 @@ export interface RecordReview {
   compareDs(owner: Uint8Array, before: readonly Uint8Array[], after: readonly Uint8Array[]): void;
   /** The name had an address, and is now a CNAME or ALIAS with another target. */
   point(owner: Uint8Array, type: number, target: Uint8Array): void;
+  /** A CNAME or ALIAS of the name has come, gone or changed. */
+  follow(owner: Uint8Array): void;
   result(): RecordHarms;
 }
 
@@ -43,6 +46,7 @@ export function createRecordReview({
   apex,
   typesAfter,
   children,
+  versions,
 }: Omit<ChangedZone, "below">): RecordReview {
   const aliases = noEffects();
   const found = new Map<string, { first: string[]; count: number }>();
@@ -77,6 +81,12 @@ export function createRecordReview({
       if (type === Type.ALIAS)
         aliases.targets.set(nameToText(owner), isDangling ? null : nameToText(lowerName(target)));
     },
+    follow(owner) {
+      if (owner[1] === UNDERSCORE || !typesAfter(owner).some(givesAddress)) return;
+      const [had, has] = versions.map((one) => reachedTypes(owner, apex, one, children.has));
+      for (const family of [Type.A, Type.AAAA])
+        if (had?.includes(family) && has?.includes(family) === false) note(owner, lossOf(family));
+    },
     result() {
       const harms = Array.from(found, ([harm, { first, count }]) => {
         const more = count > NAMED_MAX ? ` and ${count - NAMED_MAX} more` : "";
@@ -90,6 +100,7 @@ export function createRecordReview({
 export interface ChangedZone {
   readonly apex: Uint8Array;
   readonly typesAfter: TypesAt;
+  readonly versions: readonly [before: RecordsAt, after: RecordsAt];
   readonly children: Children;
   /** The names below one that becomes a delegation; null if they are in another zone already. */
   below(cut: Uint8Array): Iterable<Uint8Array> | null;
@@ -117,6 +128,9 @@ export function reviewRecords({ removed, added }: ZoneDiff, zone: ChangedZone): 
     for (const name of below ? [owner, ...below] : [])
       if (typesAfter(name).some(isAnswer)) review.note(name, HIDDEN);
   }
+  const pointers = [...removed, ...added].filter(({ type }) => isPointer(type));
+  for (const owner of new Map(pointers.map(({ owner }) => [nameToText(owner), owner])).values())
+    review.follow(owner);
   return review.result();
 }
 
@@ -148,14 +162,16 @@ function isMissing(target: Uint8Array, apex: Uint8Array, typesAt: TypesAt): bool
   return true;
 }
 
+const lossOf = (family: number): string =>
+  `all clients get no ${family === Type.A ? "IPv4" : "IPv6"} address`;
+
 function harmOf(gone: number, left: readonly number[]): string | null {
   if (left.length === 0) return "no records are left";
   if (left.includes(gone)) return null;
   if (gone === Type.DS) return "the zone stops validating without its DS";
   if (gone === Type.DNSKEY) return "validators reject the zone while its parent has a DS";
   if (left.some(isPointer)) return null;
-  if (gone === Type.A || gone === Type.AAAA)
-    return `all clients get no ${gone === Type.A ? "IPv4" : "IPv6"} address`;
+  if (gone === Type.A || gone === Type.AAAA) return lossOf(gone);
   const hasAddress = left.includes(Type.A) || left.includes(Type.AAAA);
   return isPointer(gone) && !hasAddress ? "all clients get no address" : null;
 }

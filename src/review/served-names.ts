@@ -9,14 +9,17 @@ import type { TableViews } from "../table/reader.ts";
 import { readNames } from "../table/shard-nodes.ts";
 import { servedZone, sourceZone, type ZonePlace, zoneNode } from "../table/zone-records.ts";
 import type { RecordTypes } from "./addresses.ts";
+import { reachedTypes } from "./pointers.ts";
 import { typesInTable } from "./versions.ts";
 
 export interface ServedNames {
   /** What another zone answers at or below this name, and a zone of this name would hide; null for nothing. */
   hiddenBy(apex: string): { readonly parent: string; readonly sets: readonly Target[] } | null;
-  /** By records of its own, not by a policy. */
+  /** By records of its own, not by a policy, CNAME or ALIAS. */
   hasAddress(owner: string, family: "A" | "AAAA"): boolean;
   readonly recordTypes: RecordTypes;
+  /** The same, but at the end of a CNAME or ALIAS that can be followed. */
+  readonly reachedTypes: RecordTypes;
   /** Of a name that is to become a zone: its types in the signed zone above it; null without one. */
   inSignedParent(apex: string): readonly number[] | null;
   /** With keys of Azimuth. */
@@ -52,7 +55,6 @@ export function namesAtRoot(table: TableViews, root: number): ServedNames {
       const owner = nameFromText(text)!;
       const zone = zoneOf(owner);
       const node = zone && zoneNode(table, zone, owner);
-      // What a CNAME or an ALIAS leads to is not known here.
       return node?.rrsets.has(Type[family]) === true;
     },
     recordTypes(text) {
@@ -60,6 +62,15 @@ export function namesAtRoot(table: TableViews, root: number): ServedNames {
       const zone = zoneOf(owner);
       if (owner === null || zone === null) return null;
       return typesInTable(table, zone, owner).records;
+    },
+    reachedTypes(text) {
+      const owner = nameFromText(text);
+      const zone = zoneOf(owner);
+      if (owner === null || zone === null) return null;
+      const recordsAt = (name: Uint8Array) => typesInTable(table, zone, name);
+      const isInChild = (name: Uint8Array) => zoneOf(name)?.apex.length !== zone.apex.length;
+      const { records, target } = recordsAt(owner);
+      return (target && reachedTypes(owner, zone.apex, recordsAt, isInChild)) ?? records;
     },
     inSignedParent(apex) {
       const top = nameFromText(apex)!;

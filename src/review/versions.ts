@@ -17,17 +17,11 @@ import type { ZoneHeader } from "../table/table-image.ts";
 import { ownerShard, type ZonePlace } from "../table/zone-records.ts";
 import type { Children } from "./children.ts";
 import { createHiddenNames, type IsZone } from "./hidden-names.ts";
+import type { NameRecords, RecordsAt } from "./pointers.ts";
 import { createRecordReview, givesAddress, HIDDEN, isAnswer, type RecordHarms } from "./records.ts";
 
-export interface NameTypes {
-  /** Of its records, with ALIAS. */
-  readonly records: readonly number[];
-  readonly steered: readonly number[];
-  /** Of its CNAME or ALIAS. */
-  readonly target: Uint8Array | null;
+export interface NameTypes extends NameRecords {
   readonly ds: readonly Uint8Array[];
-  /** At or below a zone cut. */
-  readonly isDelegated: boolean;
 }
 
 export interface Shard {
@@ -45,13 +39,18 @@ export interface ZonePart {
 
 /** Yields after each shard. */
 export function* reviewVersion(
-  before: ZonePart,
+  before: ZonePart & { readonly recordsAt: RecordsAt },
   after: (owner: Uint8Array) => NameTypes,
   children: Children,
 ): Generator<void, RecordHarms> {
   const { apex } = before;
   const typesAfter = (owner: Uint8Array) => allOf(after(owner));
-  const review = createRecordReview({ apex, typesAfter, children });
+  const review = createRecordReview({
+    apex,
+    typesAfter,
+    children,
+    versions: [before.recordsAt, after],
+  });
   for (const shard of before.shards) {
     for (const owner of ownersIn(shard, apex)) {
       const [was, is] = [typesIn(shard, before, owner), after(owner)];
@@ -66,7 +65,10 @@ export function* reviewVersion(
         allOf(is).some(isAnswer)
       )
         review.note(owner, HIDDEN);
-      if (is.target === null || (was.target !== null && equalName(was.target, is.target))) continue;
+      if (was.target && is.target ? equalName(was.target, is.target) : was.target === is.target)
+        continue;
+      review.follow(owner);
+      if (is.target === null) continue;
       const type = is.records.includes(Type.ALIAS) ? Type.ALIAS : Type.CNAME;
       if (allOf(was).some(givesAddress)) review.point(owner, type, is.target);
     }
@@ -119,10 +121,13 @@ export function reviewBuilt(
     const shard = open(ownerShard(built, owner));
     return shard.views.u8.length === 0 ? inTable(owner) : typesIn(shard, built, owner);
   };
-  const had = (owner: Uint8Array) =>
-    typesIn(copies[ownerShard(header, owner)]!, before, owner).records;
+  const recordsAt: RecordsAt = (owner) => {
+    const copy = copies[ownerShard(header, owner)];
+    return copy ? typesIn(copy, before, owner) : after(owner);
+  };
+  const had = (owner: Uint8Array) => recordsAt(owner).records;
   function* review(): Generator<void, RecordHarms> {
-    const { harms, aliases } = yield* reviewVersion(before, after, children);
+    const { harms, aliases } = yield* reviewVersion({ ...before, recordsAt }, after, children);
     const hidden = createHiddenNames(nameToText(built.apex), isZone);
     const count = next.length / DIGEST_SIZE;
     for (let i = 0; i < count; i += 1) {

@@ -43,7 +43,11 @@ test("the review of one server", async (t) => {
   /** Makes a change, and compares its warnings with what clients get before and after it. */
   const compare = async (names: readonly string[], change: () => Promise<readonly string[]>) => {
     const answered = (name: string) =>
-      Promise.all(TYPES.map(async (type) => (await ask(server.v4, name, type)).length > 0));
+      Promise.all(
+        TYPES.map(async (type) =>
+          (await ask(server.v4, name, type)).some((one) => !one.endsWith(".")),
+        ),
+      );
     const before = await Promise.all(names.map(answered));
     const warnings = await change();
     for (const [i, name] of names.entries()) {
@@ -57,6 +61,7 @@ test("the review of one server", async (t) => {
       if (had.includes(true) && !has.includes(true)) assert.ok(says(/./), about);
     }
   };
+  const reload = async () => (await server.api("/api/v1/reload", "POST")).body.warnings;
   const draws = <T>(each: fc.Arbitrary<T>) =>
     fc.sample(fc.array(each, { minLength: 3, maxLength: 3 }), { seed: 44, numRuns: 40 });
 
@@ -74,10 +79,7 @@ test("the review of one server", async (t) => {
       const steer = names.flatMap(({ policy }, i) => (policy ? [[LABELS[i], policy]] : []));
       site.write("zone", zoneText(serial + 2, ...lines));
       site.configure(sections(Object.fromEntries(steer)));
-      await compare(
-        LABELS.map(nameOf),
-        async () => (await server.api("/api/v1/reload", "POST")).body.warnings,
-      );
+      await compare(LABELS.map(nameOf), reload);
     }
   });
 
@@ -99,6 +101,51 @@ test("the review of one server", async (t) => {
         assert.equal(status, 200);
         return body.warnings ?? [];
       });
+    }
+  });
+
+  const targets = ["v4 A 192.0.2.4", "dual A 192.0.2.6", "dual AAAA ::6", "chain CNAME V4"];
+  const pointers = ["v4", "DUAL", "chain"].map((one) => ({ CNAME: nameOf(one) }));
+  const answers = [...pointers, { A: DATA.A }, { A: DATA.A, AAAA: DATA.AAAA }];
+
+  await t.test("edited files: the same for CNAMEs within the zone", async () => {
+    site.write("zone", zoneText(49, ...targets));
+    await reload();
+    for (const [serial, drawn] of draws(fc.constantFrom(...answers, "four", "both")).entries()) {
+      const steer = drawn.flatMap((one, i) => (typeof one === "string" ? [[LABELS[i], one]] : []));
+      const lines = drawn.flatMap((one, i) =>
+        typeof one === "string"
+          ? []
+          : Object.entries(one).map((set) => `${LABELS[i]} ${set.join(" ")}`),
+      );
+      site.write("zone", zoneText(serial + 50, ...targets, ...lines));
+      site.configure(sections(Object.fromEntries(steer)));
+      await compare(LABELS.map(nameOf), reload);
+    }
+  });
+
+  await t.test("by API: the same for CNAMEs, and for steering that replaces one", async () => {
+    const names = ["d", "e", "f"].map(nameOf);
+    const put = async (drawn) => {
+      const changes = names.flatMap((name, i) =>
+        ["A", "AAAA", "CNAME"].map((type) => ({
+          name,
+          type,
+          ttl: 60,
+          data: [drawn[i][type] ?? []].flat(),
+        })),
+      );
+      const reply = await server.api("/api/v1/zones/example.org/records", "POST", { changes });
+      assert.equal(reply.status, 200);
+      return reply.body.warnings ?? [];
+    };
+    for (const drawn of [...draws(fc.constantFrom(...answers)), pointers])
+      await compare(names, () => put(drawn));
+    for (const name of names) {
+      await compare([name], async () =>
+        (await run(`steer add ${name} policy=four --replace`)).split("\n"),
+      );
+      await run(`steer remove ${name}`);
     }
   });
 

@@ -128,6 +128,17 @@ const HARMS = [
       "far.c.example.: the ALIAS target ns1.b.example. is in a zone that is no longer served",
     edit: (all) => delete all.zones["b.example"],
   },
+  {
+    finding: "ftp.a.example.: all clients get no IPv6 address",
+    line: 5,
+    more: "ftp CNAME lb",
+    command: "record set a.example ftp CNAME lb.a.example.",
+  },
+  {
+    finding: "cdn.a.example.: all clients get no IPv6 address",
+    more: "cdn CNAME lb",
+    edit: (all) => delete all.zones["a.example"].steer,
+  },
 ];
 
 let serial = 1;
@@ -200,6 +211,9 @@ test("one server: commands, UPDATE, the API of PowerDNS, edited files and restor
     await until(`the log says "${finding}"`, () => log().split(finding).length > count);
     await run("undo --yes");
   };
+  await logged("x.own.a.example. TXT belongs in the zone own.a.example.", () =>
+    dynamicZone(at, "a").update("x.own 60 IN TXT x"),
+  );
   for (const [i, harm] of HARMS.entries()) {
     const { finding, command, line } = harm;
     if (command) names(await run(`${command} --dry-run`), finding.replace(/^b\./, "api."), command);
@@ -284,7 +298,7 @@ test("a cluster: apply, rollout, REST, rollback, joining, and the way back from 
   for (const harm of HARMS) {
     const files = filesOf(harm);
     write(files);
-    const isLoss = /^(cdn|img)\./.test(harm.finding);
+    const isLoss = /^(cdn|img)\./.test(harm.finding) && !harm.more;
     names(await on("apply azimuth.yaml --dry-run"), harm.finding, "apply");
     names(await on("apply azimuth.yaml --dry-run --staged", +isLoss), harm.finding, "rollout");
     await on("apply azimuth.yaml --dry-run --keep-addresses", +isLoss);

@@ -119,13 +119,13 @@ function compare(
     const found = reviewNextZone(table, job, owners.get(zone.apex) ?? []);
     harms.push(...found.harms);
     addEffects(aliases, found.aliases);
-    for (const [owner, own] of found.types) types.set(owner, own);
+    for (const [owner, own] of found.types) types.set(owner, found.reached.get(owner) ?? own);
   }
   const recordTypes = (owner: string) =>
     types.get(owner) ?? (zoneAbove(after, owner) ? served.recordTypes(owner) : []);
   addEffects(aliases, lost.effects(recordTypes));
   harms.push(...strandedAliases(table, () => apexes, aliases));
-  const old = { state: before, recordTypes: served.recordTypes };
+  const old = { state: before, recordTypes: served.reachedTypes };
   return [...harms, ...reviewAddresses(old, { state: after, recordTypes }, ALL_UP, Date.now())];
 }
 

@@ -3,6 +3,7 @@
 
 import { lostAddresses, presentHealth, type Version } from "../../control/lost-addresses.ts";
 import type { Memory } from "../../dataplane/memory.ts";
+import { Type } from "../../dns/iana.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { withZones, zoneAt } from "../../resource/changes.ts";
 import { type CombineContext, combine, withCombined } from "../../resource/overlay/combine.ts";
@@ -91,8 +92,9 @@ export function prepareChange(
   );
   const lost = lossesOf(core, states, served.hasAddress);
   // With `replacesRecords` the same transaction may give a name records.
-  if (names.length > 0 && !options.replacesRecords)
-    harms.push(...endedNames(core, states, served).filter((one) => !lost.includes(one)));
+  const search = options.replacesRecords ? replacedPointers : endedNames;
+  if (names.length > 0)
+    harms.push(...search(core, states, served).filter((one) => !lost.includes(one)));
   const losses = options.refusesHarm ? [...lost, ...harms] : lost;
   if (losses.length > 0 && !options.force) {
     const detail =
@@ -150,9 +152,25 @@ function lostToRollout(
 }
 
 /** Steering may be removed on purpose, so these losses need `force` only as other harms do. */
-function endedNames(core: CoreView, [was, is]: Checked["states"], { recordTypes }: ServedNames) {
+function endedNames(core: CoreView, [was, is]: Checked["states"], { reachedTypes }: ServedNames) {
   const before = { state: was, recordTypes: () => null };
-  return reviewAddresses(before, { state: is, recordTypes }, presentHealth(core), Date.now());
+  return reviewAddresses(
+    before,
+    { state: is, recordTypes: reachedTypes },
+    presentHealth(core),
+    Date.now(),
+  );
+}
+
+/** The addresses that a name had through its CNAME or ALIAS need `force` only as other harms do. */
+function replacedPointers(core: CoreView, states: Checked["states"], served: ServedNames) {
+  return lossesOf(
+    core,
+    states,
+    (owner, family) =>
+      !served.hasAddress(owner, family) &&
+      served.reachedTypes(owner)?.includes(Type[family]) === true,
+  );
 }
 
 /** A zone that a state lacks has no steered names there. */

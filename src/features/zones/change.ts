@@ -20,7 +20,8 @@ import { equalRdata } from "../../dns/rdata.ts";
 import { namesAt, ownersBelow } from "../../resource/steered-names.ts";
 import type { SteeredNames } from "../../resource/types.ts";
 import type { Children } from "../../review/children.ts";
-import { NEEDS_FORCE, reviewRecords } from "../../review/records.ts";
+import type { RecordsAt } from "../../review/pointers.ts";
+import { isDelegated, isPointer, NEEDS_FORCE, reviewRecords } from "../../review/records.ts";
 import { nextCount } from "../../store/transaction.ts";
 import { baseOf } from "../../store/zone-rows.ts";
 import { rrsetText } from "../../store/zone-rule.ts";
@@ -112,9 +113,10 @@ export function evaluateChange(
   // Without a node there is nothing below, and the zone need not be searched.
   const below = (cut: Uint8Array) =>
     children.isZone(cut) || !stored.hasNode(cut) ? null : view.below(cut);
+  const versions = [recordsIn(view, before), recordsIn(after, steering)] as const;
   const review =
     request.author && !isPlain(changed)
-      ? reviewRecords(changed, { apex: view.apex, typesAfter, below, children })
+      ? reviewRecords(changed, { apex: view.apex, typesAfter, versions, below, children })
       : null;
   const harms = review?.harms ?? [];
   const ending = review !== null && review.aliases.ended.size > 0 && { aliases: review.aliases };
@@ -343,6 +345,19 @@ function findHidden(
     }
   }
   return null;
+}
+
+function recordsIn(view: UpdateView, steering: Steering): RecordsAt {
+  return (owner) => {
+    const records = view.types(owner);
+    const pointer = records.find(isPointer);
+    return {
+      records,
+      steered: steering.typesOf(owner),
+      target: pointer === undefined ? null : view.rrset(owner, pointer)!.rdatas[0]!,
+      isDelegated: isDelegated(owner, view.apex, (name) => view.types(name)),
+    };
+  };
 }
 
 /** For the requester, who has not asked for the next serial. */

@@ -94,7 +94,10 @@ export async function preview(
   } catch (error) {
     const detail = reasonOf(error);
     if (!host.configuration.state.loaded.node.requireForce) return { kind: "refused", detail };
-    return { kind: "answer", value: { ...NOTHING, broken: unreviewed(detail).warnings } };
+    return {
+      kind: "answer",
+      value: { overridden: [], broken: unreviewed(detail).warnings, missing: [] },
+    };
   }
 }
 
@@ -152,6 +155,11 @@ async function effectsOf(
   if (next) harms.push(...staleExport(host.store.reader, loaded.state, next.state));
   const types = typesAfter(host, withApi ?? before, zones);
   const losses = served ? lossesOf(host, served, types) : [];
+  // Losses refuse a staged revision, for which any CNAME counts as an address.
+  if (served && zones.reached.size > 0) {
+    const all = lossesOf(host, served, (owner) => zones.reached.get(owner) ?? types(owner));
+    harms.push(...all.filter((line) => !losses.includes(line)));
+  }
   addEffects(zones.aliases, lost.effects(types));
   const refused = loaded.node.requireForce ? [...harms, ...losses] : [];
   const stranded = reviewAliases(host, zones.aliases, (apex) => zoneAt(after, apex) !== undefined);
@@ -339,7 +347,7 @@ function typesAfter(host: Host, state: DesiredState, { types }: RevisionZones): 
 
 function lossesOf(host: Host, [before, after]: States, recordTypes: RecordTypes) {
   return reviewAddresses(
-    { state: before, recordTypes: servedNames(host.memory).recordTypes },
+    { state: before, recordTypes: servedNames(host.memory).reachedTypes },
     { state: after, recordTypes },
     presentHealth(host.loop.core),
     Date.now(),
