@@ -7,11 +7,11 @@ import type { ZoneDiff } from "../zone/diff.ts";
 import { rrsetKey } from "../zone/records.ts";
 import { noEffects } from "./aliases.ts";
 import type { Children } from "./children.ts";
-import { type RecordsAt, reachedTypes } from "./pointers.ts";
+import { type RecordsAt, reachedTypes, wildcardBelow } from "./pointers.ts";
 
 /** Names in one line. */
 const NAMED_MAX = 3;
-const [UNDERSCORE, ASTERISK] = [0x5f, 0x2a];
+const UNDERSCORE = 0x5f;
 
 /** A target that cannot be followed (pointers.ts) is taken to have addresses. */
 export const isPointer = (type: number): boolean => type === Type.CNAME || type === Type.ALIAS;
@@ -82,10 +82,12 @@ export function createRecordReview({
         aliases.targets.set(nameToText(owner), isDangling ? null : nameToText(lowerName(target)));
     },
     follow(owner) {
-      if (owner[1] === UNDERSCORE || !typesAfter(owner).some(givesAddress)) return;
+      if (!typesAfter(owner).some(givesAddress)) return;
       const [had, has] = versions.map((one) => reachedTypes(owner, apex, one, children.has));
-      for (const family of [Type.A, Type.AAAA])
-        if (had?.includes(family) && has?.includes(family) === false) note(owner, lossOf(family));
+      if (!had?.some(givesAddress) || !has) return;
+      if (!has.some(givesAddress)) aliases.ended.add(nameToText(owner));
+      for (const family of owner[1] === UNDERSCORE ? [] : [Type.A, Type.AAAA])
+        if (had.includes(family) && !has.includes(family)) note(owner, lossOf(family));
     },
     result() {
       const harms = Array.from(found, ([harm, { first, count }]) => {
@@ -156,8 +158,7 @@ function isMissing(target: Uint8Array, apex: Uint8Array, typesAt: TypesAt): bool
     return false;
   while (name.length > apex.length) {
     name = parentName(name)!;
-    const wildcard = new Uint8Array([1, ASTERISK, ...name]);
-    if (typesAt(wildcard).length > 0 || typesAt(name).includes(Type.DNAME)) return false;
+    if (typesAt(wildcardBelow(name)).length > 0 || typesAt(name).includes(Type.DNAME)) return false;
   }
   return true;
 }

@@ -17,7 +17,7 @@ import { type Check, describe, report, wildcardOf } from "./findings.ts";
 import { recordOwnerAt, recordRdataAt, recordRdataSize, recordType } from "./records.ts";
 
 /** What is in front of the target in the RDATA of a type. */
-const TARGET_AT: ReadonlyMap<number, number> = new Map([
+export const TARGET_AT: ReadonlyMap<number, number> = new Map([
   [Type.NS, 0],
   [Type.CNAME, 0],
   [Type.DNAME, 0],

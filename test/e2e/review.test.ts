@@ -104,8 +104,16 @@ test("the review of one server", async (t) => {
     }
   });
 
-  const targets = ["v4 A 192.0.2.4", "dual A 192.0.2.6", "dual AAAA ::6", "chain CNAME V4"];
-  const pointers = ["v4", "DUAL", "chain"].map((one) => ({ CNAME: nameOf(one) }));
+  const targets = [
+    "v4 A 192.0.2.4",
+    "dual A 192.0.2.6",
+    "dual AAAA ::6",
+    "chain CNAME V4",
+    "*.w A 192.0.2.4",
+    "loop CNAME loop",
+    "deep.x.y TXT x",
+  ];
+  const pointers = ["v4", "DUAL", "chain", "q.w", "loop"].map((one) => ({ CNAME: nameOf(one) }));
   const answers = [...pointers, { A: DATA.A }, { A: DATA.A, AAAA: DATA.AAAA }];
 
   await t.test("edited files: the same for CNAMEs within the zone", async () => {
@@ -146,6 +154,25 @@ test("the review of one server", async (t) => {
         (await run(`steer add ${name} policy=four --replace`)).split("\n"),
       );
       await run(`steer remove ${name}`);
+    }
+  });
+
+  await t.test("steering one type names the other one, which ends", async () => {
+    for (const record of [`CNAME ${nameOf("dual")}`, "AAAA ::6"]) {
+      await run(`record set example.org g ${record}`);
+      const words = `steer add ${nameOf("g")} policy=both types=[A] --replace`;
+      await compare([nameOf("g")], async () => (await run(words)).split("\n"));
+      await run(`steer remove ${nameOf("g")}`);
+    }
+  });
+
+  await t.test("only a target that nothing answers for is called missing", async () => {
+    for (const record of ["CNAME deep.x.y", "CNAME p.q.w", "MX 1 q.w", "DNAME x.y", "CNAME no.y"]) {
+      const [type, ...data] = record.split(" ");
+      const text = await run(
+        `record set example.org h ${type} ${nameOf(data.join("\t"))} --dry-run`,
+      );
+      assert.equal(/does not exist/.test(text), record === "CNAME no.y", text);
     }
   });
 

@@ -139,6 +139,11 @@ const HARMS = [
     more: "cdn CNAME lb",
     edit: (all) => delete all.zones["a.example"].steer,
   },
+  {
+    finding: "app.c.example.: all clients get no address, because the ALIAS target lb.a.example.",
+    line: 7,
+    more: "lb CNAME old",
+  },
 ];
 
 let serial = 1;
@@ -212,7 +217,7 @@ test("one server: commands, UPDATE, the API of PowerDNS, edited files and restor
     await run("undo --yes");
   };
   await logged("x.own.a.example. TXT belongs in the zone own.a.example.", () =>
-    dynamicZone(at, "a").update("x.own 60 IN TXT x"),
+    dynamicZone(at, "a").update("x.own 60 TXT x"),
   );
   for (const [i, harm] of HARMS.entries()) {
     const { finding, command, line } = harm;

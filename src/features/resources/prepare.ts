@@ -5,7 +5,7 @@ import { lostAddresses, presentHealth, type Version } from "../../control/lost-a
 import type { Memory } from "../../dataplane/memory.ts";
 import { Type } from "../../dns/iana.ts";
 import type { CoreView } from "../../reconcile/state.ts";
-import { withZones, zoneAt } from "../../resource/changes.ts";
+import { withZones, zoneAbove, zoneAt } from "../../resource/changes.ts";
 import { type CombineContext, combine, withCombined } from "../../resource/overlay/combine.ts";
 import {
   keyOf,
@@ -20,8 +20,8 @@ import { applyPeriods } from "../../resource/periods.ts";
 import { pathText } from "../../resource/place.ts";
 import { lostToRolloutText } from "../../resource/staged.ts";
 import type { DesiredState, Zone } from "../../resource/types.ts";
-import { reviewAddresses } from "../../review/addresses.ts";
-import { NEEDS_FORCE } from "../../review/records.ts";
+import { reviewAddresses, steeredTypes } from "../../review/addresses.ts";
+import { givesAddress, NEEDS_FORCE } from "../../review/records.ts";
 import { type ServedNames, servedNames } from "../../review/served-names.ts";
 import { reviewZones } from "../../review/zones.ts";
 import { STEERING_SCOPE, steeringWrites, withRows } from "../../store/steering-rows.ts";
@@ -164,12 +164,16 @@ function endedNames(core: CoreView, [was, is]: Checked["states"], { reachedTypes
 
 /** The addresses that a name had through its CNAME or ALIAS need `force` only as other harms do. */
 function replacedPointers(core: CoreView, states: Checked["states"], served: ServedNames) {
+  const isReplaced = (owner: string): boolean => {
+    const records = served.recordTypes(owner) ?? [];
+    if (!records.includes(Type.ALIAS)) return records.includes(Type.CNAME);
+    return steeredTypes(zoneAbove(states[1], owner), owner).some(givesAddress);
+  };
   return lossesOf(
     core,
     states,
-    (owner, family) =>
-      !served.hasAddress(owner, family) &&
-      served.reachedTypes(owner)?.includes(Type[family]) === true,
+    (owner, family) => isReplaced(owner) && served.reachedTypes(owner)!.includes(Type[family]),
+    (owner) => !isReplaced(owner),
   );
 }
 
@@ -235,11 +239,12 @@ export function lossesOf(
   core: CoreView,
   states: Checked["states"],
   hadRecords: Version["hasRecords"] = () => false,
+  hasRecords: Version["hasRecords"] = () => true,
 ): readonly string[] {
   const [before, after] = states.map((state) => applyPeriods(state, Date.now()).state);
   const losses = lostAddresses(
     { state: before!, hasRecords: hadRecords },
-    { state: after!, hasRecords: () => true },
+    { state: after!, hasRecords },
     presentHealth(core),
   );
   return losses.map(({ text }) => text);

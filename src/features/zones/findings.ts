@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The warnings of `azimuth check` that a change of records brings about. The check gets an excerpt of the zone: the
- * changed names, the apex, the cuts above them and the targets of their records.
+ * changed names, the apex, the cuts above them and the targets of their records, or what stands in for a target.
  */
 import { severityOf } from "../../base/faults.ts";
 import { Type } from "../../dns/iana.ts";
 import { isSubdomain, lowerName, nameToText, parentName } from "../../dns/names.ts";
 import { rdataNames } from "../../dns/rdata.ts";
+import { wildcardBelow } from "../../review/pointers.ts";
 import type { UpdateView } from "../../transfer/update.ts";
 import { checkZone } from "../../zone/check.ts";
+import { TARGET_AT } from "../../zone/check-names.ts";
 import { indexZone } from "../../zone/owner-index.ts";
 import { type RRset, zoneOfRRsets } from "../../zone/records.ts";
 import type { SteeredOwner } from "../../zone/value.ts";
 
-/** Records whose targets are checked. */
-const POINTING = [Type.NS, Type.MX, Type.SRV, Type.SVCB, Type.HTTPS];
 const FINDINGS_MAX = 20;
 
 export function newFindings(
@@ -46,9 +46,18 @@ function excerpt(view: UpdateView, changed: readonly Uint8Array[]): Uint8Array[]
   };
   for (const owner of changed) add(lowerName(owner));
   const sets = [...owners.values()].flatMap((owner) =>
-    POINTING.flatMap((type) => view.rrset(owner, type) ?? []),
+    view.types(owner).flatMap((type) => (TARGET_AT.has(type) ? view.rrset(owner, type)! : [])),
   );
-  for (const target of sets.flatMap(targetsOf)) if (isSubdomain(target, view.apex)) add(target);
+  for (const set of sets) {
+    for (const target of targetsOf(set).filter((one) => isSubdomain(one, view.apex))) {
+      add(target);
+      if (view.types(target).length > 0) continue;
+      for (let name = target; name.length > view.apex.length; name = parentName(name)!)
+        add(wildcardBelow(parentName(name)!));
+      const [below] = set.type === Type.DNAME ? view.below(target) : [];
+      if (below !== undefined) add(below);
+    }
+  }
   return [...owners.values()];
 }
 
