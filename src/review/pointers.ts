@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Follows CNAME and ALIAS records within their zone, to tell which addresses clients get. */
 import { equalName, isSubdomain, lowerName, parentName } from "../dns/names.ts";
+import { isAliasTarget } from "../zone/exclusion.ts";
 
 export interface NameRecords {
   /** The types of its records, with ALIAS. */
@@ -37,7 +38,7 @@ export function reachedTypes(
       found = recordsAt(wildcardBelow(parentName(name)!));
     const { records, steered, target, isDelegated } = found;
     if (isDelegated || steered.length > 0 || records.length === 0) return null;
-    if (target === null) return records;
+    if (target === null || !isAliasTarget(target)) return records;
     chain.push(name);
     name = lowerName(target);
   }

@@ -4,6 +4,7 @@ import type { AliasEffects } from "../base/alias-id.ts";
 import { Type } from "../dns/iana.ts";
 import { isSubdomain, lowerName, nameToText, parentName } from "../dns/names.ts";
 import type { ZoneDiff } from "../zone/diff.ts";
+import { isAliasTarget } from "../zone/exclusion.ts";
 import { rrsetKey } from "../zone/records.ts";
 import { noEffects } from "./aliases.ts";
 import type { Children } from "./children.ts";
@@ -75,7 +76,7 @@ export function createRecordReview({
         note(owner, harm);
     },
     point(owner, type, target) {
-      if (children.has(owner)) return;
+      if (children.has(owner) || !isAliasTarget(target)) return;
       const isDangling = isMissing(target, apex, typesAfter);
       if (isDangling) note(owner, DANGLING);
       if (type === Type.ALIAS)
