@@ -166,7 +166,7 @@ function onWanted(core: SteeringCore, event: Wanted): readonly SteeringEffect[] 
   core.verdicts = [];
   const effects = [probe(core, now, beliefs)];
   if (isFirst && event.recalled) recallLearned(core, event.recalled, event.earlier ?? [], now);
-  effects.push(...follow(core, now));
+  effects.push(...followCluster(core, now));
   // What serves may have turned since the last tick.
   effects.push(...noteEffect(judgeAll(core, now)));
   if (isFirst) core.firstRoundBy = settleTime(core, now);
@@ -322,9 +322,17 @@ function onLoadReported(core: SteeringCore, event: LoadReported): readonly Steer
 
 /** Leases, verdicts, plans. */
 function onTick(core: SteeringCore, now: number): readonly SteeringEffect[] {
-  const effects = follow(core, now);
+  const effects = followCluster(core, now);
   const notes = [...ageLoads(core.loadTable, now), ...judgeAll(core, now)];
   return [...effects, ...planEffects(planSaved(core, now) ?? replan(core, now), notes)];
+}
+
+/** first-round: that of a follower begins when it has waited for its cluster in vain, and starts to probe. */
+function followCluster(core: SteeringCore, now: number): readonly SteeringEffect[] {
+  const wasWaiting = awaitsCluster(core);
+  const effects = follow(core, now);
+  if (wasWaiting && !awaitsCluster(core)) core.firstRoundBy = settleTime(core, now);
+  return effects;
 }
 
 /** saved-table-follows. Gives all groups and rows, once. */

@@ -263,7 +263,9 @@ function zonesToKeep(core: ControlCore): string[] {
 
 /** outcomes-first */
 function settled(core: ControlCore, now: number): boolean {
-  const mayWait = core.settleBy !== null && (now < core.settleBy || awaitsCluster(core));
+  const { settleBy, firstRoundBy } = core;
+  const mayWait =
+    settleBy !== null && (now < Math.max(settleBy, firstRoundBy ?? 0) || awaitsCluster(core));
   if (mayWait && isAwaitingOutcomes(core)) return false;
   core.settleBy = null;
   return true;

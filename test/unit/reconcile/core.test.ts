@@ -268,11 +268,16 @@ test("outcomes-first: with a table in force, new plans wait for the first outcom
   assert.equal(withSteering(drive(late, { kind: "tick", now: 4999 })), 0);
   assert.equal(withSteering(drive(late, { kind: "tick", now: 5000 })), 1);
   // On a busy machine a follower reads its saved table of health later than that.
-  const follower = createCore();
-  drive(follower, { kind: "followed", now: 0, followed: null });
-  drive(follower, configured(slow, 0, { tableInForce: true }));
-  assert.equal(withSteering(drive(follower, { kind: "tick", now: 5000 })), 0);
-  assert.equal(withSteering(drive(follower, { kind: "tick", now: 10_001 })), 1);
+  for (const isAnswered of [false, true]) {
+    const follower = createCore();
+    const tick = (now: number) => withSteering(drive(follower, { kind: "tick", now }));
+    drive(follower, { kind: "followed", now: 0, followed: null });
+    drive(follower, configured(slow, 0, { tableInForce: true }));
+    assert.deepEqual([tick(5000), tick(10_001)], [0, 0], "its own probes have only just begun");
+    const passed = isAnswered ? outcomes(follower, true, 10_010) : [];
+    drive(follower, { kind: "probe-reported", now: 10_010, outcomes: passed });
+    assert.deepEqual([tick(10_020), tick(15_001)], isAnswered ? [1, 0] : [0, 1]);
+  }
   // A prober that cannot ask will not say more by waiting.
   const mute = createCore();
   drive(mute, configured(slow, 0, { tableInForce: true }));
