@@ -516,11 +516,11 @@ test("--keep-addresses and --staged work with a server of 0.3.0", {
   await apply("--yes --keep-addresses");
   for (const harm of HARMS) {
     write(filesOf(harm));
-    // That version names the steered name, but no ALIAS of it.
-    const isLoss = harm.finding.includes("cdn.a.example.");
+    // That version names the steered name, but no ALIAS of it. It accepts any CNAME in its place.
+    const isLoss = harm.finding.includes("cdn.a.example.") && !harm.more;
     for (const flag of ["--keep-addresses", "--staged"]) {
       const text = await apply(`--dry-run ${flag}`, +isLoss);
-      if (harm.finding.startsWith("cdn.")) names(text, harm.finding, flag);
+      if (isLoss && harm.finding.startsWith("cdn.")) names(text, harm.finding, flag);
     }
   }
 });
