@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the zone files of a next revision would end, and which RRsets of the store would give way to them. */
+
 import { hash } from "node:crypto";
 import { join, sep } from "node:path";
 import type { AliasEffects } from "../base/alias-id.ts";
+import type { ChainEnd, Repointed } from "../base/chain-end.ts";
 import type { Fault } from "../base/faults.ts";
 import { rdataToText } from "../dns/rdata.ts";
 import { isSecondary } from "../resource/roles.ts";
@@ -18,7 +20,14 @@ import { type RRsetRow, readRRsetRows, readZoneHead, zoneScope } from "../store/
 import { isOverride, judgeRows, overrideText, rrsetText } from "../store/zone-rule.ts";
 import { readRegular } from "../system/file.ts";
 import { refusesZone } from "../zone/strict.ts";
-import { type NextZoneJob, reviewNextZone, type ServedTable } from "./next-zone.ts";
+import {
+  addEnds,
+  type ChangedZones,
+  type NextZoneJob,
+  reviewNextZone,
+  type ServedTable,
+  zonesAfter,
+} from "./next-zone.ts";
 import { fetchZone, nextRevision } from "./revision-files.ts";
 import { steeredIndex } from "./steered-owners.ts";
 import { unexportedIn } from "./stored-rows.ts";
@@ -43,11 +52,12 @@ export interface NextSignedZone extends SignedZone {
   readonly resteered: string | null;
 }
 
-export interface RevisionZonesJob {
+export interface RevisionZonesJob extends ChangedZones {
   readonly stateFolder: string;
   readonly changes: TreeChanges;
-  readonly served: ServedTable;
   readonly zones: readonly NextZone[];
+  /** Names in any zone whose `ends` are wanted. */
+  readonly owners: readonly string[];
   readonly signed: readonly NextSignedZone[];
 }
 
@@ -59,7 +69,8 @@ export interface RevisionZones {
   readonly aliases: AliasEffects;
   readonly faults: Fault[];
   readonly types: Map<string, readonly number[]>;
-  readonly reached: Map<string, readonly number[]>;
+  readonly ends: Map<string, ChainEnd>;
+  readonly repointed: Repointed[];
   /** The zones that get other records. */
   readonly edited: Set<string>;
   /** Files that the server needs first. */
@@ -74,7 +85,8 @@ export const noZones = (): RevisionZones => {
     aliases: noEffects(),
     faults: [],
     types: new Map(),
-    reached: new Map(),
+    ends: new Map(),
+    repointed: [],
     edited: new Set(),
     missing: [],
   };
@@ -98,15 +110,24 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
     if (missing.size > 0) return { ...found, missing: [...missing] };
     const storeOf = (apex: string) =>
       readZoneHead(reader, zoneScope(apex)).version === 0 ? undefined : { stateFolder };
-    const files = new Map<string, string>();
+    const jobs = new Map<string, NextZoneJob>();
     for (const { path, owners, strict, keepsFile, ...zone } of zones) {
       const file = path === "" ? "" : await fetchZone(source, path);
       const store = storeOf(zone.apex);
+      jobs.set(zone.apex, { ...zone, file, store, ...(file === "" && { isFromStore: true }) });
+    }
+    const others = zonesAfter(job, jobs);
+    const files = new Map<string, string>();
+    for (const { apex, owners, strict, keepsFile } of zones) {
+      const zone = jobs.get(apex)!;
+      const { file } = zone;
       const { harms, aliases, types, overrides, ...review } = reviewNextZone(
         served,
-        { ...zone, file, store, ...(file === "" && { isFromStore: true }) },
+        zone,
         owners,
+        others,
       );
+      for (const [owner, end] of review.ends) found.ends.set(owner, end);
       const faults = review.faults.map((one) =>
         inRevision(one, source.scratch.pathOf(source.name)),
       );
@@ -121,11 +142,12 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
       addEffects(found.aliases, aliases);
       found.edited.add(zone.apex);
       for (const [owner, own] of types) found.types.set(owner, own);
-      for (const [owner, own] of review.reached) found.reached.set(owner, own);
+      for (const one of review.repointed) found.repointed.push(one);
       for (const one of found.faults.length < FAULTS_MAX ? faults : []) found.faults.push(one);
       if (overrides && file !== "")
         for (const line of overriddenBy(reader, zone.apex, file)) found.overridden.push(line);
     }
+    addEnds(found.ends, job.owners, others);
     for (const signed of job.signed) {
       const { apex } = signed.zone;
       const records = nextSource(

@@ -13,6 +13,7 @@
 
 import type * as z from "zod";
 import type { AliasEffects } from "../base/alias-id.ts";
+import type { Repointed } from "../base/chain-end.ts";
 import type { Plain } from "../base/plain.ts";
 import type { ZoneDiff } from "../zone/diff.ts";
 import type { RRset } from "../zone/records.ts";
@@ -196,6 +197,8 @@ export interface ChangeResult {
   readonly warnings?: readonly string[];
   /** Given if names end that an ALIAS in any zone may point at. */
   readonly aliases?: AliasEffects;
+  /** Names that now lead to or away from a policy. The control thread judges them. */
+  readonly repointed?: readonly Repointed[];
   /** Servers and followers that do not serve it. If it was done, all of them are absent. */
   readonly unserved?: readonly {
     readonly name: string;

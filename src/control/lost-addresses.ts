@@ -31,11 +31,14 @@ import type { SteeringCore } from "./state.ts";
 
 export type AddressType = "A" | "AAAA";
 
+/** The id of the policy that answers in the end, or else whether there are records. */
+export type Answer = string | boolean;
+
 export interface Version {
   /** With its schedules applied. */
   readonly state: DesiredState;
-  /** Whether the zone file answers for a name that only the other version steers. */
-  hasRecords(owner: string, type: AddressType): boolean;
+  /** For a name that only the other version steers. */
+  answerOf(owner: string, type: AddressType): Answer;
 }
 
 /** What is known of endpoints now. */
@@ -69,28 +72,76 @@ export function lostAddresses(
   health: PresentHealth,
 ): readonly AddressLoss[] {
   const { names, more } = sampleNames(before.state.zones, after.state.zones, LISTED_MAX);
-  const [old, next] = [createJudge(before, names[0], health), createJudge(after, names[1], health)];
+  const [old, next] = [createJudge(before.state, health), createJudge(after.state, health)];
+  const [was, is] = [steeredTypes(names[0]), steeredTypes(names[1])];
+  const owners = new Set([...was.keys(), ...is.keys()]);
+  return lossesOf(
+    owners.values().map((owner) => ({ owners: [owner], count: 1 + (more.get(owner) ?? 0) })),
+    ({ owners: [owner] }, type) => [
+      old(...answerAt(before, was, owner!, type)),
+      next(...answerAt(after, is, owner!, type)),
+    ],
+  );
+}
+
+/** Names that are answered alike: the first of them, and their number. */
+interface Names {
+  readonly owners: readonly string[];
+  readonly count: number;
+}
+
+/** The same for names that need not be steered themselves. The states have their schedules applied. */
+export function lostAnswers<T extends Names>(
+  [before, after]: readonly [DesiredState, DesiredState],
+  health: PresentHealth,
+  groups: Iterable<T>,
+  answersOf: (names: T, type: AddressType) => readonly [before: Answer, after: Answer],
+  showsLocations: boolean,
+): readonly AddressLoss[] {
+  const [old, next] = [createJudge(before, health), createJudge(after, health)];
+  return lossesOf(
+    groups,
+    (names, type) => {
+      const [was, is] = answersOf(names, type);
+      return [old(type, was), next(type, is)];
+    },
+    showsLocations,
+  );
+}
+
+function lossesOf<T extends Names>(
+  groups: Iterable<T>,
+  sourcesOf: (names: T, type: AddressType) => readonly [Source, Source],
+  showsLocations = true,
+): readonly AddressLoss[] {
   const known = new Map<string, readonly AddressLoss[]>();
-  const found = new Map<string, { readonly isEmpty: boolean; readonly owners: string[] }>();
-  for (const owner of new Set([...old.owners, ...next.owners])) {
+  const found = new Map<string, Names & { readonly isEmpty: boolean }>();
+  for (const names of groups) {
     for (const type of ADDRESS_TYPES) {
-      const [from, to] = [old.sourceOf(owner, type), next.sourceOf(owner, type)];
+      const [from, to] = sourcesOf(names, type);
       const key = `${type} ${from.key} ${to.key}`;
-      const losses = known.get(key) ?? compare(type, from, to);
+      const losses = known.get(key) ?? compare(type, from, to, showsLocations);
       known.set(key, losses);
       for (const { text, isEmpty } of losses) {
-        if (!found.has(text)) found.set(text, { isEmpty, owners: [] });
-        found.get(text)!.owners.push(owner);
+        const { owners = [], count = 0 } = found.get(text) ?? {};
+        const first = [...owners, ...names.owners].slice(0, LISTED_MAX);
+        found.set(text, { isEmpty, owners: first, count: count + names.count });
       }
     }
   }
-  return [...found].map(([text, { isEmpty, owners }]) => {
-    const count = owners.reduce((sum, owner) => sum + 1 + (more.get(owner) ?? 0), 0);
+  return Array.from(found, ([text, { isEmpty, owners, count }]) => {
     return { text: `${someOf(owners, count)}: ${text}`, isEmpty };
   });
 }
 
-/** Names with a type of address that only one of the two steers: `hasRecords` is asked for these. */
+function answerAt({ answerOf }: Version, steered: SteeredTypes, owner: string, type: AddressType) {
+  const types = steered.get(owner);
+  // The target of a CNAME stands for addresses of both families.
+  const asked = types?.has("CNAME") ? "CNAME" : type;
+  return [asked, types?.get(asked) ?? answerOf(owner, type)] as const;
+}
+
+/** Names with a type of address that only one of the two steers: `answerOf` is asked for these. */
 export function unevenlySteered(before: DesiredState, after: DesiredState): readonly string[] {
   const { names } = sampleNames(before.zones, after.zones, 1);
   const [old, next] = [steeredTypes(names[0]), steeredTypes(names[1])];
@@ -117,7 +168,12 @@ interface Source {
   levels(regions: readonly Region[]): readonly number[];
 }
 
-function compare(type: AddressType, from: Source, to: Source): readonly AddressLoss[] {
+function compare(
+  type: AddressType,
+  from: Source,
+  to: Source,
+  showsLocations: boolean,
+): readonly AddressLoss[] {
   if (to.isPending || sameValue(from.inputs(), to.inputs())) return [];
   const locations = [...new Set(["default", ...from.locations(), ...to.locations()])];
   const regions = locations.map(regionAt);
@@ -131,7 +187,8 @@ function compare(type: AddressType, from: Source, to: Source): readonly AddressL
   ];
   return [...Map.groupBy(losing, (at) => next[at]!)].map(([level, own]) => {
     const rows = someOf(own.map((at) => locations[at]!));
-    const who = own.length === locations.length ? "all clients" : `the clients of ${rows}`;
+    const some = showsLocations ? `the clients of ${rows}` : "some clients";
+    const who = own.length === locations.length ? "all clients" : some;
     return { text: `${who} get ${left[level]}`, isEmpty: level === service.NONE };
   });
 }
@@ -143,12 +200,7 @@ function regionAt(name: string): Region {
   return { name, location, latitude, longitude };
 }
 
-function createJudge(
-  { state, hasRecords }: Version,
-  names: readonly SteeredName[],
-  health: PresentHealth,
-) {
-  const steered = steeredTypes(names);
+function createJudge(state: DesiredState, health: PresentHealth) {
   const policies = new Map(state.policies.map((one) => [one.id, one]));
   const pools = new Map(state.pools.map((one) => [one.id, one]));
   /** The configuration with nothing but what a policy uses. */
@@ -157,12 +209,10 @@ function createJudge(
     const own = [...reach.pools].map((id) => pools.get(id)!);
     return { ...state, policies: [...reach.policies], pools: own, zones: [] };
   };
-  const sourceOf = (owner: string, type: AddressType): Source => {
-    const types = steered.get(owner);
-    // The target of a CNAME stands for addresses of both families.
-    const asked = types?.has("CNAME") ? "CNAME" : type;
-    const id = types?.get(asked);
-    if (id === undefined) return plainSource(hasRecords(owner, type));
+  return (asked: keyof typeof FLAGS, id: Answer): Source => {
+    if (typeof id === "boolean") return plainSource(id);
+    // It may come with a change that is only tried.
+    if (!policies.has(id)) return { ...plainSource(false), key: "", isPending: true };
     const part = (): DesiredState => partOf(policies.get(id)!);
     return {
       key: `${asked}:${id}`,
@@ -175,7 +225,6 @@ function createJudge(
       levels: (regions) => levelsOf(part(), regions, FLAGS[asked], health),
     };
   };
-  return { owners: steered.keys(), sourceOf };
 }
 
 function plainSource(hasRecords: boolean): Source {

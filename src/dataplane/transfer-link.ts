@@ -13,6 +13,7 @@
  */
 
 import type { AliasEffects } from "../base/alias-id.ts";
+import type { Repointed } from "../base/chain-end.ts";
 import type { Fault } from "../base/faults.ts";
 import type { ListChanges, SortedList } from "../base/sorted-list.ts";
 import type { ChangeResult } from "../control/documents.ts";
@@ -115,6 +116,8 @@ export interface ZoneChange {
   readonly author?: Author;
   /** It is refused if the review finds a harm. */
   readonly refusesHarm?: boolean;
+  /** The control thread has found no harm in the `repointed` of an earlier refusal. */
+  readonly allowsRepointed?: boolean;
   /** It is only checked. */
   readonly dryRun?: boolean;
   /** Other rows of the store, written in the same transaction, also if no record changes. */
@@ -193,6 +196,8 @@ export type TransferReport =
     }
   /** A change has ended names. Only the control thread knows the ALIAS records of all zones. */
   | { readonly kind: "names-ended"; readonly apex: string; readonly aliases: AliasEffects }
+  /** Nor does any other thread know what policies answer. */
+  | { readonly kind: "repointed"; readonly apex: string; readonly names: readonly Repointed[] }
   /** This thread has written the file of the store. */
   | { readonly kind: "store-changed" }
   /** The result of a call; `error` is "" unless it has failed. */

@@ -6,9 +6,11 @@
  * The watcher is often faster than the operator, whose reload then finds no change. So harms are kept for a while,
  * until a reload has reported them.
  */
+
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import type { AliasEffects } from "../base/alias-id.ts";
+import type { Repointed } from "../base/chain-end.ts";
 import { type Fault, severityOf } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import { sameValue } from "../base/same-value.ts";
@@ -18,6 +20,7 @@ import { isSameSteering } from "../control/core.ts";
 import type { ZoneStatus } from "../control/documents.ts";
 import { presentHealth } from "../control/lost-addresses.ts";
 import type { Memory } from "../dataplane/memory.ts";
+import { releaseHold, takeHold } from "../dataplane/publisher.ts";
 import { staleExport } from "../desired/after-export.ts";
 import type { StoredZones } from "../desired/stored-zones.ts";
 import { faultLine } from "../desired/unserved-text.ts";
@@ -32,11 +35,16 @@ import { hadLargeFolders, LAST_GOOD_NAME, readLastGood } from "../reload/last-go
 import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
 import { placeNowhere } from "../resource/place.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
-import { lostTargets, ownersToKnow, reviewAddresses } from "../review/addresses.ts";
-import { addEffects, failingAliases, noEffects } from "../review/aliases.ts";
+import {
+  lostTargets,
+  ownersToKnow,
+  reviewAddresses,
+  reviewRepointed,
+} from "../review/addresses.ts";
+import { addEffects, failingAliases } from "../review/aliases.ts";
 import { childrenOf } from "../review/children.ts";
 import { isNoLongerHidden } from "../review/hidden-names.ts";
-import { servedNames } from "../review/served-names.ts";
+import { servedNames, zonesInTable } from "../review/served-names.ts";
 import { reviewAdded, reviewBuilt, typesInTable } from "../review/versions.ts";
 import { idleSettings, reviewZones, staleSecondaries } from "../review/zones.ts";
 import type { StoreReader } from "../store/reader.ts";
@@ -96,6 +104,10 @@ export function createEditReview(
   let steering: Steering | null = null;
   /** By apex. A new target is looked up before its zone is served. */
   const aliases = new Map<string, AliasEffects>();
+  /** Their targets may be in zones that are not served yet. */
+  const repointed: { apex: string; before: DesiredState; names: readonly Repointed[] }[] = [];
+  /** Until the zones of an edited configuration are compiled. */
+  let replaced: DesiredState | null = null;
   /** New zones, whose names are known only when they are compiled. */
   const added: string[] = [];
   const signing = createSigningReview(loop);
@@ -151,6 +163,7 @@ export function createEditReview(
       fail(error);
     }
     addresses = null;
+    replaced = null;
     isJoining = false;
   };
   const settleSigning = (): void => {
@@ -162,6 +175,8 @@ export function createEditReview(
   };
   const settleAliases = (): void => {
     try {
+      for (const { apex, before, names } of repointed.splice(0))
+        keep(reviewServedTargets(memory, loop(), before, names), apex);
       for (const [apex, effects] of aliases) {
         keep(reviewAliases(parts, effects), apex);
         keep(failingAliases(effects.targets, parts.services.zonePart(apex).aliases), apex);
@@ -174,17 +189,27 @@ export function createEditReview(
   const compare = (before: DesiredState, state: DesiredState, changes: ListChanges<Zone>): void => {
     const served = servedNames(memory);
     keep([...reviewZones(before, changes, served), ...idleSettings(before, changes.put, served)]);
-    const had = new Map(ownersToKnow(before, state).map((one) => [one, served.reachedTypes(one)]));
+    const had = new Map(
+      ownersToKnow(before, state).map((one) => [
+        one,
+        { types: served.recordTypes(one), end: served.endOf(one) },
+      ]),
+    );
+    replaced = before;
     for (const apex of resentZones(before, state))
       resent.set(apex, loop().signing.sourceSerial(apex));
     const lost = lostTargets(before, changes, () => parts.services.aliasTargets().keys());
     addresses = () => {
-      const { recordTypes, reachedTypes } = servedNames(memory);
-      const old = { state: before, recordTypes: (owner: string) => had.get(owner) ?? null };
+      const { recordTypes, endOf } = servedNames(memory);
+      const old = {
+        state: before,
+        recordTypes: (owner: string) => had.get(owner)?.types ?? null,
+        endOf: (owner: string) => had.get(owner)?.end,
+      };
       return [
         ...reviewAddresses(
           old,
-          { state, recordTypes: reachedTypes },
+          { state, recordTypes, endOf },
           presentHealth(loop().core),
           Date.now(),
         ),
@@ -240,18 +265,27 @@ export function createEditReview(
       const root = () => currentRoot(memory.control);
       const inTable = (owner: Uint8Array) => typesInTable(views, sourceOf(next.apex), owner);
       const children = childrenOf(views, root, next.apex, digest);
+      // The zones of the old targets may be replaced during the review.
+      const { publisher } = loop();
+      const [held, served] = [takeHold(publisher), zonesInTable(memory.table, root())];
+      const before = replaced ?? loop().core.desired;
       const work = finishInSlices(
-        reviewBuilt(views, header, policies, next, { inTable, children, isZone }),
+        reviewBuilt(views, header, policies, next, { inTable, children, isZone, served }),
       );
-      const reviewed = work.catch((error) => void fail(error));
+      const reviewed = work
+        .catch((error) => void fail(error))
+        .finally(() => releaseHold(publisher, held));
       const findings = isJoining ? null : faults;
       // In the order of the edits, since each may have mended what those before it have found.
       running = running.then(async () => {
         for (const [line, of] of unreported.lines)
           if (of === apex && unreported.lines.delete(line)) hold(`after an earlier edit: ${line}`);
         if (findings !== null) holdFindings(findings.before, findings.after, apex);
-        const { harms = [], aliases: effects = noEffects() } = (await reviewed) ?? {};
+        const found = await reviewed;
+        if (found === undefined) return;
+        const { harms, aliases: effects, repointed: names } = found;
         keep(harms, apex);
+        if (names.length > 0) repointed.push({ apex, before, names });
         if (effects.ended.size + effects.targets.size === 0) return;
         if (aliases.has(apex)) addEffects(aliases.get(apex)!, effects);
         else aliases.set(apex, effects);
@@ -263,7 +297,8 @@ export function createEditReview(
         settleSigning();
         settleAdded();
       }
-      if (aliases.size > 0 && loop().serving.awaited() !== "job") settleAliases();
+      if (aliases.size + repointed.length > 0 && loop().serving.awaited() !== "job")
+        settleAliases();
       if ((unreported.lines.size > 0 || steering) && performance.now() > unreported.at + KEPT_MS)
         forget();
     },
@@ -287,6 +322,19 @@ export function createEditReview(
     },
     ofJoining: () => joining,
   };
+}
+
+function reviewServedTargets(
+  memory: Memory,
+  { core }: Loop,
+  before: DesiredState,
+  names: readonly Repointed[],
+): string[] {
+  const { endOf } = servedNames(memory);
+  const followed = names.map(({ ends: [had, has], ...rest }): Repointed => {
+    return { ...rest, ends: [had, "unknown" in has ? endOf(has.unknown) : has] };
+  });
+  return reviewRepointed(followed, [before, core.desired], () => presentHealth(core), Date.now());
 }
 
 /**

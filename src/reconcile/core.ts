@@ -15,7 +15,7 @@
  *   outcomes-first       While a good table serves, new plans wait for the first outcomes, at most as long as a round
  *                        of probes can take and never longer than five seconds: a restart must not answer with
  *                        endpoints it knows nothing of. Zones wait only if they name a policy that is not in force.
- *                        A follower waits for a table of health, until it would begin to probe by itself.
+ *                        A follower waits for a table of health, and without one for the first outcomes of its own probes.
  *   one-publication      Results that arrive together are published together: the first one schedules a call for the
  *                        end of the turn, and while more are expected, publications are at least PUBLISH_INTERVAL_MS
  *                        apart. A single result is published at the end of its turn.

@@ -1,9 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The names that lose addresses by their policies, or because they begin or cease to be steered. */
+/** The names that lose addresses by their policies or those of their targets, or because they begin or cease to be steered. */
+
 import type { AliasEffects } from "../base/alias-id.ts";
+import type { ChainEnd, Repointed } from "../base/chain-end.ts";
 import type { ListChanges } from "../base/sorted-list.ts";
 import {
+  type AddressType,
+  type Answer,
   lostAddresses,
+  lostAnswers,
   type PresentHealth,
   unevenlySteered,
   type Version,
@@ -22,6 +27,8 @@ export type RecordTypes = (owner: string) => readonly number[] | null;
 export interface Answering {
   readonly state: DesiredState;
   readonly recordTypes: RecordTypes;
+  /** Without an end, any CNAME or ALIAS counts as addresses of both families. */
+  endOf?(owner: string): ChainEnd | undefined;
 }
 
 /** The names whose records `reviewAddresses` may ask for. */
@@ -29,15 +36,67 @@ export function ownersToKnow(before: DesiredState, after: DesiredState): string[
   return [...new Set(unevenlySteered(before, after).flatMap((one) => [one, wildcardOf(one)]))];
 }
 
-/** Where records are not known, nothing counts as lost. `nowMs` is UNIX time. */
+/**
+ * Where records are not known, nothing counts as lost. `nowMs` is UNIX time. `isPlainOnly` leaves out the losses that
+ * show only when names are followed.
+ */
 export function reviewAddresses(
   before: Answering,
   after: Answering,
   health: PresentHealth,
   nowMs: number,
+  isPlainOnly = false,
 ): string[] {
-  const [old, next] = [versionOf(before, false, nowMs), versionOf(after, true, nowMs)];
-  return lostAddresses(old, next, health).map(({ text }) => text);
+  const versionOf = ({ state, recordTypes, endOf }: Answering, assumed: boolean): Version => ({
+    state: applyPeriods(state, nowMs).state,
+    answerOf(owner, family) {
+      if (recordTypes(owner) === null) return assumed;
+      const types = answeringTypes(owner, recordTypes, (name) => zoneAbove(state, name));
+      const seems = types.some((type) => type === Type[family] || isPointer(type));
+      if (isPlainOnly && seems === assumed) return assumed;
+      return answerAt(state, endOf?.(owner), family) ?? seems;
+    },
+  });
+  const losses = lostAddresses(versionOf(before, false), versionOf(after, true), health);
+  return losses.map(({ text }) => text);
+}
+
+/** The same for names whose records now lead elsewhere. */
+export function reviewRepointed(
+  repointed: readonly Repointed[],
+  [before, after]: readonly [DesiredState, DesiredState],
+  health: () => PresentHealth,
+  nowMs: number,
+  showsLocations = true,
+): string[] {
+  if (repointed.length === 0) return [];
+  const states = [applyPeriods(before, nowMs).state, applyPeriods(after, nowMs).state] as const;
+  const sorted = repointed.toSorted((a, b) => (a.owners[0]! < b.owners[0]! ? -1 : 1));
+  return lostAnswers(
+    states,
+    health(),
+    sorted,
+    ({ ends }, family) => [
+      answerAt(before, ends[0], family) ?? false,
+      answerAt(after, ends[1], family) ?? true,
+    ],
+    showsLocations,
+  ).map(({ text }) => text);
+}
+
+/** Null if it is not known. */
+function answerAt(
+  state: DesiredState,
+  end: ChainEnd | undefined,
+  family: AddressType,
+): Answer | null {
+  if (end === undefined || "unknown" in end) return null;
+  const { types, steered } = end;
+  if (steered === undefined) return types.includes(Type[family]);
+  const rows = namesAt(zoneAt(state, steered.apex)?.steered ?? [], steered.owner);
+  // The table and the state may be a change apart.
+  if (rows.length === 0) return null;
+  return rows.find((row) => row.types.includes(family))?.policy ?? types.includes(Type[family]);
 }
 
 export interface LostTargets {
@@ -91,17 +150,6 @@ function answeringTypes(
   ];
   const own = typesOf(name);
   return own.length > 0 ? own : typesOf(wildcardOf(name));
-}
-
-function versionOf({ state, recordTypes }: Answering, assumed: boolean, nowMs: number): Version {
-  return {
-    state: applyPeriods(state, nowMs).state,
-    hasRecords(owner, family) {
-      if (recordTypes(owner) === null) return assumed;
-      const types = answeringTypes(owner, recordTypes, (name) => zoneAbove(state, name));
-      return types.some((type) => type === Type[family] || isPointer(type));
-    },
-  };
 }
 
 export function steeredTypes(zone: Pick<Zone, "steered"> | undefined, owner: string): number[] {

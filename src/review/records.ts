@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The harms of a change of records: names, address families and chains of trust that end. */
+
 import type { AliasEffects } from "../base/alias-id.ts";
+import type { ChainEnd, Repointed } from "../base/chain-end.ts";
 import { Type } from "../dns/iana.ts";
-import { isSubdomain, lowerName, nameToText, parentName } from "../dns/names.ts";
+import { isSubdomain, lowerName, nameFromText, nameToText, parentName } from "../dns/names.ts";
 import type { ZoneDiff } from "../zone/diff.ts";
 import { isAliasTarget } from "../zone/exclusion.ts";
 import { rrsetKey } from "../zone/records.ts";
 import { noEffects } from "./aliases.ts";
 import type { Children } from "./children.ts";
-import { type RecordsAt, reachedTypes, wildcardBelow } from "./pointers.ts";
+import { chainEnd, type NameRecords, wildcardBelow, type Zones } from "./pointers.ts";
 
 /** Names in one line. */
 const NAMED_MAX = 3;
@@ -27,6 +29,8 @@ export interface RecordHarms {
   /** The same in whatever order the names came. */
   readonly harms: readonly string[];
   readonly aliases: AliasEffects;
+  /** Those that the records alone do not decide, for `reviewRepointed`. */
+  readonly repointed: readonly Repointed[];
 }
 
 export interface RecordReview {
@@ -37,7 +41,7 @@ export interface RecordReview {
   compareDs(owner: Uint8Array, before: readonly Uint8Array[], after: readonly Uint8Array[]): void;
   /** The name had an address, and is now a CNAME or ALIAS with another target. */
   point(owner: Uint8Array, type: number, target: Uint8Array): void;
-  /** A CNAME or ALIAS of the name has come, gone or changed. */
+  /** A CNAME, ALIAS or policy of the name has come, gone or changed. */
   follow(owner: Uint8Array): void;
   result(): RecordHarms;
 }
@@ -51,14 +55,18 @@ export function createRecordReview({
 }: Omit<ChangedZone, "below">): RecordReview {
   const aliases = noEffects();
   const found = new Map<string, { first: string[]; count: number }>();
+  const repointed = new Map<string, Repointed>();
   const note = (owner: Uint8Array, harm: string): void => {
     const { first = [], count = 0 } = found.get(harm) ?? {};
-    const names = [...first, nameToText(owner)].sort().slice(0, NAMED_MAX);
-    found.set(harm, { first: names, count: count + 1 });
+    found.set(harm, { first: firstWith(first, owner), count: count + 1 });
   };
   // A wildcard may answer for a name without records.
   const isEnded = (owner: Uint8Array, left: readonly number[]): boolean =>
     left.length === 0 ? isMissing(owner, apex, typesAfter) : !left.some(givesAddress);
+  const isDangling = (target: Uint8Array): boolean =>
+    isAliasTarget(target) &&
+    !isInChild(lowerName(target), apex, versions[1]) &&
+    isMissing(target, apex, typesAfter);
   return {
     note(owner, harm) {
       if (!children.has(owner)) note(owner, harm);
@@ -77,40 +85,72 @@ export function createRecordReview({
     },
     point(owner, type, target) {
       if (children.has(owner) || !isAliasTarget(target)) return;
-      const isDangling = isMissing(target, apex, typesAfter);
-      if (isDangling) note(owner, DANGLING);
+      const dangles = isDangling(target);
+      if (dangles) note(owner, DANGLING);
       if (type === Type.ALIAS)
-        aliases.targets.set(nameToText(owner), isDangling ? null : nameToText(lowerName(target)));
+        aliases.targets.set(nameToText(owner), dangles ? null : nameToText(lowerName(target)));
     },
     follow(owner) {
-      if (!typesAfter(owner).some(givesAddress)) return;
-      const [had, has] = versions.map((one) => reachedTypes(owner, apex, one, children.has));
-      if (!had?.some(givesAddress) || !has) return;
-      if (!has.some(givesAddress)) aliases.ended.add(nameToText(owner));
-      for (const family of owner[1] === UNDERSCORE ? [] : [Type.A, Type.AAAA])
-        if (had.includes(family) && !has.includes(family)) note(owner, lossOf(family));
+      const [was, is] = [versions[0](apex)!(owner), versions[1](apex)!(owner)];
+      // `add` names the records that end without a replacement.
+      const goesOn = [...was.steered, ...allOf(is)].some(givesAddress);
+      if (children.has(owner) || !allOf(was).some(givesAddress) || !goesOn) return;
+      const ends = [chainEnd(owner, versions[0]), chainEnd(owner, versions[1])] as const;
+      const [had, has] = ends;
+      if ("unknown" in had || isDeadEnd(had)) return;
+      if (isDeadEnd(has)) aliases.ended.add(nameToText(owner));
+      // `point` names a missing target.
+      if (owner[1] === UNDERSCORE || (is.target !== null && isDangling(is.target))) return;
+      if ("unknown" in has || had.steered || has.steered) {
+        const key = JSON.stringify(ends);
+        const { owners = [], count = 0 } = repointed.get(key) ?? {};
+        repointed.set(key, { ends, owners: firstWith(owners, owner), count: count + 1 });
+      } else for (const type of had.types) if (!has.types.includes(type)) note(owner, lossOf(type));
     },
     result() {
       const harms = Array.from(found, ([harm, { first, count }]) => {
         const more = count > NAMED_MAX ? ` and ${count - NAMED_MAX} more` : "";
         return `${first.join(", ")}${more}: ${harm}`;
       });
-      return { harms: harms.sort(), aliases };
+      return { harms: harms.sort(), aliases, repointed: [...repointed.values()] };
     },
   };
 }
 
+const firstWith = (names: readonly string[], owner: Uint8Array): string[] =>
+  [...names, nameToText(owner)].sort().slice(0, NAMED_MAX);
+
+const isDeadEnd = (end: ChainEnd): boolean =>
+  "types" in end && end.types.length === 0 && !end.steered;
+
+function isInChild(owner: Uint8Array, apex: Uint8Array, zones: Zones): boolean {
+  for (let name = owner; name.length > apex.length; name = parentName(name)!)
+    if (zones(name) !== undefined) return true;
+  return false;
+}
+
+export const allOf = ({ records, steered }: NameRecords): readonly number[] => [
+  ...records,
+  ...steered,
+];
+
 export interface ChangedZone {
   readonly apex: Uint8Array;
   readonly typesAfter: TypesAt;
-  readonly versions: readonly [before: RecordsAt, after: RecordsAt];
+  /** Both have this zone. */
+  readonly versions: readonly [before: Zones, after: Zones];
   readonly children: Children;
   /** The names below one that becomes a delegation; null if they are in another zone already. */
   below(cut: Uint8Array): Iterable<Uint8Array> | null;
 }
 
-export function reviewRecords({ removed, added }: ZoneDiff, zone: ChangedZone): RecordHarms {
-  const { apex, typesAfter } = zone;
+/** `resteered`: the names whose steering changes with the records. */
+export function reviewRecords(
+  { removed, added }: ZoneDiff,
+  resteered: readonly string[],
+  zone: ChangedZone,
+): RecordHarms {
+  const { apex, typesAfter, versions } = zone;
   const old = new Map(removed.map((set) => [rrsetKey(set), set.rdatas]));
   const replaced = new Set(added.map(rrsetKey));
   const gone = removed.filter((set) => !replaced.has(rrsetKey(set)));
@@ -125,15 +165,16 @@ export function reviewRecords({ removed, added }: ZoneDiff, zone: ChangedZone): 
   }
   for (const { owner, type, rdatas } of added) {
     const had = (one: number): boolean => old.has(rrsetKey({ owner, type: one }));
-    if (isPointer(type) && WITH_ADDRESS.some(had)) review.point(owner, type, rdatas[0]!);
+    if (isPointer(type) && allOf(versions[0](apex)!(owner)).some(givesAddress))
+      review.point(owner, type, rdatas[0]!);
     if (type === Type.DS) review.compareDs(owner, old.get(rrsetKey({ owner, type })) ?? [], rdatas);
     const below = type === Type.NS && !had(type) && owner.length > apex.length && zone.below(owner);
     for (const name of below ? [owner, ...below] : [])
       if (typesAfter(name).some(isAnswer)) review.note(name, HIDDEN);
   }
   const pointers = [...removed, ...added].filter(({ type }) => isPointer(type));
-  for (const owner of new Map(pointers.map(({ owner }) => [nameToText(owner), owner])).values())
-    review.follow(owner);
+  for (const owner of new Set([...resteered, ...pointers.map((set) => nameToText(set.owner))]))
+    review.follow(nameFromText(owner)!);
   return review.result();
 }
 

@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What a review reads from the table. */
+import type { ChainEnd } from "../base/chain-end.ts";
 import { Type } from "../dns/iana.ts";
 import { isSubdomain, nameFromText, nameToText, parentName } from "../dns/names.ts";
 import type { Target } from "../resource/rights.ts";
+import type { Zone } from "../resource/types.ts";
 import { findZoneHeader } from "../table/find-zone.ts";
 import { currentRoot } from "../table/publish.ts";
 import type { TableViews } from "../table/reader.ts";
 import { readNames } from "../table/shard-nodes.ts";
 import { servedZone, sourceZone, type ZonePlace, zoneNode } from "../table/zone-records.ts";
-import type { RecordTypes } from "./addresses.ts";
-import { reachedTypes } from "./pointers.ts";
+import { type RecordTypes, steeredTypes } from "./addresses.ts";
+import { chainEnd, type RecordsAt, type Zones } from "./pointers.ts";
 import { typesInTable } from "./versions.ts";
 
 export interface ServedNames {
@@ -18,8 +20,7 @@ export interface ServedNames {
   /** By records of its own, not by a policy, CNAME or ALIAS. */
   hasAddress(owner: string, family: "A" | "AAAA"): boolean;
   readonly recordTypes: RecordTypes;
-  /** The same, but at the end of a CNAME or ALIAS that can be followed. */
-  readonly reachedTypes: RecordTypes;
+  endOf(owner: string, steeringOf?: SteeringOf): ChainEnd;
   /** Of a name that is to become a zone: its types in the signed zone above it; null without one. */
   inSignedParent(apex: string): readonly number[] | null;
   /** With keys of Azimuth. */
@@ -36,7 +37,33 @@ export function servedNames({ table, control }: Table): ServedNames {
   return namesAtRoot(table, currentRoot(control));
 }
 
+/** For as long as the table of `root` stays. */
+export function zonesInTable(table: TableViews, root: number): Zones {
+  const opened = new Map<number, RecordsAt | null>();
+  return (apex) => {
+    const ref = root === 0 ? 0 : findZoneHeader(table, root, apex);
+    if (ref !== 0 && !opened.has(ref)) {
+      const zone = sourceZone(table, root, apex);
+      opened.set(ref, zone && ((owner) => typesInTable(table, zone, owner)));
+    }
+    return opened.get(ref);
+  };
+}
+
+/** The steered names that a zone is to have; undefined if it keeps its own. */
+export type SteeringOf = (apex: string) => Pick<Zone, "steered"> | undefined;
+
+export function resteered(zones: Zones, steeringOf: SteeringOf): Zones {
+  return (apex) => {
+    const recordsAt = zones(apex);
+    const zone = recordsAt && steeringOf(nameToText(apex));
+    if (!zone) return recordsAt;
+    return (owner) => ({ ...recordsAt(owner), steered: steeredTypes(zone, nameToText(owner)) });
+  };
+}
+
 export function namesAtRoot(table: TableViews, root: number): ServedNames {
+  const zones = zonesInTable(table, root);
   const zoneOf = (name: Uint8Array | null): ZonePlace | null => {
     if (name === null || root === 0) return null;
     const isApex = findZoneHeader(table, root, name) !== 0;
@@ -63,15 +90,8 @@ export function namesAtRoot(table: TableViews, root: number): ServedNames {
       if (owner === null || zone === null) return null;
       return typesInTable(table, zone, owner).records;
     },
-    reachedTypes(text) {
-      const owner = nameFromText(text);
-      const zone = zoneOf(owner);
-      if (owner === null || zone === null) return null;
-      const recordsAt = (name: Uint8Array) => typesInTable(table, zone, name);
-      const isInChild = (name: Uint8Array) => zoneOf(name)?.apex.length !== zone.apex.length;
-      const { records, target } = recordsAt(owner);
-      return (target && reachedTypes(owner, zone.apex, recordsAt, isInChild)) ?? records;
-    },
+    endOf: (text, steeringOf) =>
+      chainEnd(nameFromText(text)!, steeringOf ? resteered(zones, steeringOf) : zones),
     inSignedParent(apex) {
       const top = nameFromText(apex)!;
       const parent = zoneOf(parentName(top));

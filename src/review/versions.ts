@@ -17,8 +17,15 @@ import type { ZoneHeader } from "../table/table-image.ts";
 import { ownerShard, type ZonePlace } from "../table/zone-records.ts";
 import type { Children } from "./children.ts";
 import { createHiddenNames, type IsZone } from "./hidden-names.ts";
-import type { NameRecords, RecordsAt } from "./pointers.ts";
-import { createRecordReview, givesAddress, HIDDEN, isAnswer, type RecordHarms } from "./records.ts";
+import { type NameRecords, type RecordsAt, withZone, type Zones } from "./pointers.ts";
+import {
+  allOf,
+  createRecordReview,
+  givesAddress,
+  HIDDEN,
+  isAnswer,
+  type RecordHarms,
+} from "./records.ts";
 
 export interface NameTypes extends NameRecords {
   readonly ds: readonly Uint8Array[];
@@ -42,6 +49,7 @@ export function* reviewVersion(
   before: ZonePart & { readonly recordsAt: RecordsAt },
   after: (owner: Uint8Array) => NameTypes,
   children: Children,
+  others: readonly [before: Zones, after: Zones],
 ): Generator<void, RecordHarms> {
   const { apex } = before;
   const typesAfter = (owner: Uint8Array) => allOf(after(owner));
@@ -49,7 +57,7 @@ export function* reviewVersion(
     apex,
     typesAfter,
     children,
-    versions: [before.recordsAt, after],
+    versions: [withZone(others[0], apex, before.recordsAt), withZone(others[1], apex, after)],
   });
   for (const shard of before.shards) {
     for (const owner of ownersIn(shard, apex)) {
@@ -67,7 +75,7 @@ export function* reviewVersion(
         review.note(owner, HIDDEN);
       if (was.target && is.target ? equalName(was.target, is.target) : was.target === is.target)
         continue;
-      review.follow(owner);
+      if (![...was.steered, ...is.steered].some(givesAddress)) review.follow(owner);
       if (is.target === null) continue;
       const type = is.records.includes(Type.ALIAS) ? Type.ALIAS : Type.CNAME;
       if (allOf(was).some(givesAddress)) review.point(owner, type, is.target);
@@ -86,12 +94,12 @@ function* ownersIn({ views, ref }: Shard, apex: Uint8Array): Generator<Uint8Arra
   }
 }
 
-const allOf = ({ records, steered }: NameTypes): readonly number[] => [...records, ...steered];
-
 interface Neighbours {
   readonly inTable: (owner: Uint8Array) => NameTypes;
   readonly children: Children;
   readonly isZone: IsZone;
+  /** Before the edit. */
+  readonly served: Zones;
 }
 
 /**
@@ -103,7 +111,7 @@ export function reviewBuilt(
   header: ZoneHeader,
   policies: readonly string[],
   built: BuiltZone,
-  { inTable, children, isZone }: Neighbours,
+  { inTable, children, isZone, served }: Neighbours,
 ): Generator<void, RecordHarms> {
   const [old, next] = [header.shardDigests, built.shards.digests];
   const isSame = (at: number): boolean =>
@@ -127,7 +135,9 @@ export function reviewBuilt(
   };
   const had = (owner: Uint8Array) => recordsAt(owner).records;
   function* review(): Generator<void, RecordHarms> {
-    const { harms, aliases } = yield* reviewVersion({ ...before, recordsAt }, after, children);
+    // Other zones may be edited at the same time, so the caller follows targets there once all are served.
+    const later: Zones = (apex) => (isZone(nameToText(apex)) ? null : undefined);
+    const found = yield* reviewVersion({ ...before, recordsAt }, after, children, [served, later]);
     const hidden = createHiddenNames(nameToText(built.apex), isZone);
     const count = next.length / DIGEST_SIZE;
     for (let i = 0; i < count; i += 1) {
@@ -136,7 +146,7 @@ export function reviewBuilt(
         hidden.addRecords(owner, had, (name) => after(name).records);
       yield;
     }
-    return { harms: [...harms, ...hidden.harms()], aliases };
+    return { ...found, harms: [...found.harms, ...hidden.harms()] };
   }
   return review();
 }
@@ -172,8 +182,7 @@ function typesIn(
   const at = findNode(views, shard, apex, owner);
   const [records, steered]: [number[], number[]] = [[], []];
   if (at === 0) return NO_NAME;
-  let target: Uint8Array | null = null;
-  let ds = NO_NAME.ds;
+  let { target, dname, ds } = NO_NAME;
   for (let i = 0; i < views.u8[at + layout.NODE_RRSET_COUNT]!; i += 1) {
     const ref = at + layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
     const type = views.u16[(ref + layout.RRSET_REF_TYPE) >> 1]!;
@@ -183,6 +192,8 @@ function typesIn(
     if (alias) target = nameFromText(alias.target);
     else if (type === Type.CNAME && !isSteered)
       target = readRRset(views, shard + data, owner, apex).rdatas[0]!;
+    else if (type === Type.DNAME && !isSteered)
+      dname = readRRset(views, shard + data, owner, apex).rdatas[0]!;
     else if (type === Type.DS) ds = readRRset(views, shard + data, owner, apex).rdatas;
     (isSteered && !alias ? steered : records).push(alias ? Type.ALIAS : type);
   }
@@ -191,12 +202,22 @@ function typesIn(
     records,
     steered,
     target,
+    dname,
     ds,
+    hasNamesBelow: () => records.length + steered.length === 0,
     isDelegated: (flags & (NODE_FLAG_CUT | NODE_FLAG_OCCLUDED)) !== 0,
   };
 }
 
-const NO_NAME: NameTypes = { records: [], steered: [], target: null, ds: [], isDelegated: false };
+const NO_NAME: NameTypes = {
+  records: [],
+  steered: [],
+  target: null,
+  dname: null,
+  ds: [],
+  isDelegated: false,
+  hasNamesBelow: () => false,
+};
 
 /** A name of a zone in the table. */
 export function typesInTable(

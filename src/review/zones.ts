@@ -8,7 +8,7 @@ import type { ListChanges } from "../base/sorted-list.ts";
 import { Type } from "../dns/iana.ts";
 import { nameToText } from "../dns/names.ts";
 import { apexOf, zoneAt } from "../resource/changes.ts";
-import { isSecondary } from "../resource/roles.ts";
+import { isPrimary, isSecondary } from "../resource/roles.ts";
 import { isToBeSigned } from "../resource/signing.ts";
 import { changedNames } from "../resource/steered-names.ts";
 import type { AccessRule, DesiredState, Zone } from "../resource/types.ts";
@@ -182,4 +182,14 @@ function signingHarms(old: Zone | undefined, zone: Zone, served: ServedNames): s
     return ["validators reject the new signatures until the parent has a DS for their key"];
   if (zone.dnssec !== "off" || old?.dnssec === "off" || !served.isSigned(zone.apex)) return [];
   return ["the parent is asked to remove the DS, and the zone then stops validating"];
+}
+
+/** The zones whose records after a change are neither in the table nor in a file. */
+export function unknownZones(
+  before: DesiredState,
+  { removed, put }: ListChanges<Zone>,
+): Set<string> {
+  const isKnown = (zone: Zone, old = zoneAt(before, zone.apex)): boolean =>
+    isPrimary(zone) || (old !== undefined && isSecondary(old) && isSecondary(zone));
+  return new Set([...removed, ...put.filter((zone) => !isKnown(zone)).map(({ apex }) => apex)]);
 }

@@ -35,14 +35,17 @@ const sections = () => ({
   keys: { k1: { secret: UPDATE_SECRET } },
   pops: { fra: { latitude: 50, longitude: 8 } },
   maps: { world: { default: "EU" } },
-  pools: { web: { endpoints: { f1: { pop: "fra", v4: "198.51.100.1", v6: "2001:db8::51" } } } },
-  policies: { web: { pool: "web" } },
+  pools: {
+    web: { endpoints: { f1: { pop: "fra", v4: "198.51.100.1", v6: "2001:db8::51" } } },
+    four: { endpoints: { f2: { pop: "fra", v4: "198.51.100.4" } } },
+  },
+  policies: { web: { pool: "web" }, four: { pool: "four" } },
   zones: {
     "a.example": { file: "a.zone", steer: { cdn: "web" }, ...ACCESS },
     "kid.a.example": { file: "b.zone" },
     "own.a.example": { file: "b.zone" },
     "b.example": { file: "b.zone", allowTransfer: ["192.0.2.0/24"] },
-    "c.example": { file: "c.zone" },
+    "c.example": { file: "c.zone", steer: { edge: "four" } },
   },
 });
 
@@ -144,6 +147,20 @@ const HARMS = [
     line: 7,
     more: "lb CNAME old",
   },
+  {
+    finding: "ftp.a.example.: all clients get no IPv6 address",
+    line: 5,
+    more: "ftp CNAME edge.c.example.",
+    command: "record set a.example ftp CNAME edge.c.example.",
+  },
+  {
+    finding: "cdn.a.example.: all clients get no IPv6 address",
+    more: "cdn CNAME new.c.example.",
+    edit(all) {
+      delete all.zones["a.example"].steer;
+      all.zones["c.example"].steer.new = "four";
+    },
+  },
 ];
 
 let serial = 1;
@@ -218,6 +235,9 @@ test("one server: commands, UPDATE, the API of PowerDNS, edited files and restor
   };
   await logged("x.own.a.example. TXT belongs in the zone own.a.example.", () =>
     dynamicZone(at, "a").update("x.own 60 TXT x"),
+  );
+  await logged("ftp.a.example.: all clients get no IPv6 address", () =>
+    dynamicZone(at, "a").update("ftp 60 CNAME edge.c.example."),
   );
   for (const [i, harm] of HARMS.entries()) {
     const { finding, command, line } = harm;

@@ -65,7 +65,12 @@ export async function planEdits(
   if (steering.changes.length === 0) {
     return { sets, also: { base, reads: [], writes }, steered: null };
   }
-  const options = { force: true, replacesRecords: true, newZones: isNew ? [apex] : [] };
+  const options = {
+    force: true,
+    replacesRecords: true,
+    setsRecords: true,
+    newZones: isNew ? [apex] : [],
+  };
   const rows = await prepareSteering(host, steering, options);
   // No record may come in the way of a dynamic one meanwhile.
   const names = steering.targets.map(({ owner }) => ({

@@ -7,8 +7,9 @@
 import { readFileSync, statSync } from "node:fs";
 import { appendFile } from "node:fs/promises";
 import { basename, dirname, join, relative } from "node:path";
+import type { ChainEnd, Repointed } from "../../base/chain-end.ts";
 import { sameValue } from "../../base/same-value.ts";
-import { reviewNextZone, type ServedTable } from "../../compile/next-zone.ts";
+import { addEnds, reviewNextZone, type ServedTable, zonesAfter } from "../../compile/next-zone.ts";
 import { createScratch } from "../../compile/revision-files.ts";
 import { loadConfig, loadConfigText } from "../../config/load.ts";
 import type { PresentHealth } from "../../control/lost-addresses.ts";
@@ -21,11 +22,16 @@ import { readLastGood } from "../../reload/last-good.ts";
 import { apexOf, zoneAbove, zoneAt, zoneChanges } from "../../resource/changes.ts";
 import { isPrimary } from "../../resource/roles.ts";
 import type { DesiredState, Zone } from "../../resource/types.ts";
-import { lostTargets, ownersToKnow, reviewAddresses } from "../../review/addresses.ts";
+import {
+  lostTargets,
+  ownersToKnow,
+  reviewAddresses,
+  reviewRepointed,
+} from "../../review/addresses.ts";
 import { addEffects, noEffects, strandedAliases, targetsIn } from "../../review/aliases.ts";
 import { namesAtRoot } from "../../review/served-names.ts";
 import { createZoneTree } from "../../review/zone-tree.ts";
-import { endedCatalogs, idleSettings, reviewZones } from "../../review/zones.ts";
+import { endedCatalogs, idleSettings, reviewZones, unknownZones } from "../../review/zones.ts";
 import { STORE_FILE } from "../../store/database.ts";
 import { openStoreReader } from "../../store/reader.ts";
 import { readZoneHead, zoneScope } from "../../store/zone-rows.ts";
@@ -108,25 +114,45 @@ function compare(
   const types = new Map<string, readonly number[]>();
   const aliases = noEffects();
   const childZones = createZoneTree();
-  for (const zone of changedZones(before, after, sources)) {
-    const children = childZones(after, zone.apex).map(apexOf);
-    const job = {
-      ...zone,
-      children,
-      copies: sources.copies,
-      store: { stateFolder: sources.folders[1] },
-    };
-    const found = reviewNextZone(table, job, owners.get(zone.apex) ?? []);
+  const jobOf = (zone: Zone) => ({
+    ...zone,
+    children: childZones(after, zone.apex).map(apexOf),
+    copies: sources.copies,
+    store: { stateFolder: sources.folders[1] },
+  });
+  const changed = changedZones(before, after, sources);
+  const added = changes.put.filter(({ apex }) => !zoneAt(before, apex));
+  const jobs = new Map([...changed, ...added].map((zone) => [zone.apex, jobOf(zone)]));
+  const steering = new Map(changes.put.map((zone) => [zone.apex, zone]));
+  const others = zonesAfter(
+    { served: table, unknown: unknownZones(before, changes), steering },
+    jobs,
+  );
+  const ends = new Map<string, ChainEnd>();
+  const repointed: Repointed[] = [];
+  for (const { apex } of changed) {
+    const found = reviewNextZone(table, jobs.get(apex)!, owners.get(apex) ?? [], others);
     harms.push(...found.harms);
     addEffects(aliases, found.aliases);
-    for (const [owner, own] of found.types) types.set(owner, found.reached.get(owner) ?? own);
+    for (const [owner, own] of found.types) types.set(owner, own);
+    for (const [owner, end] of found.ends) ends.set(owner, end);
+    for (const one of found.repointed) repointed.push(one);
   }
   const recordTypes = (owner: string) =>
     types.get(owner) ?? (zoneAbove(after, owner) ? served.recordTypes(owner) : []);
   addEffects(aliases, lost.effects(recordTypes));
   harms.push(...strandedAliases(table, () => apexes, aliases));
-  const old = { state: before, recordTypes: served.reachedTypes };
-  return [...harms, ...reviewAddresses(old, { state: after, recordTypes }, ALL_UP, Date.now())];
+  addEnds(ends, asked, others);
+  const endOf = (owner: string) => ends.get(owner);
+  const [old, next] = [
+    { ...served, state: before },
+    { state: after, recordTypes, endOf },
+  ];
+  return [
+    ...harms,
+    ...reviewRepointed(repointed, [before, after], () => ALL_UP, Date.now()),
+    ...reviewAddresses(old, next, ALL_UP, Date.now()),
+  ];
 }
 
 function changedZones(

@@ -91,10 +91,10 @@ export function prepareChange(
     core.desired,
   );
   const lost = lossesOf(core, states, served.hasAddress);
-  // With `replacesRecords` the same transaction may give a name records.
-  const search = options.replacesRecords ? replacedPointers : endedNames;
-  if (names.length > 0)
-    harms.push(...search(core, states, served).filter((one) => !lost.includes(one)));
+  if (names.length > 0 && !options.setsRecords) {
+    const all = followedLosses(core, states, served, !!options.replacesRecords);
+    harms.push(...all.filter((one) => !lost.includes(one)));
+  }
   const losses = options.refusesHarm ? [...lost, ...harms] : lost;
   if (losses.length > 0 && !options.force) {
     const detail =
@@ -151,30 +151,32 @@ function lostToRollout(
   });
 }
 
-/** Steering may be removed on purpose, so these losses need `force` only as other harms do. */
-function endedNames(core: CoreView, [was, is]: Checked["states"], { reachedTypes }: ServedNames) {
-  const before = { state: was, recordTypes: () => null };
-  return reviewAddresses(
-    before,
-    { state: is, recordTypes: reachedTypes },
-    presentHealth(core),
-    Date.now(),
-  );
-}
-
-/** The addresses that a name had through its CNAME or ALIAS need `force` only as other harms do. */
-function replacedPointers(core: CoreView, states: Checked["states"], served: ServedNames) {
+/** By steering that is removed, or takes the place of a CNAME, ALIAS or wildcard. They need `force` only as other harms do. */
+function followedLosses(
+  core: CoreView,
+  [was, is]: Checked["states"],
+  served: ServedNames,
+  replacesRecords: boolean,
+): string[] {
   const isReplaced = (owner: string): boolean => {
-    const records = served.recordTypes(owner) ?? [];
+    const records = (replacesRecords && served.recordTypes(owner)) || [];
     if (!records.includes(Type.ALIAS)) return records.includes(Type.CNAME);
-    return steeredTypes(zoneAbove(states[1], owner), owner).some(givesAddress);
+    return steeredTypes(zoneAbove(is, owner), owner).some(givesAddress);
   };
-  return lossesOf(
-    core,
-    states,
-    (owner, family) => isReplaced(owner) && served.reachedTypes(owner)!.includes(Type[family]),
-    (owner) => !isReplaced(owner),
-  );
+  // A zone that has lost its last steered name is in the first state only.
+  const steeringOf = (apex: string) => zoneAt(is, apex) ?? (zoneAt(was, apex) && { steered: [] });
+  const before = {
+    state: was,
+    recordTypes: (owner: string) =>
+      "unknown" in served.endOf(owner) ? null : served.recordTypes(owner),
+    endOf: served.endOf,
+  };
+  const after = {
+    state: is,
+    recordTypes: served.recordTypes,
+    endOf: (owner: string) => (isReplaced(owner) ? { types: [] } : served.endOf(owner, steeringOf)),
+  };
+  return reviewAddresses(before, after, presentHealth(core), Date.now());
 }
 
 /** A zone that a state lacks has no steered names there. */
@@ -238,13 +240,12 @@ export function steeredPart(merged: Merged): DesiredState {
 export function lossesOf(
   core: CoreView,
   states: Checked["states"],
-  hadRecords: Version["hasRecords"] = () => false,
-  hasRecords: Version["hasRecords"] = () => true,
+  hadRecords: Version["answerOf"] = () => false,
 ): readonly string[] {
   const [before, after] = states.map((state) => applyPeriods(state, Date.now()).state);
   const losses = lostAddresses(
-    { state: before!, hasRecords: hadRecords },
-    { state: after!, hasRecords },
+    { state: before!, answerOf: hadRecords },
+    { state: after!, answerOf: () => true },
     presentHealth(core),
   );
   return losses.map(({ text }) => text);

@@ -55,6 +55,8 @@ export interface ChangeOptions {
   readonly newZones?: readonly string[];
   /** Records may be in the way of steered names: `change` deletes them, and a caller of `prepare` has to. */
   readonly replacesRecords?: boolean;
+  /** The same transaction changes records, whose review tells what the names are left with. */
+  readonly setsRecords?: boolean;
   /** A dry run also reports where this policy sends clients afterwards. */
   readonly shownPolicy?: string;
 }

@@ -109,7 +109,10 @@ async function undoRecords(u: Undo, apex: string): Promise<Undone> {
   const { host, request, force, dryRun } = u;
   const { sets = [] } = u.change;
   for await (const _ of attempts({ count: TRIES_MAX })) {
-    const others = await otherRows(u, { replacesRecords: sets.length > 0 });
+    const others = await otherRows(u, {
+      replacesRecords: sets.length > 0,
+      setsRecords: sets.length > 0,
+    });
     if ("refusal" in others) return failureOf(others);
     const { base, reads, writes, revision } = others;
     const steered = others.steered.get(apex);
@@ -131,7 +134,7 @@ async function undoRecords(u: Undo, apex: string): Promise<Undone> {
     });
     if (done === null) return { status: 422, reasons: [`there is no zone ${apex}`] };
     if (done.outcome === "done")
-      return { warnings: [...others.warnings, ...(done.warnings ?? [])] };
+      return { warnings: [...new Set([...others.warnings, ...(done.warnings ?? [])])] };
     if (!done.isOutdated) return { status: STATUSES[done.outcome], reasons: [done.reason] };
   }
   return { status: 503, reasons: ["it kept conflicting with other changes: try again"] };

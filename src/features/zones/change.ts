@@ -15,12 +15,12 @@ import type { ChangeResult } from "../../control/documents.ts";
 import type { WantedZone, ZoneChange } from "../../dataplane/transfer-link.ts";
 import { Class, isMetaType, Rcode, rcodeText, Type, typeText } from "../../dns/iana.ts";
 import type { ResourceRecord } from "../../dns/message.ts";
-import { equalName, lowerName, nameToText, parentName } from "../../dns/names.ts";
+import { equalName, isSubdomain, lowerName, nameToText, parentName } from "../../dns/names.ts";
 import { equalRdata } from "../../dns/rdata.ts";
-import { namesAt, ownersBelow } from "../../resource/steered-names.ts";
+import { changedNames, namesAt, ownersBelow } from "../../resource/steered-names.ts";
 import type { SteeredNames } from "../../resource/types.ts";
 import type { Children } from "../../review/children.ts";
-import type { RecordsAt } from "../../review/pointers.ts";
+import { type RecordsAt, withZone, type Zones } from "../../review/pointers.ts";
 import { isDelegated, isPointer, NEEDS_FORCE, reviewRecords } from "../../review/records.ts";
 import { nextCount } from "../../store/transaction.ts";
 import { baseOf } from "../../store/zone-rows.ts";
@@ -63,6 +63,7 @@ export interface Setting {
   readonly zone: WantedZone;
   readonly isSigned: boolean;
   readonly children: Children;
+  readonly served: Zones;
   readonly log: Log;
 }
 
@@ -113,14 +114,29 @@ export function evaluateChange(
   // Without a node there is nothing below, and the zone need not be searched.
   const below = (cut: Uint8Array) =>
     children.isZone(cut) || !stored.hasNode(cut) ? null : view.below(cut);
-  const versions = [recordsIn(view, before), recordsIn(after, steering)] as const;
+  const versions = [
+    withZone(setting.served, view.apex, recordsIn(stored, view, before)),
+    withZone(setting.served, view.apex, recordsIn(stored, after, steering, diff.added)),
+  ] as const;
+  const resteered = Array.from(changedNames(before.names, steering.names), ([owner]) => owner);
   const review =
-    request.author && !isPlain(changed)
-      ? reviewRecords(changed, { apex: view.apex, typesAfter, versions, below, children })
+    request.author && (resteered.length > 0 || !isPlain(changed))
+      ? reviewRecords(changed, resteered, {
+          apex: view.apex,
+          typesAfter,
+          versions,
+          below,
+          children,
+        })
       : null;
   const harms = review?.harms ?? [];
-  const ending = review !== null && review.aliases.ended.size > 0 && { aliases: review.aliases };
-  if (harms.length > 0 && request.refusesHarm && !request.dryRun)
+  const repointed = review?.repointed.filter(({ ends }) => !("unknown" in ends[1])) ?? [];
+  const ending = {
+    ...(review !== null && review.aliases.ended.size > 0 && { aliases: review.aliases }),
+    ...(repointed.length > 0 && { repointed }),
+  };
+  const mayHarm = harms.length > 0 || (repointed.length > 0 && !request.allowsRepointed);
+  if (mayHarm && request.refusesHarm && !request.dryRun)
     return { ...refuse(Rcode.REFUSED, NEEDS_FORCE), warnings: harms, ...ending };
   // An UPDATE has no room for them in its reply.
   const isChecked = request.isStrict && request.author && hidden === null && !isPlain(changed);
@@ -347,7 +363,12 @@ function findHidden(
   return null;
 }
 
-function recordsIn(view: UpdateView, steering: Steering): RecordsAt {
+function recordsIn(
+  stored: StoredZone,
+  view: UpdateView,
+  steering: Steering,
+  added: readonly RRset[] = [],
+): RecordsAt {
   return (owner) => {
     const records = view.types(owner);
     const pointer = records.find(isPointer);
@@ -356,6 +377,13 @@ function recordsIn(view: UpdateView, steering: Steering): RecordsAt {
       steered: steering.typesOf(owner),
       target: pointer === undefined ? null : view.rrset(owner, pointer)!.rdatas[0]!,
       isDelegated: isDelegated(owner, view.apex, (name) => view.types(name)),
+      dname: view.rrset(owner, Type.DNAME)?.rdatas[0] ?? null,
+      hasNamesBelow: () =>
+        added.some((set) => isSubdomain(set.owner, owner)) ||
+        (stored.hasNode(owner) &&
+          Iterator.from(view.below(owner)).some(
+            (name) => view.types(name).length + steering.typesOf(name).length > 0,
+          )),
     };
   };
 }

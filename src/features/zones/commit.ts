@@ -120,6 +120,9 @@ async function commitAll(context: TransferContext, apex: string, all: Waiting[])
         "zone updated",
       );
       if (result.aliases) context.report({ kind: "names-ended", apex, aliases: result.aliases });
+      // Steering that changes with the records is not in force yet.
+      if (result.repointed && request.steered === undefined)
+        context.report({ kind: "repointed", apex, names: result.repointed });
     }
     const isPin = request.pin === true && !result.isChange;
     if (made === null || result.outcome !== "done" || request.dryRun || isPin) resolve(result);

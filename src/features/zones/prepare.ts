@@ -15,6 +15,7 @@ import { Rcode } from "../../dns/iana.ts";
 import { nameFromText } from "../../dns/names.ts";
 import { digest } from "../../keys/key-pair.ts";
 import { childrenOf } from "../../review/children.ts";
+import { zonesInTable } from "../../review/served-names.ts";
 import {
   formerNotes,
   formerSets,
@@ -99,7 +100,13 @@ function prepareAt(
   if (header === null || isOther) throw new TableBehind();
   const stored = openStoredZone({ table, header, store, scope, head, basis });
   const children = childrenOf(table, () => root, header.apex, digest);
-  const setting = { zone, isSigned: header.signed, children, log };
+  const setting = {
+    zone,
+    isSigned: header.signed,
+    children,
+    served: zonesInTable(table, root),
+    log,
+  };
   const first = stored.serial();
   const results = requests.map((request) => {
     const { also } = request;

@@ -38,6 +38,7 @@ import { catalogFamilies, zoneFamilies } from "./metrics.ts";
 import { createRebases } from "./rebases.ts";
 import type { Found, Search } from "./record-search.ts";
 import { readRecords, recordState, zoneFile } from "./records.ts";
+import { changeReviewed, logRepointed } from "./repointed.ts";
 import {
   describeZone,
   type NewZone,
@@ -151,6 +152,7 @@ export const service = defineService("zones", (host): ZoneService => {
       if (report.kind === "flushed") actions.flushed(report.apex, report.reason);
       if (report.kind === "exchange") exchanges.reported(report.apex, report.exchange);
       if (report.kind === "names-ended") logStranded(host, report.apex, report.aliases);
+      if (report.kind === "repointed") logRepointed(host, report.apex, report.names);
       if (report.kind !== "secondaries") return;
       for (const apex of report.removed) secondaries.delete(apex);
       for (const one of report.list) secondaries.set(one.apex, one);
@@ -192,11 +194,8 @@ export const service = defineService("zones", (host): ZoneService => {
     ...recordReaders(host),
     async changeRecords(zone, change, isShown) {
       if (!loop.core.zones.has(zone)) return null;
-      const done = await transfer.change(zone, {
-        records: [],
-        author: { by: change.by },
-        ...change,
-      });
+      const whole = { records: [], author: { by: change.by }, ...change };
+      const done = await changeReviewed(host, zone, whole, isShown);
       const more = [
         ...(done.aliases ? reviewAliases(host, done.aliases, isShown) : []),
         ...failingTargets(host, zone, change, done),

@@ -9,7 +9,7 @@ function losses(t: TestContext, after: string, down = "") {
   const { folder } = createFolder(t);
   const version = (text: string) => ({
     state: desiredState(folder, text),
-    hasRecords: () => false,
+    answerOf: () => false,
   });
   const statusOf = ({ address }: ProbeTarget) => (address === down ? "down" : "up");
   const found = lostAddresses(version(CONFIG), version(after), { statusOf, forced: [] });

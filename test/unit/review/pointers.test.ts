@@ -3,18 +3,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Type } from "../../../src/dns/iana.ts";
 import { nameFromText } from "../../../src/dns/names.ts";
-import { reachedTypes } from "../../../src/review/pointers.ts";
+import { chainEnd } from "../../../src/review/pointers.ts";
 
 test("private data with the type of ALIAS is not followed", () => {
   const apex = nameFromText("example.");
-  const found = { records: [Type.ALIAS], steered: [], target: Uint8Array.of(0, ...apex) };
+  const found = { records: [Type.ALIAS, Type.A], steered: [], target: Uint8Array.of(0, ...apex) };
   assert.deepEqual(
-    reachedTypes(
-      apex,
-      apex,
-      () => found,
-      () => false,
-    ),
-    [Type.ALIAS],
+    chainEnd(apex, () => () => found),
+    { types: [Type.A] },
   );
 });

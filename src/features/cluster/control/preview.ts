@@ -3,10 +3,12 @@
  * The review of a next revision: what it would do to answers, and to the changes in the store. Only the zone files
  * that change are read, in a thread of their own.
  */
+
 import { setImmediate as turn } from "node:timers/promises";
 import { firstLines } from "../../../base/list-text.ts";
 import { reasonOf } from "../../../base/reason.ts";
 import { withChanges } from "../../../base/sorted-list.ts";
+import { addEnds, zonesAfter } from "../../../compile/next-zone.ts";
 import { type NextConfig, presentTree } from "../../../compile/revision-files.ts";
 import {
   type NextSignedZone,
@@ -33,6 +35,7 @@ import {
   ownersToKnow,
   type RecordTypes,
   reviewAddresses,
+  reviewRepointed,
 } from "../../../review/addresses.ts";
 import { addEffects } from "../../../review/aliases.ts";
 import { servedNames } from "../../../review/served-names.ts";
@@ -43,6 +46,7 @@ import {
   idleSettings,
   reviewZones,
   staleSecondaries,
+  unknownZones,
 } from "../../../review/zones.ts";
 import type {
   ClusterDocument,
@@ -62,6 +66,7 @@ import {
 } from "../../../revision/revision.ts";
 import { unreviewed } from "../../../revision/rollout.ts";
 import { hasRRsetRows } from "../../../store/zone-rows.ts";
+import { currentRoot } from "../../../table/publish.ts";
 import { digestOf } from "../thread/files.ts";
 import {
   type ChangedZone,
@@ -135,6 +140,10 @@ async function effectsOf(
   const after = stored ? allZones(host, stored, effects?.steering?.[1]) : before;
   const ofAll = zoneChanges(before, after);
   const lost = lostTargets(before, ofAll, () => services.aliasTargets().keys());
+  const owners = steering ? ownersToKnow(...steering) : [];
+  const resteered = ofAll.put.filter(
+    ({ apex, steered }) => !sameNames(zoneAt(before, apex)?.steered ?? [], steered),
+  );
   const zones = await inThread(host, {
     changes,
     zones: nextZones(
@@ -142,8 +151,11 @@ async function effectsOf(
       [...asServed(changed, before, after), ...reconfiguredZones(host, changed, next, after)],
       [withApi ?? before, after],
       steering,
-      lost.owners,
+      [...owners, ...lost.owners],
     ),
+    owners,
+    steering: new Map(resteered.map(({ apex, steered }) => [apex, { steered }])),
+    unknown: unknownZones(before, ofAll),
     signed: signedZones(host, changed, after, next?.paths),
   });
   if (zones.missing.length > 0) return { ...NOTHING, missing: zones.missing };
@@ -154,12 +166,8 @@ async function effectsOf(
   const harms = [...zones.rejected, ...(ofZones?.harms ?? []), ...stale, ...zones.harms];
   if (next) harms.push(...staleExport(host.store.reader, loaded.state, next.state));
   const types = typesAfter(host, withApi ?? before, zones);
-  const losses = served ? lossesOf(host, served, types) : [];
-  // Losses refuse a staged revision, for which any CNAME counts as an address.
-  if (served && zones.reached.size > 0) {
-    const all = lossesOf(host, served, (owner) => zones.reached.get(owner) ?? types(owner));
-    harms.push(...all.filter((line) => !losses.includes(line)));
-  }
+  const { losses, followed } = addressLosses(host, served, types, zones);
+  harms.push(...followed);
   addEffects(zones.aliases, lost.effects(types));
   const refused = loaded.node.requireForce ? [...harms, ...losses] : [];
   const stranded = reviewAliases(host, zones.aliases, (apex) => zoneAt(after, apex) !== undefined);
@@ -238,9 +246,8 @@ function nextZones(
   changed: readonly ChangedZone[],
   [state, after]: readonly [files: DesiredState, all: DesiredState],
   steering: States | null,
-  targets: readonly string[],
+  asked: readonly string[],
 ): NextZone[] {
-  const asked = steering ? [...ownersToKnow(...steering), ...targets] : [];
   const owners = Map.groupBy(asked, (owner) => zoneAbove(state, owner)?.apex);
   return changed.flatMap(({ apex, path, keepsFile = false }) => {
     const zone = (steering && zoneAt(steering[1], apex)) ?? zoneAt(state, apex);
@@ -290,8 +297,11 @@ async function inThread(
   host: Host,
   job: Omit<RevisionZonesJob, "stateFolder" | "served">,
 ): Promise<RevisionZones> {
-  if (job.zones.length + job.signed.length === 0) return noZones();
-  return reviewInThread(host, "revisionZones", job);
+  if (job.zones.length + job.signed.length > 0) return reviewInThread(host, "revisionZones", job);
+  const found = noZones();
+  const served = { views: host.memory.table, root: currentRoot(host.memory.control) };
+  addEnds(found.ends, job.owners, zonesAfter({ ...job, served }));
+  return found;
 }
 
 /** Before the first revision each server has files of its own, and all of them are replaced. */
@@ -345,13 +355,26 @@ function typesAfter(host: Host, state: DesiredState, { types }: RevisionZones): 
   return (owner) => types.get(owner) ?? (zoneAbove(state, owner) ? recordTypes(owner) : []);
 }
 
-function lossesOf(host: Host, [before, after]: States, recordTypes: RecordTypes) {
-  return reviewAddresses(
-    { state: before, recordTypes: servedNames(host.memory).reachedTypes },
-    { state: after, recordTypes },
-    presentHealth(host.loop.core),
-    Date.now(),
-  );
+/** `losses` refuse a staged revision, for which any CNAME counts as an address. Those that were `followed` are harms. */
+function addressLosses(
+  { memory, loop: { core } }: Host,
+  states: States | null,
+  recordTypes: RecordTypes,
+  { ends, repointed }: RevisionZones,
+): { readonly losses: readonly string[]; readonly followed: readonly string[] } {
+  const [before, after] = states ?? [core.desired, core.desired];
+  const health = () => presentHealth(core);
+  const followed = reviewRepointed(repointed, [before, after], health, Date.now());
+  if (states === null) return { losses: [], followed };
+  const served = servedNames(memory);
+  const endOf = (owner: string) => ends.get(owner);
+  const [old, next] = [
+    { ...served, state: before },
+    { state: after, recordTypes, endOf },
+  ];
+  const losses = reviewAddresses(old, next, health(), Date.now(), true);
+  const all = ends.size === 0 ? [] : reviewAddresses(old, next, health(), Date.now());
+  return { losses, followed: [...followed, ...all.filter((line) => !losses.includes(line))] };
 }
 
 function lostRows(

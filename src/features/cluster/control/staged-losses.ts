@@ -19,8 +19,8 @@ export function stagedLosses(
   inForce: DesiredState,
   staged: DesiredState,
 ): readonly string[] {
-  const before = { state: applyPeriods(inForce, Date.now()).state, hasRecords: () => false };
-  const after = { state: applyPeriods(staged, Date.now()).state, hasRecords: () => true };
+  const before = { state: applyPeriods(inForce, Date.now()).state, answerOf: () => false };
+  const after = { state: applyPeriods(staged, Date.now()).state, answerOf: () => true };
   // Endpoints that are down are the matter of the guard `success`, which allows for chance.
   const losses = lostAddresses(before, after, presentHealth(core)).filter(({ isEmpty }) => isEmpty);
   return losses.slice(0, REPORTED_MAX).map(({ text }) => text);

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The part of the review of records that needs policies and health, which the transfer thread lacks. */
+import type { Repointed } from "../../base/chain-end.ts";
+import type { ChangeResult } from "../../control/documents.ts";
+import { presentHealth } from "../../control/lost-addresses.ts";
+import type { ZoneChange } from "../../dataplane/transfer-link.ts";
+import type { Host } from "../../host/service.ts";
+import { withZones, zoneAt } from "../../resource/changes.ts";
+import { reviewRepointed } from "../../review/addresses.ts";
+
+/** A change that was refused only to be judged here is sent again if it does no harm. */
+export async function changeReviewed(
+  host: Host,
+  apex: string,
+  change: ZoneChange,
+  isShown: (apex: string) => boolean = () => true,
+): Promise<ChangeResult> {
+  const before = host.loop.core.desired;
+  const { repointed, ...done } = await host.transfer.change(apex, change);
+  if (repointed === undefined) return done;
+  const [{ core }, { steered }] = [host.loop, change];
+  const zone = zoneAt(core.desired, apex);
+  const after = zone && steered ? withZones(core.desired, [{ ...zone, steered }]) : core.desired;
+  const showsLocations = repointed
+    .flatMap(({ ends }) => ends)
+    .every((end) => "unknown" in end || !end.steered || isShown(end.steered.apex));
+  const warnings = [
+    ...(done.warnings ?? []),
+    ...reviewRepointed(
+      repointed,
+      [before, after],
+      () => presentHealth(core),
+      Date.now(),
+      showsLocations,
+    ),
+  ];
+  if (warnings.length > 0) return { ...done, warnings: [...new Set(warnings)] };
+  return done.outcome === "done"
+    ? done
+    : changeReviewed(host, apex, { ...change, allowsRepointed: true }, isShown);
+}
+
+export function logRepointed(
+  { loop: { core }, log }: Host,
+  zone: string,
+  names: readonly Repointed[],
+): void {
+  const states = [core.desired, core.desired] as const;
+  for (const harm of reviewRepointed(names, states, () => presentHealth(core), Date.now()))
+    log.warn({ zone, harm }, "a changed CNAME or ALIAS does harm");
+}
