@@ -44,6 +44,7 @@ export const FIRST: Answers = {
   "app.cdn.example A": "NXDOMAIN",
   "www.shops.example A": "192.0.2.104",
   "www.shops.example AAAA": "2001:db8::104",
+  "static.shops.example CNAME": "NXDOMAIN",
   "shops.example AXFR": "sent",
   [`www.${SIGNED} A`]: "192.0.2.105",
   "www.customer.example A": "REFUSED",

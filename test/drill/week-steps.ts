@@ -14,6 +14,7 @@ import { joinCluster, upgrade } from "./week-servers.ts";
 const [WWW, IMG, MAIL, NEWS] = ["www", "img", "mail", "news"].map((one) => `${one}.cdn.example A`);
 const CUSTOMER = "www.customer.example A";
 const URGENT = "www.urgent.example A";
+const STATIC = "static.shops.example CNAME";
 const SHOP = "www.shops.example";
 /** Several times `parentCheckSecs`. */
 const PARENT_MS = 10_000;
@@ -127,6 +128,16 @@ export const WEEK_STEPS: Work = {
     const words = `record remove cdn.example ${name} A`;
     const done = await week.change({ [`${name} A`]: "NXDOMAIN" }, words);
     if (week.dice.chance(0.3)) await undo(week, done);
+  },
+  async "point a CNAME at a name without IPv6"(week) {
+    const point = (label: string) => {
+      const target = `${label}.cdn.example`;
+      return week.change({ [STATIC]: target }, `record set shops.example static CNAME ${target}.`);
+    };
+    await point("www");
+    const done = await point("img");
+    expectWarning(week, done, /static\.shops\.example.*no IPv6/);
+    if (week.dice.chance(0.5)) await undo(week, done);
   },
   "steer an existing name": (week) => steer(week, "both"),
   "steer it to a pool without IPv6": (week) => steer(week, "four"),
