@@ -22,6 +22,8 @@ import type { EditReview } from "./review-edits.ts";
 
 /** How long an order may take before the reply says that it is still running. Milliseconds. */
 export const ORDER_WAIT_MS = 30_000;
+/** A store that cannot be written must not delay a reload for long. Milliseconds. */
+const MERGE_WAIT_MS = 2000;
 const POLL_MS = { min: 10, max: 500 };
 
 /** False if it does not hold in time. Without `ref` the wait keeps no stopped thread alive. */
@@ -41,7 +43,7 @@ export async function waitUntil(
 interface Reloading {
   readonly configuration: Pick<Configuration, "state" | "reload">;
   readonly files: Pick<ChangedFiles, "check" | "isChecking">;
-  readonly loop: Pick<Loop, "core" | "serving" | "signing" | "overridden">;
+  readonly loop: Pick<Loop, "core" | "serving" | "signing" | "overridden" | "rows">;
   readonly review: Pick<EditReview, "take">;
 }
 
@@ -75,6 +77,9 @@ export async function reloadAll({
     files.check();
     isDone = await waitUntil(isSettled);
   }
+  // Storing a merge reads the file again. After the reply, that could load half of a script's next edit.
+  if (isDone && loaded.node.watch === false && !loaded.node.cluster)
+    await waitUntil(() => loop.rows.unsettled.size === 0 && isSettled(), { ms: MERGE_WAIT_MS });
   const isEmpty = ({ zone: { apex }, faults, phase }: ZoneRecord): boolean =>
     phase !== "expired" && faults.length > 0 && isAwaited(core, { apex, faults });
   const isOfFiles = (record: ZoneRecord): boolean => !record.zone.isFromApi && !isEmpty(record);
