@@ -90,7 +90,7 @@ export function reviewNextZone(
   const overrides = overridden.length > 0;
   const read = { aliases: noEffects(), repointed: [], faults, overrides, types, ends };
   if (zone === null) return { ...read, harms: [] };
-  const { value, index } = zone;
+  const { value } = zone;
   const children = childrenOf(views, () => root, value.apex, digest);
   const next = typesInFile(zone, job);
   const recordsAt = (name: Uint8Array) => typesAt(zone, name);
@@ -100,12 +100,15 @@ export function reviewNextZone(
   const apexes = new Set(job.children);
   const hidden = createHiddenNames(job.apex, (name) => apexes.has(name));
   const servedAt = (owner: Uint8Array) => typesInTable(views, served, owner);
-  for (let i = 0; apexes.size > 0 && i < index.ownerCount; i += 1)
-    hidden.addRecords(ownerName(value, index, i), (name) => servedAt(name).records, recordsAt);
+  for (const owner of apexes.size > 0 ? ownersOf(zone) : [])
+    hidden.addRecords(owner, (name) => servedAt(name).records, recordsAt);
   if (served === null) return { ...read, harms: hidden.harms() };
   const shards = Array.from(served.shardRefs, (ref) => ({ views, ref }));
   const before = { apex: served.apex, shards, policies: served.aliases, recordsAt: servedAt };
-  const work = reviewVersion(before, next, children, [zonesInTable(views, root), others]);
+  const work = reviewVersion(before, next, [ownersOf(zone)], children, [
+    zonesInTable(views, root),
+    others,
+  ]);
   for (let step = work.next(); ; step = work.next()) {
     if (step.done)
       return { ...read, ...step.value, harms: [...step.value.harms, ...hidden.harms()] };
@@ -133,18 +136,22 @@ function typesInFile(zone: ScannedFile, job: NextZoneJob): (owner: Uint8Array) =
   };
 }
 
+function* ownersOf({ value, index }: ScannedFile): Generator<Uint8Array> {
+  for (let i = 0; i < index.ownerCount; i += 1) yield ownerName(value, index, i);
+}
+
 /** The names between the apex and its owners. */
-function parentsIn({ value, index }: ScannedFile, { steered }: NextZoneJob): Set<string> {
+function parentsIn(zone: ScannedFile, { steered }: NextZoneJob): Set<string> {
   const parents = new Set<string>();
   const add = (owner: Uint8Array): void => {
     for (
       let name = parentName(owner);
-      name && name.length > value.apex.length;
+      name && name.length > zone.value.apex.length;
       name = parentName(name)
     )
       parents.add(nameToText(name));
   };
-  for (let i = 0; i < index.ownerCount; i += 1) add(ownerName(value, index, i));
+  for (const owner of ownersOf(zone)) add(owner);
   for (const { owner } of namesIn(steered)) add(nameFromText(owner)!);
   return parents;
 }

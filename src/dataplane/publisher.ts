@@ -66,6 +66,8 @@ export interface Publisher extends PlanWriter {
 /** Keeps the space of the root that was in force when it was taken (U4). */
 export interface Hold {
   readonly epoch: Epoch;
+  /** It ends if a publication lacks room. */
+  readonly isWeak: boolean;
 }
 
 /** A publisher over `memory`; if a root is in force there, it goes on from that table. */
@@ -94,8 +96,8 @@ export function planRuns({ layout, orphans }: Publisher): readonly RowRun[] {
 }
 
 /** Takes a hold on what the root in force reaches, for a reader that needs several turns (U4). */
-export function takeHold(p: Publisher): Hold {
-  const hold = { epoch: currentEpoch(p.memory.control) };
+export function takeHold(p: Publisher, { isWeak = false } = {}): Hold {
+  const hold = { epoch: currentEpoch(p.memory.control), isWeak };
   p.holds.add(hold);
   return hold;
 }
@@ -127,6 +129,16 @@ export interface Published {
 
 /** Publishes, or refuses with faults and changes nothing. */
 export function publish(p: Publisher, change: Publication): Published | readonly Fault[] {
+  const done = tryPublish(p, change);
+  if ("epoch" in done || !done.some(({ key }) => key === "TABLE_FULL")) return done;
+  const weak = [...p.holds].filter(({ isWeak }) => isWeak);
+  if (weak.length === 0) return done;
+  for (const hold of weak) releaseHold(p, hold);
+  reclaimAll(p);
+  return tryPublish(p, change);
+}
+
+function tryPublish(p: Publisher, change: Publication): Published | readonly Fault[] {
   const { control } = p.memory;
   const { plans, fill = (layout) => putPlans(p, layout, plans!), ...table } = change;
   const old = p.layout;

@@ -20,7 +20,6 @@ import { isSameSteering } from "../control/core.ts";
 import type { ZoneStatus } from "../control/documents.ts";
 import { presentHealth } from "../control/lost-addresses.ts";
 import type { Memory } from "../dataplane/memory.ts";
-import { releaseHold, takeHold } from "../dataplane/publisher.ts";
 import { staleExport } from "../desired/after-export.ts";
 import type { StoredZones } from "../desired/stored-zones.ts";
 import { faultLine } from "../desired/unserved-text.ts";
@@ -35,16 +34,11 @@ import { hadLargeFolders, LAST_GOOD_NAME, readLastGood } from "../reload/last-go
 import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
 import { placeNowhere } from "../resource/place.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
-import {
-  lostTargets,
-  ownersToKnow,
-  reviewAddresses,
-  reviewRepointed,
-} from "../review/addresses.ts";
+import { lostTargets, ownersToKnow, reviewAddresses } from "../review/addresses.ts";
 import { addEffects, failingAliases } from "../review/aliases.ts";
 import { childrenOf } from "../review/children.ts";
 import { isNoLongerHidden } from "../review/hidden-names.ts";
-import { servedNames, zonesInTable } from "../review/served-names.ts";
+import { servedNames } from "../review/served-names.ts";
 import { reviewAdded, reviewBuilt, typesInTable } from "../review/versions.ts";
 import { idleSettings, reviewZones, staleSecondaries } from "../review/zones.ts";
 import type { StoreReader } from "../store/reader.ts";
@@ -57,6 +51,7 @@ import { type AliasSources, reviewAliases } from "./review-aliases.ts";
 import { steeredAwayRows } from "./review-rows.ts";
 import { createSigningReview } from "./review-signing.ts";
 import { findingsOf, type Steering, steeringOf } from "./review-steering.ts";
+import { reviewServedTargets, type Snapshot, takeSnapshot } from "./review-targets.ts";
 
 export interface EditReview {
   /** Before `state` is fed to the loop. */
@@ -106,8 +101,8 @@ export function createEditReview(
   const aliases = new Map<string, AliasEffects>();
   /** Their targets may be in zones that are not served yet. */
   const repointed: { apex: string; before: DesiredState; names: readonly Repointed[] }[] = [];
-  /** Until the zones of an edited configuration are compiled. */
-  let replaced: DesiredState | null = null;
+  /** From the first edit until all are served. */
+  let snapshot: Snapshot | null = null;
   /** New zones, whose names are known only when they are compiled. */
   const added: string[] = [];
   const signing = createSigningReview(loop);
@@ -163,8 +158,11 @@ export function createEditReview(
       fail(error);
     }
     addresses = null;
-    replaced = null;
     isJoining = false;
+  };
+  const dropSnapshot = (): void => {
+    running = running.then(snapshot?.release);
+    snapshot = null;
   };
   const settleSigning = (): void => {
     // The log gets all other findings from the code that makes them.
@@ -176,7 +174,7 @@ export function createEditReview(
   const settleAliases = (): void => {
     try {
       for (const { apex, before, names } of repointed.splice(0))
-        keep(reviewServedTargets(memory, loop(), before, names), apex);
+        keep(reviewServedTargets(loop(), before, names), apex);
       for (const [apex, effects] of aliases) {
         keep(reviewAliases(parts, effects), apex);
         keep(failingAliases(effects.targets, parts.services.zonePart(apex).aliases), apex);
@@ -195,7 +193,7 @@ export function createEditReview(
         { types: served.recordTypes(one), end: served.endOf(one) },
       ]),
     );
-    replaced = before;
+    snapshot ??= takeSnapshot(loop(), before);
     for (const apex of resentZones(before, state))
       resent.set(apex, loop().signing.sourceSerial(apex));
     const lost = lostTargets(before, changes, () => parts.services.aliasTargets().keys());
@@ -265,16 +263,12 @@ export function createEditReview(
       const root = () => currentRoot(memory.control);
       const inTable = (owner: Uint8Array) => typesInTable(views, sourceOf(next.apex), owner);
       const children = childrenOf(views, root, next.apex, digest);
-      // The zones of the old targets may be replaced during the review.
-      const { publisher } = loop();
-      const [held, served] = [takeHold(publisher), zonesInTable(memory.table, root())];
-      const before = replaced ?? loop().core.desired;
+      snapshot ??= takeSnapshot(loop(), loop().core.desired);
+      const { state: before, zones: served } = snapshot;
       const work = finishInSlices(
         reviewBuilt(views, header, policies, next, { inTable, children, isZone, served }),
       );
-      const reviewed = work
-        .catch((error) => void fail(error))
-        .finally(() => releaseHold(publisher, held));
+      const reviewed = work.catch((error) => void fail(error));
       const findings = isJoining ? null : faults;
       // In the order of the edits, since each may have mended what those before it have found.
       running = running.then(async () => {
@@ -297,6 +291,7 @@ export function createEditReview(
         settleSigning();
         settleAdded();
       }
+      if (snapshot !== null && loop().serving.awaited() !== "job") dropSnapshot();
       if (aliases.size + repointed.length > 0 && loop().serving.awaited() !== "job")
         settleAliases();
       if ((unreported.lines.size > 0 || steering) && performance.now() > unreported.at + KEPT_MS)
@@ -306,6 +301,7 @@ export function createEditReview(
       settle();
       settleSigning();
       settleAdded();
+      dropSnapshot();
       await running;
       settleAliases();
       if (steering !== null) {
@@ -322,19 +318,6 @@ export function createEditReview(
     },
     ofJoining: () => joining,
   };
-}
-
-function reviewServedTargets(
-  memory: Memory,
-  { core }: Loop,
-  before: DesiredState,
-  names: readonly Repointed[],
-): string[] {
-  const { endOf } = servedNames(memory);
-  const followed = names.map(({ ends: [had, has], ...rest }): Repointed => {
-    return { ...rest, ends: [had, "unknown" in has ? endOf(has.unknown) : has] };
-  });
-  return reviewRepointed(followed, [before, core.desired], () => presentHealth(core), Date.now());
 }
 
 /**

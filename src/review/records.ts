@@ -7,7 +7,7 @@ import { Type } from "../dns/iana.ts";
 import { isSubdomain, lowerName, nameFromText, nameToText, parentName } from "../dns/names.ts";
 import type { ZoneDiff } from "../zone/diff.ts";
 import { isAliasTarget } from "../zone/exclusion.ts";
-import { rrsetKey } from "../zone/records.ts";
+import { type RRset, rrsetKey } from "../zone/records.ts";
 import { noEffects } from "./aliases.ts";
 import type { Children } from "./children.ts";
 import { chainEnd, type NameRecords, wildcardBelow, type Zones } from "./pointers.ts";
@@ -41,7 +41,7 @@ export interface RecordReview {
   compareDs(owner: Uint8Array, before: readonly Uint8Array[], after: readonly Uint8Array[]): void;
   /** The name had an address, and is now a CNAME or ALIAS with another target. */
   point(owner: Uint8Array, type: number, target: Uint8Array): void;
-  /** A CNAME, ALIAS or policy of the name has come, gone or changed. */
+  /** A CNAME, ALIAS or policy of the name has come, gone or changed, or it is new and a wildcard may have answered it. */
   follow(owner: Uint8Array): void;
   result(): RecordHarms;
 }
@@ -93,15 +93,19 @@ export function createRecordReview({
     follow(owner) {
       const [was, is] = [versions[0](apex)!(owner), versions[1](apex)!(owner)];
       // `add` names the records that end without a replacement.
-      const goesOn = [...was.steered, ...allOf(is)].some(givesAddress);
-      if (children.has(owner) || !allOf(was).some(givesAddress) || !goesOn) return;
-      const ends = [chainEnd(owner, versions[0]), chainEnd(owner, versions[1])] as const;
-      const [had, has] = ends;
+      const goesOn =
+        allOf(was).some(givesAddress) && [...was.steered, ...allOf(is)].some(givesAddress);
+      const isNew = allOf(was).length === 0 && owner[1] !== UNDERSCORE;
+      if (!(goesOn || isNew) || children.has(owner)) return;
+      const had = chainEnd(owner, versions[0]);
       if ("unknown" in had || isDeadEnd(had)) return;
+      const has = chainEnd(owner, versions[1]);
       if (isDeadEnd(has)) aliases.ended.add(nameToText(owner));
       // `point` names a missing target.
-      if (owner[1] === UNDERSCORE || (is.target !== null && isDangling(is.target))) return;
+      if (owner[1] === UNDERSCORE || (goesOn && is.target !== null && isDangling(is.target)))
+        return;
       if ("unknown" in has || had.steered || has.steered) {
+        const ends = [had, has] as const;
         const key = JSON.stringify(ends);
         const { owners = [], count = 0 } = repointed.get(key) ?? {};
         repointed.set(key, { ends, owners: firstWith(owners, owner), count: count + 1 });
@@ -172,8 +176,12 @@ export function reviewRecords(
     for (const name of below ? [owner, ...below] : [])
       if (typesAfter(name).some(isAnswer)) review.note(name, HIDDEN);
   }
-  const pointers = [...removed, ...added].filter(({ type }) => isPointer(type));
-  for (const owner of new Set([...resteered, ...pointers.map((set) => nameToText(set.owner))]))
+  const isNew = ({ owner }: RRset): boolean => versions[0](apex)!(owner).records.length === 0;
+  const followed = [
+    ...[...removed, ...added].filter(({ type }) => isPointer(type)),
+    ...added.filter(isNew),
+  ];
+  for (const owner of new Set([...resteered, ...followed.map((set) => nameToText(set.owner))]))
     review.follow(nameFromText(owner)!);
   return review.result();
 }

@@ -44,10 +44,11 @@ export interface ZonePart {
   readonly policies: readonly string[] | undefined;
 }
 
-/** Yields after each shard. */
+/** `owners`: at least the new names of `after`, in parts. Yields after each shard and each part. */
 export function* reviewVersion(
   before: ZonePart & { readonly recordsAt: RecordsAt },
   after: (owner: Uint8Array) => NameTypes,
+  owners: Iterable<Iterable<Uint8Array>>,
   children: Children,
   others: readonly [before: Zones, after: Zones],
 ): Generator<void, RecordHarms> {
@@ -75,10 +76,19 @@ export function* reviewVersion(
         review.note(owner, HIDDEN);
       if (was.target && is.target ? equalName(was.target, is.target) : was.target === is.target)
         continue;
-      if (![...was.steered, ...is.steered].some(givesAddress)) review.follow(owner);
+      if (allOf(was).length > 0 && ![...was.steered, ...is.steered].some(givesAddress))
+        review.follow(owner);
       if (is.target === null) continue;
       const type = is.records.includes(Type.ALIAS) ? Type.ALIAS : Type.CNAME;
       if (allOf(was).some(givesAddress)) review.point(owner, type, is.target);
+    }
+    yield;
+  }
+  for (const part of owners) {
+    for (const owner of part) {
+      if (allOf(before.recordsAt(owner)).length > 0) continue;
+      const { records, steered } = after(owner);
+      if (records.length > 0 && !steered.some(givesAddress)) review.follow(owner);
     }
     yield;
   }
@@ -134,16 +144,20 @@ export function reviewBuilt(
     return copy ? typesIn(copy, before, owner) : after(owner);
   };
   const had = (owner: Uint8Array) => recordsAt(owner).records;
+  function* changedOwners(): Generator<Iterable<Uint8Array>> {
+    for (let i = 0; i < next.length / DIGEST_SIZE; i += 1)
+      if (copies[i] !== null) yield ownersIn(open(i), built.apex);
+  }
   function* review(): Generator<void, RecordHarms> {
     // Other zones may be edited at the same time, so the caller follows targets there once all are served.
     const later: Zones = (apex) => (isZone(nameToText(apex)) ? null : undefined);
-    const found = yield* reviewVersion({ ...before, recordsAt }, after, children, [served, later]);
+    const found = yield* reviewVersion({ ...before, recordsAt }, after, changedOwners(), children, [
+      served,
+      later,
+    ]);
     const hidden = createHiddenNames(nameToText(built.apex), isZone);
-    const count = next.length / DIGEST_SIZE;
-    for (let i = 0; i < count; i += 1) {
-      if (copies[i] === null) continue;
-      for (const owner of ownersIn(open(i), built.apex))
-        hidden.addRecords(owner, had, (name) => after(name).records);
+    for (const part of changedOwners()) {
+      for (const owner of part) hidden.addRecords(owner, had, (name) => after(name).records);
       yield;
     }
     return { ...found, harms: [...found.harms, ...hidden.harms()] };

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Names that are pointed elsewhere: the review names the families that a resolver loses, and no others. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
 import fc from "fast-check";
 import { stringify } from "yaml";
 import { createCluster, isWhole } from "../support/cluster.ts";
@@ -110,6 +112,24 @@ test("edited files", async (t) => {
       return run(site, "reload");
     });
   }
+
+  await t.test("the zone of the old target goes in the same reload", async () => {
+    write({ ...FIRST, www: { CNAME: "t.pub.example." } });
+    await run(site, "reload");
+    const all = writeZones(site, { ...FIRST, www: FOUR });
+    delete all.zones["pub.example"];
+    site.configure({ node: { watch: false }, ...all });
+    assert.ok(await compare(server.v4, "removed", () => run(site, "reload")));
+  });
+
+  await t.test("a merge with the API loads no later edit", async () => {
+    await run(site, "record set own.example api TXT x");
+    write(FIRST);
+    await server.api("/api/v1/reload", "POST");
+    write({ ...FIRST, www: "both" });
+    await pause(1000);
+    assert.deepEqual(await ask(server.v4, NAME), [BOTH.A]);
+  });
 });
 
 test("revisions", async (t) => {

@@ -25,6 +25,7 @@ const LINES = [
   "ftp CNAME www",
   "kid NS ns.invalid.",
   "lb A 192.0.2.2",
+  "*.shop CNAME cdn",
 ];
 const ACCESS = {
   allowTransfer: ["192.0.2.0/24"],
@@ -161,6 +162,11 @@ const HARMS = [
       all.zones["c.example"].steer.new = "four";
     },
   },
+  {
+    finding: "new.shop.a.example.: all clients get no IPv4 address",
+    more: "new.shop TXT x",
+    command: "record set a.example new.shop TXT x",
+  },
 ];
 
 let serial = 1;
@@ -257,8 +263,6 @@ test("one server: commands, UPDATE, the API of PowerDNS, edited files and restor
     write(filesOf({}, node));
     await run("reload");
   }
-  // The store follows the last file now. Later, that would load the next file ahead of its configuration.
-  await run("record set a.example ftp CNAME www.a.example. --dry-run");
   write(moved(node));
   names(await run("reload"), STALE, "reload");
   write(filesOf({}, node));

@@ -88,6 +88,19 @@ test("U4: what is replaced is kept while somebody holds it, and no longer", (t) 
   assert.equal(tableUse(p).retired, 0);
 });
 
+test("a weak hold lasts until a publication lacks room", (t) => {
+  const { p } = setUp();
+  const { plans } = publishAll(p, createFolder(t).folder);
+  const weak = takeHold(p, { isWeak: true });
+  publish(p, { revision: 2, remove: [nameFromText("plain.example.")!] });
+  reclaimAll(p);
+  assert.ok(tableUse(p).retired > 0);
+  const strong = takeHold(p);
+  const policies = [{ ...plans.policies[0]!, rows: new Array(2 ** 24) }];
+  publish(p, { revision: 3, plans: { ...plans, policies } });
+  assert.deepEqual([isHeld(p, weak), isHeld(p, strong), tableUse(p).retired], [false, true, 0]);
+});
+
 test("U3: after a refusal everything is as it was", (t) => {
   const { folder } = createFolder(t);
   const { memory, p } = setUp();
