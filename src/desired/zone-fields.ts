@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The settings of a zone as fields of a merge, whether the files or the API have given them. */
-import { remoteAt } from "../resource/address-remote.ts";
+import { EXPORTED_REMOTES, remoteAt } from "../resource/address-remote.ts";
 import { resourceOf } from "../resource/changes.ts";
+import { printServer } from "../resource/server-address.ts";
 import type { AccessRule, DesiredState, Zone } from "../resource/types.ts";
 import { canonicalText } from "../resource/written.ts";
-import { decodeSettings } from "../resource/zone-settings.ts";
+import { decodeSettings, type ZoneSettings } from "../resource/zone-settings.ts";
 
 export const FIELDS = [
   "primaries",
@@ -99,6 +100,18 @@ export function writtenField(files: DesiredState, zone: Zone, field: Field): unk
     default:
       return effectOf(files, zone, field) ?? false;
   }
+}
+
+/** Those that an exported primary had in the API. Older files lack the remotes that the export has added. */
+export function exportedSettings(files: DesiredState, zone: Zone): ZoneSettings {
+  const fields = FIELDS.map((field) => [field, writtenField(files, zone, field)]);
+  const settings: ZoneSettings = Object.fromEntries(fields.filter(([, one]) => one !== undefined));
+  if (settings.notify === undefined) return settings;
+  const added = (id: string) =>
+    id.startsWith(EXPORTED_REMOTES) ? resourceOf(files.remotes, id) : undefined;
+  const notify = settings.notify.flatMap((id) => added(id)?.addresses.map(printServer) ?? id);
+  const key = settings.notify.map(added).find((one) => one?.key)?.key;
+  return { ...settings, notify, ...(key && { key }) };
 }
 
 function writtenRule({ prefix, key, tls }: AccessRule): unknown {

@@ -6,6 +6,9 @@
 import { parseServer, printServer } from "./server-address.ts";
 import type { Remote } from "./types.ts";
 
+/** An export gives such a remote a row, whose id begins with this. */
+export const EXPORTED_REMOTES = "at-";
+
 /** `192.0.2.1:53`, or `192.0.2.1:53 key`; null if `text` is no address. No id of a row has a colon. */
 export function addressId(text: string, key: string | undefined): string | null {
   const server = parseServer(text, 53);

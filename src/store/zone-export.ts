@@ -24,6 +24,9 @@ export interface ZoneExport {
   readonly sources: readonly string[];
 }
 
+/** For zones without a file, and those whose file cannot keep its place. No zone folder may list it. */
+export const EXPORTED_FOLDER = "exported-zones";
+
 const LINE = /^; azimuth export of ([0-9a-z,]+) with the changes up to (\d[\d.a-f]{0,24}):/m;
 /** The line may stand below a title. Octets. */
 const HEAD_SIZE = 4096;

@@ -4,7 +4,7 @@
 import { changedFields } from "../../desired/exported-zones.ts";
 import { type Stored } from "../../desired/stored-steering.ts";
 import { nameFromText } from "../../dns/names.ts";
-import { addressId } from "../../resource/address-remote.ts";
+import { addressId, EXPORTED_REMOTES } from "../../resource/address-remote.ts";
 import { resourceOf } from "../../resource/changes.ts";
 import { canonicalName } from "../../resource/decode-rows.ts";
 import { steeredOwnerText } from "../../resource/decode-zones.ts";
@@ -48,7 +48,7 @@ export function createDraft(raw: Written): Draft {
     remoteFor(text, key) {
       const described = remotes.has(text) ? null : addressId(text, key);
       if (described === null || made.has(described)) return made.get(described ?? "") ?? text;
-      const stem = `at-${described.replaceAll(/[^\w.]+/g, "-").slice(0, 50)}`;
+      const stem = `${EXPORTED_REMOTES}${described.replaceAll(/[^\w.]+/g, "-").slice(0, 50)}`;
       const row = { addresses: [text], ...(key !== undefined && { key }) };
       let id = stem;
       // An earlier export may have made it.

@@ -20,7 +20,12 @@ import { isInside } from "../../revision/revision.ts";
 import { updatesFinder } from "../../state/updates-file.ts";
 import { type StorePoint, versionAt } from "../../store/history-rows.ts";
 import type { StoreReader } from "../../store/reader.ts";
-import { isChallengeName, zoneExportLine, zoneExportOf } from "../../store/zone-export.ts";
+import {
+  EXPORTED_FOLDER,
+  isChallengeName,
+  zoneExportLine,
+  zoneExportOf,
+} from "../../store/zone-export.ts";
 import { baseOf, readRRsetRows, readZoneHead, zoneScope } from "../../store/zone-rows.ts";
 import { rrsetsAt } from "../../store/zone-rule.ts";
 import { readRegular } from "../../system/file.ts";
@@ -31,9 +36,6 @@ import { rrsetsOf } from "../../zone/owner-index.ts";
 import type { RRset } from "../../zone/records.ts";
 import { withoutChallenges } from "../acme/challenge.ts";
 import type { Draft } from "./sections.ts";
-
-/** For zones without a file, and those whose file cannot keep its place. No zone folder may list it. */
-const OWN_FOLDER = "exported-zones";
 
 export interface ZoneSources {
   /** Where relative paths of zone files begin. */
@@ -83,7 +85,8 @@ export function zoneFiles(
     const copies =
       changed.has(zone) || isFromStore || rewritten.has(zone.file) ? null : textsOf(folder, path);
     const isAlone = !isFromStore && isInside(path) && uses.get(zone.file)!.length === 1;
-    const own = copies !== null || isAlone || isListed(zone) ? path : savedFile(OWN_FOLDER, apex);
+    const own =
+      copies !== null || isAlone || isListed(zone) ? path : savedFile(EXPORTED_FOLDER, apex);
     const written = draft.zoneRow(apex)["file"];
     const isNamed = written === undefined ? isListed(zone) : !isAbsolute(String(written));
     if (own !== path || !isNamed) draft.setZone(apex, { file: own });

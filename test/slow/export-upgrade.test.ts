@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Rollbacks past an export that was applied while voters ran version 0.3.0. */
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { appendFileSync, readFileSync } from "node:fs";
+import { suite, type TestContext, test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
+import { promisify } from "node:util";
+import { until, zoneText } from "../support/daemon.ts";
+import { earlierProgram, lacksCommit, RELEASES } from "../support/earlier-version.ts";
+import { addZone, apply, ip, remove, rollback, SHOP, set } from "../support/export-cluster.ts";
+import { createRecordCluster } from "../support/record-cluster.ts";
+
+const NAMES = ["a", "b", "c"];
+const [shop, gone] = ["shop.example.org", "gone.example.org"];
+/** Servers write the rows that follow from new files a moment after they serve them. */
+const SETTLE_MS = 2500;
+
+/** `earlier`: the voters that begin with 0.3.0. The export is made on c. */
+async function rollBackAfterUpgrade(t: TestContext, earlier: readonly string[]): Promise<void> {
+  const world = await createRecordCluster(t, { names: NAMES }, []);
+  const { cluster, site } = world;
+  const released = earlierProgram(RELEASES["0.3.0"]);
+  const notified = `127.0.0.1:${cluster.port("a")}`;
+  const old = new Set(earlier);
+  const run = async (name: string, line: string): Promise<string> => {
+    if (old.has(name)) {
+      const words = [released, ...line.split(" "), "-c", cluster.config(name)];
+      return (await promisify(execFile)(process.execPath, words, { cwd: site.path(".") })).stdout;
+    }
+    const { code, out, err } = await world.verb(name, ...line.split(" "));
+    assert.equal(code, 0, `${line}: ${out}${err}`);
+    return out + err;
+  };
+  const start = async (): Promise<void> => {
+    for (const name of NAMES) cluster.start(name, old.has(name) ? released : undefined);
+    await cluster.until("a", ({ trouble }) => !trouble);
+  };
+  const restart = async (): Promise<void> => {
+    await Promise.all(NAMES.map((name) => cluster.end(name, "SIGTERM")));
+    await start();
+    await until("changes are taken", () => run("a", set("ready", 1)));
+  };
+  const allServe = async (wanted: Readonly<Record<string, string>>): Promise<void> => {
+    await until("all have the revision", () => run("a", "fleet"));
+    await pause(SETTLE_MS);
+    for (const name of NAMES) {
+      const served: Record<string, string> = {};
+      for (const label of Object.keys(wanted)) served[label] = await world.addressAt(name, label);
+      assert.deepEqual(served, wanted);
+    }
+  };
+  await start();
+  site.write("zone", zoneText(1));
+  await run("c", apply("."));
+  await until("changes are taken", () => run("a", `${addZone("shop")} --notify ${notified}`));
+  for (const label of ["same", "changed", "deleted"]) await run("a", set(label, 10, shop));
+  for (const line of [addZone("gone"), set("a", 20, gone)]) await run("a", line);
+  await run("c", "export out");
+  await run("a", `zone remove ${gone}`);
+  appendFileSync(site.path(`out/${SHOP}`), `hand 60 A ${ip(30)}\n`);
+  // The first voter to commit decides which rows are written, and that has to be one of 0.3.0.
+  await cluster.end("c", "SIGTERM");
+  await until("the export is applied", () => run("a", apply("out")));
+  await world.serve(["a", "b"], { "hand.shop": ip(30) });
+  await pause(SETTLE_MS);
+  for (const line of [set("later", 11, shop), set("changed", 12, shop), remove("deleted", shop)])
+    await run("a", line);
+  // The files have brought this zone back, so it is theirs.
+  await run("a", set("b", 21, gone));
+  old.clear();
+  await restart();
+
+  const ofApi = {
+    "same.shop": ip(10),
+    "later.shop": ip(11),
+    "changed.shop": ip(12),
+    "deleted.shop": "",
+  };
+  const rolledBack = { "hand.shop": "", "a.gone": "", "b.gone": "", ...ofApi };
+  await until("the review says that the zone stays", async () => {
+    const review = await run("a", `${rollback(1)} --dry-run`);
+    return !/shop.*(no longer served|no file)/.test(review);
+  });
+  await run("a", rollback(1));
+  await allServe(rolledBack);
+  await restart();
+  await allServe(rolledBack);
+  await run("b", "export again");
+  assert.ok(readFileSync(site.path("again/azimuth.yaml"), "utf8").includes(notified));
+  await run("a", rollback(2));
+  await allServe({ "hand.shop": ip(30), ...ofApi });
+}
+
+suite("a zone of the API outlasts the rollback of an export", {
+  skip: lacksCommit(RELEASES["0.3.0"]),
+}, () => {
+  test("that 0.3.0 has applied", (t) => rollBackAfterUpgrade(t, ["a", "b"]));
+  test("that 0.3.0 has written and applied", (t) => rollBackAfterUpgrade(t, NAMES));
+});
