@@ -67,6 +67,33 @@ export function createRecordReview({
     isAliasTarget(target) &&
     !isInChild(lowerName(target), apex, versions[1]) &&
     isMissing(target, apex, typesAfter);
+  const compareEnds = (owner: Uint8Array, isSilent: boolean): void => {
+    const had = chainEnd(owner, versions[0]);
+    if ("unknown" in had || isDeadEnd(had)) return;
+    const has = chainEnd(owner, versions[1]);
+    if (isDeadEnd(has)) aliases.ended.add(nameToText(owner));
+    if (isSilent) return;
+    if ("unknown" in has || had.steered || has.steered) {
+      const ends = [had, has] as const;
+      const key = JSON.stringify(ends);
+      const { owners = [], count = 0 } = repointed.get(key) ?? {};
+      repointed.set(key, { ends, owners: firstWith(owners, owner), count: count + 1 });
+    } else for (const type of had.types) if (!has.types.includes(type)) note(owner, lossOf(type));
+  };
+  const parents = new Set<string>();
+  /** A new name makes them exist, and so ends the wildcard for them too (RFC 4592 §2.2.2). Each is given once. */
+  function* emptyParents(owner: Uint8Array): Generator<Uint8Array> {
+    for (let name = parentName(owner); name && name.length > apex.length; name = parentName(name)) {
+      const above = name;
+      if (
+        parents.has(nameToText(above)) ||
+        versions.some((zones) => allOf(zones(apex)!(above)).length > 0)
+      )
+        return;
+      parents.add(nameToText(above));
+      yield above;
+    }
+  }
   return {
     note(owner, harm) {
       if (!children.has(owner)) note(owner, harm);
@@ -95,21 +122,16 @@ export function createRecordReview({
       // `add` names the records that end without a replacement.
       const goesOn =
         allOf(was).some(givesAddress) && [...was.steered, ...allOf(is)].some(givesAddress);
-      const isNew = allOf(was).length === 0 && owner[1] !== UNDERSCORE;
-      if (!(goesOn || isNew) || children.has(owner)) return;
-      const had = chainEnd(owner, versions[0]);
-      if ("unknown" in had || isDeadEnd(had)) return;
-      const has = chainEnd(owner, versions[1]);
-      if (isDeadEnd(has)) aliases.ended.add(nameToText(owner));
+      if (children.has(owner)) return;
       // `point` names a missing target.
-      if (owner[1] === UNDERSCORE || (goesOn && is.target !== null && isDangling(is.target)))
-        return;
-      if ("unknown" in has || had.steered || has.steered) {
-        const ends = [had, has] as const;
-        const key = JSON.stringify(ends);
-        const { owners = [], count = 0 } = repointed.get(key) ?? {};
-        repointed.set(key, { ends, owners: firstWith(owners, owner), count: count + 1 });
-      } else for (const type of had.types) if (!has.types.includes(type)) note(owner, lossOf(type));
+      if (goesOn)
+        compareEnds(
+          owner,
+          owner[1] === UNDERSCORE || (is.target !== null && isDangling(is.target)),
+        );
+      if (allOf(was).length === 0)
+        for (const name of [owner, ...emptyParents(owner)])
+          if (name[1] !== UNDERSCORE) compareEnds(name, false);
     },
     result() {
       const harms = Array.from(found, ([harm, { first, count }]) => {

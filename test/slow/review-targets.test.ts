@@ -10,6 +10,7 @@ import { createCluster, isWhole } from "../support/cluster.ts";
 import { createSite, startTestDaemon, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { requesterOf, tokensOf } from "../support/limited.ts";
+import { dynamicContent, poolOf, replace } from "../support/powerdns-client.ts";
 import { runVerb } from "../support/verbs.ts";
 
 /** Its zone sorts first, so a warning about many names still lists it. */
@@ -177,6 +178,25 @@ test("the API, with requireForce", async (t) => {
         [`${NAME}: the clients of AS get no IPv6 address`],
         [`${NAME}: some clients get no IPv6 address`],
       ],
+    );
+  });
+
+  await t.test("a LUA record takes the place of a wildcard, and gives it back", async () => {
+    const name = "new.w.own.example.";
+    const content = dynamicContent("A", { all: poolOf("192.0.2.7") }, [{ pool: "all" }]);
+    const rrsets = [replace(name, "LUA", content)];
+    const reply = await server.api("/api/v1/servers/localhost/zones/own.example.", "PATCH", {
+      rrsets,
+    });
+    assert.equal(reply.status, 204, reply.text);
+    assert.match(await run(site, "audit --json"), /new.w.own.example.: all clients get no IPv6/);
+    await server.api("/api/v1/servers/localhost/zones/own.example.", "PATCH", {
+      rrsets: [{ name, type: "LUA", changetype: "DELETE" }],
+    });
+    assert.deepEqual(await ask(server.v4, name), [BOTH.A]);
+    assert.doesNotMatch(
+      await run(site, "audit --json"),
+      /new.w.own.example.: all clients get no IPv4/,
     );
   });
 

@@ -167,6 +167,11 @@ const HARMS = [
     more: "new.shop TXT x",
     command: "record set a.example new.shop TXT x",
   },
+  {
+    finding: "new.shop.a.example.: all clients get no IPv6 address",
+    more: "_proof.new.shop TXT x",
+    command: "record set a.example _proof.new.shop TXT x",
+  },
 ];
 
 let serial = 1;

@@ -116,7 +116,11 @@ export function evaluateChange(
     children.isZone(cut) || !stored.hasNode(cut) ? null : view.below(cut);
   const versions = [
     withZone(setting.served, view.apex, recordsIn(stored, view, before)),
-    withZone(setting.served, view.apex, recordsIn(stored, after, steering, diff.added)),
+    withZone(
+      setting.served,
+      view.apex,
+      recordsIn(stored, after, steering, diff, steering !== before),
+    ),
   ] as const;
   const resteered = Array.from(changedNames(before.names, steering.names), ([owner]) => owner);
   const review =
@@ -367,7 +371,8 @@ function recordsIn(
   stored: StoredZone,
   view: UpdateView,
   steering: Steering,
-  added: readonly RRset[] = [],
+  { removed, added }: ZoneDiff = { removed: [], added: [] },
+  isResteered = false,
 ): RecordsAt {
   return (owner) => {
     const records = view.types(owner);
@@ -378,12 +383,15 @@ function recordsIn(
       target: pointer === undefined ? null : view.rrset(owner, pointer)!.rdatas[0]!,
       isDelegated: isDelegated(owner, view.apex, (name) => view.types(name)),
       dname: view.rrset(owner, Type.DNAME)?.rdatas[0] ?? null,
-      hasNamesBelow: () =>
-        added.some((set) => isSubdomain(set.owner, owner)) ||
-        (stored.hasNode(owner) &&
-          Iterator.from(view.below(owner)).some(
-            (name) => view.types(name).length + steering.typesOf(name).length > 0,
-          )),
+      hasNamesBelow() {
+        const isBelow = (set: RRset): boolean => isSubdomain(set.owner, owner);
+        if (added.some(isBelow)) return true;
+        // The search reads the whole zone, so only a change that may have removed the last name pays for it.
+        if (!removed.some(isBelow) && !isResteered) return stored.hasNode(owner);
+        return Iterator.from(view.below(owner)).some(
+          (name) => view.types(name).length + steering.typesOf(name).length > 0,
+        );
+      },
     };
   };
 }
