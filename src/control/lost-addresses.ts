@@ -37,7 +37,7 @@ export type Answer = string | boolean;
 export interface Version {
   /** With its schedules applied. */
   readonly state: DesiredState;
-  /** For a name that only the other version steers. */
+  /** For a name that this version does not steer. */
   answerOf(owner: string, type: AddressType): Answer;
 }
 
@@ -65,16 +65,17 @@ export interface AddressLoss {
   readonly isEmpty: boolean;
 }
 
-/** One loss for all names that lose the same. */
+/** One loss for all names that lose the same. `others` are compared beside the steered names. */
 export function lostAddresses(
   before: Version,
   after: Version,
   health: PresentHealth,
+  others: Iterable<string> = [],
 ): readonly AddressLoss[] {
   const { names, more } = sampleNames(before.state.zones, after.state.zones, LISTED_MAX);
   const [old, next] = [createJudge(before.state, health), createJudge(after.state, health)];
   const [was, is] = [steeredTypes(names[0]), steeredTypes(names[1])];
-  const owners = new Set([...was.keys(), ...is.keys()]);
+  const owners = new Set([...was.keys(), ...is.keys(), ...others]);
   return lossesOf(
     owners.values().map((owner) => ({ owners: [owner], count: 1 + (more.get(owner) ?? 0) })),
     ({ owners: [owner] }, type) => [

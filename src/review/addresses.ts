@@ -14,9 +14,9 @@ import {
   type Version,
 } from "../control/lost-addresses.ts";
 import { Type, typeNumber } from "../dns/iana.ts";
-import { parentOf, zoneAbove, zoneAt } from "../resource/changes.ts";
+import { parentOf, zoneAbove, zoneAt, zoneChanges } from "../resource/changes.ts";
 import { applyPeriods } from "../resource/periods.ts";
-import { namesAt } from "../resource/steered-names.ts";
+import { changedNames, namesAt } from "../resource/steered-names.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
 import { noEffects } from "./aliases.ts";
 import { givesAddress, isPointer } from "./records.ts";
@@ -33,7 +33,23 @@ export interface Answering {
 
 /** The names whose records `reviewAddresses` may ask for. */
 export function ownersToKnow(before: DesiredState, after: DesiredState): string[] {
-  return [...new Set(unevenlySteered(before, after).flatMap((one) => [one, wildcardOf(one)]))];
+  const owners = [...unevenlySteered(before, after), ...mayLoseWildcard(before, after)];
+  return [...new Set(owners.flatMap((one) => [one, wildcardOf(one)]))];
+}
+
+/** The names at and above a newly steered one for which no policy gives addresses. It makes them exist. */
+function mayLoseWildcard(before: DesiredState, after: DesiredState): Set<string> {
+  const names = new Set<string>();
+  for (const zone of zoneChanges(before, after).put) {
+    const old = zoneAt(before, zone.apex);
+    for (const [owner] of changedNames(old?.steered ?? [], zone.steered)) {
+      const isNew = (name: string): boolean =>
+        name.length > zone.apex.length && !names.has(name) && steeredTypes(old, name).length === 0;
+      for (let name = owner; isNew(name); name = parentOf(name))
+        if (!name.startsWith("_") && !steeredTypes(zone, name).some(givesAddress)) names.add(name);
+    }
+  }
+  return names;
 }
 
 /**
@@ -57,8 +73,17 @@ export function reviewAddresses(
       return answerAt(state, endOf?.(owner), family) ?? seems;
     },
   });
-  const losses = lostAddresses(versionOf(before, false), versionOf(after, true), health);
-  return losses.map(({ text }) => text);
+  const [old, next] = [versionOf(before, false), versionOf(after, true)];
+  const isEmpty = (name: string): boolean =>
+    [before, after].every(({ recordTypes }) => recordTypes(name)?.length === 0);
+  const emptied = new Set(
+    isPlainOnly || !before.endOf
+      ? []
+      : mayLoseWildcard(before.state, after.state).values().filter(isEmpty),
+  );
+  const answerOf: Version["answerOf"] = (owner, family) =>
+    !emptied.has(owner) && next.answerOf(owner, family);
+  return lostAddresses(old, { ...next, answerOf }, health, emptied).map(({ text }) => text);
 }
 
 /** The same for names whose records now lead elsewhere. */

@@ -200,6 +200,11 @@ test("the API, with requireForce", async (t) => {
     );
   });
 
+  await t.test("steering below a name that no wildcard answers needs no force", async () => {
+    for (const name of ["img.empty.w", "img.new"])
+      assert.doesNotMatch(await run(site, `steer add ${name}.own.example policy=both`), /warning/);
+  });
+
   await t.test("it refuses the losses, and nothing else", async () => {
     for (const { www } of worlds(150)) {
       if (typeof www === "string") {

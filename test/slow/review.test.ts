@@ -172,6 +172,11 @@ const HARMS = [
     more: "_proof.new.shop TXT x",
     command: "record set a.example _proof.new.shop TXT x",
   },
+  {
+    finding: "new.shop.a.example.: all clients get no IPv4 address",
+    edit: (all) => (all.zones["a.example"].steer["img.new.shop"] = "web"),
+    command: "steer add img.new.shop.a.example policy=web",
+  },
 ];
 
 let serial = 1;
