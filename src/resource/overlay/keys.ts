@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The names of steering resources, and what is stored of one that was changed by API. */
+
 import type { Path } from "../place.ts";
+import type { DesiredState } from "../types.ts";
 import { canonicalText, writtenSections } from "../written.ts";
 
 export const resourceKinds = [...writtenSections, "endpoints", "names"] as const;
@@ -49,6 +51,8 @@ export interface Change {
 export interface TakenChange extends Change {
   /** Of the first files that had it; while it is open, of those in force. */
   readonly exportNumber: number;
+  /** Of those files in a cluster. A copy by hand, or an export of version 0.3.0, has no number of its own. */
+  readonly revision?: number;
   /** Later files have taken the change back. */
   readonly isUndone?: boolean;
   /** The files in force are older, and the change has returned. */
@@ -59,6 +63,16 @@ export interface TakenChange extends Change {
 
 export const isInExport = (change: TakenChange, exportNumber: number): boolean =>
   !change.isOpen && change.exportNumber <= exportNumber;
+
+/** Whether a rollback leads to files from before a change, which their number does not show. */
+export function isRolledPast(
+  change: TakenChange,
+  { exportNumber = 0, restores }: DesiredState,
+): boolean {
+  return (
+    restores !== undefined && restores < (change.revision ?? 0) && isInExport(change, exportNumber)
+  );
+}
 
 /** False for a row that says what the files say, and is kept for its note or for a rollback. */
 export const isChange = ({ base, value }: Override): boolean => base !== canonicalText(value);

@@ -8,13 +8,14 @@
  */
 
 import { entriesOf, lookUp, overlaps, type Page } from "../../base/packed-map.ts";
-import { zoneAt } from "../changes.ts";
+import { isRollback, zoneAt } from "../changes.ts";
 import { packedNames } from "../steered-names.ts";
 import type { SteeredNames } from "../types.ts";
 import { canonicalText } from "../written.ts";
 import {
   isChange,
   isInExport,
+  isRolledPast,
   keyOf,
   keyText,
   type Override,
@@ -130,7 +131,8 @@ export function settleRow(setting: Setting, row: Override): Outcome {
   const isAsBefore = base === baseOf(files, key, row.value) && (isLater || isSeenBy(files, row));
   if (isAsBefore && (fits || !isChange(row))) return { row };
   if (isLater) return { isEarly: true };
-  if (base === null) return at > (other?.until ?? 0) ? { update: null } : {};
+  if (base === null)
+    return at > (other?.until ?? 0) ? { update: null } : rememberEnded(setting, row);
   if (isOther) {
     const pool = key.kind === "endpoints" ? setting.rows?.get(poolOf(key)) : undefined;
     const hasNewPool = pool?.base === "" && !pool.taken && pool.other?.from === other.from;
@@ -160,6 +162,21 @@ export function settleRow(setting: Setting, row: Override): Outcome {
   return outcomeOf(setting, row, { ...rebased, value: theirs, conflicts: [[]] });
 }
 
+/** Version 0.3.0 ends a row that files have taken up. Until the next revision the row still says what it was. */
+function rememberEnded(setting: Setting, { value, other }: Override): Outcome {
+  const { files, key, revision } = setting;
+  if (other === undefined || other.until !== revision || isRollback(files.state)) return {};
+  const before = { value, base: other.base };
+  const { taken } = rebase(files, key, before);
+  if (taken.length === 0) return {};
+  return outcomeOf(setting, before, {
+    value: rowValueIn(files, key),
+    wanted: value,
+    conflicts: [],
+    taken,
+  });
+}
+
 /** Whether a deleted pool differs in these files only by what the API itself has done to it before. */
 function staysDeleted({ files, key, rows }: Setting, row: Override): boolean {
   if (key.kind !== "pools") return false;
@@ -182,7 +199,9 @@ function staysDeleted({ files, key, rows }: Setting, row: Override): boolean {
 }
 
 /** Whether the files have seen just those changes that the row takes them to have. */
-function isSeenBy({ state: { exportNumber = 0 } }: View, { taken = [] }: Override): boolean {
+function isSeenBy({ state }: View, { taken = [] }: Override): boolean {
+  const { exportNumber = 0 } = state;
+  if (taken.some((one) => isRolledPast(one, state))) return false;
   return taken.every((one) =>
     one.isOpen ? one.exportNumber === exportNumber : isInExport(one, exportNumber) === !one.isAhead,
   );

@@ -16,6 +16,7 @@ import {
   type Change,
   isChange,
   isInExport,
+  isRolledPast,
   type Override,
   type ResourceKey,
   type TakenChange,
@@ -68,7 +69,7 @@ const TAKEN_MAX = 8;
 
 /** A row on top of other files, which win conflicts. */
 export function rebase(files: View, key: ResourceKey, row: Override & Change): Rebased {
-  const { exportNumber = 0 } = files.state;
+  const { exportNumber = 0, revision, restores = revision } = files.state;
   const { seen, unseen, change, isBack, isForward } = changesOf(files, key, row);
   const theirs = rowValueIn(files, key);
   const merged = mergeChange(files, key, change);
@@ -83,8 +84,10 @@ export function rebase(files: View, key: ResourceKey, row: Override & Change): R
   // The files of a rollback agree with a change without having seen it.
   if (value !== undefined && isRollback(files.state) && !hasConflict)
     return withTaken([...seen, ...unseen]);
-  if (value !== undefined && exportNumber > 0)
-    return withTaken(withinLimit([...seen, { exportNumber, base: change.base, value }]));
+  if (value !== undefined && (exportNumber > 0 || revision !== undefined)) {
+    const origin = { exportNumber, ...(restores !== undefined && { revision: restores }) };
+    return withTaken(withinLimit([...seen, { ...origin, base: change.base, value }]));
+  }
   if (areOpen(unseen)) {
     // An edit of other fields leaves a remembered change as it is.
     const open = row.taken?.at(-1)?.isOpen && areIn(merged.value, unseen) ? unseen : [];
@@ -213,12 +216,23 @@ function takenBeside(
   row: Override & Change,
 ): readonly TakenChange[] {
   const { exportNumber = 0 } = files.state;
-  if (isRollback(files.state)) return row.taken ?? [];
+  if (isRollback(files.state)) return withoutRolledPast(files, row.taken ?? []);
   const all = (row.taken ?? []).filter((one) => !one.isUndone || isInExport(one, exportNumber));
   const lost = all.filter((one) => !one.isAhead && !isInExport(one, exportNumber));
   if (row.base !== baseOf(files, key, row.value) || isCircle(lost, row)) return all;
   if (exportNumber === 0) return all.filter((one) => !lost.includes(one));
   return all.map((one) => (lost.includes(one) ? { ...one, exportNumber } : one));
+}
+
+/** Such a change belongs to the next export from now on, or else to the API again. */
+function withoutRolledPast({ state }: View, taken: readonly TakenChange[]): TakenChange[] {
+  const { exportNumber = 0 } = state;
+  const next = taken.find((one) => !one.isOpen && one.exportNumber > exportNumber);
+  const origin = next ? { exportNumber: next.exportNumber } : { exportNumber, isOpen: true };
+  return taken.map((one) => {
+    const { revision: _, ...change } = one;
+    return isRolledPast(one, state) ? { ...change, ...origin } : one;
+  });
 }
 
 /** Several exports have led back to where they began, so files from before them look like the last one. */

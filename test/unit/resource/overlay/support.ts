@@ -77,13 +77,19 @@ export function createWorld(patch: object = {}, revision?: number) {
       return prepared;
     },
     /** Brings other files into force, and writes what a server writes then. */
-    edit(next: object, exportNumber = 0, isRollback = false) {
+    edit(
+      next: object,
+      exportNumber = 0,
+      isRollback = false,
+      restores = exportNumber === 0 ? 1 : (world.revision ?? 1),
+    ) {
+      if (world.revision !== undefined) world.revision += 1;
       world.files = viewOfFiles({
         ...loadFiles(next).state,
+        revision: world.revision,
         exportNumber,
-        restores: isRollback ? 1 : undefined,
+        restores: isRollback ? restores : undefined,
       });
-      if (world.revision !== undefined) world.revision += 1;
       const merged = world.merged();
       const writes = steeringWrites(world.overrides, merged.updates, wantedCopies(merged));
       world.overrides = withRows(world.overrides, writes);
