@@ -10,7 +10,6 @@
 import { isMainThread, workerData } from "node:worker_threads";
 import { move, transferableSymbol, valueSymbol } from "piscina";
 import { fault } from "../src/base/faults.ts";
-import type { ExportedPastJob } from "../src/compile/exported-past.ts";
 import { compileMap, type MapJob, type MapResult } from "../src/compile/map.ts";
 import {
   type PackedZones,
@@ -177,12 +176,6 @@ export async function revisions({ kind, stateFolder, job }: RevisionTask): Promi
 export async function replacedRows(job: ReplacedRowsJob): Promise<ReplacedRows> {
   if (isOther) throw new Error(OTHER);
   return (await import("../src/compile/replaced-rows.ts")).findReplacedRows(job);
-}
-
-/** For a zone that version 0.3.0 has handed over to the files. */
-export async function exportedPast(job: ExportedPastJob): Promise<unknown> {
-  if (isOther) throw new Error(OTHER);
-  return (await import("../src/compile/exported-past.ts")).readExportedPast(job);
 }
 
 /** See src/compile/pool.ts. */

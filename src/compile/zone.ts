@@ -344,6 +344,14 @@ export function readZone(job: Omit<ZoneJob, "known" | "strict">): {
   return { zone: hasError(faults) ? null : { value: zone, index }, faults, digest, exported };
 }
 
+/** Without the checks, which need the zone's settings. Null if it cannot be parsed. */
+export function scanZoneFile(apex: string, file: string): ReturnType<typeof readZone>["zone"] {
+  const reading = openReading({ apex, file, steered: [], known: null }, [], null);
+  if ("key" in reading) return null;
+  const { zone, index, faults } = scanText(reading, null);
+  return hasError(faults) ? null : { value: zone, index };
+}
+
 /** Opens the file of a job, which becomes the first of `files`. */
 function openReading(
   job: ZoneJob,

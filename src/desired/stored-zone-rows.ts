@@ -2,7 +2,7 @@
 /** The row of the store that has the settings of a zone of the API. */
 import { packLists, unpackLists } from "../resource/added-lists.ts";
 import type { StoreReader } from "../store/reader.ts";
-import type { Write } from "../store/transaction.ts";
+import type { Put } from "../store/transaction.ts";
 import { hasFilePast, type ZoneHome } from "./exported-zones.ts";
 
 /** The key of a row is the apex. */
@@ -22,7 +22,7 @@ export const encodeStoredZone = (row: StoredZone): Uint8Array =>
   Buffer.from(JSON.stringify(packLists(row)));
 
 /** Deletes a row that says nothing. */
-export function putStoredZone(apex: string, row: StoredZone): Write {
+export function putStoredZone(apex: string, row: StoredZone): Put {
   const isEmpty =
     row.settings === null && !hasFilePast(row) && Object.keys(row.attributes).length === 0;
   return {

@@ -102,16 +102,22 @@ export function writtenField(files: DesiredState, zone: Zone, field: Field): unk
   }
 }
 
-/** Those that an exported primary had in the API. Older files lack the remotes that the export has added. */
+/** Those that an exported zone had in the API. Older files lack the remotes that the export has added. */
 export function exportedSettings(files: DesiredState, zone: Zone): ZoneSettings {
   const fields = FIELDS.map((field) => [field, writtenField(files, zone, field)]);
   const settings: ZoneSettings = Object.fromEntries(fields.filter(([, one]) => one !== undefined));
-  if (settings.notify === undefined) return settings;
+  const { primaries, notify } = settings;
   const added = (id: string) =>
     id.startsWith(EXPORTED_REMOTES) ? resourceOf(files.remotes, id) : undefined;
-  const notify = settings.notify.flatMap((id) => added(id)?.addresses.map(printServer) ?? id);
-  const key = settings.notify.map(added).find((one) => one?.key)?.key;
-  return { ...settings, notify, ...(key && { key }) };
+  const servers = (ids: readonly string[]) =>
+    ids.flatMap((id) => added(id)?.addresses.map(printServer) ?? id);
+  const key = [...(primaries ?? []), ...(notify ?? [])].map(added).find((one) => one?.key)?.key;
+  return {
+    ...settings,
+    ...(primaries && { primaries: servers(primaries) }),
+    ...(notify && { notify: servers(notify) }),
+    ...(key && { key }),
+  };
 }
 
 function writtenRule({ prefix, key, tls }: AccessRule): unknown {

@@ -34,6 +34,8 @@ export interface StoreReader {
   range(scope: string, prefix: string): Row[];
   /** The keys of `range` whose version is above `after`, and at most `upTo`. */
   keysBetween(scope: string, prefix: string, after: number, upTo?: number): string[];
+  /** Whether one of those is deleted. */
+  hasDeleted(scope: string, prefix: string, after: number, upTo?: number): boolean;
   /** The keys that were written last, the latest first. */
   latest(limit: number): Omit<Row, "value">[];
   /** The keys of `list`, the latest first. */
@@ -67,6 +69,7 @@ const CHANGES = `${COLUMNS} WHERE (version, scope, key) > (?, ?, ?)
 
 const KEYS_BETWEEN = `SELECT key FROM rows
   WHERE scope = ? AND key >= ? AND key < ? AND +version > ? AND +version <= ?`;
+const DELETED = `${KEYS_BETWEEN} AND value IS NULL LIMIT 1`;
 
 const NEWEST = `SELECT scope, key, version FROM rows
   WHERE scope = ? AND key >= ? AND key < ? AND value IS NOT NULL ORDER BY +version DESC`;
@@ -175,6 +178,8 @@ function createReader(
       select(`${COLUMNS} WHERE scope = ? AND key >= ? AND key < ?`, scope, prefix, endOf(prefix)),
     keysBetween: (scope, prefix, after, upTo = Number.MAX_SAFE_INTEGER) =>
       select<Key>(KEYS_BETWEEN, scope, prefix, endOf(prefix), after, upTo).map(({ key }) => key),
+    hasDeleted: (scope, prefix, after, upTo = Number.MAX_SAFE_INTEGER) =>
+      select(DELETED, scope, prefix, endOf(prefix), after, upTo).length > 0,
     latest: (limit) =>
       select("SELECT scope, key, version FROM rows ORDER BY version DESC LIMIT ?", limit),
     newest: (scope, prefix) => select(NEWEST, scope, prefix, endOf(prefix)),

@@ -198,9 +198,6 @@ export function encodeTaken(taken: readonly Taken[], lacks: Lacks): string | nul
   return list.length === 0 ? null : JSON.stringify(list);
 }
 
-export const hasTakenRows = (reader: StoreReader, scope: string): boolean =>
-  reader.list(scope, TAKEN_KEYS, { after: "", limit: 1 }).length > 0;
-
 export const putTaken = (scope: string, key: string, text: string | null): Put =>
   putText(scope, TAKEN_KEYS + key, text);
 

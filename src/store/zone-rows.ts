@@ -29,6 +29,8 @@ export const ZONE_SCOPES = "zone/";
 export const FILE_KEY = "file";
 export const SERIAL_KEY = "serial";
 export const RRSET_KEYS = "r ";
+/** By apex: the last serial of a zone whose records were removed. */
+export const LAST_SERIALS_SCOPE = "last-serials";
 
 /** `apex`: absolute, lower case. The text of a name has no blank, so a view can follow it. */
 export function zoneScope(apex: string, view = ""): string {

@@ -78,14 +78,23 @@ export function goneBefore(files: readonly KnownFile[]): (changes: readonly Take
     changes.every(({ version = oldest, isAhead }) => version < oldest && !isAhead);
 }
 
-/** The file that the rows belong to comes first. */
-export function readKnownFiles(reader: StoreReader, scope: string, head: ZoneHead): KnownFile[] {
-  if (head.file === null) return [];
+function readStoredFiles(reader: StoreReader, scope: string): KnownFile[] {
   const value = reader.get({ scope, key: FILES_KEY })?.value;
   const list: [string, number, ...number[]][] = value
     ? JSON.parse(Buffer.from(value).toString())
     : [];
-  const files = list.map(([digest, version, ...lacks]) => ({ digest, version, lacks }));
+  return list.map(([digest, version, ...lacks]) => ({ digest, version, lacks }));
+}
+
+/** False for the first file, and for one that version 0.3.0 has merged. */
+export function hasKnownFile(reader: StoreReader, scope: string, { file }: ZoneHead): boolean {
+  return file !== null && readStoredFiles(reader, scope)[0]?.digest === shortDigest(file.digest);
+}
+
+/** The file that the rows belong to comes first. */
+export function readKnownFiles(reader: StoreReader, scope: string, head: ZoneHead): KnownFile[] {
+  if (head.file === null) return [];
+  const files = readStoredFiles(reader, scope);
   const digest = shortDigest(head.file.digest);
   if (files[0]?.digest === digest) return files;
   return withFile(files, { digest, version: head.fileVersion - 1, lacks: [] });

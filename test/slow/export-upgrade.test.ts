@@ -6,18 +6,31 @@ import { appendFileSync, readFileSync } from "node:fs";
 import { suite, type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
-import { until, zoneText } from "../support/daemon.ts";
+import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { earlierProgram, lacksCommit, RELEASES } from "../support/earlier-version.ts";
-import { addZone, apply, ip, remove, rollback, SHOP, set } from "../support/export-cluster.ts";
+import {
+  addSteered,
+  addZone,
+  apply,
+  ip,
+  remove,
+  rollback,
+  SHOP,
+  set,
+} from "../support/export-cluster.ts";
 import { createRecordCluster } from "../support/record-cluster.ts";
 
 const NAMES = ["a", "b", "c"];
-const [shop, gone] = ["shop.example.org", "gone.example.org"];
+const [shop, gone, copy] = ["shop.example.org", "gone.example.org", "copy.example.org"];
 /** Servers write the rows that follow from new files a moment after they serve them. */
 const SETTLE_MS = 2500;
 
-/** `earlier`: the voters that begin with 0.3.0. The export is made on c. */
-async function rollBackAfterUpgrade(t: TestContext, earlier: readonly string[]): Promise<void> {
+/** `earlier`: the voters that begin with 0.3.0. The export is made on c. `isEdited`: another revision follows it. */
+async function rollBackAfterUpgrade(
+  t: TestContext,
+  earlier: readonly string[],
+  isEdited = false,
+): Promise<void> {
   const world = await createRecordCluster(t, { names: NAMES }, []);
   const { cluster, site } = world;
   const released = earlierProgram(RELEASES["0.3.0"]);
@@ -51,11 +64,29 @@ async function rollBackAfterUpgrade(t: TestContext, earlier: readonly string[]):
     }
   };
   await start();
-  site.write("zone", zoneText(1));
+  const remote = createSite(t, {
+    zones: { [copy]: { file: "zone", allowTransfer: ["127.0.0.1"] } },
+  });
+  remote.write("zone", zoneText(1, `a A ${ip(50)}`));
+  const primary = await startTestDaemon(remote);
+  site.write(
+    "zone",
+    zoneText(1, ...["changed", "deleted", "edited"].map((one) => `${one} A ${ip(9)}`)),
+  );
   await run("c", apply("."));
   await until("changes are taken", () => run("a", `${addZone("shop")} --notify ${notified}`));
   for (const label of ["same", "changed", "deleted"]) await run("a", set(label, 10, shop));
   for (const line of [addZone("gone"), set("a", 20, gone)]) await run("a", line);
+  for (const line of [
+    ...[set("added", 13), set("changed", 14), remove("deleted"), ...addSteered("img", 40)],
+    ...[
+      `steer add img.${shop} policy=img`,
+      "endpoint remove web/b",
+      `endpoint set web/a v4=${ip(41)}`,
+    ],
+    `zone add ${copy} --primaries 127.0.0.1:${primary.v4.port}`,
+  ])
+    await run("a", line);
   await run("c", "export out");
   await run("a", `zone remove ${gone}`);
   appendFileSync(site.path(`out/${SHOP}`), `hand 60 A ${ip(30)}\n`);
@@ -68,6 +99,16 @@ async function rollBackAfterUpgrade(t: TestContext, earlier: readonly string[]):
     await run("a", line);
   // The files have brought this zone back, so it is theirs.
   await run("a", set("b", 21, gone));
+  if (isEdited) {
+    const replace = (path: string, from: RegExp, to: string) =>
+      site.write(path, readFileSync(site.path(path), "utf8").replace(from, to));
+    replace("out/zone", /^(edited\..*)9$/m, "$131");
+    replace("out/azimuth.yaml", /192\.0\.2\.40/, ip(42));
+    appendFileSync(site.path(`out/${SHOP}`), `second 60 A ${ip(32)}\n`);
+    await run("a", apply("out"));
+    await world.serve(["a", "b"], { edited: ip(31), img: ip(42), "second.shop": ip(32) });
+    await pause(SETTLE_MS);
+  }
   old.clear();
   await restart();
 
@@ -76,11 +117,20 @@ async function rollBackAfterUpgrade(t: TestContext, earlier: readonly string[]):
     "later.shop": ip(11),
     "changed.shop": ip(12),
     "deleted.shop": "",
+    ...{ added: ip(13), changed: ip(14), deleted: "", "a.copy": ip(50) },
+    ...{ img: ip(40), "img.shop": ip(40), www: ip(41) },
   };
-  const rolledBack = { "hand.shop": "", "a.gone": "", "b.gone": "", ...ofApi };
-  await until("the review says that the zone stays", async () => {
+  const rolledBack = {
+    "hand.shop": "",
+    "a.gone": "",
+    "b.gone": "",
+    "second.shop": "",
+    edited: ip(9),
+    ...ofApi,
+  };
+  await until("the review says that they stay", async () => {
     const review = await run("a", `${rollback(1)} --dry-run`);
-    return !/shop.*(no longer served|no file)/.test(review);
+    return !/(shop|copy|img).*(no longer served|no file|get no)/.test(review);
   });
   await run("a", rollback(1));
   await allServe(rolledBack);
@@ -92,9 +142,10 @@ async function rollBackAfterUpgrade(t: TestContext, earlier: readonly string[]):
   await allServe({ "hand.shop": ip(30), ...ofApi });
 }
 
-suite("a zone of the API outlasts the rollback of an export", {
+suite("changes by API outlast the rollback of an export", {
   skip: lacksCommit(RELEASES["0.3.0"]),
 }, () => {
   test("that 0.3.0 has applied", (t) => rollBackAfterUpgrade(t, ["a", "b"]));
   test("that 0.3.0 has written and applied", (t) => rollBackAfterUpgrade(t, NAMES));
+  test("that was edited before the upgrade", (t) => rollBackAfterUpgrade(t, NAMES, true));
 });

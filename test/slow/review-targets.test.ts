@@ -179,6 +179,8 @@ test("the API, with requireForce", async (t) => {
         [`${NAME}: some clients get no IPv6 address`],
       ],
     );
+    for (const other of ["resources", "changes/latest/undo"])
+      assert.equal((await requesterOf(server, "own")("POST", `/api/v1/${other}`, {})).status, 403);
   });
 
   await t.test("a LUA record takes the place of a wildcard, and gives it back", async () => {

@@ -3,6 +3,7 @@
  * Compares two revisions that this server has. A revision may have 100,000 files, and a file a million
  * lines, so these jobs run in a thread of the compiler, and their results are bounded.
  */
+
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { ChangesDocument } from "../../revision/documents.ts";
@@ -15,6 +16,8 @@ import {
   type TreeChanges,
   treeChanges,
 } from "../../revision/revision.ts";
+import type { Put } from "../../store/transaction.ts";
+import type { RepairJob } from "./export-repair/job.ts";
 import { diffTexts } from "./line-diff.ts";
 import { digestOf } from "./thread/files.ts";
 
@@ -42,7 +45,7 @@ const SIZE_MAX = 64 * 1024 * 1024;
 const WIDTH_MAX = 1000;
 
 /** Each gets the state folder first. */
-export const revisionJobs = { changes, diff, keepOwn };
+export const revisionJobs = { changes, diff, keepOwn, exportedRows };
 export type RevisionJobs = typeof revisionJobs;
 
 export interface RevisionTask {
@@ -103,6 +106,10 @@ function contentOf(
 
 async function keepOwn(folder: string, configFile: string): Promise<void> {
   (await import("./own-files.ts")).keepOwnFiles(folder, configFile);
+}
+
+async function exportedRows(folder: string, job: RepairJob): Promise<Put[]> {
+  return (await import("./export-repair/job.ts")).exportedRows(folder, job);
 }
 
 function treeOf(folder: string, digest: FileDigest): Tree {

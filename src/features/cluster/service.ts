@@ -17,6 +17,7 @@ import { createClusterService, type Standing } from "./control/cluster.ts";
 import { createFirstRows } from "./control/first-rows.ts";
 import { createRevisions, type Revisions } from "./control/revisions.ts";
 import { createStagedRevision } from "./control/staged-revision.ts";
+import { createExportRepair } from "./export-repair/control.ts";
 import type { VaultQuestion } from "./keys/vault.ts";
 import type { LoadExchange } from "./load/control.ts";
 import type { RevisionJobs, RevisionTask } from "./revision-jobs.ts";
@@ -91,7 +92,9 @@ export const service = defineService("cluster", (host): ClusterAccess => {
   const reviews = createReviews(host, cluster.ask, compare);
   const ofFleet = fleetSymptoms(host, cluster.ask);
   const surveys = data.node.cluster ? openSurveys(host) : null;
+  const repair = createExportRepair({ ...host, ask: cluster.ask, compare });
   return {
+    onStore: (changes) => repair?.note(changes),
     survey: (question) => surveys?.ask(question) ?? null,
     onCommand(command) {
       if (command.kind === "revision") void revisions.load(command.revision);
@@ -112,6 +115,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
       revisions.tick();
       load.tick();
       signedZones?.tick();
+      repair?.tick();
     },
     metrics: () => [...cluster.families(), ...certificates.families()],
     warnings: () => [

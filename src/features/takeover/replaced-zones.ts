@@ -11,6 +11,7 @@ import type { LiveRow } from "../../store/reader.ts";
 import { decodeCounter, nextCount, type Write } from "../../store/transaction.ts";
 import {
   apexOfScope,
+  LAST_SERIALS_SCOPE,
   notesScope,
   ownerKeys,
   putFile,
@@ -26,7 +27,6 @@ import {
 import { laterSerial } from "../../store/zone-rule.ts";
 import { serialNewer } from "../../zone/serial.ts";
 import { readStates } from "../catalogs/rows.ts";
-import { LAST_SERIALS_SCOPE } from "../zones/resource-changes.ts";
 import { batched, type Merge, noteLost, type Step, write } from "./merge.ts";
 import { rrsetLines } from "./unmerged.ts";
 

@@ -43,6 +43,7 @@ import { canKeep, withHistory } from "../../store/history-rows.ts";
 import { STEERING_SCOPE } from "../../store/steering-rows.ts";
 import { decodeCounter, encodeCounter, type Range, type Write } from "../../store/transaction.ts";
 import {
+  LAST_SERIALS_SCOPE,
   readZoneHead,
   SERIAL_KEY,
   writesOfNewZone,
@@ -68,9 +69,6 @@ import {
 import { historyOfTurn, reviewTurn } from "./resource-effects.ts";
 import { propertiesShape } from "./schemas.ts";
 import { settingsScope } from "./settings-lags.ts";
-
-/** C1. By apex: the last serial of a zone whose records were removed. */
-export const LAST_SERIALS_SCOPE = "last-serials";
 
 /** A longer text is checked over several turns of the thread. Characters. */
 const TEXT_AT_ONCE_MAX = 65_536;

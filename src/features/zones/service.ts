@@ -32,7 +32,6 @@ import { createZoneActions } from "./actions.ts";
 import { createExchanges } from "./exchange.ts";
 import { watchForeignSignatures } from "./foreign-signatures.ts";
 import { createHandover } from "./handover.ts";
-import { createHandoverRepair } from "./handover-repair.ts";
 import type { ImportPlan, ImportRequest } from "./import-plan.ts";
 import { lacksPart } from "./lacks.ts";
 import { catalogFamilies, zoneFamilies } from "./metrics.ts";
@@ -135,14 +134,12 @@ export const service = defineService("zones", (host): ZoneService => {
   const rebase = createRebases(host);
   const settingsLags = createSettingsLags(host);
   const handOver = createHandover(host);
-  const repair = createHandoverRepair(host);
   const foreignSignatures = watchForeignSignatures(memory);
   const wantedAfter = (after: string) => rowsAfter(loop.core.desired.zones, after, apexOf);
   return {
     onStore(changes) {
       loop.rows.changed(changes);
       settingsLags.note(changes);
-      repair?.note(changes);
     },
     storeLags: () => [...loop.rows.lags(), ...settingsLags.list(), ...unpublished(host)],
     tick() {
@@ -150,7 +147,6 @@ export const service = defineService("zones", (host): ZoneService => {
       // A failed reading is repeated.
       if (host.storedZones.take([])) configuration.apply();
       handOver();
-      repair?.tick();
     },
     onTransfer(report) {
       if (report.kind === "flushed") actions.flushed(report.apex, report.reason);

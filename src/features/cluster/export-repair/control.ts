@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Looks at all zones after a start, and then at those that change: in a mixed cluster either version may merge them. */
+import { reasonOf } from "../../../base/reason.ts";
+import type { StoreChanges } from "../../../desired/store.ts";
+import { ZONES_SCOPE } from "../../../desired/stored-zone-rows.ts";
+import type { Host } from "../../../host/service.ts";
+import { apexOf, zoneAt, zoneChanges } from "../../../resource/changes.ts";
+import type { HistoryRow } from "../../../revision/documents.ts";
+import { STEERING_SCOPE } from "../../../store/steering-rows.ts";
+import { apexOfScope, FILE_KEY, zoneScope } from "../../../store/zone-rows.ts";
+import type { ClusterAccess } from "../service.ts";
+import { type Trace, traceOf } from "./traces.ts";
+
+/** Zones that are checked in one tick. */
+const BATCH_MAX = 500;
+/** After a failure, as without a majority. It doubles. Milliseconds. */
+const RETRY_MS = 500;
+const RETRY_MAX_MS = 30_000;
+
+type Repairer = Host & Pick<ClusterAccess, "ask" | "compare">;
+
+export interface ExportRepair {
+  note(changes: StoreChanges): void;
+  tick(): void;
+}
+
+/** Null unless this server is a voter. */
+export function createExportRepair(host: Repairer): ExportRepair | null {
+  const { configuration, store, data, log, now } = host;
+  if (!data.node.cluster || "follow" in data.node.cluster) return null;
+  /** Apexes. Null: all, and the steering. */
+  let unchecked: Set<string> | null = null;
+  let files = configuration.state.loaded.state;
+  let [nextAt, failures] = [0, 0];
+  const run = async (): Promise<void> => {
+    const { state } = configuration.state.loaded;
+    const hasSteering = unchecked === null && store.reader.hasDeleted(STEERING_SCOPE, "", 0);
+    unchecked ??= new Set(Array.from(state.zones, apexOf));
+    if (state !== files) for (const { apex } of zoneChanges(files, state).put) unchecked.add(apex);
+    files = state;
+    const batch = [...unchecked.values().take(BATCH_MAX)];
+    for (const apex of batch) unchecked.delete(apex);
+    const zones = batch.flatMap((apex) => zoneAt(state, apex) ?? []);
+    const traces = zones.flatMap((zone) => traceOf(host, zone) ?? []);
+    if (traces.length > 0 || hasSteering) await repair(host, traces, hasSteering);
+    if (unchecked?.size === 0) failures = 0;
+    nextAt = 0;
+  };
+  const retry = (error: unknown): void => {
+    log.debug({ reason: reasonOf(error) }, "exported changes cannot be restored yet");
+    unchecked = null;
+    nextAt = now() + Math.min(RETRY_MS * 2 ** failures, RETRY_MAX_MS);
+    failures += 1;
+  };
+  return {
+    note(changes) {
+      if (changes === null) unchecked = null;
+      for (const { scope, key } of changes ?? []) {
+        const apex = scope === ZONES_SCOPE ? key : key === FILE_KEY && apexOfScope(scope);
+        if (apex) unchecked?.add(apex);
+      }
+    },
+    tick() {
+      const { isConfigured, isRefused, loaded } = configuration.state;
+      if (now() < nextAt || !isConfigured || isRefused || !loaded.revision) return;
+      nextAt = Number.POSITIVE_INFINITY;
+      run().catch(retry);
+    },
+  };
+}
+
+/** The files are read before the commit begins, since other changes would wait for it. */
+async function repair(
+  host: Repairer,
+  traces: readonly Trace[],
+  hasSteering: boolean,
+): Promise<void> {
+  const { configuration, store, log } = host;
+  const [{ revision = 0 }, { version }] = [configuration.state.loaded, store.head()];
+  const history = await host.ask({ kind: "history" });
+  if (history.kind !== "answer") throw new Error("the revisions are not known");
+  const revisions = history.value as readonly HistoryRow[];
+  const writes = await host.compare("exportedRows", { revisions, revision, traces, hasSteering });
+  if (writes.length === 0) return;
+  const reads = traces.map(({ apex }) => ({ scope: zoneScope(apex), key: FILE_KEY }));
+  // The other rows of a zone change only together with one of `reads`, or by an equal repair.
+  const guarded = [...reads, ...writes.filter(({ scope }) => apexOfScope(scope) === null)];
+  const result = await store.commit(() => {
+    const isOutdated =
+      configuration.state.loaded.revision !== revision ||
+      guarded.some((key) => (store.reader.get(key)?.version ?? 0) > version);
+    return isOutdated
+      ? { declined: null }
+      : { transaction: { reads, writes, revision, isIndivisible: true } };
+  });
+  if (result.kind !== "done")
+    throw new Error(result.kind === "declined" ? "they have changed meanwhile" : result.reason);
+  log.info({ rows: writes.length }, "what version 0.3.0 has exported is prepared for a rollback");
+}

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Collects the rows that are to be written again. */
+import { createScratch } from "../../../compile/revision-files.ts";
+import type { HistoryRow } from "../../../revision/documents.ts";
+import { openServedStore } from "../../../store/reader.ts";
+import type { Put } from "../../../store/transaction.ts";
+import { ancestorAt } from "./ancestry.ts";
+import { recordRows } from "./records.ts";
+import { settingsRows } from "./settings.ts";
+import { steeringRows } from "./steering.ts";
+import type { Trace } from "./traces.ts";
+
+export interface RepairJob {
+  readonly revisions: readonly HistoryRow[];
+  /** The one in force. */
+  readonly revision: number;
+  readonly traces: readonly Trace[];
+  readonly hasSteering: boolean;
+}
+
+export async function exportedRows(stateFolder: string, job: RepairJob): Promise<Put[]> {
+  const [reader, scratch] = [openServedStore(stateFolder), createScratch(stateFolder)];
+  try {
+    const last = ancestorAt(stateFolder, job.revisions, scratch, job.revision);
+    if (last === null) return [];
+    const puts = job.hasSteering ? [await steeringRows(reader, last, job)] : [];
+    for (const { apex, row, lacksRecords } of job.traces) {
+      const records = lacksRecords ? await recordRows(reader, last, apex) : [];
+      // Without its records the zone could not be served.
+      if (records !== null)
+        puts.push(records, row ? await settingsRows(reader, last, apex, row) : []);
+    }
+    return puts.flat();
+  } finally {
+    reader.close();
+    scratch.remove();
+  }
+}

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The row of a zone that an export has brought into the files, with the settings that it had there. */
+
+import { settleHome } from "../../../desired/exported-zones.ts";
+import { putStoredZone, type StoredZone, ZONES_SCOPE } from "../../../desired/stored-zone-rows.ts";
+import { exportedSettings } from "../../../desired/zone-fields.ts";
+import { EXPORTED_REMOTES } from "../../../resource/address-remote.ts";
+import { zoneAt } from "../../../resource/changes.ts";
+import { isSecondary } from "../../../resource/roles.ts";
+import type { Zone } from "../../../resource/types.ts";
+import { versionAt } from "../../../store/history-rows.ts";
+import type { StoreReader } from "../../../store/reader.ts";
+import type { Put } from "../../../store/transaction.ts";
+import {
+  type Ancestor,
+  configurations,
+  isEarlierExport,
+  isExportedPath,
+  newExportPoint,
+} from "./ancestry.ts";
+
+export async function settingsRows(
+  reader: StoreReader,
+  last: Ancestor,
+  apex: string,
+  row: StoredZone,
+): Promise<Put[]> {
+  for (const one of configurations(last)) {
+    const config = await one.config();
+    const zone = config && zoneAt(config.state, apex);
+    if (!zone) break;
+    const before = await one.parent()?.config();
+    if (before && zoneAt(before.state, apex)) continue;
+    const isExported = isSecondary(zone)
+      ? await isExportedSecondary(reader, one, zone)
+      : isExportedPath(config.pathOf(zone));
+    if (!isExported) break;
+    const files = { ...config.state, revision: one.number };
+    return [
+      putStoredZone(
+        apex,
+        settleHome(files, apex, { ...row, settings: exportedSettings(files, zone) }),
+      ),
+    ];
+  }
+  return [];
+}
+
+/** One that was added by hand may have a row too: for its attributes, or of an earlier zone. */
+async function isExportedSecondary(
+  reader: StoreReader,
+  one: Ancestor,
+  { apex, transfer }: Zone,
+): Promise<boolean> {
+  const row = reader.get({ scope: ZONES_SCOPE, key: apex });
+  if (!row || (row.value && !transfer.primaries.some((id) => id.startsWith(EXPORTED_REMOTES))))
+    return false;
+  const point = newExportPoint(one);
+  return point === undefined ? isEarlierExport(one) : row.version > versionAt(point);
+}

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The steering of exports that other revisions have followed. Until then its rows remain (`rememberEnded`). */
+
+import { keyOf, type Override, resourceKinds } from "../../../resource/overlay/keys.ts";
+import { settleRow } from "../../../resource/overlay/settle.ts";
+import { isSame, rowValueIn } from "../../../resource/overlay/three-way.ts";
+import { baseOf, type View, viewOfFiles } from "../../../resource/overlay/view.ts";
+import { writtenRows } from "../../../resource/written.ts";
+import { firstWithFiles } from "../../../revision/revision.ts";
+import type { StoreReader } from "../../../store/reader.ts";
+import { readOverrides, STEERING_SCOPE, steeringWrites } from "../../../store/steering-rows.ts";
+import type { Put } from "../../../store/transaction.ts";
+import { type Ancestor, configurations, isEarlierExport } from "./ancestry.ts";
+import type { RepairJob } from "./job.ts";
+
+export async function steeringRows(
+  reader: StoreReader,
+  last: Ancestor,
+  { revisions, revision }: RepairJob,
+): Promise<Put[]> {
+  // The API may have deleted since what that rollback has given back.
+  const wasRolledBack = ({ number }: Ancestor): boolean =>
+    revisions.some(
+      (one) => one.number > number && (firstWithFiles(revisions, one.tree) ?? number) < number,
+    );
+  const exports: Ancestor[] = [];
+  for (const one of configurations(last))
+    if (
+      one.number < revision &&
+      one.parent() &&
+      !wasRolledBack(one) &&
+      (await isEarlierExport(one))
+    )
+      exports.push(one);
+  const files = exports.length > 0 && (await viewOf(last, revision));
+  if (!files) return [];
+  const overrides = readOverrides(reader);
+  const texts = reader.keysBetween(STEERING_SCOPE, "", 0);
+  const rows = new Map<string, Override>();
+  for (const one of exports) {
+    const [before, after] = [await viewOf(one.parent()!), await viewOf(one)];
+    if (!before || !after) continue;
+    const origin = { exportNumber: after.state.exportNumber ?? 0, revision: one.number };
+    for (const text of texts) {
+      const key = keyOf(text);
+      if (!resourceKinds.includes(key.kind)) continue;
+      const value = rowValueIn(after, key);
+      if (isSame(value, rowValueIn(before, key))) continue;
+      const { taken = [], ...row } =
+        rows.get(text) ?? rowBeside(files, text, overrides.rows.get(text));
+      if (taken.some((later) => (later.revision ?? 0) <= one.number)) continue;
+      rows.set(text, {
+        ...row,
+        taken: [{ ...origin, base: baseOf(before, key, value), value }, ...taken],
+      });
+    }
+  }
+  return steeringWrites(overrides, rows, overrides.copies);
+}
+
+async function viewOf(one: Ancestor, revision = one.number): Promise<View | null> {
+  const config = await one.config();
+  const restores = revision === one.number ? undefined : one.number;
+  return (
+    config &&
+    viewOfFiles({ ...config.state, written: writtenRows(config.raw), revision, restores }, [])
+  );
+}
+
+/** For a row that has ended, one that says what the files say. */
+function rowBeside(files: View, text: string, stored: Override | undefined): Override {
+  if (stored && stored.base !== null) return stored;
+  const [key, revision] = [keyOf(text), files.state.revision!];
+  const value = rowValueIn(files, key);
+  const remembered = stored && settleRow({ files, key, revision, fits: true }, stored).row;
+  return remembered ?? { value, base: baseOf(files, key, value), revision };
+}

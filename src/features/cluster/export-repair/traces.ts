@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What the store alone says of a zone. Without deleted rows, its files may be an export of another cluster. */
+import { hasFilePast } from "../../../desired/exported-zones.ts";
+import { type StoredZone, ZONES_SCOPE } from "../../../desired/stored-zone-rows.ts";
+import type { Host } from "../../../host/service.ts";
+import { hasOwnFile, isSecondary } from "../../../resource/roles.ts";
+import type { Zone } from "../../../resource/types.ts";
+import type { StoreReader } from "../../../store/reader.ts";
+import {
+  LAST_SERIALS_SCOPE,
+  NO_FILE,
+  RRSET_KEYS,
+  readZoneHead,
+  zoneScope,
+} from "../../../store/zone-rows.ts";
+import { hasKnownFile } from "../../../store/zone-seen.ts";
+
+export interface Trace {
+  readonly apex: string;
+  /** Its row, if that may have lost the settings. */
+  readonly row: StoredZone | null;
+  /** Version 0.3.0 has merged its records with the last file. */
+  readonly lacksRecords: boolean;
+}
+
+/** The version that has deleted the zone. Rows up to it are those of an earlier zone of this name. */
+export const deletedAt = (reader: StoreReader, apex: string): number =>
+  reader.get({ scope: LAST_SERIALS_SCOPE, key: apex })?.version ?? 0;
+
+export function traceOf({ storedZones, store: { reader } }: Host, zone: Zone): Trace | null {
+  const { apex } = zone;
+  const scope = zoneScope(apex);
+  const head = readZoneHead(reader, scope);
+  const since = deletedAt(reader, apex);
+  const isMerged = (): boolean =>
+    hasOwnFile(zone) &&
+    head.file?.revision !== undefined &&
+    head.file.digest !== NO_FILE &&
+    reader.hasDeleted(scope, RRSET_KEYS, since, head.fileVersion);
+  const row = storedZones.rowOf(apex) ?? { settings: null, attributes: {} };
+  const lacksSettings =
+    row.settings === null &&
+    !hasFilePast(row) &&
+    (reader.get({ scope: ZONES_SCOPE, key: apex })?.version ?? 0) > since &&
+    (isSecondary(zone) ? zone.transfer.catalog === null : isMerged());
+  const lacksRecords = !hasKnownFile(reader, scope, head) && isMerged();
+  return lacksSettings || lacksRecords
+    ? { apex, row: lacksSettings ? row : null, lacksRecords }
+    : null;
+}
