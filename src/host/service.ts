@@ -98,6 +98,8 @@ export interface Reporter {
   awaitsFirstRows?(): boolean;
   /** Of the service of the cluster: asks all servers and followers. Null without a cluster. */
   survey?(question: SurveyQuestion): Promise<Survey> | null;
+  /** Of the service of the cluster: the voters and followers that were last seen with a release before 0.4.0. */
+  earlierServers?(): Promise<readonly string[]>;
 }
 
 /** Keeps rows in the store. */
@@ -247,6 +249,7 @@ export function createServices(): Services {
         null,
       ),
     survey: (question) => all.find((one) => one.survey)?.survey?.(question) ?? null,
+    earlierServers: async () => all.find((one) => one.earlierServers)?.earlierServers?.() ?? [],
     reportPart() {
       const parts = all.map((one) => one.reportPart?.());
       return Object.assign({}, ...parts, { warnings: parts.flatMap((one) => one?.warnings ?? []) });

@@ -31,6 +31,7 @@ import { lookAhead } from "../../zone/ahead.ts";
 import type { InviteQuestion } from "./identity/enrolment.ts";
 import type { VaultQuestion } from "./keys/vault.ts";
 import type { RecoverQuestion } from "./raft/recover.ts";
+import type { EarlierQuestion } from "./thread/earlier-servers.ts";
 
 /** What servers share of a configuration, by path below its folder. */
 export interface SharedFiles {
@@ -44,7 +45,7 @@ export interface SharedFiles {
 /** One question, one answer. `controlSocket` lies in the same folder. `waitMs`: 0 for no limit. */
 export function askCluster(
   controlSocket: string,
-  question: ClusterQuestion | VaultQuestion | RecoverQuestion | InviteQuestion,
+  question: ClusterQuestion | VaultQuestion | EarlierQuestion | RecoverQuestion | InviteQuestion,
   waitMs = 0,
 ): Promise<ClusterReply> {
   const path = join(dirname(controlSocket), CLUSTER_SOCKET_NAME);

@@ -96,6 +96,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
   return {
     onStore: (changes) => repair?.note(changes),
     survey: (question) => surveys?.ask(question) ?? null,
+    earlierServers: () => cluster.ask({ kind: "earlier-servers" }).then(namesIn),
     onCommand(command) {
       if (command.kind === "revision") void revisions.load(command.revision);
       else if (command.kind === "load-news") load.take(command);
@@ -144,6 +145,9 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     ...reviews,
   };
 });
+
+/** A follower has no answer, and passes its changes on to a voter. */
+const namesIn = (reply: ClusterReply) => (reply.kind === "answer" ? (reply.value as string[]) : []);
 
 function createReviews(
   host: Host,

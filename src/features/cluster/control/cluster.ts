@@ -34,6 +34,7 @@ import type {
 } from "../../../threads/messages.ts";
 import type { ForcedService } from "../../drain/service.ts";
 import type { VaultQuestion } from "../keys/vault.ts";
+import type { EarlierQuestion } from "../thread/earlier-servers.ts";
 import { clusterFamilies, type Figures, figureOf } from "../thread/figures.ts";
 import { createSharedForced } from "./shared-forced.ts";
 
@@ -47,7 +48,7 @@ export interface ClusterService {
   standing(): Standing;
   /** The same without regard to a store that lags, so it may be asked at any rate. */
   role(): Standing;
-  ask(question: ClusterQuestion | VaultQuestion): Promise<ClusterReply>;
+  ask(question: ClusterQuestion | VaultQuestion | EarlierQuestion): Promise<ClusterReply>;
   force(request: ForcedRequest): ForcedReply | Promise<ForcedReply>;
   /** False for a command that is about something else. */
   take(command: ControlCommand): boolean;

@@ -26,7 +26,7 @@ export interface ZonesPost {
 /** The way to the other servers of the cluster. */
 export interface Signers {
   /** Of those that can be reached. */
-  statuses(): ReadonlyMap<string, Pick<ServerStatus, "report">>;
+  statuses(): ReadonlyMap<string, Pick<ServerStatus, "report" | "subscribers">>;
   ask(server: string, question: BulkQuestion): Promise<unknown>;
 }
 

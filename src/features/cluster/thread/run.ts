@@ -38,6 +38,11 @@ import {
 import type { Agreement } from "./agreement.ts";
 import { type AskBulk, askInTurn, openBulkPost } from "./bulk.ts";
 import { type ChangeService, createChangeService } from "./changes.ts";
+import {
+  type EarlierQuestion,
+  type EarlierServers,
+  openEarlierServers,
+} from "./earlier-servers.ts";
 import { createFigureBoard, type Figures } from "./figures.ts";
 import { watchFollowerSerials } from "./follower-serials.ts";
 import {
@@ -154,11 +159,14 @@ export async function runBackend(
   opened.resolve(backend);
   const ended = Promise.withResolvers<Recovery | null>();
   const { replica, vantages, publishing, forced, rollout } = backend;
+  const earlier = openEarlierServers(stateFolder, log, () =>
+    [...backend.signers.statuses().values()].flatMap(({ subscribers }) => subscribers ?? []),
+  );
   const socket = join(stateFolder, CLUSTER_SOCKET_NAME);
   const closeOperators = await listenToOperators(socket, async (asked) => {
     const question = await withFiles(backend.changes, asked as Question);
     if (question.kind === "change") await proposals.prepare(question);
-    return answerOperator(backend, question, ended.resolve);
+    return answerOperator(backend, earlier, question, ended.resolve);
   });
   const pollSerials = watchFollowerSerials(() => publishing?.followers() ?? [], post);
   const stopTimer = backend.startTimer(() => {
@@ -222,6 +230,7 @@ function openLoad(name: string, opened: Promise<Backend>, notify: Post) {
 
 type Question =
   | VaultQuestion
+  | EarlierQuestion
   | ClusterQuestion
   | ReplicaQuestion
   | RecoverQuestion
@@ -248,10 +257,13 @@ async function answerRecover(
 
 async function answerOperator(
   backend: Backend,
+  earlier: EarlierServers,
   question: Question,
   recover: (recovery: Recovery) => void,
 ): Promise<unknown> {
   const { publishing, document, rollout, admission } = backend;
+  const whole = async () => (await publishing?.withFollowers(document)) ?? document();
+  if (question.kind === "earlier-servers") return earlier.names(whole());
   if (question.kind === "store") return answerCall(backend.replica, question.call);
   if (question.kind === "vault") return answerVault(backend.vault, question);
   if (question.kind === "recover") return answerRecover(backend, question, recover);
@@ -261,8 +273,12 @@ async function answerOperator(
     );
   if (isAboutForced(question)) return backend.forced.answer(question);
   switch (question.kind) {
-    case "fleet":
-      return withDifferences((await publishing?.withFollowers(document)) ?? document());
+    case "fleet": {
+      const cluster = await whole();
+      // The list of troubles asks every few seconds.
+      earlier.take(cluster);
+      return withDifferences(cluster);
+    }
     case "rollout":
       return rollout.document(backend.trouble());
     case "move":
