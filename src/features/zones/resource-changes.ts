@@ -6,9 +6,12 @@
  *   C1  A new zone has none of the records and steered names of an earlier zone of its name, and a newer serial.
  *   C2  Of a zone of the files or of a catalog only the attributes can be changed. Its other settings
  *       have one home, so nobody has to guess which ones count. But an export takes no zone away from the API.
+ *   earlier-servers  Releases before 0.4.0 serve a zone of the files whatever its row says. While the cluster has
+ *       one, such a zone is not deleted, created again or given other settings.
  */
 import { randomBytes } from "node:crypto";
 import { resolve } from "node:path";
+import { listText } from "../../base/list-text.ts";
 import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { signingOf } from "../../config/node/section.ts";
@@ -72,6 +75,9 @@ import { settingsScope } from "./settings-lags.ts";
 
 /** A longer text is checked over several turns of the thread. Characters. */
 const TEXT_AT_ONCE_MAX = 65_536;
+
+/** Servers in a message. */
+const NAMED_MAX = 10;
 
 /** A change that is checked and not made yet. */
 interface Plan {
@@ -198,6 +204,21 @@ function refuseForeign(host: Host, { zone, origin }: ZoneResource, what: string)
   const { catalog } = host.catalogs.memberOf(zone)!;
   const where = `at the primary of that catalog, or change the entry ${catalog} in section zones of ${file}`;
   return refused(`The zone ${zone} comes from the catalog ${catalog}: ${what} ${where}`);
+}
+
+/** earlier-servers. Null if all servers would follow this change of a zone that the files name. */
+async function refuseMixed(
+  host: Host,
+  before: Zone | undefined,
+  { zone, resource }: Plan,
+): Promise<ZoneFailure | null> {
+  if (before && zone && sameValue(describeZone(host, before).settings, resource.settings))
+    return null;
+  const names = await host.services.earlierServers();
+  if (names.length === 0) return null;
+  return refused(
+    `The zone ${resource.zone} is in the files, so servers before version 0.4.0 would ignore this change: upgrade ${listText(names, NAMED_MAX)}, or edit the files and run \`azimuth apply\``,
+  );
 }
 
 /** A row, and the zone that it stands for. */
@@ -385,6 +406,8 @@ async function carryOut(
     before = zoneAt(configuration.desired(), apex);
     const planned = await plan(before);
     if ("outcome" in planned) return { declined: planned };
+    const mixed = zoneAt(loaded.state, apex) && (await refuseMixed(host, before, planned));
+    if (mixed) return { declined: mixed };
     zone = planned.zone;
     const turn = { before, after: zone, resource: planned.resource, records: planned.sets, staged };
     const harms = reviewTurn(host, turn, options);
