@@ -5,7 +5,7 @@
  */
 
 import { setImmediate as turn } from "node:timers/promises";
-import { firstLines } from "../../../base/list-text.ts";
+import { firstLines, listText } from "../../../base/list-text.ts";
 import { reasonOf } from "../../../base/reason.ts";
 import { withChanges } from "../../../base/sorted-list.ts";
 import { addEnds, zonesAfter } from "../../../compile/next-zone.ts";
@@ -17,6 +17,7 @@ import {
   type RevisionZones,
   type RevisionZonesJob,
 } from "../../../compile/revision-zones.ts";
+import { isSameExport } from "../../../config/export-mark.ts";
 import { presentHealth } from "../../../control/lost-addresses.ts";
 import { staleExport } from "../../../desired/after-export.ts";
 import { ignoredZoneText, settleHome, zoneOfFiles } from "../../../desired/exported-zones.ts";
@@ -85,6 +86,8 @@ type States = readonly [before: DesiredState, after: DesiredState];
 const NOTHING: PreviewDocument = { overridden: [], broken: [], losses: [], missing: [] };
 /** Lines of one list; of more the number is given. */
 const LINES_MAX = 1000;
+/** Servers in a line. */
+const NAMED_MAX = 10;
 
 /** `staged`: its number, if it is being rolled out. */
 export async function preview(
@@ -173,6 +176,7 @@ async function effectsOf(
   const stranded = reviewAliases(host, zones.aliases, (apex) => zoneAt(after, apex) !== undefined);
   const warned = [...(refused.length === 0 ? harms : []), ...stranded, ...(ofZones?.idle ?? [])];
   if (!(next && isRollback(next.state))) warned.push(...ignoredZones(host, changed, next, after));
+  warned.unshift(...(await mixedVersions(host, next, changes)));
   const overridden = [
     ...lostRows(host, changed, withApi),
     ...steeredAwayRows(host.store.reader, before, ofAll.put, servedNames(host.memory).recordTypes),
@@ -196,10 +200,35 @@ async function withNumbers(
   tree: Tree,
   revision?: number,
 ): Promise<NextConfig> {
+  return {
+    ...next,
+    state: { ...next.state, revision, restores: await restoredRevision(host, tree) },
+  };
+}
+
+async function restoredRevision(host: Previewer, tree: Tree): Promise<number | undefined> {
   const history = await host.ask({ kind: "history" });
   const revisions = history.kind === "answer" ? (history.value as readonly HistoryRow[]) : [];
-  const restores = firstWithFiles(revisions, digestOf(Buffer.from(treeText(tree))));
-  return { ...next, state: { ...next.state, revision, restores } };
+  return firstWithFiles(revisions, digestOf(Buffer.from(treeText(tree))));
+}
+
+/** The rest of the review assumes that all servers merge as this one does. */
+async function mixedVersions(
+  host: Previewer,
+  next: NextConfig | null,
+  changes: TreeChanges,
+): Promise<string[]> {
+  if (changes.size === 0 || host.store.head().version === 0) return [];
+  const names = await host.services.earlierServers();
+  if (names.length === 0) return [];
+  const { state } = host.configuration.state.loaded;
+  const isNewExport = next?.state.exportNumber !== undefined && !isSameExport(state, next.state);
+  // A rollback of zone files alone has no `next`.
+  const tree = changedTree(presentTree(host.stateFolder), changes);
+  if (!isNewExport && (await restoredRevision(host, tree)) === undefined) return [];
+  return [
+    `servers before version 0.4.0 may drop changes by API that an export has taken up, or serve a zone that was deleted since. This review does not show that: upgrade ${listText(names, NAMED_MAX)} first`,
+  ];
 }
 
 /** With the zones that no file names, and with the steered names of the API. */
