@@ -4,6 +4,7 @@
 import { hash } from "node:crypto";
 import { join, sep } from "node:path";
 import type { AliasEffects } from "../base/alias-id.ts";
+import { append } from "../base/append.ts";
 import type { ChainEnd, Repointed } from "../base/chain-end.ts";
 import type { Fault } from "../base/faults.ts";
 import { rdataToText } from "../dns/rdata.ts";
@@ -142,7 +143,7 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
       addEffects(found.aliases, aliases);
       found.edited.add(zone.apex);
       for (const [owner, own] of types) found.types.set(owner, own);
-      for (const one of review.repointed) found.repointed.push(one);
+      append(found.repointed, review.repointed);
       for (const one of found.faults.length < FAULTS_MAX ? faults : []) found.faults.push(one);
       if (overrides && file !== "")
         for (const line of overriddenBy(reader, zone.apex, file)) found.overridden.push(line);

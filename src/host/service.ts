@@ -44,6 +44,8 @@ export interface RevisionEffects {
   readonly overridden: readonly string[];
   /** Changes that stay, and cannot be served with it. */
   readonly broken: readonly string[];
+  /** They never need `force`. */
+  readonly warnings?: readonly string[];
   /** Steering before and after, with those changes. Not given: there are none. */
   readonly steering?: readonly [before: DesiredState, after: DesiredState] | undefined;
 }
@@ -259,6 +261,7 @@ export function createServices(): Services {
       return {
         overridden: effects.flatMap((one) => one?.overridden ?? []),
         broken: effects.flatMap((one) => one?.broken ?? []),
+        warnings: effects.flatMap((one) => one?.warnings ?? []),
         steering: effects.find((one) => one?.steering)?.steering,
       };
     },

@@ -36,6 +36,16 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     await step([rollback(1)]);
   });
 
+  test("a change that was copied by hand outlasts the rollback, and the review says so", async (t) => {
+    const { run, step, editConfig } = await createWorld(t);
+    await step(["endpoint remove web/b", `endpoint set web/a v4=${ip(3)}`], { www: "3" });
+    editConfig(".", { "pools web endpoints a v4": ip(3) });
+    await step([apply(".")]);
+    assert.match(await run(`${rollback(1)} --dry-run`), /endpoint web\/a: these files are older/);
+    await step([rollback(1)]);
+    await step(["endpoint reset web/a"], { www: "1" });
+  });
+
   longTest("they outlast a rollout that is withdrawn, and one that is promoted", async (t) => {
     const { step } = await changeAroundExport(t);
     const staged = `${apply("out")} --staged --stages 50`;

@@ -7,6 +7,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { appendFile } from "node:fs/promises";
 import { basename, dirname, join, relative } from "node:path";
+import { append } from "../../base/append.ts";
 import type { ChainEnd, Repointed } from "../../base/chain-end.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { addEnds, reviewNextZone, type ServedTable, zonesAfter } from "../../compile/next-zone.ts";
@@ -136,7 +137,7 @@ function compare(
     addEffects(aliases, found.aliases);
     for (const [owner, own] of found.types) types.set(owner, own);
     for (const [owner, end] of found.ends) ends.set(owner, end);
-    for (const one of found.repointed) repointed.push(one);
+    append(repointed, found.repointed);
   }
   const recordTypes = (owner: string) =>
     types.get(owner) ?? (zoneAbove(after, owner) ? served.recordTypes(owner) : []);

@@ -1,8 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What a revision would do to the steering resources that were changed by API. */
+import { listText } from "../../base/list-text.ts";
 import type { NextRevision, RevisionEffects } from "../../host/service.ts";
-import { withZones, zoneAt } from "../../resource/changes.ts";
-import { conflictLines, merge } from "../../resource/overlay/merge.ts";
+import { isRollback, withZones, zoneAt } from "../../resource/changes.ts";
+import {
+  isChange,
+  isRolledPast,
+  keyOf,
+  type Overrides,
+  resourceText,
+} from "../../resource/overlay/keys.ts";
+import { conflictLines, type Merged, merge } from "../../resource/overlay/merge.ts";
 import { viewOfFiles } from "../../resource/overlay/view.ts";
 import type { DesiredState } from "../../resource/types.ts";
 import { writtenRows } from "../../resource/written.ts";
@@ -10,6 +18,7 @@ import { type Present, steeredPart } from "./prepare.ts";
 
 /** Not the next number, which a withdrawn rollout may have had: rows win against that revision alone. */
 const NEW_REVISION = Number.MAX_SAFE_INTEGER;
+const NAMED_MAX = 5;
 
 /** `loaded`: what the files in force say, without the zones of the API and of catalogs. */
 export function previewRevision(
@@ -30,6 +39,20 @@ export function previewRevision(
   return {
     overridden: after.overridden,
     broken: conflictLines(after).filter((line) => !known.has(line)),
+    warnings: isRollback(state) ? keptChanges(overrides, after) : [],
     steering: [steeredPart(merged), steeredPart(after)],
   };
+}
+
+/** Taking a copy out of the files again gives the files of a rollback, and its author may expect a removal. */
+function keptChanges({ rows }: Overrides, { files, updates }: Merged): string[] {
+  const kept = [...updates].flatMap(([text, row]) => {
+    const isBack = rows.get(text)?.taken?.some((one) => isRolledPast(one, files.state));
+    return isBack && row !== null && row.base !== null && isChange(row)
+      ? resourceText(keyOf(text))
+      : [];
+  });
+  const reason =
+    "these files are older than the change by API, which stays. Use `reset` to take it back";
+  return kept.length === 0 ? [] : [`${listText(kept, NAMED_MAX)}: ${reason}`];
 }

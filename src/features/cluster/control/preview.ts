@@ -177,6 +177,7 @@ async function effectsOf(
   const warned = [...(refused.length === 0 ? harms : []), ...stranded, ...(ofZones?.idle ?? [])];
   if (!(next && isRollback(next.state))) warned.push(...ignoredZones(host, changed, next, after));
   warned.unshift(...(await mixedVersions(host, next, changes)));
+  warned.push(...(effects?.warnings ?? []));
   const overridden = [
     ...lostRows(host, changed, withApi),
     ...steeredAwayRows(host.store.reader, before, ofAll.put, servedNames(host.memory).recordTypes),
