@@ -8,6 +8,7 @@ import { sameValue } from "../base/same-value.ts";
 import { isRollback, zoneAt } from "../resource/changes.ts";
 import { hasOwnFile, isSecondary } from "../resource/roles.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
+import { crossed, isAside, isBefore, type Uptake } from "../resource/uptake.ts";
 import { decodeSettings, hasPrimaries, type ZoneSettings } from "../resource/zone-settings.ts";
 import type { LaterZone } from "./after-export.ts";
 import { FIELDS, type Field, fieldText, isAlike, writtenField } from "./zone-fields.ts";
@@ -29,8 +30,7 @@ export interface ZoneHome {
 }
 
 /** Files can also get a zone of the API without an export. Then only revisions tell which files are older. */
-interface Adoption {
-  readonly revision: number;
+interface Adoption extends Uptake {
   /** Of the API; not given if they are in `exported`. */
   readonly settings?: ZoneSettings;
 }
@@ -126,8 +126,16 @@ export function zoneOfFiles(
 export function settleHome<T extends ZoneHome>(files: DesiredState, apex: string, row: T): T {
   const settled = settleExports(files, apex, row);
   const { adopted, removed, ...rest } = settled;
-  const isOlder = adopted !== undefined && (files.restores ?? adopted.revision) < adopted.revision;
-  if (!isOlder || settled.settings !== null || zoneAt(files, apex)) return settled;
+  if (adopted === undefined || zoneAt(files, apex)) return settled;
+  if (settled.settings !== null) {
+    if (!isAdoptedAgain(files, adopted)) return settled;
+    return {
+      ...settled,
+      settings: null,
+      adopted: { ...crossed(adopted, files), settings: settled.settings },
+    };
+  }
+  if (isAside(adopted) || hasSeen(files, adopted)) return settled;
   const { settings } = removed ?? adopted;
   const { firstNumber = 0, isRolledBack: _, ...earlier } = removed ?? {};
   if (firstNumber > (files.exportNumber ?? 0))
@@ -137,8 +145,17 @@ export function settleHome<T extends ZoneHome>(files: DesiredState, apex: string
       settings,
       wasExported: { ...earlier, exportNumber: firstNumber },
     } as T;
-  return settings === undefined ? settled : ({ ...rest, settings } as T);
+  return settings === undefined
+    ? settled
+    : ({ ...rest, settings, adopted: crossed(adopted, files) } as T);
 }
+
+const hasSeen = (files: DesiredState, adopted: Adoption): boolean =>
+  !isBefore(adopted, files) && !isAside(adopted, files);
+
+/** Whether the files have come forward again after a rollback. */
+const isAdoptedAgain = (files: DesiredState, adopted: Adoption): boolean =>
+  isAside(adopted) && hasSeen(files, adopted);
 
 function settleExports<T extends ZoneHome>(files: DesiredState, apex: string, row: T): T {
   const { exportNumber = 0 } = files;
@@ -164,8 +181,9 @@ function settleExports<T extends ZoneHome>(files: DesiredState, apex: string, ro
     if (!(hasOwnFile(zone) || hasPrimaries(settings))) return row;
     if (again) return settleExports(files, apex, { ...rest, settings: null, exported: again } as T);
     const taken = exportNumber === 0 ? undefined : { exportNumber, settings, changes: [] };
-    const { revision } = files;
-    const adoption = revision && { adopted: { revision, ...(!taken && { settings }) } };
+    const [{ revision }, { adopted = {} }] = [files, row];
+    const uptake = isAdoptedAgain(files, adopted) ? crossed(adopted, files) : { revision };
+    const adoption = revision && { adopted: { ...uptake, ...(!taken && { settings }) } };
     return { ...rest, settings: null, exported: taken, ...adoption } as T;
   }
   if (removed !== undefined && (zone !== undefined || exportNumber < removed.exportNumber)) {
@@ -291,11 +309,12 @@ export function lastExportIn(row: ZoneHome): number {
 /** What is kept of a zone that the API deletes: no export that has had it brings it back. */
 export function afterDeletion(
   { exportNumber = 0 }: DesiredState,
-  { exported, wasExported, deletedUntil, wasDeleted }: Partial<ZoneHome> = {},
+  { exported, wasExported, deletedUntil, wasDeleted, adopted }: Partial<ZoneHome> = {},
 ): Pick<ZoneHome, "deletedUntil" | "wasDeleted"> {
   if (exported) return { deletedUntil: Math.max(exportNumber, lastOf(exported)) };
-  if (!wasExported) return { deletedUntil, wasDeleted };
-  return { deletedUntil: Math.max(lastOf(wasExported), deletedUntil ?? 0, wasDeleted?.until ?? 0) };
+  if (!wasExported && !isAside(adopted ?? {})) return { deletedUntil, wasDeleted };
+  const last = wasExported ? lastOf(wasExported) : exportNumber;
+  return { deletedUntil: Math.max(last, deletedUntil ?? 0, wasDeleted?.until ?? 0) };
 }
 
 /** What a new zone keeps of an earlier one of its name: the exports that have had that one must not replace it. */

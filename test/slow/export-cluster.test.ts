@@ -6,7 +6,7 @@ import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { httpRequest, until } from "../support/daemon.ts";
+import { httpRequest, until, zoneText } from "../support/daemon.ts";
 import {
   addSteered,
   addZone,
@@ -44,6 +44,22 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     assert.match(await run(`${rollback(1)} --dry-run`), /endpoint web\/a: these files are older/);
     await step([rollback(1)]);
     await step(["endpoint reset web/a"], { www: "1" });
+  });
+
+  test("rolling forward to zones that were copied by hand repeats removals of both sides", async (t) => {
+    const { site, step, editConfig } = await createWorld(t, { isAlone: true });
+    site.write("copy", zoneText(9, `a 60 A ${ip(5)}`));
+    for (const label of ["x", "y"]) {
+      await step([addZone(label), set("a", 5, `${label}.example.org`)], { [`a.${label}`]: "5" });
+      editConfig(".", { [`zones ${label}.example.org`]: { file: "copy" } });
+    }
+    await step([apply(".")]);
+    editConfig(".", { "zones x.example.org": null });
+    await step([apply(".")], { "a.x": "" });
+    await step([rollback(1)], { "a.x": "5" });
+    await step(["zone remove y.example.org"], { "a.y": "" });
+    await step([rollback(3)], { "a.x": "" });
+    await step([rollback(1)], { "a.x": "5" });
   });
 
   longTest("they outlast a rollout that is withdrawn, and one that is promoted", async (t) => {

@@ -47,7 +47,9 @@ export function previewRevision(
 /** Taking a copy out of the files again gives the files of a rollback, and its author may expect a removal. */
 function keptChanges({ rows }: Overrides, { files, updates }: Merged): string[] {
   const kept = [...updates].flatMap(([text, row]) => {
-    const isBack = rows.get(text)?.taken?.some((one) => isRolledPast(one, files.state));
+    const isBack = rows
+      .get(text)
+      ?.taken?.some((one) => !one.isAhead && isRolledPast(one, files.state));
     return isBack && row !== null && row.base !== null && isChange(row)
       ? resourceText(keyOf(text))
       : [];

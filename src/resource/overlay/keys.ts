@@ -3,6 +3,7 @@
 
 import type { Path } from "../place.ts";
 import type { DesiredState } from "../types.ts";
+import { crossed, isAside, isBefore, type Uptake } from "../uptake.ts";
 import { canonicalText, writtenSections } from "../written.ts";
 
 export const resourceKinds = [...writtenSections, "endpoints", "names"] as const;
@@ -48,11 +49,9 @@ export interface Change {
   readonly value: unknown;
 }
 
-export interface TakenChange extends Change {
+export interface TakenChange extends Change, Uptake {
   /** Of the first files that had it; while it is open, of those in force. */
   readonly exportNumber: number;
-  /** Of those files in a cluster. A copy by hand, or an export of version 0.3.0, has no number of its own. */
-  readonly revision?: number;
   /** Later files have taken the change back. */
   readonly isUndone?: boolean;
   /** The files in force are older, and the change has returned. */
@@ -61,17 +60,26 @@ export interface TakenChange extends Change {
   readonly isOpen?: boolean;
 }
 
-export const isInExport = (change: TakenChange, exportNumber: number): boolean =>
+const isInNumber = (change: TakenChange, { exportNumber = 0 }: DesiredState): boolean =>
   !change.isOpen && change.exportNumber <= exportNumber;
 
-/** Whether a rollback leads to files from before a change, which their number does not show. */
-export function isRolledPast(
-  change: TakenChange,
-  { exportNumber = 0, restores }: DesiredState,
-): boolean {
+/** Whether the author of these files has seen a change. */
+export const isInExport = (change: TakenChange, files: DesiredState): boolean =>
+  isInNumber(change, files) && !isRolledPast(change, files);
+
+/** Whether a rollback has led to files from before a change, which their number does not show. */
+export function isRolledPast(change: TakenChange, files: DesiredState): boolean {
+  const hasSameNumber = change.exportNumber === (files.exportNumber ?? 0);
   return (
-    restores !== undefined && restores < (change.revision ?? 0) && isInExport(change, exportNumber)
+    isInNumber(change, files) &&
+    (isBefore(change, files) || (hasSameNumber && isAside(change, files)))
   );
+}
+
+/** As it is stored beside these files. */
+export function withCrossing(change: TakenChange, files: DesiredState): TakenChange {
+  const crosses = isInNumber(change, files) && isRolledPast(change, files) !== isAside(change);
+  return crosses ? crossed(change, files) : change;
 }
 
 /** False for a row that says what the files say, and is kept for its note or for a rollback. */

@@ -15,12 +15,12 @@ import { canonicalText } from "../written.ts";
 import {
   isChange,
   isInExport,
-  isRolledPast,
   keyOf,
   keyText,
   type Override,
   type ResourceKey,
   resourceText,
+  withCrossing,
 } from "./keys.ts";
 import { RowMap } from "./row-map.ts";
 import { afterRollout, isSame, parseBase, type Rebased, rebase, rowValueIn } from "./three-way.ts";
@@ -151,7 +151,7 @@ export function settleRow(setting: Setting, row: Override): Outcome {
     staysDeleted(setting, row)
   ) {
     const taken = (row.taken ?? []).map(({ isAhead: _, ...one }) =>
-      isInExport(one, exportNumber)
+      isInExport(one, files.state)
         ? one
         : { ...one, ...(one.isOpen && { exportNumber }), isAhead: true },
     );
@@ -201,16 +201,18 @@ function staysDeleted({ files, key, rows }: Setting, row: Override): boolean {
 /** Whether the files have seen just those changes that the row takes them to have. */
 function isSeenBy({ state }: View, { taken = [] }: Override): boolean {
   const { exportNumber = 0 } = state;
-  if (taken.some((one) => isRolledPast(one, state))) return false;
   return taken.every((one) =>
-    one.isOpen ? one.exportNumber === exportNumber : isInExport(one, exportNumber) === !one.isAhead,
+    one.isOpen ? one.exportNumber === exportNumber : isInExport(one, state) === !one.isAhead,
   );
 }
 
 function outcomeOf({ files, key, revision }: Setting, before: Override, rebased: Rebased): Outcome {
   const { value, wanted, conflicts } = rebased;
   // Only a cluster has rollbacks.
-  const taken = rebased.taken.filter(({ isUndone }) => !isUndone || revision !== undefined);
+  const taken =
+    revision === undefined
+      ? rebased.taken.filter(({ isUndone }) => !isUndone)
+      : rebased.taken.map((one) => withCrossing(one, files.state));
   const former = revision !== undefined && { base: before.base!, from: 0, until: revision };
   const note = value !== null && isSame(value, before.value) ? before.note : undefined;
   const row: Override = {

@@ -16,7 +16,6 @@ import {
   type Change,
   isChange,
   isInExport,
-  isRolledPast,
   type Override,
   type ResourceKey,
   type TakenChange,
@@ -161,7 +160,7 @@ export function afterRollout(
 function changesOf(files: View, key: ResourceKey, row: Override & Change) {
   const { exportNumber = 0 } = files.state;
   const all = takenBeside(files, key, row);
-  const seen = all.filter((one) => isInExport(one, exportNumber));
+  const seen = all.filter((one) => isInExport(one, files.state));
   const others = all.filter((one) => !seen.includes(one));
   const unseen = withOwn(others, ownChange(key, row), exportNumber);
   const isForward = seen.some(({ isAhead }) => isAhead);
@@ -216,23 +215,12 @@ function takenBeside(
   row: Override & Change,
 ): readonly TakenChange[] {
   const { exportNumber = 0 } = files.state;
-  if (isRollback(files.state)) return withoutRolledPast(files, row.taken ?? []);
-  const all = (row.taken ?? []).filter((one) => !one.isUndone || isInExport(one, exportNumber));
-  const lost = all.filter((one) => !one.isAhead && !isInExport(one, exportNumber));
+  if (isRollback(files.state)) return row.taken ?? [];
+  const all = (row.taken ?? []).filter((one) => !one.isUndone || isInExport(one, files.state));
+  const lost = all.filter((one) => !one.isAhead && !isInExport(one, files.state));
   if (row.base !== baseOf(files, key, row.value) || isCircle(lost, row)) return all;
   if (exportNumber === 0) return all.filter((one) => !lost.includes(one));
   return all.map((one) => (lost.includes(one) ? { ...one, exportNumber } : one));
-}
-
-/** Such a change belongs to the next export from now on, or else to the API again. */
-function withoutRolledPast({ state }: View, taken: readonly TakenChange[]): TakenChange[] {
-  const { exportNumber = 0 } = state;
-  const next = taken.find((one) => !one.isOpen && one.exportNumber > exportNumber);
-  const origin = next ? { exportNumber: next.exportNumber } : { exportNumber, isOpen: true };
-  return taken.map((one) => {
-    const { revision: _, ...change } = one;
-    return isRolledPast(one, state) ? { ...change, ...origin } : one;
-  });
 }
 
 /** Several exports have led back to where they began, so files from before them look like the last one. */

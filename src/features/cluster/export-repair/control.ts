@@ -5,10 +5,11 @@ import type { StoreChanges } from "../../../desired/store.ts";
 import { ZONES_SCOPE } from "../../../desired/stored-zone-rows.ts";
 import type { Host } from "../../../host/service.ts";
 import { apexOf, zoneAt, zoneChanges } from "../../../resource/changes.ts";
-import type { HistoryRow } from "../../../revision/documents.ts";
+import type { ClusterQuestion, ClusterReply, HistoryRow } from "../../../revision/documents.ts";
 import { STEERING_SCOPE } from "../../../store/steering-rows.ts";
+import type { Put } from "../../../store/transaction.ts";
 import { apexOfScope, FILE_KEY, zoneScope } from "../../../store/zone-rows.ts";
-import type { ClusterAccess } from "../service.ts";
+import type { RepairJob } from "./job.ts";
 import { type Trace, traceOf } from "./traces.ts";
 
 /** Zones that are checked in one tick. */
@@ -17,7 +18,10 @@ const BATCH_MAX = 500;
 const RETRY_MS = 500;
 const RETRY_MAX_MS = 30_000;
 
-type Repairer = Host & Pick<ClusterAccess, "ask" | "compare">;
+interface Repairer extends Host {
+  ask(question: ClusterQuestion): Promise<ClusterReply>;
+  compare(kind: "exportedRows", job: RepairJob): Promise<Put[]>;
+}
 
 export interface ExportRepair {
   note(changes: StoreChanges): void;

@@ -23,7 +23,9 @@ export async function exportedRows(stateFolder: string, job: RepairJob): Promise
   try {
     const last = ancestorAt(stateFolder, job.revisions, scratch, job.revision);
     if (last === null) return [];
-    const puts = job.hasSteering ? [await steeringRows(reader, last, job)] : [];
+    const puts = job.hasSteering
+      ? [await steeringRows(reader, last, job.revisions, job.revision)]
+      : [];
     for (const { apex, row, lacksRecords } of job.traces) {
       const records = lacksRecords ? await recordRows(reader, last, apex) : [];
       // Without its records the zone could not be served.

@@ -6,17 +6,18 @@ import { settleRow } from "../../../resource/overlay/settle.ts";
 import { isSame, rowValueIn } from "../../../resource/overlay/three-way.ts";
 import { baseOf, type View, viewOfFiles } from "../../../resource/overlay/view.ts";
 import { writtenRows } from "../../../resource/written.ts";
+import type { HistoryRow } from "../../../revision/documents.ts";
 import { firstWithFiles } from "../../../revision/revision.ts";
 import type { StoreReader } from "../../../store/reader.ts";
 import { readOverrides, STEERING_SCOPE, steeringWrites } from "../../../store/steering-rows.ts";
 import type { Put } from "../../../store/transaction.ts";
 import { type Ancestor, configurations, isEarlierExport } from "./ancestry.ts";
-import type { RepairJob } from "./job.ts";
 
 export async function steeringRows(
   reader: StoreReader,
   last: Ancestor,
-  { revisions, revision }: RepairJob,
+  revisions: readonly HistoryRow[],
+  revision: number,
 ): Promise<Put[]> {
   // The API may have deleted since what that rollback has given back.
   const wasRolledBack = ({ number }: Ancestor): boolean =>

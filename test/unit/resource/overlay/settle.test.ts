@@ -401,29 +401,3 @@ test("a deleted pool that an edit has added again is deleted again beside the fi
   world.edit(spare(2), 2);
   assert.deepEqual([world.edit({}, 0, true).overridden, world.value("pools  spare")], [[], null]);
 });
-
-test("a change that was copied into the files by hand outlasts their rollback, and later edits do not", () => {
-  for (const number of [0, 1]) {
-    const world = createWorld({}, 1);
-    const [D, d] = ["endpoints edge d", { pop: "fra", v4: "192.0.2.4" }];
-    const filesWith = (more: object) => ({
-      pools: { edge: { endpoints: { a: a(5), d: { ...d, ...more } } } },
-    });
-    world.edit({}, number);
-    world.change(changeOf(D, { value: d }), changeOf(A, { set: { weight: 5 } }));
-    world.edit(filesWith({}), number);
-    world.edit(filesWith({ weight: 7 }), number);
-    assert.deepEqual(world.value(D), { ...d, weight: 7 });
-    for (const [files, revision] of [
-      [{}, 2],
-      [filesWith({}), 3],
-      [{}, 2],
-    ]) {
-      assert.deepEqual(world.edit(files, number, true, revision).overridden, []);
-      assert.deepEqual([A, D].map(world.value), [a(5), d]);
-    }
-    world.edit(filesWith({}), number);
-    world.edit({}, number);
-    assert.deepEqual([A, D].map(world.value), [a(), null]);
-  }
-});

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Files can take up a change by API without a new export number: by hand, or as an export of version 0.3.0. In a
+ * cluster the revisions then tell which files have seen it.
+ */
+import type { DesiredState } from "./types.ts";
+
+export interface Uptake {
+  /** The first one that had the change. */
+  readonly revision?: number;
+  /** The revisions that went back past it, and forward again, by turns. Files that were made in between lack it. */
+  readonly crossings?: readonly number[];
+}
+
+type Files = Pick<DesiredState, "revision" | "restores">;
+
+export const isBefore = ({ revision = 0 }: Uptake, { restores = revision }: Files): boolean =>
+  restores < revision;
+
+/** Whether these files were made while it was rolled back. Without files: whether it is rolled back now. */
+export function isAside(
+  { crossings = [] }: Uptake,
+  { restores = Number.POSITIVE_INFINITY }: Files = {},
+): boolean {
+  return crossings.filter((one) => one <= restores).length % 2 === 1;
+}
+
+/** Files that are only reviewed have no number yet. */
+export function crossed<T extends Uptake>(
+  uptake: T,
+  { revision = Number.MAX_SAFE_INTEGER }: Files,
+): T {
+  return { ...uptake, crossings: [...(uptake.crossings ?? []), revision] };
+}
