@@ -25,7 +25,7 @@ const [shop, gone, copy] = ["shop.example.org", "gone.example.org", "copy.exampl
 /** Servers write the rows that follow from new files a moment after they serve them. */
 const SETTLE_MS = 2500;
 
-/** `earlier`: the voters that begin with 0.3.0. The export is made on c. `isEdited`: another revision follows it. */
+/** `earlier`: the voters that begin with 0.3.0. The export is made on c. `isEdited`: a second export and an edit follow it. */
 async function rollBackAfterUpgrade(
   t: TestContext,
   earlier: readonly string[],
@@ -100,6 +100,8 @@ async function rollBackAfterUpgrade(
   // The files have brought this zone back, so it is theirs.
   await run("a", set("b", 21, gone));
   if (isEdited) {
+    for (const line of ["export out --force", apply("out")]) await run("a", line);
+    await pause(SETTLE_MS);
     const replace = (path: string, from: RegExp, to: string) =>
       site.write(path, readFileSync(site.path(path), "utf8").replace(from, to));
     replace("out/zone", /^(edited\..*)9$/m, "$131");

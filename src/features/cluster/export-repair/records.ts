@@ -52,6 +52,8 @@ export async function recordRows(
   const stored = new Map(Array.from(past.taken(), ({ key, text }) => [key, text]));
   const taken = new Map<string, Taken[]>();
   const ttls = new Set<number>();
+  /** The version that has deleted the rows of the export before, or a later one. */
+  let mergedAt = 0;
   for (const [i, version] of versions.entries()) {
     const earlier = versions[i - 1];
     const isLast = version === newest;
@@ -67,16 +69,22 @@ export async function recordRows(
     // Only of the last merge is it known which rows it has deleted.
     const isExact = isLast && version.revision.number === head.file.revision;
     const since = isExact ? head.fileVersion - 1 : deletedAt(reader, apex);
+    let oldest: number | undefined;
     for (const key of reader.keysBetween(scope, RRSET_KEYS, since)) {
       const base = rrsetIn(before, key);
       const row = { ...rrsetIn(after, key), base: baseOf(base) };
-      if (!isChange(row) || (likeness === "maybe" && !isExact && row.base !== "")) continue;
+      if (!isChange(row)) continue;
+      const writtenAt = reader.get({ scope, key })?.version ?? 0;
+      const isSure = likeness === "export" || isExact || row.base === "";
+      if (!isSure && writtenAt <= mergedAt) continue;
+      oldest = Math.min(writtenAt, oldest ?? writtenAt);
       const known = taken.get(key) ?? decodeTaken(key, stored.get(key) ?? null, lacks);
       if (known.some(({ serial }) => serial === null || !serialNewer(origin.serial, serial)))
         continue;
       taken.set(key, [...known, { ...origin, row }]);
       ttls.add(base.ttl);
     }
+    mergedAt = Math.max(mergedAt, oldest ?? 0);
   }
   return [
     putKnownFile(scope, past, digest, lacks),
