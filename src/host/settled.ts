@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Waits until a requested change is compiled and published, and reports the result of a reload. */
+
 import { setTimeout as pause } from "node:timers/promises";
 import { errorsOf, type Fault } from "../base/faults.ts";
 import { listText } from "../base/list-text.ts";
@@ -18,6 +19,7 @@ import { isAwaited, type ZoneRecord } from "../reconcile/state.ts";
 import type { ChangedFiles } from "../reload/changed-files.ts";
 import { type Configuration, NEEDS_RESTART } from "../reload/configuration.ts";
 import { changedMembers, hasLargeFolders } from "../reload/large-folders.ts";
+import { isSecondary } from "../resource/roles.ts";
 import type { EditReview } from "./review-edits.ts";
 
 /** How long an order may take before the reply says that it is still running. Milliseconds. */
@@ -82,7 +84,8 @@ export async function reloadAll({
     await waitUntil(() => loop.rows.unsettled.size === 0 && isSettled(), { ms: MERGE_WAIT_MS });
   const isEmpty = ({ zone: { apex }, faults, phase }: ZoneRecord): boolean =>
     phase !== "expired" && faults.length > 0 && isAwaited(core, { apex, faults });
-  const isOfFiles = (record: ZoneRecord): boolean => !record.zone.isFromApi && !isEmpty(record);
+  const isOfFiles = (record: ZoneRecord): boolean =>
+    !record.zone.isFromApi && !isEmpty(record) && !hasOldSignatures(record);
   const errors = errorsOf([...faults, ...credentialFaults, ...errorsOfAll(core, isOfFiles)]);
   const empty = [...core.zones.faulty.values()].filter(
     (one) => !one.inForce && !one.zone.isFromApi && isEmpty(one),
@@ -94,6 +97,7 @@ export async function reloadAll({
     ...(empty.length === 0
       ? []
       : [`secondary zones that wait for their first transfer: ${empty.length}`]),
+    ...resignedLater(core.zones.unsettled.values()),
     ...(await review.take()),
     ...takeOverridden(loop),
     ...revisionNotes(loaded.revision, faults),
@@ -105,6 +109,24 @@ export async function reloadAll({
 }
 
 const NAMED_MAX = 20;
+
+/** `replaceSignatures` takes effect with a transfer, and a reload waits for none. */
+function hasOldSignatures({ zone, faults }: ZoneRecord): boolean {
+  const errors = errorsOf(faults);
+  const replaces = typeof zone.dnssec === "object" && zone.dnssec.replacesSignatures === true;
+  return (
+    replaces &&
+    isSecondary(zone) &&
+    errors.length > 0 &&
+    errors.every(({ key }) => key === "DNSSEC_SOURCE_SIGNED")
+  );
+}
+
+function resignedLater(records: Iterable<ZoneRecord>): string[] {
+  const apexes = [...records].filter(hasOldSignatures).map(({ zone }) => zone.apex);
+  const note = "the signatures of the primary are replaced after the next transfer";
+  return apexes.length === 0 ? [] : [`${listText(apexes, NAMED_MAX)}: ${note}`];
+}
 
 function takeOverridden({ overridden }: Reloading["loop"]): string[] {
   const all = [...overridden.values()].flat();

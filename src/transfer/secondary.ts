@@ -65,6 +65,8 @@ export interface Secondary {
   readonly rounds: number;
   /** The whole zone is wanted, whatever its serial. */
   readonly force: boolean;
+  /** The version here is of no use, so `force` outlasts rounds that fail. */
+  readonly insists: boolean;
   readonly lastError: string | null;
 }
 
@@ -107,7 +109,9 @@ export type SecondaryReport =
   /** A NOTIFY of primary `primary`, perhaps with its serial; −1 if it is none of ours. */
   | { readonly kind: "notified"; readonly primary: number; readonly serial: number | null }
   /** The operator asks; `whole` fetches the zone whatever its serial. */
-  | { readonly kind: "asked"; readonly whole: boolean };
+  | { readonly kind: "asked"; readonly whole: boolean }
+  /** The version here was filtered in another way than is wanted now. */
+  | { readonly kind: "outdated" };
 
 /** An event with the time, in milliseconds of UNIX time, and a random number in [0, 1). */
 export type SecondaryEvent = SecondaryReport & { readonly now: number; readonly chance: number };
@@ -151,6 +155,7 @@ export function createSecondary(primaries: number, kept: SecondaryData): Seconda
     outcome: "open",
     rounds: 0,
     force: false,
+    insists: false,
     lastError: null,
   };
 }
@@ -161,6 +166,8 @@ export function stepSecondary(s: Secondary, event: SecondaryEvent): SecondarySte
       return withExpiry(onTick(s, event), event.now);
     case "notified":
       return onNotified(s, event);
+    case "outdated":
+      return begin({ ...s, force: true, insists: true }, orderFrom(s, s.primary), event);
     case "asked":
       return begin({ ...s, force: s.force || event.whole }, orderFrom(s, s.primary), event);
     case "soa":
@@ -228,7 +235,7 @@ function onTick(s: Secondary, moment: Moment): SecondaryStep {
   if (moment.now < s.nextAt) return still(s);
   const idle = orderFrom(s, s.primary).filter((one) => !s.asking.includes(one));
   if (idle.length === 0) return still(s);
-  return begin({ ...s, force: s.force && s.asking.length > 0 }, idle, moment);
+  return begin({ ...s, force: s.force && (s.insists || s.asking.length > 0) }, idle, moment);
 }
 
 function onNotified(s: Secondary, event: SecondaryEvent & { kind: "notified" }): SecondaryStep {
@@ -307,7 +314,8 @@ function onTransferEnd(
   if (event.kind === "current") return onConfirmed(s, primary, event);
   if (event.kind === "received") {
     const { serial, times } = event;
-    return onConfirmed({ ...s, serial, times, expiresAt: null }, primary, event);
+    const insists = s.insists && s.force;
+    return onConfirmed({ ...s, serial, times, expiresAt: null, insists }, primary, event);
   }
   const failed = { ...s, lastError: event.reason, force: s.force || transfer.forced };
   // B4

@@ -281,3 +281,34 @@ test("replaced signatures are bogus until the parent has their DS", options, asy
   await runVerb(site, "reload");
   await until("it is accepted", async () => !/validators reject/.test(await status()));
 });
+
+test("signatures are replaced when a primary that was down returns", options, async (t) => {
+  const [old, own] = [await freePort(), await freePort()];
+  const parent = createSite(t, { zones: { org: { file: "zone" } } });
+  parent.write("zone", zoneText(1, "example NS ns.invalid."));
+  const parents = [`127.0.0.1:${(await startTestDaemon(parent)).v4.port}`];
+  const allowTransfer = ["127.0.0.1"];
+  const primary = createSite(t, {
+    node: { listen: [`127.0.0.1:${old}`, "[::1]:0"] },
+    signing: { own: { denial: "nsec3", parents } },
+    zones: { [APEX]: { file: "zone", dnssec: "own", allowTransfer } },
+  });
+  primary.write("zone", "@ 60 SOA ns.invalid. host 1 2 2 86400 60\n@ 60 NS ns.invalid.\n");
+  const first = await startTestDaemon(primary);
+  const sections = (dnssec?: string) => ({
+    node: { watch: false, listen: [`127.0.0.1:${own}`, "[::1]:0"] },
+    remotes: { old: { addresses: [`127.0.0.1:${old}`] } },
+    signing: { own: { replaceSignatures: true, parents } },
+    zones: { [APEX]: { primaries: ["old"], dnssec, allowTransfer } },
+  });
+  const site = createSite(t, sections());
+  await startTestDaemon(site);
+  await until("it is served as it comes", async () => has(/ NSEC3 /)(await transferOf(own)));
+  await first.stop();
+  site.configure(sections("own"));
+  const { code, out, err } = await runVerb(site, "reload");
+  assert.equal(code, 0, err);
+  assert.match(out, /replaced after the next transfer/);
+  await startTestDaemon(primary);
+  await until("it is signed here", async () => has(/ IN NSEC /)(await transferOf(own)));
+});

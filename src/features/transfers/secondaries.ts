@@ -184,9 +184,10 @@ function take(s: State, zone: WantedZone): void {
   const known = zones.get(apex);
   const before = known?.zone.file === zone.file ? known : undefined;
   // A version from before a start may have signatures too.
-  const needsWhole = zone.dropsSignatures !== before?.zone.dropsSignatures;
+  let needsWhole = zone.dropsSignatures !== before?.zone.dropsSignatures;
   let held = before;
   if (held === undefined || JSON.stringify(held.primaries) !== JSON.stringify(primaries)) {
+    needsWhole ||= held?.machine.insists === true;
     const machine = createSecondary(primaries.length, before?.machine ?? firstData(s, zone));
     abandon(s, apex);
     held = {
@@ -207,7 +208,7 @@ function take(s: State, zone: WantedZone): void {
   s.changed.add(apex);
   // The control thread may be a new one.
   if (s.kept.unsavedText(apex) !== null) reportVersion(s, apex);
-  step(s, held, needsWhole ? { kind: "asked", whole: true } : { kind: "tick" });
+  step(s, held, { kind: needsWhole ? "outdated" : "tick" });
 }
 
 /**
