@@ -153,15 +153,16 @@ export async function runBackend(
   const context = { store, storeFile, proposals, onFollowersProgress, bulk, log, board, post };
   const passing = openPassing(stateFolder);
   const surveys = deferSurveys(opened.promise.then((one) => openMemberSurveys(data, one)));
+  // Before the backend can bring a first revision.
+  const earlier = openEarlierServers(stateFolder, log, () =>
+    [...backend.signers.statuses().values()].flatMap(({ subscribers }) => subscribers ?? []),
+  );
   const backend = await open({ ...context, ...onLoad, surveys, passOn: passing.handle });
   const zones = openMemberPost(data, backend.signers);
   const bulkPost = openBulkPost(stateFolder, zones, askInTurn(backend.signers));
   opened.resolve(backend);
   const ended = Promise.withResolvers<Recovery | null>();
   const { replica, vantages, publishing, forced, rollout } = backend;
-  const earlier = openEarlierServers(stateFolder, log, () =>
-    [...backend.signers.statuses().values()].flatMap(({ subscribers }) => subscribers ?? []),
-  );
   const socket = join(stateFolder, CLUSTER_SOCKET_NAME);
   const closeOperators = await listenToOperators(socket, async (asked) => {
     const question = await withFiles(backend.changes, asked as Question);
