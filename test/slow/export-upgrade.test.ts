@@ -25,16 +25,19 @@ const [shop, gone, copy] = ["shop.example.org", "gone.example.org", "copy.exampl
 /** Servers write the rows that follow from new files a moment after they serve them. */
 const SETTLE_MS = 2500;
 
-/** `earlier`: the voters that begin with 0.3.0. The export is made on c. `isEdited`: a second export and an edit follow it. */
-async function rollBackAfterUpgrade(
-  t: TestContext,
-  earlier: readonly string[],
-  isEdited = false,
-): Promise<void> {
-  const world = await createRecordCluster(t, { names: NAMES }, []);
+const skip = lacksCommit(RELEASES["0.3.0"]);
+
+const recovered = (review: () => Promise<string>): Promise<string> =>
+  until("the exports are recovered", async () => {
+    const text = await review();
+    return !text.includes("not recovered yet") && text;
+  });
+
+/** `earlier`: the voters that begin with 0.3.0. */
+async function openCluster(t: TestContext, earlier: readonly string[], names = NAMES) {
+  const world = await createRecordCluster(t, { names }, []);
   const { cluster, site } = world;
   const released = earlierProgram(RELEASES["0.3.0"]);
-  const notified = `127.0.0.1:${cluster.port("a")}`;
   const old = new Set(earlier);
   const run = async (name: string, line: string): Promise<string> => {
     if (old.has(name)) {
@@ -46,24 +49,40 @@ async function rollBackAfterUpgrade(
     return out + err;
   };
   const start = async (): Promise<void> => {
-    for (const name of NAMES) cluster.start(name, old.has(name) ? released : undefined);
+    for (const name of names) cluster.start(name, old.has(name) ? released : undefined);
     await cluster.until("a", ({ trouble }) => !trouble);
   };
   const restart = async (): Promise<void> => {
-    await Promise.all(NAMES.map((name) => cluster.end(name, "SIGTERM")));
+    await Promise.all(names.map((name) => cluster.end(name, "SIGTERM")));
     await start();
     await until("changes are taken", () => run("a", set("ready", 1)));
   };
   const allServe = async (wanted: Readonly<Record<string, string>>): Promise<void> => {
     await until("all have the revision", () => run("a", "fleet"));
     await pause(SETTLE_MS);
-    for (const name of NAMES) {
+    for (const name of names) {
       const served: Record<string, string> = {};
       for (const label of Object.keys(wanted)) served[label] = await world.addressAt(name, label);
       assert.deepEqual(served, wanted);
     }
   };
+  const replace = (path: string, from: RegExp, to: string) =>
+    site.write(path, readFileSync(site.path(path), "utf8").replace(from, to));
   await start();
+  return { world, cluster, site, old, run, restart, allServe, replace };
+}
+
+/** The export is made on c. `isEdited`: a second export and an edit follow it. */
+async function rollBackAfterUpgrade(
+  t: TestContext,
+  earlier: readonly string[],
+  isEdited = false,
+): Promise<void> {
+  const { world, cluster, site, old, run, restart, allServe, replace } = await openCluster(
+    t,
+    earlier,
+  );
+  const notified = `127.0.0.1:${cluster.port("a")}`;
   const remote = createSite(t, {
     zones: { [copy]: { file: "zone", allowTransfer: ["127.0.0.1"] } },
   });
@@ -100,10 +119,9 @@ async function rollBackAfterUpgrade(
   // The files have brought this zone back, so it is theirs.
   await run("a", set("b", 21, gone));
   if (isEdited) {
-    for (const line of ["export out --force", apply("out")]) await run("a", line);
+    for (const line of [addZone("second"), "export out --force", apply("out")])
+      await run("a", line);
     await pause(SETTLE_MS);
-    const replace = (path: string, from: RegExp, to: string) =>
-      site.write(path, readFileSync(site.path(path), "utf8").replace(from, to));
     replace("out/zone", /^(edited\..*)9$/m, "$131");
     replace("out/azimuth.yaml", /192\.0\.2\.40/, ip(42));
     appendFileSync(site.path(`out/${SHOP}`), `second 60 A ${ip(32)}\n`);
@@ -130,10 +148,8 @@ async function rollBackAfterUpgrade(
     edited: ip(9),
     ...ofApi,
   };
-  await until("the review says that they stay", async () => {
-    const review = await run("a", `${rollback(1)} --dry-run`);
-    return !/(shop|copy|img).*(no longer served|no file|get no)/.test(review);
-  });
+  const review = await recovered(() => run("a", `${rollback(1)} --dry-run`));
+  assert.doesNotMatch(review, /(shop|copy|img).*(no longer served|no file|get no)/);
   await run("a", rollback(1));
   await allServe(rolledBack);
   await restart();
@@ -144,10 +160,64 @@ async function rollBackAfterUpgrade(
   await allServe({ "hand.shop": ip(30), ...ofApi });
 }
 
-suite("changes by API outlast the rollback of an export", {
-  skip: lacksCommit(RELEASES["0.3.0"]),
-}, () => {
+suite("changes by API outlast the rollback of an export", { skip }, () => {
   test("that 0.3.0 has applied", (t) => rollBackAfterUpgrade(t, ["a", "b"]));
   test("that 0.3.0 has written and applied", (t) => rollBackAfterUpgrade(t, NAMES));
   test("that was edited before the upgrade", (t) => rollBackAfterUpgrade(t, NAMES, true));
+});
+
+test("edits under 0.3.0 are rolled back, and the review names what is in doubt", {
+  skip,
+}, async (t) => {
+  const { site, old, run, restart, allServe, replace } = await openCluster(t, ["a"], ["a"]);
+  const all = async (...lines: string[]) => {
+    for (const line of lines) await run("a", line);
+  };
+  const edit = async (serial: number, last: number) => {
+    replace("out/zone", /(?<=SOA \S+ \S+ )\d+/, String(serial));
+    replace("out/zone", /(?<=^changed\..* A ).*/m, ip(last));
+    await all(apply("out"));
+    await allServe({ changed: ip(last) });
+  };
+  site.write("zone", zoneText(1, `changed 60 A ${ip(9)}`));
+  await all(apply("."));
+  await until("changes are taken", () => run("a", set("changed", 10)));
+  await all("export out", apply("out"));
+  await allServe({ changed: ip(10) });
+  await all(`endpoint set web/a v4=${ip(41)}`, "export out --force");
+  await edit(100, 11);
+  await all(set("changed", 12));
+  await edit(200, 13);
+  await all(set("other", 14));
+  old.clear();
+  await restart();
+
+  const review = (to: number) => recovered(() => run("a", `${rollback(to)} --dry-run`));
+  assert.match(await review(1), /changed.example.org. A of revision 2: kept as exported/);
+  assert.match(await review(2), /web\/a.* of revision 3: taken back, but/);
+  assert.doesNotMatch(await review(3), /of revision [23]: (kept|taken)/);
+  assert.match(await run("a", rollback(3)), /changed.example.org. A of revision 4: taken back/);
+  await allServe({ changed: ip(11), other: ip(14) });
+  assert.doesNotMatch(await run("a", rollback(1)), /of revision 4: taken/);
+  await allServe({ changed: ip(10), other: ip(14) });
+});
+
+test("a voter that is stopped throughout the upgrade counts as one of 0.3.0", {
+  skip,
+}, async (t) => {
+  const { cluster, old, run, allServe } = await openCluster(t, NAMES);
+  await run("a", apply("."));
+  await until("changes are taken", () => run("a", addZone("shop")));
+  await Promise.all(NAMES.map((name) => cluster.end(name, "SIGTERM")));
+  old.clear();
+  for (const name of ["a", "b"]) cluster.start(name);
+  await until("changes are taken", () => run("a", set("www", 10, shop)));
+  for (const line of ["export out", apply("out")]) await run("a", line);
+  const removal = () => run("a", `zone remove ${shop}`);
+  await until("the removal waits for c", () =>
+    assert.rejects(removal(), /upgrade c,/).then(() => true),
+  );
+  cluster.start("c");
+  await until("the removal is possible", removal);
+  await allServe({ "www.shop": "" });
 });

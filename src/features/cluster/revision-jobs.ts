@@ -4,22 +4,20 @@
  * lines, so these jobs run in a thread of the compiler, and their results are bounded.
  */
 
-import { readFileSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { join } from "node:path";
 import type { ChangesDocument } from "../../revision/documents.ts";
 import {
   FILES_FOLDER,
   type FileDigest,
-  parseTree,
   SHARED_CONFIG_NAME,
-  type Tree,
   type TreeChanges,
   treeChanges,
 } from "../../revision/revision.ts";
 import type { Put } from "../../store/transaction.ts";
 import type { RepairJob } from "./export-repair/job.ts";
+import { ofKept, readKept, treeOf } from "./kept-files.ts";
 import { diffTexts } from "./line-diff.ts";
-import { digestOf } from "./thread/files.ts";
 
 /** The digests of two lists of files; "" before the first revision. */
 export interface TwoTrees {
@@ -89,7 +87,7 @@ function contentOf(
   );
   const sizes = { sizeBefore, sizeAfter };
   if (Math.max(sizeBefore, sizeAfter) > SIZE_MAX) return { ...sizes, shown: "large" };
-  const both = digests.map((one) => read(folder, one));
+  const both = digests.map((one) => readKept(folder, one));
   if (both.some((octets) => octets.includes(0))) return { ...sizes, shown: "binary" };
   const lines = [];
   let [added, removed, count] = [0, 0, 0];
@@ -110,25 +108,4 @@ async function keepOwn(folder: string, configFile: string): Promise<void> {
 
 async function exportedRows(folder: string, job: RepairJob): Promise<Put[]> {
   return (await import("./export-repair/job.ts")).exportedRows(folder, job);
-}
-
-function treeOf(folder: string, digest: FileDigest): Tree {
-  return parseTree(read(folder, digest).toString()) ?? new Map();
-}
-
-function read(folder: string, digest: FileDigest): Buffer {
-  if (digest === "") return Buffer.alloc(0);
-  const octets = ofKept(() => readFileSync(join(folder, FILES_FOLDER, digest)));
-  if (digestOf(octets) !== digest) throw new Error(`the file with the digest ${digest} is damaged`);
-  return octets;
-}
-
-/** A follower gets no files of earlier revisions. */
-function ofKept<T>(look: () => T): T {
-  try {
-    return look();
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
-    throw new Error("this server does not have the files of both revisions: ask another one");
-  }
 }

@@ -15,6 +15,7 @@ import { service as resourceService } from "../resources/service.ts";
 import { service as strategyService } from "../strategies/service.ts";
 import { createClusterService, type Standing } from "./control/cluster.ts";
 import { createFirstRows } from "./control/first-rows.ts";
+import type { Previewer } from "./control/preview.ts";
 import { createRevisions, type Revisions } from "./control/revisions.ts";
 import { createStagedRevision } from "./control/staged-revision.ts";
 import { createExportRepair } from "./export-repair/control.ts";
@@ -89,10 +90,10 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     pool ??= createPool(host.entries.compiler);
     return pool.run({ kind, stateFolder, job } satisfies RevisionTask, { name: "revisions" });
   };
-  const reviews = createReviews(host, cluster.ask, compare);
+  const repair = createExportRepair({ ...host, ask: cluster.ask, compare });
+  const reviews = createReviews(() => ({ ...host, ask: cluster.ask, repair }), compare);
   const ofFleet = fleetSymptoms(host, cluster.ask);
   const surveys = data.node.cluster ? openSurveys(host) : null;
-  const repair = createExportRepair({ ...host, ask: cluster.ask, compare });
   return {
     onStore: (changes) => repair?.note(changes),
     survey: (question) => surveys?.ask(question) ?? null,
@@ -150,17 +151,16 @@ export const service = defineService("cluster", (host): ClusterAccess => {
 const namesIn = (reply: ClusterReply) => (reply.kind === "answer" ? (reply.value as string[]) : []);
 
 function createReviews(
-  host: Host,
-  ask: ClusterAccess["ask"],
+  previewer: () => Previewer,
   compare: ClusterAccess["compare"],
 ): Pick<ClusterAccess, "preview" | "previewFiles" | "reviewPromotion"> {
   const previews = () => import("./control/preview.ts");
   return {
-    preview: async (changes) => (await previews()).preview({ ...host, ask }, changes),
-    previewFiles: async (files) => (await previews()).previewFiles({ ...host, ask }, files),
+    preview: async (changes) => (await previews()).preview(previewer(), changes),
+    previewFiles: async (files) => (await previews()).previewFiles(previewer(), files),
     async reviewPromotion() {
       const { reviewPromotion } = await import("./control/promotion.ts");
-      return reviewPromotion({ ...host, ask }, (trees) => compare("changes", trees));
+      return reviewPromotion(previewer(), (trees) => compare("changes", trees));
     },
   };
 }

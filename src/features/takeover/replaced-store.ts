@@ -6,6 +6,7 @@
  * Where the two contradict each other, the cluster keeps what it has. Nothing here reads the table, which still
  * has what this server served before. A step that is repeated after a crash changes nothing.
  */
+
 import { rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { setTimeout as pause, setImmediate as turn } from "node:timers/promises";
@@ -19,6 +20,7 @@ import { zoneAt } from "../../resource/changes.ts";
 import { merge } from "../../resource/overlay/merge.ts";
 import { viewOfFiles } from "../../resource/overlay/view.ts";
 import type { DesiredState } from "../../resource/types.ts";
+import { DOUBTS_SCOPE } from "../../store/doubt-rows.ts";
 import { HISTORY_SCOPE, PIECES_SCOPE } from "../../store/history-rows.ts";
 import { MARK_SCOPE } from "../../store/journal-rows.ts";
 import { KEY_SCOPES } from "../../store/key-rows.ts";
@@ -94,6 +96,7 @@ async function takeAll(m: Merge): Promise<void> {
     DATABASE_SCOPE,
     HISTORY_SCOPE,
     PIECES_SCOPE,
+    DOUBTS_SCOPE,
     TSIG_SCOPE,
     TOKEN_SCOPE,
     MEMBERS_SCOPE,

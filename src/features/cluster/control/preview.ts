@@ -5,7 +5,7 @@
  */
 
 import { setImmediate as turn } from "node:timers/promises";
-import { firstLines, listText } from "../../../base/list-text.ts";
+import { firstLines } from "../../../base/list-text.ts";
 import { reasonOf } from "../../../base/reason.ts";
 import { withChanges } from "../../../base/sorted-list.ts";
 import { addEnds, zonesAfter } from "../../../compile/next-zone.ts";
@@ -17,7 +17,6 @@ import {
   type RevisionZones,
   type RevisionZonesJob,
 } from "../../../compile/revision-zones.ts";
-import { isSameExport } from "../../../config/export-mark.ts";
 import { presentHealth } from "../../../control/lost-addresses.ts";
 import { staleExport } from "../../../desired/after-export.ts";
 import { ignoredZoneText, settleHome, zoneOfFiles } from "../../../desired/exported-zones.ts";
@@ -68,6 +67,8 @@ import {
 import { unreviewed } from "../../../revision/rollout.ts";
 import { hasRRsetRows } from "../../../store/zone-rows.ts";
 import { currentRoot } from "../../../table/publish.ts";
+import type { ExportRepair } from "../export-repair/control.ts";
+import { doubtLines, mixedVersions, UNRECOVERED } from "../export-repair/review.ts";
 import { digestOf } from "../thread/files.ts";
 import {
   type ChangedZone,
@@ -78,6 +79,7 @@ import {
 
 export interface Previewer extends Host {
   ask(question: ClusterQuestion): Promise<ClusterReply>;
+  readonly repair: ExportRepair | null;
 }
 
 type WithApi = ReturnType<Host["storedZones"]["preview"]>;
@@ -86,8 +88,6 @@ type States = readonly [before: DesiredState, after: DesiredState];
 const NOTHING: PreviewDocument = { overridden: [], broken: [], losses: [], missing: [] };
 /** Lines of one list; of more the number is given. */
 const LINES_MAX = 1000;
-/** Servers in a line. */
-const NAMED_MAX = 10;
 
 /** `staged`: its number, if it is being rolled out. */
 export async function preview(
@@ -130,7 +130,10 @@ async function effectsOf(
     : null;
   if (read?.missing.length) return { ...NOTHING, missing: read.missing };
   if (read?.next === null) throw new Error("the new configuration has errors");
-  const next = read && (await withNumbers(host, read.next, changedTree(present, changes), staged));
+  const rollback = await rollbackTo(host, changedTree(present, changes));
+  // A rollback and a promotion merge with the changes by API in other ways than other files do.
+  const numbers = { revision: staged, restores: rollback?.restores };
+  const next = read && { ...read.next, state: { ...read.next.state, ...numbers } };
   await turn();
   const effects = next && (await services.previewRevision(next));
   const changed = changedZones(host, changes, next);
@@ -170,14 +173,15 @@ async function effectsOf(
   if (next) harms.push(...staleExport(host.store.reader, loaded.state, next.state));
   const types = typesAfter(host, withApi ?? before, zones);
   const { losses, followed } = addressLosses(host, served, types, zones);
-  harms.push(...followed);
+  harms.push(...followed, ...(rollback?.harms ?? []));
   addEffects(zones.aliases, lost.effects(types));
   const refused = loaded.node.requireForce ? [...harms, ...losses] : [];
   const stranded = reviewAliases(host, zones.aliases, (apex) => zoneAt(after, apex) !== undefined);
   const warned = [...(refused.length === 0 ? harms : []), ...stranded, ...(ofZones?.idle ?? [])];
   if (!(next && isRollback(next.state))) warned.push(...ignoredZones(host, changed, next, after));
-  warned.unshift(...(await mixedVersions(host, next, changes)));
-  warned.push(...(effects?.warnings ?? []));
+  if (changes.size > 0)
+    warned.unshift(...(await mixedVersions(host, next?.state, rollback !== null)));
+  warned.push(...(effects?.warnings ?? []), ...(rollback?.warnings ?? []));
   const overridden = [
     ...lostRows(host, changed, withApi),
     ...steeredAwayRows(host.store.reader, before, ofAll.put, servedNames(host.memory).recordTypes),
@@ -194,42 +198,17 @@ async function effectsOf(
   };
 }
 
-/** A rollback and a promotion merge with the changes by API in other ways than other files do. */
-async function withNumbers(
-  host: Previewer,
-  next: NextConfig,
-  tree: Tree,
-  revision?: number,
-): Promise<NextConfig> {
-  return {
-    ...next,
-    state: { ...next.state, revision, restores: await restoredRevision(host, tree) },
-  };
-}
-
-async function restoredRevision(host: Previewer, tree: Tree): Promise<number | undefined> {
-  const history = await host.ask({ kind: "history" });
+/** Null unless an earlier revision has had these files. */
+async function rollbackTo({ ask, repair, store, configuration }: Previewer, tree: Tree) {
+  const history = await ask({ kind: "history" });
   const revisions = history.kind === "answer" ? (history.value as readonly HistoryRow[]) : [];
-  return firstWithFiles(revisions, digestOf(Buffer.from(treeText(tree))));
-}
-
-/** The rest of the review assumes that all servers merge as this one does. */
-async function mixedVersions(
-  host: Previewer,
-  next: NextConfig | null,
-  changes: TreeChanges,
-): Promise<string[]> {
-  if (changes.size === 0 || host.store.head().version === 0) return [];
-  const names = await host.services.earlierServers();
-  if (names.length === 0) return [];
-  const { state } = host.configuration.state.loaded;
-  const isNewExport = next?.state.exportNumber !== undefined && !isSameExport(state, next.state);
-  // A rollback of zone files alone has no `next`.
-  const tree = changedTree(presentTree(host.stateFolder), changes);
-  if (!isNewExport && (await restoredRevision(host, tree)) === undefined) return [];
-  return [
-    `servers before version 0.4.0 may drop changes by API that an export has taken up, or serve a zone that was deleted since. This review does not show that: upgrade ${listText(names, NAMED_MAX)} first`,
-  ];
+  const restores = firstWithFiles(revisions, digestOf(Buffer.from(treeText(tree))));
+  if (restores === undefined) return null;
+  const pending = (await repair?.isDone()) === false ? [UNRECOVERED] : [];
+  store.poll();
+  const { revision = 0 } = configuration.state.loaded;
+  const { kept, reverted } = doubtLines(store.reader, revisions, [revision, restores]);
+  return { restores, harms: reverted, warnings: [...pending, ...kept] };
 }
 
 /** With the zones that no file names, and with the steered names of the API. */

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The revisions that have led to the one in force, without those that were rolled back. Files are read when needed. */
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+
 import {
   type RevisionConfig,
   type RevisionSource,
@@ -12,17 +11,18 @@ import { EXPORTED_REMOTES } from "../../../resource/address-remote.ts";
 import { resourceOf } from "../../../resource/changes.ts";
 import type { HistoryRow } from "../../../revision/documents.ts";
 import {
-  FILES_FOLDER,
   firstWithFiles,
-  parseTree,
   SHARED_CONFIG_NAME,
   treeChanges,
   wasInForce,
 } from "../../../revision/revision.ts";
 import { EXPORTED_FOLDER } from "../../../store/zone-export.ts";
+import { readKept, treeOf } from "../kept-files.ts";
 
 export interface Ancestor extends RevisionSource {
   readonly number: number;
+  /** Of its list of files. */
+  readonly digest: string;
   /** Null for the oldest one that is kept. */
   parent(): Ancestor | null;
   /** Null if it has errors. */
@@ -31,23 +31,32 @@ export interface Ancestor extends RevisionSource {
   octetsOf(path: string): Buffer;
 }
 
+/** The latest first. A rollback stands for the revision that it has returned to. */
+export function* lineageOf(revisions: readonly HistoryRow[], upTo: number): Generator<HistoryRow> {
+  const row = revisions.findLast((one) => one.number <= upTo && wasInForce(one));
+  if (row === undefined) return;
+  const first = firstWithFiles(revisions, row.tree)!;
+  yield revisions.find(({ number }) => number === first)!;
+  yield* lineageOf(revisions, first - 1);
+}
+
 export function ancestorAt(
   stateFolder: string,
   revisions: readonly HistoryRow[],
   scratch: RevisionSource["scratch"],
   upTo: number,
 ): Ancestor | null {
-  const row = revisions.findLast((one) => one.number <= upTo && wasInForce(one));
+  const [row] = lineageOf(revisions, upTo);
   if (row === undefined) return null;
-  const read = (digest: string): Buffer => readFileSync(join(stateFolder, FILES_FOLDER, digest));
-  const number = firstWithFiles(revisions, row.tree)!;
-  const tree = parseTree(read(row.tree).toString()) ?? new Map<string, string>();
+  const read = (digest: string): Buffer => readKept(stateFolder, digest);
+  const [{ number }, tree] = [row, treeOf(stateFolder, row.tree)];
   const source = { tree, scratch, name: String(number), read: async (one: string) => read(one) };
   let parent: Ancestor | null = null;
   let config: Promise<RevisionConfig | null> | undefined;
   return {
     ...source,
     number,
+    digest: row.tree,
     parent: () => (parent ??= ancestorAt(stateFolder, revisions, scratch, number - 1)),
     config: () => (config ??= readRevisionConfig(source)),
     octetsOf: (path) => (tree.has(path) ? read(tree.get(path)!) : Buffer.alloc(0)),
@@ -87,8 +96,16 @@ export function newExportPoint(one: Ancestor): string | undefined {
   return isSameExport(before!, after!) ? undefined : after!.exportPoint;
 }
 
+/** Each zone asks, and the answer takes a look at all files. */
+const verdicts = new WeakMap<Ancestor, Promise<boolean>>();
+
 /** Whether a revision brings something that only an export of version 0.3.0 writes. */
-export async function isEarlierExport(one: Ancestor): Promise<boolean> {
+export function isEarlierExport(one: Ancestor): Promise<boolean> {
+  if (!verdicts.has(one)) verdicts.set(one, hasExportTraits(one));
+  return verdicts.get(one)!;
+}
+
+async function hasExportTraits(one: Ancestor): Promise<boolean> {
   if (newExportPoint(one) !== undefined) return false;
   const parent = one.parent();
   const isRewritten = (path: string): boolean =>

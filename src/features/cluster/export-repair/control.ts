@@ -1,22 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Looks at all zones after a start, and then at those that change: in a mixed cluster either version may merge them. */
+
 import { reasonOf } from "../../../base/reason.ts";
 import type { StoreChanges } from "../../../desired/store.ts";
 import { ZONES_SCOPE } from "../../../desired/stored-zone-rows.ts";
 import type { Host } from "../../../host/service.ts";
+import { waitUntil } from "../../../host/settled.ts";
 import { apexOf, zoneAt, zoneChanges } from "../../../resource/changes.ts";
 import type { ClusterQuestion, ClusterReply, HistoryRow } from "../../../revision/documents.ts";
-import { STEERING_SCOPE } from "../../../store/steering-rows.ts";
 import type { Put } from "../../../store/transaction.ts";
 import { apexOfScope, FILE_KEY, zoneScope } from "../../../store/zone-rows.ts";
 import type { RepairJob } from "./job.ts";
-import { type Trace, traceOf } from "./traces.ts";
+import { lacksSteering, type Trace, traceOf } from "./traces.ts";
 
 /** Zones that are checked in one tick. */
 const BATCH_MAX = 500;
 /** After a failure, as without a majority. It doubles. Milliseconds. */
 const RETRY_MS = 500;
 const RETRY_MAX_MS = 30_000;
+/** The first ones are usual: at a start there may be no leader yet. */
+const QUIET_FAILURES = 6;
+/** Of the review of a rollback. Milliseconds. */
+const WAIT_MS = 5000;
 
 interface Repairer extends Host {
   ask(question: ClusterQuestion): Promise<ClusterReply>;
@@ -26,6 +31,8 @@ interface Repairer extends Host {
 export interface ExportRepair {
   note(changes: StoreChanges): void;
   tick(): void;
+  /** False if what was found is not written soon. */
+  isDone(): Promise<boolean>;
 }
 
 /** Null unless this server is a voter. */
@@ -36,9 +43,12 @@ export function createExportRepair(host: Repairer): ExportRepair | null {
   let unchecked: Set<string> | null = null;
   let files = configuration.state.loaded.state;
   let [nextAt, failures] = [0, 0];
+  let hasFound = false;
+  const canRun = ({ isConfigured, isRefused, loaded } = configuration.state): boolean =>
+    isConfigured && !isRefused && Boolean(loaded.revision);
   const run = async (): Promise<void> => {
     const { state } = configuration.state.loaded;
-    const hasSteering = unchecked === null && store.reader.hasDeleted(STEERING_SCOPE, "", 0);
+    const isFirst = unchecked === null;
     unchecked ??= new Set(Array.from(state.zones, apexOf));
     if (state !== files) for (const { apex } of zoneChanges(files, state).put) unchecked.add(apex);
     files = state;
@@ -46,12 +56,20 @@ export function createExportRepair(host: Repairer): ExportRepair | null {
     for (const apex of batch) unchecked.delete(apex);
     const zones = batch.flatMap((apex) => zoneAt(state, apex) ?? []);
     const traces = zones.flatMap((zone) => traceOf(host, zone) ?? []);
-    if (traces.length > 0 || hasSteering) await repair(host, traces, hasSteering);
-    if (unchecked?.size === 0) failures = 0;
+    const hasSteering = isFirst && lacksSteering(store.reader, traces);
+    if (traces.length > 0 || hasSteering) {
+      hasFound = true;
+      await repair(host, traces, hasSteering);
+    }
+    if (unchecked?.size === 0) [failures, hasFound] = [0, false];
     nextAt = 0;
   };
   const retry = (error: unknown): void => {
-    log.debug({ reason: reasonOf(error) }, "exported changes cannot be restored yet");
+    const level = failures === QUIET_FAILURES ? "warn" : "debug";
+    log[level](
+      { reason: reasonOf(error) },
+      "what version 0.3.0 has exported cannot be recovered yet",
+    );
     unchecked = null;
     nextAt = now() + Math.min(RETRY_MS * 2 ** failures, RETRY_MAX_MS);
     failures += 1;
@@ -64,9 +82,9 @@ export function createExportRepair(host: Repairer): ExportRepair | null {
         if (apex) unchecked?.add(apex);
       }
     },
+    isDone: () => waitUntil(() => !canRun() || (unchecked !== null && !hasFound), { ms: WAIT_MS }),
     tick() {
-      const { isConfigured, isRefused, loaded } = configuration.state;
-      if (now() < nextAt || !isConfigured || isRefused || !loaded.revision) return;
+      if (now() < nextAt || !canRun()) return;
       nextAt = Number.POSITIVE_INFINITY;
       run().catch(retry);
     },

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Collects the rows that are to be written again. */
+
 import { createScratch } from "../../../compile/revision-files.ts";
 import type { HistoryRow } from "../../../revision/documents.ts";
+import { collectDoubts, putSteeringChecked } from "../../../store/doubt-rows.ts";
 import { openServedStore } from "../../../store/reader.ts";
 import type { Put } from "../../../store/transaction.ts";
 import { ancestorAt } from "./ancestry.ts";
 import { recordRows } from "./records.ts";
 import { settingsRows } from "./settings.ts";
-import { steeringRows } from "./steering.ts";
+import { exportedSteering } from "./steering.ts";
 import type { Trace } from "./traces.ts";
 
 export interface RepairJob {
@@ -23,16 +25,17 @@ export async function exportedRows(stateFolder: string, job: RepairJob): Promise
   try {
     const last = ancestorAt(stateFolder, job.revisions, scratch, job.revision);
     if (last === null) return [];
+    const doubts = collectDoubts(reader);
     const puts = job.hasSteering
-      ? [await steeringRows(reader, last, job.revisions, job.revision)]
+      ? [await exportedSteering(reader, last, job, doubts.add), [putSteeringChecked()]]
       : [];
     for (const { apex, row, lacksRecords } of job.traces) {
-      const records = lacksRecords ? await recordRows(reader, last, apex) : [];
+      const records = lacksRecords ? await recordRows(reader, last, apex, doubts.add) : [];
       // Without its records the zone could not be served.
       if (records !== null)
-        puts.push(records, row ? await settingsRows(reader, last, apex, row) : []);
+        puts.push(records, row ? await settingsRows(reader, last, apex, row, doubts.add) : []);
     }
-    return puts.flat();
+    return [...puts, doubts.puts()].flat();
   } finally {
     reader.close();
     scratch.remove();

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The rows of src/store/zone-past.ts for the exports among the versions of a zone's file. */
+
+import { rmSync } from "node:fs";
 import { fetchZone } from "../../../compile/revision-files.ts";
 import { digestOfZoneFile, scanZoneFile } from "../../../compile/zone.ts";
 import { zoneAt } from "../../../resource/changes.ts";
 import { hasOwnFile } from "../../../resource/roles.ts";
+import type { AddDoubt } from "../../../store/doubt-rows.ts";
 import type { StoreReader } from "../../../store/reader.ts";
 import type { Put } from "../../../store/transaction.ts";
 import { zoneExportOf } from "../../../store/zone-export.ts";
@@ -23,11 +26,23 @@ import {
   readZoneHead,
   zoneScope,
 } from "../../../store/zone-rows.ts";
-import { isChange, rrsetsAt, type ScannedFile, serialIn } from "../../../store/zone-rule.ts";
+import {
+  isChange,
+  rrsetsAt,
+  rrsetText,
+  type ScannedFile,
+  serialIn,
+} from "../../../store/zone-rule.ts";
 import type { Taken } from "../../../store/zone-seen.ts";
 import type { RRset } from "../../../zone/records.ts";
 import { serialNewer } from "../../../zone/serial.ts";
-import { type Ancestor, firstWith, isExportedPath, writtenSerial } from "./ancestry.ts";
+import {
+  type Ancestor,
+  firstWith,
+  isEarlierExport,
+  isExportedPath,
+  writtenSerial,
+} from "./ancestry.ts";
 import { deletedAt } from "./traces.ts";
 
 interface FileVersion {
@@ -40,6 +55,7 @@ export async function recordRows(
   reader: StoreReader,
   last: Ancestor,
   apex: string,
+  doubt: AddDoubt,
 ): Promise<Put[] | null> {
   const scope = zoneScope(apex);
   const head = readZoneHead(reader, scope);
@@ -52,39 +68,34 @@ export async function recordRows(
   const stored = new Map(Array.from(past.taken(), ({ key, text }) => [key, text]));
   const taken = new Map<string, Taken[]>();
   const ttls = new Set<number>();
-  /** The version that has deleted the rows of the export before, or a later one. */
-  let mergedAt = 0;
+  let after: ScannedFile | null | undefined;
   for (const [i, version] of versions.entries()) {
-    const earlier = versions[i - 1];
-    const isLast = version === newest;
-    const likeness = likenessOf(earlier, version, head.serial);
-    if (likeness === "edit") continue;
-    const [before, after] = [earlier && (await scan(earlier, apex)), await scan(version, apex)];
-    if (before === null || after === null) continue;
+    const before = after;
+    after = await scan(version, apex);
+    const isExported = await isExport(versions[i - 1], version, head.serial);
+    if (before === null || after === null || !(before || isExported)) continue;
     const origin = {
       serial: serialIn(after)!,
       replaced: before ? serialIn(before) : null,
       version: head.fileVersion - (versions.length - i),
     };
     // Only of the last merge is it known which rows it has deleted.
-    const isExact = isLast && version.revision.number === head.file.revision;
+    const isExact = version === newest && version.revision.number === head.file.revision;
     const since = isExact ? head.fileVersion - 1 : deletedAt(reader, apex);
-    let oldest: number | undefined;
     for (const key of reader.keysBetween(scope, RRSET_KEYS, since)) {
       const base = rrsetIn(before, key);
       const row = { ...rrsetIn(after, key), base: baseOf(base) };
       if (!isChange(row)) continue;
-      const writtenAt = reader.get({ scope, key })?.version ?? 0;
-      const isSure = likeness === "export" || isExact || row.base === "";
-      if (!isSure && writtenAt <= mergedAt) continue;
-      oldest = Math.min(writtenAt, oldest ?? writtenAt);
       const known = taken.get(key) ?? decodeTaken(key, stored.get(key) ?? null, lacks);
-      if (known.some(({ serial }) => serial === null || !serialNewer(origin.serial, serial)))
-        continue;
+      const isRecorded = known.some(
+        ({ serial }) => serial === null || !serialNewer(origin.serial, serial),
+      );
+      if (isRecorded && (isExported || stored.has(key))) continue;
+      doubt(version.revision.digest, isExported ? "kept" : "reverted", rrsetText(row));
+      if (!isExported) continue;
       taken.set(key, [...known, { ...origin, row }]);
       ttls.add(base.ttl);
     }
-    mergedAt = Math.max(mergedAt, oldest ?? 0);
   }
   return [
     putKnownFile(scope, past, digest, lacks),
@@ -108,26 +119,29 @@ async function pathIn(revision: Ancestor, apex: string): Promise<string | null> 
   return zone && hasOwnFile(zone) ? config.pathOf(zone) : null;
 }
 
-/** `served`: the serial by now. */
-function likenessOf(
+/** In doubt it is an edit, which a rollback takes back as version 0.3.0 did. `served`: the serial by now. */
+async function isExport(
   earlier: FileVersion | undefined,
   { revision, path }: FileVersion,
   served: number,
-): "export" | "maybe" | "edit" {
-  if (earlier === undefined) return isExportedPath(path) ? "export" : "edit";
+): Promise<boolean> {
+  if (earlier === undefined) return isExportedPath(path);
   const [before, after] = [earlier.revision.octetsOf(earlier.path), revision.octetsOf(path)];
   const point = zoneExportOf(after)?.point;
-  if (point !== undefined) return point === zoneExportOf(before)?.point ? "edit" : "export";
+  if (point !== undefined) return point !== zoneExportOf(before)?.point;
   const [from, to] = [writtenSerial(before), writtenSerial(after)];
-  // An export has a serial that was served, and is served with the next one.
-  if (to === null || !serialNewer(served, to)) return "edit";
-  if (from === null) return "export";
-  // So a second export is two ahead at least, where an editor mostly adds one.
-  return serialNewer(to, (from + 1) >>> 0) ? "maybe" : "edit";
+  // An export has a new serial that was served, and is served with the next one.
+  if (to === null || to === from || !serialNewer(served, to)) return false;
+  return from === null || isEarlierExport(revision);
 }
 
-const scan = async ({ revision, path }: FileVersion, apex: string): Promise<ScannedFile | null> =>
-  scanZoneFile(apex, await fetchZone(revision, path));
+/** The disk need not have room for all versions. */
+async function scan({ revision, path }: FileVersion, apex: string): Promise<ScannedFile | null> {
+  const file = await fetchZone(revision, path);
+  const scanned = scanZoneFile(apex, file);
+  rmSync(file, { force: true });
+  return scanned;
+}
 
 function rrsetIn(file: ScannedFile | undefined, key: string): RRset {
   const { owner, type } = nameOfKey(key);

@@ -8,6 +8,7 @@ import { EXPORTED_REMOTES } from "../../../resource/address-remote.ts";
 import { zoneAt } from "../../../resource/changes.ts";
 import { isSecondary } from "../../../resource/roles.ts";
 import type { Zone } from "../../../resource/types.ts";
+import type { AddDoubt } from "../../../store/doubt-rows.ts";
 import { versionAt } from "../../../store/history-rows.ts";
 import type { StoreReader } from "../../../store/reader.ts";
 import type { Put } from "../../../store/transaction.ts";
@@ -24,6 +25,7 @@ export async function settingsRows(
   last: Ancestor,
   apex: string,
   row: StoredZone,
+  doubt: AddDoubt,
 ): Promise<Put[]> {
   for (const one of configurations(last)) {
     const config = await one.config();
@@ -35,6 +37,7 @@ export async function settingsRows(
       ? await isExportedSecondary(reader, one, zone)
       : isExportedPath(config.pathOf(zone));
     if (!isExported) break;
+    doubt(one.digest, "kept", `the settings of ${apex}`);
     const files = { ...config.state, revision: one.number };
     return [
       putStoredZone(

@@ -1,44 +1,44 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The steering of exports that other revisions have followed. Until then its rows remain (`rememberEnded`). */
 
-import { keyOf, type Override, resourceKinds } from "../../../resource/overlay/keys.ts";
+import { readRevisionConfig } from "../../../compile/revision-files.ts";
+import {
+  keyOf,
+  type Override,
+  resourceKinds,
+  resourceText,
+} from "../../../resource/overlay/keys.ts";
 import { settleRow } from "../../../resource/overlay/settle.ts";
 import { isSame, rowValueIn } from "../../../resource/overlay/three-way.ts";
 import { baseOf, type View, viewOfFiles } from "../../../resource/overlay/view.ts";
 import { writtenRows } from "../../../resource/written.ts";
 import type { HistoryRow } from "../../../revision/documents.ts";
 import { firstWithFiles } from "../../../revision/revision.ts";
+import type { AddDoubt } from "../../../store/doubt-rows.ts";
 import type { StoreReader } from "../../../store/reader.ts";
 import { readOverrides, STEERING_SCOPE, steeringWrites } from "../../../store/steering-rows.ts";
 import type { Put } from "../../../store/transaction.ts";
 import { type Ancestor, configurations, isEarlierExport } from "./ancestry.ts";
 
-export async function steeringRows(
+export async function exportedSteering(
   reader: StoreReader,
   last: Ancestor,
-  revisions: readonly HistoryRow[],
-  revision: number,
+  { revisions, revision }: { readonly revisions: readonly HistoryRow[]; readonly revision: number },
+  doubt: AddDoubt,
 ): Promise<Put[]> {
   // The API may have deleted since what that rollback has given back.
   const wasRolledBack = ({ number }: Ancestor): boolean =>
     revisions.some(
       (one) => one.number > number && (firstWithFiles(revisions, one.tree) ?? number) < number,
     );
-  const exports: Ancestor[] = [];
-  for (const one of configurations(last))
-    if (
-      one.number < revision &&
-      one.parent() &&
-      !wasRolledBack(one) &&
-      (await isEarlierExport(one))
-    )
-      exports.push(one);
-  const files = exports.length > 0 && (await viewOf(last, revision));
+  const files = await viewOf(last, revision);
   if (!files) return [];
   const overrides = readOverrides(reader);
   const texts = reader.keysBetween(STEERING_SCOPE, "", 0);
   const rows = new Map<string, Override>();
-  for (const one of exports) {
+  for (const one of configurations(last)) {
+    if (one.number >= revision || !one.parent()) continue;
+    const isExported = !wasRolledBack(one) && (await isEarlierExport(one));
     const [before, after] = [await viewOf(one.parent()!), await viewOf(one)];
     if (!before || !after) continue;
     const origin = { exportNumber: after.state.exportNumber ?? 0, revision: one.number };
@@ -50,6 +50,8 @@ export async function steeringRows(
       const { taken = [], ...row } =
         rows.get(text) ?? rowBeside(files, text, overrides.rows.get(text));
       if (taken.some((later) => (later.revision ?? 0) <= one.number)) continue;
+      doubt(one.digest, isExported ? "kept" : "reverted", resourceText(key));
+      if (!isExported) continue;
       rows.set(text, {
         ...row,
         taken: [{ ...origin, base: baseOf(before, key, value), value }, ...taken],
@@ -60,7 +62,8 @@ export async function steeringRows(
 }
 
 async function viewOf(one: Ancestor, revision = one.number): Promise<View | null> {
-  const config = await one.config();
+  // `one.config` would keep those of all revisions in memory.
+  const config = await readRevisionConfig(one);
   const restores = revision === one.number ? undefined : one.number;
   return (
     config &&

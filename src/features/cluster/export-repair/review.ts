@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What a review says of the revisions that version 0.3.0 has merged, or may merge. */
+import { listText } from "../../../base/list-text.ts";
+import { isSameExport } from "../../../config/export-mark.ts";
+import type { Host } from "../../../host/service.ts";
+import type { DesiredState } from "../../../resource/types.ts";
+import type { HistoryRow } from "../../../revision/documents.ts";
+import { DOUBTS_MAX, type Doubts, readDoubts } from "../../../store/doubt-rows.ts";
+import type { StoreReader } from "../../../store/reader.ts";
+import { lineageOf } from "./ancestry.ts";
+
+/** Servers in a line. */
+const NAMED_MAX = 10;
+
+const REASONS: Readonly<Record<keyof Doubts, string>> = {
+  kept: "kept as exported, with any edits that you made to them in that export. Version 0.3.0 has deleted the API's own values",
+  reverted:
+    "taken back, but the change may be the API's. Version 0.3.0 has not recorded whether it was exported or edited",
+};
+
+export const UNRECOVERED =
+  "what version 0.3.0 has exported is not recovered yet, so a rollback now may drop changes by API";
+
+/** `from`, `to`: the revision in force, and the one that a rollback returns to. */
+export function doubtLines(
+  reader: StoreReader,
+  revisions: readonly HistoryRow[],
+  [from, to]: readonly [from: number, to: number],
+): Doubts {
+  const staying = new Set(lineageOf(revisions, to));
+  const lines: Doubts = { kept: [], reverted: [] };
+  for (const row of lineageOf(revisions, from).filter((one) => !staying.has(one))) {
+    const doubts = readDoubts(reader, row.tree);
+    for (const kind of ["kept", "reverted"] as const) {
+      const names = doubts[kind].slice(0, DOUBTS_MAX).join(", ");
+      const more = doubts[kind].length > DOUBTS_MAX ? " and others" : "";
+      if (names) lines[kind].push(`${names}${more} of revision ${row.number}: ${REASONS[kind]}`);
+    }
+  }
+  return lines;
+}
+
+/** The rest of the review assumes that all servers merge as this one does. `next`: if the configuration changes. */
+export async function mixedVersions(
+  { store, services, configuration }: Host,
+  next: DesiredState | undefined,
+  isRollback: boolean,
+): Promise<string[]> {
+  const { state } = configuration.state.loaded;
+  const isNewExport = next?.exportNumber !== undefined && !isSameExport(state, next);
+  if (!(isNewExport || isRollback) || store.head().version === 0) return [];
+  const names = await services.earlierServers();
+  if (names.length === 0) return [];
+  return [
+    `servers before version 0.4.0 may drop changes by API that an export has taken up, or serve a zone that was deleted since. This review does not show that: upgrade ${listText(names, NAMED_MAX)} first`,
+  ];
+}

@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads the files of this server's revisions by their digests. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { FILES_FOLDER, type FileDigest, parseTree, type Tree } from "../../revision/revision.ts";
+import { digestOf } from "./thread/files.ts";
+
+export function treeOf(folder: string, digest: FileDigest): Tree {
+  return parseTree(readKept(folder, digest).toString()) ?? new Map();
+}
+
+export function readKept(folder: string, digest: FileDigest): Buffer {
+  if (digest === "") return Buffer.alloc(0);
+  const octets = ofKept(() => readFileSync(join(folder, FILES_FOLDER, digest)));
+  if (digestOf(octets) !== digest) throw new Error(`the file with the digest ${digest} is damaged`);
+  return octets;
+}
+
+/** A follower gets no files of earlier revisions. */
+export function ofKept<T>(look: () => T): T {
+  try {
+    return look();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+    throw new Error("this server does not have the files of both revisions: ask another one");
+  }
+}
