@@ -97,7 +97,7 @@ export async function reloadAll({
     ...(empty.length === 0
       ? []
       : [`secondary zones that wait for their first transfer: ${empty.length}`]),
-    ...resignedLater(core.zones.unsettled.values()),
+    ...resignedLater(core),
     ...(await review.take()),
     ...takeOverridden(loop),
     ...revisionNotes(loaded.revision, faults),
@@ -111,7 +111,7 @@ export async function reloadAll({
 const NAMED_MAX = 20;
 
 /** `replaceSignatures` takes effect with a transfer, and a reload waits for none. */
-function hasOldSignatures({ zone, faults }: ZoneRecord): boolean {
+function hasOldSignatures({ zone, faults }: Pick<ZoneRecord, "zone" | "faults">): boolean {
   const errors = errorsOf(faults);
   const replaces = typeof zone.dnssec === "object" && zone.dnssec.replacesSignatures === true;
   return (
@@ -122,8 +122,14 @@ function hasOldSignatures({ zone, faults }: ZoneRecord): boolean {
   );
 }
 
-function resignedLater(records: Iterable<ZoneRecord>): string[] {
-  const apexes = [...records].filter(hasOldSignatures).map(({ zone }) => zone.apex);
+function resignedLater({ zones, signingFaults }: Loop["core"]): string[] {
+  // A version that was served before its signing began has no faults of its own.
+  const served = [...signingFaults].flatMap(([apex, fault]) => {
+    const zone = zones.get(apex)?.zone;
+    return zone ? { zone, faults: [fault] } : [];
+  });
+  const found = [...zones.unsettled.values(), ...served].filter(hasOldSignatures);
+  const apexes = [...new Set(found.map(({ zone }) => zone.apex))];
   const note = "the signatures of the primary are replaced after the next transfer";
   return apexes.length === 0 ? [] : [`${listText(apexes, NAMED_MAX)}: ${note}`];
 }

@@ -302,13 +302,20 @@ test("signatures are replaced when a primary that was down returns", options, as
     zones: { [APEX]: { primaries: ["old"], dnssec, allowTransfer } },
   });
   const site = createSite(t, sections());
-  await startTestDaemon(site);
+  const secondary = await startTestDaemon(site);
   await until("it is served as it comes", async () => has(/ NSEC3 /)(await transferOf(own)));
   await first.stop();
   site.configure(sections("own"));
-  const { code, out, err } = await runVerb(site, "reload");
-  assert.equal(code, 0, err);
-  assert.match(out, /replaced after the next transfer/);
+  const reloadWarns = () =>
+    until("a reload says what is left", async () => {
+      const { code, out, err } = await runVerb(site, "reload");
+      assert.equal(code, 0, err);
+      return /replaced after the next transfer/.test(out);
+    });
+  await reloadWarns();
+  await secondary.stop();
+  await startTestDaemon(site);
+  await reloadWarns();
   await startTestDaemon(primary);
   await until("it is signed here", async () => has(/ IN NSEC /)(await transferOf(own)));
 });

@@ -205,7 +205,8 @@ test("edits under 0.3.0 are rolled back, and the review names what is in doubt",
 test("a voter that is stopped throughout the upgrade counts as one of 0.3.0", {
   skip,
 }, async (t) => {
-  const { cluster, old, run, allServe } = await openCluster(t, NAMES);
+  const { cluster, site, old, run, allServe } = await openCluster(t, NAMES);
+  site.write("zone", zoneText(1));
   await run("a", apply("."));
   await until("changes are taken", () => run("a", addZone("shop")));
   await Promise.all(NAMES.map((name) => cluster.end(name, "SIGTERM")));
