@@ -185,8 +185,11 @@ test("edits under 0.3.0 are rolled back, and the review names what is in doubt",
   await all("export out", apply("out"));
   await allServe({ changed: ip(10) });
   await all(`endpoint set web/a v4=${ip(41)}`, "export out --force");
+  // Neither line makes a revision an export when it goes.
+  replace("out/zone", /^/, "; edited\n$TTL 60\n");
   await edit(100, 11);
   await all(set("changed", 12));
+  replace("out/zone", /^.*\n.*\n/, "");
   await edit(200, 13);
   await all(set("other", 14));
   old.clear();

@@ -6,17 +6,8 @@ import {
   type RevisionSource,
   readRevisionConfig,
 } from "../../../compile/revision-files.ts";
-import { exportMarkOf, isSameExport } from "../../../config/export-mark.ts";
-import { EXPORTED_REMOTES } from "../../../resource/address-remote.ts";
-import { resourceOf } from "../../../resource/changes.ts";
 import type { HistoryRow } from "../../../revision/documents.ts";
-import {
-  firstWithFiles,
-  SHARED_CONFIG_NAME,
-  treeChanges,
-  wasInForce,
-} from "../../../revision/revision.ts";
-import { EXPORTED_FOLDER } from "../../../store/zone-export.ts";
+import { firstWithFiles, SHARED_CONFIG_NAME, wasInForce } from "../../../revision/revision.ts";
 import { readKept, treeOf } from "../kept-files.ts";
 
 export interface Ancestor extends RevisionSource {
@@ -75,52 +66,4 @@ export function* configurations(last: Ancestor | null): Generator<Ancestor> {
   const first = firstWith(last, SHARED_CONFIG_NAME);
   yield first;
   yield* configurations(first.parent());
-}
-
-const FIRST_LINE = /^\S*\. \d+ IN SOA \S*\. \S*\. (\d+)(?: \d+){4}\r?\n/;
-const FIRST_LINE_SIZE_MAX = 4096;
-
-/** Null unless a zone file begins as version 0.3.0 writes it, which adds no other mark. */
-export function writtenSerial(octets: Buffer): number | null {
-  const found = FIRST_LINE.exec(octets.toString("latin1", 0, FIRST_LINE_SIZE_MAX));
-  return found && Number(found[1]);
-}
-
-export const isExportedPath = (path: string): boolean => path.startsWith(`${EXPORTED_FOLDER}/`);
-
-/** Of a numbered export that this revision brings. */
-export function newExportPoint(one: Ancestor): string | undefined {
-  const [before, after] = [one.parent(), one].map((at) =>
-    at ? exportMarkOf(at.octetsOf(SHARED_CONFIG_NAME)) : {},
-  );
-  return isSameExport(before!, after!) ? undefined : after!.exportPoint;
-}
-
-/** Each zone asks, and the answer takes a look at all files. */
-const verdicts = new WeakMap<Ancestor, Promise<boolean>>();
-
-/** Whether a revision brings something that only an export of version 0.3.0 writes. */
-export function isEarlierExport(one: Ancestor): Promise<boolean> {
-  if (!verdicts.has(one)) verdicts.set(one, hasExportTraits(one));
-  return verdicts.get(one)!;
-}
-
-async function hasExportTraits(one: Ancestor): Promise<boolean> {
-  if (newExportPoint(one) !== undefined) return false;
-  const parent = one.parent();
-  const isRewritten = (path: string): boolean =>
-    writtenSerial(one.octetsOf(path)) !== null &&
-    (parent?.tree.has(path) ? writtenSerial(parent.octetsOf(path)) === null : isExportedPath(path));
-  if (
-    treeChanges(parent?.tree ?? new Map(), one.tree)
-      .keys()
-      .some(isRewritten)
-  )
-    return true;
-  if (!one.octetsOf(SHARED_CONFIG_NAME).includes(EXPORTED_REMOTES)) return false;
-  const [before, after] = [(await parent?.config())?.state, (await one.config())?.state];
-  if (!after) return false;
-  return after.remotes.some(
-    ({ id }) => id.startsWith(EXPORTED_REMOTES) && !resourceOf(before?.remotes ?? [], id),
-  );
 }

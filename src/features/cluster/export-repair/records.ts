@@ -36,13 +36,8 @@ import {
 import type { Taken } from "../../../store/zone-seen.ts";
 import type { RRset } from "../../../zone/records.ts";
 import { serialNewer } from "../../../zone/serial.ts";
-import {
-  type Ancestor,
-  firstWith,
-  isEarlierExport,
-  isExportedPath,
-  writtenSerial,
-} from "./ancestry.ts";
+import { type Ancestor, firstWith } from "./ancestry.ts";
+import { isEarlierExport, isExportedPath, mayBeWritten, writtenSoa } from "./recognition.ts";
 import { deletedAt } from "./traces.ts";
 
 interface FileVersion {
@@ -72,7 +67,7 @@ export async function recordRows(
   for (const [i, version] of versions.entries()) {
     const before = after;
     after = await scan(version, apex);
-    const isExported = await isExport(versions[i - 1], version, head.serial);
+    const isExported = await isExport(reader, versions[i - 1], version);
     if (before === null || after === null || !(before || isExported)) continue;
     const origin = {
       serial: serialIn(after)!,
@@ -119,20 +114,19 @@ async function pathIn(revision: Ancestor, apex: string): Promise<string | null> 
   return zone && hasOwnFile(zone) ? config.pathOf(zone) : null;
 }
 
-/** In doubt it is an edit, which a rollback takes back as version 0.3.0 did. `served`: the serial by now. */
+/** In doubt it is an edit, which a rollback takes back as version 0.3.0 did. */
 async function isExport(
+  reader: StoreReader,
   earlier: FileVersion | undefined,
   { revision, path }: FileVersion,
-  served: number,
 ): Promise<boolean> {
   if (earlier === undefined) return isExportedPath(path);
   const [before, after] = [earlier.revision.octetsOf(earlier.path), revision.octetsOf(path)];
   const point = zoneExportOf(after)?.point;
   if (point !== undefined) return point !== zoneExportOf(before)?.point;
-  const [from, to] = [writtenSerial(before), writtenSerial(after)];
-  // An export has a new serial that was served, and is served with the next one.
-  if (to === null || to === from || !serialNewer(served, to)) return false;
-  return from === null || isEarlierExport(revision);
+  const had = writtenSoa(before);
+  if (!mayBeWritten(reader, after) || had?.serial === writtenSoa(after)?.serial) return false;
+  return (had === null && earlier.path !== path) || isEarlierExport(reader, revision);
 }
 
 /** The disk need not have room for all versions. */

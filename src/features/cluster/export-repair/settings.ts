@@ -12,13 +12,8 @@ import type { AddDoubt } from "../../../store/doubt-rows.ts";
 import { versionAt } from "../../../store/history-rows.ts";
 import type { StoreReader } from "../../../store/reader.ts";
 import type { Put } from "../../../store/transaction.ts";
-import {
-  type Ancestor,
-  configurations,
-  isEarlierExport,
-  isExportedPath,
-  newExportPoint,
-} from "./ancestry.ts";
+import { type Ancestor, configurations } from "./ancestry.ts";
+import { isEarlierExport, isExportedPath, newExportPoint } from "./recognition.ts";
 
 export async function settingsRows(
   reader: StoreReader,
@@ -59,5 +54,5 @@ async function isExportedSecondary(
   if (!row || (row.value && !transfer.primaries.some((id) => id.startsWith(EXPORTED_REMOTES))))
     return false;
   const point = newExportPoint(one);
-  return point === undefined ? isEarlierExport(one) : row.version > versionAt(point);
+  return point === undefined ? isEarlierExport(reader, one) : row.version > versionAt(point);
 }

@@ -18,7 +18,8 @@ import type { AddDoubt } from "../../../store/doubt-rows.ts";
 import type { StoreReader } from "../../../store/reader.ts";
 import { readOverrides, STEERING_SCOPE, steeringWrites } from "../../../store/steering-rows.ts";
 import type { Put } from "../../../store/transaction.ts";
-import { type Ancestor, configurations, isEarlierExport } from "./ancestry.ts";
+import { type Ancestor, configurations } from "./ancestry.ts";
+import { isEarlierExport } from "./recognition.ts";
 
 export async function exportedSteering(
   reader: StoreReader,
@@ -38,7 +39,7 @@ export async function exportedSteering(
   const rows = new Map<string, Override>();
   for (const one of configurations(last)) {
     if (one.number >= revision || !one.parent()) continue;
-    const isExported = !wasRolledBack(one) && (await isEarlierExport(one));
+    const isExported = !wasRolledBack(one) && (await isEarlierExport(reader, one));
     const [before, after] = [await viewOf(one.parent()!), await viewOf(one)];
     if (!before || !after) continue;
     const origin = { exportNumber: after.state.exportNumber ?? 0, revision: one.number };
