@@ -19,7 +19,7 @@ import { isAwaited, type ZoneRecord } from "../reconcile/state.ts";
 import type { ChangedFiles } from "../reload/changed-files.ts";
 import { type Configuration, NEEDS_RESTART } from "../reload/configuration.ts";
 import { changedMembers, hasLargeFolders } from "../reload/large-folders.ts";
-import { isSecondary } from "../resource/roles.ts";
+import { replacesSignatures } from "../resource/signing.ts";
 import type { EditReview } from "./review-edits.ts";
 
 /** How long an order may take before the reply says that it is still running. Milliseconds. */
@@ -113,10 +113,8 @@ const NAMED_MAX = 20;
 /** `replaceSignatures` takes effect with a transfer, and a reload waits for none. */
 function hasOldSignatures({ zone, faults }: Pick<ZoneRecord, "zone" | "faults">): boolean {
   const errors = errorsOf(faults);
-  const replaces = typeof zone.dnssec === "object" && zone.dnssec.replacesSignatures === true;
   return (
-    replaces &&
-    isSecondary(zone) &&
+    replacesSignatures(zone) &&
     errors.length > 0 &&
     errors.every(({ key }) => key === "DNSSEC_SOURCE_SIGNED")
   );

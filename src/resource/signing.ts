@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What `dnssec` in the settings of a zone stands for. Needs no schema, so a start can use it. */
+import { isSecondary } from "./roles.ts";
 import { suggestionText } from "./suggest.ts";
 import type { SigningPolicy, Zone } from "./types.ts";
 
@@ -54,3 +55,7 @@ export function readDnssec(
 export function isToBeSigned({ dnssec }: Dnssec): boolean {
   return dnssec !== undefined && dnssec !== "off";
 }
+
+/** The signatures of its primary are dropped from each transfer. */
+export const replacesSignatures = (zone: Zone): boolean =>
+  typeof zone.dnssec === "object" && zone.dnssec.replacesSignatures === true && isSecondary(zone);

@@ -9,7 +9,7 @@ import { Type } from "../dns/iana.ts";
 import { nameToText } from "../dns/names.ts";
 import { apexOf, zoneAt } from "../resource/changes.ts";
 import { isPrimary, isSecondary } from "../resource/roles.ts";
-import { isToBeSigned } from "../resource/signing.ts";
+import { isToBeSigned, replacesSignatures } from "../resource/signing.ts";
 import { changedNames } from "../resource/steered-names.ts";
 import type { AccessRule, DesiredState, Zone } from "../resource/types.ts";
 import { createHiddenNames, type IsZone } from "./hidden-names.ts";
@@ -21,6 +21,8 @@ const NAMED_MAX = 5;
 const HIDING_MAX = 20;
 const REFUSED = "secondaries are refused, because steered names need `transferSteered: flatten`";
 const STAYS_SIGNED = "the zone stays signed until it gets `dnssec: off`";
+const KEEPS_KEYS =
+  "signed versions of the primary are refused until `azimuth dnssec forget` has dropped the keys here";
 
 /** `changes.put` may have unchanged zones. Zones with the same harm share a line. `all`: if `before` is an excerpt. */
 export function reviewZones(
@@ -61,6 +63,9 @@ export function idleSettings(
     return [
       ...(isRefused ? [REFUSED] : []),
       ...(isUnset && served.isSigned(zone.apex) ? [STAYS_SIGNED] : []),
+      ...(old && replacesSignatures(old) && isSecondary(zone) && !replacesSignatures(zone)
+        ? [KEEPS_KEYS]
+        : []),
     ];
   });
 }

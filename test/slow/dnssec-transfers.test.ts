@@ -318,4 +318,6 @@ test("signatures are replaced when a primary that was down returns", options, as
   await reloadWarns();
   await startTestDaemon(primary);
   await until("it is signed here", async () => has(/ IN NSEC /)(await transferOf(own)));
+  site.configure(sections());
+  assert.match((await runVerb(site, "reload")).out, /refused until `azimuth dnssec forget`/);
 });
