@@ -191,5 +191,7 @@ function laterChange({ host, change }: Undo, apex: string): string | null {
   // One that is not served has no serial, and has taken no changes.
   const raises =
     now?.role === "primary" && now.serial !== 0 ? (now.serial - change.zone!.serial) >>> 0 : 0;
-  return raises > steps ? "the records of the zone have changed since" : null;
+  return raises > steps
+    ? "the serial of the zone has risen since, so its records may have changed"
+    : null;
 }
