@@ -54,6 +54,7 @@ const report = z
       .optional()
       .describe("Before the first revision: up to 100 zones of its own files."),
     ended: texts.optional().describe("What its first revision removed from its own files."),
+    version: text.optional().describe("Of the program. Before 0.4.0 only `digest` has it."),
   })
   .optional()
   .describe("Not given by earlier versions.");

@@ -55,6 +55,8 @@ export interface ServerReport {
   readonly ownZones?: readonly string[] | undefined;
   /** What its first revision has ended of those files. */
   readonly ended?: readonly string[] | undefined;
+  /** Of the program. Before 0.4.0 only `digest` has it. */
+  readonly version?: string | undefined;
 }
 
 export interface ZoneSerial {

@@ -9,6 +9,7 @@ import { watchCertificates } from "../../reload/expiries.ts";
 import type { ClusterQuestion, ClusterReply, PromotionDocument } from "../../revision/documents.ts";
 import type { Tree, TreeChanges } from "../../revision/revision.ts";
 import type { ServerReport } from "../../revision/served.ts";
+import { version } from "../../system/version.ts";
 import type { LastGood } from "../../threads/messages.ts";
 import { service as drainService } from "../drain/service.ts";
 import { service as resourceService } from "../resources/service.ts";
@@ -138,7 +139,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
       ...warned("cluster", [...(signedZones?.warnings() ?? []), ...load.warnings()]),
       ...(await ofFleet()),
     ],
-    reportPart: () => ownZones(host),
+    reportPart: () => ({ version, ...ownZones(host) }),
     standing: cluster.standing,
     role: cluster.role,
     awaitsFirstRows: () => Boolean(configuration.state.loaded.revision) && firstRows(),

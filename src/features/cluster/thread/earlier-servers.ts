@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The voters and followers that were last seen with a release before 0.4.0. Those merge files with the changes by
- * API in another way. A server reports no version while it is stopped or compiles, so the names are kept in a file.
+ * API in another way. A server reports no version while it is stopped, so the names are kept in a file.
  *
  * Those releases do not write it. So a server with a revision and without the file has just been upgraded, and
  * counts all others until it has seen their versions.
@@ -74,7 +74,7 @@ export function openEarlierServers(
     const listed = new Set(servers.map(({ name }) => name));
     const next = new Set([...known].filter((name) => trouble !== "" || listed.has(name)));
     for (const { name, report } of servers) {
-      const version = report?.digest?.version;
+      const version = report?.version ?? report?.digest?.version;
       if (name === cluster.name || (version && !EARLIER.test(version))) {
         next.delete(name);
         upgraded?.add(name);
