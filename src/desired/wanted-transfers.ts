@@ -16,6 +16,7 @@ import type {
 } from "../dataplane/transfer-link.ts";
 import { typeNumber } from "../dns/iana.ts";
 import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
+import { replacesSignatures } from "../resource/signing.ts";
 import { packedNames } from "../resource/steered-names.ts";
 import type { DesiredState, Policy, Zone } from "../resource/types.ts";
 import { type Choice, choiceOf, flattenedRdatas, isFlattened } from "../steer/flatten.ts";
@@ -49,8 +50,7 @@ function wantedZones(state: DesiredState, zones: Iterable<Zone>): readonly Wante
     steered: zone.steered.length > 0,
     ...(zone.steered.length > 0 ? { steeredNames: zone.steered } : {}),
     ...(zone.strict === true ? { strict: true } : {}),
-    ...(typeof zone.dnssec === "object" &&
-      zone.dnssec.replacesSignatures && { dropsSignatures: true as const }),
+    ...(replacesSignatures(zone) && { dropsSignatures: true as const }),
     ...(zone.isFromStore === true ? { isFromStore: true } : {}),
     ...(zone.forward === undefined ? {} : { forward: zone.forward }),
     flattened: isFlattened(zone) ? flatten(zone, choiceFor) : NOT_FLATTENED,

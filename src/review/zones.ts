@@ -63,9 +63,6 @@ export function idleSettings(
     return [
       ...(isRefused ? [REFUSED] : []),
       ...(isUnset && served.isSigned(zone.apex) ? [STAYS_SIGNED] : []),
-      ...(old && replacesSignatures(old) && isSecondary(zone) && !replacesSignatures(zone)
-        ? [KEEPS_KEYS]
-        : []),
     ];
   });
 }
@@ -182,11 +179,15 @@ function ruleText({ prefix, key }: AccessRule): string {
 
 function signingHarms(old: Zone | undefined, zone: Zone, served: ServedNames): string[] {
   const policy = typeof zone.dnssec === "object" ? zone.dnssec : null;
-  const isReplaced = policy?.replacesSignatures && !policy.awaitsImport && isSecondary(zone);
+  const isReplaced = replacesSignatures(zone) && !policy?.awaitsImport;
   if (isReplaced && old !== undefined && typeof old.dnssec !== "object")
     return ["validators reject the new signatures until the parent has a DS for their key"];
-  if (zone.dnssec !== "off" || old?.dnssec === "off" || !served.isSigned(zone.apex)) return [];
-  return ["the parent is asked to remove the DS, and the zone then stops validating"];
+  const isDropped =
+    old && replacesSignatures(old) && isSecondary(zone) && !replacesSignatures(zone);
+  const harms = isDropped ? [KEEPS_KEYS] : [];
+  if (zone.dnssec === "off" && old?.dnssec !== "off")
+    harms.push("the parent is asked to remove the DS, and the zone then stops validating");
+  return harms.length > 0 && served.isSigned(zone.apex) ? harms : [];
 }
 
 /** The zones whose records after a change are neither in the table nor in a file. */
