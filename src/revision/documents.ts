@@ -76,6 +76,8 @@ export interface ChangeRequest {
   readonly contents: readonly Uint8Array[];
   /** In place of `files`: those of this revision. Only for the cluster thread of the same process. */
   readonly filesOf?: number;
+  /** See `Revision`. The cluster thread sets it. */
+  readonly isUpgraded?: boolean;
   /** Only a part of the clients gets it at first. */
   readonly staged?: StagesRequest | undefined;
   /** It may break changes by API. Only given if it does: version 0.2.0 refuses the field. */

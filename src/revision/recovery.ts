@@ -62,8 +62,17 @@ function revisionsAfter(
   if (current === undefined) return revisions;
   const reason = `recovery on ${name}, with the files of revision ${current.number}`;
   const number = Math.max(revision, revisions.at(-1)!.number + 1);
+  const { isUpgraded } = current;
   return pruneRevisions([
     ...revisions,
-    { number, atMs, author, reason, request, tree: current.tree },
+    {
+      number,
+      atMs,
+      author,
+      reason,
+      request,
+      tree: current.tree,
+      ...(isUpgraded && { isUpgraded }),
+    },
   ]);
 }

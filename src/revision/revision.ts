@@ -21,6 +21,8 @@ export interface Revision {
   readonly rollout?: Rollout;
   /** See `restoredBy`. Only for followers, which do not get the earlier revisions. */
   readonly restores?: number;
+  /** No server ran a release before 0.4.0 when it was made. */
+  readonly isUpgraded?: true;
 }
 
 export const wasInForce = ({ rollout }: { readonly rollout?: Pick<Rollout, "percent"> }): boolean =>
@@ -41,6 +43,8 @@ export const SHARED_CONFIG_NAME = "azimuth.yaml";
 
 /** Below the state folder. */
 export const FILES_FOLDER = "cluster/files";
+/** Releases before 0.4.0 remove all `.part` files there when they start. So it shows that none has run since. */
+export const UPGRADED_FILE = `${FILES_FOLDER}/upgraded.part`;
 export const SHARED_FOLDER = "cluster/config";
 export const SHARED_LOADED = "cluster/loaded";
 /** Is there while SHARED_FOLDER has files of two revisions. */

@@ -4,13 +4,13 @@
  * it is unknown whose value such a revision has. These rows name the cases for the review of its rollback.
  *
  *   <digest of a revision's files>   `Doubts`
- *   steering                         the steering of that version has been checked
+ *   revision                         the last one that such a server may have run with. Its steering is checked
  */
 import type { StoreReader } from "./reader.ts";
-import type { Key, Put } from "./transaction.ts";
+import { type Put, putText } from "./transaction.ts";
 
 export const DOUBTS_SCOPE = "doubts";
-export const STEERING_CHECKED: Key = { scope: DOUBTS_SCOPE, key: "steering" };
+const REVISION_KEY = "revision";
 /** One more is stored, to tell that there are others. */
 export const DOUBTS_MAX = 20;
 
@@ -40,13 +40,15 @@ export function collectDoubts(reader: StoreReader): { add: AddDoubt; puts(): Put
       names.push(name);
       changed.add(tree);
     },
-    puts: () => Array.from(changed, (tree) => putJson(tree, all.get(tree))),
+    puts: () =>
+      Array.from(changed, (tree) => putText(DOUBTS_SCOPE, tree, JSON.stringify(all.get(tree)))),
   };
 }
 
-export const putSteeringChecked = (): Put => putJson(STEERING_CHECKED.key, true);
-
-function putJson(key: string, document: unknown): Put {
-  const value = new TextEncoder().encode(JSON.stringify(document));
-  return { kind: "put", scope: DOUBTS_SCOPE, key, value };
+export function readEarlierRevision(reader: StoreReader): number {
+  const value = reader.get({ scope: DOUBTS_SCOPE, key: REVISION_KEY })?.value;
+  return value ? Number(Buffer.from(value).toString()) : 0;
 }
+
+export const putEarlierRevision = (revision: number): Put =>
+  putText(DOUBTS_SCOPE, REVISION_KEY, String(revision));

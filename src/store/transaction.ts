@@ -36,6 +36,10 @@ export type Write =
 
 export type Put = Extract<Write, { readonly kind: "put" }>;
 
+export function putText(scope: string, key: string, text: string | null): Put {
+  return { kind: "put", scope, key, value: text === null ? null : new TextEncoder().encode(text) };
+}
+
 export interface Transaction {
   /** The version of the store that it was prepared against. */
   readonly base: number;

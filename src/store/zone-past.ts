@@ -11,7 +11,7 @@
  *   files                      the last files, and which of these changes they have seen (zone-seen.ts)
  */
 import type { StoreReader } from "./reader.ts";
-import type { Put } from "./transaction.ts";
+import { type Put, putText } from "./transaction.ts";
 import {
   type BesideExport,
   besideExport,
@@ -220,8 +220,4 @@ export function putStaged(
   const earlier = reader.get({ scope, key: STAGED_KEYS + key })?.value;
   if (earlier && Buffer.from(earlier).toString().startsWith(digest)) return [];
   return [putText(scope, STAGED_KEYS + key, `${digest} ${before}`)];
-}
-
-function putText(scope: string, key: string, text: string | null): Put {
-  return { kind: "put", scope, key, value: text === null ? null : new TextEncoder().encode(text) };
 }

@@ -86,7 +86,8 @@ async function mixVersions(t: TestContext, etcd?: string): Promise<void> {
   await t.test("after the upgrade a stopped server prevents nothing", async () => {
     for (const name of ["a", "edge"]) cluster.start(name);
     await until("the removal is possible", () => review(REMOVE));
-    assert.doesNotMatch(await review(rollback(1)), /before version/);
+    assert.doesNotMatch(await review(rollback(1)), /upgrade .* first/);
+    assert.match(await review(rollback(1)), /taken up by revision 3 may be dropped/);
     await cluster.end("a", "SIGTERM");
     await run(REMOVE);
     await serve(["b", "c", "edge"], { "www.shop": "" });

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Rollbacks past an export that was applied while voters ran version 0.3.0. */
+
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { appendFileSync, readFileSync } from "node:fs";
+import { appendFileSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { suite, type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
@@ -18,6 +20,7 @@ import {
   SHOP,
   set,
 } from "../support/export-cluster.ts";
+import { stateFolder } from "../support/follow.ts";
 import { createRecordCluster } from "../support/record-cluster.ts";
 
 const NAMES = ["a", "b", "c"];
@@ -224,4 +227,66 @@ test("a voter that is stopped throughout the upgrade counts as one of 0.3.0", {
   cluster.start("c");
   await until("the removal is possible", removal);
   await allServe({ "www.shop": "" });
+});
+
+const DROPPED = /taken up by revision (\d+) may be dropped/;
+
+test("a rollback past an export with only steering warns, and a later one does not", {
+  skip,
+}, async (t) => {
+  const { cluster, site, old, run, restart, allServe } = await openCluster(t, ["a", "b"]);
+  const edit = async (text: string) => {
+    appendFileSync(site.path("out/azimuth.yaml"), `\n${text}\n`);
+    await run("a", apply("out"));
+  };
+  site.write("zone", zoneText(1));
+  await run("a", apply("."));
+  await until("changes are taken", () => run("c", "endpoint remove web/b"));
+  await run("c", `endpoint set web/a v4=${ip(41)}`);
+  await cluster.end("c", "SIGTERM");
+  await until("it is exported", () => run("a", "export out --force"));
+  await until("it is applied", () => run("a", apply("out")));
+  await pause(SETTLE_MS);
+  await edit("remotes: { other: { addresses: [127.0.0.1] } }");
+  await pause(SETTLE_MS);
+  old.clear();
+  await restart();
+  await allServe({ www: ip(41) });
+  const review = (name: string, to: number) => run(name, `${rollback(to)} --dry-run`);
+  for (const name of NAMES) {
+    assert.equal(DROPPED.exec(await review(name, 1))?.[1], "3");
+    await until("it has seen the upgrade", async () => !/ first$/m.test(await review(name, 1)));
+  }
+  assert.match(await recovered(() => review("a", 1)), /web\/a.* of revision 2: taken back/);
+  await edit("# later");
+  await restart();
+  for (const name of NAMES) assert.doesNotMatch(await review(name, 3), DROPPED);
+});
+
+test("a rollback warns if 0.3.0 has run in between, and only then", { skip }, async (t) => {
+  const { cluster, site, old, run, restart, allServe } = await openCluster(t, [], ["a"]);
+  const review = () => run("a", `${rollback(1)} --dry-run`);
+  const forget = () => rmSync(join(stateFolder(cluster, "a"), "earlier-servers.json"));
+  site.write("zone", zoneText(1));
+  await run("a", apply("."));
+  await until("changes are taken", () => run("a", "endpoint remove web/b"));
+  for (const line of [`endpoint set web/a v4=${ip(41)}`, "export out", apply("out")])
+    await run("a", line);
+  forget();
+  await restart();
+  assert.doesNotMatch(await review(), /version 0/);
+  old.add("a");
+  await restart();
+  // It replaces the row, which has said that the address is the API's.
+  await run("a", "endpoint set web/a weight=5");
+  old.clear();
+  await restart();
+  await allServe({ www: ip(41) });
+  assert.match(await recovered(review), DROPPED);
+  forget();
+  await restart();
+  assert.match(await run("a", rollback(1)), DROPPED);
+  site.write("zone", zoneText(2));
+  await run("a", apply("."));
+  assert.doesNotMatch(await review(), DROPPED);
 });

@@ -1,19 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Revision 0: the files that a server had when its first revision replaced them. `azimuth rollback 0` returns to them. */
+
 import { join } from "node:path";
 import { decode, encode } from "@msgpack/msgpack";
+import type { FileDigest } from "../../revision/revision.ts";
 import { writePieces } from "../../state/write-file.ts";
 import { readRegular } from "../../system/file.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 import { type SharedFiles, sharedFiles } from "./client.ts";
+import { treeDigest } from "./thread/files.ts";
 
 const FILE = "cluster/own-files";
+/** The digest of their list, which each review compares. */
+const TREE_FILE = "cluster/own-tree";
 
 /** Throws if they cannot be shared or saved. */
 export function keepOwnFiles(stateFolder: string, configFile: string): void {
   const own = sharedFiles(configFile);
   if ("error" in own) throw new Error(own.error);
+  const tree = treeDigest(new Map(own.files.map(({ path, digest }) => [path, digest])));
+  writePieces(join(stateFolder, TREE_FILE), [Buffer.from(tree)]);
   writePieces(join(stateFolder, FILE), [encode(own)]);
+}
+
+export function isOwnTree(stateFolder: string, tree: FileDigest): boolean {
+  const octets = readRegular(join(stateFolder, TREE_FILE));
+  return typeof octets !== "string" && Buffer.from(tree).equals(octets);
 }
 
 export function readOwnFiles(stateFolder: string): SharedFiles | Refusal {

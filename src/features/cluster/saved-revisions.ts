@@ -6,7 +6,12 @@ import { join } from "node:path";
 import { decode } from "@msgpack/msgpack";
 import { textOf } from "../../base/text.ts";
 import type { SavedCluster } from "../../revision/changes.ts";
-import { FILES_FOLDER, type FileDigest, parseTree } from "../../revision/revision.ts";
+import {
+  FILES_FOLDER,
+  type FileDigest,
+  parseTree,
+  UPGRADED_FILE,
+} from "../../revision/revision.ts";
 import { digestOf } from "./thread/files.ts";
 import { openStore } from "./thread/store.ts";
 
@@ -20,6 +25,8 @@ export async function* revisionFiles(stateFolder: string) {
   if (!existsSync(join(stateFolder, LIST))) return;
   const list = readFileSync(join(stateFolder, LIST));
   yield { path: LIST, octets: list };
+  if (existsSync(join(stateFolder, UPGRADED_FILE)))
+    yield { path: UPGRADED_FILE, octets: Buffer.alloc(0) };
   const seen = new Set<FileDigest>();
   const read = async (digest: FileDigest) => {
     const path = `${FILES_FOLDER}/${digest}`;

@@ -25,6 +25,7 @@ import type { LoadExchange } from "./load/control.ts";
 import type { RevisionJobs, RevisionTask } from "./revision-jobs.ts";
 import { openSignedZones } from "./signed/control.ts";
 import { openSurveys } from "./survey/control.ts";
+import type { Earlier } from "./thread/earlier-servers.ts";
 
 export interface ClusterAccess extends Service {
   standing(): Standing;
@@ -91,14 +92,15 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     pool ??= createPool(host.entries.compiler);
     return pool.run({ kind, stateFolder, job } satisfies RevisionTask, { name: "revisions" });
   };
-  const repair = createExportRepair({ ...host, ask: cluster.ask, compare });
+  const earlier = () => cluster.ask({ kind: "earlier-servers" }).then(earlierIn);
+  const repair = createExportRepair({ ...host, ask: cluster.ask, compare, earlier });
   const reviews = createReviews(() => ({ ...host, ask: cluster.ask, repair }), compare);
   const ofFleet = fleetSymptoms(host, cluster.ask);
   const surveys = data.node.cluster ? openSurveys(host) : null;
   return {
     onStore: (changes) => repair?.note(changes),
     survey: (question) => surveys?.ask(question) ?? null,
-    earlierServers: () => cluster.ask({ kind: "earlier-servers" }).then(namesIn),
+    earlierServers: async () => (await earlier())?.names ?? [],
     onCommand(command) {
       if (command.kind === "revision") void revisions.load(command.revision);
       else if (command.kind === "load-news") load.take(command);
@@ -149,7 +151,8 @@ export const service = defineService("cluster", (host): ClusterAccess => {
 });
 
 /** A follower has no answer, and passes its changes on to a voter. */
-const namesIn = (reply: ClusterReply) => (reply.kind === "answer" ? (reply.value as string[]) : []);
+const earlierIn = (reply: ClusterReply) =>
+  reply.kind === "answer" ? (reply.value as Earlier) : null;
 
 function createReviews(
   previewer: () => Previewer,

@@ -62,14 +62,13 @@ import {
   type Tree,
   type TreeChanges,
   treeChanges,
-  treeText,
 } from "../../../revision/revision.ts";
 import { unreviewed } from "../../../revision/rollout.ts";
 import { hasRRsetRows } from "../../../store/zone-rows.ts";
 import { currentRoot } from "../../../table/publish.ts";
 import type { ExportRepair } from "../export-repair/control.ts";
-import { doubtLines, mixedVersions, UNRECOVERED } from "../export-repair/review.ts";
-import { digestOf } from "../thread/files.ts";
+import { mixedVersions, reviewReturn } from "../export-repair/review.ts";
+import { treeDigest } from "../thread/files.ts";
 import {
   type ChangedZone,
   changedZones,
@@ -132,7 +131,7 @@ async function effectsOf(
   if (read?.next === null) throw new Error("the new configuration has errors");
   const rollback = await rollbackTo(host, changedTree(present, changes));
   // A rollback and a promotion merge with the changes by API in other ways than other files do.
-  const numbers = { revision: staged, restores: rollback?.restores };
+  const numbers = { revision: staged, restores: rollback.restores };
   const next = read && { ...read.next, state: { ...read.next.state, ...numbers } };
   await turn();
   const effects = next && (await services.previewRevision(next));
@@ -173,15 +172,15 @@ async function effectsOf(
   if (next) harms.push(...staleExport(host.store.reader, loaded.state, next.state));
   const types = typesAfter(host, withApi ?? before, zones);
   const { losses, followed } = addressLosses(host, served, types, zones);
-  harms.push(...followed, ...(rollback?.harms ?? []));
+  harms.push(...followed, ...rollback.harms);
   addEffects(zones.aliases, lost.effects(types));
   const refused = loaded.node.requireForce ? [...harms, ...losses] : [];
   const stranded = reviewAliases(host, zones.aliases, (apex) => zoneAt(after, apex) !== undefined);
   const warned = [...(refused.length === 0 ? harms : []), ...stranded, ...(ofZones?.idle ?? [])];
   if (!(next && isRollback(next.state))) warned.push(...ignoredZones(host, changed, next, after));
   if (changes.size > 0)
-    warned.unshift(...(await mixedVersions(host, next?.state, rollback !== null)));
-  warned.push(...(effects?.warnings ?? []), ...(rollback?.warnings ?? []));
+    warned.unshift(...(await mixedVersions(host, next?.state, rollback.restores !== undefined)));
+  warned.push(...(effects?.warnings ?? []), ...rollback.warnings);
   const overridden = [
     ...lostRows(host, changed, withApi),
     ...steeredAwayRows(host.store.reader, before, ofAll.put, servedNames(host.memory).recordTypes),
@@ -198,17 +197,13 @@ async function effectsOf(
   };
 }
 
-/** Null unless an earlier revision has had these files. */
-async function rollbackTo({ ask, repair, store, configuration }: Previewer, tree: Tree) {
-  const history = await ask({ kind: "history" });
+/** `restores`: the first revision that has had these files in force. */
+async function rollbackTo(host: Previewer, tree: Tree) {
+  const history = await host.ask({ kind: "history" });
   const revisions = history.kind === "answer" ? (history.value as readonly HistoryRow[]) : [];
-  const restores = firstWithFiles(revisions, digestOf(Buffer.from(treeText(tree))));
-  if (restores === undefined) return null;
-  const pending = (await repair?.isDone()) === false ? [UNRECOVERED] : [];
-  store.poll();
-  const { revision = 0 } = configuration.state.loaded;
-  const { kept, reverted } = doubtLines(store.reader, revisions, [revision, restores]);
-  return { restores, harms: reverted, warnings: [...pending, ...kept] };
+  const digest = treeDigest(tree);
+  const found = host.repair && (await reviewReturn(host, host.repair, revisions, digest));
+  return { restores: firstWithFiles(revisions, digest), harms: [], warnings: [], ...found };
 }
 
 /** With the zones that no file names, and with the steered names of the API. */

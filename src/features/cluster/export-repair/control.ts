@@ -8,10 +8,12 @@ import type { Host } from "../../../host/service.ts";
 import { waitUntil } from "../../../host/settled.ts";
 import { apexOf, zoneAt, zoneChanges } from "../../../resource/changes.ts";
 import type { ClusterQuestion, ClusterReply, HistoryRow } from "../../../revision/documents.ts";
+import { readEarlierRevision } from "../../../store/doubt-rows.ts";
 import type { Put } from "../../../store/transaction.ts";
 import { apexOfScope, FILE_KEY, zoneScope } from "../../../store/zone-rows.ts";
+import type { Earlier } from "../thread/earlier-servers.ts";
 import type { RepairJob } from "./job.ts";
-import { lacksSteering, type Trace, traceOf } from "./traces.ts";
+import { type Trace, traceOf } from "./traces.ts";
 
 /** Zones that are checked in one tick. */
 const BATCH_MAX = 500;
@@ -25,28 +27,37 @@ const WAIT_MS = 5000;
 
 interface Repairer extends Host {
   ask(question: ClusterQuestion): Promise<ClusterReply>;
+  /** Null if the cluster thread does not answer. */
+  earlier(): Promise<Earlier | null>;
   compare(kind: "exportedRows", job: RepairJob): Promise<Put[]>;
 }
 
 export interface ExportRepair {
   note(changes: StoreChanges): void;
   tick(): void;
-  /** False if what was found is not written soon. */
+  /** The last revision with which version 0.3.0 may have deleted changes by API; 0 for none. */
+  lastEarlier(): Promise<number>;
+  /** False unless all zones are checked soon, and what was found is written. */
   isDone(): Promise<boolean>;
 }
 
 /** Null unless this server is a voter. */
 export function createExportRepair(host: Repairer): ExportRepair | null {
-  const { configuration, store, data, log, now } = host;
+  const { configuration, data, log, now } = host;
   if (!data.node.cluster || "follow" in data.node.cluster) return null;
   /** Apexes. Null: all, and the steering. */
   let unchecked: Set<string> | null = null;
   let files = configuration.state.loaded.state;
   let [nextAt, failures] = [0, 0];
-  let hasFound = false;
+  let isThrough = false;
   const canRun = ({ isConfigured, isRefused, loaded } = configuration.state): boolean =>
     isConfigured && !isRefused && Boolean(loaded.revision);
   const run = async (): Promise<void> => {
+    // A failure of the cluster thread has its own warning.
+    if (unchecked === null && (await host.earlier()) === null) {
+      nextAt = now() + RETRY_MS;
+      return;
+    }
     const { state } = configuration.state.loaded;
     const isFirst = unchecked === null;
     unchecked ??= new Set(Array.from(state.zones, apexOf));
@@ -56,12 +67,11 @@ export function createExportRepair(host: Repairer): ExportRepair | null {
     for (const apex of batch) unchecked.delete(apex);
     const zones = batch.flatMap((apex) => zoneAt(state, apex) ?? []);
     const traces = zones.flatMap((zone) => traceOf(host, zone) ?? []);
-    const hasSteering = isFirst && lacksSteering(store.reader, traces);
-    if (traces.length > 0 || hasSteering) {
-      hasFound = true;
-      await repair(host, traces, hasSteering);
+    if (isFirst || traces.length > 0) {
+      isThrough = false;
+      await repair(host, traces);
     }
-    if (unchecked?.size === 0) [failures, hasFound] = [0, false];
+    if (unchecked?.size === 0) [failures, isThrough] = [0, true];
     nextAt = 0;
   };
   const retry = (error: unknown): void => {
@@ -82,7 +92,8 @@ export function createExportRepair(host: Repairer): ExportRepair | null {
         if (apex) unchecked?.add(apex);
       }
     },
-    isDone: () => waitUntil(() => !canRun() || (unchecked !== null && !hasFound), { ms: WAIT_MS }),
+    lastEarlier: () => lastEarlier(host),
+    isDone: () => waitUntil(() => unchecked !== null && isThrough, { ms: WAIT_MS }),
     tick() {
       if (now() < nextAt || !canRun()) return;
       nextAt = Number.POSITIVE_INFINITY;
@@ -91,18 +102,26 @@ export function createExportRepair(host: Repairer): ExportRepair | null {
   };
 }
 
+/** The store has it for the voters that were stopped then, or have joined since. */
+async function lastEarlier({ earlier, store }: Repairer): Promise<number> {
+  if (store.head().version === 0) return 0;
+  const seen = await earlier();
+  if (seen === null) throw new Error("the versions of the servers are not known");
+  return Math.max(seen.revision, readEarlierRevision(store.reader));
+}
+
 /** The files are read before the commit begins, since other changes would wait for it. */
-async function repair(
-  host: Repairer,
-  traces: readonly Trace[],
-  hasSteering: boolean,
-): Promise<void> {
+async function repair(host: Repairer, traces: readonly Trace[]): Promise<void> {
   const { configuration, store, log } = host;
   const [{ revision = 0 }, { version }] = [configuration.state.loaded, store.head()];
+  // A server that catches up has heard of revisions whose files it has not loaded.
+  const last = Math.min(await lastEarlier(host), revision);
+  const upTo = last > readEarlierRevision(store.reader) ? last : 0;
+  if (traces.length === 0 && upTo === 0) return;
   const history = await host.ask({ kind: "history" });
   if (history.kind !== "answer") throw new Error("the revisions are not known");
   const revisions = history.value as readonly HistoryRow[];
-  const writes = await host.compare("exportedRows", { revisions, revision, traces, hasSteering });
+  const writes = await host.compare("exportedRows", { revisions, revision, traces, upTo });
   if (writes.length === 0) return;
   const reads = traces.map(({ apex }) => ({ scope: zoneScope(apex), key: FILE_KEY }));
   // The other rows of a zone change only together with one of `reads`, or by an equal repair.

@@ -2,22 +2,17 @@
 /** Collects the rows that are to be written again. */
 
 import { createScratch } from "../../../compile/revision-files.ts";
-import type { HistoryRow } from "../../../revision/documents.ts";
-import { collectDoubts, putSteeringChecked } from "../../../store/doubt-rows.ts";
+import { collectDoubts, putEarlierRevision } from "../../../store/doubt-rows.ts";
 import { openServedStore } from "../../../store/reader.ts";
 import type { Put } from "../../../store/transaction.ts";
 import { ancestorAt } from "./ancestry.ts";
 import { recordRows } from "./records.ts";
 import { settingsRows } from "./settings.ts";
-import { exportedSteering } from "./steering.ts";
+import { exportedSteering, type SteeringJob } from "./steering.ts";
 import type { Trace } from "./traces.ts";
 
-export interface RepairJob {
-  readonly revisions: readonly HistoryRow[];
-  /** The one in force. */
-  readonly revision: number;
+export interface RepairJob extends SteeringJob {
   readonly traces: readonly Trace[];
-  readonly hasSteering: boolean;
 }
 
 export async function exportedRows(stateFolder: string, job: RepairJob): Promise<Put[]> {
@@ -26,9 +21,10 @@ export async function exportedRows(stateFolder: string, job: RepairJob): Promise
     const last = ancestorAt(stateFolder, job.revisions, scratch, job.revision);
     if (last === null) return [];
     const doubts = collectDoubts(reader);
-    const puts = job.hasSteering
-      ? [await exportedSteering(reader, last, job, doubts.add), [putSteeringChecked()]]
-      : [];
+    const puts =
+      job.upTo > 0
+        ? [await exportedSteering(reader, last, job, doubts.add), [putEarlierRevision(job.upTo)]]
+        : [];
     for (const { apex, row, lacksRecords } of job.traces) {
       const records = lacksRecords ? await recordRows(reader, last, apex, doubts.add) : [];
       // Without its records the zone could not be served.

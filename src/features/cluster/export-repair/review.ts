@@ -1,13 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What a review says of the revisions that version 0.3.0 has merged, or may merge. */
+
 import { listText } from "../../../base/list-text.ts";
 import { isSameExport } from "../../../config/export-mark.ts";
 import type { Host } from "../../../host/service.ts";
 import type { DesiredState } from "../../../resource/types.ts";
+import { currentRevision } from "../../../revision/changes.ts";
 import type { HistoryRow } from "../../../revision/documents.ts";
+import { type FileDigest, wasInForce } from "../../../revision/revision.ts";
 import { DOUBTS_MAX, type Doubts, readDoubts } from "../../../store/doubt-rows.ts";
 import type { StoreReader } from "../../../store/reader.ts";
+import { isOwnTree } from "../own-files.ts";
 import { lineageOf } from "./ancestry.ts";
+import type { ExportRepair } from "./control.ts";
 
 /** Servers in a line. */
 const NAMED_MAX = 10;
@@ -18,11 +23,35 @@ const REASONS: Readonly<Record<keyof Doubts, string>> = {
     "taken back, but the change may be the API's. Version 0.3.0 has not recorded whether it was exported or edited",
 };
 
-export const UNRECOVERED =
+const UNRECOVERED =
   "what version 0.3.0 has exported is not recovered yet, so a rollback now may drop changes by API";
 
+const lossText = (revision: number): string =>
+  `changes by API that the files had taken up by revision ${revision} may be dropped: a server before version 0.4.0 may have deleted them from the store. Check the differences of the files`;
+
+/** For files that the cluster has had before. The harm does not depend on what the recovery has found. */
+export async function reviewReturn(
+  { store, configuration, stateFolder }: Host,
+  repair: ExportRepair,
+  revisions: readonly HistoryRow[],
+  tree: FileDigest,
+): Promise<{ readonly harms: string[]; readonly warnings: string[] } | null> {
+  const alike = revisions.filter((one) => one.tree === tree);
+  const target = alike.findLast(wasInForce) ?? alike[0];
+  if (!target && !isOwnTree(stateFolder, tree)) return null;
+  const [{ revision = 0 }, since] = [configuration.state.loaded, target?.number ?? 0];
+  const last = Math.min(await repair.lastEarlier(), currentRevision(revisions)?.number ?? 0);
+  const pending = since < last && !(await repair.isDone()) ? [UNRECOVERED] : [];
+  store.poll();
+  const { kept, reverted } = doubtLines(store.reader, revisions, [revision, since]);
+  return {
+    harms: since < last ? [lossText(last), ...reverted] : reverted,
+    warnings: [...pending, ...kept],
+  };
+}
+
 /** `from`, `to`: the revision in force, and the one that a rollback returns to. */
-export function doubtLines(
+function doubtLines(
   reader: StoreReader,
   revisions: readonly HistoryRow[],
   [from, to]: readonly [from: number, to: number],

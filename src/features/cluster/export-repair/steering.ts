@@ -21,10 +21,18 @@ import type { Put } from "../../../store/transaction.ts";
 import { type Ancestor, configurations } from "./ancestry.ts";
 import { isEarlierExport } from "./recognition.ts";
 
+export interface SteeringJob {
+  readonly revisions: readonly HistoryRow[];
+  /** The one in force. */
+  readonly revision: number;
+  /** The last one to be checked; 0 for none. */
+  readonly upTo: number;
+}
+
 export async function exportedSteering(
   reader: StoreReader,
   last: Ancestor,
-  { revisions, revision }: { readonly revisions: readonly HistoryRow[]; readonly revision: number },
+  { revisions, revision, upTo }: SteeringJob,
   doubt: AddDoubt,
 ): Promise<Put[]> {
   // The API may have deleted since what that rollback has given back.
@@ -32,13 +40,13 @@ export async function exportedSteering(
     revisions.some(
       (one) => one.number > number && (firstWithFiles(revisions, one.tree) ?? number) < number,
     );
-  const files = await viewOf(last, revision);
+  const files = reader.hasDeleted(STEERING_SCOPE, "", 0) && (await viewOf(last, revision));
   if (!files) return [];
   const overrides = readOverrides(reader);
   const texts = reader.keysBetween(STEERING_SCOPE, "", 0);
   const rows = new Map<string, Override>();
   for (const one of configurations(last)) {
-    if (one.number >= revision || !one.parent()) continue;
+    if (one.number >= revision || one.number > upTo || !one.parent()) continue;
     const isExported = !wasRolledBack(one) && (await isEarlierExport(reader, one));
     const [before, after] = [await viewOf(one.parent()!), await viewOf(one)];
     if (!before || !after) continue;

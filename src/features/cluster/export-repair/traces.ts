@@ -6,10 +6,7 @@ import { type StoredZone, ZONES_SCOPE } from "../../../desired/stored-zone-rows.
 import type { Host } from "../../../host/service.ts";
 import { hasOwnFile, isSecondary } from "../../../resource/roles.ts";
 import type { Zone } from "../../../resource/types.ts";
-import { STEERING_CHECKED } from "../../../store/doubt-rows.ts";
-import { HISTORY_SCOPE, hasGapAfter } from "../../../store/history-rows.ts";
 import type { StoreReader } from "../../../store/reader.ts";
-import { STEERING_SCOPE } from "../../../store/steering-rows.ts";
 import {
   LAST_SERIALS_SCOPE,
   NO_FILE,
@@ -51,13 +48,4 @@ export function traceOf({ storedZones, store: { reader } }: Host, zone: Zone): T
   return lacksSettings || lacksRecords
     ? { apex, row: lacksSettings ? row : null, lacksRecords }
     : null;
-}
-
-/** Whether version 0.3.0 may have deleted steering that is not checked yet. It writes no history. */
-export function lacksSteering(reader: StoreReader, traces: readonly Trace[]): boolean {
-  const hasDeleted = (upTo?: number) => reader.hasDeleted(STEERING_SCOPE, "", 0, upTo);
-  if (traces.some(({ lacksRecords }) => lacksRecords)) return hasDeleted();
-  if (reader.get(STEERING_CHECKED)?.value) return false;
-  const first = reader.newest(HISTORY_SCOPE, "").at(-1);
-  return hasDeleted(first && first.version - 1) && !hasGapAfter(reader, 0);
 }

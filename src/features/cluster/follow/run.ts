@@ -41,6 +41,7 @@ import { openBulkPost } from "../thread/bulk.ts";
 import { announceUrgent } from "../thread/catch-up.ts";
 import { createChangeService } from "../thread/changes.ts";
 import { followClock } from "../thread/clock.ts";
+import { markUpgraded } from "../thread/earlier-servers.ts";
 import { createFigureBoard, type Figures } from "../thread/figures.ts";
 import { createNotifier, createTurns, type Notifier } from "../thread/notifier.ts";
 import { listenToOperators } from "../thread/operators.ts";
@@ -87,6 +88,8 @@ export async function runFollow(
   const { stateFolder } = data;
   const log = createLog({ thread: "raft", level: data.logLevel });
   const store = await openFollowedStore(stateFolder, log);
+  // It may become a voter.
+  markUpgraded(stateFolder);
   const saved = openSavedState(stateFolder, store.state.index, (text) => log.error(text));
   const figures = createFigureBoard();
   const parts = await assemble(data, store, saved, post, log);

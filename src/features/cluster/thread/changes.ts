@@ -108,7 +108,7 @@ async function commandsFor(
   plan: RolloutPlan | undefined,
   request: string,
 ): Promise<readonly Command[]> {
-  const { base, author, reason } = options;
+  const { base, author, reason, isUpgraded } = options;
   const text = treeText(new Map(options.files));
   if (parseTree(text) === null) throw new Error("the list of files is not valid");
   const list = new TextEncoder().encode(text);
@@ -122,7 +122,7 @@ async function commandsFor(
     if (octets === null) throw new Error(`the file with the digest ${digest} was not sent`);
     for (const part of partsOf(digest, octets)) commands.push(part);
   }
-  const origin = { author, reason, atMs: Date.now(), request };
+  const origin = { author, reason, atMs: Date.now(), request, ...(isUpgraded && { isUpgraded }) };
   const staged = plan && { plan };
   return [...commands, { kind: "change", base, tree: digestOf(list), ...origin, ...staged }];
 }

@@ -3,13 +3,14 @@
  * The files of all revisions, each under its digest. They are checked when they are read: a zone file that
  * was cut short is often a valid, shorter zone.
  */
+
 import { hash, subtle } from "node:crypto";
 import { readdirSync, rmSync } from "node:fs";
 import { mkdir, open, readFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { CHANGE_SIZE_MAX } from "../../../revision/changes.ts";
 import type { FilePart } from "../../../revision/documents.ts";
-import type { FileDigest } from "../../../revision/revision.ts";
+import { type FileDigest, type Tree, treeText, UPGRADED_FILE } from "../../../revision/revision.ts";
 import { replaceFile } from "../../../state/write-file.ts";
 import { makeFolder } from "../../../system/folder.ts";
 
@@ -25,6 +26,8 @@ export interface Files {
   /** Removes all others. */
   retain(isUsed: (digest: FileDigest) => boolean): void;
 }
+
+export const treeDigest = (tree: Tree): FileDigest => digestOf(Buffer.from(treeText(tree)));
 
 export interface Piece {
   readonly size: number;
@@ -73,7 +76,7 @@ export function openFiles(folder: string): Files {
 
 /** Digests of the files that are there; removes parts of others, which come again. */
 function wholeFilesIn(folder: string): Set<FileDigest> {
-  const names = readdirSync(folder);
+  const names = readdirSync(folder).filter((name) => name !== basename(UPGRADED_FILE));
   for (const name of names) if (name.endsWith(PART_ENDING)) rmSync(join(folder, name));
   return new Set(names.filter((name) => /^[0-9a-f]{64}$/.test(name)));
 }

@@ -154,7 +154,7 @@ export async function runBackend(
   const passing = openPassing(stateFolder);
   const surveys = deferSurveys(opened.promise.then((one) => openMemberSurveys(data, one)));
   // Before the backend can bring a first revision.
-  const earlier = openEarlierServers(stateFolder, log, () =>
+  const earlier = openEarlierServers(stateFolder, store.state, log, () =>
     [...backend.signers.statuses().values()].flatMap(({ subscribers }) => subscribers ?? []),
   );
   const backend = await open({ ...context, ...onLoad, surveys, passOn: passing.handle });
@@ -264,7 +264,7 @@ async function answerOperator(
 ): Promise<unknown> {
   const { publishing, document, rollout, admission } = backend;
   const whole = async () => (await publishing?.withFollowers(document)) ?? document();
-  if (question.kind === "earlier-servers") return earlier.names(whole());
+  if (question.kind === "earlier-servers") return earlier.ask(whole());
   if (question.kind === "store") return answerCall(backend.replica, question.call);
   if (question.kind === "vault") return answerVault(backend.vault, question);
   if (question.kind === "recover") return answerRecover(backend, question, recover);
@@ -279,6 +279,10 @@ async function answerOperator(
       // The list of troubles asks every few seconds.
       earlier.take(cluster);
       return withDifferences(cluster);
+    }
+    case "change": {
+      const { names } = await earlier.ask(whole());
+      return backend.changes.answer({ ...question, isUpgraded: names.length === 0 });
     }
     case "rollout":
       return rollout.document(backend.trouble());
