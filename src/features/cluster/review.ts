@@ -5,11 +5,14 @@
  * To remove a name is an ordinary change, and scripts do it with `--yes`. So a loss of addresses stops the command
  * only where the operator has asked for care: with `--keep-addresses`, or in a staged rollout.
  */
+
 import type { Fault } from "../../base/faults.ts";
+import { sameValue } from "../../base/same-value.ts";
 import type { PreviewDocument } from "../../revision/documents.ts";
 import { SHARED_CONFIG_NAME, treeChanges } from "../../revision/revision.ts";
 import { request } from "../../terminal/request.ts";
 import { printable } from "../../terminal/table.ts";
+import { isConfirmed } from "../../terminal/terminal.ts";
 import type { Revisions } from "./local-losses.ts";
 import { type ClusterContext, tryAsk } from "./run-context.ts";
 
@@ -22,20 +25,46 @@ export interface ReviewOptions {
 /** Each round may find files that those of the last one include. */
 const ROUNDS_MAX = 20;
 
-/** Null if the change must not be made, or else what its request has to say. `printed`: by the command's own check. */
-export async function showReview(
+/** Null if the change must not be made, or else what its request has to say. */
+type Verdict = { readonly force?: true } | null;
+
+/**
+ * `printed`: by the command's own check. Changes by API go on while `question` is open, so the review is repeated
+ * after the answer.
+ */
+export async function confirmReview(
   context: ClusterContext,
   revisions: Revisions,
+  options: ReviewOptions & { readonly question: string | null },
+  printed: readonly Fault[],
+): Promise<Verdict> {
+  const { terminal } = context;
+  let confirmed: PreviewDocument | string | null | undefined;
+  let verdict: Verdict = null;
+  for (;;) {
+    const preview = await askPreview(context, revisions);
+    if (sameValue(preview, confirmed)) return verdict;
+    if (confirmed !== undefined) terminal.err("azimuth: the review has changed meanwhile\n");
+    verdict = await showReview(context, revisions, preview, options, printed);
+    if (verdict === null || options.question === null) return verdict;
+    if (!(await isConfirmed(terminal, options.question))) return null;
+    confirmed = preview;
+  }
+}
+
+async function showReview(
+  context: ClusterContext,
+  revisions: Revisions,
+  preview: PreviewDocument | string | null,
   { force, keepAddresses, staged }: ReviewOptions,
   printed: readonly Fault[],
-): Promise<{ readonly force?: true } | null> {
+): Promise<Verdict> {
   const { terminal, json } = context;
   const warn = (line: string): void => terminal.err(`azimuth: ${printable(line)}\n`);
   const refuse = (why: string): null => {
     warn(`nothing was changed${why}`);
     return null;
   };
-  const preview = await askPreview(context, revisions);
   const known = typeof preview === "string" ? null : preview;
   if (known === null)
     warn(`cannot tell what the new files do: ${preview ?? "the server has an earlier version"}`);

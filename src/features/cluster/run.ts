@@ -21,10 +21,10 @@ import { type FileDigest, rollbackReason, treeText, wasInForce } from "../../rev
 import { busyText } from "../../revision/rollout.ts";
 import { jsonText, printDocument, printFaults, refuse } from "../../terminal/context.ts";
 import { printable } from "../../terminal/table.ts";
-import { isColoured, isConfirmed } from "../../terminal/terminal.ts";
+import { isColoured } from "../../terminal/terminal.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
 import type { SharedFiles } from "./client.ts";
-import { type ReviewOptions, showReview } from "./review.ts";
+import { confirmReview, type ReviewOptions } from "./review.ts";
 import { NOT_STAGED, rolloutText } from "./rollout-text.ts";
 import { ask, type ClusterContext, endWith } from "./run-context.ts";
 import { differenceLines, inForceLines, obstacleLines } from "./served-text.ts";
@@ -262,11 +262,11 @@ async function propose(
   const read = async (digest: FileDigest): Promise<Uint8Array> =>
     contents.get(digest) ?? (await ask(context, { kind: "content", digests: [digest] }))[0]!;
   const revisions = { before: before.files, after: files, read };
-  const forced = await showReview(context, revisions, care, next.printed ?? []);
+  const asked = staged ? "Give this to some of the clients now?" : "Apply this to all servers?";
+  const question = yes || dryRun ? null : asked;
+  const forced = await confirmReview(context, revisions, { ...care, question }, next.printed ?? []);
   if (forced === null) return exitCodes.NEGATIVE;
   if (dryRun) return exitCodes.GOOD;
-  const question = staged ? "Give this to some of the clients now?" : "Apply this to all servers?";
-  if (!yes && !(await isConfirmed(terminal, question))) return exitCodes.NEGATIVE;
   const author = terminal.user();
   if (ends !== null) await ask(context, { kind: "move", percent: 0, author, reason });
   if (!isChange) {

@@ -100,6 +100,24 @@ test("apply shows what it overrides, and needs --force for what it breaks", asyn
   assert.deepEqual([(await there("apply --yes --force", actions)).code, texts.length], [0, 2]);
 });
 
+test("apply asks again if the review has changed while the question was open", async (t) => {
+  const { actions, texts } = clusterOf(["a"], "b");
+  const value = { overridden: [] as string[], broken: [], losses: [], missing: [] };
+  const there = await runnerFor(t, view({ preview: async () => ({ kind: "answer", value }) }));
+  const apply = async (...replies: string[]) => {
+    value.overridden = [];
+    const ask = async () => {
+      value.overridden = ["www.example.org. A"];
+      return replies.shift()!;
+    };
+    const { code, out } = await there("apply", actions, { ask });
+    assert.match(out, /override.*\n {2}www/);
+    return [code, texts.length, replies.length];
+  };
+  assert.deepEqual(await apply("y", "n"), [1, 1, 0]);
+  assert.deepEqual(await apply("y", "y"), [0, 2, 0]);
+});
+
 test("rollback, diff, history and fleet", async () => {
   const cluster = clusterOf(["a", "b"], "a");
   const back = await run("rollback 1 --yes --socket s", cluster.actions);
