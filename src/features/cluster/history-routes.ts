@@ -124,8 +124,11 @@ export const historyRoutes: readonly RouteRow[] = [
   }),
 ];
 
-const missingReply = (revision: number | string): Reply =>
-  problemReply(404, `There is no revision ${revision}, or it is not kept any more.`);
+function missingReply(view: ControlView, revision: number | string): Reply {
+  const voters = view.follows().join(" or ");
+  const hint = voters && ` A follower has only the latest one: ask ${voters}.`;
+  return problemReply(404, `There is no revision ${revision}, or it is not kept any more.${hint}`);
+}
 
 async function withRevision(
   view: ControlView,
@@ -139,7 +142,7 @@ async function withRevision(
   return answer(view.get(service), { kind: "history" }, (history) => {
     const found =
       text === "latest" ? currentRevision(history) : history.find((row) => row.number === +text);
-    if (found === undefined) return missingReply(text);
+    if (found === undefined) return missingReply(view, text);
     return then(found, history).catch((error) => problemReply(404, `${reasonOf(error)}.`));
   });
 }
@@ -153,7 +156,7 @@ function changesReply(
   return withRevision(view, request, async ({ number: to, tree: after }, history) => {
     const { from = revisionBefore(history, to) } = query;
     const before = from === 0 ? "" : history.find(({ number }) => number === from)?.tree;
-    if (before === undefined) return missingReply(from);
+    if (before === undefined) return missingReply(view, from);
     const job = { before, after, find, limit, offset: Number(cursor), hasLines };
     return jsonReply({ from, to, ...(await view.get(service).compare("diff", job)) });
   });

@@ -20,7 +20,7 @@ async function rollBack(revision: string, body: object, { ifMatch = '"2"', broke
   };
   const request = { query: {}, params: { revision }, caller: "", ifMatch, body };
   const row = historyRoutes.find(({ id }) => id === "rollBack");
-  return [(await row.handle({ get: () => cluster }, request)).status, ...asked];
+  return [(await row.handle({ follows: () => [], get: () => cluster }, request)).status, ...asked];
 }
 
 test("a rollback that is refused withdraws nothing", async () => {
