@@ -10,6 +10,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { earlierProgram, lacksCommit, RELEASES } from "../support/earlier-version.ts";
+import { skipEtcd, startEtcd } from "../support/etcd.ts";
 import {
   addSteered,
   addZone,
@@ -37,8 +38,13 @@ const recovered = (review: () => Promise<string>): Promise<string> =>
   });
 
 /** `earlier`: the voters that begin with 0.3.0. */
-async function openCluster(t: TestContext, earlier: readonly string[], names = NAMES) {
-  const world = await createRecordCluster(t, { names }, []);
+async function openCluster(
+  t: TestContext,
+  earlier: readonly string[],
+  names = NAMES,
+  etcd?: string,
+) {
+  const world = await createRecordCluster(t, { names, etcd }, []);
   const { cluster, site } = world;
   const released = earlierProgram(RELEASES["0.3.0"]);
   const old = new Set(earlier);
@@ -55,8 +61,9 @@ async function openCluster(t: TestContext, earlier: readonly string[], names = N
     for (const name of names) cluster.start(name, old.has(name) ? released : undefined);
     await cluster.until("a", ({ trouble }) => !trouble);
   };
-  const restart = async (): Promise<void> => {
+  const restart = async (whileStopped?: () => void): Promise<void> => {
     await Promise.all(names.map((name) => cluster.end(name, "SIGTERM")));
+    whileStopped?.();
     await start();
     await until("changes are taken", () => run("a", set("ready", 1)));
   };
@@ -263,30 +270,39 @@ test("a rollback past an export with only steering warns, and a later one does n
   for (const name of NAMES) assert.doesNotMatch(await review(name, 3), DROPPED);
 });
 
-test("a rollback warns if 0.3.0 has run in between, and only then", { skip }, async (t) => {
-  const { cluster, site, old, run, restart, allServe } = await openCluster(t, [], ["a"]);
+/** With etcd the server loses its whole state folder, as in a container without a volume. */
+async function downgradeInBetween(t: TestContext, etcd?: string): Promise<void> {
+  const { world, cluster, site, old, run, restart } = await openCluster(t, [], ["a"], etcd);
   const review = () => run("a", `${rollback(1)} --dry-run`);
-  const forget = () => rmSync(join(stateFolder(cluster, "a"), "earlier-servers.json"));
+  const restartAfresh = async () => {
+    const lost = join(stateFolder(cluster, "a"), etcd ? "" : "earlier-servers.json");
+    await restart(() => rmSync(lost, { recursive: true }));
+    await world.serve(["a"], { www: ip(41) });
+  };
   site.write("zone", zoneText(1));
   await run("a", apply("."));
   await until("changes are taken", () => run("a", "endpoint remove web/b"));
   for (const line of [`endpoint set web/a v4=${ip(41)}`, "export out", apply("out")])
     await run("a", line);
-  forget();
-  await restart();
+  await restartAfresh();
   assert.doesNotMatch(await review(), /version 0/);
   old.add("a");
   await restart();
   // It replaces the row, which has said that the address is the API's.
   await run("a", "endpoint set web/a weight=5");
   old.clear();
-  await restart();
-  await allServe({ www: ip(41) });
+  await restartAfresh();
   assert.match(await recovered(review), DROPPED);
-  forget();
-  await restart();
+  await restartAfresh();
   assert.match(await run("a", rollback(1)), DROPPED);
   site.write("zone", zoneText(2));
   await run("a", apply("."));
   assert.doesNotMatch(await review(), DROPPED);
+}
+
+suite("a rollback warns if 0.3.0 has run in between, and only then", { skip }, () => {
+  test("with Raft", (t) => downgradeInBetween(t));
+  test("with etcd", { skip: skipEtcd }, async (t) =>
+    downgradeInBetween(t, (await startEtcd(t)).url),
+  );
 });

@@ -176,7 +176,7 @@ function onTrouble({ store, log }: ThreadContext, vault: EtcdVault, text: string
 
 function openReplica(
   { name, stateFolder, cluster }: Data,
-  { storeFile: file, log }: ThreadContext,
+  { storeFile: file, log, onEarlier }: ThreadContext,
   { client, session, state }: Pick<ClusterView, "session" | "state"> & { client: EtcdClient },
 ): EtcdReplica {
   const others = () => serversOf(session.servers, state).filter((one) => one !== name);
@@ -187,6 +187,7 @@ function openReplica(
     prefix: cluster.etcd.prefix,
     file,
     log,
+    onEarlier,
     others: () => new Map(others().map((one) => [one, session.statuses.get(one)])),
     isConnected: () => session.trouble() === "",
     removal: () => (isGone(state, name) ? removedText(name) : ""),

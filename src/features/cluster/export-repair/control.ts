@@ -43,7 +43,7 @@ export interface ExportRepair {
 
 /** Null unless this server is a voter. */
 export function createExportRepair(host: Repairer): ExportRepair | null {
-  const { configuration, data, log, now } = host;
+  const { configuration, store, data, log, now } = host;
   if (!data.node.cluster || "follow" in data.node.cluster) return null;
   /** Apexes. Null: all, and the steering. */
   let unchecked: Set<string> | null = null;
@@ -53,8 +53,8 @@ export function createExportRepair(host: Repairer): ExportRepair | null {
   const canRun = ({ isConfigured, isRefused, loaded } = configuration.state): boolean =>
     isConfigured && !isRefused && Boolean(loaded.revision);
   const run = async (): Promise<void> => {
-    // A failure of the cluster thread has its own warning.
-    if (unchecked === null && (await host.earlier()) === null) {
+    // An empty store may still be copied. A failure of the cluster thread has its own warning.
+    if (unchecked === null && !(store.head().version > 0 && (await host.earlier()))) {
       nextAt = now() + RETRY_MS;
       return;
     }
@@ -69,7 +69,7 @@ export function createExportRepair(host: Repairer): ExportRepair | null {
     const traces = zones.flatMap((zone) => traceOf(host, zone) ?? []);
     if (isFirst || traces.length > 0) {
       isThrough = false;
-      await repair(host, traces);
+      await repair(host, traces, isFirst);
     }
     if (unchecked?.size === 0) [failures, isThrough] = [0, true];
     nextAt = 0;
@@ -111,12 +111,13 @@ async function lastEarlier({ earlier, store }: Repairer): Promise<number> {
 }
 
 /** The files are read before the commit begins, since other changes would wait for it. */
-async function repair(host: Repairer, traces: readonly Trace[]): Promise<void> {
+async function repair(host: Repairer, traces: readonly Trace[], isFirst: boolean): Promise<void> {
   const { configuration, store, log } = host;
   const [{ revision = 0 }, { version }] = [configuration.state.loaded, store.head()];
   // A server that catches up has heard of revisions whose files it has not loaded.
   const last = Math.min(await lastEarlier(host), revision);
-  const upTo = last > readEarlierRevision(store.reader) ? last : 0;
+  const wasMergedAgain = isFirst && traces.some(({ lacksRecords }) => lacksRecords);
+  const upTo = wasMergedAgain || last > readEarlierRevision(store.reader) ? last : 0;
   if (traces.length === 0 && upTo === 0) return;
   const history = await host.ask({ kind: "history" });
   if (history.kind !== "answer") throw new Error("the revisions are not known");

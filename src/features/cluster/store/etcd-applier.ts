@@ -35,6 +35,8 @@ export interface EtcdApplierOptions extends SnapshotOptions {
   readonly onResults: (id: string, results: readonly Result[]) => void;
   /** The file passes entries without their results. */
   readonly onReplaced: () => void;
+  /** Version 0.3.0 has changed the store while this revision was in force. */
+  readonly onEarlier: (revision: number) => void;
   /** U2: see etcd-fork.ts. */
   readonly leaveFork: () => Promise<void>;
 }
@@ -137,6 +139,7 @@ async function applyAll(options: EtcdApplierOptions, entries: readonly LogEntry[
       await file.renumber(Math.max(file.head().version, content.version), position);
       continue;
     }
+    noteEarlier(options, content);
     const { id, revision, data } = content;
     const pieces =
       typeof data === "number"
@@ -150,6 +153,11 @@ async function applyAll(options: EtcdApplierOptions, entries: readonly LogEntry[
       options.onResults(batch.id, results[at]!);
   }
   return true;
+}
+
+/** Servers with new state folders have no other sign of a downgrade. */
+function noteEarlier({ onEarlier }: EtcdApplierOptions, content: LogEntry["content"]): void {
+  if (content.kind === "batch" && !content.isUpgraded) onEarlier(content.revision);
 }
 
 /** U2; also for the first server, which brings its store along. */
@@ -167,8 +175,11 @@ async function writeBack(options: EtcdApplierOptions, history: string, stored: T
 }
 
 async function replaceFile(options: EtcdApplierOptions, history: string, stored: Tip) {
-  const { file, log } = options;
+  const { client, keys, file, log } = options;
   const { snapshot } = await readSnapshot(options);
+  // The snapshot may contain it.
+  const [last] = (await client.get(keys.entry(stored.position))).keys;
+  if (last) noteEarlier(options, (decode(last.value) as LogEntry).content);
   const { version, position } = file.head();
   const [next] = await entriesAfter(options, position);
   const isForked =

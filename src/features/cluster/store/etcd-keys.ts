@@ -44,6 +44,8 @@ export type Content =
       readonly revision: number;
       /** Or the position that its pieces are kept under. */
       readonly data: Uint8Array | number;
+      /** Not given by version 0.3.0. */
+      readonly isUpgraded?: true;
     }
   /** The version goes on above this one, which a server has had with other rows. */
   | { readonly kind: "raise"; readonly version: number };

@@ -15,7 +15,7 @@ import { stateKey } from "../etcd/state.ts";
 import { diskReason, isDiskError } from "../thread/disk.ts";
 import { createTurns } from "../thread/notifier.ts";
 import type { Served } from "../thread/status.ts";
-import { createEtcdApplier, type EtcdApplier } from "./etcd-applier.ts";
+import { createEtcdApplier, type EtcdApplier, type EtcdApplierOptions } from "./etcd-applier.ts";
 import { type LogEntry, type StoreKeys, storeKeys, type Tip } from "./etcd-keys.ts";
 import { createEtcdRequests } from "./etcd-requests.ts";
 import { snapshotIfDue } from "./etcd-snapshot.ts";
@@ -28,7 +28,7 @@ import { CHECK_MS, coalesce, REFUSAL_MS, RESULT_MS, stopwatch, unless } from "./
 const BEAT_MS = 3000;
 const RETRY_MS = 1000;
 
-export interface EtcdReplicaOptions {
+export interface EtcdReplicaOptions extends Pick<EtcdApplierOptions, "onEarlier"> {
   readonly name: string;
   readonly stateFolder: string;
   readonly client: EtcdClient;

@@ -161,7 +161,8 @@ function createAppender(options: EtcdRequestsOptions) {
       const { id, batch, pieces, mayBeMade } = sending;
       if (sending.results !== null || sending.isOver) return;
       const { revision, unchanged } = state!;
-      const content = { kind: "batch", id, revision, data: pieces?.position ?? batch } as const;
+      const data = pieces?.position ?? batch;
+      const content = { kind: "batch", id, revision, data, isUpgraded: true } as const;
       sending.mayBeMade = true;
       const compared = pieces === null ? [unchanged] : [unchanged, pieces.unchanged];
       const entry = await append(content, batch.length, compared).catch((error) => {

@@ -50,6 +50,8 @@ export interface EarlierQuestion {
 export interface EarlierServers {
   /** A server that a healthy cluster no longer lists is forgotten. */
   take(cluster: ClusterDocument): void;
+  /** For a sign that such a server has run with this revision. */
+  ranWith(revision: number): void;
   ask(cluster: Promise<ClusterDocument>): Promise<Earlier>;
 }
 
@@ -84,6 +86,9 @@ export function openEarlierServers(
     names: [...known].sort(),
     revision: Math.max(revision, lastMixed()),
   });
+  const ranWith = (one: number): void => {
+    revision = Math.max(revision, one);
+  };
   const take = (cluster: ClusterDocument): void => {
     const servers = serversOf(cluster, inEtcd);
     const listed = new Set(servers.map(({ name }) => name));
@@ -97,12 +102,13 @@ export function openEarlierServers(
       } else if (version || (countsUnseen && upgraded?.has(name) === false)) next.add(name);
     }
     known = next;
-    if (known.size > 0) revision = latest();
+    if (known.size > 0) ranWith(latest());
     if (cluster.trouble === "" && latest() > 0) upgraded = null;
     if (!upgraded) save(now());
   };
   return {
     take,
+    ranWith,
     async ask(cluster) {
       const taken = cluster.then(take);
       await (upgraded ? taken : Promise.race([taken, pause(WAIT_MS, null, { ref: false })]));

@@ -84,6 +84,7 @@ export interface ThreadContext {
   readonly passOn: PassOn;
   readonly surveys: Omit<Surveys, "close">;
   readonly proposals: Proposals;
+  readonly onEarlier: EarlierServers["ranWith"];
   readonly log: Log;
   readonly board: ReturnType<typeof createFigureBoard>;
   readonly post: Post;
@@ -157,7 +158,8 @@ export async function runBackend(
   const earlier = openEarlierServers(stateFolder, store.state, log, () =>
     [...backend.signers.statuses().values()].flatMap(({ subscribers }) => subscribers ?? []),
   );
-  const backend = await open({ ...context, ...onLoad, surveys, passOn: passing.handle });
+  const handlers = { ...onLoad, passOn: passing.handle, onEarlier: earlier.ranWith };
+  const backend: Backend = await open({ ...context, ...handlers, surveys });
   const zones = openMemberPost(data, backend.signers);
   const bulkPost = openBulkPost(stateFolder, zones, askInTurn(backend.signers));
   opened.resolve(backend);
