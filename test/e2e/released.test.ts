@@ -22,6 +22,7 @@ import {
   startTestDaemon,
   type TestDaemon,
   until,
+  untilPasses,
 } from "../support/daemon.ts";
 import { ask, askUdp, framed, openStream, rdataOf } from "../support/daemon-client.ts";
 import { updatedZone } from "../support/dynamic-zone.ts";
@@ -210,7 +211,7 @@ test("the state of a cluster of release 0.2.0 opens whole", async (t) => {
   assert.deepEqual(await look(), ['"revision 3"', "198.51.100.3"]);
   await untilLive(server);
   assert.deepEqual(await look(), ['"revision 3"', "198.51.100.3"]);
-  await until("the cluster has a leader", async () => run("fleet"));
+  await untilPasses("the cluster has a leader", async () => run("fleet"));
   const reasons = (await run("history")).match(/stored revision \d/g)!;
   assert.deepEqual(
     reasons.sort(),
@@ -317,7 +318,7 @@ test("the state of a single server of release 0.3.0 opens whole", async (t) => {
       rmSync(site.path(`state/${name}`), { force: true });
     }
     const next = await startTestDaemon(site);
-    await until("it serves the stored zones", () => assertStored(next, LATE));
+    await untilPasses("it serves the stored zones", () => assertStored(next, LATE));
   });
 });
 
@@ -348,6 +349,6 @@ test("a backup of release 0.3.0 is restored whole", async (t) => {
     node: await absentResolver(),
   });
   const server = await startTestDaemon(site);
-  await until("it serves the backup", () => assertStored(server, FETCHED));
+  await untilPasses("it serves the backup", () => assertStored(server, FETCHED));
   await assertNotes(server);
 });

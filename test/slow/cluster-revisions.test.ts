@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { skipTls } from "../support/certificates.ts";
 import { isWhole } from "../support/cluster.ts";
-import { until, zoneText } from "../support/daemon.ts";
+import { until, untilPasses, zoneText } from "../support/daemon.ts";
 import { stateFolder } from "../support/follow.ts";
 import { MEMBERS, openUpdateCluster, SERVERS, watching } from "../support/update-cluster.ts";
 
@@ -16,7 +16,7 @@ type World = Awaited<ReturnType<typeof openUpdateCluster>>;
 
 /** The answer that all servers agree on. A slow one counts as not reached, and gets a change later. */
 function agreed<T>(ask: (server: string) => Promise<T>): Promise<T> {
-  return until("all servers agree", async () => {
+  return untilPasses("all servers agree", async () => {
     const answers = await Promise.all(SERVERS.map(ask));
     assert.equal(new Set(answers).size, 1, answers.join(" | "));
     return answers[0]!;

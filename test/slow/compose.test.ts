@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
 import { type Container, createContainers, IMAGE } from "../support/containers.ts";
-import { until } from "../support/daemon.ts";
+import { until, untilPasses } from "../support/daemon.ts";
 import { netnsReason } from "../support/netns.ts";
 
 const FILE = join(import.meta.dirname, "../../deploy/azimuth-cluster/compose.yaml");
@@ -122,7 +122,9 @@ test("three voters and their followers sign alike", { skip: netnsReason() }, asy
 
   await stop();
   await up([...all, "follower.2"]);
-  await until("it takes a change", () => azimuth("ns1", "record set example.org www A 192.0.2.2"));
+  await untilPasses("it takes a change", () =>
+    azimuth("ns1", "record set example.org www A 192.0.2.2"),
+  );
   await validate([...servers, "follower.2"], "192.0.2.2");
   await until("all are listed", async () => {
     const fleet = await azimuth("ns3", "fleet");

@@ -7,7 +7,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { isWhole } from "../support/cluster.ts";
-import { createSite, httpRequest, startTestDaemon, until } from "../support/daemon.ts";
+import { createSite, httpRequest, startTestDaemon, until, untilPasses } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { makeSubscriber, stateFolder } from "../support/follow.ts";
 import { longTest } from "../support/long.ts";
@@ -166,7 +166,7 @@ longTest(
     for (const name of names) cluster.start(name);
     await cluster.until("ns1", isWhole);
     await zoneAt("ns1").reach("secure");
-    await until("a rollover begins", () => zoneAt("ns1").roll("ksk"));
+    await untilPasses("a rollover begins", () => zoneAt("ns1").roll("ksk"));
     assert.equal((await zoneAt("ns3").heldBy(/edge: it cannot be reached/)).phase, "ksk-published");
     const dismiss = (server: string) => apiOf("ns2")("/api/v1/dnssec/absent", "POST", { server });
     assert.match((await dismiss("ns3")).text, /can be reached/);

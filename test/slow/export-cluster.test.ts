@@ -6,7 +6,7 @@ import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { httpRequest, until, zoneText } from "../support/daemon.ts";
+import { httpRequest, untilPasses, zoneText } from "../support/daemon.ts";
 import {
   addSteered,
   addZone,
@@ -191,7 +191,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     await run("export out");
     editConfig("out", { [`zones ${shop} strict`]: true });
     assert.doesNotMatch(await run(apply("out")), /warning: /);
-    const change = (line: string) => until("the merge is stored", () => run(line));
+    const change = (line: string) => untilPasses("the merge is stored", () => run(line));
     await change(set("b", 31, shop));
     await step([rollback(1)], { "a.shop": "30", "b.shop": "31", small: "10" });
     await change(remove("a", shop));

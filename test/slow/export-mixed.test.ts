@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { httpRequest, until } from "../support/daemon.ts";
+import { httpRequest, until, untilPasses } from "../support/daemon.ts";
 import { earlierProgram, lacksCommit, RELEASES } from "../support/earlier-version.ts";
 import { skipEtcd, startEtcd } from "../support/etcd.ts";
 import { addZone, apply, ip, rollback, SHOP, set } from "../support/export-cluster.ts";
@@ -31,7 +31,7 @@ async function openCluster(t: TestContext, etcd?: string) {
   for (const name of ALL) cluster.start(name);
   await cluster.until("c", ({ trouble, members }) => !trouble && members.length === 3);
   await world.apply("c", 1);
-  await until("changes are taken", () => run(set("ready", 1)));
+  await untilPasses("changes are taken", () => run(set("ready", 1)));
   return {
     ...world,
     run,
@@ -64,7 +64,7 @@ async function mixVersions(t: TestContext, etcd?: string): Promise<void> {
     assert.match((await patch({ settings: { strict: true } })).text, /upgrade a, edge/);
   });
   await t.test("its records and attributes, and other zones, can be changed", async () => {
-    await until("changes are taken", () => run(set("www", 10, shop)));
+    await untilPasses("changes are taken", () => run(set("www", 10, shop)));
     await serve(ALL, { "www.shop": ip(10) });
     const reply = await patch({ attributes: { account: "sales" } });
     assert.equal(reply.status, 200, reply.text);
@@ -85,7 +85,7 @@ async function mixVersions(t: TestContext, etcd?: string): Promise<void> {
   });
   await t.test("after the upgrade a stopped server prevents nothing", async () => {
     for (const name of ["a", "edge"]) cluster.start(name);
-    await until("the removal is possible", () => review(REMOVE));
+    await untilPasses("the removal is possible", () => review(REMOVE));
     assert.doesNotMatch(await review(rollback(1)), /upgrade .* first/);
     assert.match(await review(rollback(1)), /taken up by revision 3 may be dropped/);
     await cluster.end("a", "SIGTERM");

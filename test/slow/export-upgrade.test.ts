@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { suite, type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
-import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
+import { createSite, startTestDaemon, until, untilPasses, zoneText } from "../support/daemon.ts";
 import { earlierProgram, lacksCommit, RELEASES } from "../support/earlier-version.ts";
 import { skipEtcd, startEtcd } from "../support/etcd.ts";
 import {
@@ -65,10 +65,10 @@ async function openCluster(
     await Promise.all(names.map((name) => cluster.end(name, "SIGTERM")));
     whileStopped?.();
     await start();
-    await until("changes are taken", () => run("a", set("ready", 1)));
+    await untilPasses("changes are taken", () => run("a", set("ready", 1)));
   };
   const allServe = async (wanted: Readonly<Record<string, string>>): Promise<void> => {
-    await until("all have the revision", () => run("a", "fleet"));
+    await untilPasses("all have the revision", () => run("a", "fleet"));
     await pause(SETTLE_MS);
     for (const name of names) {
       const served: Record<string, string> = {};
@@ -103,7 +103,7 @@ async function rollBackAfterUpgrade(
     zoneText(1, ...["changed", "deleted", "edited"].map((one) => `${one} A ${ip(9)}`)),
   );
   await run("c", apply("."));
-  await until("changes are taken", () => run("a", `${addZone("shop")} --notify ${notified}`));
+  await untilPasses("changes are taken", () => run("a", `${addZone("shop")} --notify ${notified}`));
   for (const label of ["same", "changed", "deleted"]) await run("a", set(label, 10, shop));
   for (const line of [addZone("gone"), set("a", 20, gone)]) await run("a", line);
   for (const line of [
@@ -121,7 +121,7 @@ async function rollBackAfterUpgrade(
   appendFileSync(site.path(`out/${SHOP}`), `hand 60 A ${ip(30)}\n`);
   // The first voter to commit decides which rows are written, and that has to be one of 0.3.0.
   await cluster.end("c", "SIGTERM");
-  await until("the export is applied", () => run("a", apply("out")));
+  await untilPasses("the export is applied", () => run("a", apply("out")));
   await world.serve(["a", "b"], { "hand.shop": ip(30) });
   await pause(SETTLE_MS);
   for (const line of [set("later", 11, shop), set("changed", 12, shop), remove("deleted", shop)])
@@ -191,7 +191,7 @@ test("edits under 0.3.0 are rolled back, and the review names what is in doubt",
   };
   site.write("zone", zoneText(1, `changed 60 A ${ip(9)}`));
   await all(apply("."));
-  await until("changes are taken", () => run("a", set("changed", 10)));
+  await untilPasses("changes are taken", () => run("a", set("changed", 10)));
   await all("export out", apply("out"));
   await allServe({ changed: ip(10) });
   await all(`endpoint set web/a v4=${ip(41)}`, "export out --force");
@@ -221,18 +221,18 @@ test("a voter that is stopped throughout the upgrade counts as one of 0.3.0", {
   const { cluster, site, old, run, allServe } = await openCluster(t, NAMES);
   site.write("zone", zoneText(1));
   await run("a", apply("."));
-  await until("changes are taken", () => run("a", addZone("shop")));
+  await untilPasses("changes are taken", () => run("a", addZone("shop")));
   await Promise.all(NAMES.map((name) => cluster.end(name, "SIGTERM")));
   old.clear();
   for (const name of ["a", "b"]) cluster.start(name);
-  await until("changes are taken", () => run("a", set("www", 10, shop)));
+  await untilPasses("changes are taken", () => run("a", set("www", 10, shop)));
   for (const line of ["export out", apply("out")]) await run("a", line);
   const removal = () => run("a", `zone remove ${shop}`);
   await until("the removal waits for c", () =>
     assert.rejects(removal(), /upgrade c,/).then(() => true),
   );
   cluster.start("c");
-  await until("the removal is possible", removal);
+  await untilPasses("the removal is possible", removal);
   await allServe({ "www.shop": "" });
 });
 
@@ -248,11 +248,11 @@ test("a rollback past an export with only steering warns, and a later one does n
   };
   site.write("zone", zoneText(1));
   await run("a", apply("."));
-  await until("changes are taken", () => run("c", "endpoint remove web/b"));
+  await untilPasses("changes are taken", () => run("c", "endpoint remove web/b"));
   await run("c", `endpoint set web/a v4=${ip(41)}`);
   await cluster.end("c", "SIGTERM");
-  await until("it is exported", () => run("a", "export out --force"));
-  await until("it is applied", () => run("a", apply("out")));
+  await untilPasses("it is exported", () => run("a", "export out --force"));
+  await untilPasses("it is applied", () => run("a", apply("out")));
   await pause(SETTLE_MS);
   await edit("remotes: { other: { addresses: [127.0.0.1] } }");
   await pause(SETTLE_MS);
@@ -281,7 +281,7 @@ async function downgradeInBetween(t: TestContext, etcd?: string): Promise<void> 
   };
   site.write("zone", zoneText(1));
   await run("a", apply("."));
-  await until("changes are taken", () => run("a", "endpoint remove web/b"));
+  await untilPasses("changes are taken", () => run("a", "endpoint remove web/b"));
   for (const line of [`endpoint set web/a v4=${ip(41)}`, "export out", apply("out")])
     await run("a", line);
   await restartAfresh();

@@ -14,7 +14,7 @@ import { stringify } from "yaml";
 import { Rcode } from "../../src/dns/iana.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import { changeFiles, createCluster, isWhole } from "../support/cluster.ts";
-import { createSite, until, zoneText } from "../support/daemon.ts";
+import { createSite, until, untilPasses, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { updatedZone } from "../support/dynamic-zone.ts";
 import { makeSubscriber } from "../support/follow.ts";
@@ -170,7 +170,7 @@ test("a follower steers alike, passes changes on, and goes on alone", async (t) 
       ["none", LHR],
     ]) {
       const verdicts = { probe: "monitor", verdicts: [{ subject: "www/l", state }] };
-      await until("the verdict is taken", () =>
+      await untilPasses("the verdict is taken", () =>
         promisify(client.sendVerdicts.bind(client))(verdicts, metadataOf(SHARED)),
       );
       await untilAnswer(ALL, "11.0.0.0/24", address);

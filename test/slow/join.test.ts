@@ -12,7 +12,7 @@ import { connect, createServer as createTlsServer } from "node:tls";
 import { askVoter } from "../../src/features/cluster/identity/caller.ts";
 import { issue, makeKey, publicKeyOf } from "../../src/features/cluster/identity/certificates.ts";
 import { encodeFrame, receiveFrames } from "../../src/net/frames.ts";
-import { httpRequest, launcherEnv, until, zoneText } from "../support/daemon.ts";
+import { httpRequest, launcherEnv, until, untilPasses, zoneText } from "../support/daemon.ts";
 import { rdataOf, startLoad } from "../support/daemon-client.ts";
 import { createNewcomer, type Newcomer } from "../support/newcomers.ts";
 import { LAUNCHER } from "../support/program.ts";
@@ -216,7 +216,7 @@ suite("setting up", { concurrency: 3 }, () => {
       );
     await two.run("fleet remove ns1");
     await one.kill();
-    await until("changes are accepted", () => setRecord(three, 2));
+    await untilPasses("changes are accepted", () => setRecord(three, 2));
     await serves(edge, 2);
     await edge.kill();
     await setRecord(three, 3);
@@ -311,17 +311,17 @@ suite("setting up", { concurrency: 3 }, () => {
       writeFileSync(join(each.state, "identity/server.pem"), expired);
     }
     for (const each of all) serve(each);
-    await until("changes are accepted", () => setRecord(two, 2));
+    await untilPasses("changes are accepted", () => setRecord(two, 2));
     await serves(edge, 2);
     await Promise.all([one.kill(), two.kill()]);
     rmSync(one.state, { recursive: true });
     await one.run("restore saved.tar --force");
     serve(one);
-    await until("it is recovered", () => one.run("fleet recover --yes"));
-    const fresh = await until("it invites", () => one.run("invite -q"));
+    await untilPasses("it is recovered", () => one.run("fleet recover --yes"));
+    const fresh = await untilPasses("it invites", () => one.run("invite -q"));
     await two.refuses(`join ${one.address} ${fresh}`, /recovered without ns2: stop it, move/);
     rmSync(join(two.state, "cluster"), { recursive: true });
-    await until("another joins", async () =>
+    await untilPasses("another joins", async () =>
       two.run(`join ${one.address} ${await one.run("invite -q")}`),
     );
     await setRecord(two, 3);

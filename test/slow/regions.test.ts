@@ -14,7 +14,7 @@ import { type TestContext, test } from "node:test";
 import type { EndpointStatus } from "../../src/control/documents.ts";
 import { skipTls } from "../support/certificates.ts";
 import { createCluster, isWhole } from "../support/cluster.ts";
-import { createSite, until, zoneText } from "../support/daemon.ts";
+import { createSite, until, untilPasses, zoneText } from "../support/daemon.ts";
 import { netnsReason } from "../support/netns.ts";
 import { createStar, type Star } from "../support/netns-star.ts";
 import { runVerb } from "../support/verbs.ts";
@@ -119,7 +119,7 @@ test("a POP that the servers of one region cannot reach is left out for that reg
   for (const name of ["ns1", "ns2"]) star.block(name, near!);
   await untilServed(far!, near!);
   // The verdict stays while one of the two is not heard, but only those that are heard are named.
-  await until("both are named in the document", async () => {
+  await untilPasses("both are named in the document", async () => {
     const listed = JSON.parse((await verb("ns4", "endpoints", "--json")).out) as EndpointStatus[];
     const bos1 = listed.find(({ endpoint }) => endpoint === "web/bos1")!;
     assert.deepEqual(

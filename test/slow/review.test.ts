@@ -8,7 +8,14 @@ import { test } from "node:test";
 import { parseDocument, stringify } from "yaml";
 import { startAliasResolver } from "../support/alias-resolver.ts";
 import { createCluster, isWhole } from "../support/cluster.ts";
-import { createSite, httpRequest, runAzimuth, until, zoneText } from "../support/daemon.ts";
+import {
+  createSite,
+  httpRequest,
+  runAzimuth,
+  until,
+  untilPasses,
+  zoneText,
+} from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { dynamicZone, UPDATE_SECRET } from "../support/dynamic-zone.ts";
 import { earlierProgram, lacksCommit, RELEASES } from "../support/earlier-version.ts";
@@ -239,7 +246,7 @@ test("one server: commands, UPDATE, the API of PowerDNS, edited files and restor
   };
   write(filesOf({}, node));
   const server = runAzimuth(site, ["serve", "azimuth.yaml"]);
-  await until("it serves", () =>
+  await untilPasses("it serves", () =>
     run("zone add api.example --file b.zone --allow-transfer 192.0.2.0/24"),
   );
   const logged = async (finding: string, change: () => Promise<unknown>): Promise<void> => {
@@ -324,7 +331,7 @@ test("a cluster: apply, rollout, REST, rollback, joining, and the way back from 
     "apply",
   );
   assert.deepEqual(await www(), []);
-  await until("its files are kept", () => on("rollback 0 --yes"));
+  await untilPasses("its files are kept", () => on("rollback 0 --yes"));
   assert.deepEqual(await www(), ["192.0.2.1"]);
 
   write(filesOf({}));
@@ -370,7 +377,7 @@ test("a cluster: apply, rollout, REST, rollback, joining, and the way back from 
   write(filesOf({ line: records.line, edit: (all) => others.map(({ edit }) => edit(all)) }));
   await on("apply azimuth.yaml --yes");
   cluster.start("ns2");
-  await until("ns2 serves its own files", () => on("record get a.example www A", 0, "ns2"));
+  await untilPasses("ns2 serves its own files", () => on("record get a.example www A", 0, "ns2"));
   const joined = await on(`fleet add ns2 ${cluster.address("ns2")}`);
   for (const { finding } of [records, ...others]) names(joined, finding, "joining");
 
@@ -525,7 +532,9 @@ test("apply and rollback show each finding of check once", async (t) => {
   };
   const count = (text: string, key: string): number => text.split(`warning ${key} `).length - 1;
   assert.equal(count(await apply(1), "DNSSEC_SOA_EXPIRE"), 1);
-  await until("it takes changes", () => on("zone add api.a.example --nameservers ns.invalid"));
+  await untilPasses("it takes changes", () =>
+    on("zone add api.a.example --nameservers ns.invalid"),
+  );
   // Only the server knows that child.
   assert.equal(count(await apply(2, "mail A 192.0.2.2"), "DNSSEC_NO_DELEGATION"), 1);
   assert.equal(count(await on("rollback 1 --dry-run"), "DNSSEC_SOA_EXPIRE"), 1);

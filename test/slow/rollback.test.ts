@@ -11,7 +11,14 @@ import type { UpgradeStatus } from "../../src/control/documents.ts";
 import { startAliasResolver } from "../support/alias-resolver.ts";
 import { skipTls } from "../support/certificates.ts";
 import { isWhole } from "../support/cluster.ts";
-import { createSite, httpRequest, type Site, until, zoneText } from "../support/daemon.ts";
+import {
+  createSite,
+  httpRequest,
+  type Site,
+  until,
+  untilPasses,
+  zoneText,
+} from "../support/daemon.ts";
 import { ask, rdataOf, startLoad } from "../support/daemon-client.ts";
 import { earlierProgram, lacksCommit, RELEASES, startEarlier } from "../support/earlier-version.ts";
 import { stateFolder } from "../support/follow.ts";
@@ -31,7 +38,7 @@ function serverOf(site: Site, state = site.path("state")) {
     for (const pid of pids) if (existsSync(`/proc/${pid}`)) process.kill(pid, "SIGKILL");
   });
   const change = async (method: string, path: string, body?: object): Promise<void> => {
-    await until(`${method} ${path} is done`, async () => {
+    await untilPasses(`${method} ${path} is done`, async () => {
       const { status, text } = await api(method, path, body);
       assert.ok(status < 300, text);
     });

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { serverIn } from "../../src/threads/claim.ts";
-import { createSite, until } from "../support/daemon.ts";
+import { createSite, until, untilPasses } from "../support/daemon.ts";
 import { install, skipInstall } from "../support/install.ts";
 import { PATH } from "../support/installed.ts";
 import { createStar } from "../support/netns-star.ts";
@@ -200,7 +200,7 @@ test("the tutorial ends with a cluster that is monitored, and that a resolver va
       return output;
     };
     // Probes, scrapes and resolvers take a moment.
-    const output = host === "you" ? await until(line, step) : await step();
+    const output = host === "you" ? await untilPasses(line, step) : await step();
     if (line.includes("8.8.8.0")) washington.kill();
     if (line.includes("troubles")) assert.match(output, /iad is down/);
     if (line.includes("token add")) startPrometheus(world);

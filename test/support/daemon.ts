@@ -30,10 +30,12 @@ export const PATIENCE_MS = 120_000;
 /** Between two questions. It grows with the wait, since questions take processor time from what is awaited. */
 const pauseSince = (start: number) => pause(Math.min(20 + (Date.now() - start) / 10, 250));
 
-/** Asks again until `ask` gives something else than null, false or an exception. */
+type Falsy = null | undefined | false;
+
+/** Asks again until the result is truthy. An exception counts as "not yet". */
 export async function until<T>(
   what: string,
-  ask: () => T | null | false | Promise<T | null | false>,
+  ask: () => T | Falsy | Promise<T | Falsy>,
   patienceMs = PATIENCE_MS,
 ): Promise<T> {
   const start = Date.now();
@@ -42,7 +44,7 @@ export async function until<T>(
   for (;;) {
     try {
       const found = await ask();
-      if (found !== null && found !== false) return found as T;
+      if (found) return found as T;
     } catch (error) {
       last = error;
     }
@@ -51,6 +53,16 @@ export async function until<T>(
     }
     await pauseSince(start);
   }
+}
+
+/** Tries again until `attempt` does not throw, and returns its result, whatever that is. */
+export async function untilPasses<T>(
+  what: string,
+  attempt: () => T | Promise<T>,
+  patienceMs = PATIENCE_MS,
+): Promise<T> {
+  const { result } = await until(what, async () => ({ result: await attempt() }), patienceMs);
+  return result;
 }
 
 /** A temporary folder with a configuration in it. */

@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import type { TestContext } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseDocument } from "yaml";
-import { until } from "./daemon.ts";
+import { until, untilPasses } from "./daemon.ts";
 import { ask } from "./daemon-client.ts";
 import { makeSubscriber } from "./follow.ts";
 import { createRecordCluster } from "./record-cluster.ts";
@@ -43,7 +43,7 @@ export async function createWorld(
     }
     return text;
   };
-  const takesChanges = () => until("changes are taken", () => run("endpoint reset web/b"));
+  const takesChanges = () => untilPasses("changes are taken", () => run("endpoint reset web/b"));
   const answersOf = async (name: string, labels: readonly string[]): Promise<Answers> => {
     const server = { host: "127.0.0.1", port: cluster.port(name) };
     const entries = labels.map(async (label) => {
@@ -53,7 +53,7 @@ export async function createWorld(
     return Object.fromEntries(await Promise.all(entries));
   };
   const serve = async (answers: Answers): Promise<void> => {
-    await until("all have the revision", () => run("fleet"));
+    await untilPasses("all have the revision", () => run("fleet"));
     await pause(SETTLE_MS);
     const served = await Promise.all(servers.map((one) => answersOf(one, Object.keys(answers))));
     assert.deepEqual(

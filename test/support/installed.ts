@@ -36,9 +36,9 @@ export async function serveOnce(t: TestContext, site: Site, program: string): Pr
   });
   const listening = await until("it listens", () => {
     const line = log.split("\n").find((one) => one.includes('"listening"') && one.endsWith("}"));
-    return line ?? (server.exitCode !== null && "");
+    return line ?? (server.exitCode !== null && "ended");
   });
-  assert.notEqual(listening, "", log);
+  assert.notEqual(listening, "ended", log);
   const { udp } = JSON.parse(listening) as { readonly udp: readonly BoundAddress[] };
   const answers = await until("it answers", async () => {
     const found = await ask(udp[0]!, "a.example.org");
