@@ -5,6 +5,7 @@
  * Importing the program takes longer than reading a million records from the saved table, so
  * another thread does that meanwhile. bin/azimuth.mjs calls `main`.
  */
+import { stopIdleCollections } from "../system/garbage.ts";
 import { guardThread } from "../telemetry/guard.ts";
 import { createSpares, threadEntries } from "../threads/entries.ts";
 import type { Early } from "./early.ts";
@@ -12,6 +13,7 @@ import type { Daemon } from "./supervisor.ts";
 
 /** Starts the server of `configFile`; rejects with a reason that people can read. */
 export async function start(configFile: string): Promise<Daemon> {
+  stopIdleCollections();
   return (await import("./actions.ts")).start(configFile);
 }
 
@@ -23,6 +25,7 @@ export async function main(args: readonly string[]): Promise<number | undefined>
     guardThread("main");
     return (await import("../agent/main.ts")).runAgent(rest[0]);
   }
+  stopIdleCollections();
   // A server that takes over reads the table when the one before has saved it.
   const isEarly = verb === "serve" && process.env["AZIMUTH_HANDOVER"] === undefined;
   const early = isEarly ? await begin(rest) : null;

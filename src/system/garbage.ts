@@ -7,7 +7,7 @@
  * collection takes some milliseconds, in threads that serve no clients.
  */
 
-import { availableParallelism, loadavg } from "node:os";
+import { availableParallelism, cpus, loadavg } from "node:os";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
@@ -21,25 +21,30 @@ let collect: Collect | null = null;
 
 /** Collects all garbage of this thread. */
 export function collectGarbage(): void {
-  if (collect === null) {
-    setFlagsFromString("--expose-gc");
-    stopIdleCollections();
-    collect = runInNewContext("gc") as Collect;
-  }
+  collect ??= obtainCollector();
   const isLarge = getHeapStatistics().used_heap_size > LARGE_HEAP_SIZE;
   collect({ type: "major", flavor: isLarge ? "regular" : "last-resort" });
 }
 
-/** The engine collects no idle heap in the first 8 s of a process. Seconds. */
-const EARLY_SECS = 7;
+/**
+ * The flag is taken back at once. While it is set, the engine rejects all cached code, even that of Node's own
+ * modules, and each new thread has to compile them.
+ */
+function obtainCollector(): Collect {
+  setFlagsFromString("--expose-gc");
+  const found = runInNewContext("globalThis.gc") as Collect | undefined;
+  setFlagsFromString("--no-expose-gc");
+
+  // Flags are shared, so another thread may have taken it back too early.
+  return found ?? obtainCollector();
+}
 
 /**
- * The engine would mark an idle heap again 8 s after each collection, for up to 100 ms, and find nothing.
- * On a shared processor that delays answers. The flag is that of all threads, and the engine aborts the
- * process if one of them is between two such collections when it changes. So it is set early or never.
+ * For threads that start after this call. The engine would mark their idle heaps again 8 s after each
+ * collection, for up to 100 ms, and find nothing. On a shared processor that delays answers.
  */
-function stopIdleCollections(): void {
-  if (process.uptime() < EARLY_SECS) setFlagsFromString("--memory-reducer-gc-count=0");
+export function stopIdleCollections(): void {
+  setFlagsFromString("--no-memory-reducer");
 }
 
 let later: NodeJS.Timeout | null = null;
@@ -63,10 +68,7 @@ const START_MS = 2500;
  * answers, so a busy server does it later. Then `done` is called.
  */
 export function collectAfterStart(done: () => void = () => {}): void {
-  setTimeout(() => {
-    stopIdleCollections();
-    collectWhenCalm(done);
-  }, START_MS).unref();
+  setTimeout(collectWhenCalm, START_MS, done).unref();
 }
 
 /**
@@ -86,15 +88,30 @@ const IDLE_LOAD = 0.5;
 
 let awaitingCalm: (() => void)[] = [];
 
-/** One collection for all calls until the process is calm. */
+/** One collection for all calls until the process is calm, and the machine not overloaded. */
 export function collectWhenCalm(done: () => void): void {
   if (awaitingCalm.push(done) > 1) return;
-  whenCalm(() => {
+  const collectForAll = (): void => {
     const all = awaitingCalm;
     awaitingCalm = [];
     collectGarbage();
     for (const one of all) one();
-  });
+  };
+  afterOverload(() => whenCalm(collectForAll));
+}
+
+/** How often an overloaded machine is looked at, and how long it may delay a collection. Milliseconds. */
+const OVERLOAD_MS = { step: 10_000, max: 180_000 } as const;
+
+/**
+ * The collections after a start cost a fifth as much as the start, and on an overloaded machine they hold up
+ * their threads for seconds. The delay is limited, since such a machine may need the memory too.
+ */
+function afterOverload(work: () => void, waitedMs = 0): void {
+  // The load is that of the whole machine, also in a container.
+  const isOverloaded = loadavg()[0]! > cpus().length;
+  if (!isOverloaded || waitedMs >= OVERLOAD_MS.max) work();
+  else setTimeout(afterOverload, OVERLOAD_MS.step, work, waitedMs + OVERLOAD_MS.step).unref();
 }
 
 /** How long the load is watched: at first, and at most. Milliseconds. */

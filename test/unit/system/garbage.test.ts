@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { syncBuiltinESMExports } from "node:module";
 import os from "node:os";
 import { test } from "node:test";
@@ -61,4 +62,38 @@ test("a thread with deadlines collects only when other programs are calm too", a
   mock.restore();
   syncBuiltinESMExports();
   assert.deepEqual([whileBusy > 0, afterwards, garbage.deref()], [true, 0, undefined]);
+});
+
+const MODULE = import.meta.resolve("../../../src/system/garbage.ts");
+
+test("cached code stays valid after a collection", () => {
+  const script = `
+    const { cachedDataVersionTag } = await import("node:v8");
+    const garbage = await import("${MODULE}");
+    const before = cachedDataVersionTag();
+    garbage.stopIdleCollections();
+    garbage.collectGarbage();
+    process.stdout.write(String(cachedDataVersionTag() === before));`;
+  assert.equal(String(execFileSync(process.execPath, ["-e", script])), "true");
+});
+
+test("an overloaded machine delays a collection, but not for ever", async (t) => {
+  // A copy, because servers of other tests may be waiting in the shared module.
+  const { collectWhenCalm } = await import(`${MODULE}?copy`);
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  t.mock.method(process, "cpuUsage", () => ({ user: 0, system: 0 }));
+  const { mock } = t.mock.method(os, "loadavg", () => [100_000]);
+  syncBuiltinESMExports();
+
+  let calls = 0;
+  collectWhenCalm(() => (calls += 1));
+  const callsByMinute = [1, 2, 3, 4].map(() => {
+    for (let second = 0; second < 60; second += 1) t.mock.timers.tick(1000);
+    return calls;
+  });
+
+  t.mock.timers.reset();
+  mock.restore();
+  syncBuiltinESMExports();
+  assert.deepEqual(callsByMinute, [0, 0, 0, 1]);
 });
