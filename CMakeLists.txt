@@ -60,6 +60,10 @@ set(zone_sources
 include(CheckIPOSupported)
 check_ipo_supported(RESULT have_ipo OUTPUT ipo_output LANGUAGES CXX)
 
+# Reading these takes most of the time of each small file, so they are precompiled. azimuth_plain goes
+# without, so that a file which forgets an include of its own is still found.
+set(common_headers <algorithm> <array> <atomic> <bit> <memory> <optional> <span>)
+
 if(EXISTS "${NODE_API_HEADERS}/node_api.h" AND EXISTS "${NODE_ADDON_API}/napi.h")
   set(handle_sources native/src/addon.cc native/src/notice.cc native/src/spawn.cc native/src/kernel_handle.cc native/src/pump_handle.cc
     native/src/image_handle.cc native/src/bpf.cc native/src/xdp_program.cc native/src/ecdsa.cc
@@ -70,19 +74,16 @@ if(EXISTS "${NODE_API_HEADERS}/node_api.h" AND EXISTS "${NODE_ADDON_API}/napi.h"
   # Known to be wrong in one comparison: test/parity must find it. Built by that test alone.
   add_library(azimuth_planted MODULE EXCLUDE_FROM_ALL ${addon_sources})
   target_compile_definitions(azimuth_planted PRIVATE AZIMUTH_PLANTED_DIFFERENCE)
-  # For parity under the sanitizers, which test/long/sanitized.test.ts loads into Node. All but the
+  # For parity under the sanitizers, which test/slow/sanitized.test.ts loads into Node. All but the
   # surface of Node-API is the library that the native tests have.
   add_library(azimuth_sanitized MODULE EXCLUDE_FROM_ALL ${handle_sources})
   target_link_libraries(azimuth_sanitized PRIVATE azimuth_checked)
   set_target_properties(azimuth PROPERTIES INTERPROCEDURAL_OPTIMIZATION ${have_ipo})
-  # Reading these took most of the time of each small file, and an install waits for the build. Other
-  # targets go without, so that a file which forgets an include of its own is still found.
-  target_precompile_headers(azimuth PRIVATE <napi.h> <algorithm> <array> <bit> <optional> <span>)
   # It is asked a few questions by one test: what counts is how soon it is compiled.
-  target_precompile_headers(azimuth_planted PRIVATE <napi.h> <algorithm> <array> <bit> <optional> <span>)
   target_compile_options(azimuth_planted PRIVATE -O0)
   foreach(addon IN ITEMS azimuth azimuth_planted azimuth_sanitized)
     target_link_libraries(${addon} PRIVATE azimuth_options ${CMAKE_DL_LIBS})
+    target_precompile_headers(${addon} PRIVATE <napi.h> ${common_headers})
     # Foreign headers are not held to our warnings.
     target_include_directories(${addon} SYSTEM PRIVATE "${NODE_API_HEADERS}" "${NODE_ADDON_API}")
     target_compile_definitions(${addon} PRIVATE
@@ -145,6 +146,7 @@ add_library(azimuth_checked STATIC EXCLUDE_FROM_ALL
   ${azimuth_sources} ${kernel_sources} ${image_sources} ${zone_sources})
 target_link_libraries(azimuth_checked PUBLIC azimuth_options)
 target_compile_definitions(azimuth_checked PUBLIC _GLIBCXX_ASSERTIONS)
+target_precompile_headers(azimuth_checked PRIVATE ${common_headers})
 set_target_properties(azimuth_checked PROPERTIES POSITION_INDEPENDENT_CODE ON)
 if(have_sanitizers)
   target_compile_options(azimuth_checked PUBLIC ${sanitize})

@@ -1,67 +1,89 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Installs the servers and tools from Debian that tests and benches compare with, and keeps the
-# daemons from being started. Needs root. Without them those tests skip and say so, and
-# npm run bench:peers leaves them out. With --clients also what npm run test:slow needs: validators,
-# clients of APIs, and other versions of Node.js.
+# Installs the programs that tests and benchmarks need, and starts no daemon. Needs root on Debian 12, and
+# fails if anything cannot be installed.
+#
+#   (no option)   the servers and tools that benchmarks and differential tests compare with
+#   --clients     these, and everything else that the tests of CI need; also needs micromamba
+#   --compiler    only what builds the addon
 set -euo pipefail
-wanted="nsd knot knot-dnsutils knot-module-geoip gdnsd yadifa bind9 bind9-utils bind9-dnsutils"
-wanted="$wanted ldnsutils unbound nghttp2-client openssl nginx-light haproxy prometheus-node-exporter"
-wanted="$wanted prometheus"
-wanted="$wanted bird2 gobgpd exabgp etcd-server etcd-client libfaketime"
-wanted="$wanted pdns-server pdns-backend-bind pdns-backend-geoip dnsperf curl iproute2 util-linux ethtool nftables"
-if [ "$(id -u)" -ne 0 ]; then
-  echo "install-peers: not root, so not installing: $wanted" >&2
+
+compiler=(cmake g++ make)
+peers=(
+  nsd knot knot-dnsutils knot-module-geoip gdnsd yadifa bind9 bind9-utils bind9-dnsutils
+  pdns-server pdns-backend-bind pdns-backend-geoip ldnsutils unbound dnsperf
+  nghttp2-client openssl curl nginx-light haproxy prometheus prometheus-node-exporter
+  bird2 gobgpd exabgp etcd-server etcd-client
+  libfaketime iproute2 util-linux ethtool nftables chromium fonts-inter valgrind
+)
+clients=(
+  pdns-backend-sqlite3 pdns-recursor knot-resolver knot-dnssecutils dnsdist
+  lego pebble python3-venv docker-compose fstrm-bin dnstap-ldns zsh fish man-db
+  # The version that has compiled the checked-in program at XDP, and its libFuzzer.
+  clang-14 libclang-rt-14-dev
+)
+
+fail() {
+  echo "install-peers: $1" >&2
   exit 1
-fi
+}
+
+from_debian() {
+  local states
+  if states=$(dpkg-query -W -f '${db:Status-Status}\n' "$@" 2>/dev/null | sort -u); then
+    [ "$states" != installed ] || return 0
+  fi
+
+  # Debian's own switch: a policy of 101 means that no service is started on installation.
+  policy=/usr/sbin/policy-rc.d
+  if [ ! -e "$policy" ]; then
+    printf '#!/bin/sh\nexit 101\n' >"$policy"
+    chmod +x "$policy"
+    trap 'rm -f "$policy"' EXIT
+  fi
+  timeout 300 apt-get update -qq
+  DEBIAN_FRONTEND=noninteractive timeout 1500 apt-get install -y -qq --no-install-recommends "$@" >/dev/null
+}
+
 # FOLDER PROGRAM PACKAGE...
 from_conda() {
-  [ -x "$1/bin/$2" ] || timeout 900 micromamba create -q -y -p "$1" -c conda-forge "${@:3}"
+  [ ! -x "$1/bin/$2" ] || return 0
+  command -v micromamba >/dev/null || fail "install micromamba first: Debian has no suitable $2"
+  timeout 900 micromamba create -q -y -p "$1" -c conda-forge "${@:3}"
 }
-# Debian's own switch: a policy of 101 means that no service is started on installation.
-policy=/usr/sbin/policy-rc.d
-made=""
-if [ ! -e "$policy" ]; then
-  printf '#!/bin/sh\nexit 101\n' >"$policy"
-  chmod +x "$policy"
-  made=yes
-fi
-trap '[ -z "$made" ] || rm -f "$policy"' EXIT
-export DEBIAN_FRONTEND=noninteractive
-timeout 300 apt-get update -qq
-# shellcheck disable=SC2086
-timeout 900 apt-get install -y -qq --no-install-recommends $wanted >/dev/null
-timeout 600 apt-get install -y -qq --no-install-recommends chromium fonts-inter >/dev/null ||
-  echo "install-peers: there is no chromium here; tests of the console will skip" >&2
-# For the slow tests. Those of the PowerDNS API also take acme.sh from the PATH.
-if [ "${1:-}" = "--clients" ]; then
-  timeout 600 apt-get install -y -qq --no-install-recommends pdns-backend-sqlite3 lego pebble python3-venv \
-    pdns-recursor knot-resolver knot-dnssecutils dnsdist docker-compose >/dev/null
-  clients=/opt/azimuth-clients
-  python3 -m venv "$clients"
-  timeout 600 "$clients/bin/pip" install -q octodns octodns-powerdns certbot certbot-dns-pdns "tldextract>=5.4.0"
-  ln -sf "$clients/bin/octodns-sync" "$clients/bin/certbot" /usr/local/bin/
-  # Debian has none of these programs.
-  nodes=/opt/azimuth-nodes
-  mkdir -p "$nodes"
-  if command -v micromamba >/dev/null; then
-    from_conda /opt/azimuth-sources consul consul kubernetes-server
-    from_conda "$nodes/newest" node nodejs
-    from_conda /opt/azimuth-helm helm "kubernetes-helm<4"
-    ln -sf /opt/azimuth-helm/bin/helm /usr/local/bin/
-  else
-    echo "install-peers: there is no micromamba here; tests with Consul, Kubernetes, Helm and the newest Node.js will skip" >&2
-  fi
+
+install_clients() {
+  local python=/opt/azimuth-clients
+  [ -x "$python/bin/pip" ] || python3 -m venv "$python"
+  timeout 600 "$python/bin/pip" install -q octodns octodns-powerdns certbot certbot-dns-pdns "tldextract>=5.4.0"
+
+  from_conda /opt/azimuth-sources consul consul kubernetes-server
+  from_conda /opt/azimuth-helm helm "kubernetes-helm<4"
+  from_conda /opt/azimuth-tools actionlint actionlint grpcurl
+  ln -sf "$python"/bin/{octodns-sync,certbot} /opt/azimuth-helm/bin/helm \
+    /opt/azimuth-tools/bin/{actionlint,grpcurl} /usr/local/bin/
+}
+
+install_nodes() {
+  local nodes=/opt/azimuth-nodes oldest
+  mkdir -p "$nodes/oldest"
+  from_conda "$nodes/newest" node nodejs
+  [ ! -x "$nodes/oldest/bin/node" ] || return 0
+
   # The oldest version of engines, which conda-forge lacks. From the package that npm ci takes its Node.js from.
-  if [ ! -x "$nodes/oldest/bin/node" ]; then
-    oldest=$(node -p 'require(process.argv[1]).engines.node.slice(2)' "$(realpath "$(dirname "$0")/../package.json")").0
-    mkdir -p "$nodes/oldest"
-    (cd "$nodes/oldest" && timeout 600 npm pack --silent "node-linux-$(node -p process.arch)@$oldest" >/dev/null &&
-      tar -xzf ./*.tgz --strip-components=1 package/bin/node && rm ./*.tgz)
-  fi
-fi
-timeout 600 apt-get install -y -qq --no-install-recommends valgrind >/dev/null ||
-  echo "install-peers: there is no valgrind here; the count of instructions will skip" >&2
-# Compiles the program at XDP as it was compiled for the repository. Other releases of Debian lack this version.
-timeout 600 apt-get install -y -qq --no-install-recommends clang-14 >/dev/null ||
-  echo "install-peers: there is no clang-14 here; a test of the program at XDP will skip" >&2
+  oldest=$(node -p 'require(process.argv[1]).engines.node.slice(2)' "$(realpath "$(dirname "$0")/../package.json")").0
+  (cd "$nodes/oldest" && timeout 600 npm pack --silent "node-linux-$(node -p process.arch)@$oldest" >/dev/null &&
+    tar -xzf ./*.tgz --strip-components=1 package/bin/node && rm ./*.tgz)
+}
+
+[ "$(id -u)" -eq 0 ] && command -v apt-get >/dev/null || fail "run this as root on Debian"
+case "${1:-}" in
+  "") from_debian "${peers[@]}" ;;
+  --compiler) from_debian "${compiler[@]}" ;;
+  --clients)
+    from_debian "${peers[@]}" "${clients[@]}"
+    install_clients
+    install_nodes
+    ;;
+  *) fail "unknown option $1; use --clients or --compiler" ;;
+esac

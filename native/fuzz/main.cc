@@ -4,6 +4,7 @@
 // number of them. It knows nothing of coverage; what it finds is real, what it does not find may be there.
 //
 //   fuzz_parse <runs> <folder of seeds>
+#include <algorithm>
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
@@ -63,6 +64,8 @@ int main(int count, char** arguments) {
     if (seeds.back().empty()) seeds.pop_back();
   }
   if (seeds.empty()) return 2;
+  // The order of a folder differs between machines, and a run must be repeatable.
+  std::ranges::sort(seeds);
   for (const Octets& seed : seeds) LLVMFuzzerTestOneInput(seed.data(), seed.size());
   const long runs = std::atol(arguments[1]);
   for (long i = 0; i < runs; i += 1) {

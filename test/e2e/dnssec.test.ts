@@ -14,13 +14,14 @@ import test from "node:test";
 import { runDifferential } from "../support/differential.ts";
 import { differentialOptions } from "../support/differential-options.ts";
 import { everyDifference, figures, tell } from "../support/differential-text.ts";
+import { rounds } from "../support/long.ts";
 import { nativeForTests } from "../support/native.ts";
 import { PEER_KINDS } from "../support/peer-configs.ts";
 import { findDaemon } from "../support/peers.ts";
 import { noSigner } from "../support/sign.ts";
 
 const { report, ...options } = differentialOptions({
-  zones: process.env["LONG"] === undefined ? 24 : 48,
+  zones: rounds(24, 48),
   questionsPerZone: 100,
   packets: 0,
 });

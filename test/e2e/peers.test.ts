@@ -19,12 +19,13 @@ import { differentialOptions } from "../support/differential-options.ts";
 import { runRaw } from "../support/differential-raw.ts";
 import { withServers } from "../support/differential-servers.ts";
 import { everyDifference, figures, tell } from "../support/differential-text.ts";
+import { isLong } from "../support/long.ts";
 import { nativeForTests } from "../support/native.ts";
 import { PEER_KINDS } from "../support/peer-configs.ts";
 import { findDaemon } from "../support/peers.ts";
 
 const { report, packets, ...options } = differentialOptions(
-  process.env["LONG"] === undefined
+  !isLong
     ? { zones: 200, questionsPerZone: 15, packets: 1000 }
     : { zones: 2000, questionsPerZone: 15, packets: 5000 },
 );

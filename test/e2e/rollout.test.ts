@@ -10,6 +10,7 @@ import type { RolloutDocument } from "../../src/revision/documents.ts";
 import { skipTls } from "../support/certificates.ts";
 import { createSite, type Site, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
+import { skipUnlessLong } from "../support/long.ts";
 import { freePort } from "../support/ports.ts";
 import { runVerb } from "../support/verbs.ts";
 
@@ -126,7 +127,7 @@ test("a revision is rolled out in stages, promoted and withdrawn", { skip: skipT
 });
 
 test("the same clients get it on every server, and a bad revision is withdrawn", {
-  skip: skipTls || (process.env["LONG"] === undefined && "runs with npm run test:long"),
+  skip: skipTls || skipUnlessLong,
 }, async (t) => {
   const sites = await createSites(t, ["ns1", "ns2"]);
   const servers = await Promise.all(sites.map((site) => startTestDaemon(site)));

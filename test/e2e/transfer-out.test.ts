@@ -17,6 +17,7 @@ import {
 } from "../support/daemon.ts";
 import { ask, frame, openStream } from "../support/daemon-client.ts";
 import { axfr } from "../support/imported.ts";
+import { isLong } from "../support/long.ts";
 import { freePort } from "../support/ports.ts";
 import type { SharedKey } from "../support/primaries.ts";
 import { missing, PRIMARY_KINDS, type PrimaryKind } from "../support/primaries.ts";
@@ -61,7 +62,7 @@ function records(count: number, seed: number): string[] {
 }
 
 /** `npm run test:long` takes the larger ones; 2,000 are a transfer of several messages, too. */
-const [LARGER, LARGEST] = process.env["LONG"] === undefined ? [1000, 2000] : [5000, 50_000];
+const [LARGER, LARGEST] = !isLong ? [1000, 2000] : [5000, 50_000];
 
 const sizes = [
   { algorithm: null, size: 0 },

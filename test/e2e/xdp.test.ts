@@ -21,11 +21,11 @@ import type { FloodReport } from "../support/far-end.ts";
 import { nativeForTests } from "../support/native.ts";
 import { createNet, type Net, netnsReason } from "../support/netns.ts";
 import { LAUNCHER } from "../support/program.ts";
-import { mayBeSkipped, xdpReason } from "../support/xdp.ts";
+import { xdpReason } from "../support/xdp.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 const { addon, reason } = nativeForTests();
-const skip = xdpReason(addon, reason) || mayBeSkipped(netnsReason());
+const skip = xdpReason(addon, reason) || netnsReason();
 
 const zone = (serial: number): string =>
   zoneText(serial, "www A 192.0.2.80", "www AAAA 2001:db8::80", "alias CNAME www");

@@ -17,9 +17,10 @@ import { nameFromText } from "../../src/dns/names.ts";
 import { VERDICT_SLOW } from "../../src/layout/gen/enums.ts";
 import * as slot from "../../src/layout/gen/slab.ts";
 import { UDP_SIZE_MAX } from "../../src/layout/limits.ts";
+import { isLong } from "../support/long.ts";
 import { askOctets, createWorld, hex, type Sender } from "../support/world.ts";
 
-const SEED = Number(process.env["SEED"] ?? Date.now() % 1_000_000);
+const SEED = Number(process.env["SEED"] ?? (isLong ? Date.now() % 1_000_000 : 1));
 const RUNS = Number(process.env["RUNS"] ?? 30_000);
 
 const ZONE = `

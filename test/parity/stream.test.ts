@@ -24,7 +24,7 @@ import {
 } from "../../src/layout/limits.ts";
 import type { TableViews } from "../../src/table/reader.ts";
 import { bend, createGrammar, writeRequest } from "../support/grammar.ts";
-import { isLong, rounds } from "../support/long.ts";
+import { rounds, skipUnlessLong } from "../support/long.ts";
 import { nativeForTests } from "../support/native.ts";
 import {
   askBoth,
@@ -176,7 +176,7 @@ test("before the first table both say SERVFAIL", { skip }, () => {
   assert.ok(pair.script.counters[slotOf("servfail")]! > 0);
 });
 
-test("a planted difference is found", { skip: skip || (!isLong && "for LONG=1") }, () => {
+test("a planted difference is found", { skip: skip || skipUnlessLong }, () => {
   const stream = open(plantedAddon(), createPrng(SEED), richWorld(), false);
   assert.throws(() => run(stream, 300_000, "planted"), Difference);
 });

@@ -15,7 +15,7 @@ import { counters } from "../../src/layout/counters.ts";
 import * as slot from "../../src/layout/gen/slab.ts";
 import { UDP_SIZE_MAX } from "../../src/layout/limits.ts";
 import { bend, createGrammar, writeRequest } from "../support/grammar.ts";
-import { isLong, rounds } from "../support/long.ts";
+import { rounds, skipUnlessLong } from "../support/long.ts";
 import { nativeForTests } from "../support/native.ts";
 import { createSlots, Difference, plantedAddon } from "../support/parity.ts";
 import {
@@ -272,7 +272,7 @@ test("rate limits: the same are answered, cut short and dropped", { skip }, () =
   xdp.close();
 });
 
-test("a planted difference is found", { skip: skip || (!isLong && "for LONG=1") }, () => {
+test("a planted difference is found", { skip: skip || skipUnlessLong }, () => {
   const random = createPrng(SEED);
   const { xdp } = open(random, plantedAddon());
   assert.throws(() => {

@@ -105,6 +105,8 @@ async function createWorld(t: TestContext, names: string[], others: string[], et
   };
 }
 
+const UPSTREAMS = { relay: ["signer1", "plain", "followers"], edge: ["relay"] };
+
 test("followers, a relay and a server without the secret serve a signed zone", async (t) => {
   const world = await createWorld(t, ["signer1", "signer2", "plain"], ["relay", "edge"]);
   const { cluster, site, api, expect } = world;
@@ -146,9 +148,11 @@ test("followers, a relay and a server without the secret serve a signed zone", a
       for (const [i, name] of ["plain", "signer2", "plain", "signer1"].entries()) {
         const reply = await world.put(name, "a", `10.0.0.${i}`);
         assert.equal(reply.status, 200, reply.text);
-        // On a busy machine one may be named as late.
+        // On a busy machine one may be named as late. It then stands for its followers too.
+        const isNamed = (server: string): boolean =>
+          reply.text.includes(server) || (UPSTREAMS[server] ?? []).some(isNamed);
         await expect(
-          all.filter((one) => !new RegExp(`${one}|followers`).test(reply.text)),
+          all.filter((server) => !isNamed(server)),
           "a",
           `10.0.0.${i}`,
         );

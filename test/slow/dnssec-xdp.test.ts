@@ -12,12 +12,12 @@ import { createSite, httpRequest, launcherEnv, until, zoneText } from "../suppor
 import { nativeForTests } from "../support/native.ts";
 import { createNet, type Net, netnsReason } from "../support/netns.ts";
 import { LAUNCHER } from "../support/program.ts";
-import { mayBeSkipped, xdpReason } from "../support/xdp.ts";
+import { xdpReason } from "../support/xdp.ts";
 
 const { addon, reason } = nativeForTests();
 const skip =
   xdpReason(addon, reason) ||
-  mayBeSkipped(netnsReason()) ||
+  netnsReason() ||
   (spawnSync("delv", ["-v"]).status !== 0 && "delv is not installed");
 
 const endpoint = (v4: string, more: object = {}) => ({ v4, pop: "here", ...more });

@@ -28,7 +28,7 @@ import { freeze } from "../support/freeze.ts";
 import { nativeForTests } from "../support/native.ts";
 import { createNet, netnsReason } from "../support/netns.ts";
 import { serverCookie } from "../support/server-cookie.ts";
-import { mayBeSkipped, xdpReason } from "../support/xdp.ts";
+import { xdpReason } from "../support/xdp.ts";
 
 const { addon, reason } = nativeForTests();
 const hasBuffers = (): boolean =>
@@ -173,7 +173,7 @@ const send = (left) => {
 send(Number(count));`;
 
 test("at XDP a resolver is learned, and is not dropped over the configured rate", {
-  skip: xdpReason(addon, reason) || mayBeSkipped(netnsReason()),
+  skip: xdpReason(addon, reason) || netnsReason(),
 }, async (t) => {
   const net = createNet(t);
   const sections = (options: object) => ({

@@ -32,13 +32,14 @@ import {
   zoneText,
 } from "../support/daemon.ts";
 import { ask, askUdp, frame, openStream } from "../support/daemon-client.ts";
+import { rounds } from "../support/long.ts";
 import { freePort } from "../support/ports.ts";
 import { receiveNotices, skipSystemd } from "../support/systemd.ts";
 import { runVerb } from "../support/verbs.ts";
 
 const SAVED = "state/table.azimuth";
 /** Kills during a save. */
-const ROUNDS = process.env["LONG"] === undefined ? 2 : 6;
+const ROUNDS = rounds(2, 6);
 
 /** A site with a saved table of all its zones. */
 async function savedSite(t: TestContext, node: object = {}, sections: object = {}): Promise<Site> {

@@ -6,7 +6,7 @@ import { cpSync, globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { skipTls } from "../support/certificates.ts";
-import { until, untilPasses } from "../support/daemon.ts";
+import { until } from "../support/daemon.ts";
 import { skipEtcd, startEtcd } from "../support/etcd.ts";
 import { makeSubscriber, stateFolder } from "../support/follow.ts";
 import { longTest } from "../support/long.ts";
@@ -113,7 +113,7 @@ test("a joining server brings its tokens, and no revoked one", { skip: skipTls }
   await cluster.until("ns2", () => true);
   assert.equal((await verb("ns1", `fleet add ns2 ${cluster.address("ns2")}`)).code, 0);
   const unmerged = () => globSync(join(stateFolder(cluster, "ns2"), "unmerged/*"))[0] ?? null;
-  const lost = readFileSync(await untilPasses("it is merged", unmerged), "utf8");
+  const lost = readFileSync(await until("it is merged", unmerged), "utf8");
   assert.match(lost, /the token admin of this server is not valid in the cluster/);
   for (const [name, token] of tokens) {
     const wanted = ["kept", "brought", "admin"].includes(name) ? "200,200" : "401,401";

@@ -13,6 +13,7 @@ import type {
   ClusterDocument,
   ClusterQuestion,
 } from "../../src/revision/documents.ts";
+import { ENGINE_FLAGS } from "./engine.ts";
 import { freePort } from "./ports.ts";
 
 export interface ClusterOptions {
@@ -115,7 +116,9 @@ export async function createCluster(
       writePems(name);
     },
     start(name, version = launcher) {
-      const command = [process.execPath, version, "serve", config(name)];
+      // Benchmarks use this cluster too, and measure the program as it is.
+      const flags = process.env["NODE_TEST_CONTEXT"] === undefined ? [] : ENGINE_FLAGS;
+      const command = [process.execPath, ...flags, version, "serve", config(name)];
       const [program = "", ...args] = options.inside?.(name, command) ?? command;
       const child = spawn(program, args, { stdio: ["ignore", "ignore", "inherit"] });
       children.set(name, child);

@@ -18,6 +18,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { stringify } from "yaml";
 import type { Daemon } from "../../src/server/supervisor.ts";
 import type { BoundAddress } from "../../src/system/address.ts";
+import { ENGINE_FLAGS } from "./engine.ts";
 import { type MmdbValue, writeMmdb } from "./mmdb-writer.ts";
 import { LAUNCHER, start } from "./program.ts";
 
@@ -273,7 +274,7 @@ export function runAzimuth(
   stdin: "ignore" | "pipe" = "ignore",
   under: readonly string[] = [],
 ): TestProcess {
-  const [command, ...words] = [...under, process.execPath, LAUNCHER, ...args];
+  const [command, ...words] = [...under, process.execPath, ...ENGINE_FLAGS, LAUNCHER, ...args];
   const child = spawn(command!, words, {
     stdio: [stdin, "pipe", "pipe"],
     cwd,

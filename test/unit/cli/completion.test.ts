@@ -13,9 +13,10 @@ const missing = (shell: Shell) =>
 /** Runs the script and then `code`; gives the words that it prints. */
 function complete(shell: Shell, code: string): readonly string[] {
   const script = `${completionScript(shell, table)}\n${code}\n`;
-  const run = spawnSync(shell, ["-c", script], {
+  // The script is too long for an argument, and bash takes a socket on its input for a remote login.
+  const run = spawnSync("sh", ["-c", `cat | ${shell}`], {
     encoding: "utf8",
-    stdio: ["ignore", "pipe", "pipe"],
+    input: script,
     timeout: 30_000,
   });
   assert.deepEqual([run.status, run.stderr], [0, ""]);

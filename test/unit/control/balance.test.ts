@@ -11,6 +11,7 @@ import type { ControlCore } from "../../../src/reconcile/state.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
 import { type LoopCase, runLoop } from "../../support/load-loop.ts";
 import { openLoopCore } from "../../support/load-loop-core.ts";
+import { isLong } from "../../support/long.ts";
 
 test("without load reports there is neither relief nor balance, and a policy stays as it is", () => {
   const core = createCore();
@@ -132,7 +133,7 @@ test("B4: other policies, a late prober and a restart leave the course of load s
   const run = (one: LoopCase) =>
     runLoop(one, (machines) => openLoopCore(one, createFolder(t).folder, machines));
   const troubles = [{ mailTtlSecs: 3600, probesLate: true }, { idleTtlSecs: 3600 }, {}];
-  const cases = process.env["LONG"] === undefined ? [Object.assign({}, ...troubles)] : troubles;
+  const cases = !isLong ? [Object.assign({}, ...troubles)] : troubles;
   for (const one of cases) {
     const course = await run({ ...one, restartSecs: 45 });
     const { loss, crowd, restart } = course;

@@ -8,6 +8,7 @@ import { structureOf } from "../../../src/steer/lines.ts";
 import { createPlanner } from "../../../src/steer/plans.ts";
 import { strengthOf } from "../../../src/steer/strength.ts";
 import { runLoadWorld } from "../../support/load-world.ts";
+import { isLong } from "../../support/long.ts";
 import { DOWN, endpoint, policy, pool, pop, region, UP } from "./world.ts";
 
 /** Two POPs of the pool `main` and one of `backup`; two regions that are nearest to `a`. */
@@ -104,7 +105,7 @@ test("a POP that is down gets no clients, and the others take over its learned d
 });
 
 test("under load, failure and a crowd no POP is full for long; simpler rules do worse", () => {
-  const seeds = process.env["LONG"] === undefined ? [1] : [1, 2, 3, 4, 5, 6];
+  const seeds = !isLong ? [1] : [1, 2, 3, 4, 5, 6];
   for (const seed of seeds) {
     // A POP that is filled to 70 % with clients who all ask twice as much has 140 % until their answers end.
     const crowdMax = seed === 1 ? 1.2 : 1.4;

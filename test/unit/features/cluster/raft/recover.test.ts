@@ -9,13 +9,13 @@ import { askCluster } from "../../../../../src/features/cluster/client.ts";
 import { readMark } from "../../../../../src/features/cluster/store/mark.ts";
 import { skipTls } from "../../../../support/certificates.ts";
 import { until } from "../../../../support/daemon.ts";
-import { isLong } from "../../../../support/long.ts";
+import { skipUnlessLong } from "../../../../support/long.ts";
 import { createRaftThreads } from "../../../../support/raft-threads.ts";
 
 const SERVERS = ["ns1", "ns2", "ns3"];
 
 test("a survivor goes on with history and drains; old servers stand down, and join when emptied", {
-  skip: skipTls || (!isLong && "for LONG=1"),
+  skip: skipTls || skipUnlessLong,
 }, async (t) => {
   const threads = await createRaftThreads(t, 3, 1);
   const { ask } = threads;

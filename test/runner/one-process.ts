@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs many files of tests in this process. */
 import { join } from "node:path";
-import { afterEach } from "node:test";
+import { afterEach, beforeEach, type TestContext } from "node:test";
 import { pathToFileURL } from "node:url";
 import fc from "fast-check";
 import { collectGarbage } from "../../src/system/garbage.ts";
+import { readProcessorSecs } from "./processor-time.mjs";
+import { TIME_MARK } from "./report.ts";
 
 /**
  * A table reserves 1 GiB, which the collector does not count. Linux joins such mappings, and refuses to
@@ -24,7 +26,21 @@ export async function runTogether(files: readonly string[]): Promise<void> {
     collectGarbage();
     kept = reserved();
   });
+  reportTimes();
+
   for (const file of files.toSorted()) {
     await import(pathToFileURL(join(import.meta.dirname, "..", file)).href);
   }
+}
+
+/** The runner knows the file of each diagnostic, and adds these up. */
+function reportTimes(): void {
+  const readTimes = (): number[] => [readProcessorSecs(), process.uptime()];
+  const starts = new WeakMap<object, number[]>();
+
+  beforeEach((t) => void starts.set(t, readTimes()));
+  afterEach((t) => {
+    const spent = readTimes().map((now, i) => now - (starts.get(t)?.[i] ?? now));
+    (t as TestContext).diagnostic(TIME_MARK + JSON.stringify(spent));
+  });
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Imported before each slow test file: gives it a session of its own.
+ * Imported before each test file: gives it a session of its own.
  *
  * A server lowers the priority of its control and compile threads. Beside the clients and browsers of
  * other files these get next to no processor time. Linux divides that time between sessions first

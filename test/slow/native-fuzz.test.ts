@@ -12,6 +12,7 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { buildTargets, missingTool, ROOT } from "../../scripts/native/cmake.ts";
+import { longTest } from "../support/long.ts";
 
 const SECONDS = process.env["AZIMUTH_FUZZ_SECONDS"] ?? "3";
 const skip = missingTool() ?? false;
@@ -54,7 +55,7 @@ test("the kept corpora under the sanitizers", { skip }, () => {
   }
 });
 
-test("a check that is left out is found", { skip }, () => {
+longTest("a check that is left out is found", { skip }, () => {
   const planted = {
     planted_options: "parse",
     planted_image_zone: "image",
@@ -69,7 +70,7 @@ test("a check that is left out is found", { skip }, () => {
   }
 });
 
-test("a bounded run with libFuzzer", { skip }, (t) => {
+longTest("a bounded run with libFuzzer", { skip }, (t) => {
   const script = join(ROOT, "scripts/fuzz-native.ts");
   const run = spawnSync(process.execPath, [script, "--seconds", SECONDS], { encoding: "utf8" });
   assert.equal(run.status, 0, `${run.stdout}${run.stderr}`);
@@ -83,7 +84,7 @@ test("a bounded run with libFuzzer", { skip }, (t) => {
   t.diagnostic(run.stdout.trim());
 });
 
-test("nothing is allocated while pump, kernel and opener serve", { skip }, () => {
+longTest("nothing is allocated while pump, kernel and opener serve", { skip }, () => {
   const folder = buildTargets("allocation_test");
   const image = join(ROOT, "test/golden/image/steering.bin");
   const run = spawnSync(join(folder, "allocation_test"), [image], { encoding: "utf8" });
@@ -102,7 +103,7 @@ const CALLED = new RegExp(
   ].join("|")})$`,
 );
 
-test("the library parts call neither the heap nor what throws", { skip }, () => {
+longTest("the library parts call neither the heap nor what throws", { skip }, () => {
   const folder = buildTargets("azimuth_plain");
   const run = spawnSync("nm", ["--undefined-only", join(folder, "libazimuth_plain.a")], {
     encoding: "utf8",

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Runs tests with Node's runner: `node test/runner/run.ts SUITE [--coverage] [FEATURE OR PATH]...`. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pipeline } from "node:stream/promises";
+import { run } from "node:test";
+import { spec } from "node:test/reporters";
+import { parseArgs } from "node:util";
+import { ENGINE_FLAGS } from "../support/engine.ts";
+import { planProcesses } from "./processes.ts";
+import { Report } from "./report.ts";
+import { type SUITES, selectFiles, TESTS } from "./suites.ts";
+
+const TIMEOUT_MS = 1_800_000;
+
+const COVERAGE = {
+  coverage: true,
+  coverageIncludeGlobs: "{src,workers}/**",
+  coverageExcludeGlobs: "**/gen/**",
+  /** Percent. This floor may only rise. */
+  lineCoverage: 93,
+};
+
+function readArguments() {
+  try {
+    const { values, positionals } = parseArgs({
+      allowPositionals: true,
+      options: { coverage: { type: "boolean" }, jobs: { type: "string", default: "4" } },
+    });
+    const [suite, ...words] = positionals as [keyof typeof SUITES, ...string[]];
+    return { ...values, suite, files: selectFiles(suite, words) };
+  } catch (error) {
+    console.error((error as Error).message);
+    process.exit(2);
+  }
+}
+
+const { suite, files, coverage, jobs } = readArguments();
+
+const folder = mkdtempSync(join(tmpdir(), "azimuth-tests-"));
+process.on("exit", () => rmSync(folder, { recursive: true }));
+const timesFile = join(folder, "times.jsonl");
+writeFileSync(timesFile, "");
+
+// Compiles the program now. Otherwise each of the first processes would do so.
+await import("../support/program.ts");
+
+process.env["AZIMUTH_TEST_TIMES"] = timesFile;
+if (suite === "long") process.env["LONG"] = "1";
+// Coverage of cached code is imprecise.
+if (!coverage) process.env["NODE_COMPILE_CACHE"] = join(TESTS, "../node_modules/.cache/tests");
+
+const interruption = new AbortController();
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) {
+  process.once(signal, () => interruption.abort());
+}
+
+const events = run({
+  files: planProcesses(files, folder),
+  concurrency: Number(jobs),
+  timeout: TIMEOUT_MS,
+  signal: interruption.signal,
+  execArgv: [
+    ...ENGINE_FLAGS,
+    `--import=${import.meta.resolve("./own-session.mjs")}`,
+    `--import=${import.meta.resolve("./processor-time.mjs")}`,
+  ],
+  ...(coverage && COVERAGE),
+});
+
+const report = new Report(timesFile, process.env["AZIMUTH_TEST_SKIPS"] === "listed");
+await pipeline(report.annotate(events), new spec(), process.stdout, { end: false });
+if (report.hasFailed) process.exitCode = 1;

@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The only tests that may skip in CI. Any other skip means that something went unchecked, and fails. */
+
+const ALLOWED_SKIPS = [
+  // `npm run test:long` runs them.
+  /^runs with LONG=1$/,
+  // Neither Debian 12 nor conda-forge has these programs.
+  /^otelcol is not installed$/,
+  /^needs acme\.sh$/,
+];
+
+export function isAllowedSkip(reason: string): boolean {
+  return ALLOWED_SKIPS.some((pattern) => pattern.test(reason));
+}
