@@ -68,6 +68,11 @@ export function drillReason(): string | false {
 export function buildPrograms(checkout: string, folder: string): Program[] {
   const dist = join(folder, "dist");
   execFileSync(process.execPath, [join(checkout, "scripts/compile.mjs"), dist], { stdio: "pipe" });
+  return installPrograms(checkout, dist, folder);
+}
+
+/** The same with `dist`, which was compiled from that checkout. */
+export function installPrograms(checkout: string, dist: string, folder: string): Program[] {
   const manifest = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8"));
   const later = manifest.version.replace(/\d+$/, (patch: string) => Number(patch) + 1);
   const [canUndo, canImport, canJoin] = ["features/undo", "formats", "features/setup"].map((one) =>
@@ -77,7 +82,10 @@ export function buildPrograms(checkout: string, folder: string): Program[] {
   return [manifest.version, later].map((version) => {
     const root = join(folder, version);
     mkdirSync(join(root, "native/build"), { recursive: true });
-    cpSync(dist, join(root, "dist"), { recursive: true });
+    cpSync(dist, join(root, "dist"), {
+      recursive: true,
+      filter: (path) => !path.endsWith("/.cache"),
+    });
     cpSync(join(checkout, "bin"), join(root, "bin"), { recursive: true });
     writeFileSync(join(root, "package.json"), JSON.stringify({ ...manifest, version }));
     symlinkSync(join(checkout, "node_modules"), join(root, "node_modules"));

@@ -6,8 +6,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { skipEtcd } from "../support/etcd.ts";
+import { COMPILED } from "../support/program.ts";
 import { createDice } from "./dice.ts";
-import { buildPrograms, drillReason, playIsolated } from "./isolate.ts";
+import { installPrograms, drillReason, playIsolated } from "./isolate.ts";
 import type { Plan, Shape } from "./plan.ts";
 import type { Program } from "./world.ts";
 
@@ -42,7 +43,7 @@ export function testPlans(plans: readonly (readonly [name: string, plan: Plan])[
   let programs: Program[] | undefined;
   for (const [name, plan] of plans) {
     test(name, { skip: reason || (plan.shape.kind === "etcd" && skipEtcd) }, async () => {
-      programs ??= buildPrograms(join(import.meta.dirname, "../.."), folder);
+      programs ??= installPrograms(join(import.meta.dirname, "../.."), COMPILED, folder);
       const result = await playIsolated({ plan, programs });
       assert.deepEqual(result.failures, [], `the logs are in ${result.folder}`);
       assert.notEqual(result.pairs.length, 0);

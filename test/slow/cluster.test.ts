@@ -70,56 +70,56 @@ async function rolesOf(cluster: Cluster, by = "ns1"): Promise<readonly [string, 
   return [leader, one, two];
 }
 
-test("a frozen leader is replaced, and follows when it thaws", { skip: skipTls }, async (t) => {
-  const { cluster, apply, serves } = await start(t);
-  const [leader, first, second] = await rolesOf(cluster);
-  cluster.signal(leader, "SIGSTOP");
-  const fleet = await cluster.until(first, ({ trouble, leader: now }) => {
-    return trouble === "" && now !== leader;
-  });
-  assert.ok([first, second].includes(fleet.leader));
-  assert.equal((await apply(second, 2)).code, 0);
-  for (const name of [first, second]) await serves(name, 2);
-  cluster.signal(leader, "SIGCONT");
-  await serves(leader, 2);
-  assert.notEqual((await cluster.until(leader, isWhole)).leader, leader);
-});
-
-test("new certificates count for the next connection, one machine after the other", {
-  skip: skipTls,
-}, async (t) => {
-  const { cluster, apply, serves } = await start(t);
-  for (const [i, name] of NAMES.entries()) {
-    cluster.renewCertificate(name);
-    await cluster.end(name, "SIGTERM");
-    cluster.start(name);
-    await cluster.until(name, isWhole);
-    assert.equal((await apply(name, i + 2)).code, 0);
-  }
-  for (const name of NAMES) await serves(name, 4);
-});
-
-test("a first server that is gone for good is replaced by another one", {
-  skip: skipTls,
-}, async (t) => {
+test("the life of a cluster", { skip: skipTls }, async (t) => {
   const { cluster, apply, serves, verb } = await start(t, {}, ["ns4"]);
-  await cluster.end("ns1");
-  rmSync(cluster.folder("ns1"), { recursive: true });
-  await cluster.until("ns2", ({ trouble }) => trouble === "");
-  const removed = await verb("ns2", "fleet", "remove", "ns1");
-  assert.equal(removed.code, 0, removed.err);
-  cluster.start("ns4");
-  await cluster.until("ns4", () => true);
-  const added = await verb("ns3", "fleet", "add", "ns4", cluster.address("ns4"));
-  assert.equal(added.code, 0, added.err);
-  assert.match(added.out, /is up to date/);
-  await cluster.until("ns2", (fleet) => isWhole(fleet) && fleet.members.length === 3);
-  await serves("ns4", 1);
-  // It counts: any one of the three may go now.
-  await cluster.end("ns3");
-  await cluster.until("ns4", ({ trouble }) => trouble === "");
-  assert.equal((await apply("ns4", 2)).code, 0);
-  for (const name of ["ns2", "ns4"]) await serves(name, 2);
+
+  await t.test("a frozen leader is replaced, and follows when it thaws", async () => {
+    const [leader, first, second] = await rolesOf(cluster);
+    cluster.signal(leader, "SIGSTOP");
+    const fleet = await cluster.until(first, ({ trouble, leader: now }) => {
+      return trouble === "" && now !== leader;
+    });
+    assert.ok([first, second].includes(fleet.leader));
+    assert.equal((await apply(second, 2)).code, 0);
+    for (const name of [first, second]) await serves(name, 2);
+    cluster.signal(leader, "SIGCONT");
+    await serves(leader, 2);
+    assert.notEqual((await cluster.until(leader, isWhole)).leader, leader);
+  });
+
+  await t.test(
+    "new certificates count for the next connection, one machine after the other",
+    async () => {
+      for (const [i, name] of NAMES.entries()) {
+        cluster.renewCertificate(name);
+        await cluster.end(name, "SIGTERM");
+        cluster.start(name);
+        await cluster.until(name, isWhole);
+        assert.equal((await apply(name, i + 3)).code, 0);
+      }
+      for (const name of NAMES) await serves(name, 5);
+    },
+  );
+
+  await t.test("a first server that is gone for good is replaced by another one", async () => {
+    await cluster.end("ns1");
+    rmSync(cluster.folder("ns1"), { recursive: true });
+    await cluster.until("ns2", ({ trouble }) => trouble === "");
+    const removed = await verb("ns2", "fleet", "remove", "ns1");
+    assert.equal(removed.code, 0, removed.err);
+    cluster.start("ns4");
+    await cluster.until("ns4", () => true);
+    const added = await verb("ns3", "fleet", "add", "ns4", cluster.address("ns4"));
+    assert.equal(added.code, 0, added.err);
+    assert.match(added.out, /is up to date/);
+    await cluster.until("ns2", (fleet) => isWhole(fleet) && fleet.members.length === 3);
+    await serves("ns4", 5);
+    // It counts: any one of the three may go now.
+    await cluster.end("ns3");
+    await cluster.until("ns4", ({ trouble }) => trouble === "");
+    assert.equal((await apply("ns4", 6)).code, 0);
+    for (const name of ["ns2", "ns4"]) await serves(name, 6);
+  });
 });
 
 /** Why no file system can be mounted here; false if one can. */

@@ -2,7 +2,7 @@
 /**
  * What the comparisons with other servers take on the command line, and how long they may take.
  *
- * As part of `npm test` the seed is fixed: whether a rare answer has a majority that we are not of is
+ * As part of `npm run test:slow` the seed is fixed: whether a rare answer has a majority that we are not of is
  * as much a matter of those servers, and no change should fail by the clock. New ground is what the
  * long forms are for: they take the clock's seed unless told one, and print it.
  */
@@ -11,7 +11,7 @@ import { rounds } from "./long.ts";
 
 const TEST_SEED = 20_261_128;
 /**
- * What `npm run test:long` may spend, and far more than `npm test` needs for its numbers, even on a busy
+ * What `npm run test:long` may spend, and far more than `npm run test:slow` needs for its numbers, even on a busy
  * machine; the long form has all the time it wants.
  */
 const TEST_SECS = rounds(600, 120);
@@ -27,7 +27,7 @@ export interface DifferentialOptions {
   readonly report: string | undefined;
 }
 
-/** The numbers given are those of `npm test`. */
+/** The numbers given are those of `npm run test:slow`. */
 export function differentialOptions(
   defaults: Pick<DifferentialOptions, "zones" | "questionsPerZone" | "packets">,
 ): DifferentialOptions {

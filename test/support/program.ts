@@ -75,6 +75,8 @@ async function importCompiled<T>(pattern: string): Promise<T> {
   return (await import(pathToFileURL(join(program, "dist/src", file)).href)) as T;
 }
 
+/** The folder `dist` of the program. */
+export const COMPILED = join(program, "dist");
 /** The command `azimuth`. */
 export const LAUNCHER = join(program, "bin/azimuth.mjs");
 /** Where a thread begins, by the name of its file in `workers`: `udp/index`. */
