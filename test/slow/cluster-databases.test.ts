@@ -117,11 +117,12 @@ test("a geofeed is the same on voters, relays and followers", async (t) => {
   const all = [...VOTERS, "relay", "edge"];
   makeSubscriber(cluster, "relay", { follow: VOTERS, isRelay: true });
   makeSubscriber(cluster, "edge", { follow: VOTERS, relays: ["relay"] });
+  for (const name of all) writeFileSync(path(name, "country.mmdb"), databaseOf("DE"));
 
   await t.test("one download is enough for all", async () => {
     vendor.allowed = 1;
     for (const name of VOTERS) cluster.start(name);
-    await world.apply({ country: "default", geofeeds: ["cloud.csv"] });
+    await world.apply({ country: "country.mmdb", geofeeds: ["cloud.csv"] });
     await serve("US", VOTERS);
     cluster.start("relay");
     await serve("US", ["relay"]);
