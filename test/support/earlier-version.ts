@@ -4,6 +4,7 @@ import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import {
   existsSync,
+  globSync,
   mkdirSync,
   readFileSync,
   renameSync,
@@ -16,11 +17,17 @@ import { parseDocument } from "yaml";
 import type { BoundAddress } from "../../src/system/address.ts";
 import type { Site } from "./daemon.ts";
 import { freePort } from "./ports.ts";
+import type { commandLine } from "./program.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 
 /** The commit of each release, the oldest first. */
-export const RELEASES = { "0.1.0": "e44e299", "0.2.0": "9f1ebea6", "0.3.0": "70c82c15" } as const;
+export const RELEASES = {
+  "0.1.0": "e44e299",
+  "0.2.0": "9f1ebea6",
+  "0.3.0": "70c82c15",
+  "0.4.0": "c3b396a1",
+} as const;
 
 /** Why it cannot be had; false if it can. */
 export function lacksCommit(commit: string): string | false {
@@ -45,6 +52,14 @@ export function earlierProgram(commit: string): string {
     }
   }
   return join(folder, "bin/azimuth.mjs");
+}
+
+/** Its command line, for verbs that run in this process. */
+export async function loadEarlierCommandLine(commit: string): ReturnType<typeof commandLine> {
+  const files = globSync(
+    join(earlierProgram(commit), "../../dist/src/shared/{program,actions}-*.js"),
+  );
+  return Object.assign({}, ...(await Promise.all(files.map((file) => import(file)))));
 }
 
 function unpack(commit: string, cwd: string): void {
