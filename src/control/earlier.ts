@@ -6,7 +6,7 @@
  * src/health/speakers.ts).
  *
  * Invariants
- *   E1  A target that was down stays down until its first outcome. So does a new target at the address and
+ *   E1  A target that was down stays down until a probe passes. So does a new target at the address and
  *       port of one that was down and is gone: an edit or another version has changed its probe.
  *       No target is up because of this list. Only a recent status is taken over, by learned.ts.
  *   E2  What regions believed before the start keeps no target out of service that passes the probes of a
@@ -95,7 +95,15 @@ export function recallTargets(
 }
 
 function stillDown(reason: string, now: number): Track {
-  return { ...newTrack(now), status: "down", reason, seenAt: now, fallen: true, provisional: true };
+  return {
+    ...newTrack(now),
+    status: "down",
+    reason,
+    seenAt: now,
+    fallen: true,
+    provisional: true,
+    isInheritedDown: true,
+  };
 }
 
 /** E1: the tracks of wanted targets that take the place of one that is down among `known`. */

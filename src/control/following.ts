@@ -312,6 +312,7 @@ function reportedTrack(track: Track, status: Track["status"], now: number): Trac
     status,
     against: 0,
     provisional: false,
+    ...(track.isInheritedDown && { isInheritedDown: status === "down" }),
     abstained: false,
     since: isNew ? now : track.since,
     seenAt: now,

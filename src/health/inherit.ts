@@ -123,6 +123,7 @@ function provisional(track: Track, now: number): Track {
     reason: track.provisional ? track.reason : `before the probe was changed: ${track.reason}`,
     rttMs: null,
     provisional: true,
+    ...(track.status === "down" && { isInheritedDown: true }),
     abstained: false,
     certificate: null,
   };

@@ -16,6 +16,9 @@
  *       is cut off, and neither a healthy endpoint nor a dead one changes by that.
  *   K7  A verdict from outside has no RTT, and K4 does not apply: its sender has judged. When it ends, the
  *       target is unknown at once.
+ *   inherited-down  A "down" from before a start or an edit has no lease, and lasts until a probe passes. On a
+ *       busy machine the first rounds can take longer than the lease, and an unknown endpoint gets clients.
+ *       A prober that abstains starts the lease, because it may never be able to ask.
  *
  * The RTT is smoothed by the time that passed and not by the count of samples, so that a missed
  * round does not give old samples more weight:
@@ -45,6 +48,8 @@ export interface Track {
   readonly falls: number;
   /** K5: no outcome of its own yet. */
   readonly provisional: boolean;
+  /** inherited-down */
+  readonly isInheritedDown?: boolean;
   /** The prober could not ask the last time. */
   readonly abstained: boolean;
   /** It is unknown by K7, and not for lack of outcomes. */
@@ -93,6 +98,10 @@ export function observeOutcome(
 ): Track {
   if (track.seenAt !== null && outcome.at < track.seenAt) return track;
   if (outcome.abstained === true) {
+    if (track.isInheritedDown) {
+      const { at: seenAt, reason } = outcome;
+      return { ...track, isInheritedDown: false, abstained: true, reason, seenAt };
+    }
     // The lease runs on: who is not asked for long is unknown (K3). K6 is the exception.
     const seenAt = outcome.holds === true && track.seenAt !== null ? outcome.at : track.seenAt;
     return { ...track, abstained: true, reason: outcome.reason, seenAt };
@@ -108,6 +117,7 @@ export function observeOutcome(
     abstained: false,
     certificate: outcome.certificate ?? track.certificate,
     ...(track.noVerdict && { noVerdict: false }),
+    ...(track.isInheritedDown && { isInheritedDown: !outcome.passed && !outcome.noVerdict }),
   };
   if (outcome.noVerdict) {
     const since = track.status === "unknown" ? track.since : outcome.at;
@@ -145,7 +155,7 @@ export function periodOf(probe: ProbeSettings): number {
  * `periodMs` comes from `periodOf`.
  */
 export function expireTrack(track: Track, now: number, periodMs: number): Track {
-  if (track.status === "unknown" || track.seenAt === null) return track;
+  if (track.status === "unknown" || track.seenAt === null || track.isInheritedDown) return track;
   if (now - track.seenAt <= LEASE_PERIODS * periodMs) return track;
   const falls = fallsAt(track, now);
   return {

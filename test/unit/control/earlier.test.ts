@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { type EarlierTarget, targetsToRemember } from "../../../src/control/earlier.ts";
 import { downForOf } from "../../../src/control/endpoint-status.ts";
+import { learnedBy, type Recalled } from "../../../src/control/learned.ts";
 import { targetList } from "../../../src/health/agree.ts";
 import type { VantageReport } from "../../../src/health/types.ts";
 import { createCore, step } from "../../../src/reconcile/core.ts";
@@ -11,10 +12,15 @@ import { createFolder, desiredState, drive } from "../../support/control.ts";
 const HOUR = 3_600_000;
 
 /** The core of ns1 after a start; `earlier`: what the one before it has remembered. */
-function start(t: TestContext, now: number, earlier: readonly EarlierTarget[] = []) {
+function start(
+  t: TestContext,
+  now: number,
+  earlier: readonly EarlierTarget[] = [],
+  recalled: Recalled | null = null,
+) {
   const core = createCore();
   const state = desiredState(createFolder(t).folder);
-  drive(core, { kind: "configured", now, state, tableInForce: false, earlier });
+  drive(core, { kind: "configured", now, state, tableInForce: false, earlier, recalled });
   const { keys, digest } = targetList(core.probed);
   const fra = keys.findIndex((key) => core.probed.get(key)!.address === "192.0.2.1");
   /** Probes of ns1, in which the endpoint at fra passes or not. */
@@ -160,4 +166,41 @@ test("E1: a target that was down stays down until a probe passes, also with a ch
     next.probe(8000, true);
     assert.equal(next.verdict().status, "up");
   }
+});
+
+test("an inherited down lasts until a probe passes, however late the probes are", (t) => {
+  const first = start(t, 0);
+  first.probe(0, false);
+  const learned = learnedBy(first.core, 1000);
+
+  // A crash, an upgrade, and a reboot.
+  for (const recalled of [null, { learned, ageMs: 0 }, { learned, ageMs: 60_000 }]) {
+    const next = start(t, 2000, first.remember(1000), recalled);
+    const statusAt = (now: number) => {
+      step(next.core, { kind: "tick", now });
+      return next.verdict().status;
+    };
+
+    assert.equal(statusAt(HOUR), "down");
+    next.probe(HOUR, false);
+    assert.equal(statusAt(2 * HOUR), "down");
+    next.probe(2 * HOUR, true);
+    assert.equal(next.verdict().status, "up");
+    assert.equal(statusAt(3 * HOUR), "unknown", "from then on it has a lease");
+  }
+});
+
+test("an inherited down ends on a server that cannot probe the target", (t) => {
+  const first = start(t, 0);
+  first.probe(0, false);
+  const down = first.remember(1000);
+  const { core, verdict } = start(t, 2000, down);
+
+  const outcome = { key: down[0]!.target, at: HOUR, passed: false, rttMs: 0, reason: "no route" };
+  step(core, { kind: "probe-reported", now: HOUR, outcomes: [{ ...outcome, abstained: true }] });
+  step(core, { kind: "tick", now: HOUR + 1 });
+  assert.equal(verdict().status, "down", "the next round may have a result");
+
+  step(core, { kind: "tick", now: 2 * HOUR });
+  assert.equal(verdict().status, "unknown");
 });
