@@ -80,7 +80,8 @@ export const routes: readonly RouteRow[] = [
         .filter((row) => includesRole(role, row.role) && (!isLimited || row.rights !== undefined))
         .filter((row) => follows.length === 0 || !row.needsMember)
         .map(({ id }) => id);
-      return jsonReply({ name: caller, role, server, isLimited, operations, follows });
+      const force = view.requiresForce() && { requireForce: true };
+      return jsonReply({ name: caller, role, server, isLimited, operations, follows, ...force });
     },
   }),
   route({

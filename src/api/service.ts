@@ -59,6 +59,7 @@ export function viewOf(host: Host): Omit<ControlView, "audit"> {
     get: services.get,
     name: () => data.node.name,
     follows: () => (cluster && "follow" in cluster ? cluster.follow.map(({ name }) => name) : []),
+    requiresForce: () => host.configuration.state.loaded.node.requireForce === true,
     ready: services.get(statusService).ready,
     transitions: (limit, after = 0, kinds) => transitions.list({ limit, after, kinds }),
     onTransition: transitions.listen,

@@ -32,6 +32,8 @@ export interface ControlView {
   name(): string;
   /** The servers of a cluster that this one only follows; none if it is no follower. */
   follows(): readonly string[];
+  /** `node.requireForce` is set. */
+  requiresForce(): boolean;
   /** The server may take traffic: a table is in force, its data is recent, readers keep up. */
   ready(): Condition;
   /** At most `limit`, the newest, oldest first; only those after this sequence number, and of these kinds. */

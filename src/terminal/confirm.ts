@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A person at a terminal sees the warnings of a change before it is made. A script is never asked. */
+/**
+ * With `node.requireForce`, a person at a terminal may confirm a harmful change instead of repeating it with
+ * `--force`. Without that option nobody is asked: a script that is started from a terminal looks like a person.
+ */
 import { ask, type Question, request, type ServerContext } from "./request.ts";
 import { printable } from "./table.ts";
 import { isConfirmed } from "./terminal.ts";
@@ -25,11 +28,14 @@ export async function askForChange<T>(
 
 /** Gives the warnings of `trial` that the person has accepted; null if the change is not wanted. */
 export async function confirmWarnings(
-  { terminal, json }: ServerContext,
+  server: ServerContext,
   { dryRun, force }: ChangeFlags,
   trial: () => ReturnType<typeof request>,
 ): Promise<readonly string[] | null> {
+  const { terminal, json } = server;
   if (terminal.ask === undefined || !terminal.errIsTerminal || json || dryRun || force) return [];
+  if (!(await requiresForce(server))) return [];
+
   const reply = await trial();
   // The change itself reports a refusal.
   const { warnings = [] } = (reply.kind === "document" ? reply.document : {}) as {
@@ -38,4 +44,10 @@ export async function confirmWarnings(
   if (warnings.length === 0) return [];
   for (const line of warnings) terminal.err(`azimuth: warning: ${printable(line)}\n`);
   return (await isConfirmed(terminal, "Make the change anyway?")) ? warnings : null;
+}
+
+async function requiresForce(server: ServerContext): Promise<boolean> {
+  const reply = await request(server, "/api/v1/caller");
+  if (reply.kind !== "document") return false;
+  return (reply.document as { readonly requireForce?: boolean }).requireForce === true;
 }

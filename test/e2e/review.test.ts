@@ -266,7 +266,31 @@ test("the review of one server", async (t) => {
     );
   });
 
-  await t.test("a terminal asks before a harm, and only then", async () => {
+  await t.test("a script that is started from a terminal is never asked", async () => {
+    const terminal = {
+      ask: async (question: string) => assert.fail(question),
+      errIsTerminal: true,
+    };
+    await run("record set api.example cron A 192.0.2.7");
+    await run("steer add job.api.example policy=both");
+
+    for (const [words, code, printed] of [
+      ["zone add cron.api.example --nameservers ns.invalid", 0, /warning/i],
+      ["zone remove cron.api.example", 0, /cron\.api\.example/],
+      ["record remove api.example cron A", 0, /warning/i],
+      ["steer set job.api.example policy=four", 1, /use force/],
+      ["steer remove job.api.example", 0, /warning/i],
+    ] as const) {
+      const done = await runVerbAt(site, terminal, words.split(" "));
+      assert.equal(done.code, code, words + done.err);
+      assert.match(done.out + done.err, printed, words);
+    }
+  });
+
+  await t.test("with requireForce a terminal asks before a harm, and only then", async () => {
+    site.configure({ ...sections(), node: { watch: false, requireForce: true } });
+    await reload();
+
     for (const [words, reply, code, asked, addresses] of [
       ["record set api.example www A 192.0.2.7", "n", 0, 0, 1],
       ["record remove api.example www A", "n", 1, 1, 1],

@@ -458,6 +458,7 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
     onTransition: () => () => {},
     name: () => "ns1",
     follows: () => [],
+    requiresForce: () => false,
     audit: async (limit) =>
       [
         {
