@@ -104,6 +104,8 @@ export function createStepper(host: Host, keyring: Keyring, clock: Clock): Stepp
     importKeys: async (apex, request) => (await load()).importKeys(apex, request),
     configured(_, { zones }) {
       const { removed, put } = changesOf(s.zones, zones, apexOf);
+      // A zone may have been removed while the server was stopped, and have left its DS behind.
+      if (s.zones.length === 0) for (const apex of book.states.keys()) due.add(apex);
       s.zones = zones;
       const isKnown = (apex: string): boolean => s.stateOf(apex) !== null || s.obstacles.has(apex);
       const concerned = put.filter(({ apex, dnssec }) => dnssec !== undefined || isKnown(apex));

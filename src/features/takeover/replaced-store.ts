@@ -26,6 +26,7 @@ import { MARK_SCOPE } from "../../store/journal-rows.ts";
 import { KEY_SCOPES } from "../../store/key-rows.ts";
 import { LOOKUP_SCOPE } from "../../store/lookup-rows.ts";
 import { INVITATIONS_SCOPE, MEMBERS_SCOPE } from "../../store/member-rows.ts";
+import { OWN_DS_SCOPE } from "../../store/own-ds-rows.ts";
 import { type LiveRow, openStoreReader, type StoreReader } from "../../store/reader.ts";
 import { readOverrides, STEERING_SCOPE } from "../../store/steering-rows.ts";
 import { LAST_SERIALS_SCOPE, ZONE_SCOPES } from "../../store/zone-rows.ts";
@@ -97,6 +98,7 @@ async function takeAll(m: Merge): Promise<void> {
     HISTORY_SCOPE,
     PIECES_SCOPE,
     DOUBTS_SCOPE,
+    OWN_DS_SCOPE,
     TSIG_SCOPE,
     TOKEN_SCOPE,
     MEMBERS_SCOPE,
@@ -117,7 +119,7 @@ async function takeAll(m: Merge): Promise<void> {
  */
 async function takeKeys(m: Merge): Promise<void> {
   const { reader } = m.host.store;
-  const scopes = [...m.old.scopes(KEY_SCOPES), TSIG_SCOPE];
+  const scopes = [...m.old.scopes(KEY_SCOPES), OWN_DS_SCOPE, TSIG_SCOPE];
   for (let at = 0; at < scopes.length; at += KEY_ROWS_AT_ONCE) {
     const rows = scopes.slice(at, at + KEY_ROWS_AT_ONCE).flatMap((scope) => m.old.list(scope));
     if (m.isFollower) await turn();

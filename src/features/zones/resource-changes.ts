@@ -43,6 +43,7 @@ import type { Zone } from "../../resource/types.ts";
 import { decodeSettings, hasPrimaries } from "../../resource/zone-settings.ts";
 import { budgetExcess, budgetOf } from "../../sign/budget.ts";
 import { canKeep, withHistory } from "../../store/history-rows.ts";
+import { readDsOrigins, warnOfRemainingDs } from "../../store/own-ds-rows.ts";
 import { STEERING_SCOPE } from "../../store/steering-rows.ts";
 import { decodeCounter, encodeCounter, type Range, type Write } from "../../store/transaction.ts";
 import {
@@ -181,6 +182,7 @@ export function deleteZone(
       resource: { ...described, serial },
       writes,
       reads: [serialRow(apex), names.range],
+      warnings: warnOfRemainingDs(apex, readDsOrigins(host.store.reader, apex)),
     };
   });
 }

@@ -61,7 +61,7 @@ export async function advanceKeyState(t: Tools, apex: string): Promise<number> {
   if (zone === undefined || (state !== null && !isKeyState(state))) {
     for (const memory of [t.askedAt, t.unanswered, t.awaited]) memory.delete(apex);
     setObstacle(t, apex, null);
-    return NEVER;
+    return isKeyState(state) ? keepOwnDs(t, apex, state, base) : NEVER;
   }
   const next = state === null ? await firstOf(t, zone) : await nextOf(t, zone, state);
   if (next === null) return NEVER;

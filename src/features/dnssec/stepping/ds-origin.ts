@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds out who has added a DS that src/store/own-ds-rows.ts does not list: the operator, or release 0.4.0,
+ * which kept no such list.
+ *
+ * That release wrote the DS into the store alone, with the TTL of the keys, and without an entry in the
+ * history. A change by an operator has an entry, unless 0.3.0 made it or the entry was overwritten since.
+ * Then it is still in the audit log, unless it came by UPDATE or through another server.
+ *
+ * Invariant
+ *   doubt-keeps  A DS that the operator may have added counts as the operator's.
+ */
+import { glob, open } from "node:fs/promises";
+import { join } from "node:path";
+import { DS_SHA256 } from "../../../sign/key-records.ts";
+import { HISTORY_SCOPE, hasGapAfter } from "../../../store/history-rows.ts";
+import { decodeRRset, RRSET_KEYS, rowKey, zoneScope } from "../../../store/zone-rows.ts";
+import type { RRset } from "../../../zone/records.ts";
+import type { Tools } from "./tools.ts";
+
+export interface Delegation {
+  readonly apex: string;
+  readonly parent: string;
+  /** As the parent serves it; without records if it has none. */
+  readonly ds: RRset;
+}
+
+export async function wasAddedByAzimuth(
+  t: Tools,
+  { apex, parent, ds }: Delegation,
+  dnskeyTtlSecs: number,
+): Promise<boolean> {
+  const { store, data, stateFolder } = t.s.host;
+  const { reader } = store;
+  const [scope, key] = [zoneScope(parent), rowKey(ds)];
+  const { value, version = 0 } = reader.get({ scope, key }) ?? {};
+  // Without a row, or with a base, the zone file has a DS.
+  if (!value || decodeRRset({ key, value }).base !== "") return false;
+  if (ds.ttl !== dnskeyTtlSecs || ds.rdatas.some((rdata) => rdata[3] !== DS_SHA256)) return false;
+  if (reader.keysBetween(scope, RRSET_KEYS, version - 1, version).length > 1) return false;
+
+  const entry = reader.newest(HISTORY_SCOPE, "").find((row) => row.version <= version);
+  if (entry?.version === version) return false;
+  if (entry !== undefined && !hasGapAfter(reader, version)) return true;
+
+  if (data.node.cluster || t.s.zoneOf(parent)!.transfer.allowUpdate.length > 0) return false;
+  t.auditedDs ??= readAuditedDs(stateFolder).catch(() => null);
+  const requests = await t.auditedDs;
+  return requests?.every((line) => !line.includes(apex.slice(0, -1))) ?? false;
+}
+
+async function readAuditedDs(stateFolder: string): Promise<string[]> {
+  const lines: string[] = [];
+  for await (const name of glob("audit*.jsonl", { cwd: stateFolder })) {
+    const file = await open(join(stateFolder, name));
+    for await (const line of file.readLines()) {
+      if (/\b(DS|TYPE43)\b/i.test(line)) lines.push(line.toLowerCase());
+    }
+  }
+  return lines;
+}
