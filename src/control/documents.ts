@@ -34,6 +34,7 @@ export type Condition = Plain<z.infer<typeof schemas.conditionShape>>;
 
 /** An upgrade: one program hands over to the next without a pause. */
 export type UpgradeStatus = Plain<z.infer<typeof schemas.upgradeShape>>;
+export type UpgradeDifference = Plain<z.infer<typeof schemas.upgradeDifferenceShape>>;
 
 /** What is to take over. */
 export interface UpgradeRequest {

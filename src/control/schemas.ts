@@ -264,6 +264,10 @@ export const callerShape = z.looseObject({
   follows: z
     .array(text)
     .describe("On a follower: the servers that accept the changes which it refuses. Else empty."),
+  requireForce: z
+    .boolean()
+    .optional()
+    .describe("Harmful changes need `force`. Left out if they do not."),
 });
 
 export const threadShape = z.looseObject({
@@ -572,6 +576,15 @@ export const challengeShape = z.looseObject({
   warnings: texts.optional().describe("Why it will end early, with a rollout that is under way."),
 });
 
+export const upgradeDifferenceShape = z.looseObject({
+  since: text.describe("The release that made the change."),
+  change: text,
+  endpoints: texts.describe("The first 1,000 that it concerns, as `pool/endpoint`."),
+  endpointCount: count,
+  names: texts.describe("The first 1,000 that it concerns."),
+  nameCount: count,
+});
+
 export const upgradeShape = z.looseObject({
   state: z
     .enum(["none", "running", "done", "failed"])
@@ -580,4 +593,14 @@ export const upgradeShape = z.looseObject({
   from: text.describe("Version of the old program."),
   to: text.describe("Version of the new program; empty until it is known."),
   reason: text.describe("Why it failed."),
+  differences: z
+    .array(upgradeDifferenceShape)
+    .optional()
+    .describe(
+      "What this server treats differently from the release that it ran before. Left out if there is nothing.",
+    ),
+  isComparing: z
+    .boolean()
+    .optional()
+    .describe("`differences` is not known yet, because the server is still loading."),
 });

@@ -27,6 +27,7 @@ import type { DesiredState } from "../resource/types.ts";
 import { writeSynced } from "../state/write-file.ts";
 import { indexEndpoints } from "../steer/endpoints.ts";
 import { sha256 } from "../system/digest.ts";
+import { version } from "../system/version.ts";
 import { type BuiltSteering, buildSteering } from "../table/build-steering.ts";
 import { equalDigests } from "../table/digest.ts";
 import { regionsOf } from "../table/map-regions.ts";
@@ -37,10 +38,12 @@ const RULES_NAME = "steering.last";
 interface SavedRules extends DesiredState {
   /** Releases before 0.4.0 wrote the file only in some cases, so theirs may be outdated. */
   readonly isOfLastTable?: true;
+  /** The version that wrote them; missing before 0.5.0. */
+  readonly release?: string;
 }
 
 /** The rules that were saved with the table, if there are any. */
-export function savedRules(stateFolder: string): readonly DesiredState[] {
+export function savedRules(stateFolder: string): readonly SavedRules[] {
   return readRules(stateFolder).filter(({ isOfLastTable }) => isOfLastTable);
 }
 
@@ -85,7 +88,11 @@ export function createRulesKeeper(core: () => SteeringCore, stateFolder: string)
       const state = served(core()).desired;
       return async () => {
         if (!differs(state)) return;
-        const rules: SavedRules = { ...steeringRules(state), isOfLastTable: true };
+        const rules: SavedRules = {
+          ...steeringRules(state),
+          isOfLastTable: true,
+          release: version,
+        };
         await writeSynced(join(stateFolder, RULES_NAME), serialize(rules));
         kept = state;
       };

@@ -15,16 +15,7 @@
  */
 
 import { randomUUID } from "node:crypto";
-import {
-  closeSync,
-  existsSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  readSync,
-  rmSync,
-  statSync,
-} from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { availableParallelism, hostname } from "node:os";
 import { join } from "node:path";
 import { deserialize, serialize } from "node:v8";
@@ -35,6 +26,8 @@ import { changeState, type StateChanges, stateChanges } from "../resource/change
 import { packedZones, unpackedZones } from "../resource/steered-names.ts";
 import { writePieces } from "../state/write-file.ts";
 import { defaultCountryFile, movedCountryFile } from "../system/default-country.ts";
+import { readFileStart } from "../system/file.ts";
+import { version } from "../system/version.ts";
 import type { LastGood, Packed } from "../threads/messages.ts";
 import { hasLargeFolders } from "./large-folders.ts";
 import { withAllNames, withEqualParts, withoutEqualNames } from "./saved-names.ts";
@@ -53,6 +46,10 @@ const PACKED_FORMAT = "0.3.0";
 /** The same with the zones of large folders in `runs`. Release 0.2.0 ignores such a file. */
 const FORMAT_WITH_RUNS = "runs";
 
+/** Stands within the first WRITER_END_MAX octets of the file, so that a start finds it without decoding the rest. */
+const WRITER = `<azimuth ${version}>`;
+const WRITER_END_MAX = 128;
+
 /** What holds only for the program that read the text: another one may judge it differently. */
 interface Verdict {
   readonly digest: string;
@@ -65,6 +62,8 @@ const NO_VERDICT: Verdict = { digest: "", faults: [] };
 interface Saved {
   /** FORMAT. */
   readonly version: string;
+  /** WRITER; missing before release 0.5.0. */
+  readonly writer?: string;
   readonly configFile: string;
   /** Written with NO_VERDICT, because release 0.2.0 would trust it, and fail on unknown faults. */
   readonly lastGood: LastGood;
@@ -80,6 +79,7 @@ interface Saved {
 
 /** A configuration as the changes to an earlier one, whose octets follow or are in their own file. */
 interface SavedEdit extends Verdict {
+  readonly writer?: string;
   readonly baseSize: number;
   /** Missing in older files, which contain the octets themselves. */
   readonly baseId?: string;
@@ -151,6 +151,7 @@ export function packLastGood(
   };
   const saved: Saved = {
     version: zones === null ? PACKED_FORMAT : FORMAT,
+    writer: WRITER,
     configFile,
     lastGood: { ...own, ...(revision && { revision }), ...(awaitsRevision && { awaitsRevision }) },
     verdict: { digest, faults },
@@ -183,7 +184,7 @@ export function createPacker(configFile: string): (lastGood: LastGood) => Packed
       return [whole.octets];
     }
     const { digest, nodes, faults = [] } = lastGood;
-    const base = { baseSize: whole.octets.length, baseId: whole.id };
+    const base = { writer: WRITER, baseSize: whole.octets.length, baseId: whole.id };
     const edit: SavedEdit = { ...base, ...NO_VERDICT, changes, nodes, verdict: { digest, faults } };
     return [serialize(edit), whole.octets];
   };
@@ -288,20 +289,23 @@ function readFound(folder: string): Found {
 export function hadLargeFolders(folder: string): boolean {
   // V8 writes the fields of an object in their order, and strings as they are.
   const mark = serialize({ version: FORMAT_WITH_RUNS }).subarray(0, -2);
-  return [LAST_GOOD_NAME, LAST_BASE_NAME].some((name) => {
-    try {
-      const fd = openSync(join(folder, name), "r");
-      const start = Buffer.alloc(mark.length);
-      try {
-        readSync(fd, start);
-      } finally {
-        closeSync(fd);
-      }
-      return start.equals(mark);
-    } catch {
-      return false;
-    }
-  });
+  return [LAST_GOOD_NAME, LAST_BASE_NAME].some((name) =>
+    readFileStart(join(folder, name), mark.length).equals(mark),
+  );
+}
+
+/** The release that wrote the file; null without one. Only a file of a release before 0.5.0 is read whole. */
+export function readLastGoodWriter(folder: string): string | null {
+  const start = readFileStart(join(folder, LAST_GOOD_NAME), WRITER_END_MAX).toString("latin1");
+  const [, release] = /<azimuth (\S+?)>/.exec(start) ?? [];
+  if (release !== undefined) return release;
+
+  try {
+    const [whole] = readFound(folder);
+    return whole.verdict === undefined ? "0.2.0" : "0.3.0 or 0.4.0";
+  } catch {
+    return null;
+  }
 }
 
 /**

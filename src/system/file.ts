@@ -97,3 +97,19 @@ export function sizeOf(file: string): number {
     return 0;
   }
 }
+
+/** The first octets of a file. Those that cannot be read are zero. */
+export function readFileStart(path: string, size: number): Buffer {
+  const start = Buffer.alloc(size);
+  try {
+    const fd = openRegular(path, () => {});
+    try {
+      readSync(fd, start);
+    } finally {
+      closeSync(fd);
+    }
+  } catch {
+    // The reader of the whole file reports the error.
+  }
+  return start;
+}

@@ -207,3 +207,8 @@ export function imageFault(
 ): Fault {
   return fault(key, { file: "", line: 0, column: 0 }, detail);
 }
+
+/** The fingerprint in a header, which is not checked. */
+export function readImageLayout(header: Uint8Array): number {
+  return new DataView(header.buffer, header.byteOffset).getUint32(LAYOUT, true);
+}

@@ -43,7 +43,7 @@ export const EARLIER_LAYOUTS: readonly number[] = [
   0xf6072020, 0x7dbfd90b, 0x9e216045, 0x5d70730c, 0xbc037558, 0x1190e833,
 ];
 /** Of those, the one with plans of its own. */
-const LAYOUT_OF_CANDIDATES = 0xf6072020;
+export const LAYOUT_OF_CANDIDATES = 0xf6072020;
 
 interface Migration {
   readonly plans: Pick<Plans, "words">;

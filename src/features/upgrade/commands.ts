@@ -18,6 +18,7 @@ import {
 } from "../../terminal/request.ts";
 import { printable } from "../../terminal/table.ts";
 import { exitCodes, ofServer } from "../../terminal/verb-rows.ts";
+import { describeDifference } from "./difference-text.ts";
 
 const PATH = "/api/v1/upgrade";
 const POLL_MS = 100;
@@ -28,7 +29,7 @@ const verbs: readonly Verb[] = [
   {
     name: "upgrade",
     summary: "replace the running server with this version",
-    doc: "The running server starts the program that this command belongs to, and hands its sockets over when the new program is ready. No query is lost. If the new program does not become ready, the old one keeps running. To change to a version in another folder, run the command there.",
+    doc: "The running server starts the program that this command belongs to, and hands its sockets over when the new program is ready. No query is lost. The command then names the endpoints and names that the new version treats differently. If the new program does not become ready, the old one keeps running. To change to a version in another folder, run the command there.",
     arguments: [],
     options: [
       {
@@ -78,11 +79,19 @@ async function runUpgrade(context: ServerContext, waitSecs: number): Promise<num
   const { state, from, to, reason } = outcome;
   if (state === "done") {
     if (!context.json) terminal.out(printable(`Version ${to} has taken over from ${from}.`) + "\n");
-    for (const one of await warningsOf(context)) terminal.err(`azimuth: ${printable(one)}\n`);
+    for (const line of [...listDifferences(outcome), ...(await warningsOf(context))])
+      terminal.err(`azimuth: ${printable(line)}\n`);
     return exitCodes.GOOD;
   }
   terminal.err(`azimuth: ${printable(`${reason}. Version ${from} goes on`)}.\n`);
   return exitCodes.NEGATIVE;
+}
+
+/** A handover to the same version does not repeat those of the last upgrade. */
+function listDifferences({ from, to, differences = [], isComparing }: UpgradeStatus): string[] {
+  if (from === to) return [];
+  if (!isComparing) return differences.map(describeDifference);
+  return ["the server is still loading; `azimuth troubles` will name what it treats differently"];
 }
 
 /** Warnings of the new server, such as a configuration that the new program has refused. */
@@ -105,7 +114,10 @@ async function outcomeOf(
     const reply = await request(context, PATH);
     if (reply.kind === "document") {
       const status = (await context.actions.readers()).upgrade(reply.document);
-      if (status?.id === id && status.state !== "running") return status;
+      if (status?.id === id && status.state !== "running") {
+        const isIncomplete = status.state === "done" && status.isComparing;
+        if (!isIncomplete || performance.now() >= deadline) return status;
+      }
     }
     if (performance.now() < deadline) continue;
     const reason = "the outcome of the upgrade is not known";

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Asks the main thread to start a new program (src/server/upgrade), keeps the result, and lists the losses. */
+/** Asks the main thread to start a new program (src/server/upgrade), keeps the result, and lists losses and differences. */
 
 import { randomUUID } from "node:crypto";
 import { noUpgrade, type UpgradeRequest, type UpgradeStatus } from "../../control/documents.ts";
@@ -8,6 +8,7 @@ import { version } from "../../system/version.ts";
 import type { Ability } from "../../threads/abilities.ts";
 // Not imported later: by then the new program may have replaced the files of this one.
 import { findLosses } from "./losses.ts";
+import { UpgradeNotice } from "./notice.ts";
 
 /** The reply must be sent first, since an upgrade ends this thread. Milliseconds. */
 const ORDER_AFTER_MS = 50;
@@ -21,6 +22,7 @@ export interface UpgradeService extends Service {
 
 export const service = defineService("upgrade", (host): UpgradeService => {
   const { post } = host;
+  const notice = new UpgradeNotice(host);
   let last = noUpgrade;
   let missing: readonly Ability[] = [];
   const reportLosses = (): void => {
@@ -30,11 +32,14 @@ export const service = defineService("upgrade", (host): UpgradeService => {
     onCommand(command) {
       if (command.kind !== "upgrade") return;
       last = command.status;
+      if (last.state === "done" && last.to === version) notice.noteHandover(last.from);
       missing = command.missing ?? [];
       reportLosses();
     },
     stopping: reportLosses,
-    last: () => last,
+    tick: () => notice.tick(),
+    symptoms: () => notice.listSymptoms(),
+    last: () => ({ ...last, ...notice.describe() }),
     begin(request) {
       if (last.state === "running") return null;
       const id = randomUUID();

@@ -67,3 +67,25 @@ test("a released server that knows no upgrade is distinguished from one that ref
   assert.equal(code, 4);
   assert.match(err, /older version, which cannot hand over\. Restart it/);
 });
+
+test("upgrade waits until the new server knows what it treats differently", async () => {
+  const done: UpgradeStatus = { ...running, state: "done", to: "0.5.0" };
+  const names = Array.from({ length: 30 }, (_, i) => `n${i}.test`);
+  const lists = { endpoints: ["cdn/one"], endpointCount: 1, names, nameCount: 2000 };
+  const differences = [{ since: "0.4.0", change: "clients move", ...lists }];
+  warnings = [];
+
+  said = [
+    { ...done, isComparing: true },
+    { ...done, differences },
+  ];
+  const { code, err } = await run("upgrade");
+  assert.equal(code, 0);
+  assert.match(
+    err,
+    /clients move\. Endpoints: cdn\/one\. Names: n0.* n19\.test and 1980 more\.\n$/,
+  );
+
+  said = [{ ...done, from: "0.5.0", differences }];
+  assert.equal((await run("upgrade")).err, "", "the same version changes nothing");
+});

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+/** `upgrade.json` in the state folder: the last upgrade, and what is treated differently since. */
+import type { UpgradeDifference } from "../../control/documents.ts";
+import { stateFile } from "../../state/state-file.ts";
+
+export const UPGRADE_FILE_NAME = "upgrade.json";
+
+export interface SavedUpgrade {
+  /** The release that ran before. */
+  readonly from: string;
+  /** UNIX time. */
+  readonly atMs: number;
+  /** Null until they are found. */
+  readonly differences: readonly UpgradeDifference[] | null;
+}
+
+export const upgradeFile = stateFile<SavedUpgrade>(UPGRADE_FILE_NAME, {
+  sizeMax: 16 * 1024 * 1024,
+  indent: 1,
+  parse(document) {
+    const saved = document as SavedUpgrade;
+    const hasLists =
+      saved.differences === null ||
+      saved.differences.every(({ endpoints, names }) => [endpoints, names].every(Array.isArray));
+    const isValid = hasLists && typeof saved.from === "string" && Number.isFinite(saved.atMs);
+    return isValid
+      ? { value: saved, problem: null }
+      : { value: null, problem: "a field is missing" };
+  },
+});

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tells the operator what this version treats differently from the release that ran before.
+ *
+ * The new server finds that itself, because a restart involves no command, and only a running server knows the
+ * zones and endpoints of the API, the cluster and discovery. The list is made once: names that are added later
+ * have never been treated in another way.
+ */
+import { reasonOf } from "../../base/reason.ts";
+import type { UpgradeStatus } from "../../control/documents.ts";
+import type { Symptom } from "../../control/symptom.ts";
+import type { Host } from "../../host/service.ts";
+import { logProblem } from "../../state/state-file.ts";
+import { version } from "../../system/version.ts";
+import { describeDifference } from "./difference-text.ts";
+import { findDifferences } from "./differences.ts";
+import { type SavedUpgrade, UPGRADE_FILE_NAME, upgradeFile } from "./file.ts";
+import { findPreviousRelease, isEarlierRelease } from "./previous-release.ts";
+
+/** How long the notice is among the troubles. An unattended upgrade may be noticed days later. */
+const SHOWN_MS = 7 * 86_400_000;
+
+export class UpgradeNotice {
+  readonly #host: Host;
+  #saved: SavedUpgrade | null;
+
+  constructor(host: Host) {
+    const { value, ...status } = upgradeFile.read(host.stateFolder);
+    logProblem(host.log, UPGRADE_FILE_NAME, status);
+    this.#host = host;
+    this.#saved = value;
+
+    const previous = findPreviousRelease(host.stateFolder);
+    if (previous !== null) this.#begin(previous);
+  }
+
+  /** A running server has handed over. Its word counts, since a failed attempt overwrites its traces. */
+  noteHandover(from: string): void {
+    // Release 0.2.0 calls itself 0.1.0, which cannot hand over.
+    this.#begin(from === "0.1.0" ? "0.2.0" : from);
+  }
+
+  tick(): void {
+    const { loop, log } = this.#host;
+    if (this.#saved?.differences !== null) return;
+    const { isConfigured, hasStarted, zones, maps } = loop.core;
+    if (!isConfigured || !hasStarted) return;
+    if (zones.compiling.size > 0 || maps.values().some(({ compiling }) => compiling)) return;
+
+    const differences = findDifferences(this.#host, this.#saved.from);
+    for (const difference of differences) log.warn(`upgrade: ${describeDifference(difference)}`);
+    this.#save({ ...this.#saved, differences });
+  }
+
+  /** Its fields of the status of an upgrade. */
+  describe(): Pick<UpgradeStatus, "differences" | "isComparing"> {
+    const { differences = [] } = this.#saved ?? {};
+    if (differences === null) return { isComparing: true };
+    return differences.length > 0 ? { differences } : {};
+  }
+
+  listSymptoms(): readonly Symptom[] {
+    const { differences, atMs = 0 } = this.#saved ?? {};
+    if (!differences?.length || Date.now() > atMs + SHOWN_MS) return [];
+    const details = differences.map(describeDifference);
+    return [{ kind: "upgraded", subject: "", details, sinceMs: atMs }];
+  }
+
+  #begin(from: string): void {
+    const isNoted = this.#saved?.from === from && this.#saved.atMs >= this.#host.data.startedAtMs;
+    if (isNoted || !isEarlierRelease(from, version)) return;
+    this.#save({ from, atMs: Date.now(), differences: null });
+  }
+
+  #save(saved: SavedUpgrade): void {
+    this.#saved = saved;
+    try {
+      upgradeFile.write(this.#host.stateFolder, saved);
+    } catch (error) {
+      this.#host.log.warn({ reason: reasonOf(error) }, `${UPGRADE_FILE_NAME} could not be saved`);
+    }
+  }
+}

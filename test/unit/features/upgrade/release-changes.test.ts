@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import {
+  findPreviousRelease,
+  isEarlierRelease,
+} from "../../../../src/features/upgrade/previous-release.ts";
+import { findAffected, RELEASE_CHANGES } from "../../../../src/features/upgrade/release-changes.ts";
+import { createFolder } from "../../../support/control.ts";
+
+type Part = "endpoint" | "probe" | "pool" | "policy" | "setting";
+type Parts = Partial<Record<Part, object>> & { readonly count?: number };
+
+/** The policy `outer` answers by way of another one, which has a pool with `count` equal endpoints. */
+function createSetting({ endpoint, probe, pool, policy, setting, count = 1 }: Parts) {
+  const plain = { pop: "fra", v4: "192.0.2.1", v6: null, target: null, probeAddress: null };
+  const endpoints = Array.from({ length: count }, (_, i) => ({
+    id: `e${i}`,
+    weight: 1,
+    ...plain,
+    ...endpoint,
+  }));
+  const inner = {
+    id: "inner",
+    map: "world",
+    picker: "rendezvous",
+    match: [rule("default")],
+    ...policy,
+  };
+  const state = {
+    probes: [{ id: "check", kind: "http", host: "www.a.test", ...probe }],
+    pools: [
+      { id: "web", probes: ["check"], endpoints, ...pool },
+      { id: "spare", endpoints: [] },
+    ],
+    policies: [
+      inner,
+      { id: "outer", picker: "all", match: [rule("default", `policy:${inner.id}`)] },
+    ],
+    maps: [{ id: "world", countryFile: "/world.mmdb" }],
+    sources: [
+      { id: "pods", lookup: { kind: "kubernetes" } },
+      { id: "list", lookup: { kind: "file" } },
+    ],
+  };
+  return { state, node: {}, hasIpv6: true, listRegions: () => [], signedChildren: [], ...setting };
+}
+
+const rule = (location: string, pool = "web") => ({ location, pools: [pool] });
+const TARGET = { v4: null, target: "edge.cdn.test." };
+const DUAL = { v6: "2001:db8::1" };
+const TWO_RULES = { match: [rule("default"), rule("NA/US/CA", "spare")] };
+const databases = [{ file: "/world.mmdb" }];
+const withAlias = (alias: string) => ({ listRegions: () => [{ alias }] });
+
+/** Words of a change, a setting that it concerns, and edits of that setting after which it does not. */
+const CASES: readonly (readonly [string, Parts, ...Parts[]])[] = [
+  ["fail over separately", { endpoint: DUAL }, { pool: { probes: [] } }],
+  ["fence", { policy: TWO_RULES }, { policy: { ...TWO_RULES, fence: true } }],
+  ["targets are probed", { endpoint: TARGET }, { pool: { probes: [] } }],
+  ["overflows", { pool: { load: "agent" } }, { pool: { load: "agent", targetRatio: 1 } }],
+  ["fall back separately", { policy: { families: "together" } }],
+  ["TYPE65401", { policy: { id: "~alias:A:300::b.test." } }],
+  [
+    "of its probe",
+    { endpoint: TARGET },
+    { probe: { host: "" } },
+    { probe: { forceHost: true } },
+    { probe: { kind: "tcp" } },
+    { endpoint: { ...TARGET, probe: { host: "edge.cdn.test" } } },
+    { endpoint: { ...TARGET, probeAddress: "192.0.2.1" } },
+  ],
+  ["rendezvous", { count: 33 }, { count: 32 }, { count: 257 }, { policy: { picker: "wrr" } }],
+  ["picker: name", { policy: { copyOf: "www", picker: "name" } }, { policy: { picker: "name" } }],
+  [
+    "state codes",
+    { policy: TWO_RULES, setting: withAlias("NA/US/CA/Fresno") },
+    { setting: withAlias("NA/US/California") },
+  ],
+  ["latest addresses", { endpoint: { host: "edge.cdn.test." } }],
+  ["Kubernetes", { pool: { discover: ["pods"] } }, { pool: { discover: ["list"] } }],
+  ["no IPv6", { endpoint: DUAL, setting: { hasIpv6: false } }, { setting: {} }],
+  ["verdicts", { probe: { kind: "push" }, setting: { node: { cluster: {} } } }, { setting: {} }],
+  [
+    "node.databases",
+    { setting: { node: { cluster: {}, databases } } },
+    { setting: { node: { databases } } },
+  ],
+];
+
+for (const [words, concerned, ...edits] of CASES) {
+  test(`the change with "${words}" is named only where it applies`, () => {
+    const row = RELEASE_CHANGES.find(({ change }) => change.includes(words))!;
+    const countPolicies = (parts: Parts) =>
+      findAffected(row, createSetting(parts) as never).policies.size;
+
+    assert.equal(countPolicies(concerned), 2);
+    assert.equal(countPolicies({}), 0);
+    for (const edit of edits)
+      assert.equal(countPolicies({ ...concerned, ...edit }), 0, JSON.stringify(edit));
+  });
+}
+
+test("a new state folder has no previous release, and that of 0.1.0 is known by its table", (t) => {
+  const sample = join(import.meta.dirname, "../../../released/e44e299/stored");
+  assert.equal(findPreviousRelease(createFolder(t).folder), null);
+  assert.equal(findPreviousRelease(sample), "0.1.0");
+});
+
+test("releases are compared by their numbers", () => {
+  assert.ok(isEarlierRelease("0.9.0", "0.10.0"));
+  assert.ok(!isEarlierRelease("0.5.0", "0.5.0"));
+});
