@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** State folders that released versions left behind: everything in them is served on. */
 import assert from "node:assert/strict";
-import { createECDH, createPrivateKey, hash } from "node:crypto";
+import { hash } from "node:crypto";
 import { cpSync, existsSync, globSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -27,6 +27,7 @@ import {
 import { ask, askUdp, framed, openStream, rdataOf } from "../support/daemon-client.ts";
 import { updatedZone } from "../support/dynamic-zone.ts";
 import { freePort } from "../support/ports.ts";
+import { writeTestKey } from "../support/sample-keys.ts";
 import { askSigned, keysOf, keyTag, validate } from "../support/validate.ts";
 import { runVerb } from "../support/verbs.ts";
 
@@ -222,20 +223,6 @@ test("the state of a cluster of release 0.2.0 opens whole", async (t) => {
   assert.match(await run("undrain", "fra"), /all servers/);
   assert.deepEqual((await server.api("/api/v1/forced")).body, []);
 });
-
-/** The samples have no private key. That of `signed.example` is derived from a text. */
-function writeTestKey(site: Site): void {
-  const d = hash("sha256", "azimuth stored state test key", "buffer");
-  const pair = createECDH("prime256v1");
-  pair.setPrivateKey(d);
-  const point = pair.getPublicKey().subarray(1);
-  const [x, y] = [point.toString("base64url", 0, 32), point.toString("base64url", 32)];
-  const key = { kty: "EC", crv: "P-256", d: d.toString("base64url"), x, y };
-  const pem = createPrivateKey({ format: "jwk", key }).export({ type: "pkcs8", format: "pem" });
-  const head = `Zone: signed.example.\nTag: 53698\nDNSKEY: 257 3 13 ${point.toString("base64")}`;
-  const file = "state/dnssec/signed.example/ea46182a752d1fdd.pem";
-  site.write(file, `${head}\nChecksum: f0a0db294ce3ce6c\n${pem}`);
-}
 
 /** Nothing listens there, so the addresses of ALIAS records and host names are the stored ones. */
 const absentResolver = async () => ({ resolvers: [`127.0.0.1:${await freePort()}`] });

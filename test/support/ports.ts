@@ -8,7 +8,8 @@ import { createSocket } from "node:dgram";
 import { createServer } from "node:net";
 
 const PORT_MIN = 10_000;
-const PORT_COUNT = 22_000;
+/** They end below the ports of the samples in test/released. */
+const PORT_COUNT = 19_000;
 
 function drawPort(): number {
   return PORT_MIN + Math.floor(Math.random() * PORT_COUNT);
@@ -18,8 +19,13 @@ function drawPort(): number {
 export async function freePort(): Promise<number> {
   for (;;) {
     const port = drawPort();
-    if ((await udpIsFree(port)) && (await tcpIsFree(port)) && (await claim(port))) return port;
+    if (await reservePort(port)) return port;
   }
+}
+
+/** The same for a given port; false if it is taken. */
+export async function reservePort(port: number): Promise<boolean> {
+  return (await udpIsFree(port)) && (await tcpIsFree(port)) && (await claim(port));
 }
 
 /**
