@@ -3,6 +3,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { apply, checkout, edit, nextConfig, propose, reload } from "./change.ts";
 import type { Dice } from "./dice.ts";
+import { joinByToken } from "./identities.ts";
 import { ADDRESSINGS, type Config, hasGoodEndpoint, latest, ROLE_ZONES } from "./model.ts";
 import { Broken, eventually } from "./patience.ts";
 import { breaks, isCluster, type Row } from "./row.ts";
@@ -142,11 +143,15 @@ export const configActions: readonly Row[] = [
       const [server, removed] = dice.some(deciders(world), 2);
       if (removed === undefined || !breaks(world, "membership")) return false;
       await command(world, server!, ["fleet", "remove", removed.name]);
-      const args = ["fleet", "add", removed.name, `${removed.host.v4}:5301`];
-      if (dice.chance(0.5) && (await command(world, server!, args)).code === 0) return true;
+      // A cluster that issues its own certificates shuts a removed server out until it has a new token.
+      const addAgain = () =>
+        world.shape.hasTokens && world.programs[0].canJoin
+          ? joinByToken(world, removed, server!)
+          : command(world, server!, ["fleet", "add", removed.name, `${removed.host.v4}:5301`]);
+      if (dice.chance(0.5) && (await addAgain()).code === 0) return true;
       world.repairs.unshift(() =>
         eventually("D1", "a removed server can be added again", async () => {
-          const { code, text } = await command(world, server!, args);
+          const { code, text } = await addAgain();
           return code === 0 || /already/.test(text) ? null : text;
         }),
       );
