@@ -182,7 +182,6 @@ export function deleteZone(
       resource: { ...described, serial },
       writes,
       reads: [serialRow(apex), names.range],
-      warnings: warnOfRemainingDs(apex, readDsOrigins(host.store.reader, apex)),
     };
   });
 }
@@ -420,6 +419,8 @@ async function carryOut(
     const writes = [...planned.writes, ...others.writes];
     const entry = historyOfTurn(host, turn, options, writes);
     const warnings = [...(planned.warnings ?? []), ...harms, ...(canKeep(entry) ? [] : [FINAL])];
+    if (zone === undefined)
+      warnings.push(...warnOfRemainingDs(apex, readDsOrigins(store.reader, apex)));
     made = { outcome: "done", resource, absent: [], warnings, notes: planned.notes };
     if (dryRun && sets) made = { ...made, contents: contentsOf(resource.zone, sets) };
     if (dryRun) return { declined: made };

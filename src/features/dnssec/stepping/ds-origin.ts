@@ -46,7 +46,10 @@ export async function wasAddedByAzimuth(
   if (data.node.cluster || t.s.zoneOf(parent)!.transfer.allowUpdate.length > 0) return false;
   t.auditedDs ??= readAuditedDs(stateFolder).catch(() => null);
   const requests = await t.auditedDs;
-  return requests?.every((line) => !line.includes(apex.slice(0, -1))) ?? false;
+  // The entry of an import names only the zone that it changes.
+  const mayHaveAdded = (line: string): boolean =>
+    line.includes((line.includes("importrecords") ? parent : apex).slice(0, -1));
+  return requests !== null && !requests.some(mayHaveAdded);
 }
 
 async function readAuditedDs(stateFolder: string): Promise<string[]> {
@@ -54,7 +57,7 @@ async function readAuditedDs(stateFolder: string): Promise<string[]> {
   for await (const name of glob("audit*.jsonl", { cwd: stateFolder })) {
     const file = await open(join(stateFolder, name));
     for await (const line of file.readLines()) {
-      if (/\b(DS|TYPE43)\b/i.test(line)) lines.push(line.toLowerCase());
+      if (/\b(DS|TYPE43|importRecords)\b/i.test(line)) lines.push(line.toLowerCase());
     }
   }
   return lines;
