@@ -19,6 +19,8 @@ import { findPreviousRelease, isEarlierRelease } from "./previous-release.ts";
 
 /** How long the notice is among the troubles. An unattended upgrade may be noticed days later. */
 const SHOWN_MS = 7 * 86_400_000;
+/** On a busy server some zone is always being compiled. After this time its version in the table counts. */
+const ZONES_WAIT_MS = 30_000;
 
 export class UpgradeNotice {
   readonly #host: Host;
@@ -44,8 +46,8 @@ export class UpgradeNotice {
     const { loop, log } = this.#host;
     if (this.#saved?.differences !== null) return;
     const { isConfigured, hasStarted, zones, maps } = loop.core;
-    if (!isConfigured || !hasStarted) return;
-    if (zones.compiling.size > 0 || maps.values().some(({ compiling }) => compiling)) return;
+    if (!isConfigured || !hasStarted || maps.values().some(({ compiling }) => compiling)) return;
+    if (zones.compiling.size > 0 && Date.now() < this.#saved.atMs + ZONES_WAIT_MS) return;
 
     const differences = findDifferences(this.#host, this.#saved.from);
     for (const difference of differences) log.warn(`upgrade: ${describeDifference(difference)}`);
