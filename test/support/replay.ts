@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Plays the scenes of replay-scenes.ts to a server. Run as a program, it plays them to each release and
- * writes what they answered into test/released: `node test/support/replay.ts`.
+ * writes what they answered into test/released: `node test/support/replay.ts [release]`.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -80,6 +80,8 @@ if (import.meta.filename === process.argv[1]) {
       const recording = Object.fromEntries(await Promise.all(played));
       writeFileSync(recordingFile(commit), `${JSON.stringify(recording, null, 1)}\n`);
     };
-    await Promise.all(Object.entries(RELEASES).map(([version, commit]) => record(version, commit)));
+    const [only] = process.argv.slice(2);
+    const releases = Object.entries(RELEASES).filter(([version]) => version === (only ?? version));
+    await Promise.all(releases.map(([version, commit]) => record(version, commit)));
   });
 }
