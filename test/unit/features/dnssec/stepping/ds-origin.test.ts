@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { Type } from "../../../../../src/dns/iana.ts";
+import { nameFromText } from "../../../../../src/dns/names.ts";
+import { wasAddedByAzimuth } from "../../../../../src/features/dnssec/stepping/ds-origin.ts";
+import { encodeRRset } from "../../../../../src/store/zone-rows.ts";
+import { createFolder } from "../../../../support/control.ts";
+
+const DS_VERSION = 7;
+
+/** What release 0.4.0 leaves on a single server that has had no other change. */
+const TRACES = {
+  hasRow: true,
+  base: "",
+  ttl: 3600,
+  history: [] as number[],
+  audit: "",
+  isCluster: false,
+  allowUpdate: [] as object[],
+};
+
+function judge(t: TestContext, edits: Partial<typeof TRACES>): Promise<boolean> {
+  const { hasRow, base, ttl, history, audit, isCluster, allowUpdate } = { ...TRACES, ...edits };
+  const { folder } = createFolder(t);
+  writeFileSync(join(folder, "audit.1.jsonl"), audit);
+
+  const ds = {
+    owner: nameFromText("sub.test.")!,
+    type: Type.DS,
+    ttl,
+    rdatas: [Uint8Array.of(0, 1, 13, 2)],
+  };
+  const reader = {
+    get: () => (hasRow ? { value: encodeRRset({ ...ds, base }), version: DS_VERSION } : null),
+    keysBetween: () => [],
+    newest: () => history.map((version) => ({ version })),
+  };
+  const host = { store: { reader }, data: { node: { cluster: isCluster } }, stateFolder: folder };
+  const tools = { s: { host, zoneOf: () => ({ transfer: { allowUpdate } }) } };
+  return wasAddedByAzimuth(tools as never, { apex: "sub.test.", parent: "test.", ds }, 3600);
+}
+
+test("a DS is Azimuth's if the history or the audit log rules the operator out", async (t) => {
+  assert.ok(await judge(t, { audit: '{"name":"other.test","type":"DS"}' }));
+  assert.ok(await judge(t, { isCluster: true, allowUpdate: [{}], history: [DS_VERSION - 1] }));
+});
+
+test("doubt-keeps: a DS that the operator may have added is the operator's", async (t) => {
+  for (const edits of [
+    { hasRow: false },
+    { base: "abcd" },
+    { ttl: 300 },
+    { history: [DS_VERSION] },
+    { audit: '{"name":"SUB.test","type":"ds"}' },
+    { audit: '{"operation":"importRecords","parameters":{"zone":"test"}}' },
+    { isCluster: true },
+    { allowUpdate: [{}] },
+  ]) {
+    assert.equal(await judge(t, edits), false, JSON.stringify(edits));
+  }
+});
