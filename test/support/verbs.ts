@@ -27,11 +27,12 @@ export function runVerb(site: Site, ...args: readonly string[]): Promise<Ended> 
   return runVerbAt(site, {}, args);
 }
 
-/** The same with other parts of the terminal. */
+/** The same with other parts of the terminal, or the command line of another version. */
 export async function runVerbAt(
   site: Site,
   own: Partial<Terminal>,
   args: readonly string[],
+  load = commandLine,
 ): Promise<Ended> {
   const output = { out: "", err: "" };
   const take = (stream: "out" | "err") => (text: string) => {
@@ -52,7 +53,7 @@ export async function runVerbAt(
     finish: () => {},
     ...own,
   };
-  const { createActions, runProgram } = await commandLine();
+  const { createActions, runProgram } = await load();
   try {
     const code = await runProgram(createActions(null), args, terminal);
     return { code, ...output };
