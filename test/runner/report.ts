@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { basename, relative } from "node:path";
 import type { TestEvent } from "node:test/reporters";
+import { inspect } from "node:util";
 import { isAllowedSkip } from "./skips.ts";
 import { TESTS } from "./suites.ts";
 
@@ -47,11 +48,13 @@ export class Report {
         }
         const beginsSummary = data.file === undefined && data.message.startsWith("tests ");
         if (beginsSummary) {
-          const message = ["", ...this.#listTimes(), "", ...this.#judgeSkips(), ""].join("\n");
-          yield { type: "test:stdout", data: { file: "", message } };
+          yield toOutput(["", ...this.#listTimes(), "", ...this.#judgeSkips(), ""].join("\n"));
         }
       }
       yield event;
+
+      // Node prints the causes only at the end, which may be half an hour later.
+      if (type === "test:fail") yield toOutput(`${inspect(data.details.error.cause)}\n`);
     }
   }
 
@@ -87,6 +90,10 @@ export class Report {
       return [`✖ ${line}. CI fails, because test/runner/skips.ts does not list this.`, ...names];
     });
   }
+}
+
+function toOutput(message: string): TestEvent {
+  return { type: "test:stdout", data: { file: "", message } };
 }
 
 const formatSecs = (secs: number): string => secs.toFixed(1).padStart(8);
