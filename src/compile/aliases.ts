@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Applies src/zone/aliases.ts to a zone that is compiled. Only the text shows how a type was written. */
+/** Applies src/zone/aliases.ts to a zone that is compiled. */
 import type { Fault } from "../base/faults.ts";
 import type { Zone } from "../resource/types.ts";
 import { STORE_FILE } from "../store/database.ts";
-import { type AliasedZone, steerAliases } from "../zone/aliases.ts";
+import { type AliasedZone, readSpelling, steerAliases } from "../zone/aliases.ts";
 import { recordFile, recordLine } from "../zone/records.ts";
 
 export interface AliasJob extends Pick<Zone, "aliases"> {
@@ -33,10 +33,7 @@ export function withAliases(
     }
     return lines.get(file)![recordLine(zone, record) - 1] ?? "";
   };
-  const isNumbered = (record: number): boolean => /\sTYPE0*65401\s/i.test(lineOf(record));
-  const isNamed = (record: number): boolean =>
-    /\s(?:ALIAS|ANAME)\s/i.test(lineOf(record)) && !isNumbered(record);
   const isShared = zone.octets.buffer instanceof SharedArrayBuffer;
   const make = isShared ? (size: number) => new SharedArrayBuffer(size) : undefined;
-  return steerAliases(given, { regions: job.aliases, isNamed, isNumbered, make });
+  return steerAliases(given, { regions: job.aliases, ...readSpelling(lineOf), make });
 }

@@ -198,6 +198,12 @@ export type TransferReport =
   | { readonly kind: "names-ended"; readonly apex: string; readonly aliases: AliasEffects }
   /** Nor does any other thread know what policies answer. */
   | { readonly kind: "repointed"; readonly apex: string; readonly names: readonly Repointed[] }
+  /** An UPDATE is served that may have findings which need other zones. `targets`: of its new ALIAS records. */
+  | {
+      readonly kind: "updated";
+      readonly apex: string;
+      readonly targets: readonly (readonly [owner: string, target: string])[];
+    }
   /** This thread has written the file of the store. */
   | { readonly kind: "store-changed" }
   /** The result of a call; `error` is "" unless it has failed. */

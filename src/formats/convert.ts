@@ -46,13 +46,25 @@ export interface Converted {
   readonly notes: readonly RecordNote[];
 }
 
+/** Before any comment, or after a quote. */
+const LETTERS_IN_DATA = /^[^;"\n]*(?:"[^\n]*)?[\x80-\xff]/m;
+const NOT_UTF8 = "The file is not valid UTF-8, and its bytes are served as they are";
+
 /** `apex`: absolute, in lower case. */
 export function* convert(given: Export, apex: string): Generator<void, Converted> {
   const text = withNewlines(given.text);
   const other = yield* readOther({ ...given, text }, apex);
   if (other === null) {
     const { lines, records, ...rest } = yield* repairZoneFile(withOctets(text, given), apex);
-    return { ...rest, text: [...lines, ...records.map(lineOf)].join("\n"), ownLines: lines.length };
+    // The scanner takes escaped octets as intended, and would not warn of them.
+    const isLatin = given.encoding !== undefined && LETTERS_IN_DATA.test(text);
+    const notes = isLatin ? [...rest.notes, { reason: NOT_UTF8 }] : rest.notes;
+    return {
+      ...rest,
+      notes,
+      text: [...lines, ...records.map(lineOf)].join("\n"),
+      ownLines: lines.length,
+    };
   }
   const { format, records, notes } = other;
   if (records.length === 0)

@@ -9,7 +9,7 @@
 
 import { statSync } from "node:fs";
 import { join } from "node:path";
-import type { AliasEffects } from "../base/alias-id.ts";
+import { type AliasEffects, aliasOf } from "../base/alias-id.ts";
 import type { Repointed } from "../base/chain-end.ts";
 import { type Fault, severityOf } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
@@ -35,7 +35,7 @@ import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
 import { placeNowhere } from "../resource/place.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
 import { lostTargets, ownersToKnow, reviewAddresses } from "../review/addresses.ts";
-import { addEffects, failingAliases } from "../review/aliases.ts";
+import { addEffects, failingAliases, findBrokenAliases } from "../review/aliases.ts";
 import { childrenOf } from "../review/children.ts";
 import { isNoLongerHidden } from "../review/hidden-names.ts";
 import { servedNames } from "../review/served-names.ts";
@@ -105,6 +105,8 @@ export function createEditReview(
   let snapshot: Snapshot | null = null;
   /** New zones, whose names are known only when they are compiled. */
   const added: string[] = [];
+  /** Edited and new zones, with the ALIAS targets that they had, or that a harm names already. */
+  const knownTargets = new Map<string, (string | null)[]>();
   const signing = createSigningReview(loop);
   let lastFaults: readonly Fault[] = [];
   const hold = (line: string, apex?: string): void => {
@@ -129,6 +131,7 @@ export function createEditReview(
   const forget = (): void => {
     unreported = { lines: new Map(), more: 0, at: 0 };
     steering = null;
+    knownTargets.clear();
   };
   // A review that fails must not keep the files from being served.
   const fail = (error: unknown) => log.error({ reason: reasonOf(error) }, "the review has failed");
@@ -144,6 +147,10 @@ export function createEditReview(
     sourceZone(memory.table, currentRoot(memory.control), apex);
   const settleAdded = (): void => {
     if (added.length === 0) return;
+    for (const apex of added) {
+      const record = loop().core.zones.get(apex);
+      if (record?.faults.length) holdFindings([], record.faults, apex);
+    }
     const found = finishInSlices(reviewAdded(memory.table, added.splice(0), sourceOf, isZone)).then(
       keep,
       fail,
@@ -178,11 +185,29 @@ export function createEditReview(
       for (const [apex, effects] of aliases) {
         keep(reviewAliases(parts, effects), apex);
         keep(failingAliases(effects.targets, parts.services.zonePart(apex).aliases), apex);
+        for (const target of effects.targets.values()) knownTargets.get(apex)?.push(target);
       }
     } catch (error) {
       fail(error);
     }
     aliases.clear();
+  };
+  const holdBrokenAliases = (): void => {
+    // Few zones have an ALIAS, and a folder may bring a hundred thousand others.
+    const withAliases = new Set(
+      parts.services
+        .aliasTargets()
+        .values()
+        .flatMap((apexes) => apexes),
+    );
+    for (const [apex, known] of knownTargets) {
+      const zone = withAliases.has(apex) && zoneAt(loop().core.desired, apex);
+      if (!zone) continue;
+      const fresh = parts.services
+        .zonePart(apex)
+        .aliases?.filter(({ target }) => !known.includes(target));
+      holdFindings([], findBrokenAliases(zone, fresh), apex);
+    }
   };
   const compare = (before: DesiredState, state: DesiredState, changes: ListChanges<Zone>): void => {
     const served = servedNames(memory);
@@ -216,7 +241,10 @@ export function createEditReview(
     };
     keep([...steeredAwayRows(reader(), before, changes.put, served.recordTypes)]);
     for (const { apex, isFromApi } of changes.put) {
-      if (!isFromApi && !zoneAt(before, apex)) added.push(apex);
+      if (!isFromApi && !zoneAt(before, apex)) {
+        added.push(apex);
+        knownTargets.set(apex, []);
+      }
       // The log gets those when the row is settled.
       if (storedZones.unsettled.has(apex))
         for (const line of storedZones.overriddenOf(apex)) hold(line);
@@ -260,6 +288,11 @@ export function createEditReview(
       const next = unpackZone(built);
       const apex = nameToText(next.apex);
       if (!isJoining) signing.edited(apex);
+      if (!knownTargets.has(apex))
+        knownTargets.set(
+          apex,
+          policies.flatMap((id) => aliasOf(id)?.target ?? []),
+        );
       const root = () => currentRoot(memory.control);
       const inTable = (owner: Uint8Array) => typesInTable(views, sourceOf(next.apex), owner);
       const children = childrenOf(views, root, next.apex, digest);
@@ -304,6 +337,7 @@ export function createEditReview(
       dropSnapshot();
       await running;
       settleAliases();
+      holdBrokenAliases();
       if (steering !== null) {
         const placeOf = (last as Partial<Loaded>).placeOf ?? placeNowhere(parts.data.configFile);
         holdFindings(findingsOf(steering, placeOf), findingsOf(steeringOf(loop().core), placeOf));

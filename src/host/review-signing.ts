@@ -6,6 +6,7 @@ import type { Loop } from "../loop/loop.ts";
 import { zoneAt } from "../resource/changes.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
 import { concernedZones, isSigned, withChildren } from "../review/signed-zones.ts";
+import { servedSource, signingFindings } from "../review/signing.ts";
 import { createZoneTree } from "../review/zone-tree.ts";
 
 /** One tree for all reviews of this thread. */
@@ -28,8 +29,7 @@ export function createSigningReview(loop: () => Loop) {
       const apexes = [...due];
       if (apexes.length === 0) return { before: [], after: [] };
       due.clear();
-      const { servedSource, signingFindings } = await import("../review/signing.ts");
-      const { core, publisher } = loop();
+      const { core, publisher, signing } = loop();
       const { views, directory } = publisher.image;
       const before = apexes.flatMap((apex) => findings.get(apex) ?? []);
       const after = apexes.flatMap((apex) => {
@@ -41,6 +41,7 @@ export function createSigningReview(loop: () => Loop) {
           servedSource(views, directory?.ref ?? 0, apex),
           { file: zone.file, line: 0, column: 0 },
         );
+        found.push(...signing.listWarnings(apex));
         if (found.length > 0) findings.set(apex, found);
         return found;
       });

@@ -46,6 +46,8 @@ export interface Signing {
   sourceSerial(apex: string): number | null;
   /** Why the zone is not signed as it is wanted. */
   faultOf(apex: string): Fault | null;
+  /** Of the last signing of a zone. After an edit they are only about the changed names and the apex. */
+  listWarnings(apex: string): readonly Fault[];
   /** Another signed version is in force. */
   onServed(listener: (apex: string) => void): void;
   /** `faultOf` gives something else. */
@@ -69,6 +71,8 @@ export interface SigningStage extends Signing {
 
 interface State extends LoopParts {
   readonly alarms: Alarms;
+  /** By apex, of the zones that have any. */
+  readonly warnings: Map<string, readonly Fault[]>;
   readonly faultListeners: ((apex: string) => void)[];
   signaturesMade: number;
 }
@@ -80,7 +84,13 @@ const STUCK_MS = 1000;
 
 export function createSigning(parts: LoopParts, isReceived: (apex: string) => boolean) {
   const { core, table, queue } = parts;
-  const s: State = { ...parts, alarms: createAlarms(), faultListeners: [], signaturesMade: 0 };
+  const s: State = {
+    ...parts,
+    alarms: createAlarms(),
+    warnings: new Map(),
+    faultListeners: [],
+    signaturesMade: 0,
+  };
   const listeners: ((apex: string) => void)[] = [];
   const signedAtStart = new Set<string>();
   for (const [apex, { versions }] of table.allSigned()) {
@@ -94,6 +104,7 @@ export function createSigning(parts: LoopParts, isReceived: (apex: string) => bo
     keys: { areAwaited: () => false, whyUnsaved: () => null, missed: () => [], forgetMissed() {} },
     use: (orderOf, keys = stage.keys) => void Object.assign(stage, { orderOf, keys }),
     signaturesMade: () => s.signaturesMade,
+    listWarnings: (apex) => s.warnings.get(apex) ?? [],
     onFault: (listener) => void s.faultListeners.push(listener),
     onServed: (listener) => void listeners.push(listener),
     changed: (apexes) => queue.want([...apexes], retrySigning),
@@ -258,6 +269,8 @@ function takeResult(s: State, work: Work, job: Sign, { value, faults }: Result<B
   wantReview(work);
   if (value === null) return void takeFailure(s, work, job, faults);
   clearFault(s, work);
+  if (faults.length > 0) s.warnings.set(apex, faults);
+  else s.warnings.delete(apex);
   s.signaturesMade += value.signing?.made ?? 0;
   // So that `published` knows it as a signed zone.
   if (s.alarms.among([apex]).length === 0) s.alarms.set(apex, 0);

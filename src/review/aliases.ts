@@ -4,12 +4,17 @@
  * collects its `AliasEffects`. The lines are warnings and refuse nothing: the end of the target is the harm.
  */
 import { type AliasEffects, aliasOf } from "../base/alias-id.ts";
+import { type Fault, fault } from "../base/faults.ts";
 import { listText } from "../base/list-text.ts";
 import type { ZoneStatus } from "../control/documents.ts";
-import { nameFromText } from "../dns/names.ts";
+import { Type } from "../dns/iana.ts";
+import { lowerName, nameFromText, nameToText } from "../dns/names.ts";
+import type { Zone } from "../resource/types.ts";
 import { aliasOwners } from "../table/alias-nodes.ts";
 import type { TableViews } from "../table/reader.ts";
 import { sourceZone } from "../table/zone-records.ts";
+import { isAliasTarget } from "../zone/exclusion.ts";
+import type { RRset } from "../zone/records.ts";
 
 /** Owners in one line. */
 const NAMED_MAX = 5;
@@ -69,6 +74,29 @@ export function* targetsIn({ views, root }: Table, apexes: Iterable<string>): Ge
       const alias = aliasOf(id);
       if (alias !== null) yield alias.target;
     }
+}
+
+export type AliasTargets = readonly (readonly [owner: string, target: string])[];
+
+export function listAliasTargets(sets: readonly RRset[]): AliasTargets {
+  return sets
+    .filter(
+      ({ type, rdatas }) => type === Type.ALIAS && rdatas.length > 0 && isAliasTarget(rdatas[0]!),
+    )
+    .map(({ owner, rdatas }) => [nameToText(owner), nameToText(lowerName(rdatas[0]!))]);
+}
+
+/** As `check` reports the ALIAS records of a zone that are answered with SERVFAIL. */
+export function findBrokenAliases(
+  { apex, file }: Pick<Zone, "apex" | "file">,
+  known: ZoneStatus["aliases"] = [],
+): Fault[] {
+  const details = known
+    .filter(({ kind }) => kind === "broken")
+    .map(({ target, notes }) => `ALIAS ${target} in ${apex}: ${notes[0]}`);
+  return [...new Set(details)].map((detail) =>
+    fault("ZONE_ALIAS_TARGET", { file, line: 0, column: 0 }, detail),
+  );
 }
 
 /** Those whose new target gives nothing. `known`: of their zone, which is served only after the first lookups. */

@@ -2,6 +2,7 @@
 /** Which signed zones a change concerns, and what their check (signing.ts) needs of the configuration. */
 import { sameValue } from "../base/same-value.ts";
 import type { ListChanges } from "../base/sorted-list.ts";
+import { Type } from "../dns/iana.ts";
 import { parentOf, zoneAbove, zoneAt } from "../resource/changes.ts";
 import { sameNames } from "../resource/steered-names.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
@@ -16,6 +17,19 @@ export interface SignedZone {
 }
 
 export const isSigned = (zone: Zone | undefined): zone is Zone => typeof zone?.dnssec === "object";
+
+const CHECKED_TYPES: ReadonlySet<number> = new Set([
+  Type.SOA,
+  Type.NS,
+  Type.SVCB,
+  Type.HTTPS,
+  Type.ALIAS,
+  Type.ZONEMD,
+]);
+
+/** Whether a change of such records may bring a finding about signing. An ALIAS makes the target of a hint steered. */
+export const concernsSigning = ({ type }: { readonly type: number }): boolean =>
+  CHECKED_TYPES.has(type);
 
 export function withChildren(state: Zones, zone: Zone, childZones: ChildZones): SignedZone {
   // No resolver asks for a catalog.

@@ -32,20 +32,33 @@ export interface AliasedZone {
   readonly steered: SteeredIndex;
 }
 
-export interface AliasOptions {
-  /** By owner. */
-  readonly regions?: Readonly<Record<string, AliasRegions>> | undefined;
+export interface AliasSpelling {
   /** Whether a record is written with a mnemonic, which earlier releases did not read. */
   readonly isNamed: (record: number) => boolean;
   /** Whether it is written as TYPE65401. A record of the store is neither. */
   readonly isNumbered: (record: number) => boolean;
+}
+
+export interface AliasOptions extends AliasSpelling {
+  /** By owner. */
+  readonly regions?: Readonly<Record<string, AliasRegions>> | undefined;
+  /** For the API, which has always accepted an idle ALIAS: it is an error only if its name is left without addresses. */
+  readonly isLenient?: boolean;
   readonly make?: MakeBuffer | undefined;
+}
+
+/** Only the text shows how a type was written. */
+export function readSpelling(readLine: (record: number) => string): AliasSpelling {
+  const isNumbered = (record: number): boolean => /\sTYPE0*65401\s/i.test(readLine(record));
+  const isNamed = (record: number): boolean =>
+    /\s(?:ALIAS|ANAME)\s/i.test(readLine(record)) && !isNumbered(record);
+  return { isNamed, isNumbered };
 }
 
 /** The zone without the ALIAS records that are followed, and with their owners steered. */
 export function steerAliases(
   given: AliasedZone,
-  { regions = {}, isNamed, isNumbered, make }: AliasOptions,
+  { regions = {}, isNamed, isNumbered, isLenient = false, make }: AliasOptions,
 ): AliasedZone & { readonly faults: readonly Fault[] } {
   const c = checkOf(given.zone, given.index, given.steered);
   const { zone } = c;
@@ -60,13 +73,13 @@ export function steerAliases(
     report(c, "ZONE_ALIAS_LIMIT", named, tooManyAliases(count));
     return { ...given, faults: c.faults };
   }
-  for (const { record, obstacle } of all) {
+  for (const { record, obstacle, isAmbiguous } of all) {
     const owner = recordOwner(zone, record);
     const name = nameToText(owner);
     unused.delete(name);
     if (obstacle !== null) {
       // Release 0.3.0 accepted `ALIAS .`.
-      const isError = isNamed(record) && obstacle !== NO_TARGET;
+      const isError = isNamed(record) && (isLenient ? isAmbiguous : obstacle !== NO_TARGET);
       const key = isError ? "ZONE_ALIAS_UNFIT" : "ZONE_ALIAS_OPAQUE";
       report(c, key, record, `${describe(c, record)} ${obstacle}`);
       continue;
@@ -133,8 +146,15 @@ function checkOf(zone: ZoneValue, index: ZoneIndex, steered: Steered): Check {
   return { zone, index, apex, steered: createSteeredTypes(steered), ...createFaultList() };
 }
 
+interface FoundAlias {
+  readonly record: number;
+  readonly obstacle: string | null;
+  /** It has several targets, and would be followed if it had one. */
+  readonly isAmbiguous: boolean;
+}
+
 /** The first ALIAS record of each owner. */
-function* aliasesIn(c: Check): Generator<{ record: number; obstacle: string | null }> {
+function* aliasesIn(c: Check): Generator<FoundAlias> {
   const { zone, index } = c;
   for (let record = 0; record < zone.recordCount; record += 1) {
     if (recordType(zone, record) !== Type.ALIAS) continue;
@@ -143,7 +163,9 @@ function* aliasesIn(c: Check): Generator<{ record: number; obstacle: string | nu
     const first = findRRset(zone, index, owner, Type.ALIAS);
     if (index.order[first] !== record) continue;
     const isAlone = rrsetEnd(zone, index, owner, first) === first + 1;
-    yield { record, obstacle: isAlone ? obstacleOf(c, record, owner) : "has several targets" };
+    const obstacle = obstacleOf(c, record, owner);
+    if (isAlone) yield { record, obstacle, isAmbiguous: false };
+    else yield { record, obstacle: "has several targets", isAmbiguous: obstacle === null };
   }
 }
 

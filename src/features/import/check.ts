@@ -2,7 +2,7 @@
 /** Checks the result of an import as `azimuth check` will, so that an import never succeeds in vain. */
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { errorsOf, type Fault, fault } from "../../base/faults.ts";
+import { errorsOf, type Fault, fault, severityOf } from "../../base/faults.ts";
 import { reasonOf } from "../../base/reason.ts";
 import { checkConfig } from "../../offline/offline.ts";
 import { createScratchFolder } from "../../system/scratch.ts";
@@ -13,7 +13,7 @@ import { failoverTests } from "./steering/tests.ts";
 const OUTPUT = "(output)";
 const NO_ZONES = { file: OUTPUT, line: 0, text: "the configuration has no zones" };
 
-/** The report with the errors of its configuration, or with its tests. All paths in that are absolute. */
+/** The report with the findings of its configuration, or with its tests. All paths in that are absolute. */
 export async function withErrors(report: ImportReport): Promise<ImportReport> {
   if (report.yaml === null) return report;
   let folder: string | null = null;
@@ -26,10 +26,13 @@ export async function withErrors(report: ImportReport): Promise<ImportReport> {
     const renamed = (one: Fault): Fault =>
       one.place.file === file ? { ...one, place: { ...one.place, file: OUTPUT } } : one;
     const errors = errorsOf(faults).map(renamed);
+    const warnings = faults
+      .filter((found) => severityOf(found) === "warning" && /^(ZONE|DNSSEC)_/.test(found.key))
+      .map(renamed);
     // An empty or wrong file converts without any other note.
     const notes = summary["zones"] === 0 ? [...report.notes, NO_ZONES] : report.notes;
     const tests = errors.length === 0 && summary["policies"] ? await failoverTests(file) : null;
-    return { ...report, notes, errors, ...(tests !== null && { tests }) };
+    return { ...report, notes, errors, warnings, ...(tests !== null && { tests }) };
   } catch (error) {
     if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
     const detail = `it cannot be checked: ${reasonOf(error)}`;

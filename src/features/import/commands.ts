@@ -183,7 +183,7 @@ async function runImport(call: Call<Options, ImportActions>): Promise<Outcome> {
   if (options.into !== undefined) return runCopy(call, options.into);
   const zones = pathOf(call, options.zones);
   const report = await convert(call, zones);
-  const { yaml, notes, written = [], errors = [] } = report;
+  const { yaml, notes, written = [], errors = [], warnings = [] } = report;
   terminal.err(yaml === null ? failureText(notes) : notesText(notes));
   if (yaml === null) return exitCodes.NEGATIVE;
   if (written.length > 0) {
@@ -191,8 +191,8 @@ async function runImport(call: Call<Options, ImportActions>): Promise<Outcome> {
     terminal.err(`azimuth: wrote ${count} to ${printable(zones)}\n`);
   }
   terminal.out(yaml);
+  printFaults(call, [...warnings, ...errors]);
   if (errors.length > 0) {
-    printFaults(call, errors);
     terminal.err("azimuth: the configuration was printed, but `azimuth check` refuses it\n");
     return exitCodes.NEGATIVE;
   }

@@ -28,6 +28,8 @@ export interface ImportReport {
   readonly written?: readonly string[];
   /** For which `check` refuses the configuration. */
   readonly errors?: readonly Fault[];
+  /** Those of `check` about its zones. */
+  readonly warnings?: readonly Fault[];
   /** An azimuth.tests.yaml with the failover of its steered names. */
   readonly tests?: string;
 }

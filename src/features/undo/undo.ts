@@ -164,7 +164,8 @@ async function undoZone(u: Undo, apex: string): Promise<ZoneOutcome> {
   if (tag === null) {
     const rows = await also();
     if ("outcome" in rows) return rows;
-    const zone = { ...properties, sets, mayLackNs: true, steered: rows.steered.get(apex) ?? [] };
+    const steered = rows.steered.get(apex) ?? [];
+    const zone = { ...properties, sets, wereServed: true, mayLackNs: true, steered };
     return zones.createZone(apex, zone, { ...options, also });
   }
   return zones.changeZone(apex, () => properties, {

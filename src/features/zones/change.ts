@@ -29,7 +29,7 @@ import type { Log } from "../../telemetry/log.ts";
 import { patchRRsets } from "../../transfer/steps.ts";
 import { evaluateUpdate, SIGNER_TYPES, type UpdateView } from "../../transfer/update.ts";
 import { aliasError, aliasKey, tooManyAliases } from "../../zone/aliases.ts";
-import { checkZone } from "../../zone/check.ts";
+import { checkRecords } from "../../zone/check-records.ts";
 import type { ZoneDiff } from "../../zone/diff.ts";
 import { isAliasTarget, isSteeredAway } from "../../zone/exclusion.ts";
 import { indexZone } from "../../zone/owner-index.ts";
@@ -142,11 +142,14 @@ export function evaluateChange(
   const mayHarm = harms.length > 0 || (repointed.length > 0 && !request.allowsRepointed);
   if (mayHarm && request.refusesHarm && !request.dryRun)
     return { ...refuse(Rcode.REFUSED, NEEDS_FORCE), warnings: harms, ...ending };
-  // An UPDATE has no room for them in its reply.
-  const isChecked = request.isStrict && request.author && hidden === null && !isPlain(changed);
+  const isChecked = request.author && !isPlain(changed);
   const near = (owners: readonly Uint8Array[]) => steeredNear(steering, owners, after);
   const findings = isChecked ? newFindings([view, after], touchedOwners(diff), near) : [];
-  const warnings = [...(hidden ? [hidden.reason] : []), ...harms, ...findings];
+  // `hidden` says already that its RRset is not served.
+  const others = findings.filter(
+    (text) => !hidden || !text.startsWith(`${rrsetText(hidden.about!.set!)} `),
+  );
+  const warnings = [...(hidden ? [hidden.reason] : []), ...harms, ...others];
   const warned = warnings.length > 0 && { warnings };
   const done = {
     rcode,
@@ -459,7 +462,7 @@ function findError(
   const value = zoneOfRRsets(after.apex, rrsets, file);
   const index = indexZone(value);
   const steered = strict ? steeredIndex(steering.names) : steeredNear(steering, owners, after);
-  const faults = checkZone(value, index, steered);
+  const faults = checkRecords(value, index, { steered });
   const wrong = faults.find((one) => refusesZone(one, strict));
   const isOfAlias = diff.added.some((one) => concernsAlias(one, after));
   const detail =

@@ -9,31 +9,38 @@ import { isSubdomain, lowerName, nameToText, parentName } from "../../dns/names.
 import { rdataNames } from "../../dns/rdata.ts";
 import { wildcardBelow } from "../../review/pointers.ts";
 import type { UpdateView } from "../../transfer/update.ts";
-import { checkZone } from "../../zone/check.ts";
 import { TARGET_AT } from "../../zone/check-names.ts";
+import { checkRecords } from "../../zone/check-records.ts";
 import { indexZone } from "../../zone/owner-index.ts";
 import { type RRset, zoneOfRRsets } from "../../zone/records.ts";
 import type { SteeredOwner } from "../../zone/value.ts";
 
-const FINDINGS_MAX = 20;
+const WARNINGS_MAX = 20;
+
+/** For one reply. */
+export function limitWarnings(warnings: readonly string[]): readonly string[] {
+  const more = warnings.length - WARNINGS_MAX;
+  return more > 0 ? [...warnings.slice(0, WARNINGS_MAX), `and ${more} more`] : warnings;
+}
 
 export function newFindings(
   [before, after]: readonly [UpdateView, UpdateView],
   changed: readonly Uint8Array[],
   steeredAt: (owners: readonly Uint8Array[]) => readonly SteeredOwner[],
-): string[] {
+): readonly string[] {
   const owners = excerpt(after, changed);
   const findingsIn = (view: UpdateView): string[] => {
     const sets = owners.flatMap((owner) =>
       view.types(owner).map((type) => view.rrset(owner, type)!),
     );
     const value = zoneOfRRsets(view.apex, sets);
-    const faults = checkZone(value, indexZone(value), steeredAt(owners), true);
+    const options = { steered: steeredAt(owners), isExcerpt: true };
+    const faults = checkRecords(value, indexZone(value), options);
     return faults.filter((one) => severityOf(one) === "warning").map(({ detail }) => detail);
   };
   const found = findingsIn(after);
   const known = new Set(found.length > 0 ? findingsIn(before) : []);
-  return found.filter((one) => !known.has(one)).slice(0, FINDINGS_MAX);
+  return limitWarnings(found.filter((one) => !known.has(one)));
 }
 
 function excerpt(view: UpdateView, changed: readonly Uint8Array[]): Uint8Array[] {

@@ -5,15 +5,15 @@ import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
 import { Type, typeText } from "../../dns/iana.ts";
 import { isSubdomain, nameToText } from "../../dns/names.ts";
 import { type RecordNote, UNKNOWN } from "../../formats/records.ts";
-import { checkZone } from "../../zone/check.ts";
+import { readSpelling } from "../../zone/aliases.ts";
+import { checkRecords } from "../../zone/check-records.ts";
 import { withNewlines } from "../../zone/encoding.ts";
 import { indexZone, rrsetsOf } from "../../zone/owner-index.ts";
-import type { RRset } from "../../zone/records.ts";
+import { type RRset, recordLine } from "../../zone/records.ts";
 import { scanZone } from "../../zone/scan.ts";
 import { refusesZone } from "../../zone/strict.ts";
+import { limitWarnings } from "./findings.ts";
 import { type NewZone, refused, type ZoneFailure } from "./resource.ts";
-
-const WARNINGS_MAX = 20;
 
 /** Their signatures would not survive the first change. */
 const SIGNING_TYPES: ReadonlySet<number> = new Set([Type.RRSIG, Type.NSEC, Type.NSEC3]);
@@ -36,8 +36,10 @@ export type Given = Pick<NewZone, "sets" | "text" | "converted" | "dropSignature
 
 export interface GivenRecords {
   readonly sets: readonly RRset[];
-  /** Null unless they came as text. */
-  readonly warnings: readonly string[] | null;
+  /** About the text, if they came as one. */
+  readonly warnings: readonly string[];
+  /** The details of all findings about the text. A later check finds most of them again, without their lines. */
+  readonly reported: ReadonlySet<string>;
   readonly notes: readonly RecordNote[];
 }
 
@@ -71,8 +73,9 @@ export function* givenRecords(
   const isForeign =
     read?.sets.length === 0 && read.faults.some(({ key }) => key === "ZONE_OUTSIDE");
   const foreign = `The file is for another zone: it has no record of ${nameToText(apex)}`;
-  const warnings = read && [...(isForeign ? [foreign] : []), ...warningsOf(read.faults, request)];
-  return { sets, warnings, notes };
+  const faults = read?.faults ?? [];
+  const warnings = [...(isForeign ? [foreign] : []), ...warningsOf(faults, request)];
+  return { sets, warnings, reported: new Set(faults.map(({ detail }) => detail)), notes };
 }
 
 export function noteOn(reason: string, { owner, type }: RRset): RecordNote {
@@ -91,8 +94,8 @@ export function refusalOf(
   return errors.length === 0 ? null : refused(INVALID, errors);
 }
 
-export const warningsOf = (faults: readonly Fault[], request: Given): string[] =>
-  textsOf(faults.slice(0, WARNINGS_MAX), request);
+export const warningsOf = (faults: readonly Fault[], request: Given): readonly string[] =>
+  limitWarnings(textsOf(faults, request));
 
 /** A line that the conversion has made is quoted, since nobody knows its number. */
 function textsOf(faults: readonly Fault[], { converted }: Given): string[] {
@@ -115,11 +118,17 @@ function refuseUnknown(faults: readonly Fault[], request: Given): ZoneFailure | 
 /** Checked as it is, because only here its faults have lines. */
 function* readText(apex: Uint8Array, text: string, isUnsigned: boolean) {
   const options = { apex, file: "", recordsMax: NEW_RECORDS_MAX };
-  const { value, faults } = scanZone(withNewlines(new TextEncoder().encode(text)), options);
+  const octets = withNewlines(new TextEncoder().encode(text));
+  const { value, faults } = scanZone(octets, options);
   yield;
   const index = indexZone(value);
   yield;
-  const found = checkZone(value, index).filter(
+  let lines: readonly string[] | undefined;
+  const spelling = readSpelling((record) => {
+    lines ??= new TextDecoder().decode(octets).split("\n");
+    return lines[recordLine(value, record) - 1] ?? "";
+  });
+  const found = checkRecords(value, index, { spelling }).filter(
     ({ key }) => !FROM_TEMPLATE.has(key) && !(isUnsigned && OF_SIGNATURES.test(key)),
   );
   yield;

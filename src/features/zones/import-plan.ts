@@ -26,7 +26,7 @@ import { equalRecords, type RRset, rrsetKey } from "../../zone/records.ts";
 import { typesOfKind } from "../../zone/steered.ts";
 import { withoutChallenges } from "../acme/challenge.ts";
 import { convertExport, importedOf } from "./exports.ts";
-import { givenRecords, noteOn, SIGNER_TYPES } from "./given-records.ts";
+import { type GivenRecords, givenRecords, noteOn, SIGNER_TYPES } from "./given-records.ts";
 import { DEFAULT_TEMPLATE, withNameservers } from "./new-records.ts";
 import { refused, type ZoneFailure } from "./resource.ts";
 import type { Imported } from "./schemas.ts";
@@ -36,12 +36,11 @@ export interface ImportRequest extends Export {
   readonly dropSignatures?: boolean | undefined;
 }
 
-export interface ImportPlan {
+export interface ImportPlan extends Pick<GivenRecords, "warnings" | "reported"> {
   /** Of the zone that was compared. */
   readonly serial: number;
   /** As they are to be; one without records goes. */
   readonly sets: readonly RRset[];
-  readonly warnings: readonly string[];
   readonly imported: Imported;
 }
 
@@ -59,12 +58,12 @@ export async function readImport(host: Host, zone: string, request: ImportReques
   const file = { text: converted.text, converted, dropSignatures };
   const given = await finishInSlices(givenRecords(nameFromText(zone)!, file, false));
   if ("outcome" in given) return given;
-  if (given.sets.length === 0) return refused(given.warnings?.[0] ?? "The file has no records");
+  if (given.sets.length === 0) return refused(given.warnings[0] ?? "The file has no records");
   return async (): Promise<ImportPlan | ZoneFailure> => {
     const plan = await finishInSlices(compare(host, zone, given.sets, request));
     if ("outcome" in plan) return plan;
     const imported = importedOf(converted, [...given.notes, ...plan.notes]);
-    return { ...plan, warnings: given.warnings ?? [], imported };
+    return { ...plan, warnings: given.warnings, reported: given.reported, imported };
   };
 }
 

@@ -81,7 +81,8 @@ async function importInto(
     const done = await zones.changeRecords(apex, change, createReadTest(request));
     if (done === null || done.outcome === "conflict") continue;
     if (done.outcome === "done") {
-      const warnings = [...plan.warnings, ...(done.warnings ?? [])];
+      const unreported = done.warnings?.filter((warning) => !plan.reported.has(warning)) ?? [];
+      const warnings = [...new Set([...plan.warnings, ...unreported])];
       return doneReply(zones, apex, { ...done, warnings, imported }, dryRun);
     }
     const harms = done.warnings?.map((detail) => ({ field: "force", detail }));

@@ -5,14 +5,14 @@
  */
 
 import { steeredIndex } from "../../compile/steered-owners.ts";
-import { Type, typeText } from "../../dns/iana.ts";
+import { isMetaType, Type, typeText } from "../../dns/iana.ts";
 import { equalName, nameFromText, nameToText, ROOT_NAME } from "../../dns/names.ts";
 import { rdataFromText } from "../../dns/rdata-text.ts";
 import type { RecordNote } from "../../formats/records.ts";
 import { zoneTemplateFields } from "../../resource/schema-template.ts";
 import type { ZoneTemplate } from "../../resource/types.ts";
 import { nextCount } from "../../store/transaction.ts";
-import { checkZone } from "../../zone/check.ts";
+import { AS_NAMED, AS_STORED, checkRecords } from "../../zone/check-records.ts";
 import { linesOf } from "../../zone/master.ts";
 import { indexZone, rrsetsOf } from "../../zone/owner-index.ts";
 import { equalRecords, type RRset, zoneOfRRsets } from "../../zone/records.ts";
@@ -55,6 +55,13 @@ export function* newRecordSteps(
   const apex = nameFromText(zone)!;
   const read = yield* givenRecords(apex, request, strict);
   if ("outcome" in read) return read;
+  // In a text the scanner has refused them. An OPT or TSIG among the answers makes a reply unreadable.
+  const meta = !request.wereServed && read.sets.find(({ type }) => isMetaType(type));
+  if (meta) {
+    const detail = `${nameToText(meta.owner)} has ${typeText(meta.type)}, which is no type of a zone`;
+    return refused(INVALID, [{ field: "records", detail }]);
+  }
+
   const { nameservers = [], converted } = request;
   const own = withNameservers(apex, read.sets, converted ? nameservers : [], template);
   if ("outcome" in own) return own;
@@ -69,9 +76,13 @@ export function* newRecordSteps(
   yield;
   const index = indexZone(value);
   yield;
-  const faults = checkZone(value, index, steeredIndex(request.steered ?? []));
+  // The ALIAS records of a text were judged with their lines.
+  const spelling = request.text !== undefined || request.wereServed ? AS_STORED : AS_NAMED;
+  const steered = steeredIndex(request.steered ?? []);
+  const faults = checkRecords(value, index, { steered, spelling });
   yield;
-  const warnings = read.warnings ?? warningsOf(faults, request);
+  const unreported = faults.filter(({ detail }) => !read.reported.has(detail));
+  const warnings = [...read.warnings, ...warningsOf(unreported, request)];
   const notes = [...read.notes, ...own.notes];
   const serial = firstSerial(given, request, lastSerial);
   const withSerial = (set: RRset): RRset =>

@@ -33,6 +33,7 @@ import { withFields } from "../../desired/zone-fields.ts";
 import { nameFromText } from "../../dns/names.ts";
 import type { RecordNote } from "../../formats/records.ts";
 import type { Host } from "../../host/service.ts";
+import { createReadTest } from "../../http/rights.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
 import { withZones, zoneAt } from "../../resource/changes.ts";
 import { requirementText } from "../../resource/issues.ts";
@@ -41,6 +42,7 @@ import { type Path, valueAt } from "../../resource/place.ts";
 import { isToBeSigned } from "../../resource/signing.ts";
 import type { Zone } from "../../resource/types.ts";
 import { decodeSettings, hasPrimaries } from "../../resource/zone-settings.ts";
+import { type AliasTargets, listAliasTargets } from "../../review/aliases.ts";
 import { budgetExcess, budgetOf } from "../../sign/budget.ts";
 import { canKeep, withHistory } from "../../store/history-rows.ts";
 import { readDsOrigins, warnOfRemainingDs } from "../../store/own-ds-rows.ts";
@@ -58,6 +60,7 @@ import { currentRoot } from "../../table/publish.ts";
 import { copiedRRsets, sourceZone } from "../../table/zone-records.ts";
 import type { RRset } from "../../zone/records.ts";
 import { serialNewer } from "../../zone/serial.ts";
+import { limitWarnings } from "./findings.ts";
 import { secretWarnings, signingWarnings } from "./lacks.ts";
 import { contentsOf, DEFAULT_TEMPLATE, newRecordSteps, newRecords } from "./new-records.ts";
 import {
@@ -72,6 +75,7 @@ import {
 } from "./resource.ts";
 import { historyOfTurn, reviewTurn } from "./resource-effects.ts";
 import { propertiesShape } from "./schemas.ts";
+import { findFailingAliases, watchSigningWarnings } from "./served-findings.ts";
 import { settingsScope } from "./settings-lags.ts";
 
 /** A longer text is checked over several turns of the thread. Characters. */
@@ -152,7 +156,8 @@ export function changeZone(
     if (hasPrimaries(settings!)) return planSecondary(host, checked);
     const sets = options.sets ?? servedRecords(host, apex);
     const { dropSignatures } = options;
-    return "outcome" in sets ? sets : planPrimary(host, checked, { sets, dropSignatures });
+    if ("outcome" in sets) return sets;
+    return planPrimary(host, checked, { sets, wereServed: true, dropSignatures });
   });
 }
 
@@ -340,7 +345,7 @@ function checkStrict(host: Host, { apex }: Zone, plan: Plan): Plan | ZoneFailure
   if ("outcome" in sets) return sets;
   const records = newRecords(
     apex,
-    { sets },
+    { sets, wereServed: true },
     { template: DEFAULT_TEMPLATE, strict: true, lastSerial: null },
   );
   return "outcome" in records ? records : { ...plan, reads: [serialRow(apex)] };
@@ -399,6 +404,9 @@ async function carryOut(
   let made: Done | undefined;
   let before: Zone | undefined;
   let zone: Zone | undefined;
+  let targets: AliasTargets = [];
+  const isShown = options.holder && createReadTest(options.holder);
+  const listSigningWarnings = watchSigningWarnings(host, apex, { readsZone: true, isShown });
   const isNew = zoneAt(host.loop.core.desired, apex) === undefined;
   const staged = isNew ? await host.rollout.hiddenBy(apex) : null;
   const result = await store.commit(async (): Promise<Prepared<ZoneOutcome>> => {
@@ -416,6 +424,7 @@ async function carryOut(
     const others = (await also?.()) ?? { reads: [], writes: [] };
     if ("outcome" in others) return { declined: others };
     const { resource, sets } = planned;
+    targets = listAliasTargets(sets ?? []);
     const writes = [...planned.writes, ...others.writes];
     const entry = historyOfTurn(host, turn, options, writes);
     const warnings = [...(planned.warnings ?? []), ...harms, ...(canKeep(entry) ? [] : [FINAL])];
@@ -439,7 +448,10 @@ async function carryOut(
   const lacks = await secretWarnings(host, zone, outcome.absent);
   if (!dryRun && isToBeSigned(zone))
     lacks.push(...(await signingWarnings(host, apex, !before, outcome.absent)));
-  return { ...outcome, warnings: [...outcome.warnings, ...lacks] };
+  const found = dryRun
+    ? []
+    : [...findFailingAliases(host, apex, targets), ...listSigningWarnings()];
+  return { ...outcome, warnings: [...outcome.warnings, ...limitWarnings(found), ...lacks] };
 }
 
 function outcomeOf(result: Committed<ZoneOutcome>, made: Done | undefined): ZoneOutcome {

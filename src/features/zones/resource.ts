@@ -44,6 +44,8 @@ export interface NewZone {
   /** Its records, with owners in lower case; or the text of a zone file. */
   readonly sets?: readonly RRset[] | undefined;
   readonly text?: string | undefined;
+  /** `sets` are not new, so they are not refused for what was served, such as an ALIAS with several targets. */
+  readonly wereServed?: boolean;
   /** The export that `text` was made of. `nameservers` then replace its own. */
   readonly converted?: Converted | undefined;
   /** For its NS records, instead of those of `zoneTemplate`. */

@@ -12,8 +12,6 @@ import type {
   ZoneStatus,
 } from "../../control/documents.ts";
 import type { SecondaryStatus, ZoneChange } from "../../dataplane/transfer-link.ts";
-import { Type } from "../../dns/iana.ts";
-import { lowerName, nameToText } from "../../dns/names.ts";
 import { reviewAliases } from "../../host/review-aliases.ts";
 import { changedTypes } from "../../host/review-rollout.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
@@ -23,8 +21,9 @@ import { isSecondary } from "../../resource/roles.ts";
 import { namesIn } from "../../resource/steered-names.ts";
 import type { SteeredName } from "../../resource/types.ts";
 import { TEMPLATE_TTL_SECS } from "../../resource/zone-settings.ts";
-import { failingAliases } from "../../review/aliases.ts";
+import { listAliasTargets } from "../../review/aliases.ts";
 import { DANGLING } from "../../review/records.ts";
+import { concernsSigning } from "../../review/signed-zones.ts";
 import type { Lag } from "../../store/progress.ts";
 import { zoneScope } from "../../store/zone-rows.ts";
 import { serialAdd } from "../../zone/serial.ts";
@@ -49,6 +48,7 @@ import {
   type ZoneResource,
 } from "./resource.ts";
 import type { RecordState, TransfersDocument } from "./schemas.ts";
+import { findFailingAliases, logServedFindings, watchSigningWarnings } from "./served-findings.ts";
 import { createSettingsLags } from "./settings-lags.ts";
 import { createStatuses } from "./statuses.ts";
 import { zoneSymptoms } from "./symptoms.ts";
@@ -153,6 +153,7 @@ export const service = defineService("zones", (host): ZoneService => {
       if (report.kind === "exchange") exchanges.reported(report.apex, report.exchange);
       if (report.kind === "names-ended") logStranded(host, report.apex, report.aliases);
       if (report.kind === "repointed") logRepointed(host, report.apex, report.names);
+      if (report.kind === "updated") logServedFindings(host, report.apex, report.targets);
       if (report.kind !== "secondaries") return;
       for (const apex of report.removed) secondaries.delete(apex);
       for (const one of report.list) secondaries.set(one.apex, one);
@@ -195,10 +196,13 @@ export const service = defineService("zones", (host): ZoneService => {
     async changeRecords(zone, change, isShown) {
       if (!loop.core.zones.has(zone)) return null;
       const whole = { records: [], author: { by: change.by }, ...change };
+      const readsZone = [...whole.sets, ...whole.records].some(concernsSigning);
+      const listSigningWarnings = watchSigningWarnings(host, zone, { readsZone, isShown });
       const done = await changeReviewed(host, zone, whole, isShown);
       const more = [
         ...(done.aliases ? reviewAliases(host, done.aliases, isShown) : []),
         ...failingTargets(host, zone, change, done),
+        ...(done.outcome === "done" ? listSigningWarnings() : []),
         ...(await host.rollout.losses(zone, () => changedTypes(done), !change.dryRun)),
       ];
       return more.length === 0 ? done : { ...done, warnings: [...(done.warnings ?? []), ...more] };
@@ -212,16 +216,18 @@ export const service = defineService("zones", (host): ZoneService => {
 });
 
 function failingTargets(
-  { services }: Host,
+  host: Host,
   zone: string,
   { sets }: RecordsChange,
-  { outcome, warnings }: ChangeResult,
+  { outcome, warnings, diff }: ChangeResult,
 ): string[] {
   if (outcome !== "done" || warnings?.some((one) => one.endsWith(DANGLING))) return [];
-  const targets = sets
-    .filter(({ type, rdatas }) => type === Type.ALIAS && rdatas.length > 0)
-    .map(({ owner, rdatas }) => [nameToText(owner), nameToText(lowerName(rdatas[0]!))] as const);
-  return targets.length === 0 ? [] : failingAliases(targets, services.zonePart(zone).aliases);
+  // A change that adds single records has no sets.
+  return findFailingAliases(
+    host,
+    zone,
+    listAliasTargets(sets.length > 0 ? sets : (diff?.added ?? [])),
+  );
 }
 
 function logStranded(host: Host, zone: string, effects: AliasEffects): void {

@@ -11,6 +11,8 @@ import type { ZoneChange } from "../../dataplane/transfer-link.ts";
 import { Class, Rcode, Type } from "../../dns/iana.ts";
 import type { ResourceRecord } from "../../dns/message.ts";
 import { lowerName, nameToText } from "../../dns/names.ts";
+import { listAliasTargets } from "../../review/aliases.ts";
+import { concernsSigning } from "../../review/signed-zones.ts";
 import { servedZone } from "../../table/zone-records.ts";
 import { addressOf, askerOf, mayAsk } from "../../threads/transfer/asker.ts";
 import type { TransferContext } from "../../threads/transfer/context.ts";
@@ -72,7 +74,9 @@ function createUpdateHandler(context: TransferContext, { commit }: Commits): Han
     const passed = context.passUpdate && (await context.passUpdate(asked.job.request.octets));
     if (passed) return void (await asked.job.send(passed, true));
     const { guard, reportDenial } = guardOf(context, asked, apex);
-    const { rcode } = await commit(apex, { ...requestOf(context, asked), guard });
+    const { rcode, diff } = await commit(apex, { ...requestOf(context, asked), guard });
+    if (diff && [...diff.removed, ...diff.added].some(concernsSigning))
+      context.report({ kind: "updated", apex, targets: listAliasTargets(diff.added) });
     const denial = reportDenial();
     await (denial === null ? refuse(rcode) : refuse(Rcode.REFUSED, PROHIBITED, denial));
   };

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The warnings of `azimuth check` that show only when a change is served, since they need the signer, the settings
+ * of the zone or other zones. So a dry run lacks them.
+ */
+import { childZones } from "../../host/review-signing.ts";
+import type { Host } from "../../host/service.ts";
+import { type AliasTargets, failingAliases } from "../../review/aliases.ts";
+import { isSigned, withChildren } from "../../review/signed-zones.ts";
+import { servedSource, signingFindings } from "../../review/signing.ts";
+import { currentRoot } from "../../table/publish.ts";
+
+export function findFailingAliases(
+  { services }: Host,
+  apex: string,
+  targets: AliasTargets,
+): string[] {
+  return targets.length === 0 ? [] : failingAliases(targets, services.zonePart(apex).aliases);
+}
+
+interface Scope {
+  /** False for a change that `concernsSigning` denies, which should not pay for reading the zone. */
+  readonly readsZone: boolean;
+  /** Other zones are named only if they pass. */
+  readonly isShown?: ((apex: string) => boolean) | undefined;
+}
+
+/** To be called before a change. Afterwards its result lists the warnings that are new. */
+export function watchSigningWarnings(host: Host, apex: string, scope: Scope): () => string[] {
+  const list = () => [
+    ...listSignerWarnings(host, apex),
+    ...(scope.readsZone ? checkSignedZone(host, apex, scope.isShown) : []),
+  ];
+
+  const known = new Set(list());
+  return () => list().filter((warning) => !known.has(warning));
+}
+
+/** The reply to an UPDATE has no room for warnings. */
+export function logServedFindings(host: Host, zone: string, targets: AliasTargets): void {
+  const warnings = [
+    ...findFailingAliases(host, zone, targets),
+    ...listSignerWarnings(host, zone),
+    ...checkSignedZone(host, zone),
+  ];
+  if (warnings.length > 0) host.log.warn({ zone, warnings }, "the updated zone has warnings");
+}
+
+function listSignerWarnings({ loop }: Host, apex: string): string[] {
+  if (!isSigned(loop.core.zones.get(apex)?.zone)) return [];
+  return loop.signing.listWarnings(apex).map(({ detail }) => detail);
+}
+
+function checkSignedZone(
+  { loop: { core }, memory }: Host,
+  apex: string,
+  isShown: Scope["isShown"] = () => true,
+): string[] {
+  const record = core.zones.get(apex);
+  if (!record?.inForce || !isSigned(record.zone)) return [];
+
+  const { zone, children } = withChildren(core.desired, record.zone, childZones);
+  const source = servedSource(memory.table, currentRoot(memory.control), apex);
+  const place = { file: zone.file, line: 0, column: 0 };
+  const faults = signingFindings({ zone, children: children.filter(isShown) }, source, place);
+  return faults.map(({ detail }) => detail);
+}
