@@ -5,15 +5,14 @@
  *   npm run package:deb -- <folder>                     writes azimuth_<version>-1_<architecture>.deb
  *   npm run package:deb -- <folder> --revision 2        the second package of the same version
  *   npm run package:deb -- <folder> --compress none     quickly, for a test
+ *   npm run package:deb -- <folder> --node <folder> --addon <file>    with these binaries, of any platform
  *
  * Node.js comes along because the one of Debian is too old. deploy/debian has the scripts that dpkg runs.
  */
-import { spawnSync } from "node:child_process";
 import {
   chmodSync,
   cpSync,
   existsSync,
-  globSync,
   linkSync,
   mkdirSync,
   mkdtempSync,
@@ -24,7 +23,13 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { gzipSync } from "node:zlib";
+import { completionScript, type Shell, shells } from "../src/cli/completion.ts";
+import { verbGroups, verbs } from "../src/cli/verbs.ts";
 import { NOTICES } from "./gen/notices.ts";
+import { listDebianLibraries } from "./release/libraries.ts";
+import { makeManPage } from "./release/man-page.ts";
+import { run } from "./release/run.ts";
 
 const ROOT = join(import.meta.dirname, "..");
 const SCRIPTS = join(ROOT, "deploy/debian");
@@ -32,6 +37,13 @@ const SCRIPTS = join(ROOT, "deploy/debian");
 const PACKAGES = ["piscina", "wasmoon", "@ip-location-db/geo-whois-asn-country-mmdb"];
 const ARCHITECTURES: Readonly<Record<string, string>> = { x64: "amd64", arm64: "arm64" };
 const DOCS = ["README.md", "CHANGELOG.md", NOTICES, "docs"];
+/** Not among the documents, which minimal systems do not install. */
+const MONITORING = ["prometheus-alerts.yaml", "grafana-dashboard.json"];
+const COMPLETIONS: Readonly<Record<Shell, string>> = {
+  bash: "usr/share/bash-completion/completions/azimuth",
+  zsh: "usr/share/zsh/vendor-completions/_azimuth",
+  fish: "usr/share/fish/vendor_completions.d/azimuth.fish",
+};
 
 type Changes = readonly (readonly [RegExp, string])[];
 
@@ -57,6 +69,8 @@ const UNITS: Readonly<Record<string, Changes>> = {
 interface Manifest {
   readonly version: string;
   readonly description: string;
+  /** Of a package of Node.js. */
+  readonly cpu?: string;
   readonly dependencies?: Readonly<Record<string, string>>;
 }
 
@@ -68,11 +82,18 @@ const { values, positionals } = parseArgs({
   options: {
     revision: { type: "string", default: "1" },
     compress: { type: "string", default: "xz" },
+    node: {
+      type: "string",
+      default: join(ROOT, `node_modules/node/node_modules/node-linux-${process.arch}`),
+    },
+    addon: { type: "string" },
   },
 });
 const [folder, ...rest] = positionals;
 if (folder === undefined || rest.length > 0) {
-  console.error("use: package-debian.ts <folder> [--revision <number>] [--compress <method>]");
+  console.error(
+    "use: package-debian.ts <folder> [--revision <number>] [--compress <method>] [--node <folder> --addon <file>]",
+  );
   process.exit(2);
 }
 // Each folder of the package gives its mode to the one that it is unpacked into, also the root.
@@ -81,13 +102,18 @@ const stage = mkdtempSync(join(tmpdir(), "azimuth-debian-"));
 try {
   chmodSync(stage, 0o755);
   const version = `${manifestOf(ROOT).version}-${values.revision}`;
-  const architecture = ARCHITECTURES[process.arch] ?? process.arch;
-  stageProgram(join(stage, "usr/lib/azimuth/package"), version);
+  const { cpu = process.arch } = manifestOf(values.node);
+  const architecture = ARCHITECTURES[cpu] ?? cpu;
+  const program = join(stage, "usr/lib/azimuth/package");
+
+  stageProgram(program, version);
+  const binaries = stageBinaries(program);
   stageSystem(stage);
-  stageControl(stage, version, architecture);
+  stageControl(stage, version, architecture, binaries);
+
   mkdirSync(folder, { recursive: true });
   const file = join(resolve(folder), `azimuth_${version}_${architecture}.deb`);
-  run("dpkg-deb", "--root-owner-group", `-Z${values.compress}`, "--build", stage, file);
+  run("dpkg-deb", ["--root-owner-group", `-Z${values.compress}`, "--build", stage, file]);
   console.log(file);
 } finally {
   rmSync(stage, { recursive: true });
@@ -99,17 +125,25 @@ function stageProgram(program: string, version: string): void {
   cpSync(join(ROOT, "bin"), join(program, "bin"), { recursive: true });
   for (const name of ["package.json", "LICENSE"]) cpSync(join(ROOT, name), join(program, name));
   writeFileSync(join(program, "version"), `${version}\n`);
-  run(process.execPath, join(ROOT, "scripts/compile.mjs"), join(program, "dist"));
+  run(process.execPath, ["scripts/compile.mjs", join(program, "dist")]);
   for (const name of PACKAGES) copyPackage(name, join(program, "node_modules"));
-  copyBinary(join(ROOT, "node_modules/node/bin/node"), join(program, "node_modules/node/bin/node"));
-  const addon = join(ROOT, "native/build/azimuth.node");
-  if (!existsSync(addon)) {
+}
+
+/** Gives their files. */
+function stageBinaries(program: string): string[] {
+  const node = join(program, "node_modules/node/bin/node");
+  copyBinary(join(values.node, "bin/node"), node);
+
+  const built = join(ROOT, "native/build/azimuth.node");
+  if (values.addon === undefined && !existsSync(built)) {
     console.error("without the addon: npm run build:native builds it");
-    return;
+    return [node];
   }
-  mkdirSync(join(program, "native/prebuilt"), { recursive: true });
-  cpSync(addon, join(program, "native/prebuilt/azimuth.node"));
-  run("strip", "--strip-unneeded", join(program, "native/prebuilt/azimuth.node"));
+
+  const addon = join(program, "native/prebuilt/azimuth.node");
+  cpSync(values.addon ?? built, addon);
+  if (values.addon === undefined) run("strip", ["--strip-unneeded", addon]);
+  return [node, addon];
 }
 
 /** With what it depends on. */
@@ -131,22 +165,29 @@ function copyBinary(from: string, to: string): void {
 
 /** Command, units, configuration and manual. */
 function stageSystem(stage: string): void {
-  const put = (path: string, text: string, mode = 0o644): void => {
+  const put = (path: string, text: string | Uint8Array, mode = 0o644): void => {
     mkdirSync(dirname(join(stage, path)), { recursive: true });
     writeFileSync(join(stage, path), text);
     chmodSync(join(stage, path), mode);
   };
-  const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
+  const read = (path: string): string => readFileSync(resolve(ROOT, path), "utf8");
+
   put("usr/bin/azimuth", read("deploy/debian/azimuth"), 0o755);
   put("etc/azimuth/azimuth.yaml", read("deploy/debian/azimuth.yaml"));
   mkdirSync(join(stage, "etc/azimuth/keys"), { mode: 0o700 });
   for (const name of Object.keys(UNITS)) put(`lib/systemd/system/${name}`, unitOf(name, read));
   const generator = read("deploy/debian/azimuth-generator");
   put("lib/systemd/system-generators/azimuth-generator", generator, 0o755);
+
+  for (const name of MONITORING) put(`usr/share/azimuth/${name}`, read(`deploy/${name}`));
+  for (const shell of shells)
+    put(COMPLETIONS[shell], completionScript(shell, { verbs, groups: verbGroups }));
+
+  const { version, description } = manifestOf(ROOT);
+  put("usr/share/man/man1/azimuth.1.gz", gzipSync(makeManPage(version, description), { level: 9 }));
   const manual = join(stage, "usr/share/doc/azimuth");
   for (const path of DOCS) cpSync(join(ROOT, path), join(manual, path), { recursive: true });
-  const [ofNode] = globSync("node_modules/node/node_modules/node-*/LICENSE", { cwd: ROOT });
-  if (ofNode === undefined) throw new Error("the licence file of Node.js is missing: run npm ci");
+  const ofNode = resolve(values.node, "LICENSE");
   put("usr/share/doc/azimuth/copyright", ["LICENSE", NOTICES, ofNode].map(read).join("\n\n"));
 }
 
@@ -164,7 +205,12 @@ function unitOf(name: string, read: (path: string) => string): string {
   );
 }
 
-function stageControl(stage: string, version: string, architecture: string): void {
+function stageControl(
+  stage: string,
+  version: string,
+  architecture: string,
+  binaries: readonly string[],
+): void {
   const control = join(stage, "DEBIAN");
   mkdirSync(control);
   for (const name of ["postinst", "prerm", "postrm"]) {
@@ -173,15 +219,16 @@ function stageControl(stage: string, version: string, architecture: string): voi
   }
   writeFileSync(join(control, "conffiles"), "/etc/azimuth/azimuth.yaml\n");
   const { description } = manifestOf(ROOT);
+  const { DEBFULLNAME = "The Azimuth developers", DEBEMAIL = "azimuth@localhost" } = process.env;
   const fields = {
     Package: "azimuth",
     Version: version,
     Architecture: architecture,
-    Maintainer: "The Azimuth developers <azimuth@localhost>",
+    Maintainer: `${DEBFULLNAME} <${DEBEMAIL}>`,
     "Installed-Size": sizeOf(stage),
     Section: "net",
     Priority: "optional",
-    Depends: "adduser, libc6 (>= 2.28), libstdc++6 (>= 9)",
+    Depends: `adduser, ${listDebianLibraries(binaries)}`,
     Recommends: "init-system-helpers, systemd",
     Description: `${description}\n It steers clients by health, distance, load and weights.`,
   };
@@ -191,11 +238,5 @@ function stageControl(stage: string, version: string, architecture: string): voi
 
 /** KiB. */
 function sizeOf(path: string): string {
-  return run("du", "-sk", path).split("\t")[0]!;
-}
-
-function run(command: string, ...args: readonly string[]): string {
-  const { status, stdout, stderr, error } = spawnSync(command, args, { encoding: "utf8" });
-  if (status !== 0) throw new Error(`${command} failed: ${error?.message ?? stderr}`);
-  return stdout;
+  return run("du", ["-sk", path]).split("\t")[0]!;
 }

@@ -15,7 +15,6 @@
  * temporary folder: the checkout's own manifest and lock never name packages that are not
  * published yet, so `npm ci` works before, during and after a release.
  */
-import { spawnSync } from "node:child_process";
 import {
   cpSync,
   existsSync,
@@ -28,11 +27,12 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { delimiter, dirname, join, resolve } from "node:path";
+import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { NOTICES } from "./gen/notices.ts";
 import { build, whatIsMissing } from "./native/build.ts";
 import { BUILD } from "./native/cmake.ts";
+import { run } from "./release/run.ts";
 
 const ROOT = join(import.meta.dirname, "..");
 const BIN = join(ROOT, "node_modules/.bin");
@@ -158,21 +158,6 @@ function targetHere({ targets }: NapiSection): string {
     fail(`no target of package.json is ${process.platform}-${process.arch}: ${targets.join(", ")}`);
   }
   return triple;
-}
-
-/** Runs a program with our Node; gives what it writes to stdout, ends with its errors if it fails. */
-function run(program: string, args: readonly string[], cwd: string): string {
-  const path = [dirname(process.execPath), process.env["PATH"] ?? ""].join(delimiter);
-  const env = { ...process.env, PATH: path, NO_COLOR: "1" };
-  const { status, stdout, stderr, error } = spawnSync(program, args, {
-    cwd,
-    env,
-    encoding: "utf8",
-  });
-  if (status !== 0) {
-    fail(`${program} ${args.join(" ")} failed\n${error?.message ?? `${stdout}${stderr}`}`);
-  }
-  return stdout;
 }
 
 /** Ends with that text; thrown, so that the temporary folder goes away first. */

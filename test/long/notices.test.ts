@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The packages as they are published carry the notices of third parties. No server is started. */
+/** The npm packages as they are published carry the notices of third parties. No server is started. */
 import assert from "node:assert/strict";
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -30,18 +30,4 @@ test("the main package and those of the platforms carry the notices", () => {
   for (const tarball of tarballs) {
     assert.ok(run("tar", "-xOf", tarball, `package/${NOTICES}`) === notices, tarball);
   }
-});
-
-const skip = spawnSync("dpkg-deb", ["--version"]).error ? "dpkg-deb is not installed" : false;
-
-test("the copyright file of the Debian package covers Azimuth, others and Node.js", {
-  skip,
-}, () => {
-  const script = "scripts/package-debian.ts";
-  const file = run(process.execPath, script, folder, "--compress", "none").trim();
-  const extract = 'dpkg-deb --fsys-tarfile "$0" | tar -xO ./usr/share/doc/azimuth/copyright';
-  const copyright = run("sh", "-c", extract, file);
-  assert.ok(copyright.startsWith(readFileSync(join(ROOT, "LICENSE"), "utf8")));
-  assert.ok(copyright.includes(notices));
-  assert.match(copyright, /Node\.js is licensed for use as follows.*- V8, located at/s);
 });

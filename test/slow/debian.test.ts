@@ -7,26 +7,87 @@
  * of the test see. It is gone with them.
  */
 import assert from "node:assert/strict";
-import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { test } from "node:test";
+import { after, before, test } from "node:test";
+import { NOTICES } from "../../scripts/gen/notices.ts";
+import { run } from "../../scripts/release/run.ts";
+import { verbs } from "../../src/cli/verbs.ts";
 import { until, zoneText } from "../support/daemon.ts";
 import { ask, rdataOf, startLoad } from "../support/daemon-client.ts";
 import { freePort } from "../support/ports.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
-const tools = ["dpkg-deb", "unshare", "setpriv", "strip"];
+const tools = ["dpkg-deb", "unshare", "setpriv", "strip", "man"];
 const missing = tools.filter((name) => spawnSync(name, ["--version"]).status !== 0);
 const skip =
   missing.length > 0 ? `missing: ${missing.join(", ")}` : process.getuid?.() !== 0 && "needs root";
 
-function packageOf(folder: string, revision: string): string {
-  const args = ["scripts/package-debian.ts", folder, "--revision", revision, "--compress", "none"];
-  return execFileSync(process.execPath, args, { cwd: ROOT, encoding: "utf8" }).trim();
-}
+const folder = mkdtempSync(join(tmpdir(), "azimuth-debian-test-"));
+const packages = join(folder, "packages");
+const unpacked = join(folder, "unpacked");
+const earlier = join(packages, "earlier.deb");
+let built: string;
+
+const readPacked = (path: string): string => readFileSync(join(unpacked, path), "utf8");
+const readSource = (path: string): string => readFileSync(join(ROOT, path), "utf8");
+
+before(() => {
+  if (skip) return;
+  const options = ["--revision", "2", "--compress", "none"];
+  built = run(process.execPath, ["scripts/package-debian.ts", packages, ...options]).trim();
+
+  // The earlier package differs only in its revision, so the program is compiled once.
+  run("dpkg-deb", ["--raw-extract", built, unpacked]);
+  run("sed", ["-i", "s/-2$/-1/", "DEBIAN/control", "usr/lib/azimuth/package/version"], unpacked);
+  run("dpkg-deb", ["-Znone", "--build", unpacked, earlier]);
+});
+after(() => rmSync(folder, { recursive: true, force: true }));
+
+test("the man page has every command and option, and groff has no complaint", { skip }, () => {
+  const env = {
+    ...process.env,
+    MANPATH: join(unpacked, "usr/share/man"),
+    MANWIDTH: "100",
+    LC_ALL: "C.UTF-8",
+  };
+  const { stdout, stderr } = spawnSync("man", ["--warnings", "azimuth"], { env, encoding: "utf8" });
+  assert.equal(stderr, "");
+
+  const page = stdout.replace(/\s+/g, " ");
+  for (const { name, options, examples } of verbs) {
+    const texts = [
+      `azimuth ${name}`,
+      ...options.map(({ flags }) => flags),
+      ...examples.map(({ line }) => line),
+    ];
+    for (const text of texts) assert.ok(page.includes(text), text);
+  }
+});
+
+test("the package has completions, alert rules and the dashboard", { skip }, () => {
+  const complete = `. usr/share/bash-completion/completions/azimuth
+    COMP_WORDS=(azimuth expla) COMP_CWORD=1; _azimuth; echo $COMPREPLY`;
+  assert.equal(run("bash", ["-c", complete], unpacked), "explain\n");
+  assert.match(readPacked("usr/share/zsh/vendor-completions/_azimuth"), /^#compdef azimuth/);
+  assert.match(
+    readPacked("usr/share/fish/vendor_completions.d/azimuth.fish"),
+    /complete -c azimuth/,
+  );
+
+  for (const name of ["prometheus-alerts.yaml", "grafana-dashboard.json"])
+    assert.equal(readPacked(`usr/share/azimuth/${name}`), readSource(`deploy/${name}`));
+});
+
+test("the copyright file covers Azimuth, others and Node.js", { skip }, () => {
+  const copyright = readPacked("usr/share/doc/azimuth/copyright");
+  assert.ok(copyright.startsWith(readSource("LICENSE")));
+  assert.ok(copyright.includes(readSource(NOTICES)));
+  assert.match(copyright, /Node\.js is licensed for use as follows.*- V8, located at/s);
+});
 
 /** Runs in the layer; each line that it prints is a step that is done. */
 const script = ([port, api, cluster]: readonly number[], first: string, second: string): string => `
@@ -86,21 +147,14 @@ mkdir "$0/root/packages" && mount --bind "$1" "$0/root/packages" &&
 exec chroot "$0/root" /bin/sh -c "$2"`;
 
 test("a newer package takes over without a lost query", { skip }, async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "azimuth-debian-test-"));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
-  const packages = join(folder, "packages");
-  const files = ["1", "2"].map((one) => packageOf(packages, one).replace(packages, "/packages"));
-  const first = join(folder, files[0]!);
-  const listing = execFileSync("dpkg-deb", ["--contents", first], {
-    encoding: "utf8",
-    maxBuffer: 1 << 26,
-  });
+  const files = [earlier, built].map((file) => file.replace(packages, "/packages"));
+  const listing = run("dpkg-deb", ["--contents", built]);
   assert.match(listing, /^drwxr-xr-x .* \.\/\n/);
   assert.match(listing, /^-rwxr-xr-x .*\/system-generators\/azimuth-generator$/m);
   const layer = mkdtempSync(join(folder, "layer-"));
   const port = await freePort();
   const namespaces = ["--mount", "--pid", "--fork", "--kill-child", "--propagation", "private"];
-  const run = [
+  const command = [
     "sh",
     "-c",
     LAYER,
@@ -108,7 +162,7 @@ test("a newer package takes over without a lost query", { skip }, async (t) => {
     packages,
     script([port, await freePort(), await freePort()], files[0]!, files[1]!),
   ];
-  const child = spawn("unshare", [...namespaces, ...run], { stdio: ["pipe", "pipe", "pipe"] });
+  const child = spawn("unshare", [...namespaces, ...command], { stdio: ["pipe", "pipe", "pipe"] });
   const closed = once(child, "close");
   t.after(() => child.kill("SIGKILL"));
   let [said, log] = ["", ""];
