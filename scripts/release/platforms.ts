@@ -27,13 +27,9 @@ const findTool = (platform: Platform, name: string): string =>
   join(TOOLS, "bin", `${nameTarget(platform)}-${name}`);
 
 export function listMissingTools(): string[] {
-  const ofPlatforms = PLATFORMS.flatMap((platform) => [
-    findTool(platform, "g++"),
-    `qemu-${platform.processor}`,
-  ]);
-  return ["cmake", "make", "readelf", "dpkg-deb", ...ofPlatforms].filter(
-    (tool) => spawnSync(tool, ["--version"]).status !== 0,
-  );
+  const compilers = PLATFORMS.map((platform) => findTool(platform, "g++"));
+  const tools = ["cmake", "make", "readelf", "dpkg-deb", "qemu-aarch64", ...compilers];
+  return tools.filter((tool) => spawnSync(tool, ["--version"]).status !== 0);
 }
 
 /** Gives its file in `folder`, under the name that scripts/package-native.ts expects. */
@@ -96,5 +92,9 @@ export function emulateOldestSystem(platform: Platform): string[] {
   const sysroot = join(TOOLS, nameTarget(platform), "sysroot");
   const cxxLibrary = run(findTool(platform, "g++"), ["-print-file-name=libstdc++.so.6"]);
   const path = `${join(sysroot, "lib64")}:${dirname(cxxLibrary)}`;
+
+  // The tools are for x64, which needs no emulator.
+  if (platform.arch === "x64")
+    return [join(sysroot, "lib64/ld-linux-x86-64.so.2"), "--library-path", path];
   return [`qemu-${platform.processor}`, "-L", sysroot, "-E", `LD_LIBRARY_PATH=${path}`];
 }

@@ -19,6 +19,7 @@ import { run } from "./run.ts";
 const PATIENCE_MS = 900_000;
 const RETRY_MS = 1000;
 
+/** Without the built-in database, whose compilation takes minutes in an emulator. */
 const CONFIG = `
 node: { listen: ["127.0.0.1:0"], workers: 1, state: ./state, api: off, limits: { tableMiB: 64 } }
 pops:
@@ -26,7 +27,12 @@ pops:
   iad: { latitude: 38.95, longitude: -77.45 }
 pools:
   web: { endpoints: { fra1: { pop: fra, v4: 192.0.2.1 }, iad1: { pop: iad, v4: 198.51.100.1 } } }
-maps: { world: { database: builtin, default: EU } }
+maps:
+  world:
+    default: EU
+    networks:
+      de: { prefixes: [85.214.0.0/24], location: fra }
+      us: { prefixes: [8.8.8.0/24], location: iad }
 policies: { nearest: { map: world, pool: web } }
 zones: { example.org: { file: example.org.zone, steer: { www: nearest } } }
 `;
