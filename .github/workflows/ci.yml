@@ -32,7 +32,6 @@ jobs:
         with:
           init-shell: none
       - run: git config --global --add safe.directory '*'
-      - run: apt-get update -qq && apt-get install -y -qq cmake
       - run: .ci/run
       - if: github.event_name == 'schedule'
         run: npm run test:long

@@ -198,7 +198,7 @@ export function createEditReview(
       parts.services
         .aliasTargets()
         .values()
-        .flatMap((apexes) => apexes),
+        .flatMap((apexes) => apexes.values()),
     );
     for (const [apex, known] of knownTargets) {
       const zone = withAliases.has(apex) && zoneAt(loop().core.desired, apex);
