@@ -41,7 +41,11 @@ async function release(skipsTests: boolean): Promise<void> {
   if (problems.length > 0) throw new Error(problems.join("\nrelease: "));
   run(process.execPath, ["scripts/gen.ts", "--check"]);
 
-  if (!skipsTests) execFileSync("npm", ["run", "test:long"], { cwd: ROOT, stdio: "inherit" });
+  if (!skipsTests) {
+    // As in CI, a test that lacks its counterpart fails.
+    const env = { ...process.env, AZIMUTH_TEST_SKIPS: "listed" };
+    execFileSync("npm", ["run", "test:long"], { cwd: ROOT, env, stdio: "inherit" });
+  }
 
   const files = join(work, "files");
   await buildPackages(files);

@@ -15,7 +15,9 @@ const SHARED_PROCESSES = {
   // The tables of their servers reserve so much memory that Linux starts no program from this process.
   loop: /^unit\/loop\//,
   workers: /^unit\/(desired|host|offline|reload|workers)\//,
-  units: /^unit\//,
+  // Two halves, since the whole run would wait for a single process.
+  "units a-g": /^unit\/[a-g]/,
+  "units h-z": /^unit\//,
   // The tests of NOTIFY count messages, and a server repeats them if this process is busy for 3 s.
   rfc: /^rfc\/(?!rfc1996\.)/,
 };

@@ -43,7 +43,8 @@ process.on("exit", () => rmSync(folder, { recursive: true }));
 const timesFile = join(folder, "times.jsonl");
 writeFileSync(timesFile, "");
 
-// Compiles the program now. Otherwise each of the first processes would do so.
+// Builds the addon and the program now. Otherwise each of the first processes would do so.
+(await import("../support/native.ts")).nativeForTests();
 await import("../support/program.ts");
 
 process.env["AZIMUTH_TEST_TIMES"] = timesFile;
