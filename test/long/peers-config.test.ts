@@ -8,6 +8,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { buildLoad } from "../../bench/load/load.ts";
 import { type PeerServer, WORKLOADS, type WorkloadName } from "../../bench/peers/kinds.ts";
 import { checkServer, makeReady, type Ready } from "../../bench/peers/life.ts";
 import { endAll } from "../../bench/peers/process.ts";
@@ -26,6 +27,8 @@ const zones = new Map<string, Ready>(
   WORKLOADS.map((name) => [name, makeReady(folder, name, sizes)]),
 );
 const native = loadNative();
+// Builds the bare responder, which is one of the servers.
+buildLoad();
 
 function whySkip(server: PeerServer): string | false {
   if (/^azimuth-(native|pump|spin)$/.test(server.name) && native.addon === null) {
