@@ -8,7 +8,7 @@ import { after, test } from "node:test";
 import { skipEtcd } from "../support/etcd.ts";
 import { COMPILED } from "../support/program.ts";
 import { createDice } from "./dice.ts";
-import { installPrograms, drillReason, playIsolated } from "./isolate.ts";
+import { drillReason, installPrograms, playIsolated } from "./isolate.ts";
 import type { Plan, Shape } from "./plan.ts";
 import type { Program } from "./world.ts";
 
