@@ -95,7 +95,7 @@ export function refusalOf(
 }
 
 export const warningsOf = (faults: readonly Fault[], request: Given): readonly string[] =>
-  limitWarnings(textsOf(faults, request));
+  limitWarnings([...new Set(textsOf(faults, request))]);
 
 /** A line that the conversion has made is quoted, since nobody knows its number. */
 function textsOf(faults: readonly Fault[], { converted }: Given): string[] {

@@ -56,7 +56,7 @@ export function* newRecordSteps(
   const read = yield* givenRecords(apex, request, strict);
   if ("outcome" in read) return read;
   // In a text the scanner has refused them. An OPT or TSIG among the answers makes a reply unreadable.
-  const meta = !request.wereServed && read.sets.find(({ type }) => isMetaType(type));
+  const meta = !request.wereServed && read.sets.find(({ type }) => isKnownMetaType(type));
   if (meta) {
     const detail = `${nameToText(meta.owner)} has ${typeText(meta.type)}, which is no type of a zone`;
     return refused(INVALID, [{ field: "records", detail }]);
@@ -91,6 +91,11 @@ export function* newRecordSteps(
       : set;
   const sets = Array.from(rrsetsOf(value, index), withSerial);
   return refusalOf(faults, request, strict) ?? { sets, serial, warnings, notes };
+}
+
+/** Unassigned numbers in the range of meta types do no harm, and release 0.4.0 served them. */
+function isKnownMetaType(type: number): boolean {
+  return isMetaType(type) && typeText(type) !== `TYPE${type}`;
 }
 
 /** What a dry run shows of the records. */

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { nameFromText } from "../../../../src/dns/names.ts";
 import { DEFAULT_TEMPLATE, newRecords } from "../../../../src/features/zones/new-records.ts";
 import { linesOf } from "../../../../src/zone/master.ts";
 
@@ -65,4 +66,18 @@ test("lines may end as in a zone file", () => {
   const text = `${soa(5)}www 60 A 192.0.2.1\n`;
   for (const end of ["\r\n", "\r"])
     assert.equal(made({ text: text.replaceAll("\n", end) }), made({ text }));
+});
+
+test("OPT is refused, but an unassigned meta type is accepted as in 0.4.0", () => {
+  const owner = nameFromText("www.a.example.");
+  const withType = (type: number) =>
+    made({ sets: [{ owner, type, ttl: 60, rdatas: [Uint8Array.of(1)] }] });
+  assert.match(withType(41), /no type of a zone/);
+  assert.match(withType(200), /IN TYPE200 /);
+});
+
+test("two findings with the same text are one warning", () => {
+  const text = "www 60 NS ns.example.org.\na.www 60 ALIAS example.org.\n";
+  const rules = { template, strict: false, lastSerial: null };
+  assert.equal(newRecords("a.example.", { text }, rules).warnings.length, 1);
 });
