@@ -3,6 +3,8 @@
  * Who has added the DS records of a zone whose parent is on the same server. The records themselves do not show it.
  * There is one row for each such zone, in a scope that releases before 0.5.0 ignore.
  */
+import { isKeyState } from "../sign/key-state.ts";
+import { readKeyRow } from "./key-rows.ts";
 import type { StoreReader } from "./reader.ts";
 import { putText, type Write } from "./transaction.ts";
 
@@ -24,6 +26,19 @@ export function readDsOrigins(reader: Pick<StoreReader, "get">, apex: string): D
 
 export function putDsOrigins(apex: string, origins: DsOrigins): Write {
   return putText(OWN_DS_SCOPE, apex, JSON.stringify(origins));
+}
+
+/** What the removal of a zone does to its DS. */
+export function describeDsOnRemoval(reader: StoreReader, apex: string): string[] {
+  const origins = readDsOrigins(reader, apex);
+  const warnings = warnOfRemainingDs(apex, origins);
+  if (origins.byAzimuth.length === 0) return warnings;
+
+  const state = readKeyRow(reader, apex)?.state;
+  if (!isKeyState(state) || state.isHandedOver || state.policy.providers.length > 0) {
+    return warnings;
+  }
+  return [...warnings, `${apex}: the DS that Azimuth added to the parent zone is removed too`];
 }
 
 /** For a zone that is removed. */

@@ -110,8 +110,12 @@ test("a DS that Azimuth added goes with its zone, and others stay", { skip }, as
       );
       await removeZone(label);
     }
-    for (const label of ["moved", ...AUTOMATIC])
-      assert.doesNotMatch(await removeZone(label), /DS stays/);
+    for (const label of ["moved", ...AUTOMATIC]) {
+      const output = await removeZone(label);
+      assert.doesNotMatch(output, /DS stays/);
+      if (label === "auto5") assert.match(output, /the DS .* is removed too/);
+      if (label === "moved") assert.doesNotMatch(output, /is removed too/);
+    }
 
     await untilDsCount(0, "auto4", "later4");
     await untilDsCount(1, "auto5");

@@ -35,10 +35,17 @@ const UNASKED = {
   right: { code: 0, questions: 0 },
 };
 
+/** Both whole results, or a pattern for their only difference. */
+type Correction = { why: string } & ({ wrong: unknown; right: unknown } | { difference: RegExp });
+
 /** By script and line. Only a result that was wrong may be listed: any other difference breaks somebody. */
-const CORRECTED: Readonly<Record<string, { why: string; wrong: unknown; right: unknown }>> = {
+const CORRECTED: Readonly<Record<string, Correction>> = {
   "a single server: terminal record remove a.test old A": UNASKED,
   "a single server: terminal zone remove b.test": UNASKED,
+  "a single server: zone remove sub.signed.test": {
+    why: "the reply said nothing about the DS of the removed zone",
+    difference: /^[^\n]*\.warnings was [^\n]*the DS that Azimuth added[^\n]*$/,
+  },
   "a single server: count sub.signed.test DS": {
     why: "the DS outlived its zone, so validators rejected that zone at its next provider",
     wrong: 1,
@@ -94,8 +101,13 @@ async function compareLine(
 ): Promise<string[]> {
   const [before, after] = await Promise.all([runLine(released, line), runLine(present, line)]);
   const corrected = CORRECTED[`${name}: ${line}`];
-  if (corrected === undefined)
-    return listDifferences(before, after, `${line}: `).take(20).toArray();
+  const differences = listDifferences(before, after, `${line}: `).take(20).toArray();
+  if (corrected === undefined) return differences;
+
+  if ("difference" in corrected) {
+    assert.match(differences.join("\n"), corrected.difference);
+    return [];
+  }
 
   assert.deepEqual(before, corrected.wrong, `${line}: ${corrected.why}`);
   // Answers may follow a moment after the command that changes them.

@@ -119,6 +119,9 @@ const splitLines = (text: string): string[] => text.trim().split(/\n\s*/);
 
 const SINGLE = splitLines(String.raw`
   await "down":1,"unknown":0 GET /status
+  await IN dig near.a.test A
+  await IN dig rented.a.test A
+  await IN dig alias.a.test A
   clients ${LABELS}
   check azimuth.yaml
   check wrong.yaml

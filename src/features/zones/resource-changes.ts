@@ -45,7 +45,7 @@ import { decodeSettings, hasPrimaries } from "../../resource/zone-settings.ts";
 import { type AliasTargets, listAliasTargets } from "../../review/aliases.ts";
 import { budgetExcess, budgetOf } from "../../sign/budget.ts";
 import { canKeep, withHistory } from "../../store/history-rows.ts";
-import { readDsOrigins, warnOfRemainingDs } from "../../store/own-ds-rows.ts";
+import { describeDsOnRemoval } from "../../store/own-ds-rows.ts";
 import { STEERING_SCOPE } from "../../store/steering-rows.ts";
 import { decodeCounter, encodeCounter, type Range, type Write } from "../../store/transaction.ts";
 import {
@@ -428,8 +428,7 @@ async function carryOut(
     const writes = [...planned.writes, ...others.writes];
     const entry = historyOfTurn(host, turn, options, writes);
     const warnings = [...(planned.warnings ?? []), ...harms, ...(canKeep(entry) ? [] : [FINAL])];
-    if (zone === undefined)
-      warnings.push(...warnOfRemainingDs(apex, readDsOrigins(store.reader, apex)));
+    if (zone === undefined) warnings.push(...describeDsOnRemoval(store.reader, apex));
     made = { outcome: "done", resource, absent: [], warnings, notes: planned.notes };
     if (dryRun && sets) made = { ...made, contents: contentsOf(resource.zone, sets) };
     if (dryRun) return { declined: made };
