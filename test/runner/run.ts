@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs tests with Node's runner: `node test/runner/run.ts SUITE [--coverage] [FEATURE OR PATH]...`. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
@@ -36,6 +36,18 @@ function readArguments() {
   }
 }
 
+/** Ctrl-C does not reach the sessions of the files, and one in an endless loop handles no signal. */
+function killSessions(): void {
+  const children = readFileSync("/proc/thread-self/children", "latin1").match(/\d+/g) ?? [];
+  for (const pid of children) {
+    try {
+      process.kill(-Number(pid), "SIGKILL");
+    } catch {
+      // It has ended, or has no session of its own yet.
+    }
+  }
+}
+
 const { suite, files, coverage, jobs } = readArguments();
 
 const folder = mkdtempSync(join(tmpdir(), "azimuth-tests-"));
@@ -54,7 +66,10 @@ if (!coverage) process.env["NODE_COMPILE_CACHE"] = join(TESTS, "../node_modules/
 
 const interruption = new AbortController();
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) {
-  process.once(signal, () => interruption.abort());
+  process.once(signal, () => {
+    interruption.abort();
+    killSessions();
+  });
 }
 
 const events = run({
