@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { changeFiles, createCluster, isWhole } from "../support/cluster.ts";
-import { until, zoneText } from "../support/daemon.ts";
+import { countryMmdb, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { earlierProgram, lacksCommit, RELEASES } from "../support/earlier-version.ts";
 import { skipEtcd, startEtcd } from "../support/etcd.ts";
@@ -117,7 +117,14 @@ test("a geofeed is the same on voters, relays and followers", async (t) => {
   const all = [...VOTERS, "relay", "edge"];
   makeSubscriber(cluster, "relay", { follow: VOTERS, isRelay: true });
   makeSubscriber(cluster, "edge", { follow: VOTERS, relays: ["relay"] });
-  for (const name of all) writeFileSync(path(name, "country.mmdb"), databaseOf("DE"));
+  // Each POP has other clients, or the guard of updates would refuse a feed that moves this one.
+  const countries = countryMmdb({
+    "44.0.0.0/8": "DE",
+    "45.0.0.0/8": "US",
+    "46.0.0.0/8": "JP",
+    "47.0.0.0/8": "BR",
+  });
+  for (const name of all) writeFileSync(path(name, "country.mmdb"), countries);
 
   await t.test("one download is enough for all", async () => {
     vendor.allowed = 1;
