@@ -186,8 +186,8 @@ test("a newer package takes over without a lost query", { skip }, async (t) => {
     check: ({ answers }) => assert.deepEqual(rdataOf(answers), ["192.0.2.10"]),
   });
   child.stdin.write("go\n");
-  await reached("the old one has ended");
-  await load.stop();
+  // After a failure the clients would keep this process alive.
+  await reached("the old one has ended").finally(() => load.stop());
   assert.equal(load.lost(), 0);
   child.stdin.end("go\n");
   assert.deepEqual(await closed, [0, null], said + log);
