@@ -4,9 +4,12 @@
 const ALLOWED_SKIPS = [
   // `npm run test:long` runs them.
   /^runs with LONG=1$/,
+  // Another test starts it in a network namespace, and checks its result.
+  /^runs inside the test above$/,
   // Neither Debian 12 nor conda-forge has these programs.
   /^otelcol is not installed$/,
   /^needs acme\.sh$/,
+  /^no kubeconform here$/,
 ];
 
 export function isAllowedSkip(reason: string): boolean {
