@@ -39,6 +39,10 @@ const manifestShape = z.object({
   config: z.string(),
   /** SHA-256 by the name of the member. */
   digests: z.record(z.string(), z.string()),
+  /** Names of members that a restore may leave out (needed-files.ts). Not given before 0.5.0. */
+  optional: z.array(z.string()).optional(),
+  /** The rights of folders outside the state, named like members. Not given before 0.5.0. */
+  folders: z.record(z.string(), z.object({ mode: z.int(), uid: z.int(), gid: z.int() })).optional(),
 });
 
 export type Manifest = z.infer<typeof manifestShape>;
@@ -62,7 +66,7 @@ export class BadArchive extends Error {}
 export const memberName = ({ area, path }: Pick<Member, "area" | "path">): string =>
   `${area}/${path}`;
 
-/** Creates `file`, for its owner alone, and forces it to disk. `fill` adds one member after the other. */
+/** Creates `file`, for its owner alone, and forces it to disk. `fill` adds one member after the other, and may add to `about`. */
 export async function writeArchive(
   file: string,
   isCompressed: boolean,

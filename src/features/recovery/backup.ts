@@ -6,18 +6,11 @@
  * Records move from journals into the store, and from the store into zone files. These are read in the
  * same order, so a record that moves meanwhile is in the backup twice, and never missing.
  */
-import {
-  createReadStream,
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  statSync,
-} from "node:fs";
+
+import { createReadStream, existsSync, mkdtempSync, renameSync, rmSync, statSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { reasonOf } from "../../base/reason.ts";
-import { type Loaded, loadConfig } from "../../config/load.ts";
+import { loadConfig } from "../../config/load.ts";
 import { markBackup } from "../../keys/backup-mark.ts";
 import { KEYS_FOLDER } from "../../keys/key-folder.ts";
 import { findLastGood } from "../../reload/find-last-good.ts";
@@ -33,17 +26,25 @@ import { version } from "../../system/version.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 import { lookAhead } from "../../zone/ahead.ts";
 import { revisionFiles } from "../cluster/saved-revisions.ts";
-import { type AddMember, type Member, writeArchive } from "./archive.ts";
+import { type AddMember, type Manifest, type Member, memberName, writeArchive } from "./archive.ts";
+import {
+  filesAt,
+  findOriginal,
+  isProvided,
+  isReadable,
+  listNeededFiles,
+  type Sources,
+} from "./needed-files.ts";
 import { isAuditLog, isCopied, namesIn } from "./state-files.ts";
 
 export interface BackupReport {
   readonly file: string;
   readonly files: number;
   readonly octets: number;
+  /** Files that the server needs, and the backup does not have. */
+  readonly lacking: readonly string[];
   readonly warnings: readonly string[];
 }
-
-type Sources = Pick<Loaded, "node" | "state" | "files" | "folders">;
 
 /** A file has changed or vanished while it was read. */
 class Moved extends Error {}
@@ -83,17 +84,25 @@ async function writeBackup(
     const about = { version, madeAt: new Date().toISOString(), name: sources.node.name, config };
     const archive = join(scratch, "archive");
     const { stateFolder } = sources.node;
-    const taken = new Set<string>();
-    await writeArchive(archive, /\.t?gz$/.test(file), about, async (add) => {
-      const collector = createCollector(dirname(config), stateFolder, add, taken);
+    const contents: Contents = { taken: new Set(), lacking: new Set(), optional: [], folders: {} };
+    const { taken, lacking, ...described } = contents;
+    await writeArchive(archive, /\.t?gz$/.test(file), { ...about, ...described }, async (add) => {
+      const collector = createCollector(dirname(config), stateFolder, add, contents);
       await addState(stateFolder, scratch, collector);
       await addConfiguration(config, sources, collector, warnings);
     });
+
     if (lacksKeys(stateFolder, scratch)) warnings.push(NO_KEYS);
     renameSync(archive, file);
     syncFolder(dirname(file));
     markBackup(stateFolder, new Date(about.madeAt));
-    return { file, files: taken.size, octets: statSync(file).size, warnings };
+    return {
+      file,
+      files: taken.size,
+      octets: statSync(file).size,
+      lacking: [...lacking],
+      warnings,
+    };
   } finally {
     rmSync(scratch, { recursive: true, force: true });
   }
@@ -113,9 +122,18 @@ function lacksKeys(stateFolder: string, scratch: string): boolean {
   }
 }
 
+/** Filled while the archive is written. */
+interface Contents {
+  readonly taken: Set<string>;
+  readonly lacking: Set<string>;
+  readonly optional: string[];
+  readonly folders: NonNullable<Manifest["folders"]>;
+}
+
 type Collector = ReturnType<typeof createCollector>;
 
-function createCollector(folder: string, stateFolder: string, add: AddMember, taken: Set<string>) {
+function createCollector(folder: string, stateFolder: string, add: AddMember, contents: Contents) {
+  const { taken } = contents;
   const placeOf = (file: string): Pick<Member, "area" | "path"> => {
     const [inState, inConfig] = [relative(stateFolder, file), relative(folder, file)];
     const isOwn = isInside(inState) && (!isInside(inConfig) || inState.length < inConfig.length);
@@ -127,16 +145,29 @@ function createCollector(folder: string, stateFolder: string, add: AddMember, ta
     if (!isInside(file.slice(1))) throw new Error(`${file} has a control character in its name`);
     return { area: "outside", path: file.slice(1) };
   };
+  // A key that everybody may read can rely on the rights of its folder.
+  const noteFolders = (file: string): void => {
+    const { area, path } = placeOf(file);
+    const name = memberName({ area, path: dirname(path) });
+    if (area === "state" || !path.includes("/") || name in contents.folders) return;
+
+    const { mode, uid, gid } = statSync(dirname(file));
+    contents.folders[name] = { mode: mode & 0o7777, uid, gid };
+    noteFolders(dirname(file));
+  };
   /** Takes `content` as that of `file`, with the rights of that file. */
   const put = (file: string, size: number, content: Parameters<AddMember>[1]): Promise<void> => {
     const stats = statSync(file, { throwIfNoEntry: false });
     if (stats === undefined) throw new Moved(`${file} has vanished`);
     taken.add(file);
+    noteFolders(file);
     const { mode, uid, gid } = stats;
     return add({ ...placeOf(file), size, mode: mode & 0o777, uid, gid }, content);
   };
   return {
     put,
+    lacking: contents.lacking,
+    markOptional: (file: string) => void contents.optional.push(memberName(placeOf(file))),
     /** Null if the file is in the backup already, or does not exist. */
     async copy(file: string, isAppendedTo = false): Promise<Uint8Array | null> {
       if (taken.has(file)) return null;
@@ -189,20 +220,34 @@ function copyStoreTo(stateFolder: string, file: string): boolean {
 
 async function addConfiguration(
   config: string,
-  { node, state, files, folders }: Sources,
-  { copy }: Collector,
+  sources: Sources,
+  { copy, lacking, markOptional }: Collector,
   warnings: string[],
 ): Promise<void> {
-  const shared = join(node.stateFolder, "cluster/");
-  const take = async (file: string): Promise<Uint8Array | null> => {
-    // Those of a cluster are in its revisions, and the default database comes with the program.
-    if (file.startsWith(shared) || file === defaultCountryFile()) return null;
-    if (!existsSync(file)) warnings.push(`${file} does not exist, and is not in the backup`);
-    return copy(file);
+  const { node, state } = sources;
+  const { required, optional, volatile } = listNeededFiles(config, sources);
+  const leaveOut = (file: string, why: string): null => {
+    lacking.add(file);
+    warnings.push(`${file} ${why}, and is not in the backup`);
+    return null;
   };
-  const named = files.filter((file) => !folders.includes(file));
-  const strategies = node.strategiesFolder === null ? [] : filesAt(node.strategiesFolder);
-  for (const file of new Set([config, ...named, ...strategies])) await take(file);
+  const take = async (named: string, isOptional = false): Promise<Uint8Array | null> => {
+    if (isProvided(named, node.stateFolder)) return null;
+
+    // The user of the service cannot read a key file, but it can read systemd's copy.
+    const original = findOriginal(named);
+    const file = isReadable(original) ? original : named;
+    if (!existsSync(file))
+      return leaveOut(original, file === original ? "does not exist" : "cannot be read");
+    if (isOptional && !isReadable(file)) return leaveOut(original, "cannot be read");
+
+    const octets = await copy(file);
+    if (isOptional && octets !== null) markOptional(file);
+    return octets;
+  };
+
+  for (const file of required) await take(file);
+
   const zones = state.zones.filter((zone) => hasOwnFile(zone) || existsSync(zone.file));
   // It grows by the files that these include.
   const queue = new Set(zones.map((zone) => zone.file));
@@ -212,15 +257,7 @@ async function addConfiguration(
       return 0;
     });
   }
-}
 
-/** The file itself, or those below a folder, without those that are being written. */
-function filesAt(path: string): readonly string[] {
-  const isFile = (file: string) => statSync(file, { throwIfNoEntry: false })?.isFile() === true;
-  if (!existsSync(path) || isFile(path)) return [path];
-  return readdirSync(path, { recursive: true, encoding: "utf8" })
-    .filter((name) => !/\.(tmp|new\d*)$/.test(name))
-    .map((name) => join(path, name))
-    .filter(isFile)
-    .sort();
+  for (const file of optional) await take(file, true);
+  for (const file of volatile) leaveOut(file, "has verdicts that would be outdated");
 }

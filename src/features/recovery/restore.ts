@@ -7,10 +7,12 @@
  *       is on the disk.
  *   T2  Nothing is lost: what is replaced goes into a folder below the state folder.
  */
+
 import { hash } from "node:crypto";
 import { existsSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import type { Fault } from "../../base/faults.ts";
+import { listText } from "../../base/list-text.ts";
 import { reasonOf } from "../../base/reason.ts";
 import { loadConfig } from "../../config/load.ts";
 import { stateFolderOf, stateOption } from "../../config/node/written.ts";
@@ -23,6 +25,7 @@ import { makeFolder } from "../../system/folder.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 import { claimFolder, serverIn } from "../../threads/claim.ts";
 import { showRevision } from "../cluster/saved-revisions.ts";
+import { type Access, NO_TOKENS, readAccess } from "./access.ts";
 import {
   BadArchive,
   contentOf,
@@ -32,10 +35,11 @@ import {
   readArchive,
 } from "./archive.ts";
 import { keepLaterKeys } from "./later-keys.ts";
+import { findOriginal, listLackingFiles } from "./needed-files.ts";
 import { reviewRestore } from "./review.ts";
 import { planSerials, type SerialOptions } from "./serials.ts";
 import { isAuditLog, isReplaced, namesIn } from "./state-files.ts";
-import { giveToOwner, ownerOf, type Placement, unpack } from "./unpack.ts";
+import { CREDENTIALS, giveToOwner, ownerOf, type Placement, unpack } from "./unpack.ts";
 
 export interface RestoreOptions extends SerialOptions {
   /** Where the configuration is to be; absolute. */
@@ -46,7 +50,7 @@ export interface RestoreOptions extends SerialOptions {
   readonly isDryRun: boolean;
 }
 
-export interface RestoreReport extends Pick<Manifest, "name" | "madeAt" | "version"> {
+export interface RestoreReport extends Access, Pick<Manifest, "name" | "madeAt" | "version"> {
   readonly config: string;
   readonly stateFolder: string;
   readonly files: number;
@@ -56,18 +60,22 @@ export interface RestoreReport extends Pick<Manifest, "name" | "madeAt" | "versi
   readonly raised: number;
   /** Of the restored server; null after a dry run, or if its configuration has errors. */
   readonly role: "single" | "member" | "follower" | null;
+  /** Files that the restored configuration needs, and this machine does not have. */
+  readonly lacking: readonly string[];
   readonly warnings: readonly string[];
   readonly faults: readonly Fault[];
 }
 
 const NAMED_MAX = 5;
+const SERIALS_STAY =
+  "a restore raises no serials in a cluster: give --serials-from and --raise-serials to `azimuth fleet recover`";
 
 export async function restoreBackup(
   archive: string,
   options: RestoreOptions,
 ): Promise<RestoreReport | Refusal> {
   try {
-    const { manifest, placement } = await inspect(archive, options.config);
+    const { manifest, placement, skipped } = await inspect(archive, options);
     const error = obstacleOf(placement, options);
     if (error !== "") return { error: `nothing was restored: ${error}` };
     const { name, madeAt, version } = manifest;
@@ -78,8 +86,15 @@ export async function restoreBackup(
       config: options.config,
       stateFolder: placement.stateFolder,
     };
-    const nothing = { replaced: null, raised: 0, role: null, warnings: [], faults: [] };
-    const report = { ...about, files: placement.targets.size, ...nothing };
+    const nothing = {
+      replaced: null,
+      raised: 0,
+      role: null,
+      lacking: [],
+      warnings: [],
+      faults: [],
+    };
+    const report = { ...about, files: placement.targets.size, ...NO_TOKENS, ...nothing };
     // What is restored is often damaged, and that must not stop its repair.
     const harms = await reviewRestore(archive, options.config, placement).catch((error) => [
       `cannot tell what the backup lacks: ${reasonOf(error)}`,
@@ -87,7 +102,7 @@ export async function restoreBackup(
     const done: Partial<RestoreReport> = options.isDryRun
       ? {}
       : await restore(archive, placement, options);
-    return { ...report, ...done, warnings: [...harms, ...(done.warnings ?? [])] };
+    return { ...report, ...done, warnings: [...harms, ...skipped, ...(done.warnings ?? [])] };
   } catch (error) {
     if (!(error instanceof BadArchive)) return { error: reasonOf(error) };
     return { error: `nothing was restored from ${archive}: ${error.message}` };
@@ -95,7 +110,8 @@ export async function restoreBackup(
 }
 
 /** T1. Reads the whole archive, and finds the place of each file that is not there yet. */
-async function inspect(archive: string, config: string) {
+async function inspect(archive: string, options: RestoreOptions) {
+  const { config } = options;
   const members: Member[] = [];
   const manifest = await readArchive(archive, async (member, content) => {
     members.push(member);
@@ -107,16 +123,51 @@ async function inspect(archive: string, config: string) {
   const folders = { config: dirname(config), state: stateFolder, outside: "/" };
   const hasAudit = namesIn(stateFolder).some(isAuditLog);
   const targets = new Map<string, string>();
+  const placed = new Set<string>();
+  const optional = new Set(manifest.optional);
+  const skipped: string[] = [];
   for (const member of members) {
     const { area, path } = member;
     const name = memberName(member);
-    const file = member === own ? config : join(folders[area], path);
+    const file = member === own ? config : findOriginal(join(folders[area], path));
+    // Two units may have had a copy of the same key file.
+    if (placed.has(file)) continue;
+    placed.add(file);
+
     const isMoved = area === "state" && isReplaced(path.split("/")[0]!);
     if (area === "state" && isAuditLog(path) && hasAudit) continue;
-    if (isMoved || digestAt(file) !== manifest.digests[name]) targets.set(name, file);
+    if (!isMoved && digestAt(file) === manifest.digests[name]) continue;
+
+    const reason = findReasonToSkip(name, file, optional.has(name), options);
+    if (reason === "") targets.set(name, file);
+    else skipped.push(`${file} is not restored: ${reason}`);
   }
-  const placement: Placement = { stateFolder, targets, digests: manifest.digests };
-  return { manifest, placement };
+
+  const placement: Placement = {
+    stateFolder,
+    targets,
+    digests: manifest.digests,
+    folders: manifest.folders ?? {},
+  };
+  return { manifest, placement, skipped };
+}
+
+function findReasonToSkip(
+  name: string,
+  file: string,
+  isOptional: boolean,
+  options: RestoreOptions,
+): string {
+  if (file.startsWith(CREDENTIALS))
+    return `systemd replaces it at each start. Give the unit this credential; the backup has it as ${name}`;
+  if (!isOptional) return "";
+  if (needsOutside(name, file, options)) return "--outside writes it";
+  return existsSync(file) && !options.overwrites ? "--force replaces the one that is there" : "";
+}
+
+function needsOutside(name: string, file: string, options: RestoreOptions): boolean {
+  if (options.writesOutside || !name.startsWith("outside/")) return false;
+  return !file.startsWith(`${dirname(options.config)}/`);
 }
 
 const isConfig = ({ area, path }: Member, { config }: Manifest): boolean =>
@@ -143,21 +194,19 @@ function obstacleOf({ stateFolder, targets }: Placement, options: RestoreOptions
     const pid = serverIn(folder);
     if (pid !== null) return `a server (process ${pid}) uses ${folder}. Stop it first`;
   }
-  const outside = [...targets].filter(([name]) => name.startsWith("outside/"));
-  if (outside.length > 0 && !options.writesOutside) {
-    const list = listText(outside.map(([, file]) => file));
+  const outside = [...targets].filter(([name, file]) => needsOutside(name, file, options));
+  if (outside.length > 0) {
+    const list = listText(
+      outside.map(([, file]) => file),
+      NAMED_MAX,
+    );
     return `the backup has files outside the folders of the configuration and the state: ${list}. --outside writes them`;
   }
   const state = namesIn(stateFolder).filter(isReplaced);
   const files = [...targets.values()].filter((file) => existsSync(file));
   const present = [...new Set([...files, ...state.map((name) => join(stateFolder, name))])];
   if (present.length === 0 || options.overwrites) return "";
-  return `it would replace ${listText(present)}. --force does that, and keeps them in the state folder`;
-}
-
-function listText(files: readonly string[]): string {
-  const more = files.length - NAMED_MAX;
-  return `${files.slice(0, NAMED_MAX).join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
+  return `it would replace ${listText(present, NAMED_MAX)}. --force does that, and keeps them in the state folder`;
 }
 
 async function restore(
@@ -171,12 +220,12 @@ async function restore(
   // No server starts meanwhile.
   const release = await claimFolder(stateFolder, CONTROL_SOCKET_NAME);
   try {
-    const { replaced, owner } = await unpack(archive, placement);
+    const { replaced, owner } = await unpack(archive, placement, earlierOwner);
     try {
       const mark = join(stateFolder, RESTORED_NAME);
       if (!existsSync(mark)) writeFileSync(mark, "", { flag: "wx" });
       await showRevision(stateFolder);
-      return { replaced, ...(await adjust(options)) };
+      return { replaced, ...readAccess(stateFolder), ...(await adjust(options)) };
     } finally {
       giveToOwner(stateFolder, earlierOwner ?? owner);
     }
@@ -193,11 +242,18 @@ async function adjust(options: RestoreOptions): Promise<Partial<RestoreReport>> 
     return { faults, warnings: ["the configuration has errors, so no serial was compared"] };
   }
   const { cluster, stateFolder } = value.node;
-  if (cluster) return { role: "follow" in cluster ? "follower" : "member" };
+  const lacking = [...new Set(listLackingFiles(options.config, value))];
+  if (cluster) {
+    const hasSerialOptions = options.servers.length > 0 || options.step > 0;
+    const warnings = hasSerialOptions ? [SERIALS_STAY] : [];
+    return { role: "follow" in cluster ? "follower" : "member", lacking, warnings };
+  }
+
   const { raises, warnings } = await planSerials(value, options);
   raiseSerials(stateFolder, raises);
   return {
     role: "single",
+    lacking,
     raised: raises.length,
     warnings: [...warnings, ...keepLaterKeys(stateFolder)],
   };

@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The output of backup, restore and recovery. */
+import { listText } from "../../base/list-text.ts";
 import type { VerbContext } from "../../terminal/context.ts";
 import { printable } from "../../terminal/table.ts";
 import type { RecoveryPlan } from "../cluster/raft/recover.ts";
+import type { Access } from "./access.ts";
 import type { BackupReport } from "./backup.ts";
 import type { RestoreReport } from "./restore.ts";
+
+const NAMED_MAX = 20;
 
 const count = (number: number, noun: string): string =>
   `${number} ${noun}${number === 1 ? "" : "s"}`;
@@ -16,9 +20,10 @@ export function printWarnings({ terminal }: VerbContext, warnings: readonly stri
   for (const one of warnings) terminal.err(`azimuth: ${printable(one)}\n`);
 }
 
-export function backupText({ file, files, octets }: BackupReport): string {
+export function backupText({ file, files, octets, lacking }: BackupReport): string {
   return linesText([
     `${file} has ${count(files, "file")} in ${octets} bytes. It contains secrets.`,
+    lacking.length > 0 && `It lacks ${listText(lacking, NAMED_MAX)}.`,
   ]);
 }
 
@@ -38,8 +43,19 @@ export function restoreText(report: RestoreReport, isDryRun: boolean): string {
     `${what} is restored: ${where}.`,
     replaced !== null && `What was there before is in ${replaced}.`,
     raised > 0 && `The serial is raised in ${count(raised, "zone")}.`,
+    ...listAccessLines(report),
     role !== null && NEXT_STEPS[role],
+    report.lacking.length > 0 && `The server still needs ${listText(report.lacking, NAMED_MAX)}.`,
   ]);
+}
+
+function listAccessLines({ tokens, joinTokens }: Access): readonly (string | false)[] {
+  const names = tokens.map(({ name, role }) => `${name} (${role})`).join(", ");
+  return [
+    names !== "" &&
+      `Valid API tokens: ${names}. If one was revoked since, repeat \`azimuth token revoke\`.`,
+    joinTokens > 0 && `Valid join tokens: ${joinTokens}. \`azimuth invite --revoke\` ends them.`,
+  ];
 }
 
 const namesOf = ({ lost }: RecoveryPlan): string => lost.map(({ name }) => name).join(", ");

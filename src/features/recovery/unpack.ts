@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Writes the files of a checked backup aside, and then puts all of them in place (T1, T2 of restore.ts). */
+
 import {
+  chmodSync,
   chownSync,
   copyFileSync,
   existsSync,
@@ -17,8 +19,9 @@ import { reasonOf } from "../../base/reason.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { syncFolder } from "../../state/write-file.ts";
 import { openForReading } from "../../store/database.ts";
+import { KEYS_FOLDER } from "../../system/credentials.ts";
 import { makeFolder } from "../../system/folder.ts";
-import { BadArchive, type Content, type Member, memberName, readArchive } from "./archive.ts";
+import { BadArchive, type Content, type Manifest, memberName, readArchive } from "./archive.ts";
 import { isKept, isReplaced, namesIn, REPLACED } from "./state-files.ts";
 
 export interface Placement {
@@ -27,9 +30,15 @@ export interface Placement {
   readonly targets: ReadonlyMap<string, string>;
   /** Of the manifest that was checked. */
   readonly digests: Readonly<Record<string, string>>;
+  readonly folders: NonNullable<Manifest["folders"]>;
 }
 
+/** Where systemd puts its copies of key files. */
+export const CREDENTIALS = "/run/credentials/";
+
 type Owner = Pick<Stats, "uid" | "gid">;
+
+type Rights = Owner & Pick<Stats, "mode">;
 
 interface Move {
   readonly name: string;
@@ -40,16 +49,33 @@ interface Move {
 /** The folder for files of the state, and the ending of the others, until they are put in place. */
 const ASIDE = "restoring";
 
+const OF_KEYS_FOLDER: Rights = { uid: 0, gid: 0, mode: 0o700 };
+const OF_KEY_FILE: Rights = { uid: 0, gid: 0, mode: 0o600 };
+
 const isRoot = (): boolean => process.getuid?.() === 0;
 
 /** `replaced`: the folder with what was there before. `owner`: of the state in the backup. */
 export async function unpack(
   archive: string,
-  { stateFolder, targets, digests }: Placement,
+  { stateFolder, targets, digests, folders }: Placement,
+  presentOwner: Owner | null,
 ): Promise<{ readonly replaced: string | null; readonly owner: Owner | null }> {
   const aside = join(stateFolder, ASIDE);
   const moves: Move[] = [];
   let owner: Owner | null = null;
+  const makeParents = (name: string, file: string): void => {
+    const folder = dirname(file);
+    if (existsSync(folder)) return;
+
+    makeParents(dirname(name), folder);
+    const rights = folder === KEYS_FOLDER ? OF_KEYS_FOLDER : folders[dirname(name)];
+    makeFolder(folder, rights ? 0o700 : 0o755);
+    if (rights === undefined) return;
+    const { uid, gid, mode } = translateOwner(rights, owner, presentOwner);
+    if (isRoot()) chownSync(folder, uid, gid);
+    chmodSync(folder, mode | 0o700);
+  };
+
   rmSync(aside, { recursive: true, force: true });
   try {
     const manifest = await readArchive(archive, async (member, content) => {
@@ -62,9 +88,13 @@ export async function unpack(
       const isState = member.area === "state";
       const from = isState ? join(aside, member.path) : `${to}.${ASIDE}`;
       if (isState) owner ??= member;
-      makeFolder(dirname(from), isState ? 0o700 : 0o755);
+      const isCredential = name.startsWith(`outside${CREDENTIALS}`);
+      if (isState) makeFolder(dirname(from), 0o700);
+      else makeParents(isCredential ? "" : name, from);
+
       moves.push({ name, from, to });
-      await writeMember(from, member, content);
+      const rights = isCredential ? OF_KEY_FILE : translateOwner(member, owner, presentOwner);
+      await writeMember(from, rights, content);
     }).catch((error) => {
       if (error instanceof BadArchive) throw error;
       throw new Error(`nothing was restored: ${reasonOf(error)}`);
@@ -78,7 +108,14 @@ export async function unpack(
   }
 }
 
-async function writeMember(file: string, member: Member, content: Content): Promise<void> {
+/** The user of the service has other numbers on another machine. Root's files stay root's. */
+function translateOwner(rights: Rights, before: Owner | null, now: Owner | null): Rights {
+  const translate = (id: keyof Owner): number =>
+    now !== null && rights[id] !== 0 && rights[id] === before?.[id] ? now[id] : rights[id];
+  return { mode: rights.mode, uid: translate("uid"), gid: translate("gid") };
+}
+
+async function writeMember(file: string, member: Rights, content: Content): Promise<void> {
   // A link of that name must not be followed.
   rmSync(file, { force: true });
   const handle = await open(file, "wx", 0o600);

@@ -101,7 +101,10 @@ export const watchFiles: Source<FileLookup> = (lookup, sink, signal) => {
   look();
 };
 
-function listFiles(paths: readonly string[]): { names: ReadonlySet<string>; error?: string } {
+export function listFiles(paths: readonly string[]): {
+  names: ReadonlySet<string>;
+  error?: string;
+} {
   const names = new Set<string>();
   let error: string | undefined;
   for (const path of paths) {

@@ -131,6 +131,28 @@ export function createAccess(
   };
 }
 
+/** The kubeconfig, and the files that its context names. */
+export function listAccessFiles({ kubeconfig, context }: KubernetesLookup): readonly string[] {
+  if (kubeconfig === "") return [];
+
+  try {
+    const { cluster, user } = chooseInFile(kubeconfig, context);
+    const named = [
+      cluster["certificate-authority"],
+      user.tokenFile,
+      user["client-certificate"],
+      user["client-key"],
+    ];
+    return [
+      kubeconfig,
+      ...named.flatMap((file) => (file ? resolve(dirname(kubeconfig), file) : [])),
+    ];
+  } catch {
+    // The source reports what is wrong with the file.
+    return [kubeconfig];
+  }
+}
+
 function read(file: string): Uint8Array {
   const octets = readRegular(file, PEM_SIZE_MAX);
   if (typeof octets === "string") throw new Error(`${file}: ${octets}`);

@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Who has access by a store that was restored or recovered. It knows nothing of later revocations. */
+import { decodeRow, INVITATIONS_SCOPE, type Invitation } from "../../store/member-rows.ts";
+import { openStoreReader } from "../../store/reader.ts";
+import { revokedFile } from "../tokens/file.ts";
+import { isExpired, isRevoked, readTokens, type TokenRow } from "../tokens/rows.ts";
+
+export interface Access {
+  /** The valid tokens of the API. */
+  readonly tokens: readonly Pick<TokenRow, "name" | "role">[];
+  /** The number of valid join tokens. */
+  readonly joinTokens: number;
+}
+
+export const NO_TOKENS: Access = { tokens: [], joinTokens: 0 };
+
+export function readAccess(stateFolder: string): Access {
+  const revokedHere = new Set(revokedFile.peek(stateFolder));
+  const reader = openStoreReader(stateFolder);
+  try {
+    const tokens = [...readTokens(reader)]
+      .filter(([hash, row]) => !isRevoked(row) && !isExpired(row) && !revokedHere.has(hash))
+      .map(([, { name, role }]) => ({ name, role }))
+      .sort((a, b) => a.name.localeCompare(b.name));
+    const invitations = reader
+      .list(INVITATIONS_SCOPE)
+      .filter(({ value }) => decodeRow<Invitation>(value).expiresMs > Date.now());
+    return { tokens, joinTokens: invitations.length };
+  } finally {
+    reader.close();
+  }
+}

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The files that a server needs besides its zones and its state. */
+import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { parseOptions } from "../../agent/options.ts";
+import { textOf } from "../../base/text.ts";
+import type { Loaded } from "../../config/load.ts";
+import type { Listing } from "../../resource/listings.ts";
+import { findCredentialSource, KEYS_FOLDER } from "../../system/credentials.ts";
+import { defaultCountryFile } from "../../system/default-country.ts";
+import { readRegular } from "../../system/file.ts";
+import { listFiles } from "../discovery/sources/file.ts";
+import { listAccessFiles } from "../discovery/sources/kubernetes/access.ts";
+
+export type Sources = Pick<Loaded, "node" | "state" | "files" | "folders">;
+
+export interface NeededFiles {
+  /** Certificates, secrets, databases, lists and strategies. */
+  readonly required: readonly string[];
+  /** Programs and other files that a package or a tool may own. They never make a backup or a restore fail. */
+  readonly optional: readonly string[];
+  /** Verdict files. A restored one would pass for a fresh verdict. */
+  readonly volatile: readonly string[];
+}
+
+export function listNeededFiles(config: string, sources: Sources): NeededFiles {
+  const { node, state, files, folders } = sources;
+  const tidy = (paths: readonly string[]): string[] =>
+    [...new Set(paths)].filter((file) => file !== "" && !isProvided(file, node.stateFolder));
+
+  const required = [
+    config,
+    ...files.filter((file) => !folders.includes(file)),
+    ...(node.strategiesFolder === null ? [] : filesAt(node.strategiesFolder)),
+  ];
+  const hasKeys = dirname(config) === dirname(KEYS_FOLDER) && existsSync(KEYS_FOLDER);
+  const optional = [
+    ...(hasKeys ? listIfPermitted(KEYS_FOLDER) : []),
+    ...listPrograms(sources),
+    ...(state.sources ?? []).flatMap(({ lookup }) => listSourceFiles(lookup)),
+    ...listAgentFiles(join(dirname(config), "agent.yaml")),
+  ];
+  const volatile = state.probes.flatMap(({ file }) => file?.path ?? []);
+  return { required: tidy(required), optional: tidy(optional), volatile: tidy(volatile) };
+}
+
+/** The files of a cluster are in its revisions, and the default database comes with the program. */
+export function isProvided(file: string, stateFolder: string): boolean {
+  return file.startsWith(join(stateFolder, "cluster/")) || file === defaultCountryFile();
+}
+
+/** Those that this machine lacks, by the path at which the operator has to put them. */
+export function listLackingFiles(config: string, sources: Sources): readonly string[] {
+  const { required, optional, volatile } = listNeededFiles(config, sources);
+  return [...required, ...optional, ...volatile]
+    .map(findOriginal)
+    .filter((file) => !existsSync(file));
+}
+
+export const findOriginal = (file: string): string => findCredentialSource(file) ?? file;
+
+export function isReadable(file: string): boolean {
+  try {
+    accessSync(file, constants.R_OK);
+    return statSync(file).isFile();
+  } catch {
+    return false;
+  }
+}
+
+function listPrograms({ node, state }: Sources): readonly string[] {
+  const { commandsFolder: folder, stateFolder, anycast } = node;
+  const announcer = anycast?.command ?? "";
+  if (folder === undefined) return [announcer];
+
+  const named = state.probes.flatMap(({ command }) => (command ? join(folder, command[0]!) : []));
+  // With `commands: .` the state folder lies below it.
+  const isState = (file: string): boolean =>
+    file.startsWith(`${stateFolder}/`) && !folder.startsWith(`${stateFolder}/`);
+  return [announcer, ...named, ...listIfPermitted(folder).filter((file) => !isState(file))];
+}
+
+function listSourceFiles(lookup: Listing): readonly string[] {
+  switch (lookup.kind) {
+    case "srv":
+      return [];
+    case "file": {
+      const { names, error } = listFiles(lookup.paths);
+      return error === undefined ? [...names] : [...names, ...lookup.paths];
+    }
+    case "kubernetes":
+      return listAccessFiles(lookup);
+    default:
+      return [lookup.tokenFile, lookup.ca, lookup.certificate, lookup.keyFile];
+  }
+}
+
+function listAgentFiles(file: string): readonly string[] {
+  if (!existsSync(file)) return [];
+  const octets = readRegular(file);
+  if (typeof octets === "string") return [file];
+
+  const agent = parseOptions(textOf(octets), (path) => resolve(dirname(file), path));
+  if (!("listen" in agent)) return [file];
+  const { tokenFile, certificate, key, clientCa, push } = agent;
+  return [file, tokenFile, certificate, key, clientCa, push?.tokenFile ?? ""];
+}
+
+/** A folder that cannot be listed stands for its files, so that it is named as lacking. */
+function listIfPermitted(folder: string): readonly string[] {
+  try {
+    return filesAt(folder);
+  } catch {
+    return [folder];
+  }
+}
+
+/** The file itself, or those below a folder, without those that are being written. */
+export function filesAt(path: string): readonly string[] {
+  const isFile = (file: string) => statSync(file, { throwIfNoEntry: false })?.isFile() === true;
+  if (!existsSync(path) || isFile(path)) return [path];
+  return readdirSync(path, { recursive: true, encoding: "utf8" })
+    .filter((name) => !/\.(tmp|new\d*)$/.test(name))
+    .map((name) => join(path, name))
+    .filter(isFile)
+    .sort();
+}
