@@ -12,6 +12,7 @@ import { readFileSync, statSync } from "node:fs";
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http";
 import type { Server as TlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
+import { explainListenFailure } from "../base/reason.ts";
 import type { AgentOptions } from "./options.ts";
 import { jsonReport, metricsReport, type Report } from "./report.ts";
 
@@ -97,8 +98,10 @@ export async function openDoor(options: DoorOptions, pages: RequestListener): Pr
   server.keepAliveTimeout = IDLE_MS;
   server.maxConnections = CONNECTIONS_MAX;
   await new Promise<void>((resolve, reject) => {
-    server.once("error", reject);
     const { host, port } = listen;
+    server.once("error", (error) => {
+      reject(new Error(`cannot listen on port ${port}: ${explainListenFailure(error, port)}`));
+    });
     server.listen(host === "" ? { port } : { host, port }, resolve);
   });
   let stamp = stampOf(options);

@@ -16,7 +16,7 @@ import { chmodSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import type { FastifyInstance } from "fastify";
 import type { Breach } from "../base/assert.ts";
-import { reasonOf, TRANSIENT_RETRY_MS } from "../base/reason.ts";
+import { explainListenFailure, reasonOf, TRANSIENT_RETRY_MS } from "../base/reason.ts";
 import type { AuditDocument } from "../control/documents.ts";
 import { freeSocketPath } from "../http/socket.ts";
 import type { ControlView } from "../http/view.ts";
@@ -124,8 +124,7 @@ async function openTcp(
     const url = await listenOn(app, host, port);
     return isLocal ? url : url.replace(/^http:/, "https:");
   } catch (error) {
-    const { code, message } = error as NodeJS.ErrnoException;
-    const reason = code === "EADDRINUSE" ? "another program uses this address" : message;
+    const reason = explainListenFailure(error, port);
     throw new Error(`the API cannot listen on ${host} port ${port}: ${reason}`);
   }
 }

@@ -39,6 +39,21 @@ export function reasonOf(error: unknown): string {
   return REASONS[String(code)] ?? message ?? String(error);
 }
 
+/** Why a socket cannot listen on `port`, and what to do about it. */
+export function explainListenFailure(error: unknown, port: number): string {
+  const { code, message } = error as { code?: string; message: string };
+  switch (code) {
+    case "EADDRINUSE":
+      return `another program uses this address; stop it (\`ss -lntup sport :${port}\` names it), or listen elsewhere`;
+    case "EACCES":
+      return "permission denied; ports below 1024 need CAP_NET_BIND_SERVICE: grant it (AmbientCapabilities= in systemd), or use a higher port";
+    case "EADDRNOTAVAIL":
+      return "this machine does not have the address";
+    default:
+      return message;
+  }
+}
+
 /** From a transient failure to the next attempt. */
 export const TRANSIENT_RETRY_MS = 2000;
 /** Libraries report the code, and this program the words. */

@@ -148,7 +148,9 @@ async function send(
   } catch (thrown) {
     const error = thrown as NodeJS.ErrnoException;
     const isMissing = error.code === "ENOENT" || error.code === "ECONNREFUSED";
-    return { kind: "unreachable", reason: reasonOf(error), isMissing };
+    const lacksRights = error.code === "EACCES" && to.socketPath !== undefined;
+    const remedy = lacksRights ? "; run the command as root or as the server's user" : "";
+    return { kind: "unreachable", reason: reasonOf(error) + remedy, isMissing };
   }
 }
 

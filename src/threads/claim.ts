@@ -12,11 +12,12 @@
  * invisible, so the server also tries to connect to the control socket.
  */
 import { createSocket } from "node:dgram";
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
+import { uptime } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { reasonOf } from "../base/reason.ts";
+import { explainListenFailure, reasonOf } from "../base/reason.ts";
 import type { ListenAddress } from "../system/address.ts";
 import { isRunning } from "../system/running.ts";
 
@@ -68,21 +69,14 @@ function tryTcp({ host, port, family }: ListenAddress): Promise<void> {
   });
 }
 
-const REASONS: Readonly<Record<string, string>> = {
-  EADDRINUSE: "another program uses this address",
-  EACCES: "permission denied; ports below 1024 need CAP_NET_BIND_SERVICE",
-  EADDRNOTAVAIL: "this machine does not have the address",
-};
-
 /** Throws why an address cannot be had, in words for people. */
 export function refuseAddress(
   { host, port }: ListenAddress,
   transport: string,
   error: Error,
 ): never {
-  const { code = "", message } = error as NodeJS.ErrnoException;
   const where = host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
-  const reason = REASONS[code] ?? message;
+  const reason = explainListenFailure(error, port);
   throw new Error(`cannot listen on ${where} (${transport}): ${reason}`, { cause: error });
 }
 
@@ -189,7 +183,18 @@ function livingOwner(file: string): number | null {
   const [first = "", identity = ""] = readOr(file).trim().split(" ");
   const pid = Number(first);
   if (!Number.isSafeInteger(pid) || pid <= 0 || !isRunning(pid)) return null;
-  return identity === identityOf(pid) ? pid : null;
+
+  const present = identityOf(pid);
+  if (identity === present) return pid;
+
+  // In a system container, a shell sees the boot id of the container, and a service that of the host.
+  const isSameStart = present !== "" && identity.split("/")[1] === present.split("/")[1];
+  return isSameStart && pid !== process.pid && isWrittenSinceBoot(file) ? pid : null;
+}
+
+function isWrittenSinceBoot(file: string): boolean {
+  const writtenMs = statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  return writtenMs > Date.now() - uptime() * 1000;
 }
 
 /**

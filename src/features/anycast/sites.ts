@@ -8,7 +8,7 @@
  */
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { reasonOf } from "../../base/reason.ts";
+import { explainListenFailure } from "../../base/reason.ts";
 import type { AnycastConfig } from "../../config/node/anycast.ts";
 import { readBody, sendRequest } from "../../net/http-client.ts";
 
@@ -52,7 +52,8 @@ export function openSites(
     async listen() {
       if (server.listening) return;
       const listening = once(server.listen({ host: address, port }), "listening");
-      note("the port for the other sites", await listening.then(() => null, reasonOf));
+      const explain = (error: unknown): string => explainListenFailure(error, port);
+      note("the port for the other sites", await listening.then(() => null, explain));
     },
     async countAnnounced() {
       const found = await Promise.all(

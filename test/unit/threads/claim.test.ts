@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
-import { CLAIM_NAME, claimAddresses, claimFolder } from "../../../src/threads/claim.ts";
+import { CLAIM_NAME, claimAddresses, claimFolder, serverIn } from "../../../src/threads/claim.ts";
 import { createFolder } from "../../support/control.ts";
 import { until } from "../../support/daemon.ts";
 import { freePort } from "../../support/ports.ts";
@@ -116,4 +116,17 @@ test("a folder that cannot be written to is named", async (t) => {
   const { folder, write } = createFolder(t);
   write("file", "");
   await assert.rejects(claimFolder(join(folder, "file"), "s"), /state folder .*: not a folder/);
+});
+
+test("a server that sees another boot id is found, but not one of an earlier boot", (t) => {
+  const { folder, write } = createFolder(t);
+  const child = spawn("sleep", ["100"]);
+  t.after(() => child.kill());
+  const start = readFileSync(`/proc/${child.pid}/stat`, "utf8").split(" ")[21];
+
+  const file = write(CLAIM_NAME, `${child.pid} other/${start}\n`);
+  assert.equal(serverIn(folder), child.pid);
+
+  utimesSync(file, 1, 1);
+  assert.equal(serverIn(folder), null);
 });

@@ -22,7 +22,7 @@ test("a site counts the others that are announced, and none that is silent", asy
   // A port that is not free yet is tried again.
   await earlier.listen();
   await a.listen();
-  assert.match(troubles.at(-1) ?? "", /EADDRINUSE/);
+  assert.match(troubles.at(-1) ?? "", /another program uses this address; stop it/);
   earlier.close();
   await Promise.all([a.listen(), b.listen()]);
   assert.deepEqual(troubles.slice(-2), [null, null]);
