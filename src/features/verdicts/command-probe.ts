@@ -12,7 +12,9 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { join } from "node:path";
 import { PROGRAM_NAME } from "../../base/probe.ts";
+import { reasonOf } from "../../base/reason.ts";
 import type { ProbeTarget } from "../../health/types.ts";
+import { dropCapabilities } from "../../system/capabilities.ts";
 import type { Finding, OutsideRunner } from "./finding.ts";
 import { killGroup, type Notice, type Order } from "./launcher.ts";
 
@@ -69,8 +71,9 @@ function createLauncher(entry: string) {
   let lastId = 0;
   let isWanted = true;
   const start = (): ChildProcess => {
+    const [program, args] = dropCapabilities(process.execPath, [entry]);
     startAt = performance.now() + RESTART_MS;
-    const own = spawn(process.execPath, [entry], {
+    const own = spawn(program, args, {
       env: {},
       stdio: ["ignore", "ignore", "ignore", "ipc"],
     });
@@ -115,6 +118,6 @@ function createLauncher(entry: string) {
         running.set(id, { pid: null, end });
         // If that fails, the launcher has ended.
         own.send({ id, ...order }, () => {});
-      }).catch(() => GONE),
+      }).catch((error) => abstain(reasonOf(error))),
   };
 }

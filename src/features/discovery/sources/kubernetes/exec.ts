@@ -7,6 +7,7 @@ import { execFile } from "node:child_process";
 import { resolve } from "node:path";
 import * as z from "zod";
 import { reasonOf } from "../../../../base/reason.ts";
+import { dropCapabilities } from "../../../../system/capabilities.ts";
 import { listOf, parseJson, shaped } from "../shapes.ts";
 
 const RUN_MS_MAX = 30_000;
@@ -79,7 +80,7 @@ async function run(exec: Exec, folder: string, info: string, signal: AbortSignal
   } as const;
   const program = command.includes("/") ? resolve(folder, command) : command;
   const printed = await new Promise<string>((done, fail) => {
-    const child = execFile(program, args, options, (error, stdout) => {
+    const child = execFile(...dropCapabilities(program, args), options, (error, stdout) => {
       if (error === null) done(stdout);
       else fail(new Error(`${name} ${endText(error)}`));
     });

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Keeps the capabilities of the server from the commands that it starts.
+ *
+ * A service has them as ambient capabilities, which every child inherits (capabilities(7)). The server
+ * cannot give these up, since the next version needs them in an upgrade. So setpriv(1) drops them in the child.
+ */
+import { existsSync, readFileSync } from "node:fs";
+
+const SETPRIV = ["/usr/bin/setpriv", "/bin/setpriv"];
+
+/** What to start instead of `program`. Throws if there are capabilities that cannot be dropped. */
+export function dropCapabilities(
+  program: string,
+  args: readonly string[],
+): [string, readonly string[]] {
+  const numbers = listAmbient();
+  if (numbers.length === 0) return [program, args];
+
+  const setpriv = SETPRIV.find((file) => existsSync(file));
+  if (setpriv === undefined)
+    throw new Error(
+      "commands would get the capabilities of the server: install setpriv (util-linux)",
+    );
+
+  // By number, because an old setpriv refuses `-all` on a newer kernel.
+  const list = numbers.map((number) => `-cap_${number}`).join(",");
+  return [setpriv, [`--inh-caps=${list}`, `--ambient-caps=${list}`, "--", program, ...args]];
+}
+
+function listAmbient(): number[] {
+  if (!existsSync("/proc/self/status")) return [];
+
+  const status = readFileSync("/proc/self/status", "latin1");
+  const mask = BigInt(`0x${/^CapAmb:\t(\w+)/m.exec(status)?.[1] ?? 0}`);
+  return [...Array(64).keys()].filter((number) => (mask >> BigInt(number)) & 1n);
+}
