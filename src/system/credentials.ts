@@ -5,7 +5,7 @@
  * A configuration names /run/credentials/UNIT/keys_NAME. That is a copy of /etc/azimuth/keys/NAME, which
  * exists only while the unit runs and is replaced at each start (systemd.exec(5), LoadCredential=).
  */
-import { readdirSync, statSync } from "node:fs";
+import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 
 export const KEYS_FOLDER = "/etc/azimuth/keys";
@@ -18,6 +18,14 @@ export function findCredentialSource(path: string, keysFolder = KEYS_FOLDER): st
   if (name === undefined) return null;
 
   return findInSubfolders(keysFolder, name) ?? join(keysFolder, name);
+}
+
+/** The file to read for `path`: the key file while systemd has made no copy, as for a stopped service. */
+export function locateCredential(path: string): string {
+  if (!CREDENTIAL.test(path) || existsSync(path)) return path;
+
+  const source = findCredentialSource(path)!;
+  return existsSync(source) ? source : path;
 }
 
 /** systemd joins the names of folders with underscores: tls/a.pem becomes keys_tls_a.pem. */

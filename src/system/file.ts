@@ -16,6 +16,7 @@ import {
   statSync,
 } from "node:fs";
 import { reasonOf } from "../base/reason.ts";
+import { locateCredential } from "./credentials.ts";
 
 /**
  * Octets of one file at most, and of a zone with all that it includes: beyond 2 GiB no text can
@@ -75,7 +76,7 @@ export function readRegular(
 
 /** Opens a regular file for reading and never waits. Throws for everything else. */
 export function openRegular(file: string, onOpen: (found: BigIntStats) => void = () => {}): number {
-  const fd = openSync(file, constants.O_RDONLY | constants.O_NONBLOCK);
+  const fd = openSync(locateCredential(file), constants.O_RDONLY | constants.O_NONBLOCK);
   try {
     const found = fstatSync(fd, { bigint: true });
     if (found.isFile()) {
