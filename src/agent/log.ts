@@ -1,15 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The log of the agent: one line of JSON for each event on stderr, with the keys of the server's log. */
+import { fstatSync } from "node:fs";
+import { addPriorities, isJournal } from "../base/journal.ts";
 
 export type Level = "info" | "warn" | "error";
 export type AgentLog = (level: Level, message: string) => void;
 
-export function createAgentLog(
-  write: (line: string) => void = (line) => void process.stderr.write(line),
-): AgentLog {
+export function createAgentLog(write: (line: string) => void = writeLogText): AgentLog {
   return (level, message) => {
     write(`${JSON.stringify({ level, time: new Date().toISOString(), msg: message })}\n`);
   };
+}
+
+export function writeLogText(text: string): void {
+  const hasPriorities = isJournal(process.env["JOURNAL_STREAM"], fstatSync(2));
+  process.stderr.write(hasPriorities ? addPriorities(text) : text);
 }
 
 /**

@@ -26,6 +26,7 @@ import { collectAfterStart } from "../system/garbage.ts";
 import { version } from "../system/version.ts";
 import { guardThread } from "../telemetry/guard.ts";
 import { createLog } from "../telemetry/log.ts";
+import { boundLogFile } from "../telemetry/log-file.ts";
 import { logLine, writeStderr } from "../telemetry/stderr.ts";
 import type { Actions } from "../terminal/actions.ts";
 import { exitCodes } from "../terminal/verb-rows.ts";
@@ -60,6 +61,7 @@ export async function start(configFile: string, given: Start = {}): Promise<Daem
   }
   const node = read.node ?? (await salvagedNode(file, configFile));
   makeFolder(node.stateFolder, 0o700);
+  boundLogFile(node.stateFolder);
   log.level = node.logLevel;
   for (const line of repairs) log.warn(line);
   if (!isGood && lastGood !== null) {

@@ -8,6 +8,7 @@
  * dropped and counted.
  */
 import { constants, fstatSync, openSync, writeSync } from "node:fs";
+import { addPriorities, isJournal } from "../base/journal.ts";
 import { countFailure } from "./failure-counts.ts";
 
 const STDERR = 2;
@@ -36,7 +37,7 @@ export function nameThread(name: string): void {
 
 export function writeStderr(line: string): void {
   if (stderr === undefined) {
-    stderr = createLineWriter(openStderr());
+    stderr = createLineWriter(openStderr(), writesToJournal());
     process.once("exit", stderr.finish);
   }
   stderr.write(line);
@@ -47,7 +48,7 @@ export function logLine(level: "warn" | "error", fields: object, msg: string): s
   return `${JSON.stringify({ level, time: new Date().toISOString(), thread, ...fields, msg })}\n`;
 }
 
-export function createLineWriter(writeSome: WriteSome): LineWriter {
+export function createLineWriter(writeSome: WriteSome, hasPriorities = false): LineWriter {
   const queue: Uint8Array[] = [];
   let queuedOctets = 0;
   let unreported = 0;
@@ -55,7 +56,7 @@ export function createLineWriter(writeSome: WriteSome): LineWriter {
   let isMidLine = false;
   let retry: NodeJS.Timeout | undefined;
   const push = (text: string): void => {
-    const octets = Buffer.from(text);
+    const octets = Buffer.from(hasPriorities ? addPriorities(text) : text);
     queue.push(octets);
     queuedOctets += octets.length;
   };
@@ -104,6 +105,14 @@ export function createLineWriter(writeSome: WriteSome): LineWriter {
       dropQueue();
     },
   };
+}
+
+function writesToJournal(): boolean {
+  try {
+    return isJournal(process.env["JOURNAL_STREAM"], fstatSync(STDERR));
+  } catch {
+    return false;
+  }
 }
 
 function openStderr(): WriteSome {
