@@ -18,9 +18,10 @@ services:
     sysctls:
       # Lets the unprivileged user bind port 53: with no-new-privileges the right is not taken up.
       net.ipv4.ip_unprivileged_port_start: 53
+    # Beside a local resolver, such as systemd-resolved, set AZIMUTH_PUBLISH=192.0.2.53:53.
     ports:
-      - "53:53/udp"
-      - "53:53/tcp"
+      - "${AZIMUTH_PUBLISH:-53}:53/udp"
+      - "${AZIMUTH_PUBLISH:-53}:53/tcp"
     volumes:
       - ./etc:/etc/azimuth:ro
       - state:/var/lib/azimuth

@@ -13,7 +13,6 @@ import {
   chmodSync,
   cpSync,
   existsSync,
-  linkSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -26,6 +25,7 @@ import { parseArgs } from "node:util";
 import { gzipSync } from "node:zlib";
 import { completionScript, type Shell, shells } from "../src/cli/completion.ts";
 import { verbGroups, verbs } from "../src/cli/verbs.ts";
+import { listSystemdFiles } from "../src/features/setup/units.ts";
 import { NOTICES } from "./gen/notices.ts";
 import { listDebianLibraries } from "./release/libraries.ts";
 import { makeManPage } from "./release/man-page.ts";
@@ -43,27 +43,6 @@ const COMPLETIONS: Readonly<Record<Shell, string>> = {
   bash: "usr/share/bash-completion/completions/azimuth",
   zsh: "usr/share/zsh/vendor-completions/_azimuth",
   fish: "usr/share/fish/vendor_completions.d/azimuth.fish",
-};
-
-type Changes = readonly (readonly [RegExp, string])[];
-
-/** What runs as the user of the package can use the state folder and its control socket. */
-const AS_AZIMUTH: Changes = [
-  [
-    /^DynamicUser=yes\n(User=azimuth\n)?/m,
-    "User=azimuth\nGroup=azimuth\nStateDirectoryMode=0700\n",
-  ],
-];
-
-/** The units of deploy/, which run from a folder in /opt, and what differs in the package. */
-const UNITS: Readonly<Record<string, Changes>> = {
-  "azimuth.service": [
-    ...AS_AZIMUTH,
-    [/^WorkingDirectory=.*$/m, "WorkingDirectory=/var/lib/azimuth"],
-  ],
-  // deploy/debian/azimuth-generator adds the group where it exists.
-  "azimuth-announce.service": [...AS_AZIMUTH, [/^#.*\nSupplementaryGroups=bird\n/m, ""]],
-  "azimuth-agent.service": [],
 };
 
 interface Manifest {
@@ -132,7 +111,8 @@ function stageProgram(program: string, version: string): void {
 /** Gives their files. */
 function stageBinaries(program: string): string[] {
   const node = join(program, "node_modules/node/bin/node");
-  copyBinary(join(values.node, "bin/node"), node);
+  // No hard link: tar fails if another build links the same file meanwhile.
+  cpSync(join(values.node, "bin/node"), node);
 
   const built = join(ROOT, "native/build/azimuth.node");
   if (values.addon === undefined && !existsSync(built)) {
@@ -154,15 +134,6 @@ function copyPackage(name: string, to: string): void {
   for (const each of Object.keys(manifestOf(from).dependencies ?? {})) copyPackage(each, to);
 }
 
-/** A link, if both folders are on one disk: it has 120 MB. */
-function copyBinary(from: string, to: string): void {
-  try {
-    linkSync(from, to);
-  } catch {
-    cpSync(from, to);
-  }
-}
-
 /** Command, units, configuration and manual. */
 function stageSystem(stage: string): void {
   const put = (path: string, text: string | Uint8Array, mode = 0o644): void => {
@@ -175,9 +146,9 @@ function stageSystem(stage: string): void {
   put("usr/bin/azimuth", read("deploy/debian/azimuth"), 0o755);
   put("etc/azimuth/azimuth.yaml", read("deploy/debian/azimuth.yaml"));
   mkdirSync(join(stage, "etc/azimuth/keys"), { mode: 0o700 });
-  for (const name of Object.keys(UNITS)) put(`lib/systemd/system/${name}`, unitOf(name, read));
-  const generator = read("deploy/debian/azimuth-generator");
-  put("lib/systemd/system-generators/azimuth-generator", generator, 0o755);
+  const place = { command: ["/usr/bin/azimuth"], manualFolder: "/usr/share/doc/azimuth" };
+  for (const { path, text, mode } of listSystemdFiles(ROOT, place))
+    put(`lib/systemd/${path}`, text, mode);
 
   for (const name of MONITORING) put(`usr/share/azimuth/${name}`, read(`deploy/${name}`));
   for (const shell of shells)
@@ -189,20 +160,6 @@ function stageSystem(stage: string): void {
   for (const path of DOCS) cpSync(join(ROOT, path), join(manual, path), { recursive: true });
   const ofNode = resolve(values.node, "LICENSE");
   put("usr/share/doc/azimuth/copyright", ["LICENSE", NOTICES, ofNode].map(read).join("\n\n"));
-}
-
-function unitOf(name: string, read: (path: string) => string): string {
-  const places: Changes = [
-    [/^Documentation=file:\/\/\/opt\/azimuth\//m, "Documentation=file:///usr/share/doc/azimuth/"],
-    [/^ExecStart=.* \/opt\/azimuth\/bin\/azimuth\.mjs /m, "ExecStart=/usr/bin/azimuth "],
-  ];
-  return [...places, ...UNITS[name]!].reduce(
-    (unit, [line, replacement]) => {
-      if (!line.test(unit)) throw new Error(`deploy/${name} has no line ${line.source}`);
-      return unit.replace(line, replacement);
-    },
-    read(`deploy/${name}`),
-  );
 }
 
 function stageControl(
@@ -218,6 +175,8 @@ function stageControl(
     chmodSync(join(control, name), 0o755);
   }
   writeFileSync(join(control, "conffiles"), "/etc/azimuth/azimuth.yaml\n");
+  writeFileSync(join(control, "md5sums"), listChecksums(stage));
+
   const { description } = manifestOf(ROOT);
   const { DEBFULLNAME = "The Azimuth developers", DEBEMAIL = "azimuth@localhost" } = process.env;
   const fields = {
@@ -234,6 +193,15 @@ function stageControl(
   };
   const lines = Object.entries(fields).map(([key, value]) => `${key}: ${value}\n`);
   writeFileSync(join(control, "control"), lines.join(""));
+}
+
+/** For `dpkg --verify` and debsums. dpkg has its own checksums of the files in /etc. */
+function listChecksums(stage: string): string {
+  return run(
+    "sh",
+    ["-c", "find lib usr -type f -print0 | LC_ALL=C sort -z | xargs -0 md5sum"],
+    stage,
+  );
 }
 
 /** KiB. */

@@ -66,7 +66,8 @@ services:
       - |
         [ -e azimuth.yaml ] || node /azimuth/bin/azimuth.mjs init --cluster --api "*:8443" --start no
         exec node /azimuth/bin/azimuth.mjs serve
-    ports: ["53:53/udp", "53:53/tcp", "127.0.0.1:8443:8443"]
+    # Beside a local resolver, such as systemd-resolved, set AZIMUTH_PUBLISH=192.0.2.53:53.
+    ports: ["${AZIMUTH_PUBLISH:-53}:53/udp", "${AZIMUTH_PUBLISH:-53}:53/tcp", "127.0.0.1:8443:8443"]
     volumes: ["ns1:/var/lib/azimuth"]
     networks: { default: { ipv4_address: 172.30.53.11 } }
 

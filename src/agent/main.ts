@@ -3,8 +3,8 @@
 import { existsSync, readFileSync } from "node:fs";
 import { setFlagsFromString } from "node:v8";
 import { reasonOf } from "../base/reason.ts";
-import { startAgent } from "./agent.ts";
-import { createAgentLog } from "./log.ts";
+import { readOptions, startAgent } from "./agent.ts";
+import { createAgentLog, writeLogText } from "./log.ts";
 
 /** Read if no file is named and it exists. */
 const AGENT_CONFIG = "/etc/azimuth/agent.yaml";
@@ -25,9 +25,7 @@ export async function runAgent(
   const log = createAgentLog(write);
   const ended = Promise.withResolvers<void>();
   try {
-    const isThere = file !== undefined || existsSync(configFile);
-    const text = isThere ? readFileSync(configFile, "utf8") : "";
-    const agent = await startAgent(configFile, text, log);
+    const agent = await startAgent(configFile, readConfigText(file), log);
     process.on("SIGHUP", () => {
       agent.reload().then(
         () => log("info", "the configuration was read again"),
@@ -40,9 +38,28 @@ export async function runAgent(
     await agent.close();
     return 0;
   } catch (error) {
-    const { path } = error as NodeJS.ErrnoException;
-    const place = path === undefined ? "" : `${path}: `;
-    process.stderr.write(`azimuth: ${place}${reasonOf(error)}\n`);
-    return 1;
+    return reportFailure(error);
   }
+}
+
+/** `azimuth agent --check`. Gives the exit code. */
+export function checkAgent(file: string | undefined): number {
+  try {
+    readOptions(file ?? AGENT_CONFIG, readConfigText(file));
+    return 0;
+  } catch (error) {
+    return reportFailure(error);
+  }
+}
+
+function readConfigText(file: string | undefined): string {
+  if (file === undefined && !existsSync(AGENT_CONFIG)) return "";
+  return readFileSync(file ?? AGENT_CONFIG, "utf8");
+}
+
+function reportFailure(error: unknown): number {
+  const { path } = error as NodeJS.ErrnoException;
+  const place = path === undefined ? "" : `${path}: `;
+  writeLogText(`azimuth: ${place}${reasonOf(error)}\n`);
+  return 1;
 }

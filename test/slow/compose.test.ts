@@ -87,10 +87,14 @@ function openProject(t: TestContext) {
 }
 
 test("Docker Compose accepts the file", (t) => {
-  const { error, status, stderr } = spawnSync("docker-compose", ["-f", FILE, "config", "--quiet"]);
+  const env = { ...process.env, AZIMUTH_PUBLISH: "192.0.2.53:53" };
+  const { error, status, stdout, stderr } = spawnSync("docker-compose", ["-f", FILE, "config"], {
+    env,
+  });
   if (error !== undefined)
     return t.skip("no docker-compose here: scripts/install-peers.sh --clients");
   assert.equal(status, 0, String(stderr));
+  assert.match(String(stdout), /192\.0\.2\.53/);
 });
 
 test("three voters and their followers sign alike", { skip: netnsReason() }, async (t) => {

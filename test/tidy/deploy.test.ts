@@ -172,7 +172,7 @@ test("only a systemd that can hand over a folder of keys is asked to", (t) => {
     const { folder, write } = createFolder(t);
     chmodSync(write("systemctl", `#!/bin/sh\necho "systemd ${version}"; echo +PAM\n`), 0o755);
     const env = { PATH: `${folder}:/usr/bin:/bin` };
-    execFileSync("sh", [join(ROOT, "deploy/debian/azimuth-generator"), folder], { env });
+    execFileSync("sh", [join(ROOT, "deploy/azimuth-generator"), folder], { env });
     for (const unit of ["azimuth", "azimuth-agent"]) {
       const text = readFileSync(join(folder, `${unit}.service.d/50-azimuth.conf`), "utf8");
       assert.equal(text, `[Service]\n${line}\n`, version);
@@ -210,6 +210,9 @@ test("the compose file is YAML and builds the image of this tree", () => {
   // The binary of the image carries it, and is not started where it is denied.
   assert.deepEqual(compose.services.azimuth.cap_add, ["NET_BIND_SERVICE"]);
   assert.ok(exists(`deploy/${compose.services.azimuth.build.context}/Dockerfile`));
-  assert.deepEqual(compose.services.azimuth.ports, ["53:53/udp", "53:53/tcp"]);
+  assert.deepEqual(
+    compose.services.azimuth.ports,
+    ["udp", "tcp"].map((transport) => `\${AZIMUTH_PUBLISH:-53}:53/${transport}`),
+  );
   assert.deepEqual(compose.services.azimuth.tmpfs, ["/tmp"]);
 });

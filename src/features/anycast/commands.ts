@@ -1,12 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth announce`, the process that runs beside a server. */
 
-import { type Commands, lazy, type Verb, withActions, withConfig } from "../../terminal/command.ts";
+import {
+  type Call,
+  type Commands,
+  lazy,
+  type Verb,
+  withActions,
+  withConfig,
+} from "../../terminal/command.ts";
 import { config, configArgument } from "../../terminal/verb-rows.ts";
 
 /** Imported on first use. */
 const own = {
   announce: lazy(async () => (await import("./start.ts")).announce),
+  checkAnnouncer: lazy(async () => (await import("./start.ts")).checkAnnouncer),
 };
 
 export type AnycastActions = typeof own;
@@ -17,7 +25,7 @@ const verbs: readonly Verb<AnycastActions>[] = [
     summary: "announce the anycast address while the server is healthy",
     doc: "Runs alongside the server and tests it once a second. A BGP daemon announces or withdraws the prefixes of node.anycast. SIGHUP makes it read the configuration again.",
     arguments: [configArgument],
-    options: [config],
+    options: [config, { flags: "--check", doc: "Only check the section `node` for errors." }],
     negative: "it could not start",
     examples: [
       {
@@ -25,7 +33,10 @@ const verbs: readonly Verb<AnycastActions>[] = [
         doc: "announce the prefixes of this configuration",
       },
     ],
-    run: (call) => withConfig(call, call.args[0], call.actions.announce),
+    run: (call: Call<{ readonly check?: true }, AnycastActions>) => {
+      const { announce, checkAnnouncer } = call.actions;
+      return withConfig(call, call.args[0], call.options.check ? checkAnnouncer : announce);
+    },
   },
 ];
 

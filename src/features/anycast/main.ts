@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The process `azimuth announce`: runs until it is stopped; SIGHUP reads its configuration again. */
-import type { AgentLog } from "../../agent/log.ts";
+import { type AgentLog, writeLogText } from "../../agent/log.ts";
 import { reasonOf } from "../../base/reason.ts";
 import type { NodeConfig } from "../../config/node.ts";
 import { type Announcer, startAnnouncer } from "./announcer.ts";
@@ -21,7 +21,7 @@ export async function runAnnouncer(sources: NodeSources, log: AgentLog): Promise
   const say = (error: unknown): void => log("error", reasonOf(error));
   let node = firstNode(sources, log);
   if (typeof node === "string") {
-    process.stderr.write(`azimuth: ${node}\n`);
+    writeLogText(`azimuth: ${node}\n`);
     return 1;
   }
   for (const signal of ["SIGTERM", "SIGINT"] as const) process.once(signal, stopped.resolve);
@@ -61,7 +61,7 @@ function firstNode({ read, fallback }: NodeSources, log: AgentLog): Announced | 
   return announcedIn(other);
 }
 
-function announcedIn(node: NodeConfig | string): Announced | string {
+export function announcedIn(node: NodeConfig | string): Announced | string {
   if (typeof node === "string" || node.anycast) return node as Announced | string;
   return "the configuration has no node.anycast.through, so there is nothing to announce";
 }

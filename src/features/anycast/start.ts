@@ -5,7 +5,7 @@ import { readNode, salvageNode } from "../../config/salvage.ts";
 import { findLastGood } from "../../reload/find-last-good.ts";
 import { guardThread } from "../../telemetry/guard.ts";
 import { writeStderr } from "../../telemetry/stderr.ts";
-import { runAnnouncer } from "./main.ts";
+import { announcedIn, runAnnouncer } from "./main.ts";
 
 /** Gives the exit code. */
 export function announce(configFile: string): Promise<number> {
@@ -15,4 +15,13 @@ export function announce(configFile: string): Promise<number> {
     fallback: () => findLastGood(configFile)?.node ?? salvageNode(configFile),
   };
   return runAnnouncer(sources, createAgentLog(writeStderr));
+}
+
+/** `azimuth announce --check`. Gives the exit code. */
+export function checkAnnouncer(configFile: string): number {
+  const node = announcedIn(readNode(configFile));
+  if (typeof node !== "string") return 0;
+
+  writeStderr(`azimuth: ${node}\n`);
+  return 1;
 }

@@ -15,15 +15,14 @@ import { dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { CONTROL_SOCKET_NAME } from "../../http/socket.ts";
 import { beginFile } from "../../state/write-file.ts";
+import { LOG_NAME } from "../../telemetry/log-file.ts";
 import type { Call } from "../../terminal/command.ts";
 import { request } from "../../terminal/request.ts";
 import { serverIn } from "../../threads/claim.ts";
 import { requirePorts } from "./addresses.ts";
 import { makeState, type Site } from "./site.ts";
-import { hasUnit, startService, stopService, unitText } from "./systemd.ts";
+import { hasUnit, planUnits, startService, stopService } from "./systemd.ts";
 
-/** Of a server in the background. In the state folder. */
-const LOG_NAME = "azimuth.log";
 /** Milliseconds. */
 const WAIT_MS = 60_000;
 const POLL_MS = 100;
@@ -39,7 +38,7 @@ export const logOf = ({ start, loaded }: Site): string =>
 /** Finds what would make `bringUp` fail, before anything is asked of a cluster. Makes the folders. */
 export async function prepare({ actions }: Call, site: Site): Promise<void> {
   if (!isRunning(site)) await requirePorts(site.loaded.node);
-  if (site.start === "service" && !hasUnit()) unitText(actions.program);
+  if (site.start === "service" && !hasUnit()) planUnits(actions.program);
   makeState(site);
   const isSame = site.loaded.node.cluster && !site.isNew;
   if (!isSame)
@@ -99,8 +98,9 @@ function startInBackground({ actions: { program } }: Call, site: Site): ChildPro
     ? ["setpriv", `--reuid=${uid}`, `--regid=${gid}`, "--clear-groups", ...caps]
     : [];
   const [command, ...words] = [...asOwner, program.node, program.script, "serve", site.file];
-  const { O_WRONLY, O_CREAT, O_APPEND, O_NOFOLLOW } = constants;
-  const log = openSync(logOf(site), O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW, 0o600);
+  const { O_RDWR, O_CREAT, O_APPEND, O_NOFOLLOW } = constants;
+  // The server reads it to rotate it, and may not be its owner.
+  const log = openSync(logOf(site), O_RDWR | O_CREAT | O_APPEND | O_NOFOLLOW, 0o600);
   const child = spawn(command!, words, { detached: true, stdio: ["ignore", log, log] });
   closeSync(log);
   // `exitCode` shows it.

@@ -1,14 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The service: its unit and its user. The Debian package has brought both. */
+/** The service: its units and its user. The Debian package has brought both. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  lstatSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
+import { KEYS_FOLDER } from "../../system/credentials.ts";
+import { makeFolder } from "../../system/folder.ts";
 import type { Actions } from "../../terminal/actions.ts";
+import { listSystemdFiles, type SystemdFile } from "./units.ts";
 
 export const SYSTEM_CONFIG = "/etc/azimuth/azimuth.yaml";
 export const SYSTEM_STATE = "/var/lib/azimuth";
 const UNIT = "azimuth.service";
 const USER = "azimuth";
+const SYSTEMD_FOLDER = "/etc/systemd";
 
 export const canUseSystemd = (): boolean =>
   process.geteuid?.() === 0 && existsSync("/run/systemd/system");
@@ -35,40 +49,102 @@ export function serviceUser(): { readonly uid: number; readonly gid: number } {
   return { uid: Number(run("id", "-u", USER)), gid: Number(run("id", "-g", USER)) };
 }
 
+/** With a code, the command line prints it as one line. */
+function refuse(text: string): never {
+  throw Object.assign(new Error(text), { code: "NO_SERVICE" });
+}
+
 /** Throws if the service could not read the program. */
-export function unitText({ node, script }: Actions["program"]): string {
+export function planUnits({ node, script }: Actions["program"]): SystemdFile[] {
   const launcher = realpathSync(script);
   const hidden = [launcher, node].find((path) => /^\/(home|root|tmp)\//.test(path));
   if (hidden !== undefined)
-    throw new Error(
-      `a service cannot read ${hidden}: install it below /opt or /usr, or use --start background`,
+    refuse(
+      `a service cannot read ${hidden}: install it below /opt or /usr, or use --start background with init or join`,
     );
+
   const root = dirname(dirname(launcher));
-  const escaped = (text: string): string => text.replaceAll("%", "%%");
-  const quoted = (path: string): string => escaped(JSON.stringify(path));
-  return readFileSync(join(root, "deploy", UNIT), "utf8")
-    .replace(/^DynamicUser=yes$/m, `User=${USER}\nGroup=${USER}\nStateDirectoryMode=0700`)
-    .replace(/^WorkingDirectory=.*$/m, `WorkingDirectory=${SYSTEM_STATE}`)
-    .replace(
-      /^Documentation=.*$/m,
-      () => `Documentation=file://${escaped(encodeURI(root))}/README.md`,
-    )
-    .replace(
-      /^ExecStart=.*$/m,
-      () => `ExecStart=${quoted(node)} ${quoted(launcher)} serve ${SYSTEM_CONFIG}`,
-    );
+  return listSystemdFiles(root, { command: [node, launcher], manualFolder: root });
 }
 
 export const hasUnit = (): boolean => succeeds("systemctl", "cat", UNIT);
 
+const readProperty = (name: string): string =>
+  run("systemctl", "show", "--value", `--property=${name}`, UNIT).trim();
+
+/** `azimuth install-service`. Returns a line for each file that it has written. */
+export function installService(program: Actions["program"]): string[] {
+  if (!canUseSystemd()) refuse("a service needs root and systemd");
+
+  const present = readProperty("FragmentPath");
+  if (/^(\/usr)?\/lib\//.test(present))
+    refuse(`${present} belongs to a package, which keeps it up to date`);
+  if (readProperty("DynamicUser") === "yes")
+    refuse(`${present} has a temporary user: replace it by hand with deploy/${UNIT}`);
+
+  return installFiles(planUnits(program));
+}
+
+function installFiles(files: readonly SystemdFile[]): string[] {
+  const { uid, gid } = serviceUser();
+  makeConfigFolder();
+  makeFolder(KEYS_FOLDER, 0o700);
+  if (!existsSync(SYSTEM_STATE)) {
+    makeFolder(SYSTEM_STATE, 0o700);
+    chownSync(SYSTEM_STATE, uid, gid);
+  }
+
+  const lines = files.flatMap(writeSystemdFile);
+  run("systemctl", "daemon-reload");
+  return lines;
+}
+
+/** Under a strict umask the service could not read it. */
+function makeConfigFolder(): void {
+  const folder = dirname(SYSTEM_CONFIG);
+  makeFolder(folder, 0o755);
+
+  const { uid, gid, mode } = statSync(folder);
+  if (uid === 0 && gid === 0) chmodSync(folder, mode | 0o055);
+}
+
+function writeSystemdFile({ path, text, mode }: SystemdFile): string[] {
+  const file = join(SYSTEMD_FOLDER, path);
+  const present = lstatSync(file, { throwIfNoEntry: false });
+  if (present?.isSymbolicLink()) return [`Left ${file} as it is: it is masked, or a link.`];
+  if (present && readFileSync(file, "utf8") === text) return [];
+
+  // It may have the operator's edits. systemd ignores names that end in a tilde.
+  if (present) renameSync(file, `${file}~`);
+  makeFolder(dirname(file), 0o755);
+  writeFileSync(file, text);
+  chmodSync(file, mode);
+  return [present ? `Replaced ${file}; the old one is ${file}~.` : `Wrote ${file}.`];
+}
+
 /** Does not wait: systemd would try a server that fails for ever. */
 export function startService(program: Actions["program"]): void {
-  if (!hasUnit()) {
-    writeFileSync(join("/etc/systemd/system", UNIT), unitText(program), { flag: "wx" });
-    run("systemctl", "daemon-reload");
-  }
+  if (!hasUnit())
+    installFiles(planUnits(program).filter(({ path }) => !existsSync(join(SYSTEMD_FOLDER, path))));
+
   run("systemctl", "enable", UNIT);
   run("systemctl", "restart", "--no-block", UNIT);
+}
+
+export function isServiceProcess(pid: number): boolean {
+  try {
+    return readFileSync(`/proc/${pid}/cgroup`, "utf8").includes(`:/system.slice/${UNIT}\n`);
+  } catch {
+    return false;
+  }
+}
+
+/** For a server that has ended. False if systemd starts it again, as with the units of 0.4.0 and earlier. */
+export function keepServiceStopped(): boolean {
+  if (succeeds("systemctl", "--no-ask-password", "stop", UNIT)) return true;
+
+  const unit = spawnSync("systemctl", ["cat", UNIT], { encoding: "utf8" }).stdout ?? "";
+  return !/^Restart=always$/m.test(unit) || /^RestartPreventExitStatus=0$/m.test(unit);
 }
 
 export const stopService = (): void => void run("systemctl", "disable", "--now", UNIT);

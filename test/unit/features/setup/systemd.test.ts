@@ -1,28 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The unit that `azimuth init` writes where no package has brought one. */
+/** The units that `azimuth init` writes where no package has brought them. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { test } from "node:test";
-import { unitText } from "../../../../src/features/setup/systemd.ts";
+import { planUnits } from "../../../../src/features/setup/systemd.ts";
 
 const ROOT = join(import.meta.dirname, "../../../..");
 const skip = spawnSync("systemd-analyze", ["--version"]).status !== 0 && "needs systemd-analyze";
 
-test("systemd accepts the unit, also for a path with a blank", { skip }, (t) => {
+test("systemd accepts the units, also for a path with a blank", { skip }, (t) => {
   const folder = mkdtempSync("/var/tmp/azimuth 100% ");
   t.after(() => rmSync(folder, { recursive: true }));
-  for (const path of ["bin", "deploy/azimuth.service"])
+  for (const path of ["bin", "deploy"])
     cpSync(join(ROOT, path), join(folder, path), { recursive: true });
   const script = join(folder, "bin/azimuth.mjs");
-  const text = unitText({ node: script, script });
-  assert.match(text, /^User=azimuth$/m);
-  assert.doesNotMatch(text, /DynamicUser|\/opt\/azimuth/);
-  writeFileSync(join(folder, "azimuth.service"), text);
-  const { status, stderr } = spawnSync("systemd-analyze", ["verify", "./azimuth.service"], {
+
+  const units = planUnits({ node: script, script }).filter(({ path }) => path.endsWith(".service"));
+  const files = units.map(({ path, text }) => {
+    assert.match(text, path.includes("agent") ? /^DynamicUser=yes$/m : /^Group=azimuth$/m);
+    // A group that does not exist would keep a unit from starting.
+    assert.doesNotMatch(text, /SupplementaryGroups|\/opt\/azimuth/);
+    writeFileSync(join(folder, basename(path)), text);
+    return `./${basename(path)}`;
+  });
+
+  const { status, stderr } = spawnSync("systemd-analyze", ["verify", ...files], {
     cwd: folder,
   });
   assert.deepEqual([status, String(stderr)], [0, ""]);
-  assert.throws(() => unitText({ node: "/home/ann/node", script }), /cannot read \/home\/ann/);
+  assert.throws(() => planUnits({ node: "/home/ann/node", script }), /cannot read \/home\/ann/);
 });
