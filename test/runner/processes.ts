@@ -23,7 +23,7 @@ const SHARED_PROCESSES = {
 };
 
 /** These take minutes. Started late, they would keep the run waiting while a processor is idle. */
-const STARTED_FIRST = /drill|sanitized/;
+const STARTED_FIRST = /drill|sanitized|slow\/pop\./;
 
 /** Returns the file to start for each process. Those of shared processes are written to `folder`. */
 export function planProcesses(files: readonly string[], folder: string): string[] {

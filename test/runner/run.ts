@@ -7,6 +7,7 @@ import { pipeline } from "node:stream/promises";
 import { run } from "node:test";
 import { spec } from "node:test/reporters";
 import { parseArgs } from "node:util";
+import { openBuildFolder } from "../support/build-once.ts";
 import { ENGINE_FLAGS } from "../support/engine.ts";
 import { planProcesses } from "./processes.ts";
 import { Report } from "./report.ts";
@@ -59,6 +60,7 @@ writeFileSync(timesFile, "");
 (await import("../support/native.ts")).nativeForTests();
 await import("../support/program.ts");
 
+openBuildFolder();
 process.env["AZIMUTH_TEST_TIMES"] = timesFile;
 if (suite === "long") process.env["LONG"] = "1";
 // Coverage of cached code is imprecise.

@@ -27,10 +27,10 @@ async function assertWhole(t: TestContext, site: Site, home: string): Promise<vo
 }
 
 for (const way of WAYS) {
-  // node-versions.test.ts installs the tarball too.
-  const skip = skipInstall || (way !== "its repository" && skipUnlessLong);
+  // Other tests need the tarball anyway.
+  const skip = skipInstall || (way === "its repository" && skipUnlessLong);
   test(`an install from ${way} gives a server with its addon`, { skip }, async (t) => {
     const site = siteToServe(t);
-    await assertWhole(t, site, await install(t, site, way));
+    await assertWhole(t, site, await install(t, way));
   });
 }

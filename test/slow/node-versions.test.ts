@@ -134,7 +134,7 @@ async function runCluster(t: TestContext, program: Program): Promise<void> {
 }
 
 test("the installed package works on other versions of Node.js", { skip }, async (t) => {
-  const home = await install(t, createSite(t, {}), "a tarball of npm pack");
+  const home = await install(t);
   const folder = join(home, "node_modules/azimuth-dns");
   const versions = NODES.map((node) => execFileSync(node, ["--version"]).toString().trim());
   const { engines } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));

@@ -46,7 +46,7 @@ const steps = [...PAGE.matchAll(/^(\w+)\$ (.*)\n((?:(?!```|\w+\$ ).*\n)*)/gm)].m
 
 async function createWorld(t: TestContext) {
   const site = createSite(t, { zones: {} });
-  const home = await install(t, site, "a tarball of npm pack");
+  const home = await install(t);
   chmodSync(site.folder, 0o755);
   const star = createStar(t, Object.keys(ADDRESSES));
   const asRoot = (host: string, line: string) =>

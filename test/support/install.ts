@@ -18,7 +18,7 @@ import {
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import type { TestContext } from "node:test";
-import type { Site } from "./daemon.ts";
+import { buildOnce } from "./build-once.ts";
 import { PATH } from "./installed.ts";
 import { nativeForTests } from "./native.ts";
 import { installedIn, serveRegistry } from "./registry.ts";
@@ -34,18 +34,22 @@ export const skipInstall = missing.length > 0 ? `not installed: ${missing.join("
 
 export const WAYS = ["its repository", "a tarball of npm pack"] as const;
 
-/** Gives the folder in whose node_modules the package is. */
-export async function install(
-  t: TestContext,
-  site: Site,
-  way: (typeof WAYS)[number],
-): Promise<string> {
-  const checkout = copyOfCheckout(site);
+type Way = (typeof WAYS)[number];
+
+/** Gives the folder in whose node_modules the package is. All tests of a run share it. */
+export async function install(t: TestContext, way: Way = "a tarball of npm pack"): Promise<string> {
+  const name = `npm-${WAYS.indexOf(way)}`;
+  return join(await buildOnce(name, (folder) => installIn(t, folder, way)), "home");
+}
+
+async function installIn(t: TestContext, folder: string, way: Way): Promise<void> {
+  const checkout = join(folder, "checkout");
+  copyCheckout(checkout);
   const registry = await serveRegistry(t, installedIn(ROOT, true));
   const env = {
     AZIMUTH_NATIVE: ADDON,
     NPM_CONFIG_REGISTRY: registry,
-    NPM_CONFIG_CACHE: site.path("cache"),
+    NPM_CONFIG_CACHE: join(folder, "cache"),
     NPM_CONFIG_AUDIT: "false",
   };
   let source: string;
@@ -57,15 +61,14 @@ export async function install(
     source = `git+file://${checkout}`;
   } else {
     symlinkSync(join(ROOT, "node_modules"), join(checkout, "node_modules"));
-    await run(checkout, env, "npm", "pack", "--silent", "--pack-destination", site.folder);
-    source = join(site.folder, globSync("*.tgz", { cwd: site.folder })[0]!);
+    await run(checkout, env, "npm", "pack", "--silent", "--pack-destination", folder);
+    source = join(folder, globSync("*.tgz", { cwd: folder })[0]!);
   }
-  const home = site.path("home");
+  const home = join(folder, "home");
   mkdirSync(home);
   writeFileSync(join(home, "package.json"), '{ "private": true }\n');
   const options = way === "its repository" ? ["--allow-git=root"] : [];
   await run(home, env, "npm", "install", ...options, source);
-  return home;
 }
 
 async function run(
@@ -87,8 +90,7 @@ async function run(
 }
 
 /** A copy of the checkout that wants no more tools than its package is made with. */
-function copyOfCheckout(site: Site): string {
-  const folder = site.path("checkout");
+function copyCheckout(folder: string): void {
   const listed = spawnSync("git", ["ls-files", "-co", "--exclude-standard"], { cwd: ROOT });
   for (const path of listed.stdout.toString().trim().split("\n")) {
     const isWanted = !/^(bench|k6|test)\//.test(path) && existsSync(join(ROOT, path));
@@ -99,6 +101,5 @@ function copyOfCheckout(site: Site): string {
   const tools = Object.entries(manifest.devDependencies).filter(([name]) => TOOLS.includes(name));
   manifest.devDependencies = Object.fromEntries(tools);
   writeFileSync(file, JSON.stringify(manifest));
-  site.write("checkout/package-lock.json", "{}");
-  return folder;
+  writeFileSync(join(folder, "package-lock.json"), "{}");
 }
