@@ -130,6 +130,8 @@ export function fakeActions(changes: Partial<AllActions> = {}): AllActions {
     localLosses: async () => [],
     readOwnFiles: async () => ({ files: [] }),
     controlSocket: async () => null,
+    checkAgent: async () => 0,
+    installService: async () => [],
     hasEnded: async () => true,
     ...changes,
   };
