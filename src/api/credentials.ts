@@ -10,6 +10,7 @@
  *       compared in constant time. Stored ones are random, so the time of a lookup reveals nothing.
  *   R3  The key of the server's own certificate is readable only by the user of the server.
  */
+
 import { createHash, timingSafeEqual } from "node:crypto";
 import { existsSync } from "node:fs";
 import { hostname, networkInterfaces } from "node:os";
@@ -17,9 +18,10 @@ import { join } from "node:path";
 import type { TlsOptions } from "node:tls";
 import { reasonOf } from "../base/reason.ts";
 import { type ApiAccess, hasReporter, NO_ACCESS } from "../config/node/api.ts";
+import { type ClusterConfig, findOwnAddress } from "../config/node/cluster.ts";
 import type { ApiCertificate } from "../control/documents.ts";
 import type { StoredTokens } from "../features/tokens/service.ts";
-import { makeSelfSigned } from "../net/self-signed.ts";
+import { API_CERTIFICATE_NAME, coversName, makeSelfSigned } from "../net/self-signed.ts";
 import { type LoadedTls, loadPem, loadTls, PEM_SIZE_MAX } from "../net/tls-files.ts";
 import { createTokens } from "../net/token-file.ts";
 import { writePieces } from "../state/write-file.ts";
@@ -27,8 +29,7 @@ import { readRegular } from "../system/file.ts";
 import { type AccessRules, type Caller, DEFAULT_RULES } from "./access.ts";
 import type { Access } from "./app.ts";
 
-/** Names in the state folder. */
-const API_CERTIFICATE_NAME = "api.crt";
+/** In the state folder. */
 const API_KEY_NAME = "api.key";
 
 export interface ApiCredentials extends Access {
@@ -41,6 +42,7 @@ export interface ApiCredentialsOptions {
   readonly stateFolder: string;
   /** Of this node: the first of the names in its own certificate. */
   readonly name: string;
+  readonly cluster?: ClusterConfig | null | undefined;
   readonly stored?: StoredTokens | undefined;
   readonly log: {
     info(fields: object, message: string): void;
@@ -65,11 +67,15 @@ export function createApiCredentials(options: ApiCredentialsOptions): ApiCredent
 
   const readCertificate = (): void => {
     const loaded = access.files === null ? null : loadTls(access.files);
+    const { names = [] } = access;
     let next: Own | null = null;
     // Why it cannot be used stands among the faults of the configuration.
     if (loaded !== null && typeof loaded !== "string") next = { loaded, selfSigned: false };
-    else if (own === null || (loaded === null && !own.selfSigned)) {
-      next = { loaded: ownCertificate(options), selfSigned: true };
+    else if (
+      own === null ||
+      (loaded === null && !(own.selfSigned && coversAll(own.loaded, names)))
+    ) {
+      next = { loaded: ownCertificate(options, names), selfSigned: true };
     }
     if (next === null || next.loaded.fingerprint === own?.loaded.fingerprint) return;
     own = next;
@@ -154,17 +160,33 @@ function tlsOf({ options }: LoadedTls, authorities: Uint8Array | null): TlsOptio
   return { ...common, ca: Buffer.from(authorities), requestCert: true, rejectUnauthorized: false };
 }
 
-/** The one in the state folder, or a new one: at the first start, and when the old one has expired. */
-function ownCertificate({ stateFolder, name, log }: ApiCredentialsOptions): LoadedTls {
+function coversAll({ options }: LoadedTls, names: readonly string[]): boolean {
+  return names.every((name) => coversName(options.cert as Buffer, name));
+}
+
+/**
+ * The one in the state folder, or a new one: at the first start, and when the old one has expired or lacks
+ * one of `names`. Clients trust that very file, so no other change of the machine replaces it.
+ */
+function ownCertificate(
+  { stateFolder, name, cluster, log }: ApiCredentialsOptions,
+  names: readonly string[],
+): LoadedTls {
   const files = {
     certificate: join(stateFolder, API_CERTIFICATE_NAME),
     key: join(stateFolder, API_KEY_NAME),
   };
   if (existsSync(files.certificate)) {
     const saved = loadTls(files);
-    if (typeof saved !== "string" && saved.expiresAt.getTime() > Date.now()) return saved;
+    if (
+      typeof saved !== "string" &&
+      saved.expiresAt.getTime() > Date.now() &&
+      coversAll(saved, names)
+    )
+      return saved;
   }
-  const pem = makeSelfSigned(ownNames(name));
+
+  const pem = makeSelfSigned(ownNames(name, names, findOwnAddress({ name, cluster })?.address));
   try {
     writePieces(files.key, [Buffer.from(pem.key)]);
     writePieces(files.certificate, [Buffer.from(pem.certificate)], 0o644);
@@ -178,12 +200,25 @@ function ownCertificate({ stateFolder, name, log }: ApiCredentialsOptions): Load
 }
 
 /** What clients may call this machine. */
-function ownNames(name: string): readonly string[] {
+function ownNames(
+  name: string,
+  configured: readonly string[],
+  advertised = "localhost",
+): readonly string[] {
   const hosts = [name, hostname(), "localhost"].filter((one) => /^[\w.-]{1,253}$/.test(one));
   const addresses = Object.values(networkInterfaces()).flatMap((list) =>
     (list ?? []).map(({ address }) => address.replace(/%.*/, "")),
   );
-  return [...new Set([...hosts, "127.0.0.1", "::1", ...addresses])].slice(0, NAMES_MAX);
+  return [
+    ...new Set([
+      ...hosts,
+      ...configured,
+      advertised.replace(/\.$/, ""),
+      "127.0.0.1",
+      "::1",
+      ...addresses,
+    ]),
+  ].slice(0, NAMES_MAX);
 }
 
 /** A machine may have thousands of addresses. */

@@ -132,6 +132,14 @@ const critical = {
     advice: "Bring back a majority of the servers, or the connections to them.",
     afterSecs: 5,
   },
+  "cluster-port": {
+    of: "cluster",
+    title: "Other servers of the cluster cannot connect to this one",
+    effect: STILL_ANSWERS,
+    advice:
+      "If the machine has a new address, run `azimuth move ADDRESS` on it. Otherwise free the port.",
+    afterSecs: 5,
+  },
   "not-following": {
     of: "cluster",
     title: "This follower gets nothing new from its cluster",
@@ -214,6 +222,12 @@ const warning = {
     effect: "It receives no changes. If most voters fail, the cluster refuses all changes.",
     advice: "Check the machine and its network, or take it out of the cluster.",
     afterSecs: 5,
+  },
+  "server-shut-out": {
+    title: "Server {id} is shut out of the cluster",
+    many: "{n} servers are shut out of the cluster",
+    effect: "It answers with old data, and receives no changes.",
+    advice: "Stop it, or add it again: `azimuth invite` here, and `azimuth join` there.",
   },
   "server-refuses": {
     title: "Server {id} refuses revision {count}",

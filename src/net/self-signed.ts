@@ -8,12 +8,23 @@
  *
  * RFC 5280 §4.1, §4.2.1; RFC 5758 §3.2.
  */
-import { generateKeyPairSync, randomBytes, sign } from "node:crypto";
+import { generateKeyPairSync, randomBytes, sign, X509Certificate } from "node:crypto";
 import { parseAddress } from "../geo/prefix.ts";
 
 export interface Pem {
   readonly certificate: string;
   readonly key: string;
+}
+
+/** In the state folder. */
+export const API_CERTIFICATE_NAME = "api.crt";
+
+/** Whether clients that use this host name or address accept the certificate. */
+export function coversName(pem: string | Buffer, name: string): boolean {
+  const certificate = new X509Certificate(pem);
+  const match =
+    parseAddress(name) === null ? certificate.checkHost(name) : certificate.checkIP(name);
+  return match !== undefined;
 }
 
 /** Clients know it by its fingerprint, so that a new one costs each of them a visit. */

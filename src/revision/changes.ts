@@ -82,6 +82,8 @@ export interface ServerChange {
   /** Where the others reach it, `192.0.2.1:5301`. */
   readonly address: string;
   readonly removed: boolean;
+  /** It was removed by a recovery. */
+  readonly isLost?: boolean;
   readonly author: string;
   /** Milliseconds of UNIX time. */
   readonly atMs: number;

@@ -46,6 +46,7 @@ export function conditionOf(cluster: ClusterDocument): "sound" | "unsettled" | "
   const states = new Set(servers.map((one) => progressOf(one, revision)));
   const lacksOne = states.has("unreachable") && revision > 0;
   if (trouble !== "" || lacksOne || states.has("refuses")) return "unsound";
+  if (cluster.shutOut?.length) return "unsound";
   const differs = servers.some(
     ({ differs = [], store }) => differs.length > 0 || store?.isShared === false,
   );

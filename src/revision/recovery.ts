@@ -41,7 +41,10 @@ export function recoveredState(state: SavedCluster, recovered: Recovered): Saved
     snapshot,
     recoveredTerm: snapshot.term,
     revisions: revisionsAfter(state, recovered),
-    servers: [...kept, ...lost.map((one) => ({ ...one, removed: true, author, atMs }))],
+    servers: [
+      ...kept,
+      ...lost.map((one) => ({ ...one, removed: true, isLost: true, author, atMs })),
+    ],
     forced: state.forced,
   };
 }

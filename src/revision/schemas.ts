@@ -147,6 +147,9 @@ export const clusterShape = z.looseObject({
     })
     .optional()
     .describe("Of all followers, including those that the query leaves out."),
+  shutOut: texts
+    .optional()
+    .describe("Servers that are refused since a recovery, and answer with old data."),
 });
 
 export const rolloutShape = z.looseObject({

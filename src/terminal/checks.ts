@@ -6,6 +6,7 @@ import { typeNumber } from "../dns/iana.ts";
 import { nameFromText } from "../dns/names.ts";
 import { parseAddress } from "../geo/prefix.ts";
 import { parseMoment } from "../resource/moment.ts";
+import { parseServer } from "../resource/server-address.ts";
 import type { Check } from "./verb-rows.ts";
 
 export function must(holds: (text: string) => boolean, message: string): Check {
@@ -37,3 +38,9 @@ export const reasonCheck = must(
   (text) => text.length <= REASON_MAX && isPlainText(text),
   `It must have at most ${REASON_MAX} characters and no control characters.`,
 );
+
+/** Of a server: with or without a port, and no wildcard. */
+export const serverAddressCheck = must((text) => {
+  const server = parseServer(text, 53);
+  return typeof server !== "string" && !/^(0\.0\.0\.0|::)$/.test(server.host);
+}, "It must be an IP address that others can reach, such as 192.0.2.53.");

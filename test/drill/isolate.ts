@@ -97,6 +97,7 @@ export function installPrograms(checkout: string, dist: string, folder: string):
       canUndo,
       canImport,
       canJoin,
+      canMove: existsSync(join(checkout, "src/features/setup/move.ts")),
       canSteer,
     };
   });

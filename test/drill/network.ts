@@ -26,7 +26,7 @@ export const ANYCAST = { v4: "203.0.113.53", v6: "2001:db8:53::53" };
 export const ANYCAST_PREFIXES = ["203.0.113.0/24", "2001:db8:53::/48"];
 
 export interface Host {
-  readonly v4: string;
+  v4: string;
   readonly v6: string;
   /** The words in front of a command that is to run on this host. */
   readonly enter: readonly string[];
@@ -67,6 +67,14 @@ export function addHost(folder: string, number: number): Host {
   ip(`route add default via ${DRILL.v4}`);
   ip(`route add default via ${DRILL.v6}`);
   return { v4, v6, enter, namespaceFile, ip };
+}
+
+/** Replaces the IPv4 address of the host. The second time it gets the first one back. */
+export function renumberHost(host: Host): void {
+  host.ip(`address delete ${host.v4}/24 dev eth0`);
+  host.v4 = host.v4.replace(/\d+$/, (last) => String((Number(last) + 100) % 200));
+  host.ip(`address add ${host.v4}/24 dev eth0`);
+  host.ip(`route replace default via ${DRILL.v4}`);
 }
 
 /** Gives the host the anycast addresses, and routes them there. */

@@ -6,6 +6,7 @@
  * A world has only a few of the rows (swarm testing). With all of them, the frequent faults would
  * always come first, and rare pairs would never meet.
  */
+
 import { catalogActions } from "./actions-catalog.ts";
 import { configActions, TTLS } from "./actions-config.ts";
 import { databaseActions } from "./actions-databases.ts";
@@ -25,6 +26,7 @@ import { createDice, type Dice } from "./dice.ts";
 import { identityActions } from "./identities.ts";
 import type { Row } from "./row.ts";
 import { keyActions } from "./signatures.ts";
+import { addressTroubles } from "./troubles-addresses.ts";
 import { machineTroubles } from "./troubles-machine.ts";
 import { otherTroubles } from "./troubles-others.ts";
 import { outsideTroubles } from "./troubles-outside.ts";
@@ -59,6 +61,7 @@ export const TROUBLES: readonly Row[] = [
   ...storeTroubles,
   ...threadTroubles,
   ...outsideTroubles,
+  ...addressTroubles,
 ];
 
 export interface Shape {

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Losses of the store and of servers, and the commands with which an operator repairs them. */
+
 import { existsSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Dice } from "./dice.ts";
+import { joinByToken } from "./identities.ts";
 import { Broken, eventually } from "./patience.ts";
 import { put, record } from "./records.ts";
 import { breaks, isCluster, isSingle, type Row } from "./row.ts";
@@ -11,7 +13,7 @@ import { aimed, damaged, startAgain } from "./troubles-process.ts";
 import { deciders, type World } from "./world.ts";
 import { markLedger } from "./writers.ts";
 
-const archiveOf = ({ folder }: Server): string => join(folder, "backup.tar");
+export const archiveOf = ({ folder }: Server): string => join(folder, "backup.tar");
 
 function removeStore({ state }: Server, endings = ["", "-wal", "-shm"]): void {
   for (const ending of endings) rmSync(join(state, `store.db${ending}`), { force: true });
@@ -24,13 +26,13 @@ function spoilStore(server: Server): void {
   writeFileSync(file, Buffer.alloc(statSync(file).size, "x"));
 }
 
-async function mustSucceed(world: World, server: Server, ...args: string[]): Promise<void> {
+export async function mustSucceed(world: World, server: Server, ...args: string[]): Promise<void> {
   const { code, text } = await command(world, server, args);
   if (code !== 0) throw new Broken("D2", `azimuth ${args[0]} works`, `${server.name}: ${text}`);
 }
 
 /** Both commands need a configuration without errors, and a disk with room. */
-function losesState(world: World, { name, hasTypo }: Server): boolean {
+export function losesState(world: World, { name, hasTypo }: Server): boolean {
   if (hasTypo || world.typos.size > 0) return false;
   return breaks(world, "stored state", `${name} disk`, `${name} state`, `${name} typo`);
 }
@@ -95,6 +97,14 @@ async function recover(world: World, dice: Dice): Promise<boolean> {
 }
 
 async function addAgain(world: World, survivor: Server, server: Server): Promise<void> {
+  if (world.shape.hasTokens) {
+    await eventually("D1", "a recovered cluster takes new servers", async () => {
+      const { code, text } = await joinByToken(world, server, survivor);
+      return code === 0 ? null : text;
+    });
+    return start(world, server);
+  }
+
   await start(world, server);
   const args = ["fleet", "add", server.name, `${server.host.v4}:5301`];
   await eventually("D1", "a recovered cluster takes new servers", async () => {

@@ -24,6 +24,7 @@ export interface Program {
   /** It has `zone import`. */
   readonly canImport: boolean;
   readonly canJoin: boolean;
+  readonly canMove: boolean;
   /** Its `steer add` takes addresses. */
   readonly canSteer: boolean;
 }

@@ -33,7 +33,20 @@ const outsideInCluster = planOf({ kind: "raft", outside: "consul", isSigned: tru
   ["source fails", "a host moves", "discovery thread killed", "SIGKILL", "change shares"],
 ]);
 
+const MOVES = [
+  ["server moved", "put a record by API"],
+  ["backup restored at another address", "put a record by API"],
+  ["server moved", "SIGKILL", "put a record by API"],
+];
+const moved = planOf({ kind: "single" }, MOVES);
+const movedInCluster = planOf({ kind: "raft", hasTokens: true }, [
+  ...MOVES,
+  ["majority lost and recovered"],
+]);
+
 testPlans([
+  ["a single server changes its address", moved],
+  ["the servers of a cluster change their addresses", movedInCluster],
   ["signed zones validate through a rollover, new addresses and lost servers", signed],
   ["a server follows source and resolver through their troubles", outside],
   ["a cluster follows its source when the leader cannot", outsideInCluster],

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth init`, `invite` and `join`, with real processes. */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -12,10 +11,9 @@ import { connect, createServer as createTlsServer } from "node:tls";
 import { askVoter } from "../../src/features/cluster/identity/caller.ts";
 import { issue, makeKey, publicKeyOf } from "../../src/features/cluster/identity/certificates.ts";
 import { encodeFrame, receiveFrames } from "../../src/net/frames.ts";
-import { httpRequest, launcherEnv, until, untilPasses, zoneText } from "../support/daemon.ts";
+import { httpRequest, until, untilPasses, zoneText } from "../support/daemon.ts";
 import { rdataOf, startLoad } from "../support/daemon-client.ts";
 import { createNewcomer, type Newcomer } from "../support/newcomers.ts";
-import { LAUNCHER } from "../support/program.ts";
 
 const DAY_MS = 86_400_000;
 const joinLine = (at: Newcomer, token: string, one: Newcomer) =>
@@ -32,11 +30,6 @@ const serves = (one: Newcomer, last: number) =>
     `${one.name} serves ${last}`,
     async () => (await one.ask("a.example.org"))[0] === `192.0.2.${last}`,
   );
-
-function serve(one: Newcomer): void {
-  const options = { cwd: one.folder, env: launcherEnv(), stdio: "ignore" } as const;
-  spawn(process.execPath, [LAUNCHER, "serve"], options).unref();
-}
 
 /** The token that each has joined with. */
 const used = new WeakMap<Newcomer, string>();
@@ -220,7 +213,7 @@ suite("setting up", { concurrency: 3 }, () => {
     await serves(edge, 2);
     await edge.kill();
     await setRecord(three, 3);
-    serve(edge);
+    edge.serve();
     await serves(edge, 3);
     assert.deepEqual(
       await edge.ask("example.org", "DNSKEY"),
@@ -231,7 +224,7 @@ suite("setting up", { concurrency: 3 }, () => {
   test("after a restart a change names the follower that has not returned", async (t) => {
     const [one, edge] = await createCluster(t, "ns1", "edge");
     await Promise.all([one.kill(), edge.kill()]);
-    serve(one);
+    one.serve();
     const { out, err } = await until("changes are accepted", async () => {
       const done = await one.call("record set example.org a A 192.0.2.2");
       return done.code === 0 && done;
@@ -310,13 +303,13 @@ suite("setting up", { concurrency: 3 }, () => {
       const expired = await issue(authorityOf(one), member, Date.now() - 400 * DAY_MS);
       writeFileSync(join(each.state, "identity/server.pem"), expired);
     }
-    for (const each of all) serve(each);
+    for (const each of all) each.serve();
     await untilPasses("changes are accepted", () => setRecord(two, 2));
     await serves(edge, 2);
     await Promise.all([one.kill(), two.kill()]);
     rmSync(one.state, { recursive: true });
     await one.run("restore saved.tar --force");
-    serve(one);
+    one.serve();
     await untilPasses("it is recovered", () => one.run("fleet recover --yes"));
     const fresh = await untilPasses("it invites", () => one.run("invite -q"));
     await two.refuses(`join ${one.address} ${fresh}`, /recovered without ns2: stop it, move/);

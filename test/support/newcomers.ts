@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Empty folders in which `init` and `join` make servers, each on ports of its own. */
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -14,7 +14,8 @@ import { LAUNCHER } from "./program.ts";
 
 export type Newcomer = Awaited<ReturnType<typeof createNewcomer>>;
 
-export async function createNewcomer(t: TestContext, name: string) {
+/** `enter`: the words that run a command on its machine. */
+export async function createNewcomer(t: TestContext, name: string, enter: readonly string[] = []) {
   const folder = join(mkdtempSync(join(tmpdir(), "azimuth-new-")), name);
   mkdirSync(folder);
   const [port, clusterPort, apiPort] = [await freePort(), await freePort(), await freePort()];
@@ -22,8 +23,15 @@ export async function createNewcomer(t: TestContext, name: string) {
   const state = join(folder, "state");
   const call = (line: string) =>
     new Promise<{ code: number; out: string; err: string }>((resolve) => {
-      const words = [LAUNCHER, ...line.split(" "), "--config", "azimuth.yaml"];
-      execFile(process.execPath, words, { cwd: folder, env: launcherEnv() }, (error, out, err) =>
+      const [program, ...words] = [
+        ...enter,
+        process.execPath,
+        LAUNCHER,
+        ...line.split(" "),
+        "--config",
+        "azimuth.yaml",
+      ];
+      execFile(program, words, { cwd: folder, env: launcherEnv() }, (error, out, err) =>
         resolve({ code: Number(error?.code ?? 0), out, err }),
       );
     });
@@ -47,6 +55,10 @@ export async function createNewcomer(t: TestContext, name: string) {
     options: `--name ${name} --listen ${dns} --address ${address} --api ${api}`,
     call,
     kill,
+    serve(): void {
+      const [program, ...words] = [...enter, process.execPath, LAUNCHER, "serve"];
+      spawn(program, words, { cwd: folder, env: launcherEnv(), stdio: "ignore" }).unref();
+    },
     async run(line: string): Promise<string> {
       const { code, out, err } = await call(line);
       assert.equal(code, 0, `${name}: ${line}: ${out}${err}`);

@@ -27,8 +27,13 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   // It makes the identity of a server, and edits its configuration as an export does.
   "features/setup": ["features/cluster", "features/export"],
   // A backup has the revisions of a cluster, and a recovery is ordered over its socket.
-  // It also has the files of sources, and a restore lists the tokens that it brings back.
-  "features/recovery": ["features/cluster", "features/discovery", "features/tokens"],
+  // It also has the files of sources, and a restore lists tokens and may change the address.
+  "features/recovery": [
+    "features/cluster",
+    "features/discovery",
+    "features/setup",
+    "features/tokens",
+  ],
   // Signers exchange keys by way of the cluster thread. A rollover waits for all servers, and for secondaries.
   "features/dnssec": ["features/cluster", "features/transfers"],
   // The records of challenges are left out. A server that is behind its cluster warns.

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decodes the options of the HTTP API: listen addresses and access rights. */
+
 import { type Fault, fault } from "../../base/faults.ts";
 import type { Role } from "../../control/roles.ts";
+import { asciiHost } from "../../resource/host.ts";
 import type { PlaceOf } from "../../resource/place.ts";
 import type { Rights } from "../../resource/types.ts";
 import { isLoopback, type ListenAddress, parseListen } from "../listen.ts";
@@ -12,6 +14,8 @@ import type { LoopbackRole, OpenToAll } from "./schema-api.ts";
 export interface ApiAccess {
   /** Absolute paths; null for a self-signed certificate. */
   readonly files: { readonly certificate: string; readonly key: string } | null;
+  /** For the self-signed certificate; not given for none. */
+  readonly names?: readonly string[];
   /** Absolute path, or "". */
   readonly clientCa: string;
   readonly clients: readonly (Permission & { readonly name: string })[];
@@ -68,6 +72,12 @@ export function decodeApiAccess(
   if ((certificate === undefined) !== (key === undefined)) {
     faults.push(fault("CONFIG_KEY_MISSING", at(), key === undefined ? "key" : "certificate"));
   }
+  const names = fields.names.map((name) => asciiHost(name) ?? name);
+  if (names.length > 0 && certificate !== undefined) {
+    faults.push(
+      fault("CONFIG_NO_EFFECT", at("names"), "`names` beside a `certificate` of your own"),
+    );
+  }
   const clients = Object.entries(fields.clients).map(([name, row]) => {
     return typeof row === "string" ? { name, role: row } : { name, ...row };
   });
@@ -103,6 +113,7 @@ export function decodeApiAccess(
       certificate === undefined || key === undefined
         ? null
         : { certificate: absolute(certificate), key: absolute(key) },
+    ...(names.length > 0 && { names }),
     clientCa: absolute(clientCa),
     clients,
     tokens,

@@ -54,6 +54,18 @@ export interface EtcdConfig {
   readonly passwordFile: string;
 }
 
+/** Where the others reach a voter, by its own file. */
+export function findOwnAddress({
+  name,
+  cluster,
+}: {
+  readonly name: string;
+  readonly cluster?: ClusterConfig | null | undefined;
+}): NamedAddress["address"] | undefined {
+  const servers = cluster && "servers" in cluster ? cluster.servers : [];
+  return servers.find((server) => server.name === name)?.address;
+}
+
 /** Null without a cluster. */
 export function decodeCluster(
   { cluster }: NodeFields,

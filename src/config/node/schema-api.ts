@@ -6,9 +6,12 @@
  * A token is given as its hash or in a separate file, never as text: more people can read the
  * configuration than may use the API.
  */
+
 import * as z from "zod";
 import { roles } from "../../control/roles.ts";
+import { parseAddress } from "../../geo/prefix.ts";
 import { idField, integer, oneOf, pathField, push } from "../../resource/fields.ts";
+import { asciiHost } from "../../resource/host.ts";
 import { rightsField } from "../../resource/schema-rights.ts";
 
 /** Each includes those before it. */
@@ -29,6 +32,14 @@ const publicUrlField = z
       "Address of the console behind a reverse proxy, such as `https://ops.example.org/dns/`. The API accepts its host in `Host`, and changes from its pages.",
     "x-type": "URL",
   });
+
+const nameField = z
+  .string()
+  .check((context) => {
+    if (parseAddress(context.value) === null && asciiHost(context.value) === null)
+      push(context, "CONFIG_VALUE", `${context.value} is neither a host name nor an address`);
+  })
+  .meta({ description: "Host name or address." });
 
 const roleField = oneOf(
   roles,
@@ -65,6 +76,11 @@ export const apiAccessFields = z
       "PEM file with the certificate of the API, followed by its intermediate certificates. Read again when it changes. Without it, the server makes a self-signed certificate in the state folder.",
     ).optional(),
     key: pathField("PEM file with the private key, without a passphrase.").optional(),
+    names: z.array(nameField).max(50).default([]).meta({
+      description:
+        "Further host names and addresses for the self-signed certificate, such as a public address behind NAT. A certificate that lacks one is replaced.",
+      "x-type": "list of host names and addresses",
+    }),
     clientCa: pathField(
       "PEM file with the authorities that sign client certificates. Read again when it changes.",
     ).optional(),

@@ -47,6 +47,8 @@ const POLL_MS = 200;
 const SETTLE_MS = 4000;
 /** A running server that was added is connected by then. */
 const CONNECT_MS = 3000;
+/** One with a new address has to learn of it first. */
+const MOVE_MS = 10_000;
 /** Octets of a file whose difference is shown. */
 const SHOWN_MAX = 16 * 1024 * 1024;
 
@@ -164,17 +166,23 @@ export function runMembership(
     const { terminal } = context;
     const removed = address === null;
     const author = terminal.user();
+    const known = address ? await ask(context, { kind: "fleet" }) : null;
+    const before = known?.members.find((one) => one.name === name && name !== known.name);
     await ask(context, { kind: "server", name, address: address ?? "", removed, author });
     const since = Date.now();
     for (;;) {
       const { members, revision } = await ask(context, { kind: "fleet" });
       const member = members.find((one) => one.name === name);
-      const role = member?.role ?? null;
+      // For a moment the connection to its former address is still open.
+      const isFormer =
+        before !== undefined && before.address !== "" && member?.since === before.since;
+      const role = isFormer ? "unreachable" : (member?.role ?? null);
       const progress = member && progressOf(member, revision);
       const isMember = role === "leader" || role === "follower" || role === "member";
       const isDone = removed ? role === null : isMember && progress !== "pending";
       // An unreachable server may be started much later.
-      const waitMs = role === "unreachable" && !removed ? CONNECT_MS : WATCH_MS;
+      const waitMs =
+        role === "unreachable" && !removed ? (before ? MOVE_MS : CONNECT_MS) : WATCH_MS;
       if (!isDone && Date.now() < since + waitMs) {
         await pause(POLL_MS);
         continue;
@@ -183,6 +191,10 @@ export function runMembership(
       const lacks = !removed && isMember && progress !== "serves";
       if (context.json) terminal.out(jsonText({ server: name, role }));
       else if (!lacks) terminal.out(`${printable(serverText(name, removed, isDone))}\n`);
+      if (before && role === "unreachable") {
+        const text = `${name} does not answer at ${address}: start it, open that TCP port, or run \`azimuth move\` on it`;
+        terminal.err(`azimuth: warning: ${printable(text)}\n`);
+      }
       if (!lacks) return exitCodes.GOOD;
       const text = `${name} belongs to the cluster, but does not serve revision ${revision}`;
       terminal.err(`azimuth: ${printable([text, ...(member?.reasons ?? [])].join(": "))}\n`);

@@ -138,13 +138,22 @@ export function obstacleLines(cluster: ClusterDocument, revision: number): reado
   ];
 }
 
-function absenceLines({ absentSubscribers = [] }: ClusterDocument): readonly string[] {
-  return firstOf(
-    absentSubscribers.map(({ name, follows, revision, seenAt }) => {
-      const last = `it had revision ${revision} from ${follows} at ${seenAt.slice(0, 19)}Z`;
-      return `${name}: cannot be reached, and gets changes later (${last})`;
-    }),
+function absenceLines({
+  absentSubscribers = [],
+  shutOut = [],
+}: ClusterDocument): readonly string[] {
+  const refused = shutOut.map(
+    (name) =>
+      `${name}: is shut out since the recovery, and answers with old data. Stop it, or let it join again`,
   );
+  const absent = absentSubscribers.map(({ name, follows, revision, seenAt }) => {
+    const last =
+      follows === ""
+        ? "it has not connected since the recovery"
+        : `it had revision ${revision} from ${follows}`;
+    return `${name}: cannot be reached, and gets changes later (${last} at ${seenAt.slice(0, 19)}Z)`;
+  });
+  return firstOf([...refused, ...absent]);
 }
 
 function namesText(servers: readonly { readonly name: string }[]): string {

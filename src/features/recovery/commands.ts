@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands for a loss of data or of servers. They work on the files of this machine. */
 import { parseServer, type ServerAddress } from "../../resource/server-address.ts";
-import { must } from "../../terminal/checks.ts";
+import { must, serverAddressCheck } from "../../terminal/checks.ts";
 import {
   type Call,
   type Commands,
@@ -21,6 +21,8 @@ const STEP_MAX = 1_000_000_000;
 interface Options {
   readonly force?: true;
   readonly outside?: true;
+  readonly address?: string;
+  readonly from?: string;
   readonly dryRun?: true;
   readonly yes?: true;
   readonly serialsFrom?: string;
@@ -77,6 +79,16 @@ const verbs: readonly Verb[] = [
         flags: "--outside",
         doc: "Also write files outside the folders of the configuration and the state, at the paths that they had.",
       },
+      {
+        flags: "--address <address>",
+        check: serverAddressCheck,
+        doc: "The IP address of this machine, if the server had another one. See `azimuth move`.",
+      },
+      {
+        flags: "--from <address>",
+        check: serverAddressCheck,
+        doc: "With --address: the address that it replaces, if the server had several.",
+      },
       { flags: "--dry-run", doc: "Only check the backup, and show which answers would be lost." },
       ...serialRows(0),
       {
@@ -97,7 +109,7 @@ const verbs: readonly Verb[] = [
   {
     name: "fleet recover",
     summary: "make this server a cluster again, after the majority is lost",
-    doc: "Run it on one surviving server, or on one that was restored from a backup. It keeps its history, records and drains, removes the lost servers, and accepts changes again. Followers continue with it automatically.",
+    doc: "Run it on one surviving server, or on one that was restored from a backup. It keeps its history, records and drains, removes the lost servers, and accepts changes again. It lists the followers and tokens that it knows.",
     arguments: [],
     options: [
       { flags: "-y, --yes", doc: "Do not ask for confirmation." },
@@ -140,6 +152,8 @@ function backup(call: Call<Options>): Promise<Outcome> {
 function restore(call: Call<Options>): Promise<Outcome> {
   const { options } = call;
   return withConfig(call, undefined, async (path) => {
+    if (options.from && !options.address) return refuse(call, { error: "--from needs --address" });
+
     const { restoreBackup } = await import("./restore.ts");
     const isDryRun = options.dryRun === true;
     const result = await restoreBackup(pathOf(call, call.args[0]!), {
@@ -147,6 +161,8 @@ function restore(call: Call<Options>): Promise<Outcome> {
       config: path,
       overwrites: options.force === true,
       writesOutside: options.outside === true,
+      address: options.address,
+      from: options.from,
       isDryRun,
     });
     if ("error" in result) return refuse(call, result);

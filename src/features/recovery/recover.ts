@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth fleet recover`: the side of the command. The server does the work (../cluster/raft/recover.ts). */
+
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { loadConfig } from "../../config/load.ts";
@@ -13,8 +14,10 @@ import { printable } from "../../terminal/table.ts";
 import { isConfirmed } from "../../terminal/terminal.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
 import { askCluster } from "../cluster/client.ts";
+import { isMoving } from "../cluster/raft/moves.ts";
 import type { RecoveryPlan } from "../cluster/raft/recover.ts";
 import { lastRevisionIn } from "../cluster/saved-revisions.ts";
+import { readAccess } from "./access.ts";
 import { planSerials, type SerialOptions } from "./serials.ts";
 import { replacedFolders } from "./state-files.ts";
 import { planText, printWarnings, recoveredText } from "./text.ts";
@@ -60,11 +63,11 @@ export async function runRecover(context: VerbContext, options: RecoverOptions):
     const { term } = (await clusterAt(socket)) ?? { term: 0 };
     const made = planOf(context, await askCluster(socket, { ...question, order }));
     if (typeof made === "number") return made;
-    const error = await untilServed(socket, made, term);
+    const error = await untilServed(stateFolder, made, term);
     if (error !== "") return refuse(context, { error });
-    if (!json) terminal.out(recoveredText(made));
+    if (!json) terminal.out(recoveredText(made, readAccess(stateFolder)));
   }
-  if (json) terminal.out(jsonText(document));
+  if (json) terminal.out(jsonText({ ...document, ...readAccess(stateFolder) }));
   return exitCodes.GOOD;
 }
 
@@ -90,15 +93,19 @@ async function clusterAt(socket: string): Promise<ClusterDocument | null> {
 }
 
 /** Why the new cluster does not work; "" as soon as it does. `before`: the term of the old one. */
-async function untilServed(socket: string, plan: RecoveryPlan, before: number): Promise<string> {
+async function untilServed(
+  stateFolder: string,
+  plan: RecoveryPlan,
+  before: number,
+): Promise<string> {
   const { name, revision } = plan;
   let reason = "it does not answer";
   for (const end = Date.now() + SERVED_MS; Date.now() < end; await pause(POLL_MS)) {
-    const cluster = await clusterAt(socket);
+    const cluster = await clusterAt(join(stateFolder, CONTROL_SOCKET_NAME));
     const own = cluster?.members.find((one) => one.name === name);
     if (!cluster || !own) continue;
     reason = cluster.trouble || `it does not serve revision ${revision} yet`;
-    if (cluster.trouble !== "" || cluster.term <= before) continue;
+    if (cluster.trouble !== "" || cluster.term <= before || isMoving(stateFolder, name)) continue;
     const progress = revision === 0 ? "serves" : progressOf(own, revision);
     if (progress === "serves") return "";
     if (progress === "refuses") {

@@ -14,6 +14,7 @@ import { basename, dirname, join, resolve } from "node:path";
 import type { Fault } from "../../base/faults.ts";
 import { listText } from "../../base/list-text.ts";
 import { reasonOf } from "../../base/reason.ts";
+import { textOf } from "../../base/text.ts";
 import { loadConfig } from "../../config/load.ts";
 import { stateFolderOf, stateOption } from "../../config/node/written.ts";
 import { CONTROL_SOCKET_NAME } from "../../http/socket.ts";
@@ -25,6 +26,12 @@ import { makeFolder } from "../../system/folder.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 import { claimFolder, serverIn } from "../../threads/claim.ts";
 import { showRevision } from "../cluster/saved-revisions.ts";
+import {
+  planRenumbering,
+  type Renumbering,
+  saveRenumbering,
+  warnOfMissingAddresses,
+} from "../setup/renumber.ts";
 import { type Access, NO_TOKENS, readAccess } from "./access.ts";
 import {
   BadArchive,
@@ -47,6 +54,9 @@ export interface RestoreOptions extends SerialOptions {
   readonly overwrites: boolean;
   /** Files may be written outside the folders of the configuration and the state. */
   readonly writesOutside: boolean;
+  /** As for `azimuth move`. */
+  readonly address?: string | undefined;
+  readonly from?: string | undefined;
   readonly isDryRun: boolean;
 }
 
@@ -62,6 +72,8 @@ export interface RestoreReport extends Access, Pick<Manifest, "name" | "madeAt" 
   readonly role: "single" | "member" | "follower" | null;
   /** Files that the restored configuration needs, and this machine does not have. */
   readonly lacking: readonly string[];
+  /** What a new address changes, for people. */
+  readonly moved: readonly string[];
   readonly warnings: readonly string[];
   readonly faults: readonly Fault[];
 }
@@ -75,11 +87,18 @@ export async function restoreBackup(
   options: RestoreOptions,
 ): Promise<RestoreReport | Refusal> {
   try {
-    const { manifest, placement, skipped } = await inspect(archive, options);
+    const { manifest, placement, skipped, text } = await inspect(archive, options);
     const error = obstacleOf(placement, options);
     if (error !== "") return { error: `nothing was restored: ${error}` };
     const { name, madeAt, version } = manifest;
+    const move =
+      options.address === undefined
+        ? null
+        : await planRenumbering(text, name, options.address, options.from);
+    // The errors of a configuration that cannot be parsed are reported below.
+    const missing = await warnOfMissingAddresses(move?.text ?? text, name).catch(() => []);
     const about = {
+      moved: move?.lines ?? [],
       name,
       madeAt,
       version,
@@ -101,8 +120,12 @@ export async function restoreBackup(
     ]);
     const done: Partial<RestoreReport> = options.isDryRun
       ? {}
-      : await restore(archive, placement, options);
-    return { ...report, ...done, warnings: [...harms, ...skipped, ...(done.warnings ?? [])] };
+      : await restore(archive, placement, options, move);
+    return {
+      ...report,
+      ...done,
+      warnings: [...harms, ...skipped, ...missing, ...(done.warnings ?? [])],
+    };
   } catch (error) {
     if (!(error instanceof BadArchive)) return { error: reasonOf(error) };
     return { error: `nothing was restored from ${archive}: ${error.message}` };
@@ -119,7 +142,8 @@ async function inspect(archive: string, options: RestoreOptions) {
   });
   const own = members.find((one) => one.area !== "outside" && isConfig(one, manifest));
   if (own === undefined) throw new BadArchive("it has no configuration");
-  const stateFolder = resolve(dirname(config), await archivedState(archive, own));
+  const octets = await readMember(archive, own);
+  const stateFolder = resolve(dirname(config), stateOption(own.path, octets));
   const folders = { config: dirname(config), state: stateFolder, outside: "/" };
   const hasAudit = namesIn(stateFolder).some(isAuditLog);
   const targets = new Map<string, string>();
@@ -149,7 +173,7 @@ async function inspect(archive: string, options: RestoreOptions) {
     digests: manifest.digests,
     folders: manifest.folders ?? {},
   };
-  return { manifest, placement, skipped };
+  return { manifest, placement, skipped, text: textOf(octets) };
 }
 
 function findReasonToSkip(
@@ -173,14 +197,13 @@ function needsOutside(name: string, file: string, options: RestoreOptions): bool
 const isConfig = ({ area, path }: Member, { config }: Manifest): boolean =>
   area === "config" && path === basename(config);
 
-/** `node.state` as it is written, whatever errors the rest of the file has. */
-async function archivedState(archive: string, own: Member): Promise<string> {
+async function readMember(archive: string, own: Member): Promise<Uint8Array> {
   let octets: Uint8Array = new Uint8Array();
   await readArchive(archive, async (member, content) => {
     if (memberName(member) === memberName(own)) octets = await contentOf(content);
     else for await (const _ of content);
   });
-  return stateOption(own.path, octets);
+  return octets;
 }
 
 function digestAt(file: string): string | null {
@@ -213,6 +236,7 @@ async function restore(
   archive: string,
   placement: Placement,
   options: RestoreOptions,
+  move: Renumbering | null,
 ): Promise<Partial<RestoreReport>> {
   const { stateFolder } = placement;
   const earlierOwner = ownerOf(stateFolder);
@@ -225,7 +249,9 @@ async function restore(
       const mark = join(stateFolder, RESTORED_NAME);
       if (!existsSync(mark)) writeFileSync(mark, "", { flag: "wx" });
       await showRevision(stateFolder);
-      return { replaced, ...readAccess(stateFolder), ...(await adjust(options)) };
+      const adjusted = await adjust(options);
+      const moved = move && adjusted.role ? saveRenumbering(options.config, move) : [];
+      return { replaced, moved, ...readAccess(stateFolder), ...adjusted };
     } finally {
       giveToOwner(stateFolder, earlierOwner ?? owner);
     }
@@ -239,7 +265,10 @@ async function adjust(options: RestoreOptions): Promise<Partial<RestoreReport>> 
   const loading = { defaultCountryFile: defaultCountryFile(), served: true };
   const { value, faults } = loadConfig(options.config, loading);
   if (value === null) {
-    return { faults, warnings: ["the configuration has errors, so no serial was compared"] };
+    const warnings = ["the configuration has errors, so no serial was compared"];
+    if (options.address)
+      warnings.push("the address is unchanged: correct the errors, and run `azimuth move`");
+    return { faults, warnings };
   }
   const { cluster, stateFolder } = value.node;
   const lacking = [...new Set(listLackingFiles(options.config, value))];

@@ -10,7 +10,7 @@ import { KEYS_FOLDER } from "../../keys/key-folder.ts";
 /** The files and folders that a backup takes as they are. The store and `cluster` need more care. */
 const COPIED = [
   /^(updates|updates\.taken|unmerged|zones|identity|cluster\.joined)$/,
-  /^(forced|delays|challenges|catalogs|latencies|regulars)\.json$/,
+  /^(forced|delays|challenges|catalogs|latencies|regulars|followers|moves)\.json$/,
   /^builtin\.mmdb(\.json|\.previous)?$/,
   /^api\.(crt|key)$/,
   /^store\.replaced(\.\d+)?\.db$/,

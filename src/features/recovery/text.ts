@@ -38,11 +38,13 @@ export function restoreText(report: RestoreReport, isDryRun: boolean): string {
   const { name, madeAt, config, stateFolder, files, replaced, raised, role } = report;
   const what = `The backup of ${name} from ${madeAt}`;
   const where = `${count(files, "file")} for ${config} and ${stateFolder}`;
-  if (isDryRun) return linesText([`${what} is complete. It would write ${where}.`]);
+  if (isDryRun)
+    return linesText([`${what} is complete. It would write ${where}.`, ...report.moved]);
   return linesText([
     `${what} is restored: ${where}.`,
     replaced !== null && `What was there before is in ${replaced}.`,
     raised > 0 && `The serial is raised in ${count(raised, "zone")}.`,
+    ...report.moved,
     ...listAccessLines(report),
     role !== null && NEXT_STEPS[role],
     report.lacking.length > 0 && `The server still needs ${listText(report.lacking, NAMED_MAX)}.`,
@@ -70,9 +72,14 @@ export function planText(plan: RecoveryPlan, raised: number): string {
   ]);
 }
 
-export function recoveredText({ name, lost }: RecoveryPlan): string {
+export function recoveredText({ name, lost, followers }: RecoveryPlan, access: Access): string {
   return linesText([
     `${name} accepts changes again.`,
+    followers !== undefined &&
+      `Known followers: ${listText(followers, NAMED_MAX) || "none"}. Any other that joined by token has to join again.`,
+    Boolean(followers?.length) &&
+      `If ${name} has a new address, run \`azimuth move ADDRESS --of ${name}\` on each.`,
+    ...listAccessLines(access),
     lost.length > 0 &&
       "To add a former voter, move the folder cluster out of its state folder. Then use `azimuth invite`, or `azimuth fleet add` with your own certificates.",
   ]);

@@ -2,22 +2,26 @@
 /** Where a new server listens, and whether it can. */
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { isIPv6 } from "node:net";
+import { connect, isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
-import { lastAddress, listenText } from "../../config/listen.ts";
+import { lastAddress, listenText, type PeerAddress } from "../../config/listen.ts";
 import type { NodeConfig } from "../../config/node.ts";
 import { claimAddresses, whyMissing } from "../../threads/claim.ts";
 
 const CLUSTER_PORT = 5301;
+const CONNECT_MS = 5000;
 
-export function splitAddress(text: string): { readonly host: string; readonly port: number } {
-  const [, host = text, port = CLUSTER_PORT] = /^(\[.*\]|[^:]*)(?::(\d+))?$/.exec(text) ?? [];
+export function splitAddress(
+  text: string,
+  usualPort = CLUSTER_PORT,
+): { readonly host: string; readonly port: number } {
+  const [, host = text, port = usualPort] = /^(\[.*\]|[^:]*)(?::(\d+))?$/.exec(text) ?? [];
   return { host: host.replace(/^\[|\]$/g, ""), port: Number(port) };
 }
 
 /** As the roster has it. Throws if others could not connect to it. */
-export function voterAddress(text: string): string {
-  const { host, port } = splitAddress(text);
+export function voterAddress(text: string, usualPort = CLUSTER_PORT): string {
+  const { host, port } = splitAddress(text, usualPort);
   const address = lastAddress(`${isIPv6(host) ? `[${host}]` : host}:${port}`);
   if (address === null || address.every || port === 0)
     throw new Error(`${text} is not an address that others can reach: use --address 192.0.2.53`);
@@ -45,6 +49,23 @@ export async function usualAddress(): Promise<string> {
     return own?.address ?? "127.0.0.1";
   } finally {
     socket.close();
+  }
+}
+
+export const hasPort = (text: string): boolean => splitAddress(text, -1).port !== -1;
+
+/** A shell would take the brackets of an IPv6 address for a pattern. */
+export const quoteAddress = (text: string): string => (text.includes("[") ? `'${text}'` : text);
+
+export async function canConnect({ address: host, port }: PeerAddress): Promise<boolean> {
+  const socket = connect({ host, port, signal: AbortSignal.timeout(CONNECT_MS) });
+  try {
+    await once(socket, "connect");
+    return true;
+  } catch {
+    return false;
+  } finally {
+    socket.on("error", () => {}).destroy();
   }
 }
 

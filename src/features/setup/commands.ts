@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands that set up a server and a cluster. They work on this machine. */
 import { parseListen } from "../../config/listen.ts";
-import { durationCheck, must } from "../../terminal/checks.ts";
+import { durationCheck, must, serverAddressCheck } from "../../terminal/checks.ts";
 import {
   type Call,
   type Commands,
@@ -18,6 +18,7 @@ import type { SetupOptions } from "./site.ts";
 const own = {
   runInit: lazy(async () => (await import("./init.ts")).runInit),
   runInvite: lazy(async () => (await import("./invite.ts")).runInvite),
+  runMove: lazy(async () => (await import("./move.ts")).runMove),
   runJoin: lazy(async () => (await import("./join.ts")).runJoin),
 };
 
@@ -25,7 +26,7 @@ export type SetupActions = typeof own;
 
 const address: OptionRow = {
   flags: "--address <address>",
-  doc: "IP address at which the other servers reach this voter, with a TCP port if that is not 5301. Default: the address that this machine sends from.",
+  doc: "IP address at which others reach this server: behind NAT, the public one. For a voter, with a TCP port if that is not 5301. Default: the address that this machine sends from.",
 };
 
 const ofNewServer: readonly OptionRow[] = [
@@ -43,6 +44,10 @@ const ofNewServer: readonly OptionRow[] = [
     doc: "Where to answer queries, separated by commas. Default: `*:53`, or `*:5300` for a user who may not use port 53.",
   },
   address,
+  {
+    flags: "--host-names <names>",
+    doc: "Host names of this server, separated by commas, for the certificate of the API, links and invitations.",
+  },
   {
     flags: "--api <address>",
     check: must(
@@ -145,6 +150,41 @@ const verbs: readonly Verb<SetupActions>[] = [
     ],
     run: (call: Call<SetupOptions, SetupActions>) =>
       attempt(call, () => call.actions.runJoin(call)),
+  },
+  {
+    name: "move",
+    summary: "give this server a new address",
+    doc: "Changes the address in the configuration, in the certificate of the API and in the cluster. A running server takes it up without a restart. It works for voters, followers and single servers, and can be repeated.",
+    arguments: [
+      {
+        name: "address",
+        required: true,
+        check: serverAddressCheck,
+        doc: "The new IP address: behind NAT, the public one. With a port if that of the cluster changes too.",
+      },
+    ],
+    options: [
+      {
+        flags: "--from <address>",
+        check: serverAddressCheck,
+        doc: "The address to stop listening on. Default: the one that this machine has lost.",
+      },
+      {
+        flags: "--of <name>",
+        doc: "Tell this server the new address of that voter or relay instead.",
+      },
+      config,
+    ],
+    negative: "the address is taken, or the servers cannot reach each other",
+    examples: [
+      { line: "azimuth move 192.0.2.64", doc: "on the server that has this address now" },
+      {
+        line: "azimuth move 192.0.2.64 --of ns1",
+        doc: "on a follower that has lost its only voter",
+      },
+    ],
+    run: (call: Call<SetupOptions, SetupActions>) =>
+      withConfig(call, undefined, (file) => attempt(call, () => call.actions.runMove(call, file))),
   },
 ];
 

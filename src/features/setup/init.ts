@@ -1,12 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth init`. */
-import { isLoopback, listenText } from "../../config/listen.ts";
+import { isIP } from "node:net";
+import { isLoopback, type ListenAddress, listenText } from "../../config/listen.ts";
+import { findOwnAddress } from "../../config/node/cluster.ts";
 import type { Call } from "../../terminal/command.ts";
 import { printable } from "../../terminal/table.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
-import { usualAddress } from "./addresses.ts";
+import { hasPort, isOwnAddress, quoteAddress, splitAddress, usualAddress } from "./addresses.ts";
 import { asFounder, invitation, invitationText } from "./invite.ts";
-import { findSite, type SetupOptions, type Site } from "./site.ts";
+import {
+  findSite,
+  listHostNames,
+  type SetupOptions,
+  type Site,
+  warn,
+  withPublicNames,
+} from "./site.ts";
 import { bringUp, logOf, prepare } from "./start.ts";
 
 const INVITED_MS = 3_600_000;
@@ -20,19 +29,30 @@ export async function runInit(call: Call<SetupOptions>): Promise<number> {
       : "`azimuth serve` runs it";
     throw new Error(`${site.file} exists already, and is left as it is: ${next}`);
   }
+  site = await withPublicNames(call, site, options.cluster === true);
   await prepare(call, site);
   if (options.cluster) site = await asFounder(site, options.address);
   await bringUp(call, site);
-  terminal.out(await summary(site));
+  terminal.out(await summary(call, site));
   if (site.start === "no") return exitCodes.GOOD;
   if (options.cluster)
-    terminal.out(`\n${invitationText("voter", await invitation(call, site, "voter", INVITED_MS))}`);
+    terminal.out(
+      `\n${invitationText(site, "voter", await invitation(call, site, "voter", INVITED_MS))}`,
+    );
   else terminal.out("\nNext: azimuth zone add example.org --nameservers ns1.example.net\n");
   return exitCodes.GOOD;
 }
 
-export async function summary(site: Site): Promise<string> {
+export async function summary(call: Call<SetupOptions>, site: Site): Promise<string> {
   const { name, listen, api } = site.loaded.node;
+  const { address } = call.options;
+  const advertised = findOwnAddress(site.loaded.node)?.address;
+  if (address !== undefined && advertised === undefined && hasPort(address))
+    warn(
+      call,
+      "the port of --address has no effect, because only a voter takes calls of other servers",
+    );
+
   const lines = [`Configuration  ${site.file}`];
   if (site.start === "no") lines.push(`Start it       azimuth serve ${site.file}`);
   else {
@@ -46,12 +66,32 @@ export async function summary(site: Site): Promise<string> {
     if (site.start === "background") lines.push(`Start again    azimuth serve ${site.file}`);
   }
   if (api) {
-    const place = api.every ? `${await usualAddress()}:${api.port}` : listenText(api);
-    const tunnel = `(from elsewhere: ssh -L ${api.port}:${place} ${name})`;
-    lines.push(
-      `Console        ${isLoopback(api) ? `http://${place}/ ${tunnel}` : `https://${place}/`}`,
-    );
+    const host = advertised ?? (address && splitAddress(address).host);
+    const links = await listConsoleLinks(site, api, host);
+    lines.push(...links.map((link) => `Console        ${link}`));
     lines.push("Sign in        with the token from `azimuth token add NAME --role admin`");
   }
   return lines.map((line) => `${printable(line)}\n`).join("");
+}
+
+/** `host`: where other machines reach this one, if that is known. */
+async function listConsoleLinks(
+  site: Site,
+  api: ListenAddress,
+  host: string | undefined,
+): Promise<readonly string[]> {
+  const names = listHostNames(site);
+  if (isLoopback(api)) {
+    const tunnel = quoteAddress(`${api.port}:${listenText(api)}`);
+    return [
+      `http://${listenText(api)}/ (from elsewhere: ssh -L ${tunnel} ${names[0] ?? host ?? site.loaded.node.name})`,
+    ];
+  }
+
+  const isPublic = host !== undefined && isIP(host) !== 0 && !(await isOwnAddress(host));
+  const first = api.every || isPublic ? (host ?? (await usualAddress())) : api.address;
+  return Array.from(
+    new Set([first, ...names]),
+    (address) => `https://${listenText({ address, port: api.port })}/`,
+  );
 }

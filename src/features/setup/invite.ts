@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth invite`, and the step from a single server to a cluster of one. */
+
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
+import { isIP } from "node:net";
 import { join } from "node:path";
+import { listenText } from "../../config/listen.ts";
 import { parseDuration } from "../../control/forced-order.ts";
-import type { ClusterDocument } from "../../revision/documents.ts";
 import type { Member, Role } from "../../store/member-rows.ts";
 import type { Call } from "../../terminal/command.ts";
 import { jsonText } from "../../terminal/context.ts";
@@ -17,13 +19,23 @@ import { isIssued } from "../cluster/identity/files.ts";
 import { membersText } from "../cluster/identity/roster.ts";
 import {
   isOwnAddress,
+  quoteAddress,
   requireFree,
   splitAddress,
   usualAddress,
   voterAddress,
 } from "./addresses.ts";
-import { findSite, type SetupOptions, type Site, saveIdentity, withCluster } from "./site.ts";
-import { bringUp, isRunning, prepare, runVerb, socketOf, waitFor } from "./start.ts";
+import { moveServer } from "./move.ts";
+import {
+  findSite,
+  listHostNames,
+  type SetupOptions,
+  type Site,
+  saveIdentity,
+  warn,
+  withCluster,
+} from "./site.ts";
+import { bringUp, isRunning, prepare, readFleet, runVerb, socketOf, waitFor } from "./start.ts";
 
 export async function runInvite(call: Call<SetupOptions>, file: string): Promise<number> {
   const { terminal, options, json } = call;
@@ -38,7 +50,13 @@ export async function runInvite(call: Call<SetupOptions>, file: string): Promise
     terminal.err(`azimuth: ${printable(`no server runs in ${stateFolder}: start it first`)}\n`);
     return exitCodes.UNREACHABLE;
   }
+  if (options.quiet && json) warn(call, "--quiet has no effect with --json");
   if (options.revoke) {
+    if (call.args[0] || options.address || options.quiet || options.expires !== "1h")
+      warn(
+        call,
+        "--revoke ends all tokens: a role, --address, --expires and --quiet have no effect",
+      );
     const revoked = cluster ? await ask(site, { kind: "revoke-invitations" }) : 0;
     terminal.out(json ? jsonText({ revoked }) : `Join tokens revoked: ${revoked}.\n`);
     return exitCodes.GOOD;
@@ -52,12 +70,35 @@ export async function runInvite(call: Call<SetupOptions>, file: string): Promise
   // Also after a command that was interrupted between the two steps.
   if (!cluster || (isRunning(site) && !existsSync(join(stateFolder, "cluster"))))
     await bringUp(call, site);
-  const invited = await invitation(call, site, role, parseDuration(options.expires!)!);
+  const address =
+    cluster && options.address ? await takeAddress(call, site, options.address) : null;
+  const made = await invitation(call, site, role, parseDuration(options.expires!)!);
+  const invited = { ...made, address: address ?? made.address };
   if (!cluster)
     terminal.err("This server is now a cluster of one. Edits of its files need `azimuth apply`.\n");
   if (json) terminal.out(jsonText({ role, ...invited }));
-  else terminal.out(options.quiet ? `${invited.token}\n` : invitationText(role, invited));
+  else terminal.out(options.quiet ? `${invited.token}\n` : invitationText(site, role, invited));
   return exitCodes.GOOD;
+}
+
+/** --address on a voter. It moves a founder that nobody has joined yet; other servers may rely on the present address. */
+async function takeAddress(call: Call<SetupOptions>, site: Site, wanted: string): Promise<string> {
+  const { name } = site.loaded.node;
+  const fleet = await readFleet(site);
+  if (typeof fleet === "string") throw new Error(fleet);
+
+  const present = fleet.members.find((member) => member.name === name)?.address ?? "";
+  const { host, port } = splitAddress(wanted, splitAddress(present).port);
+  const address = listenText({ address: host, port });
+  if (address === present) return address;
+
+  const isAlone =
+    fleet.members.length === 1 && !fleet.subscribers?.length && !fleet.absentSubscribers?.length;
+  if (isAlone && isIP(host) && isRunning(site))
+    await moveServer(call, site, address, (line) => call.terminal.err(`${printable(line)}\n`));
+  else
+    warn(call, `after joining, servers call ${name} at ${present}: \`azimuth move\` changes that`);
+  return address;
 }
 
 export function requireIssued({ loaded: { node } }: Site): void {
@@ -108,9 +149,8 @@ export async function invitation(
 ): Promise<Invited> {
   let revision = 0;
   const trouble = await waitFor(async () => {
-    const reply = await askCluster(socketOf(site), { kind: "fleet" });
-    if (reply.kind !== "answer") return reply.detail;
-    const fleet = reply.value as ClusterDocument;
+    const fleet = await readFleet(site);
+    if (typeof fleet === "string") return fleet;
     ({ revision } = fleet);
     return revision === 0 ? fleet.trouble : "";
   });
@@ -129,8 +169,16 @@ export async function invitation(
   return (await ask(site, { kind: "invite", role, lifetimeMs })) as Invited;
 }
 
-export function invitationText(role: Role, { address, token, expiresMs }: Invited): string {
+export function invitationText(
+  site: Site,
+  role: Role,
+  { address, token, expiresMs }: Invited,
+): string {
   const until = `${new Date(expiresMs).toISOString().slice(0, 16).replace("T", " ")} UTC`;
-  const place = address.includes("[") ? `'${address}'` : address;
-  return `To add a ${role}, run this on it before ${until}:\n\n  azimuth join ${place} ${token}\n`;
+  const { port } = splitAddress(address);
+  const named = listHostNames(site)
+    .map((name) => `${name}:${port}`)
+    .join(" or ");
+  const hint = named === "" ? "" : `\nIn place of the address you can write ${named}.\n`;
+  return `To add a ${role}, run this on it before ${until}:\n\n  azimuth join ${quoteAddress(address)} ${token}\n${hint}`;
 }

@@ -1,24 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth join`. The key is kept from the first attempt, so the cluster knows a repeated one for the same server. */
+
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
-import { createServer } from "node:net";
+import { createServer, isIP } from "node:net";
 import { join } from "node:path";
 import { reasonOf } from "../../base/reason.ts";
 import { listenText } from "../../config/listen.ts";
-import type { ClusterDocument } from "../../revision/documents.ts";
-import { progressOf } from "../../revision/progress.ts";
-import type { Role } from "../../store/member-rows.ts";
+import { findOwnAddress } from "../../config/node/cluster.ts";
+import { conditionOf, progressOf } from "../../revision/progress.ts";
+import type { Member, Role } from "../../store/member-rows.ts";
 import type { Call } from "../../terminal/command.ts";
 import { request } from "../../terminal/request.ts";
 import { printable } from "../../terminal/table.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
-import { askCluster } from "../cluster/client.ts";
 import { askVoter, NO_VOTER, Refused, type Voter } from "../cluster/identity/caller.ts";
 import { makeKey, publicKeyOf } from "../cluster/identity/certificates.ts";
 import { identityPath, readIdentity } from "../cluster/identity/files.ts";
-import { membersText } from "../cluster/identity/roster.ts";
+import { membersText, votersIn } from "../cluster/identity/roster.ts";
 import {
   clusterIdOf,
   invitationId,
@@ -28,7 +28,14 @@ import {
   SERVER_NAME,
   secretHash,
 } from "../cluster/identity/token.ts";
-import { isOwnAddress, requireFree, splitAddress, voterAddress } from "./addresses.ts";
+import {
+  canConnect,
+  isOwnAddress,
+  quoteAddress,
+  requireFree,
+  splitAddress,
+  voterAddress,
+} from "./addresses.ts";
 import { summary } from "./init.ts";
 import { requireIssued, requireNoCluster } from "./invite.ts";
 import {
@@ -37,9 +44,20 @@ import {
   type SetupOptions,
   type Site,
   saveIdentity,
+  warn,
   withCluster,
+  withPublicNames,
 } from "./site.ts";
-import { bringUp, isRunning, logOf, prepare, socketOf, waitFor } from "./start.ts";
+import {
+  announceDelay,
+  bringUp,
+  isRunning,
+  logOf,
+  prepare,
+  readFleet,
+  socketOf,
+  waitFor,
+} from "./start.ts";
 
 export async function runJoin(call: Call<SetupOptions>): Promise<number> {
   const { terminal, options } = call;
@@ -47,7 +65,7 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
   const token = parseToken(text === "-" ? readFileSync(0, "utf8") : text);
   if (token === null)
     throw new Error("that is not a whole join token: `azimuth invite` on a voter prints one");
-  const found = await findSite(call);
+  const found = await withPublicNames(call, await findSite(call), token.role === "voter");
   const name = options.name ?? found.loaded.node.name;
   refuseSite(found, token, name, options);
   refuseOptions(call, found);
@@ -71,6 +89,10 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
     .finally(close);
   const { members, ...texts } = welcome;
   const own = members.find((one) => one.name === name)!;
+  await requireVoter(call, found, voter, members);
+  if (options.address !== undefined && own.address !== address)
+    warn(call, `${name} keeps its address ${own.address}: \`azimuth move\` changes it`);
+
   const site = await withCluster(found, own, members);
   const { certificate, caKey, signingSecret } = texts;
   saveIdentity(site, {
@@ -85,8 +107,11 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
   await bringUp(call, site);
   if (site.start !== "no" && terminal.errIsTerminal)
     terminal.err("Waiting until it is up to date…\n");
+  const goesOn = async (): Promise<boolean> => announceDelay(call, await isCatchingUp(site));
   const lack =
-    site.start === "no" ? "" : await waitFor(() => lackOf(call, site, token.role, version));
+    site.start === "no"
+      ? ""
+      : await waitFor(() => lackOf(call, site, token.role, version), { goesOn });
   if (lack !== "")
     throw new Error(
       `${name} has joined and keeps trying, but ${lack}. See \`azimuth fleet\` and ${logOf(site)}`,
@@ -95,14 +120,38 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
     site.start === "no"
       ? `joins as a ${token.role} when it starts`
       : `has joined as a ${token.role}, and is up to date`;
-  terminal.out(`${printable(`${name} ${state}.`)}\n${await summary(site)}`);
+  terminal.out(`${printable(`${name} ${state}.`)}\n${await summary(call, site)}`);
   return exitCodes.GOOD;
 }
 
+/** The address on the command line serves only to join. Behind NAT a voter may advertise another, private one. */
+async function requireVoter(
+  call: Call,
+  site: Site,
+  asked: Required<Voter>,
+  members: readonly Member[],
+): Promise<void> {
+  const place = listenText({ address: asked.host, port: asked.port });
+  const voter = members.find(({ key }) => key === asked.key);
+  if (voter === undefined || voter.address === place) return;
+  const reached = await Promise.all(votersIn(members).map(({ address }) => canConnect(address)));
+  if (reached.includes(true)) return;
+
+  const remedy = `azimuth move ${isIP(asked.host) ? quoteAddress(place) : "ADDRESS"}`;
+  const text = `${voter.name} advertises ${voter.address}, which this machine cannot reach: run \`${remedy}\` on ${voter.name}, and repeat this`;
+  // It may be started elsewhere, or follow a relay.
+  if (site.start === "no" || site.loaded.node.cluster) warn(call, text);
+  else throw new Error(text);
+}
+
+async function isCatchingUp(site: Site): Promise<boolean> {
+  const fleet = await readFleet(site);
+  return typeof fleet !== "string" && conditionOf(fleet) !== "unsound";
+}
+
 function addressIn({ loaded: { node } }: Site): string | undefined {
-  const servers = node.cluster && "servers" in node.cluster ? node.cluster.servers : [];
-  const own = servers.find(({ name }) => name === node.name);
-  return own && listenText(own.address);
+  const own = findOwnAddress(node);
+  return own && listenText(own);
 }
 
 function refuseSite(site: Site, token: JoinToken, name: string, options: SetupOptions): void {
@@ -182,9 +231,9 @@ async function listenAt(address: string): Promise<() => Promise<unknown>> {
 /** "" when it serves what the cluster has. `version`: the least of the store. */
 async function lackOf(call: Call, site: Site, role: Role, version: number): Promise<string> {
   const socketPath = socketOf(site);
-  const reply = await askCluster(socketPath, { kind: "fleet" });
-  if (reply.kind !== "answer") return reply.detail;
-  const { name, members, revision, trouble, following } = reply.value as ClusterDocument;
+  const fleet = await readFleet(site);
+  if (typeof fleet === "string") return fleet;
+  const { name, members, revision, trouble, following } = fleet;
   if (trouble !== "") return trouble;
   const own = members.find((one) => one.name === name);
   if (role === "voter" && own?.role !== "leader" && own?.role !== "follower")

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The configuration and the state folder of this machine: as they are, and with a cluster. */
+
 import { chownSync, existsSync, readFileSync, statSync } from "node:fs";
+import { isIP } from "node:net";
 import { hostname } from "node:os";
 import { dirname, resolve } from "node:path";
 import { stringify } from "yaml";
@@ -15,6 +17,7 @@ import type { Member } from "../../store/member-rows.ts";
 import { defaultCountryFile } from "../../system/default-country.ts";
 import { makeFolder } from "../../system/folder.ts";
 import { type Call, pathOf } from "../../terminal/command.ts";
+import { printable } from "../../terminal/table.ts";
 import { type IdentityFile, identityPath, writeIdentity } from "../cluster/identity/files.ts";
 import { votersIn } from "../cluster/identity/roster.ts";
 import { editYaml } from "../export/yaml-edit.ts";
@@ -25,6 +28,9 @@ export interface SetupOptions {
   readonly name?: string;
   readonly listen?: string;
   readonly address?: string;
+  readonly hostNames?: string;
+  readonly from?: string;
+  readonly of?: string;
   readonly api?: string;
   readonly state?: string;
   readonly start?: Site["start"];
@@ -72,7 +78,7 @@ export async function findSite(call: Call<SetupOptions>, file?: string): Promise
     before !== null && canonicalText(parseYaml(path, before).value) === canonicalText(OF_PACKAGE);
   const isNew = before === null || (isOfPackage && file === undefined);
   const text = isNew ? await newText(call, path) : textOf(before);
-  return { file: path, before, isNew, text, loaded: load(path, text), start };
+  return { file: path, before, isNew, text, loaded: loadText(path, text), start };
 }
 
 async function newText(call: Call<SetupOptions>, file: string): Promise<string> {
@@ -109,7 +115,7 @@ export function refuseOptions(call: Call<SetupOptions>, site: Site): void {
 }
 
 /** Throws the first error. */
-function load(file: string, text: string): Loaded {
+export function loadText(file: string, text: string): Loaded {
   const options = { defaultCountryFile: defaultCountryFile() };
   const { value, faults } = loadConfigText(file, Buffer.from(text), options);
   if (value === null) throw new Error(faultText(errorsOf(faults)[0]!));
@@ -150,7 +156,7 @@ export async function withCluster(
   // A server that joins gets the other sections from its cluster.
   const isJoining = site.isNew && members.length > 1;
   const text = editYaml(site.text, raw, { ...(!isJoining && raw), node: next });
-  return { ...site, text, loaded: load(site.file, text) };
+  return { ...site, text, loaded: loadText(site.file, text) };
 }
 
 /** Makes the state folder, for the user that the server will run as. */
@@ -164,18 +170,54 @@ export function makeState({ loaded, start, file }: Site): void {
   if (user !== null) chownSync(folder, user.uid, user.gid);
 }
 
-/** As the owner of the state folder: so the server can read them, and root follows no link that it has put there. */
+/**
+ * Adds --host-names to the certificate of the API, and a public --address. The server finds that of a voter in
+ * `node.cluster`.
+ */
+export async function withPublicNames(
+  { options }: Call<SetupOptions>,
+  site: Site,
+  isVoter: boolean,
+): Promise<Site> {
+  const names = options.hostNames?.split(",").map((name) => name.trim()) ?? [];
+  const { host } = splitAddress(options.address ?? "");
+  if (!isVoter && host !== "" && !(isIP(host) && (await isOwnAddress(host)))) names.push(host);
+  if (names.length === 0) return site;
+
+  const raw = parseYaml(site.file, Buffer.from(site.text)).value as Written;
+  const node = (raw["node"] ?? {}) as Written;
+  const apiAccess = {
+    ...(node["apiAccess"] as Written | undefined),
+    names: [...new Set([...(site.loaded.node.apiAccess?.names ?? []), ...names])],
+  };
+  const text = editYaml(site.text, raw, { ...raw, node: { ...node, apiAccess } });
+  return { ...site, text, loaded: loadText(site.file, text) };
+}
+
+export function listHostNames({ loaded }: Site): readonly string[] {
+  return (loaded.node.apiAccess?.names ?? []).filter((name) => !isIP(name));
+}
+
+export function warn({ terminal }: Call, text: string): void {
+  terminal.err(`azimuth: warning: ${printable(text)}\n`);
+}
+
 export function saveIdentity({ loaded }: Site, texts: Parameters<typeof writeIdentity>[1]): void {
   const { stateFolder } = loaded.node;
+  actAsOwner(stateFolder, () => writeIdentity(stateFolder, texts));
+}
+
+/** So the server can read what is written, and root follows no link that the server has put into its folder. */
+export function actAsOwner(stateFolder: string, write: () => void): void {
   const { uid, gid } = statSync(stateFolder);
   if (!isRoot() || uid === 0) {
-    writeIdentity(stateFolder, texts);
+    write();
     return;
   }
   process.setegid!(gid);
   process.seteuid!(uid);
   try {
-    writeIdentity(stateFolder, texts);
+    write();
   } finally {
     process.seteuid!(0);
     process.setegid!(process.getgid!());

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Writes the configuration of a site, and has a server run with it. If that fails, the file is as before. */
-import { type ChildProcess, execFile, spawn } from "node:child_process";
+
+import { type ChildProcess, execFile, spawn, spawnSync } from "node:child_process";
 import {
   accessSync,
   closeSync,
@@ -14,18 +15,25 @@ import {
 import { dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { CONTROL_SOCKET_NAME } from "../../http/socket.ts";
+import { type ClusterDocument } from "../../revision/documents.ts";
 import { beginFile } from "../../state/write-file.ts";
 import { LOG_NAME } from "../../telemetry/log-file.ts";
 import type { Call } from "../../terminal/command.ts";
 import { request } from "../../terminal/request.ts";
 import { serverIn } from "../../threads/claim.ts";
+import { askCluster } from "../cluster/client.ts";
 import { requirePorts } from "./addresses.ts";
 import { makeState, type Site } from "./site.ts";
 import { hasUnit, planUnits, startService, stopService } from "./systemd.ts";
 
 /** Milliseconds. */
 const WAIT_MS = 60_000;
+/** For a server that is slow, and has not failed. */
+const SLOW_MS = 600_000;
 const POLL_MS = 100;
+
+/** The server may still come up, so it keeps its configuration. */
+class StillStarting extends Error {}
 
 export const socketOf = ({ loaded }: Site): string =>
   join(loaded.node.stateFolder, CONTROL_SOCKET_NAME);
@@ -51,17 +59,22 @@ export async function bringUp(call: Call, site: Site): Promise<void> {
   if (isChange) writeConfig(file, Buffer.from(text), before !== null);
   if (site.start === "no") return;
   try {
-    if (isRunning(site) && !(site.isNew && site.start === "service"))
-      await runVerb(call, "upgrade", "--config", file);
+    if (isRunning(site) && !(site.isNew && site.start === "service")) await handOver(call, site);
     else await start(call, site);
   } catch (error) {
+    if (error instanceof StillStarting) throw error;
     if (before === null) rmSync(file);
     else if (isChange) writeConfig(file, before, true);
     throw error;
   }
 }
 
-function writeConfig(file: string, octets: Uint8Array, exists: boolean): void {
+/** Puts a changed section `node` into force without losing a query. */
+export function handOver(call: Call, { file }: Site): Promise<void> {
+  return runVerb(call, "upgrade", "--wait", String(SLOW_MS / 1000), "--config", file);
+}
+
+export function writeConfig(file: string, octets: Uint8Array, exists: boolean): void {
   const path = exists ? realpathSync(file) : file;
   const writer = beginFile(path, 0o644);
   try {
@@ -78,16 +91,38 @@ async function start(call: Call, site: Site): Promise<void> {
   const earlier = serverIn(site.loaded.node.stateFolder);
   const child = site.start === "service" ? null : startInBackground(call, site);
   if (child === null) startService(call.actions.program);
-  const reason = await waitFor(async () => {
-    if (child !== null && child.exitCode !== null) throw new Error(lastWords(site));
-    const server = serverIn(site.loaded.node.stateFolder);
-    const reply = await request({ ...call, socketPath: socketOf(site) }, "/api/v1/status");
-    return server !== earlier && reply.kind === "document" ? "" : "it does not answer";
-  });
+  const isAlive = (): boolean =>
+    child === null ? isServiceAlive() : (child.exitCode ?? child.signalCode) === null;
+  const reason = await waitFor(
+    async () => {
+      if (child !== null && !isAlive()) throw new Error(lastWords(site));
+      const server = serverIn(site.loaded.node.stateFolder);
+      const reply = await request({ ...call, socketPath: socketOf(site) }, "/api/v1/status");
+      return server !== earlier && reply.kind === "document" ? "" : "it does not answer";
+    },
+    { goesOn: () => announceDelay(call, isAlive()) },
+  );
   if (reason === "") return;
+
+  if (isAlive())
+    throw new StillStarting(
+      `the server is still starting, and keeps its configuration: see \`azimuth status\` and ${logOf(site)}`,
+    );
   if (child === null) stopService();
-  else child.kill();
   throw new Error(`the server has not started: see ${logOf(site)}`);
+}
+
+/** False if it has failed, also if systemd has started it again since. */
+function isServiceAlive(): boolean {
+  const { stdout } = spawnSync("systemctl", ["show", "--property=MainPID,NRestarts", "azimuth"], {
+    encoding: "utf8",
+  });
+  return /^MainPID=[1-9]/m.test(stdout) && /^NRestarts=0$/m.test(stdout);
+}
+
+export function announceDelay({ terminal }: Call, isWorking: boolean): boolean {
+  if (isWorking) terminal.err("Still waiting for the server. It goes on if you interrupt this.\n");
+  return isWorking;
 }
 
 function startInBackground({ actions: { program } }: Call, site: Site): ChildProcess {
@@ -113,12 +148,32 @@ function lastWords(site: Site): string {
   return `the server has not started: ${line.replace(/^azimuth: /, "") || `see ${logOf(site)}`}`;
 }
 
+interface Patience {
+  readonly waitMs?: number;
+  /** Asked after each `waitMs`: whether the server is only slow. */
+  readonly goesOn?: () => boolean | Promise<boolean>;
+}
+
 /** `lack` gives what is still missing, or "". So does the result. */
-export async function waitFor(lack: () => Promise<string>): Promise<string> {
-  for (const end = performance.now() + WAIT_MS; ; await pause(POLL_MS)) {
+export async function waitFor(
+  lack: () => Promise<string>,
+  { waitMs = WAIT_MS, goesOn }: Patience = {},
+): Promise<string> {
+  const begin = performance.now();
+  for (let end = begin + waitMs; ; await pause(POLL_MS)) {
     const reason = await lack();
-    if (reason === "" || performance.now() > end) return reason;
+    if (reason === "") return "";
+    if (performance.now() <= end) continue;
+
+    if (performance.now() > begin + SLOW_MS || !(await goesOn?.())) return reason;
+    end = performance.now() + waitMs;
   }
+}
+
+/** The cluster as this server sees it, or why it does not tell. */
+export async function readFleet(site: Site): Promise<ClusterDocument | string> {
+  const reply = await askCluster(socketOf(site), { kind: "fleet" });
+  return reply.kind === "answer" ? (reply.value as ClusterDocument) : reply.detail;
 }
 
 /** Another command of this program. Rejects with its last line. */

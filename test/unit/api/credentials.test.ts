@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { createApiCredentials } from "../../../src/api/credentials.ts";
 import { NO_ACCESS } from "../../../src/config/node/api.ts";
-import { makeSelfSigned } from "../../../src/net/self-signed.ts";
+import { coversName, makeSelfSigned } from "../../../src/net/self-signed.ts";
 
 function open(t: TestContext) {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-credentials-"));
@@ -102,4 +102,17 @@ test("a client certificate has its rights", (t) => {
   const rights = [{ zones: ["example.org"] }];
   credentials.read({ ...NO_ACCESS, clients: [{ name: "shop", role: "operate", rights }] });
   assert.deepEqual(credentials.ofCertificate(["shop"])?.rights, rights);
+});
+
+test("a new name replaces the server's own certificate, once", (t) => {
+  const { make } = open(t);
+  const names = ["ns1.example.org", "2001:DB8::53", "203.0.113.53"];
+  const [first, second] = [make(), make()];
+  first.read(undefined);
+
+  first.read({ ...NO_ACCESS, names });
+  for (const name of names) assert.ok(coversName(first.tls().cert as Buffer, name), name);
+
+  second.read({ ...NO_ACCESS, names });
+  assert.deepEqual(second.certificate(), first.certificate());
 });

@@ -21,6 +21,7 @@ test("a node without options is a node with defaults", () => {
     apiAccess: {
       clients: {},
       loopbackRole: "operate",
+      names: [],
       requestsPerSecond: 100,
       tokens: {},
       withoutToken: "nothing",

@@ -31,5 +31,7 @@ test("history and drains stay, the files in force become a revision, and a rollo
   assert.deepEqual([currentRevision(after.revisions)!.tree, stagedRevision(after)], ["t1", null]);
   assert.equal(after.revisions[1]!.rollout!.percent, 0);
   assert.deepEqual([after.index, after.recoveredTerm, after.forced], [700, 50, forced]);
-  assert.deepEqual(after.servers, [{ ...lost[0], removed: true, author: "ops", atMs: 2 }]);
+  assert.deepEqual(after.servers, [
+    { ...lost[0], removed: true, isLost: true, author: "ops", atMs: 2 },
+  ]);
 });

@@ -20,6 +20,10 @@ const WITHDRAWAL_SHOWN_MS = 3_600_000;
 
 const SILENT = warned("no-leader", ["the thread of the cluster does not answer"]);
 
+/** A thread that has failed leaves only its message. */
+const classifyTrouble = (text: string) =>
+  text.includes("cannot listen on ") ? "cluster-port" : "no-leader";
+
 export function watchFleet(
   host: Host,
   ask: (question: ClusterQuestion) => Promise<ClusterReply>,
@@ -31,7 +35,8 @@ export function watchFleet(
     askedAt = host.now();
     const [fleet, rollout] = await Promise.all([ask({ kind: "fleet" }), ask({ kind: "rollout" })]);
     asking = null;
-    if (fleet.kind !== "answer") return void (last = warned("no-leader", [fleet.detail]));
+    if (fleet.kind !== "answer")
+      return void (last = warned(classifyTrouble(fleet.detail), [fleet.detail]));
     const cluster = fleet.value as ClusterDocument;
     const own = ownOf(host);
     const staged = rollout.kind === "answer" ? (rollout.value as RolloutDocument) : null;
@@ -79,7 +84,13 @@ const FIRST_CONTACT_MS = 10_000;
 
 export function* fleetSymptoms(cluster: ClusterDocument, own: Own): Generator<Symptom> {
   const { name, members, subscribers = [], absentSubscribers = [], following, trouble } = cluster;
-  yield* warned(following ? "not-following" : "no-leader", trouble === "" ? [] : [trouble]);
+  yield* warned(
+    following ? "not-following" : classifyTrouble(trouble),
+    trouble === "" ? [] : [trouble],
+  );
+  for (const subject of cluster.shutOut ?? []) {
+    yield { kind: "server-shut-out", subject, details: ["the cluster was recovered without it"] };
+  }
   const reached = members.filter(({ role }) => role !== "unreachable");
   for (const { name: subject, address, since, reasons } of members.filter(
     (one) => !reached.includes(one),
@@ -91,7 +102,11 @@ export function* fleetSymptoms(cluster: ClusterDocument, own: Own): Generator<Sy
     yield { kind: "server-unreachable", subject, details, sinceMs };
   }
   for (const { name: subject, follows, revision, seenAt } of absentSubscribers) {
-    const details = [`it had revision ${revision} from ${follows}`];
+    const details = [
+      follows === ""
+        ? "it has not connected since the recovery"
+        : `it had revision ${revision} from ${follows}`,
+    ];
     yield { kind: "follower-absent", subject, details, sinceMs: Date.parse(seenAt) };
   }
   const { inForce: revision = cluster.revision, reasons = [], report } = following ?? {};

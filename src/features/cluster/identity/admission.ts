@@ -98,8 +98,12 @@ function outdated(e: Enrolling): Member[] {
     // Until Raft has let it go, its vote may be needed.
     if (role === "voter" && !isRemoved && !inRaft.has(name) && wasRemoved(e, member))
       return struckOff(member);
-    if (server && (isPending || listenText(server.address) !== member.address))
-      return { ...admitted, address: listenText(server.address), generation: generation + 1 };
+    if (server && listenText(server.address) !== member.address) {
+      // By the clock: after a restore, followers may have a later generation than the backup.
+      const next = Math.max(generation + 1, Math.floor(Date.now() / 1000));
+      return { ...admitted, address: listenText(server.address), generation: next };
+    }
+    if (server && isPending) return { ...admitted, generation: generation + 1 };
     return (stored.get(name) ?? 0) < generation ? member : [];
   });
 }

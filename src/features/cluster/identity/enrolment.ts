@@ -66,6 +66,9 @@ export async function answerInvite(e: Enrolling, question: InviteQuestion): Prom
     e.log.info({ count }, "join tokens were revoked");
     return count;
   }
+  const { portTrouble } = e.view();
+  if (portTrouble) throw new Error(portTrouble);
+
   const { role, lifetimeMs } = question;
   const token = makeToken(role, readIdentity(e.stateFolder, "ca"));
   const expiresMs = Date.now() + lifetimeMs;
@@ -140,7 +143,7 @@ async function welcome(e: Enrolling, join: Join): Promise<Welcome> {
   e.roster.read(e.reader());
   let member = memberFor(e, join);
   createPublicKey({ key: Buffer.from(join.key, "base64"), type: "spki", format: "der" });
-  if (member.role === "voter") await callBack(e, member.address);
+  if (member.role === "voter") await callBack(e, member);
   const secrets = member.role === "voter" ? secretsOf(e) : {};
   const certificate = await certify(e.stateFolder, member);
   await writeRows(e, () => {
@@ -209,7 +212,7 @@ function memberFor(e: Enrolling, join: Join): Member {
 }
 
 /** A voter that the others cannot reach would never get a vote. It listens there while it asks. */
-async function callBack({ name }: Enrolling, text: string): Promise<void> {
+async function callBack({ name }: Enrolling, { address: text, isPending }: Member): Promise<void> {
   const { address: host = "", port = 0, every = true } = lastAddress(text) ?? {};
   if (every || port === 0) throw new Error(`${text} is not an address that others can reach`);
   const socket = connect({ host, port, signal: AbortSignal.timeout(CALL_BACK_MS) });
@@ -217,7 +220,7 @@ async function callBack({ name }: Enrolling, text: string): Promise<void> {
     await once(socket, "connect");
   } catch {
     throw new Error(
-      `${name} cannot reach this server at ${text}: open that TCP port, or use --address`,
+      `${name} cannot reach this server at ${text}: open that TCP port, or use ${isPending ? "--address" : "`azimuth move`"}`,
     );
   } finally {
     socket.on("error", () => {}).destroy();

@@ -9,7 +9,7 @@
  */
 import type { X509Certificate } from "node:crypto";
 import { reasonOf } from "../../../base/reason.ts";
-import { lastAddress, type NamedAddress } from "../../../config/listen.ts";
+import { type NamedAddress, peerAddress } from "../../../config/listen.ts";
 import type { ClusterConfig } from "../../../config/node/cluster.ts";
 import { decodeRow, MEMBERS_SCOPE, type Member } from "../../../store/member-rows.ts";
 import type { StoreReader } from "../../../store/reader.ts";
@@ -39,7 +39,7 @@ export const membersText = (members: Iterable<Member>): string =>
 
 export function votersIn(members: Iterable<Member>): NamedAddress[] {
   return [...members].flatMap(({ name, role, isRemoved, isPending, address: text }) => {
-    const address = role === "voter" && !isRemoved && !isPending ? lastAddress(text) : null;
+    const address = role === "voter" && !isRemoved && !isPending ? peerAddress(text) : null;
     return address === null ? [] : { name, address };
   });
 }

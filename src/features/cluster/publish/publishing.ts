@@ -46,6 +46,8 @@ export interface Publishing extends StatePublisher {
   /** Those of this server. */
   followers(): readonly FollowerStatus[];
   absent(): readonly AbsentFollower[];
+  /** Changes name this follower as absent, until it connects. */
+  miss(name: string): void;
   readonly count: FollowerBoard["count"];
   readonly survey: FollowerBoard["survey"];
   /** Adds those of all servers that can be reached. */
@@ -63,7 +65,7 @@ export interface PublishingOptions
 export function createPublishing(options: PublishingOptions): Publishing {
   const { name, files, store, log, lead, tick, sendAll } = options;
   const absences = openAbsences(options, () => board.statuses());
-  const { board, feed } = createStorePublishing(options, absences);
+  const { board, feed, miss } = createStorePublishing(options, absences);
   const sign = createSigner(name, files);
   const sendRevision = createRevisionNotifier(store, sign, board);
   /** The latest table as long as no follower needs it: a signature takes longer than the table. */
@@ -100,6 +102,7 @@ export function createPublishing(options: PublishingOptions): Publishing {
     estimate(octets) {
       estimate = octets;
     },
+    miss,
     followers: board.statuses,
     absent: () => absences.absent(board.statuses()),
     count: board.count,

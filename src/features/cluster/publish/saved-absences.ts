@@ -12,6 +12,8 @@ import { type Absences, createAbsences } from "./absences.ts";
 /** A new name is written at once, and the times this often. A write that has failed is repeated then. Milliseconds. */
 const SAVE_MS = 60_000;
 
+const FILE_NAME = "followers.json";
+
 export interface SavedAbsences extends Absences {
   close(): void;
 }
@@ -26,7 +28,7 @@ export function openAbsences(
   { stateFolder, log, isRemoved }: SavedAbsencesOptions,
   connected: () => readonly FollowerStatus[],
 ): SavedAbsences {
-  const file = join(stateFolder, "followers.json");
+  const file = join(stateFolder, FILE_NAME);
   const absences = createAbsences(isRemoved, readSaved(file, log));
   let written = existsSync(file) ? "" : "[]";
   let trouble = "";
@@ -53,6 +55,16 @@ export function openAbsences(
     },
     close: () => clearInterval(timer),
   };
+}
+
+/** For a recovery: each counts as absent until it connects, or one that never does would go unnoticed. */
+export async function expectFollowers(
+  stateFolder: string,
+  names: readonly string[],
+): Promise<void> {
+  const seenAt = new Date().toISOString();
+  const absent = names.map((name): AbsentFollower => ({ name, follows: "", revision: 0, seenAt }));
+  await writeSynced(join(stateFolder, FILE_NAME), JSON.stringify(absent));
 }
 
 function readSaved(file: string, log: Pick<Log, "warn">): AbsentFollower[] {

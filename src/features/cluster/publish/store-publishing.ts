@@ -54,7 +54,7 @@ export function createStorePublishing(
     onFollowerLoad,
   }: StorePublishingOptions,
   absences: Pick<Absences, "seen" | "absent">,
-): { readonly board: FollowerBoard; readonly feed: StoreFeed } {
+): { readonly board: FollowerBoard; readonly feed: StoreFeed; miss(name: string): void } {
   let last = NO_FOLLOWERS;
   const onProgress = paced(() => {
     const next = board.progress(departures.absent());
@@ -86,5 +86,5 @@ export function createStorePublishing(
   const feed = createStoreFeed({ source: storeFile, sign, board, log });
   storeFile.onChange(departures.search);
   departures.expect(absences.absent([]));
-  return { board, feed };
+  return { board, feed, miss: (follower) => departures.left([{ name: follower }]) };
 }

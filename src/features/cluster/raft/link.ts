@@ -12,9 +12,17 @@ import { keyIn, NOT_LISTED, type Roster } from "../identity/roster.ts";
 import { everySecond } from "../thread/pulse.ts";
 import type { ClusterServer } from "./servers.ts";
 
+/** Earlier versions ignore both. */
+export interface Greeting {
+  /** The new address of the caller (moves.ts). */
+  readonly movedTo?: string;
+  /** The caller takes no calls, and only asks for the status (C4 of peers.ts). */
+  readonly isDeaf?: true;
+}
+
 /** The messages between servers. */
 export type Frame =
-  | { readonly kind: "hello"; readonly protocol: number; readonly name: string }
+  | ({ readonly kind: "hello"; readonly protocol: number; readonly name: string } & Greeting)
   | { readonly kind: "raft"; readonly message: Message }
   | { readonly kind: "ask"; readonly id: number; readonly question: unknown }
   /** A question that needs no answer. Earlier versions ignore it. */
@@ -58,6 +66,7 @@ export interface LinkOptions {
   readonly name: string;
   /** The question that is asked every second (C3 of peers.ts). */
   readonly statusQuestion: unknown;
+  readonly greeting?: () => Greeting;
   /** Throws what is wrong with the certificate. */
   readonly context: () => SecureContext;
   readonly roster?: Roster | undefined;
@@ -98,7 +107,8 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
   let trouble = "";
 
   const gone = (): void => {
-    onStatus(name, null);
+    // Another link to that server may have replaced this one.
+    if (!isClosed) onStatus(name, null);
     pending.settleAll({ value: null, error: unreachable });
   };
   const ask = (question: unknown): Promise<unknown> =>
@@ -138,7 +148,12 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
       own.setTimeout(0);
       socket = own;
       trouble = "";
-      sendFrame(own, { kind: "hello", protocol: PROTOCOL, name: options.name } satisfies Frame);
+      sendFrame(own, {
+        kind: "hello",
+        protocol: PROTOCOL,
+        name: options.name,
+        ...options.greeting?.(),
+      } satisfies Frame);
       poll();
       const isSilent = watchSilence(own);
       stopPolling = everySecond(() => (isSilent() ? own.destroy() : poll()));

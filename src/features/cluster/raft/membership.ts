@@ -14,7 +14,7 @@ import { checkServerOptions } from "./servers.ts";
 
 /** Begins the cluster if that is this server's part, or has the leader admit new servers. */
 export function checkMembers(driver: Driver, view: ClusterView, now: number): void {
-  if (historyTrouble(view) !== "") return;
+  if (historyTrouble(view) !== "" || view.portTrouble) return;
   const { name, servers, state, raft, own, statuses } = view;
   const others = servers.filter((one) => one.name !== name);
   const present = [own.id, ...[...statuses.values()].map(({ id }) => id)];

@@ -13,6 +13,8 @@
  *       an older one is accepted. Founding a cluster depends on this (run.ts).
  *   C3  A server is asked for its status every second. One that does not answer counts as
  *       unreachable, even if its connection is open.
+ *   C4  A server that cannot listen only asks for statuses, which tell it its new address. It may be a
+ *       backup that was restored on a spare machine, and must not displace the original by C2.
  */
 import { checkServerIdentity, createServer, type SecureContext, type TLSSocket } from "node:tls";
 import type { RaftCluster } from "../../../config/node/cluster.ts";
@@ -28,13 +30,16 @@ import {
   createLink,
   FRAME_MAX,
   type Frame,
+  type Greeting,
   type Link,
   type LinkOptions,
   PROTOCOL,
   SILENCE_MS,
   watchSilence,
 } from "./link.ts";
+import { createPorts, type Listener } from "./ports.ts";
 import type { ClusterServer } from "./servers.ts";
+import type { RefusedCaller } from "./shut-out.ts";
 
 /** More than servers and followers have, and few enough for strangers who never finish a handshake. */
 const CALLERS_MAX = 256 + FOLLOWERS_MAX;
@@ -58,6 +63,8 @@ export interface Peers {
   readonly troubles: ReadonlyMap<string, string>;
   /** Servers that do not take this one for one of theirs. */
   readonly refusedBy: ReadonlySet<string>;
+  /** Why this server takes no calls; "" if it does. */
+  portTrouble(): string;
   close(): Promise<void>;
 }
 
@@ -67,6 +74,13 @@ export interface PeersOptions extends Pick<LinkOptions, "name" | "statusQuestion
   readonly onEnrol?: ((socket: TLSSocket) => void) | undefined;
   /** A voter of the roster has called, and was refused as a stranger. */
   readonly onNewVoter?: (name: string) => void;
+  /** A caller with a valid certificate was refused. */
+  readonly onRefusedCaller?: (caller: RefusedCaller) => void;
+  /** The new address of this server, and that of a caller (moves.ts). */
+  readonly movedTo?: () => string | undefined;
+  readonly onMoved?: (name: string, address: string) => void;
+  /** Gets each new result of `portTrouble`. */
+  readonly onPortTrouble?: (trouble: string) => void;
   readonly onMessage: (message: Message) => void;
   /** A server of the cluster has opened a connection. */
   readonly onCall?: (name: string) => void;
@@ -86,7 +100,7 @@ export type ListenerOptions = Omit<PeersOptions, "cluster" | "statusQuestion" | 
   readonly cluster: WithRoster<Pick<RaftCluster, "listen">>;
 };
 
-/** Rejects if the certificate cannot be used, or the address cannot be had. */
+/** Rejects if the certificate cannot be used. */
 export async function openPeers(options: PeersOptions): Promise<Peers> {
   const { cluster, name } = options;
   const authorities = createAuthorities();
@@ -112,7 +126,24 @@ export async function openPeers(options: PeersOptions): Promise<Peers> {
     links.get(caller)?.callNow();
     options.onCall?.(caller);
   };
-  const server = await listen(context, { ...options, onCall }, (caller) => links.has(caller));
+  const callers = new Map<string, TLSSocket>();
+  const listenAt = (address: RaftCluster["listen"]): Promise<Listener> => {
+    const listening = { ...options, onCall, cluster: { ...cluster, listen: address } };
+    return listen(context, listening, (caller) => links.has(caller), callers);
+  };
+  const ports = createPorts(name, cluster, listenAt, (trouble) => {
+    options.onPortTrouble?.(trouble);
+    // The others need a new greeting.
+    const servers = Array.from(links.values(), (link) => link.server);
+    for (const link of [...links.values()]) drop(link);
+    follow(servers);
+  });
+  const greeting = (): Greeting => {
+    if (ports.trouble() !== "") return { isDeaf: true };
+    const movedTo = options.movedTo?.();
+    return movedTo === undefined ? {} : { movedTo };
+  };
+  const findLink = (to: string) => (ports.trouble() === "" ? links.get(to) : undefined);
   const drop = (link: Link): void => {
     links.delete(link.server.name);
     link.close();
@@ -134,31 +165,41 @@ export async function openPeers(options: PeersOptions): Promise<Peers> {
           ...options,
           roster: cluster.roster,
           context,
+          greeting,
           onStatus,
           onRefused,
           onTrouble,
         }),
       );
     }
-    server.dismissStrangers();
+    ports.dismissStrangers();
   };
+
+  await ports.update(cluster.servers);
   follow(cluster.servers);
   return {
     statuses,
     since,
     refusedBy,
     troubles,
-    follow,
-    send: (to, message) => links.get(to)?.send(message),
+    portTrouble: ports.trouble,
+    follow(servers) {
+      follow(servers);
+      void ports.update(servers);
+    },
+    send: (to, message) => findLink(to)?.send(message),
     ask: (to, question) =>
-      links.get(to)?.ask(question) ?? Promise.reject(new Error(`${to} is unknown`)),
-    tell: (to, question) => links.get(to)?.tell(question) ?? false,
+      findLink(to)?.ask(question) ?? Promise.reject(new Error(`${to} is unknown`)),
+    tell: (to, question) => findLink(to)?.tell(question) ?? false,
     askAll(question) {
-      for (const link of links.values()) link.ask(question).catch(() => {});
+      for (const to of links.keys())
+        findLink(to)
+          ?.ask(question)
+          .catch(() => {});
     },
     async close() {
       for (const link of links.values()) link.close();
-      await server.close();
+      await ports.close();
     },
   };
 }
@@ -188,19 +229,13 @@ function isSameAddress({ address: a }: ClusterServer, { address: b }: ClusterSer
   return a.address === b.address && a.port === b.port;
 }
 
-export interface Listener {
-  /** Ends connections of servers that are known no more. */
-  dismissStrangers(): void;
-  close(): Promise<void>;
-}
-
 /** Takes calls of the others. */
 export async function listen(
   context: () => SecureContext,
   options: ListenerOptions,
   isKnown: (name: string) => boolean,
+  callers = new Map<string, TLSSocket>(),
 ): Promise<Listener> {
-  const callers = new Map<string, TLSSocket>();
   /** All connections, and whether each is to end. */
   const sockets = new Map<TLSSocket, () => boolean>();
   const server = createServer({
@@ -226,14 +261,18 @@ export async function listen(
       options.onEnrol!(socket);
     }
   });
-  const stopPolling = everySecond(() => {
-    for (const [socket, isOver] of sockets) if (isOver()) socket.destroy();
-  });
   const { address: host, port, family } = options.cluster.listen;
   await new Promise<void>((resolve, reject) => {
     server.once("error", reject);
     server.listen({ host, port, ipv6Only: family === 6 && host !== "::" }, () => resolve());
-  }).catch((error) => refuseAddress({ host, port, family }, "TCP, node.cluster", error));
+  })
+    .catch((error) => refuseAddress({ host, port, family }, "TCP, node.cluster", error))
+    .catch((error: Error) => {
+      throw new Error(`${error.message}. \`azimuth move ADDRESS\` gives this server another one`);
+    });
+  const stopPolling = everySecond(() => {
+    for (const [socket, isOver] of sockets) if (isOver()) socket.destroy();
+  });
   return {
     dismissStrangers() {
       for (const [caller, socket] of callers) if (!isKnown(caller)) dismiss(socket, options);
@@ -274,18 +313,23 @@ function receiveCalls(
     const isItself = checkServerIdentity(frame.name, socket.getPeerCertificate()) === undefined;
     const key = keyIn(socket.getPeerX509Certificate());
     isListed = () => roster?.accepts(frame.name, key, frame.kind === "hello") ?? true;
+    const refused = { name: frame.name, key, isVoter: frame.kind === "hello" };
     if (frame.protocol !== PROTOCOL || frame.name === name || !isItself) socket.destroy();
     else if (frame.kind === "follow") {
+      if (!isListed()) options.onRefusedCaller?.(refused);
       follower = isListed() ? onFollower(socket, frame) : null;
       if (follower === null) socket.destroy();
     } else if (!isKnown(frame.name) || !isListed()) {
-      if (isListed()) options.onNewVoter?.(frame.name);
+      if (isListed() && !frame.isDeaf) options.onNewVoter?.(frame.name);
+      options.onRefusedCaller?.(refused);
       dismiss(socket, options);
     } else {
       caller = frame.name;
+      if (frame.isDeaf) return;
       // C2.
       callers.get(caller)?.destroy();
       callers.set(caller, socket);
+      if (typeof frame.movedTo === "string") options.onMoved?.(caller, frame.movedTo);
       onCall?.(caller);
     }
   };

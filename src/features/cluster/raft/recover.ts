@@ -13,6 +13,7 @@
  *       so a recovery that was interrupted can be repeated.
  *   X3  The new log has a new id, so no server of the old cluster has a history in common with it.
  */
+
 import { randomBytes } from "node:crypto";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -22,6 +23,9 @@ import { recoveredNumber, recoveredState } from "../../../revision/recovery.ts";
 import { type RaisedSerial, raiseSerials } from "../../../store/raise-serials.ts";
 import { openStoreReader } from "../../../store/reader.ts";
 import { openStoreWriter } from "../../../store/writer.ts";
+import { type Roster } from "../identity/roster.ts";
+import { type Publishing } from "../publish/publishing.ts";
+import { expectFollowers } from "../publish/saved-absences.ts";
 import { raisedVersion } from "../store/file.ts";
 import { writeMark } from "../store/mark.ts";
 import { type ClusterView, isOutsider, troubleOf } from "../thread/status.ts";
@@ -46,6 +50,8 @@ export interface RecoveryPlan {
   readonly revision: number;
   /** The servers that are removed. */
   readonly lost: readonly { readonly name: string; readonly address: string }[];
+  /** Those that the new cluster knows. Not given by earlier versions. */
+  readonly followers?: readonly string[];
 }
 
 export type Recovery = RecoveryPlan &
@@ -63,9 +69,22 @@ export function planRecovery(view: ClusterView, revisionMin: number): RecoveryPl
   return { name, lost, revision: recoveredNumber(state, revisionMin) };
 }
 
+export function listFollowers(
+  roster: Roster | undefined,
+  publishing: Publishing,
+): readonly string[] {
+  const followers = roster
+    ? [...roster.members.values()].filter(
+        ({ role, isRemoved }) => role === "follower" && !isRemoved,
+      )
+    : [...publishing.followers(), ...publishing.absent()];
+  return followers.map(({ name }) => name).sort();
+}
+
 function refusalOf(view: ClusterView): string {
   const { name, raft, own, servers, statuses, state } = view;
   if (view.diskTrouble) return `${name} cannot be recovered, because ${view.diskTrouble}`;
+  if (view.portTrouble) return view.portTrouble;
   const isLeftOut = view.refusedBy.size > 0 || !servers.some((one) => one.name === name);
   if (isLeftOut || isOutsider(view))
     return `the other servers continue without it: ${troubleOf(view)}`;
@@ -102,6 +121,7 @@ export async function beginAnew(stateFolder: string, recovery: Recovery): Promis
     recoveredState(store.state, { ...recovery, snapshot, atMs, request: incarnation }),
   );
   await store.show();
+  await expectFollowers(stateFolder, recovery.followers ?? []);
   await beginLogFile(logFolder, {
     incarnation,
     hardState: { term, vote: "" },

@@ -75,7 +75,7 @@ import {
   type PeerQuestion,
 } from "./peer-questions.ts";
 import { openPeers, type Peers } from "./peers.ts";
-import { beginAnew, CONNECTED_MS, planRecovery } from "./recover.ts";
+import { beginAnew, CONNECTED_MS, listFollowers, planRecovery } from "./recover.ts";
 import { createSubmitter, type Submitter } from "./submit.ts";
 
 /**
@@ -140,12 +140,18 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
     async planRecovery(revisionMin) {
       const waitMs = Math.min(view().startedAtMs + CONNECTED_MS - Date.now(), CONNECTED_MS);
       if (waitMs > 0) await pause(waitMs);
-      return planRecovery(view(), revisionMin);
+      const followers = listFollowers(data.cluster.roster, parts.publishing);
+      return { ...planRecovery(view(), revisionMin), followers };
     },
     startTimer: everySecond,
     poll() {
       const present = view();
       admission?.poll(peers);
+      if (driver.raft.leader !== "" && !present.portTrouble)
+        knowledge.moves.poll({
+          confirm: replica.confirm,
+          changeServer: services.changes.changeServer,
+        });
       peers.follow(knowledge.connected(present));
       knowledge.checkHistory(present);
       resumeIfLost(driver, present, savedAtStart, log);
@@ -299,17 +305,33 @@ interface Connecting extends Joins {
 }
 
 /** Listens to the other servers and to followers. */
-function connect(
+async function connect(
   { name, cluster }: Data,
   answering: Answering,
   { knowledge, publishing, install, log, catchUp, disk, notifier, admission, onEnrol }: Connecting,
 ): Promise<Peers> {
   const { driver } = answering;
-  return openPeers({
+  const peers: Peers = await openPeers({
     name,
     cluster,
     onEnrol,
     onNewVoter: (voter) => admission?.called(voter),
+    onRefusedCaller(caller) {
+      if (!knowledge.shutOut.add(caller)) return;
+      log.warn(
+        { server: caller.name },
+        "a server is shut out since the recovery, and has to join again",
+      );
+      if (!caller.isVoter) publishing.miss(caller.name);
+    },
+    movedTo: () => knowledge.moves.ownAddress(),
+    onMoved(voter, address) {
+      knowledge.moves.add(voter, address);
+      // At once: by way of the old address it could agree on a new one that nobody reaches.
+      peers.follow(knowledge.connected());
+    },
+    onPortTrouble: (text) =>
+      text === "" ? log.info("the port of the cluster is open") : log.error(text),
     onCall: driver.called,
     onLeft: driver.left,
     recoveredTerm: () => answering.store.state.recoveredTerm ?? 0,
@@ -333,6 +355,7 @@ function connect(
     },
     onTrouble: (to, text) => log.error(`no connection to ${to}: ${text}`),
   });
+  return peers;
 }
 
 /** The core, as the log on disk has left it. */

@@ -1,15 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Gathers what a server of a cluster knows of itself and of the others. */
+
 import type { RaftCluster } from "../../../config/node/cluster.ts";
 import { lastIndex } from "../../../raft/log.ts";
 import type { Raft } from "../../../raft/state.ts";
 import type { Message } from "../../../raft/types.ts";
 import type { ClusterState } from "../../../revision/changes.ts";
 import type { Log } from "../../../telemetry/log.ts";
+import { type WithRoster } from "../identity/roster.ts";
 import { type History, hasCaughtUp, historyOf, isForeign, mayElect } from "../raft/history.ts";
 import type { LogOrigin } from "../raft/log-origin.ts";
+import { Moves } from "../raft/moves.ts";
 import type { Peers } from "../raft/peers.ts";
 import { connectedServers, currentServers } from "../raft/servers.ts";
+import { createShutOut } from "../raft/shut-out.ts";
 import { openSuccession, type Succession } from "../raft/succession.ts";
 import type { Disk } from "./disk.ts";
 import {
@@ -28,7 +32,7 @@ const SUSPECT =
 export interface KnowledgeOptions {
   readonly name: string;
   readonly stateFolder: string;
-  readonly cluster: RaftCluster;
+  readonly cluster: WithRoster<RaftCluster>;
   readonly state: ClusterState;
   readonly raft: Raft;
   readonly origin: LogOrigin;
@@ -45,6 +49,8 @@ export function createKnowledge(options: KnowledgeOptions) {
   const { name, cluster, state, raft, origin, log } = options;
   const startedAtMs = Date.now();
   const succession = openSuccession(options.stateFolder, raft.log);
+  const moves = new Moves(options);
+  const shutOut = createShutOut(state, cluster.roster);
   let served: Served = { revision: 0, sinceMs: startedAtMs, reasons: [] };
   let logged = "";
   let hasMetMajority = false;
@@ -52,7 +58,11 @@ export function createKnowledge(options: KnowledgeOptions) {
   const own = () => {
     const { peers: _, ...measured } = options.present();
     const isMember = lastIndex(raft.log) > 0;
-    const ofState = { history: historyOf(raft, state), servers: state.servers };
+    const ofState = {
+      history: historyOf(raft, state),
+      servers: state.servers,
+      shutOut: shutOut.list(),
+    };
     const diskTrouble = options.disk.trouble();
     return { ...served, id: raft.id, isMember, diskTrouble, ...ofState, ...measured };
   };
@@ -67,6 +77,7 @@ export function createKnowledge(options: KnowledgeOptions) {
       ...sortOut(peers, status.history, state, succession),
       own: status,
       diskTrouble: status.diskTrouble,
+      portTrouble: peers?.portTrouble() ?? "",
       isSuspect: origin.isSuspect(),
       servers: currentServers(cluster.servers, state.servers),
       since: peers?.since ?? new Map(),
@@ -84,8 +95,11 @@ export function createKnowledge(options: KnowledgeOptions) {
     own,
     view,
     succession,
+    moves,
+    shutOut,
     /** The servers to connect to. */
-    connected: (now = view()) => connectedServers(cluster.servers, latestServers(now), raft),
+    connected: (now = view()) =>
+      moves.redirect(connectedServers(cluster.servers, latestServers(now), raft)),
     /** Whether a message may be sent or taken in. */
     passes(message: Message): boolean {
       if (succession.successor() !== "") return false;

@@ -98,6 +98,8 @@ export interface ServerStatus extends Served {
   readonly history?: History;
   /** The servers that operators have added and removed; not given by earlier versions. */
   readonly servers?: ClusterState["servers"];
+  /** See ../raft/shut-out.ts; not given by earlier versions. */
+  readonly shutOut?: readonly string[];
   /** Only with an etcd, where servers cannot ask each other. */
   readonly subscribers?: FollowerLists | null;
   /** Only with an etcd: its port for followers, where servers without keys get signed zones. */
@@ -126,6 +128,8 @@ export interface ClusterView {
   readonly successor?: string;
   /** Why this server cannot save changes; "" if it can. */
   readonly diskTrouble?: string;
+  /** Why this server takes no calls; "" if it does. */
+  readonly portTrouble?: string;
   /** The own log may lack what this server has confirmed. */
   readonly isSuspect: boolean;
   /** Since when each other one can be reached, or cannot. */
@@ -143,10 +147,22 @@ export function clusterDocument(view: ClusterView): ClusterDocument {
   const leader = raft.leader === "" ? "" : serverOf(raft.leader);
   // It takes changes when the first entry of its own is committed.
   const isReady = leader !== "" && termAt(raft.log, raft.commit) === raft.term;
-  const trouble = isReady && !isOutsider(view) && !view.diskTrouble ? "" : troubleOf(view);
+  const trouble =
+    isReady && !isOutsider(view) && !view.diskTrouble && !view.portTrouble ? "" : troubleOf(view);
   const revision = latestNumber(state, view.statuses);
   const rollout = rolloutOf(state);
-  return { name, leader, term: raft.term, revision, trouble, members, rollout };
+  const refused = [view.own, ...view.statuses.values()].flatMap((status) => status.shutOut ?? []);
+  const shutOut = [...new Set(refused)].filter((caller) => !view.statuses.has(caller)).sort();
+  return {
+    name,
+    leader,
+    term: raft.term,
+    revision,
+    trouble,
+    members,
+    rollout,
+    ...(shutOut.length > 0 && { shutOut }),
+  };
 }
 
 /** Of the latest revision. A server that cannot take it knows of it from the others. */
@@ -239,6 +255,7 @@ export function historyTrouble(view: ClusterView): string {
 
 /** Why there is no leader, and what that means. */
 export function troubleOf(view: ClusterView): string {
+  if (view.portTrouble) return view.portTrouble;
   const ofHistory = historyTrouble(view);
   if (ofHistory !== "") return ofHistory;
   const { name, servers, raft, refusedBy, statuses, state, troubles } = view;

@@ -138,7 +138,7 @@ test("fleet add and fleet remove report when they are done", async () => {
   const { actions } = cluster;
   const added = await run("fleet add ns4 192.0.2.4:5301 --socket s", actions);
   assert.deepEqual([added.code, added.out], [0, "ns4 has joined and is up to date.\n"]);
-  const [request] = cluster.asked;
+  const request = cluster.asked.find(({ kind }) => kind === "server");
   assert.deepEqual(request, {
     kind: "server",
     name: "ns4",

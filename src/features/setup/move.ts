@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: Apache-2.0
+/** `azimuth move`. The server's part is in ../cluster/raft/moves.ts. */
+import { listText } from "../../base/list-text.ts";
+import { listenText } from "../../config/listen.ts";
+import { findOwnAddress } from "../../config/node/cluster.ts";
+import type { Call } from "../../terminal/command.ts";
+import { printable } from "../../terminal/table.ts";
+import { exitCodes } from "../../terminal/verb-rows.ts";
+import { askCluster } from "../cluster/client.ts";
+import { isIssued } from "../cluster/identity/files.ts";
+import { membersText, openRoster } from "../cluster/identity/roster.ts";
+import { isMoving, saveMove } from "../cluster/raft/moves.ts";
+import {
+  canConnect,
+  isOwnAddress,
+  quoteAddress,
+  requireFree,
+  splitAddress,
+  voterAddress,
+} from "./addresses.ts";
+import {
+  NodeEditor,
+  planRenumbering,
+  type Renumbering,
+  saveRenumbering,
+  warnOfMissingAddresses,
+} from "./renumber.ts";
+import {
+  actAsOwner,
+  findSite,
+  loadText,
+  type SetupOptions,
+  type Site,
+  saveIdentity,
+  warn,
+} from "./site.ts";
+import { handOver, isRunning, readFleet, socketOf, waitFor, writeConfig } from "./start.ts";
+
+type Print = (line: string) => void;
+
+/** How long the only voter waits for its followers before it leaves its address. Milliseconds. */
+const FOLLOWERS_MS = 10_000;
+const NAMED_MAX = 10;
+const LATER = "This takes effect when the server starts.";
+
+export async function runMove(call: Call<SetupOptions>, file: string): Promise<number> {
+  const site = await findSite(call, file);
+  const print: Print = (line) => call.terminal.out(`${printable(line)}\n`);
+  const { of: name = site.loaded.node.name } = call.options;
+
+  if (name === site.loaded.node.name) await moveServer(call, site, call.args[0]!, print);
+  else await redirectToServer(call, site, name, print);
+  return exitCodes.GOOD;
+}
+
+export async function moveServer(
+  call: Call<SetupOptions>,
+  site: Site,
+  wanted: string,
+  print: Print,
+): Promise<void> {
+  const { name, stateFolder } = site.loaded.node;
+  const plan = await planRenumbering(site.text, name, wanted, call.options.from);
+  const { cluster } = loadText(site.file, plan.text).node;
+  const address = listenText(plan.address);
+  if (plan.isVoter) await requireUnused(site, plan);
+
+  const lines = saveRenumbering(site.file, plan);
+  for (const line of lines) print(line);
+  for (const text of await warnOfMissingAddresses(plan.text, name)) warn(call, text);
+  if (lines.length === 0 && !plan.isVoter)
+    return print(
+      `Nothing changes: ${name} has all addresses that it listens on. --from replaces one of them.`,
+    );
+  if (!isRunning(site)) return print(LATER);
+
+  const followers = plan.isVoter ? await tellFollowers(call, site, address) : [];
+  await restart(call, site);
+  const lack = !cluster
+    ? ""
+    : await waitFor(async () => {
+        const trouble = await findTrouble(site);
+        return trouble || (isMoving(stateFolder, name) ? "the cluster has not agreed" : "");
+      });
+  if (lack !== "") {
+    const remedy = plan.isVoter
+      ? `Open TCP ${address} to the other voters, or repeat this with another address`
+      : "See `azimuth fleet`";
+    throw new Error(
+      `${name} has the new address and keeps trying, but is cut off (${lack}). ${remedy}`,
+    );
+  }
+
+  const lost = await waitFor(() => findUnconnected(site, followers));
+  if (lost !== "")
+    throw new Error(
+      `${name} has moved, but misses ${lost}: open TCP ${address} to them. If that address is wrong, repeat this, and run \`azimuth move ADDRESS --of ${name}\` there`,
+    );
+
+  print(`${name} has moved to ${plan.isVoter ? address : plan.address.address}.`);
+  if (cluster && ("etcd" in cluster ? cluster.publish : cluster.listen))
+    print(
+      `On a server that does not find it, run: azimuth move ${quoteAddress(address)} --of ${name}`,
+    );
+}
+
+async function requireUnused(site: Site, { address }: Renumbering): Promise<void> {
+  const { node } = site.loaded;
+  const fleet = await readFleet(site);
+  const members = typeof fleet === "string" ? [] : fleet.members;
+  const holder = members.find((member) => member.address === listenText(address));
+  if (holder && holder.name !== node.name)
+    throw new Error(`${holder.name} has the address ${holder.address}: choose another`);
+
+  // This server may be the one that uses the port.
+  if (isRunning(site) && (holder || findOwnAddress(node)?.port === address.port)) return;
+  const host = (await isOwnAddress(address.address)) ? address.address : "0.0.0.0";
+  await requireFree("`azimuth move`", host, address.port);
+}
+
+/** No other voter could tell them afterwards. Returns their names. */
+async function tellFollowers({ terminal }: Call, site: Site, address: string): Promise<string[]> {
+  const { name, stateFolder, cluster } = site.loaded.node;
+  const before = await readFleet(site);
+  if (typeof before === "string" || before.members.length > 1 || !before.subscribers?.length)
+    return [];
+  if (!cluster || "etcd" in cluster || !isIssued(stateFolder, cluster.files)) return [];
+
+  await askCluster(socketOf(site), {
+    kind: "server",
+    name,
+    address,
+    removed: false,
+    author: terminal.user(),
+  });
+  await waitFor(
+    async () => {
+      if (openRoster(stateFolder).members.get(name)?.address !== address) return "it is not listed";
+      const fleet = await readFleet(site);
+      if (typeof fleet === "string") return fleet;
+
+      const version = fleet.members[0]?.store?.version ?? 0;
+      const isBehind = fleet.subscribers?.some(({ store }) => (store?.version ?? 0) < version);
+      return isBehind ? "a follower lacks it" : "";
+    },
+    { waitMs: FOLLOWERS_MS },
+  );
+  return before.subscribers.map((follower) => follower.name);
+}
+
+async function findUnconnected(site: Site, followers: readonly string[]): Promise<string> {
+  const fleet = await readFleet(site);
+  const connected = new Set(
+    typeof fleet === "string" ? [] : fleet.subscribers?.map(({ name }) => name),
+  );
+  return listText(
+    followers.filter((name) => !connected.has(name)),
+    NAMED_MAX,
+  );
+}
+
+/** Tells this server where another one is, if nobody else can. */
+async function redirectToServer(
+  call: Call<SetupOptions>,
+  site: Site,
+  name: string,
+  print: Print,
+): Promise<void> {
+  const { cluster, stateFolder, name: ownName } = site.loaded.node;
+  if (call.options.from !== undefined)
+    throw new Error("--from is for this server's own address: omit it with --of");
+  if (!cluster || "etcd" in cluster)
+    throw new Error(`${ownName} has no addresses of other servers: omit --of`);
+
+  const editor = new NodeEditor(site.text);
+  const paths = ["servers", "follow", "relays"]
+    .map((key) => ["cluster", key, name])
+    .filter((path) => editor.get(path) !== undefined);
+  const roster = isIssued(stateFolder, cluster.files) ? openRoster(stateFolder) : undefined;
+  const member = roster?.members.get(name);
+  const fleet = await readFleet(site);
+  const listed =
+    typeof fleet === "string" ? undefined : fleet.members.find((voter) => voter.name === name);
+  const former =
+    listed?.address || member?.address || paths.flatMap((path) => editor.list(path))[0];
+  if (!former) throw new Error(`${ownName} knows no voter or relay ${name}: see \`azimuth fleet\``);
+
+  const address = voterAddress(call.args[0]!, splitAddress(former).port);
+  const { host, port } = splitAddress(address);
+  if (isRunning(site) && !(await canConnect({ address: host, port })))
+    throw new Error(
+      `${name} does not answer at ${address}: run \`azimuth move\` there first, and open that TCP port`,
+    );
+
+  for (const path of paths) editor.set(path, address);
+  loadText(site.file, editor.text());
+  if (editor.lines.length > 0) writeConfig(site.file, Buffer.from(editor.text()), true);
+  if ("servers" in cluster) actAsOwner(stateFolder, () => saveMove(stateFolder, name, address));
+  else if (roster && member?.role === "voter") {
+    // With the same generation, so that the next row of the cluster replaces it.
+    const members = new Map(roster.members).set(name, { ...member, address });
+    saveIdentity(site, { members: membersText(members.values()) });
+  }
+  for (const line of editor.lines) print(line);
+  if (!isRunning(site)) return print(LATER);
+
+  await restart(call, site);
+  const lack = await waitFor(() => findTrouble(site));
+  if (lack !== "") throw new Error(`${ownName} calls ${name} at ${address}, but ${lack}`);
+  print(`${ownName} calls ${name} at ${address}, and is connected to its cluster.`);
+}
+
+async function restart(call: Call, site: Site): Promise<void> {
+  await handOver(call, site).catch((error: Error) => {
+    throw new Error(`the address is saved, but not in use (${error.message}): restart the server`);
+  });
+}
+
+async function findTrouble(site: Site): Promise<string> {
+  const fleet = await readFleet(site);
+  if (typeof fleet === "string") return fleet;
+  return fleet.trouble || (fleet.following?.server === null ? "it follows no server" : "");
+}

@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Changes the addresses in the files of this server, for `azimuth move` and `azimuth restore --address`. */
+import { existsSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { isLoopback, type ListenAddress, lastAddress, listenText } from "../../config/listen.ts";
+import { parseYaml } from "../../config/yaml.ts";
+import { contains, parseAddress, parsePrefix } from "../../geo/prefix.ts";
+import { API_CERTIFICATE_NAME, coversName } from "../../net/self-signed.ts";
+import { isMapping, type Written } from "../../resource/written.ts";
+import { saveMove } from "../cluster/raft/moves.ts";
+import { editYaml } from "../export/yaml-edit.ts";
+import { hasPort, isOwnAddress, splitAddress, usualAddress, voterAddress } from "./addresses.ts";
+import { actAsOwner, loadText } from "./site.ts";
+import { writeConfig } from "./start.ts";
+
+type Path = readonly string[];
+
+const CLUSTER_LISTEN = ["cluster", "listen"];
+/** The keys below `node` with addresses that the server binds. */
+const LISTENERS: readonly Path[] = [
+  ["listen"],
+  ["api"],
+  ["tls", "listen"],
+  ["tls", "listenHttps"],
+  ["proxy", "listen"],
+  ["proxy", "listenTls"],
+  ["proxy", "listenHttps"],
+  CLUSTER_LISTEN,
+];
+
+/** The section `node` of a configuration, and a line for each change of it. */
+export class NodeEditor {
+  readonly lines: string[] = [];
+  readonly #text: string;
+  readonly #before: Written;
+  #node: unknown;
+
+  constructor(text: string) {
+    const { value } = parseYaml("", Buffer.from(text));
+    if (!isMapping(value))
+      throw new Error("the configuration cannot be edited: change its addresses by hand");
+    this.#text = text;
+    this.#before = value;
+    this.#node = value["node"];
+  }
+
+  get(path: Path): unknown {
+    return path.reduce((value, key) => (isMapping(value) ? value[key] : undefined), this.#node);
+  }
+
+  list(path: Path): string[] {
+    return [this.get(path) ?? []].flat().map(String);
+  }
+
+  set(path: Path, value: string | readonly string[]): void {
+    if (String(this.get(path)) === String(value)) return;
+
+    const put = (parent: unknown, [key, ...rest]: Path): unknown => {
+      const mapping = isMapping(parent) ? parent : {};
+      return key === undefined ? value : { ...mapping, [key]: put(mapping[key], rest) };
+    };
+    this.#node = put(this.#node, path);
+    this.lines.push(`node.${path.join(".")}: ${[value].flat().join(", ")}`);
+  }
+
+  text(): string {
+    if (this.lines.length === 0) return this.#text;
+    return editYaml(this.#text, this.#before, { ...this.#before, node: this.#node });
+  }
+}
+
+export interface Renumbering {
+  readonly text: string;
+  /** What changes, for people. */
+  readonly lines: readonly string[];
+  readonly address: ListenAddress;
+  readonly isVoter: boolean;
+}
+
+/** Changes nothing. `from`: the former address, if the operator has named it. */
+export async function planRenumbering(
+  text: string,
+  name: string,
+  wanted: string,
+  from?: string,
+): Promise<Renumbering> {
+  const editor = new NodeEditor(text);
+  const entry = ["cluster", "servers", name];
+  const [advertised] = editor.list(entry);
+  const [bound] = editor.list(CLUSTER_LISTEN);
+  const former = advertised ?? bound;
+  if (former === undefined && hasPort(wanted))
+    throw new Error(`${name} has no port for a cluster: give the address without a port`);
+
+  const formerPort = splitAddress(former ?? "").port;
+  const address = lastAddress(voterAddress(wanted, formerPort))!;
+  const isOwn = await isOwnAddress(address.address);
+  if (!isOwn)
+    editor.lines.push(
+      `This machine does not have ${address.address}, so it counts as a public address of NAT.`,
+    );
+
+  const old = await findFormerHost(editor, address, advertised, from);
+  const isKept = old !== undefined && from === undefined && (await isOwnAddress(old));
+  if (old !== undefined && (isOwn || !isKept)) {
+    const host = isOwn ? address.address : await usualAddress();
+    for (const path of [...LISTENERS, ["anycast", "sites", name]])
+      replaceHost(editor, path, old, host, isKept);
+  }
+
+  if (advertised !== undefined) editor.set(entry, listenText(address));
+  else if (!isOwn) {
+    const names = ["apiAccess", "names"];
+    if (hasPublicCertificate(editor))
+      editor.set(names, [...new Set([...editor.list(names), address.address])]);
+  }
+
+  const [listen] = editor.list(CLUSTER_LISTEN);
+  if (listen === undefined) {
+    if (advertised !== undefined && !isOwn) editor.set(CLUSTER_LISTEN, `*:${address.port}`);
+  } else if (isOwn && !lastAddress(listen)?.every) editor.set(CLUSTER_LISTEN, listenText(address));
+  else if (isOwn || address.port !== formerPort)
+    editor.set(CLUSTER_LISTEN, listen.replace(/\d+$/, String(address.port)));
+
+  return { text: editor.text(), lines: editor.lines, address, isVoter: advertised !== undefined };
+}
+
+/** Other machines reach the API, and get the self-signed certificate. */
+function hasPublicCertificate(editor: NodeEditor): boolean {
+  const api = lastAddress(editor.list(["api"])[0] ?? "");
+  return api !== null && !isLoopback(api) && editor.get(["apiAccess", "certificate"]) === undefined;
+}
+
+/** Without wildcards, and without anycast addresses, which come and go. */
+function listBound(editor: NodeEditor, paths = LISTENERS): readonly ListenAddress[] {
+  const prefixes = editor
+    .list(["anycast", "prefixes"])
+    .map(parsePrefix)
+    .filter((prefix) => typeof prefix !== "string");
+  const isAnycast = ({ family, address }: ListenAddress): boolean =>
+    prefixes.some(
+      (prefix) => prefix.family === family && contains(prefix, parseAddress(address)!.octets),
+    );
+  return paths
+    .flatMap((path) => editor.list(path))
+    .flatMap((text) => lastAddress(text) ?? [])
+    .filter((address) => !address.every && !isAnycast(address));
+}
+
+async function listMissing(addresses: readonly ListenAddress[]): Promise<string[]> {
+  const hosts = [...new Set(addresses.map(({ address }) => address))];
+  const areOwn = await Promise.all(hosts.map(isOwnAddress));
+  return hosts.filter((_, i) => !areOwn[i]);
+}
+
+/** A warning for each address that the server would bind, and the machine lacks. */
+export async function warnOfMissingAddresses(text: string, name: string): Promise<string[]> {
+  const editor = new NodeEditor(text);
+  const entry = editor.get(CLUSTER_LISTEN) === undefined ? [["cluster", "servers", name]] : [];
+  const missing = await listMissing(listBound(editor, [...LISTENERS, ...entry]));
+  return missing.map(
+    (host) =>
+      `this machine does not have ${host}: add that address, or run \`azimuth move ADDRESS\``,
+  );
+}
+
+async function findFormerHost(
+  editor: NodeEditor,
+  next: ListenAddress,
+  advertised = "",
+  from?: string,
+): Promise<string | undefined> {
+  const bound = listBound(editor);
+  const voter = lastAddress(advertised);
+  const isBound = (host: string): boolean => bound.some(({ address }) => address === host);
+  if (from !== undefined) {
+    const { host } = splitAddress(voterAddress(from));
+    if (isBound(host) || host === voter?.address) return host;
+    throw new Error(`this server does not listen on ${host} in particular: omit --from`);
+  }
+
+  // What listens on loopback must not become public.
+  const isMoved =
+    voter !== null && voter.address !== next.address && isLoopback(voter) === isLoopback(next);
+  if (isMoved && isBound(voter.address)) return voter.address;
+
+  const missing = await listMissing(bound.filter(({ family }) => family === next.family));
+  if (missing.length > 1)
+    throw new Error(
+      `this machine lacks ${missing.join(" and ")}: name the former address with --from`,
+    );
+  return missing[0];
+}
+
+/** `isKept`: the machine still has the old address, and resolvers may use it until its records expire. */
+function replaceHost(
+  editor: NodeEditor,
+  path: Path,
+  old: string,
+  host: string,
+  isKept: boolean,
+): void {
+  const texts = editor.list(path).flatMap((text) => {
+    const address = lastAddress(text);
+    if (address?.address !== old) return text;
+    return [...(isKept ? [text] : []), listenText({ address: host, port: address.port })];
+  });
+  if (texts.length > 0)
+    editor.set(path, Array.isArray(editor.get(path)) ? [...new Set(texts)] : texts.at(-1)!);
+}
+
+/** For the next start of the server. Returns all that has changed, for people. */
+export function saveRenumbering(file: string, plan: Renumbering): readonly string[] {
+  const { text, lines, address, isVoter } = plan;
+  const { name, stateFolder } = loadText(file, text).node;
+  if (text !== readFileSync(file, "utf8")) writeConfig(file, Buffer.from(text), true);
+  if (!existsSync(stateFolder)) return lines;
+  if (isVoter) actAsOwner(stateFolder, () => saveMove(stateFolder, name, listenText(address)));
+
+  const certificate = join(stateFolder, API_CERTIFICATE_NAME);
+  if (!hasPublicCertificate(new NodeEditor(text)) || !existsSync(certificate)) return lines;
+  if (coversName(readFileSync(certificate), address.address)) return lines;
+
+  rmSync(certificate);
+  return [
+    ...lines,
+    `The API gets a new certificate for this address. Give ${certificate} to its clients again.`,
+  ];
+}
