@@ -812,7 +812,7 @@ enum class ForwardFlag : uint32_t {
   Rules = 4u,
 };
 
-constexpr uint32_t layout_fingerprint = 0x533104d1u;
+constexpr uint32_t layout_fingerprint = 0x3466508fu;
 constexpr uint32_t table_fingerprint = 0xffdb3e38u;
 
 }  // namespace azimuth

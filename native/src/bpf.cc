@@ -26,8 +26,7 @@ enum class Command : long {
   link_create = 28,
 };
 
-constexpr uint32_t type_hash = 1;
-constexpr uint32_t type_array = 2;
+constexpr uint32_t flag_no_preallocation = 1u << 0;
 constexpr uint32_t flag_mappable = 1u << 10;
 constexpr uint32_t program_type_xdp = 6;
 constexpr uint32_t attach_type_xdp = 37;
@@ -150,12 +149,13 @@ int Descriptor::release() noexcept { return std::exchange(fd_, -1); }
 
 int create_map(const MapShape& shape) noexcept {
   MapCreate arguments = {};
-  arguments.type = shape.hashed ? type_hash : type_array;
+  arguments.type = static_cast<uint32_t>(shape.type);
   arguments.key_size = shape.key_size;
   arguments.value_size = shape.value_size;
   arguments.entries = shape.entries;
   // No BPF_F_RDONLY_PROG: the system refuses to map such memory for writing.
   arguments.flags = shape.shared ? flag_mappable : 0;
+  if (shape.type != MapType::array) arguments.flags |= flag_no_preallocation;
   std::strncpy(arguments.name, shape.name, sizeof arguments.name - 1);
   return call(Command::map_create, arguments);
 }

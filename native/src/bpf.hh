@@ -26,10 +26,12 @@ class Descriptor {
   int fd_ = -1;
 };
 
+enum class MapType : uint32_t { hash = 1, array = 2, longest_prefix = 11 };
+
 // All that give a descriptor give a negative errno in its place.
 struct MapShape {
   const char* name;
-  bool hashed;  // A hash, else an array.
+  MapType type;
   uint32_t key_size;
   uint32_t value_size;
   uint32_t entries;

@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "src/xdp_handle.hh"
 
-#include <algorithm>
-#include <cstring>
-
 namespace azimuth {
 
 namespace {
@@ -31,7 +28,9 @@ Napi::Function XdpHandle::define(Napi::Env env) {
   return DefineClass(env, "Xdp",
                      {InstanceMethod<&XdpHandle::Load>("load"),
                       InstanceMethod<&XdpHandle::Log>("log"),
-                      InstanceMethod<&XdpHandle::SetDoor>("setDoor"),
+                      InstanceMethod<&XdpHandle::ChangeEntry>("changeEntry"),
+                      InstanceMethod<&XdpHandle::AskNetlink>("askNetlink"),
+                      InstanceMethod<&XdpHandle::HasNetworkChanged>("hasNetworkChanged"),
                       InstanceMethod<&XdpHandle::Attach>("attach"),
                       InstanceMethod<&XdpHandle::Detach>("detach"),
                       InstanceMethod<&XdpHandle::AddCounters>("addCounters"),
@@ -57,14 +56,21 @@ Napi::Value XdpHandle::Log(const Napi::CallbackInfo& info) {
   return Napi::String::New(info.Env(), program_.log());
 }
 
-Napi::Value XdpHandle::SetDoor(const Napi::CallbackInfo& info) {
-  xdp::Door door;
-  std::memcpy(&door, octets(info[0]).data(), sizeof door);
-  const xdp::DoorValue value = {static_cast<uint16_t>(number(info[1])),
-                                static_cast<uint16_t>(
-                                    std::min(number(info[2]), xdp::answer_size_max))};
-  const bool open = info[3].As<Napi::Boolean>().Value();
-  return Napi::Number::New(info.Env(), program_.set_door(door, value, open));
+Napi::Value XdpHandle::ChangeEntry(const Napi::CallbackInfo& info) {
+  const auto map = info[0].As<Napi::Boolean>().Value() ? xdp::MapNumber::routes : xdp::MapNumber::doors;
+  const uint8_t* value = info[2].IsNull() ? nullptr : octets(info[2]).data();
+  return Napi::Number::New(info.Env(), program_.change_entry(map, octets(info[1]).data(), value));
+}
+
+Napi::Value XdpHandle::AskNetlink(const Napi::CallbackInfo& info) {
+  std::vector<uint8_t> reply;
+  const int error = ask_netlink(octets(info[0]), number(info[1]), reply);
+  if (error != 0) return Napi::Number::New(info.Env(), error);
+  return Napi::Buffer<uint8_t>::Copy(info.Env(), reply.data(), reply.size());
+}
+
+Napi::Value XdpHandle::HasNetworkChanged(const Napi::CallbackInfo& info) {
+  return Napi::Boolean::New(info.Env(), watch_.has_changed());
 }
 
 Napi::Value XdpHandle::Attach(const Napi::CallbackInfo& info) {

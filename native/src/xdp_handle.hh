@@ -4,6 +4,7 @@
 #pragma once
 #include <napi.h>
 
+#include "src/netlink.hh"
 #include "src/xdp_program.hh"
 
 namespace azimuth {
@@ -26,8 +27,12 @@ class XdpHandle : public Napi::ObjectWrap<XdpHandle> {
   Napi::Value Load(const Napi::CallbackInfo& info);
   // log(): the last words of the verifier.
   Napi::Value Log(const Napi::CallbackInfo& info);
-  // setDoor(door: Uint8Array, interface, answerMax, open): 0 or an errno.
-  Napi::Value SetDoor(const Napi::CallbackInfo& info);
+  // changeEntry(isRoute, key: Uint8Array, value: Uint8Array | null): 0 or an errno.
+  Napi::Value ChangeEntry(const Napi::CallbackInfo& info);
+  // askNetlink(request: Uint8Array, sizeMax): the reply, or an errno.
+  Napi::Value AskNetlink(const Napi::CallbackInfo& info);
+  // hasNetworkChanged(): since the last call.
+  Napi::Value HasNetworkChanged(const Napi::CallbackInfo& info);
   // attach(interface, native): 0 or a negative errno.
   Napi::Value Attach(const Napi::CallbackInfo& info);
   void Detach(const Napi::CallbackInfo&) { program_.detach(); }
@@ -44,6 +49,7 @@ class XdpHandle : public Napi::ObjectWrap<XdpHandle> {
   Napi::Value Cursor(const Napi::CallbackInfo& info);
 
   XdpProgram program_;
+  NetworkWatch watch_;
 };
 
 }  // namespace azimuth

@@ -28,7 +28,8 @@ enum class MapNumber : uint32_t {
   cursors,  // Steps of picker `wrr`, one per plan row, for all processors.
   tallies,  // Answers by policy and POP, for all processors.
   lanes,    // One Lane for each processor.
-  doors,    // Door → DoorValue: where queries are answered, and which addresses are our own.
+  doors,    // Door → DoorValue: where queries are answered.
+  routes,   // RouteKey → Route, by the longest prefix: where answers go.
   count,
 };
 
@@ -53,32 +54,48 @@ struct Constants {
   // For tests, which let the other clock stand: it is cut by `clock_mask`, and `clock_ns` is added.
   uint64_t clock_mask;
   uint64_t clock_ns;
-  uint64_t own;  // A bit for each of our own addresses (own_bit).
 };
 
-// An address of this machine on one of its interfaces. As a key it has no octet of padding.
+// src/dataplane/xdp/entries.ts writes the next four types.
+constexpr uint32_t entries_max = 1u << 17;
+
+// A listen address as frames on one interface have it. In whole words, because a processor waits where it
+// reads a word that was written in pieces.
 struct Door {
-  uint8_t address[16];  // As on the wire; the first 4 octets if IPv4.
-  uint32_t interface;   // Its index. 0 with port 0 and no hardware address: nobody else may have it.
-  uint16_t port;        // In wire order.
-  uint8_t hardware[6];  // Address of the interface.
-  uint32_t family;      // 4 or 6.
+  uint64_t address[2];    // As on the wire; the first 4 octets if IPv4.
+  uint64_t station_port;  // As on the wire. Without a station the door only counts (xdp/unusual.hh).
+  uint64_t link;          // Index of the interface | VLAN << 32 | family << 48.
 };
 static_assert(sizeof(Door) == 32);
 
-constexpr uint32_t own_bit(const Door& door) {
-  uint32_t bits = 0;
-  for (uint32_t i = 0; i < 16; i += 4) {
-    bits ^= door.address[i] ^ door.address[i + 1] ^ door.address[i + 2] ^ door.address[i + 3] << 1;
-  }
-  return (bits ^ bits >> 6) & 63;
-}
-
 struct DoorValue {
-  uint16_t interface;   // Its place in the list of interfaces, by which outcomes are counted.
-  uint16_t answer_max;  // Octets that a message may have there: its MTU, less what carries it.
+  uint32_t interface;  // Its place in the list of interfaces, by which outcomes are counted.
+  uint32_t table;      // Doors whose answers take the same routes share this number.
 };
-static_assert(sizeof(DoorValue) == 4);
+
+struct RouteKey {
+  uint32_t bits;  // Of the two other fields together.
+  uint32_t table;
+  uint64_t address[2];  // As in a Door.
+};
+
+enum class RouteKind : uint8_t {
+  pass,
+  gateway,       // To the sender of the frame if that is a next hop, else to the first one.
+  known_sender,  // To the sender if that is a next hop, else the query is passed.
+  any_sender,
+};
+
+// A station is a hardware address, as the first six octets of a word.
+struct Route {
+  uint64_t hops[4];  // Fewer are repeated.
+  uint64_t own_station;
+  uint32_t tag;         // As on the wire.
+  uint16_t answer_max;  // Octets that a message may have there: the MTU, less IP and UDP.
+  uint8_t tag_size;     // 0 or 4.
+  RouteKind kind;
+};
+static_assert(sizeof(Route) == 48);
 
 constexpr uint32_t counter_words = sizeof(Counters) / sizeof(double);
 // A power of two: which of them is counted is only known when it is.
@@ -93,7 +110,7 @@ static_assert(type_words_size <= type_places);
 constexpr uint32_t interfaces_max = 16;
 constexpr uint32_t outcomes_max = 16;
 constexpr uint32_t first_outcome = offsetof(Counters, xdp_answers) / sizeof(double);
-constexpr uint32_t outcome_count = offsetof(Counters, xdp_passed_room) / sizeof(double) - first_outcome + 1;
+constexpr uint32_t outcome_count = offsetof(Counters, xdp_passed_route) / sizeof(double) - first_outcome + 1;
 static_assert(outcome_count <= outcomes_max);
 
 // Client cookie and server cookie of version 1.
@@ -147,9 +164,12 @@ struct Lane {
   uint32_t door_turn;                 // When the door was found that is known.
   uint64_t door[4];                   // A Door: most packets come by the same.
   // What carries the packet at hand, in words as they lie in the frame.
-  uint64_t stations;
+  uint64_t peer_station;
+  uint64_t own_station;
   uint64_t addresses[4];
-  uint32_t stations_end;
+  RouteKey client;
+  uint32_t tag;  // Of the answer.
+  uint32_t tag_size;
   uint32_t ports;
   uint32_t chance;                    // Drawn anew for each packet,
   uint32_t random;                    // and mixed.
@@ -284,7 +304,6 @@ struct Lane {
   uint32_t limit_places[8];
   uint32_t limit_times[8];
   uint32_t asked;  // Hash of the name that was asked for.
-  uint32_t spare;  // Fills the word.
   uint32_t about_kind;  // What the answer is accounted to,
   uint32_t about_name;  // by the hashes of two names.
   uint32_t about_apex;

@@ -23,7 +23,6 @@ using xdp::MapNumber;
 
 // Enough for the last words of the verifier, and for an error with what led to it.
 constexpr size_t log_size = 64 * 1024;
-constexpr uint32_t doors_max = 16384;
 
 std::string failure(const char* what, int error) {
   return std::string(what) + ": " + std::strerror(error);
@@ -64,7 +63,7 @@ int lay_memory(std::span<uint8_t> memory, const char* name, uint32_t octets) noe
   const auto size = static_cast<uint32_t>(std::max<size_t>(memory.size(), octets));
   const MapShape shape = {
       .name = name,
-      .hashed = false,
+      .type = MapType::array,
       .key_size = 4,
       .value_size = std::bit_ceil(size) + xdp::page_size,
       .entries = 1,
@@ -86,7 +85,7 @@ XdpProgram::~XdpProgram() {
 std::string XdpProgram::make_maps(uint32_t answer_size_max) {
   const auto processors = static_cast<uint32_t>(std::max(1L, sysconf(_SC_NPROCESSORS_CONF)));
   const auto value = [](const char* name, uint32_t size, uint32_t entries) {
-    return MapShape{name, false, 4, size, entries, true};
+    return MapShape{name, MapType::array, 4, size, entries, true};
   };
   const std::pair<MapNumber, MapShape> shapes[] = {
       {MapNumber::constants, value("azimuth_numbers", sizeof(xdp::Constants), 1)},
@@ -94,7 +93,10 @@ std::string XdpProgram::make_maps(uint32_t answer_size_max) {
       {MapNumber::tallies, value("azimuth_tallies", xdp::tallies_octets + xdp::page_size, 1)},
       {MapNumber::lanes, value("azimuth_lanes", sizeof(xdp::Lane), processors)},
       {MapNumber::doors,
-       {"azimuth_doors", true, sizeof(xdp::Door), sizeof(xdp::DoorValue), doors_max, false}},
+       {"azimuth_doors", MapType::hash, sizeof(xdp::Door), sizeof(xdp::DoorValue), xdp::entries_max, false}},
+      {MapNumber::routes,
+       {"azimuth_routes", MapType::longest_prefix, sizeof(xdp::RouteKey), sizeof(xdp::Route),
+        xdp::entries_max, false}},
   };
   for (const auto& [map, shape] : shapes) {
     const int made = create_map(shape);
@@ -121,7 +123,7 @@ std::string XdpProgram::make_maps(uint32_t answer_size_max) {
 std::string XdpProgram::load(const XdpMemory& memory, uint32_t table_octets,
                              uint32_t answer_size_max, uint32_t worker) {
   if (xdp::program_fingerprint != layout_fingerprint) return "it was compiled for another layout";
-  if (!can_wait_for_runs()) return "the system cannot say when its runs have ended (membarrier)";
+  if (!can_wait_for_runs()) return "membarrier is not available; boot Linux without nohz_full";
   std::string refusal = make_maps(answer_size_max);
   if (!refusal.empty()) return refusal;
   constants_[0].worker = worker;
@@ -152,12 +154,9 @@ std::string XdpProgram::load(const XdpMemory& memory, uint32_t table_octets,
   return {};
 }
 
-int XdpProgram::set_door(const xdp::Door& door, const xdp::DoorValue& value, bool open) noexcept {
-  const int map = own_[static_cast<size_t>(MapNumber::doors)].get();
-  if (door.port == 0) {
-    std::atomic_ref(constants_[0].own).fetch_or(uint64_t{1} << own_bit(door));
-  }
-  const int error = open ? set_entry(map, &door, &value) : delete_entry(map, &door);
+int XdpProgram::change_entry(MapNumber number, const void* key, const void* value) noexcept {
+  const int map = own_[static_cast<size_t>(number)].get();
+  const int error = value == nullptr ? delete_entry(map, key) : set_entry(map, key, value);
   // Behind the change: the program asks for the turn before it looks (enter_door).
   std::atomic_ref(constants_[0].door_turn).fetch_add(1);
   return error;

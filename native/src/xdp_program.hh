@@ -47,8 +47,8 @@ class XdpProgram {
   // What the verifier said at the end: how much it has walked.
   const std::string& log() const noexcept { return log_; }
 
-  // Opens or closes an address. 0 or an errno.
-  int set_door(const xdp::Door& door, const xdp::DoorValue& value, bool open) noexcept;
+  // Sets a door or a route, or deletes it if there is no value. 0 or an errno.
+  int change_entry(xdp::MapNumber number, const void* key, const void* value) noexcept;
 
   // A negative errno, or 0.
   int attach(uint32_t interface, bool native) noexcept;

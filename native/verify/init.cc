@@ -11,7 +11,7 @@
 int main() {
   using namespace azimuth;
   const auto map = [](uint32_t octets) {
-    return create_map({"azimuth_verify", false, 4, octets + xdp::page_size, 1, true});
+    return create_map({"azimuth_verify", MapType::array, 4, octets + xdp::page_size, 1, true});
   };
   constexpr uint32_t table_octets = 16u << 20;
   const XdpMemory memory = {

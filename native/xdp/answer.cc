@@ -3,8 +3,8 @@
 // The program at XDP: answers ordinary queries inside the system's kernel, before there is a socket,
 // from the same octets as the other kernels. Read serve first.
 //
-//   serve ► open_frame ► read_question ► check_cookie ► shed ► resolve ► finish ► throttle ► send
-//                                                                 └ respond.hh
+//   serve ► open_frame ► read_question ► check_cookie ► shed ► find_route ► resolve ► finish ► throttle ► send
+//                                                                              └ respond.hh
 //
 // It is an accelerator and never a server. What it does not know goes on to the sockets.
 //
@@ -20,7 +20,9 @@
 #include "xdp/frame.hh"
 #include "xdp/limit.hh"
 #include "xdp/opt.hh"
+#include "xdp/route.hh"
 #include "xdp/triage.hh"
+#include "xdp/unusual.hh"
 
 namespace azimuth::xdp {
 
@@ -103,6 +105,7 @@ AZIMUTH_INLINE Reason answer(Lane* lane) {
   if (overload_head().xdp_interval_ns != 0 && shed(lane) != 0) return is_shed;
   lane->taken += 1;
   if (read != go_on) return read;
+  if (find_route(lane) != go_on) return passed_route;
   set_limit(lane);
   return resolve(lane);
 }
@@ -118,7 +121,7 @@ AZIMUTH_INLINE bool grow_both_ends(xdp_md* context, int32_t more, int32_t front)
 // Makes the frame as long as the answer in the lane needs it. On some drivers there is room in front
 // alone, or a little at both ends.
 AZIMUTH_INLINE bool resize(xdp_md* context, Lane* lane) {
-  const uint32_t wanted = lane->at + (lane->family == 4 ? head_size_of(4) : head_size_of(6));
+  const uint32_t wanted = lane->at + lane->tag_size + (lane->family == 4 ? head_size_of(4) : head_size_of(6));
   const auto more = static_cast<int32_t>(wanted - frame_size(context));
   if (more <= front_max && adjust_head(context, -more) == 0) return true;
   if (adjust_tail(context, more) == 0) return true;
@@ -166,7 +169,10 @@ extern "C" __attribute__((section("xdp"))) int serve(xdp_md* context) {
   const uint32_t processor = processor_id();
   auto* lane = static_cast<Lane*>(map_lookup(map_of<MapNumber::lanes>(), &processor));
   if (lane == nullptr) return action_pass;
-  if (!open_frame(context, lane)) return action_pass;
+  if (!open_frame(context, lane)) {
+    count_unusual(context, lane);
+    return action_pass;
+  }
   draw(lane);
   const Reason reason = answer(lane);
   int action = action_pass;

@@ -193,6 +193,8 @@ AZIMUTH_REASON(passed_name);
 AZIMUTH_REASON(passed_answer);
 AZIMUTH_REASON(passed_steering);
 AZIMUTH_REASON(passed_room);
+AZIMUTH_REASON(passed_frame);
+AZIMUTH_REASON(passed_route);
 #undef AZIMUTH_REASON
 // No reason to pass: the records do not fit into what the asker takes.
 constexpr Reason is_full = 1;

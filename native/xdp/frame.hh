@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What carries a message: Ethernet, IP, UDP. Read where the frame lies, and written anew for the
-// answer, which goes back by the way that the query came.
-//
-// A frame that is not plainly a query to one of our doors is none of our business, and is not even
-// counted: most of what an interface receives is something else.
+// What carries a message: Ethernet with at most one VLAN tag, IP, UDP. Read where the frame lies, and
+// written anew for the answer.
 #pragma once
 #include "xdp/bpf.hh"
 
 namespace azimuth::xdp {
 
 constexpr uint32_t ethernet_size = 14;
+constexpr uint32_t vlan_tag_size = 4;
 constexpr uint32_t ipv4_size = 20;
 constexpr uint32_t ipv6_size = 40;
 constexpr uint32_t udp_size = 8;
 constexpr uint32_t ethertype_ipv4 = 0x0800;
 constexpr uint32_t ethertype_ipv6 = 0x86dd;
+constexpr uint32_t ethertype_8021q = 0x8100;
+constexpr uint32_t ethertype_8021ad = 0x88a8;
 constexpr uint32_t protocol_udp = 17;
 constexpr uint32_t hops = 64;
 // Octets that a frame may grow by at its front. A driver leaves 192 there, or as a rule 256, and 64 of
@@ -68,7 +68,7 @@ AZIMUTH_INLINE uint32_t fold_sum(uint64_t sum) {
 
 // Copies the message, which begins behind `head` octets and has a header; gives its sum.
 AZIMUTH_INLINE uint64_t take_message(xdp_md* context, Lane* lane, uint32_t head) {
-  uint8_t* from = frame_begin(context) + head;
+  uint8_t* from = frame_begin(context) + below<128>(head);
   const uint8_t* end = frame_end(context);
   if (from + header_size > end) return 0;
   const uint64_t first = octets<uint64_t>(from);
@@ -95,7 +95,7 @@ AZIMUTH_INLINE uint64_t take_message(xdp_md* context, Lane* lane, uint32_t head)
 
 // Writes the message behind `head` octets; gives its sum.
 AZIMUTH_INLINE uint64_t put_message(xdp_md* context, Lane* lane, uint32_t head, uint32_t size) {
-  uint8_t* to = frame_begin(context) + head;
+  uint8_t* to = frame_begin(context) + below<128>(head);
   const uint8_t* end = frame_end(context);
   if (to + header_size > end) return 0;
   const uint64_t first = load<uint64_t>(message_of(lane));
@@ -124,16 +124,6 @@ AZIMUTH_INLINE const DoorValue* find_door(const Door& door) {
   return static_cast<const DoorValue*>(map_lookup(map_of<MapNumber::doors>(), &door));
 }
 
-// Sources that the system drops: nobody can be answered there, or it is ourselves.
-AZIMUTH_INLINE bool is_bad_source(const Door& door, uint32_t family) {
-  const uint32_t first = door.address[0];
-  if (family == 6) {
-    const auto* words = reinterpret_cast<const uint64_t*>(door.address);
-    return first == 0xff || (words[0] == 0 && swap64(words[1]) <= 1);
-  }
-  return first == 0 || first == 127 || first >= 224;
-}
-
 // Whether the door is the one that was found last; the map is only asked if it is not, or if doors have
 // changed since.
 AZIMUTH_INLINE bool is_known(Lane* lane, const Door& door, uint32_t turn) {
@@ -149,45 +139,43 @@ AZIMUTH_INLINE bool enter_door(Lane* lane, const Door& door) {
   const DoorValue* value = find_door(door);
   if (value == nullptr) return false;
   lane->interface = value->interface;
-  lane->room = value->answer_max;
+  lane->client.table = value->table;
   __builtin_memcpy(lane->door, &door, sizeof door);
   lane->door_turn = turn;
   return true;
 }
 
-// Looks at addresses and ports, and keeps them for the way back.
+// Looks at addresses and ports, and keeps them for the way back. `door` has what Ethernet says.
 template <uint32_t family>
-AZIMUTH_INLINE bool open_door(xdp_md* context, Lane* lane, uint8_t* frame) {
+AZIMUTH_INLINE bool open_door(Lane* lane, Door& door, uint8_t* frame) {
   constexpr uint32_t words = family == 4 ? 1 : 4;
   constexpr uint32_t size = family == 4 ? 4 : 16;
   uint8_t* addresses = frame + head_size_of(family) - udp_size - 2 * size;
-  lane->stations = octets<uint64_t>(frame);
-  lane->stations_end = octets<uint32_t>(frame + 8);
   for (uint32_t i = 0; i < words; i += 1) lane->addresses[i] = octets<uint64_t>(addresses + i * 8);
   const uint32_t ports = octets<uint32_t>(addresses + 2 * size);
   lane->ports = ports;
-  Door door = {};
-  __builtin_memcpy(door.address, addresses + size, size);
-  door.interface = context->ingress_ifindex;
-  door.port = static_cast<uint16_t>(ports >> 16);
-  __builtin_memcpy(door.hardware, frame, sizeof door.hardware);
-  door.family = family;
-  if (!enter_door(lane, door)) return false;
-  Door source = {};
-  __builtin_memcpy(source.address, addresses, size);
-  source.family = family;
-  if ((ports & 0xffff) == 0 || is_bad_source(source, family)) return false;
-  // Few others share a bit with an address of ours, so the look into the map is mostly spared.
-  const uint64_t own = load<const volatile Constants>(value_of<MapNumber::constants>()).own;
-  if ((own >> own_bit(source) & 1) != 0 && find_door(source) != nullptr) return false;
-  const auto* parts = reinterpret_cast<const uint64_t*>(source.address);
-  lane->asker_high = swap64(parts[0]);
-  lane->asker_low = swap64(parts[1]);
+
+  door.address[0] = family == 4 ? lane->addresses[0] >> 32 : lane->addresses[2];
+  door.address[1] = family == 4 ? 0 : lane->addresses[3];
+  door.station_port |= uint64_t{ports >> 16} << 48;
+  door.link |= uint64_t{family} << 48;
+  if (!enter_door(lane, door) || (ports & 0xffff) == 0) return false;
+
+  RouteKey& client = lane->client;
+  client.bits = 32 + size * 8;
+  client.address[0] = family == 4 ? lane->addresses[0] & 0xffffffff : lane->addresses[0];
+  client.address[1] = family == 4 ? 0 : lane->addresses[1];
+  lane->asker_high = swap64(client.address[0]);
+  lane->asker_low = swap64(client.address[1]);
   lane->family = family;
   return true;
 }
 
 AZIMUTH_INLINE uint32_t wire16(uint8_t* at) { return swap16(octets<uint16_t>(at)); }
+
+AZIMUTH_INLINE bool is_tag(uint8_t* type) {
+  return wire16(type) == ethertype_8021q || wire16(type) == ethertype_8021ad;
+}
 
 // Sum of an IPv4 head without options.
 AZIMUTH_INLINE uint32_t sum_ipv4(uint8_t* head) {
@@ -211,8 +199,21 @@ AZIMUTH_INLINE bool is_sound(Lane* lane, uint32_t size, uint32_t given, uint64_t
 AZIMUTH_INLINE bool open_frame(xdp_md* context, Lane* lane) {
   uint8_t* frame = frame_begin(context);
   const uint8_t* end = frame_end(context);
-  uint8_t* ip = frame + ethernet_size;
   if (frame + head_size_of(4) > end) return false;
+  Door door;
+  door.station_port = octets<uint64_t>(frame) << 16 >> 16;
+  door.link = context->ingress_ifindex;
+  lane->peer_station = octets<uint64_t>(frame + 4) >> 16;
+
+  uint32_t tag_size = 0;
+  if (is_tag(frame + 12)) {
+    door.link |= uint64_t{wire16(frame + 14) & 0xfff} << 32;
+    tag_size = vlan_tag_size;
+  }
+  // From here on, offsets are those of a frame without a tag.
+  frame += below<8>(tag_size);
+  if (frame + head_size_of(4) > end) return false;
+  uint8_t* ip = frame + ethernet_size;
   const uint32_t type = wire16(frame + 12);
   if (type == ethertype_ipv4) {
     uint8_t* udp = ip + ipv4_size;
@@ -221,10 +222,10 @@ AZIMUTH_INLINE bool open_frame(xdp_md* context, Lane* lane) {
     if (ip[0] != 0x45 || ip[9] != protocol_udp || (wire16(ip + 6) & 0x3fff) != 0) return false;
     if (wire16(ip + 2) != size + ipv4_size || sum_ipv4(ip) != 0xffff) return false;
     if (size < udp_size || size > udp_size + question_size_max) return false;
-    if (size + ethernet_size + ipv4_size > frame_size(context)) return false;
-    if (!open_door<4>(context, lane, frame)) return false;
+    if (size + tag_size + ethernet_size + ipv4_size > frame_size(context)) return false;
+    if (!open_door<4>(lane, door, frame)) return false;
     lane->size = size - udp_size;
-    const uint64_t sum = take_message(context, lane, head_size_of(4));
+    const uint64_t sum = take_message(context, lane, tag_size + head_size_of(4));
     const uint32_t given = octets<uint16_t>(udp + 6);
     return given == 0 || is_sound<4>(lane, size, given, sum);
   }
@@ -233,19 +234,22 @@ AZIMUTH_INLINE bool open_frame(xdp_md* context, Lane* lane) {
   const uint32_t size = wire16(udp + 4);
   if (ip[0] >> 4 != 6 || ip[6] != protocol_udp || wire16(ip + 4) != size) return false;
   if (size < udp_size || size > udp_size + question_size_max || wire16(udp + 6) == 0) return false;
-  if (size + ethernet_size + ipv6_size > frame_size(context)) return false;
-  if (!open_door<6>(context, lane, frame)) return false;
+  if (size + tag_size + ethernet_size + ipv6_size > frame_size(context)) return false;
+  if (!open_door<6>(lane, door, frame)) return false;
   lane->size = size - udp_size;
-  const uint64_t sum = take_message(context, lane, head_size_of(6));
+  const uint64_t sum = take_message(context, lane, tag_size + head_size_of(6));
   return is_sound<6>(lane, size, octets<uint16_t>(udp + 6), sum);
 }
 
-// Ethernet, its addresses exchanged.
-AZIMUTH_INLINE void put_ethernet(Lane* lane, uint8_t* frame) {
-  const uint64_t to = lane->stations & 0xffffffffffff;
-  const uint64_t from = lane->stations >> 48 | uint64_t{lane->stations_end} << 16;
-  octets<uint64_t>(frame) = from | to << 48;
-  octets<uint32_t>(frame + 8) = static_cast<uint32_t>(to >> 16);
+// Writes the hardware addresses and the tag; without a tag, type and IP head overwrite its place. Gives
+// the address from which offsets are those of a frame without a tag.
+AZIMUTH_INLINE uint8_t* put_ethernet(xdp_md* context, Lane* lane) {
+  uint8_t* frame = frame_begin(context);
+  if (frame + 16 <= frame_end(context)) {
+    octets<uint64_t>(frame) = lane->peer_station | lane->own_station << 48;
+    octets<uint64_t>(frame + 8) = lane->own_station >> 16 | uint64_t{lane->tag} << 32;
+  }
+  return frame + below<8>(lane->tag_size);
 }
 
 // UDP, its ports exchanged; `sum` is that of the message and the addresses.
@@ -258,10 +262,9 @@ AZIMUTH_INLINE void put_udp(Lane* lane, uint8_t* udp, uint32_t size, uint64_t su
 
 // Writes an answer of `size` octets into a frame that is as long as it must be.
 AZIMUTH_INLINE void put_ipv4(xdp_md* context, Lane* lane, uint32_t size) {
-  const uint64_t message = put_message(context, lane, head_size_of(4), size);
-  uint8_t* frame = frame_begin(context);
+  const uint64_t message = put_message(context, lane, lane->tag_size + head_size_of(4), size);
+  uint8_t* frame = put_ethernet(context, lane);
   if (frame + head_size_of(4) > frame_end(context)) return;
-  put_ethernet(lane, frame);
   const uint64_t addresses = lane->addresses[0];
   // No fragments, and so no need of an identification (RFC 6864 §4.1).
   const uint32_t first = 0x45 | swap16(size + udp_size + ipv4_size) << 16;
@@ -277,10 +280,9 @@ AZIMUTH_INLINE void put_ipv4(xdp_md* context, Lane* lane, uint32_t size) {
 }
 
 AZIMUTH_INLINE void put_ipv6(xdp_md* context, Lane* lane, uint32_t size) {
-  uint64_t sum = put_message(context, lane, head_size_of(6), size);
-  uint8_t* frame = frame_begin(context);
+  uint64_t sum = put_message(context, lane, lane->tag_size + head_size_of(6), size);
+  uint8_t* frame = put_ethernet(context, lane);
   if (frame + head_size_of(6) > frame_end(context)) return;
-  put_ethernet(lane, frame);
   octets<uint16_t>(frame + 12) = swap16(ethertype_ipv6);
   octets<uint32_t>(frame + 14) = 0x60;
   octets<uint32_t>(frame + 18) = swap16(size + udp_size) | protocol_udp << 16 | hops << 24;

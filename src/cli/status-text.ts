@@ -129,12 +129,17 @@ function apiRows(api: NonNullable<StatusDocument["api"]> | null): (readonly [str
 function xdpRows(xdp: XdpDocument | null): readonly (readonly [string, Cell])[] {
   if (xdp === null) return [];
   if (xdp.refusal !== null) return [["xdp", cell(`not in use: ${xdp.refusal}`, "bad")]];
-  return xdp.interfaces.map((one) => [
+  const rows = xdp.interfaces.map((one): [string, Cell] => [
     `xdp ${one.name}`,
     one.refusal === null
       ? cell(`mode ${xdp.mode}, ${outcomesText(one)}`, "good")
       : cell(`not in use: ${one.refusal}`, "bad"),
   ]);
+  if (typeof xdp.recentPart !== "number") return rows;
+  return [
+    ...rows,
+    ["xdp", cell(`answers ${(100 * xdp.recentPart).toFixed(1)} % of recent UDP queries`)],
+  ];
 }
 
 /** `answered 7, passed 3 (option 2, type 1)` */

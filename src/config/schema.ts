@@ -208,6 +208,10 @@ const xdpFields = z
       ["native", "generic"],
       "`native`: the network driver runs the program. `generic`: works with any driver, but saves less.",
     ).default("native"),
+    replyTo: oneOf(
+      ["route", "sender"],
+      "`route`: answers follow the routes of the machine. `sender`: they go to the router that sent the query; for machines with a full BGP table, or routing by firewall marks.",
+    ).default("route"),
   })
   .meta({ description: "Answers at XDP." });
 

@@ -137,6 +137,8 @@ export interface XdpDocument {
   /** Why nothing is answered there; null if something is. */
   readonly refusal: string | null;
   readonly interfaces: readonly XdpInterfaceDocument[];
+  /** Part of 1 of all UDP queries of the last one to two minutes; null without any. */
+  readonly recentPart?: number | null;
   /** Of all interfaces. */
   readonly answers: number;
   /** Queries that were left to the sockets, by reason. */

@@ -436,6 +436,11 @@ const warning = {
     effect: "Clients of a missing address get no answer. Without XDP the sockets answer.",
     advice: "Check the addresses, ports and permissions of the process.",
   },
+  "xdp-unused": {
+    title: "Server {id} answers almost nothing at XDP",
+    effect: "The sockets answer instead, which takes more processor time.",
+    advice: "`azimuth status` counts the reasons, and docs/xdp.md explains them.",
+  },
   "saved-table": {
     title: "Server {id} still serves its saved data",
     effect: "Recent changes are not served.",

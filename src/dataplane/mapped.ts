@@ -67,7 +67,12 @@ export function createSeenMemory(addon: NativeAddon, tableMiB: number): Seen | s
     const map = addon.layMemory(new Uint8Array(buffer), `azimuth_${name}`, 0);
     if (map < 0) {
       for (const one of maps.values()) closeSync(one);
-      return `cannot create a BPF map of ${pages * PAGE} bytes: ${getSystemErrorName(map)}`;
+      const code = getSystemErrorName(map);
+      const remedy =
+        code === "ENOMEM"
+          ? "lower node.limits.tableMiB"
+          : "allow the system call bpf, as docs/xdp.md shows";
+      return `cannot create a BPF map of ${pages * PAGE} bytes: ${code}; ${remedy}`;
     }
     buffers.set(name, buffer);
     maps.set(name, map);

@@ -159,7 +159,9 @@ export interface NativeXdpHandle {
     worker: number,
   ): string;
   log(): string;
-  setDoor(door: Uint8Array, place: number, answerMax: number, open: boolean): number;
+  changeEntry(isRoute: boolean, key: Uint8Array, value: Uint8Array | null): number;
+  askNetlink(request: Uint8Array, sizeMax: number): Buffer | number;
+  hasNetworkChanged(): boolean;
   attach(interfaceIndex: number, native: boolean): number;
   detach(): void;
   addCounters(counters: Float64Array, outcomes: Float64Array): void;

@@ -192,9 +192,16 @@ export interface XdpData {
   readonly reader: number;
   readonly interfaces: readonly string[];
   readonly mode: "native" | "generic";
+  readonly replyTo: "route" | "sender";
   readonly listen: readonly BoundAddress[];
   readonly udpSizeMax: number;
   readonly outcomes: Float64Array;
+}
+
+/** Main → that thread. Any other message ends it. */
+export interface XdpAddresses {
+  readonly kind: "addresses";
+  readonly listen: readonly BoundAddress[];
 }
 
 /** That thread → main, at its start and when an interface gains or loses the program. */

@@ -33,7 +33,7 @@ const COOKIES = "Requests with a cookie (RFC 7873), by the server cookie in it."
 const TLS = "TLS handshakes of DNS over TLS and over HTTPS.";
 const PROXY = "Connections and datagrams of PROXY listeners.";
 const PASSED =
-  "Queries that the XDP program passed on to the sockets, by reason: `settings` (no table yet, or an EDNS option that it cannot send), `message` (malformed, another class, or over 16 labels), `option` (unsupported EDNS option), `type` (ANY, DS, signatures, transfers), `zone` (unknown, forwarded or expired), `signed` (NSEC3, or a proof or signature that it lacks), `name` (DNAME, long alias chain, alias to a delegation), `answer` (too large, or too many hints), `steering` (a choice that it cannot make), `room` (no room in the frame).";
+  "Queries that the XDP program passed on to the sockets, by reason: `settings` (no table yet, or an EDNS option that it cannot send), `message` (malformed, another class, or over 16 labels), `option` (unsupported EDNS option), `type` (ANY, DS, signatures, transfers), `zone` (unknown, forwarded or expired), `signed` (NSEC3, or a proof or signature that it lacks), `name` (DNAME, long alias chain, alias to a delegation), `answer` (too large, or too many hints), `steering` (a choice that it cannot make), `room` (no room in the frame), `frame` (unknown VLAN, fragment, IP options, bad checksum), `route` (the way back is unknown, or on another interface).";
 const DNSTAP = "Messages for the dnstap receiver. They are dropped if it is missing or too slow.";
 const FORWARDED =
   "Queries for forwarded zones: answered from the cache, by a resolver, from an expired entry, not at all, or refused.";
@@ -194,6 +194,8 @@ export const counters = {
   xdpPassedAnswer: row("azimuth_xdp_passed_total", 'reason="answer"', PASSED),
   xdpPassedSteering: row("azimuth_xdp_passed_total", 'reason="steering"', PASSED),
   xdpPassedRoom: row("azimuth_xdp_passed_total", 'reason="room"', PASSED),
+  xdpPassedFrame: row("azimuth_xdp_passed_total", 'reason="frame"', PASSED),
+  xdpPassedRoute: row("azimuth_xdp_passed_total", 'reason="route"', PASSED),
   dnstapSent: row("azimuth_dnstap_messages_total", 'result="sent"', DNSTAP),
   dnstapDropped: row("azimuth_dnstap_messages_total", 'result="dropped"', DNSTAP),
   forwardCached: row("azimuth_forwarded_total", 'result="cached"', FORWARDED),

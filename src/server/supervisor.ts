@@ -111,7 +111,10 @@ async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bou
     // XDP passes some queries on to the sockets, so it starts after them and stops before them.
     if (xdpReader !== null) xdp.start(xdpReader, udp);
     raft.start();
-    server.watch.start(readers, server.sendAddresses);
+    server.watch.start(readers, () => {
+      server.sendAddresses();
+      xdp.setAddresses(listeners.addresses().udp);
+    });
     return { udp, ...streams };
   } catch (error) {
     await Promise.all([loading.reader.terminate(), supervised.terminate()]);

@@ -19,7 +19,7 @@ import {
 } from "../support/daemon.ts";
 import type { FloodReport } from "../support/far-end.ts";
 import { nativeForTests } from "../support/native.ts";
-import { createNet, type Net, netnsReason } from "../support/netns.ts";
+import { addClientAsNeighbour, createNet, type Net, netnsReason } from "../support/netns.ts";
 import { LAUNCHER } from "../support/program.ts";
 import { xdpReason } from "../support/xdp.ts";
 
@@ -172,6 +172,7 @@ async function askByOtherWays(net: Net, ask: Ask): Promise<void> {
 for (const mode of ["native", "generic"]) {
   test(`mode ${mode}: the same answers as from sockets, counted once`, { skip }, async (t) => {
     const net = createNet(t);
+    addClientAsNeighbour(net);
     const xdp = { interfaces: [net.server.interfaceName], mode };
     const server = startServer(
       t,

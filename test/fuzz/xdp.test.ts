@@ -10,6 +10,7 @@ import { rounds } from "../support/long.ts";
 import { nativeForTests } from "../support/native.ts";
 import { richWorld } from "../support/parity-worlds.ts";
 import { askXdp, compareXdpCounters, openXdpWorld, xdpReason } from "../support/xdp.ts";
+import { TAGS } from "../support/xdp-network.ts";
 import "../support/seeded.ts";
 
 const { addon, reason } = nativeForTests();
@@ -24,6 +25,7 @@ const query = fc.record({
   name: fc.constantFrom("www.example.org.", "p-turn.example.org.", "gone.example.org."),
   type: fc.constantFrom("A", "AAAA", "TXT"),
   client: address,
+  tag: fc.constantFrom(...TAGS, "81000008", "88a8006481000007"),
 });
 
 test("a frame is passed unchanged, or answered soundly", { skip }, () => {
@@ -43,8 +45,8 @@ test("a frame is passed unchanged, or answered soundly", { skip }, () => {
   fc.assert(fc.property(fc.uint8Array({ minLength: 14, maxLength: 600 }), check));
   const spoiled = fc.array(fc.tuple(fc.nat(140), octet), { maxLength: 3 });
   fc.assert(
-    fc.property(query, spoiled, fc.nat(40), ({ client, ...question }, changes, more) => {
-      const frame = queryFrame(client, composeQuery({ ...question, edns: {} }));
+    fc.property(query, spoiled, fc.nat(40), ({ client, tag, ...question }, changes, more) => {
+      const frame = queryFrame(client, composeQuery({ ...question, edns: {} }), { tag });
       const longer = new Uint8Array(frame.length + more);
       longer.set(frame);
       for (const [at, value] of changes) if (at < frame.length) longer[at] = value;

@@ -10,7 +10,7 @@ import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 import { createSite, httpRequest, launcherEnv, until, zoneText } from "../support/daemon.ts";
 import { nativeForTests } from "../support/native.ts";
-import { createNet, type Net, netnsReason } from "../support/netns.ts";
+import { addClientAsNeighbour, createNet, type Net, netnsReason } from "../support/netns.ts";
 import { LAUNCHER } from "../support/program.ts";
 import { xdpReason } from "../support/xdp.ts";
 
@@ -78,6 +78,7 @@ function startServer(t: TestContext, net: Net) {
 
 test("signed steered answers are given at XDP, and validate", { skip }, async (t) => {
   const net = createNet(t);
+  addClientAsNeighbour(net);
   const { site, outcomes } = startServer(t, net);
   const run = async (program: string, ...args: readonly string[]): Promise<string> => {
     const command = net.inside(net.client, program, `@${net.server.v4}`, ...args);

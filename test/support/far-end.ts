@@ -9,10 +9,10 @@
  *   node test/support/far-end.ts <interface>
  */
 import { createSocket, type RemoteInfo } from "node:dgram";
+import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
 import { loadNative } from "../../src/dataplane/native.ts";
-import { readInterface } from "../../src/dataplane/xdp/doors.ts";
 import { loadXdp } from "../../src/dataplane/xdp/program.ts";
 import { composeQuery } from "../../src/dns/compose.ts";
 import { seenMemory } from "./xdp.ts";
@@ -33,7 +33,8 @@ const seen = seenMemory(addon!);
 if (typeof seen === "string") throw new Error(seen);
 const program = loadXdp(addon!, seen.maps, 16 * 1024 * 1024, 1232);
 if (typeof program === "string") throw new Error(program);
-const refusal = program.attach(readInterface(process.argv[2]!)!.index, "native");
+const index = Number(readFileSync(`/sys/class/net/${process.argv[2]}/ifindex`, "utf8"));
+const refusal = program.attach(index, "native");
 if (refusal !== null) throw new Error(refusal);
 
 async function ask(host: string, port: number, message: Uint8Array): Promise<string> {

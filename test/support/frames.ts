@@ -17,6 +17,8 @@ export interface Frame {
   readonly fromStation: readonly number[];
   readonly toStation: readonly number[];
   readonly message: Uint8Array;
+  /** A VLAN tag in hexadecimal, such as 81000007. */
+  readonly tag?: string;
 }
 
 export const SERVER_STATION = [2, 0, 0, 0, 0, 1];
@@ -72,12 +74,22 @@ export function writeFrame(frame: Frame): Uint8Array {
   octets.set(message, udp + 8);
   const sum = 0xffff & ~sumOf(pseudoHeader(frame, size), octets.subarray(udp));
   view.setUint16(udp + 6, sum === 0 ? 0xffff : sum);
-  return octets;
+  if (!frame.tag) return octets;
+  return Uint8Array.of(
+    ...octets.subarray(0, 12),
+    ...Buffer.from(frame.tag, "hex"),
+    ...octets.subarray(12),
+  );
 }
 
 /** Takes a frame apart whose lengths and checksums all must be right. */
 export function readFrame(octets: Uint8Array): Frame {
   const view = new DataView(octets.buffer, octets.byteOffset, octets.byteLength);
+  if ([0x8100, 0x88a8].includes(view.getUint16(12))) {
+    const inner = readFrame(Uint8Array.of(...octets.subarray(0, 12), ...octets.subarray(16)));
+    assert.equal(inner.tag, undefined);
+    return { ...inner, tag: Buffer.from(octets.subarray(12, 16)).toString("hex") };
+  }
   const family = view.getUint16(12) === 0x0800 ? 4 : 6;
   const ipSize = family === 4 ? 20 : 40;
   const addressSize = family === 4 ? 4 : 16;

@@ -90,6 +90,24 @@ export function tcpConnectsOf(pid: number): number {
   return Number(values!.split(" ")[names!.split(" ").indexOf("ActiveOpens")]);
 }
 
+const CLIENT_HARDWARE = "02:00:00:00:53:02";
+
+/** Without this, XDP passes on the first queries of the client, until Linux has found its hardware address. */
+export function addClientAsNeighbour({ server, client, ip }: Net): void {
+  for (const address of [client.v4, client.v6]) {
+    ip(
+      server,
+      "neighbour",
+      "replace",
+      address,
+      "lladdr",
+      CLIENT_HARDWARE,
+      "dev",
+      server.interfaceName,
+    );
+  }
+}
+
 let made = 0;
 
 /** Makes both sides, up and with addresses. */
@@ -119,7 +137,16 @@ export function createNet(t: { after(end: () => void): void }): Net {
 
 function connect(server: Side, client: Side): void {
   const link = ["-n", server.namespace, "link", "add", server.interfaceName, "type", "veth"];
-  ip(...link, "peer", "name", client.interfaceName, "netns", client.namespace);
+  ip(
+    ...link,
+    "peer",
+    "name",
+    client.interfaceName,
+    "address",
+    CLIENT_HARDWARE,
+    "netns",
+    client.namespace,
+  );
   for (const { namespace, interfaceName, v4, v6 } of [server, client]) {
     const at = ["-n", namespace];
     ip(...at, "link", "set", "lo", "up");

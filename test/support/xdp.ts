@@ -14,6 +14,9 @@ import {
 } from "../../src/dataplane/memory.ts";
 import type { NativeAddon } from "../../src/dataplane/native.ts";
 import { createNativeKernel, type NativeKernel } from "../../src/dataplane/native-kernel.ts";
+import { type DoorSettings, planDoors } from "../../src/dataplane/xdp/doors.ts";
+import { DoorMaps } from "../../src/dataplane/xdp/entries.ts";
+import type { Network } from "../../src/dataplane/xdp/network.ts";
 import {
   loadXdp,
   XDP_OUTCOME_WORDS,
@@ -26,8 +29,9 @@ import * as slot from "../../src/layout/gen/slab.ts";
 import { UDP_SIZE_MAX } from "../../src/layout/limits.ts";
 import { currentRoot } from "../../src/table/publish.ts";
 import { type TableViews, tableViews } from "../../src/table/reader.ts";
-import { queryFrame, readFrame, SERVER, SERVER_STATION } from "./frames.ts";
+import { queryFrame, readFrame } from "./frames.ts";
 import { Difference } from "./parity.ts";
+import { DOOR_SETTINGS, NETWORK, TAGS } from "./xdp-network.ts";
 
 /** The memories stay for as long as somebody holds them. */
 export function closeMaps(maps: MemoryMaps): void {
@@ -37,10 +41,7 @@ export function closeMaps(maps: MemoryMaps): void {
 const TABLE_MIB = 16;
 /** UNIX time of all questions. */
 export const NOW = 0x6a00_0000;
-/** The interface that a run without one is given: the loopback. */
-const TEST_INTERFACE = 1;
-/** Its place among those that answer. */
-const TEST_PLACE = 3;
+const TEST_PLACE = DOOR_SETTINGS.interfaces.indexOf("eth0");
 const ANSWER_SIZE_MAX = 1232;
 /** Counters of a reader, and answers by zone, policy and POP of a test. */
 const WORDS = POLICY_TALLIES_AT + 256;
@@ -61,6 +62,8 @@ export interface XdpWorld {
   answered: number;
   /** The message of the program's last answer. */
   lastAnswer: Uint8Array;
+  /** Gives the machine other parts than those of NETWORK. */
+  setNetwork(network?: Partial<Network>, settings?: Partial<DoorSettings>): void;
   close(): void;
 }
 
@@ -90,22 +93,10 @@ export function openXdpWorld(addon: NativeAddon, build: (memory: Memory) => unkn
   build(memory);
   const program = loadXdp(addon, maps, TABLE_MIB * 1024 * 1024, ANSWER_SIZE_MAX);
   if (typeof program === "string") throw new Error(program);
-  for (const family of [4, 6] as const) {
-    const at = {
-      ...{ interfaceIndex: TEST_INTERFACE, port: 53, hardware: SERVER_STATION },
-      ...{ place: TEST_PLACE, answerMax: ANSWER_SIZE_MAX },
-    };
-    const address = SERVER[family];
-    program.setDoor({ address, family, ...at }, true);
-    const none = {
-      interfaceIndex: 0,
-      port: 0,
-      hardware: [0, 0, 0, 0, 0, 0],
-      place: 0,
-      answerMax: 0,
-    };
-    program.setDoor({ address, family, ...none }, true);
-  }
+  const doors = new DoorMaps(program);
+  const setNetwork: XdpWorld["setNetwork"] = (network, settings) =>
+    doors.write(planDoors({ ...NETWORK, ...network }, { ...DOOR_SETTINGS, ...settings }));
+  setNetwork();
   program.setTime(NOW);
   const kernelCounters = new Float64Array(WORDS);
   const { table, plans, settings } = memory;
@@ -118,6 +109,7 @@ export function openXdpWorld(addon: NativeAddon, build: (memory: Memory) => unkn
   );
   return {
     ...{ memory, program, kernel, limits, kernelCounters, counters: new Float64Array(WORDS) },
+    setNetwork,
     outcomes: new Float64Array(XDP_OUTCOME_WORDS),
     ...{ slab: tableViews(new ArrayBuffer(slot.PACKET_SLOT_SIZE + UDP_SIZE_MAX)) },
     ...{ asked: 0, answered: 0, lastAnswer: new Uint8Array(0), close: () => closeMaps(maps) },
@@ -129,7 +121,7 @@ const same = (a: Uint8Array, b: Uint8Array): boolean => Buffer.compare(a, b) ===
 
 /**
  * Has the program answer a query, and the native kernel if it did. Gives whether it did; throws a
- * Difference if they disagree, or if a frame that was passed has changed.
+ * Difference if they disagree, or if a frame that was passed has changed. The frames take the VLANs in turn.
  */
 export function askXdp(
   world: XdpWorld,
@@ -138,7 +130,7 @@ export function askXdp(
   chance: number,
   clockMs = 1000,
 ): boolean {
-  const frame = queryFrame(client, message);
+  const frame = queryFrame(client, message, { tag: TAGS[world.asked % TAGS.length]! });
   const out = new Uint8Array(2048);
   const { action, size } = world.program.run(frame, out, { chance, clockMs });
   world.asked += 1;
@@ -159,6 +151,7 @@ export function askXdp(
   if (
     !same(back.from, asked.to) ||
     !same(back.to, asked.from) ||
+    back.tag !== asked.tag ||
     back.fromPort !== asked.toPort ||
     back.toPort !== asked.fromPort ||
     back.fromStation.join() !== asked.toStation.join() ||

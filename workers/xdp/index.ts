@@ -10,7 +10,7 @@ import { readFileSync } from "node:fs";
 import { parentPort, workerData } from "node:worker_threads";
 import { counterBlock, mapMemory } from "../../src/dataplane/memory.ts";
 import { loadNative } from "../../src/dataplane/native.ts";
-import type { XdpData, XdpReport, XdpStatus } from "../../src/dataplane/threads.ts";
+import type { XdpAddresses, XdpData, XdpReport, XdpStatus } from "../../src/dataplane/threads.ts";
 import { loadXdp, type XdpProgram } from "../../src/dataplane/xdp/program.ts";
 import { startXdpReader, type XdpReader } from "../../src/dataplane/xdp/reader.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
@@ -22,7 +22,8 @@ const memory = mapMemory(data.memory);
 
 const { reader, status } = start();
 report(status);
-port.on("message", async () => {
+port.on("message", async (order: XdpAddresses | { readonly kind: "stop" }) => {
+  if (order.kind === "addresses") return reader?.setAddresses(order.listen);
   await reader?.close();
   port.close();
 });

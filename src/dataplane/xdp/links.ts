@@ -4,19 +4,21 @@
  * after the start, and one that is made anew has another index and no program.
  */
 import type { XdpStatus } from "../threads.ts";
-import type { Interface } from "./doors.ts";
+import type { Interface } from "./network.ts";
 import type { XdpProgram } from "./program.ts";
 
 /** Attaches the program to `at` if that is needed. Gives the reason why it has none, or null. */
-export type KeepLink = (at: Interface | null) => string | null;
+export type KeepLink = (at: Interface | null, ports?: readonly Interface[]) => string | null;
+
+const USUAL_MTU = 1500;
 
 /** For one name. */
 export function createLink(program: Pick<XdpProgram, "attach">, mode: XdpStatus["mode"]): KeepLink {
   const attached = new Set<number>();
   let tried = "";
   let code: string | null = null;
-  return (at) => {
-    const shape = JSON.stringify(at);
+  return (at, ports = []) => {
+    const shape = JSON.stringify([at, ports]);
     // A driver may reset the interface at each try, but is not asked while any program is there.
     const isWorthTrying = shape !== tried || isBusy(code);
     tried = shape;
@@ -27,7 +29,7 @@ export function createLink(program: Pick<XdpProgram, "attach">, mode: XdpStatus[
       if (isBusy(code) && attached.has(at.index)) code = null;
       if (code === null) attached.add(at.index);
     }
-    return code === null ? null : explain(code, mode);
+    return code === null ? null : explain(code, at, mode);
   };
 }
 
@@ -36,10 +38,15 @@ function isBusy(code: string | null): boolean {
 }
 
 /** What the system's words mean here. */
-function explain(code: string, mode: XdpStatus["mode"]): string {
+function explain(code: string, { kind, mtu }: Interface, mode: XdpStatus["mode"]): string {
   if (isBusy(code)) return "another program has the interface";
-  if (code === "EOPNOTSUPP" && mode === "native") {
-    return "its driver cannot run programs; mode generic does without it";
+  if (mode === "generic") return `Linux refuses the program (${code})`;
+
+  const fallback = "set node.xdp.mode: generic";
+  if (kind === "vlan") return "it is a VLAN; name the interface below it in node.xdp.interfaces";
+  if (mtu > USUAL_MTU) {
+    return `its driver refuses XDP (${code}); lower its MTU of ${mtu}, or ${fallback}`;
   }
-  return code;
+  if (code === "ENOTSUP") return `its driver does not support XDP; ${fallback}`;
+  return `its driver refuses XDP (${code}); use fewer queues (ethtool -L), or ${fallback}`;
 }

@@ -10,34 +10,16 @@ import { assert } from "../../base/assert.ts";
 import { XDP_TABLE_MIB } from "../../config/node/section.ts";
 import { POLICY_TALLIES_AT } from "../../layout/gen/counters.ts";
 import { UDP_PLAIN_SIZE_MAX } from "../../layout/limits.ts";
-import { writeAddress } from "../../system/address.ts";
 import type { MemoryMaps } from "../memory.ts";
 import type { NativeAddon } from "../native.ts";
+import type { AskNetlink } from "./netlink.ts";
 
 /** Outcomes are counted by interface: for each so many words, in the order of its counters. */
 export const XDP_OUTCOMES = 16;
 /** Of all interfaces that there can be. */
 export const XDP_OUTCOME_WORDS = 16 * XDP_OUTCOMES;
-/** Octets of a Door, as native/src/xdp_maps.hh has it. */
-const DOOR_SIZE = 32;
-
-/**
- * An address on an interface where queries are answered; without a port, an address of this machine
- * that nobody else may send from.
- */
-export interface Door {
-  readonly address: string;
-  readonly family: 4 | 6;
-  /** 0 without a port. */
-  readonly interfaceIndex: number;
-  readonly port: number;
-  /** Of the interface; six zeros without a port. */
-  readonly hardware: readonly number[];
-  /** Place of the interface in the list of those that answer. */
-  readonly place: number;
-  /** Octets of the longest message that the interface carries. */
-  readonly answerMax: number;
-}
+/** Bytes of key and value, as native/src/xdp_maps.hh has them. */
+const ENTRY_SIZES = { doors: [32, 8], routes: [24, 48] } as const;
 
 /** What the program made of a frame. */
 export interface RunResult {
@@ -61,7 +43,11 @@ const ACTIONS = { 1: "drop", 2: "pass", 3: "answer" } as const;
 export interface XdpProgram {
   /** Instructions that the verifier walked. */
   readonly walked: number;
-  setDoor(door: Door, isOpen: boolean): void;
+  /** Deletes the entry if there is no value. */
+  changeEntry(map: "doors" | "routes", key: Uint8Array, value: Uint8Array | null): void;
+  readonly askNetlink: AskNetlink;
+  /** Whether an interface, a neighbour, a route or a rule has changed since the last call. */
+  hasNetworkChanged(): boolean;
   /** Null, or why the interface has no program of ours now. */
   attach(interfaceIndex: number, mode: "native" | "generic"): string | null;
   /** No frame is seen any more; runs end with the next waitForRuns. */
@@ -106,10 +92,15 @@ export function loadXdp(
   }
   return {
     walked: Number(/processed (\d+) insns/.exec(handle.log())?.[1] ?? 0),
-    setDoor(door, isOpen) {
-      const error = handle.setDoor(doorOctets(door), door.place, door.answerMax, isOpen);
-      if (error !== 0) throw new Error(`${door.address}: ${getSystemErrorName(-error)}`);
+    changeEntry(map, key, value) {
+      const [keySize, valueSize] = ENTRY_SIZES[map];
+      assert(key.length === keySize, "the key is whole");
+      assert(value === null || value.length === valueSize, "the value is whole");
+      const error = handle.changeEntry(map === "routes", key, value);
+      if (error !== 0) throw new Error(`cannot change a BPF map: ${getSystemErrorName(-error)}`);
     },
+    askNetlink: (request, sizeMax) => handle.askNetlink(request, sizeMax),
+    hasNetworkChanged: () => handle.hasNetworkChanged(),
     attach(interfaceIndex, mode) {
       const given = handle.attach(interfaceIndex, mode === "native");
       return given === 0 ? null : getSystemErrorName(given);
@@ -135,16 +126,4 @@ export function loadXdp(
     },
     cursor: (row) => handle.cursor(row),
   };
-}
-
-function doorOctets({ address, family, interfaceIndex, port, hardware }: Door): Uint8Array {
-  const octets = new Uint8Array(DOOR_SIZE);
-  assert(writeAddress(address, octets, 0) === family, "an address is of the family it says");
-  assert(hardware.length === 6, "a hardware address has six octets");
-  const view = new DataView(octets.buffer);
-  view.setUint32(16, interfaceIndex, true);
-  view.setUint16(20, port);
-  octets.set(hardware, 22);
-  view.setUint32(28, family, true);
-  return octets;
 }

@@ -16,7 +16,6 @@
  *   R3  The counts of all runs are in the reader's block before it leaves their epoch, because the
  *       words for answers by policy and POP are then reused for others.
  */
-import { networkInterfaces } from "node:os";
 import { isDeepStrictEqual } from "node:util";
 import { CONTROL_BLOCK_EPOCH } from "../../layout/gen/control.ts";
 import { COUNTER_DROPPED_LATE } from "../../layout/gen/counters.ts";
@@ -24,21 +23,15 @@ import type { BoundAddress } from "../../system/address.ts";
 import { currentEpoch, goOffline, observeEpoch } from "../../table/publish.ts";
 import type { XdpStatus } from "../threads.ts";
 import { createBudgetKeeper, lostFrames } from "./budget.ts";
-import { doorsOf, type Interface, readInterface } from "./doors.ts";
-import { createLink } from "./links.ts";
-import type { Door, XdpProgram } from "./program.ts";
+import type { DoorSettings } from "./doors.ts";
+import { InterfaceKeeper } from "./interfaces.ts";
+import type { XdpProgram } from "./program.ts";
 
 const EPOCH = CONTROL_BLOCK_EPOCH >> 2;
 /** How old counters and the time may be. Milliseconds. */
 const POLL_MS = 250;
-/** How long a new address or interface may wait: to ask the system for all takes a while. */
-const DOORS_MS = 750;
 
-export interface XdpSettings {
-  /** Names of the interfaces. */
-  readonly interfaces: readonly string[];
-  readonly mode: "native" | "generic";
-  readonly listen: readonly BoundAddress[];
+export interface XdpSettings extends DoorSettings {
   /** What became of queries, by interface. */
   readonly outcomes: Float64Array;
   readonly overload: Uint32Array;
@@ -47,6 +40,8 @@ export interface XdpSettings {
 export interface XdpReader {
   /** At the start. */
   readonly status: XdpStatus;
+  /** The sockets have other addresses now. */
+  setAddresses(listen: readonly BoundAddress[]): void;
   /** Ends the links, and waits for what still runs. */
   close(): Promise<void>;
 }
@@ -61,14 +56,13 @@ export function startXdpReader(
   onChange: (status: XdpStatus) => void = () => {},
 ): XdpReader {
   const { interfaces: names, mode, outcomes } = settings;
-  const keepDoors = createDoors(program, settings.listen);
-  const links = names.map(() => createLink(program, mode));
-  const keepInterfaces = (): XdpStatus => {
-    const found = names.map((name, place) => readInterface(name, place));
-    keepDoors(found.filter((at) => at !== null));
-    const interfaces = names.map((name, i) => ({ name, refusal: links[i]!(found[i]!) }));
-    return { mode, refusal: null, interfaces, outcomes };
-  };
+  const keeper = new InterfaceKeeper(program, settings);
+  const keepInterfaces = (): XdpStatus => ({
+    mode,
+    refusal: null,
+    interfaces: keeper.update(),
+    outcomes,
+  });
   const keepBudget = createBudgetKeeper(settings.overload, {
     takeBusiest: program.takeBusiest,
     lost: () => lostFrames(names),
@@ -82,7 +76,6 @@ export function startXdpReader(
   let status = keepInterfaces();
 
   let isOpen = true;
-  let checkedAt = performance.now();
   const follow = async (): Promise<void> => {
     while (isOpen) {
       await changed(control, seen);
@@ -93,16 +86,16 @@ export function startXdpReader(
       if (epoch !== seen) observeEpoch(control, reader, epoch);
       seen = epoch;
       keepBudget();
-      if (!isOpen || performance.now() - checkedAt < DOORS_MS) continue;
+      if (!isOpen) continue;
       const before = status;
       status = keepInterfaces();
       if (!isDeepStrictEqual(status.interfaces, before.interfaces)) onChange(status);
-      checkedAt = performance.now();
     }
   };
   const following = follow();
   return {
     status,
+    setAddresses: (listen) => keeper.setAddresses(listen),
     async close() {
       isOpen = false;
       program.detach();
@@ -118,19 +111,4 @@ export function startXdpReader(
 /** Until there is another epoch than `seen`, or it is time to look. */
 async function changed(control: Int32Array, seen: number): Promise<void> {
   await Atomics.waitAsync(control, EPOCH, seen, POLL_MS).value;
-}
-
-/** Gives a function that opens and closes doors as addresses and interfaces change. */
-function createDoors(
-  program: XdpProgram,
-  listen: readonly BoundAddress[],
-): (interfaces: readonly Interface[]) => void {
-  let open = new Map<string, Door>();
-  return (interfaces) => {
-    const doors = doorsOf(interfaces, listen, networkInterfaces());
-    const wanted = new Map(doors.map((door) => [JSON.stringify(door), door]));
-    for (const [key, door] of open) if (!wanted.has(key)) program.setDoor(door, false);
-    for (const [key, door] of wanted) if (!open.has(key)) program.setDoor(door, true);
-    open = wanted;
-  };
 }

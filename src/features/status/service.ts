@@ -7,7 +7,7 @@ import { served } from "../../control/state.ts";
 import { counterBlock } from "../../dataplane/memory.ts";
 import { tableUse } from "../../dataplane/publisher.ts";
 import { countingReaders, queriesOf } from "../../dataplane/reader-counts.ts";
-import type { ThreadReport } from "../../dataplane/threads.ts";
+import type { ThreadReport, XdpStatus } from "../../dataplane/threads.ts";
 import { faultLine } from "../../desired/unserved-text.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
 import { createZoneReadiness } from "../../host/zone-readiness.ts";
@@ -24,7 +24,8 @@ import { currentEpoch, observedBy } from "../../table/publish.ts";
 import { exposition, withBaseUnits } from "../../telemetry/metrics.ts";
 import { type Reported, servedZones, serverMetrics, staleSince } from "./metrics.ts";
 import { dataWarnings, live, readiness, whyNotReady } from "./readiness.ts";
-import { xdpDocument, xdpWarnings } from "./xdp.ts";
+import { readXdpCounts, xdpDocument, xdpWarnings } from "./xdp.ts";
+import { RecentXdp } from "./xdp-part.ts";
 
 export interface StatusService extends Service {
   /** The metrics of all services in the text format of Prometheus, version 0.0.4. */
@@ -41,6 +42,7 @@ export const service = defineService("status", (host): StatusService => {
   const { state } = host.configuration;
   let reported: Reported = { listen: data.listen, missing: data.missing, threads: [], xdp: null };
   const seen: Seen = { epochs: new Map(), queries: new Map(), epochAtPoll: 0 };
+  let recentXdp: RecentXdp | null = null;
   const restartedAt = new Map<string, number>();
   const certificates = [
     watchCertificates("dns", () => data.node, state, host.log),
@@ -62,13 +64,16 @@ export const service = defineService("status", (host): StatusService => {
       if (command.kind === "threads") {
         noteRestarts(restartedAt, reported.threads, command.threads);
         reported = { ...reported, threads: command.threads };
-      } else if (command.kind === "xdp") reported = { ...reported, xdp: command.status };
-      else if (command.kind === "listening") {
+      } else if (command.kind === "xdp") {
+        reported = { ...reported, xdp: command.status };
+        recentXdp = watchXdp(host, command.status);
+      } else if (command.kind === "listening") {
         reported = { ...reported, listen: command.listen, missing: command.missing };
       }
     },
     tick() {
       pollReaders(host, seen);
+      recentXdp?.tick(performance.now());
       // The start also ends without a request for /readyz.
       whyUnserved();
       // So the log has these warnings even if nobody asks.
@@ -89,7 +94,7 @@ export const service = defineService("status", (host): StatusService => {
       const { serverSymptoms } = await import("./symptoms.ts");
       const reasons = whyNotReady(host, reported.threads, whyUnserved());
       return [
-        ...serverSymptoms(host, { reported, reasons, restartedAt }),
+        ...serverSymptoms(host, { reported, reasons, restartedAt, recentXdp }),
         ...certificates.flatMap((one) => one.symptoms()),
       ];
     },
@@ -99,10 +104,18 @@ export const service = defineService("status", (host): StatusService => {
     ready: () => readiness(host, reported.threads, whyUnserved()),
     status() {
       pollReaders(host, seen);
-      return statusOf(host, reported, seen);
+      return statusOf(host, reported, seen, recentXdp);
     },
   };
 });
+
+/** Begins anew with each report, since queries from before it say nothing about the program. */
+function watchXdp({ memory, data }: Host, { interfaces }: XdpStatus): RecentXdp | null {
+  if (data.xdpReader === null || interfaces.every(({ refusal }) => refusal !== null)) return null;
+  const recent = new RecentXdp(() => readXdpCounts(memory, data));
+  recent.tick(performance.now());
+  return recent;
+}
 
 /** `times`: UNIX time in milliseconds of the last restart, by thread. */
 function noteRestarts(
@@ -158,7 +171,12 @@ function threadStatuses(
   });
 }
 
-function statusOf(host: Host, { listen, threads, xdp }: Reported, seen: Seen): Status {
+function statusOf(
+  host: Host,
+  { listen, threads, xdp }: Reported,
+  seen: Seen,
+  recentXdp: RecentXdp | null,
+): Status {
   const { memory, loop, data } = host;
   const { state } = host.configuration;
   const use = tableUse(loop.publisher);
@@ -184,7 +202,7 @@ function statusOf(host: Host, { listen, threads, xdp }: Reported, seen: Seen): S
     tableOctetsMax: use.total,
     threads: threadStatuses(host, threads, seen),
     socketDrops: [...socketDrops(listen).values()].reduce((sum, one) => sum + one, 0),
-    xdp: xdpDocument(memory, data.xdpReader, xdp),
+    xdp: xdpDocument(memory, data.xdpReader, xdp, recentXdp?.part()),
     faults: [
       ...state.faults,
       ...state.credentialFaults,

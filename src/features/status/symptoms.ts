@@ -11,6 +11,7 @@ import { expiriesOf } from "../../reload/expiries.ts";
 import { refusedFiles } from "../../reload/refused-files.ts";
 import { type Reported, staleSince } from "./metrics.ts";
 import { xdpWarnings } from "./xdp.ts";
+import type { RecentXdp } from "./xdp-part.ts";
 
 export interface ServerFacts {
   readonly reported: Reported;
@@ -18,6 +19,7 @@ export interface ServerFacts {
   readonly reasons: readonly string[];
   /** UNIX time in milliseconds, by thread. */
   readonly restartedAt: ReadonlyMap<string, number>;
+  readonly recentXdp?: RecentXdp | null;
 }
 
 const RESTART_SHOWN_MS = 3_600_000;
@@ -36,6 +38,7 @@ export function serverSymptoms(host: Host, facts: ServerFacts): readonly Symptom
     ...warned("table-refused", core.refusal.map(faultText)),
     ...warned("disk", given(host.unsaved())),
     ...warned("listeners", [...reported.missing, ...xdpWarnings(reported.xdp)]),
+    ...warned("xdp-unused", facts.recentXdp?.explain() ?? []),
     ...warned("cluster", [...(host.joining.isHolding() ? [JOINING] : []), ...placeWarnings(core)]),
     ...warned(
       "thread-restarted",

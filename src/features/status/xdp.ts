@@ -2,11 +2,13 @@
 /** The status of the XDP program: its interfaces and its counters. */
 import type { XdpDocument } from "../../control/documents.ts";
 import { counterBlock, type Memory } from "../../dataplane/memory.ts";
+import type { Readers } from "../../dataplane/reader-counts.ts";
 import type { XdpStatus } from "../../dataplane/threads.ts";
 import { XDP_OUTCOME_WORDS, XDP_OUTCOMES } from "../../dataplane/xdp/program.ts";
 import { counters } from "../../layout/counters.ts";
-import { COUNTER_XDP_ANSWERS } from "../../layout/gen/counters.ts";
+import { COUNTER_QUERIES_UDP, COUNTER_XDP_ANSWERS } from "../../layout/gen/counters.ts";
 import type { Family } from "../../telemetry/metrics.ts";
+import type { XdpCounts } from "./xdp-part.ts";
 
 const NONE = new Float64Array(XDP_OUTCOME_WORDS);
 
@@ -27,23 +29,39 @@ export function xdpWarnings(status: XdpStatus | null): readonly string[] {
   );
 }
 
+function readOutcomes(words: Float64Array, first: number) {
+  return {
+    answers: words[first]!,
+    passed: Object.fromEntries(PASSED.map(({ word, reason }) => [reason, words[first + word]!])),
+  };
+}
+
+export function readXdpCounts({ shared }: Memory, { readers, xdpReader }: Readers): XdpCounts {
+  const queries = readers.map(({ reader }) => counterBlock(shared, reader)[COUNTER_QUERIES_UDP]!);
+  return {
+    ...readOutcomes(counterBlock(shared, xdpReader!), COUNTER_XDP_ANSWERS),
+    socketQueries: queries.reduce((sum, count) => sum + count, 0),
+  };
+}
+
 /** `reader` is its number; null, as is the status, if there is none. */
 export function xdpDocument(
   memory: Memory,
   reader: number | null,
   status: XdpStatus | null,
+  recentPart: number | null = null,
 ): XdpDocument | null {
   if (reader === null || status === null) return null;
   const { mode, refusal, interfaces, outcomes = NONE } = status;
-  const of = (words: Float64Array, first: number) => ({
-    answers: words[first]!,
-    passed: Object.fromEntries(PASSED.map(({ word, reason }) => [reason, words[first + word]!])),
-  });
   return {
     mode,
     refusal,
-    interfaces: interfaces.map((one, i) => ({ ...one, ...of(outcomes, i * XDP_OUTCOMES) })),
-    ...of(counterBlock(memory.shared, reader), COUNTER_XDP_ANSWERS),
+    recentPart,
+    interfaces: interfaces.map((one, i) => ({
+      ...one,
+      ...readOutcomes(outcomes, i * XDP_OUTCOMES),
+    })),
+    ...readOutcomes(counterBlock(memory.shared, reader), COUNTER_XDP_ANSWERS),
   };
 }
 

@@ -4,12 +4,13 @@
  * it, and its log messages. If it cannot run, one log line has the reason, and the sockets serve
  * all queries.
  */
+import { readFileSync } from "node:fs";
 import { Worker } from "node:worker_threads";
 import type { NodeConfig } from "../../config/node.ts";
 import { createSeenMemory } from "../../dataplane/mapped.ts";
 import type { Memory, SharedMemory } from "../../dataplane/memory.ts";
 import type { LoadedNative } from "../../dataplane/native.ts";
-import type { XdpData, XdpReport, XdpStatus } from "../../dataplane/threads.ts";
+import type { XdpAddresses, XdpData, XdpReport, XdpStatus } from "../../dataplane/threads.ts";
 import { XDP_OUTCOME_WORDS } from "../../dataplane/xdp/program.ts";
 import type { BoundAddress } from "../../system/address.ts";
 import { goOffline } from "../../table/publish.ts";
@@ -35,14 +36,32 @@ export function prepareXdp(
   if (xdp.interfaces.length === 0) return nothing;
   const { addon } = native;
   if (addon === null) return { ...nothing, refusal: native.reason };
+  const missing = listMissingCapabilities(readFileSync("/proc/self/status", "latin1"));
+  if (missing.length > 0) {
+    const refusal = `the server lacks ${missing.join(", ")}; grant the permissions of docs/xdp.md`;
+    return { ...nothing, refusal };
+  }
   const seen = createSeenMemory(addon, limits.tableMiB);
   if (typeof seen === "string") return { ...nothing, refusal: seen };
   return { seen, refusal: null, waitForRuns: () => addon.waitForRuns() };
 }
 
+const CAPABILITIES = { CAP_BPF: 39n, CAP_PERFMON: 38n, CAP_NET_ADMIN: 12n };
+const CAP_SYS_ADMIN = 21n;
+
+/** Linux would only say EPERM, or without CAP_PERFMON reject the program in the words of its verifier. */
+export function listMissingCapabilities(processStatus: string): string[] {
+  const effective = BigInt(`0x${/^CapEff:\s*(\w+)/m.exec(processStatus)![1]}`);
+  const has = (bit: bigint): boolean => ((effective >> bit) & 1n) === 1n;
+  if (has(CAP_SYS_ADMIN)) return [];
+  return Object.entries(CAPABILITIES).flatMap(([name, bit]) => (has(bit) ? [] : [name]));
+}
+
 export interface XdpThread {
   /** Begins to load the program; the start does not wait for it. `reader` is its number among the readers. */
   start(reader: number, listen: readonly BoundAddress[]): void;
+  /** The sockets have other addresses now. */
+  setAddresses(listen: readonly BoundAddress[]): void;
   /** The control thread takes messages now. */
   controlIsUp(): void;
 }
@@ -57,6 +76,7 @@ export function createXdpThread(
   { refusal, waitForRuns }: XdpGround,
   sendStatus: (status: XdpStatus) => void,
 ): XdpThread {
+  let addresses: readonly BoundAddress[] = [];
   let status: XdpStatus | null = null;
   // Kept here: a counter must not begin anew with the thread.
   const outcomes = new Float64Array(new SharedArrayBuffer(XDP_OUTCOME_WORDS * 8));
@@ -73,10 +93,10 @@ export function createXdpThread(
     start(reader, listen) {
       if (xdp.interfaces.length === 0) return;
       if (refusal !== null) return setStatus({ mode: xdp.mode, refusal, interfaces: [] });
-      const data: XdpData = {
+      addresses = listen;
+      const data: Omit<XdpData, "listen"> = {
         memory: memory.shared,
         reader,
-        listen,
         ...xdp,
         udpSizeMax: udpPayloadSizeMax,
         outcomes,
@@ -84,7 +104,10 @@ export function createXdpThread(
       const thread = supervised.add(
         "xdp",
         () => {
-          const worker = new Worker(entry, { workerData: data, name: "xdp" });
+          const worker = new Worker(entry, {
+            workerData: { ...data, listen: addresses },
+            name: "xdp",
+          });
           worker.on("message", (report: XdpReport) => {
             supervised.running(thread);
             setStatus(report.status);
@@ -98,6 +121,12 @@ export function createXdpThread(
         },
       );
       supervised.run(thread);
+    },
+    setAddresses(listen) {
+      addresses = listen;
+      supervised.threads
+        .get("xdp")
+        ?.postMessage({ kind: "addresses", listen } satisfies XdpAddresses);
     },
     controlIsUp() {
       if (status !== null) sendStatus(status);

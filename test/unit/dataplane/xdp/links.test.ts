@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
+import { constants } from "node:os";
 import { test } from "node:test";
+import { getSystemErrorName } from "node:util";
 import { createLink } from "../../../../src/dataplane/xdp/links.ts";
 
-const at = (index: number, mtu = 1500) => ({ index, hardware: [2, 0, 0, 0, 0, 1], mtu, place: 0 });
+const at = (index: number, mtu = 1500) => ({ index, mtu });
 
 test("the program is attached again only where that can change something", () => {
   const codes = ["EBUSY", null, "EBUSY", "ERANGE", null];
@@ -13,7 +15,16 @@ test("the program is attached again only where that can change something", () =>
   assert.deepEqual([keep(at(4)), keep(at(4))], [null, null]);
   assert.equal(keep(null), "no Ethernet interface");
   assert.equal(keep(at(4)), null, "the program that keeps it busy is the own one");
-  assert.deepEqual([keep(at(5, 9000)), keep(at(5, 9000))], ["ERANGE", "ERANGE"]);
+  for (let i = 0; i < 2; i += 1) assert.match(keep(at(5, 9000)), /ERANGE.*lower its MTU of 9000/);
   assert.equal(keep(at(5)), null);
   assert.deepEqual(tries, [4, 4, 4, 5, 5]);
+});
+
+test("a driver without XDP and a VLAN each get their remedy", () => {
+  const keep = createLink(
+    { attach: () => getSystemErrorName(-constants.errno.EOPNOTSUPP) },
+    "native",
+  );
+  assert.equal(keep(at(4)), "its driver does not support XDP; set node.xdp.mode: generic");
+  assert.match(keep({ ...at(5), kind: "vlan" }), /name the interface below it/);
 });

@@ -12,11 +12,12 @@ import { networksOf, networkText } from "../../../../src/features/overload/netwo
 import { type CounterName, counters as counterRows } from "../../../../src/layout/counters.ts";
 import { OVERLOAD_HEAD_XDP_INTERVAL_NS } from "../../../../src/layout/gen/overload.ts";
 import { settingsFlags } from "../../../../src/layout/settings.ts";
-import { queryFrame, readFrame, SERVER, SERVER_STATION } from "../../../support/frames.ts";
+import { queryFrame, readFrame } from "../../../support/frames.ts";
 import { nativeForTests } from "../../../support/native.ts";
 import { serverCookie } from "../../../support/server-cookie.ts";
 import { createWorld } from "../../../support/world.ts";
 import { askXdp, NOW, openXdpWorld, type XdpWorld, xdpReason } from "../../../support/xdp.ts";
+import { NETWORK } from "../../../support/xdp-network.ts";
 
 const { addon, reason } = nativeForTests();
 const skip = xdpReason(addon, reason);
@@ -116,7 +117,7 @@ test("what is for others, or no plain datagram, goes on as it came", { skip }, (
     "a damaged question": flipped(v4, 56),
     "a damaged question over IPv6": flipped(v6, 76),
     "a damaged type": flipped(v4, v4.length - 3),
-    "a VLAN tag": changed(v4, 12, 0x81, 0),
+    "a broken VLAN tag": changed(v4, 12, 0x81, 0),
     "an extension header": changed(v6, 20, 44),
     "no checksum over IPv6": changed(v6, 60, 0, 0),
     "half a frame": v6.subarray(0, 50),
@@ -136,13 +137,31 @@ test("what is passed is counted by its reason", { skip }, () => {
   const ask = (name: string, type: string, more = {}): Uint8Array =>
     queryFrame(V4, composeQuery({ name, type, ...more }));
   const version = { code: 19, data: new Uint8Array(0) };
-  const cases: readonly [CounterName, Uint8Array][] = [
+  const [v4, v6] = [queryFrame(V4, query), queryFrame(V6, query)];
+  const inserted = (frame: Uint8Array, at: number, ...bytes: number[]) =>
+    Uint8Array.from([...frame].toSpliced(at, 0, ...bytes));
+  const cases: readonly [CounterName | null, Uint8Array][] = [
     ["xdpPassedMessage", ask("www.example.org.", "A", { opcode: 2 })],
     ["xdpPassedOption", ask("www.example.org.", "A", { edns: { options: [version] } })],
     ["xdpPassedType", ask("www.example.org.", "ANY")],
     ["xdpPassedZone", ask("www.example.com.", "A")],
     ["xdpPassedName", ask("to-sub.example.org.", "A")],
     ["xdpPassedAnswer", ask("wide.example.org.", "HTTPS")],
+    ["xdpPassedRoute", queryFrame(addressFromText("192.0.2.53")!, query)],
+    ["xdpPassedFrame", queryFrame(V4, query, { tag: "81000008" })],
+    ["xdpPassedFrame", queryFrame(V6, query, { tag: "88a8006481000007" })],
+    ["xdpPassedFrame", queryFrame(V6, query, { toStation: [2, 0, 0, 0, 0, 9] })],
+    ["xdpPassedFrame", queryFrame(V4, new Uint8Array(600))],
+    ["xdpPassedFrame", changed(v4, 20, 0x20, 0)],
+    ["xdpPassedFrame", flipped(v4, 56)],
+    ["xdpPassedFrame", inserted(changed(v4, 14, 0x46), 34, 1, 1, 1, 1)],
+    ["xdpPassedFrame", inserted(changed(v6, 20, 44), 54, 17, 0, 0, 1, 0, 0, 0, 9)],
+    ["xdpPassedFrame", inserted(changed(v6, 20, 60), 54, 17, 0, 1, 4, 0, 0, 0, 0)],
+    // Later fragments, TCP and other ports are no queries over UDP.
+    [null, changed(v4, 20, 0, 1)],
+    [null, inserted(changed(v6, 20, 44), 54, 17, 0, 0, 8, 0, 0, 0, 9)],
+    [null, changed(v4, 23, 6)],
+    [null, queryFrame(V6, query, { toPort: 443 })],
   ];
   const names = Object.keys(counterRows);
   const { program, counters, outcomes } = world!;
@@ -152,7 +171,7 @@ test("what is passed is counted by its reason", { skip }, () => {
     assert.equal(isAnswered(frame), false, name);
     program.addCounters(counters, outcomes);
     const grown = names.filter((_, i) => counters[i] !== before[i]);
-    assert.deepEqual(grown, [name]);
+    assert.deepEqual(grown, name === null ? [] : [name]);
   }
 });
 
@@ -207,8 +226,9 @@ test("what EDNS would have to say is left to the sockets", { skip }, () => {
 
 test("an answer is as long as asker and interface can take", { skip }, () => {
   const sizeFor = (answerMax: number, payload: number): number | null => {
-    const at = { interfaceIndex: 1, port: 53, hardware: SERVER_STATION, place: 0, answerMax };
-    world!.program.setDoor({ address: SERVER[4], family: 4, ...at }, true);
+    world!.setNetwork({
+      interfaces: NETWORK.interfaces.map((link) => ({ ...link, mtu: answerMax + 28 })),
+    });
     const message = composeQuery({ name: "many.example.org.", type: "A", edns: { payload } });
     const out = new Uint8Array(2048);
     const { action, size } = world!.program.run(queryFrame(V4, message), out);

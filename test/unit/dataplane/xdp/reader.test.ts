@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Ref } from "../../../../src/base/units.ts";
-import type { Door, XdpProgram } from "../../../../src/dataplane/xdp/program.ts";
+import type { XdpProgram } from "../../../../src/dataplane/xdp/program.ts";
 import { startXdpReader } from "../../../../src/dataplane/xdp/reader.ts";
 import { EPOCH_MAX } from "../../../../src/layout/limits.ts";
 import {
@@ -100,14 +100,13 @@ test("the code takes its steps in that order, and leaves nothing behind", async 
   initControl(control);
   publishRoot(control, 64 as Ref);
   const steps: string[] = [];
-  const doors = new Set<string>();
+  const EPERM = 1;
   const note = (step: string): void => void steps.push(`${step} at ${observedBy(control, 5)}`);
   const program: XdpProgram = {
     walked: 0,
-    setDoor(door: Door, isOpen) {
-      if (isOpen) doors.add(JSON.stringify(door));
-      else doors.delete(JSON.stringify(door));
-    },
+    changeEntry: () => assert.fail(),
+    askNetlink: () => EPERM,
+    hasNetworkChanged: () => false,
     attach: () => null,
     detach: () => note("detach"),
     addCounters: () => {},
@@ -127,10 +126,9 @@ test("the code takes its steps in that order, and leaves nothing behind", async 
     overload,
   } as const;
   const reader = startXdpReader(program, control, new Float64Array(256), 5, settings);
-  const refusal = "no Ethernet interface";
+  const refusal = "cannot read the routes (EPERM); the server needs sockets of AF_NETLINK";
   assert.deepEqual(reader.status.interfaces, [{ name: "no-such-one", refusal }]);
   assert.equal(observedBy(control, 5), 1);
-  assert.ok(doors.size > 0, "own addresses are known");
   publishRoot(control, 128 as Ref);
   await until("the epoch is observed", () => observedBy(control, 5) === 2);
   assert.deepEqual(steps, ["wait at 1"]);

@@ -37,7 +37,7 @@ test("the status has what its reader counted, each reason by its name", () => {
   assert.equal(document.answers, 7);
   assert.equal(document.mode, "native");
   assert.deepEqual([document.passed["option"], document.passed["name"]], [2, 1]);
-  assert.equal(Object.keys(document.passed).length, 10);
+  assert.equal(Object.keys(document.passed).length, 12);
   assert.equal(xdpDocument(memory, null, status), null);
   assert.equal(xdpDocument(memory, 3, null), null);
 });

@@ -7,7 +7,11 @@ import { createMemory } from "../../../../src/dataplane/memory.ts";
 import type { NativeAddon } from "../../../../src/dataplane/native.ts";
 import type { XdpStatus } from "../../../../src/dataplane/threads.ts";
 import { EPOCH_MAX } from "../../../../src/layout/limits.ts";
-import { createXdpThread, prepareXdp } from "../../../../src/server/threads/xdp.ts";
+import {
+  createXdpThread,
+  listMissingCapabilities,
+  prepareXdp,
+} from "../../../../src/server/threads/xdp.ts";
 import { observedBy } from "../../../../src/table/publish.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
 import { createSupervisedThreads } from "../../../../src/threads/supervised-threads.ts";
@@ -36,7 +40,7 @@ test("the ground is prepared where the program is wanted, and can be", () => {
   const addon = { layMemory: () => -1 } as unknown as NativeAddon;
   const { seen, refusal } = prepareXdp(node("eth0"), { addon, file: "" });
   assert.deepEqual(seen, {});
-  assert.match(refusal!, /EPERM/);
+  assert.match(refusal!, /(EPERM; allow|lacks CAP_BPF).*docs\/xdp.md/);
 });
 
 test("what the thread says goes to control, now and when that comes up again", async (t) => {
@@ -78,4 +82,11 @@ test("without ground there is no thread, and one reason", () => {
   xdp.start(9, []);
   assert.deepEqual(heard, [{ mode: "native", refusal: "no rights", interfaces: [] }]);
   assert.equal(supervised.threads.size, 0);
+});
+
+test("missing capabilities are named", () => {
+  const missing = (mask: string) => listMissingCapabilities(`CapPrm:\t0\nCapEff:\t${mask}\n`);
+  assert.deepEqual(missing("0000000000000400"), ["CAP_BPF", "CAP_PERFMON", "CAP_NET_ADMIN"]);
+  assert.deepEqual(missing("0000008000001400"), ["CAP_PERFMON"]);
+  assert.deepEqual(missing("000000c000001400"), []);
 });

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The way back to the client. The helper that reads the system's routes is for programs under the GPL
+// alone, so the server keeps a copy of them in a map (src/dataplane/xdp/routes.ts).
+#pragma once
+#include "xdp/bpf.hh"
+
+namespace azimuth::xdp {
+
+AZIMUTH_INLINE bool is_next_hop(const Route& route, uint64_t station) {
+  for (const uint64_t hop : route.hops) {
+    if (hop == station) return true;
+  }
+  return false;
+}
+
+// Sets the hardware addresses and the tag of the answer.
+AZIMUTH_INLINE Reason find_route(Lane* lane) {
+  const auto* route = static_cast<const Route*>(map_lookup(map_of<MapNumber::routes>(), &lane->client));
+  if (route == nullptr || route->kind == RouteKind::pass) return passed_route;
+
+  if (route->kind != RouteKind::any_sender && !is_next_hop(*route, lane->peer_station)) {
+    if (route->kind == RouteKind::known_sender) return passed_route;
+    lane->peer_station = route->hops[0];
+  }
+  lane->own_station = route->own_station;
+  lane->tag = route->tag;
+  lane->tag_size = route->tag_size;
+  lane->room = route->answer_max;
+  return go_on;
+}
+
+}  // namespace azimuth::xdp

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The framing of rtnetlink(7). Its numbers are little-endian, as on all machines that have the addon. */
+import { getSystemErrorName } from "node:util";
+
+/** Sends a request to the Linux kernel. Gives the reply, or an errno. */
+export type AskNetlink = (request: Uint8Array, sizeMax: number) => Buffer | number;
+
+export type Attributes = ReadonlyMap<number, Buffer>;
+
+export interface Message {
+  /** The fixed structure in front of the attributes. */
+  readonly head: Buffer;
+  readonly attributes: Attributes;
+}
+
+const HEADER_SIZE = 16;
+const NLM_F_REQUEST = 1;
+const NLM_F_DUMP = 0x300;
+const NLMSG_ERROR = 2;
+const NLMSG_DONE = 3;
+const NLA_TYPE_MASK = 0x3fff;
+/** Ends the reading of a full BGP table early. */
+const REPLY_SIZE_MAX = 4 << 20;
+
+export const align = (size: number): number => (size + 3) & ~3;
+
+export function writeRequest(type: number, flags: number, body: Uint8Array): Buffer {
+  const request = Buffer.concat([Buffer.alloc(HEADER_SIZE), body]);
+  request.writeUInt32LE(request.length, 0);
+  request.writeUInt16LE(type, 4);
+  request.writeUInt16LE(NLM_F_REQUEST | flags, 6);
+  return request;
+}
+
+/** Lists the objects that match `filter`, which has the form of their head. Null if there are too many. */
+export function dump(ask: AskNetlink, type: number, filter: Uint8Array): Message[] | null {
+  const reply = ask(writeRequest(type, NLM_F_DUMP, filter), REPLY_SIZE_MAX);
+  if (typeof reply === "number") {
+    if (getSystemErrorName(-reply) === "E2BIG") return null;
+    throw describeFailure(-reply);
+  }
+
+  const messages: Message[] = [];
+  for (let at = 0; at < reply.length; at += align(reply.readUInt32LE(at))) {
+    const body = reply.subarray(at + HEADER_SIZE, at + reply.readUInt32LE(at));
+    const kind = reply.readUInt16LE(at + 4);
+    if (kind === NLMSG_DONE || kind === NLMSG_ERROR) {
+      const error = body.readInt32LE(0);
+      // A kernel may have been built without rules.
+      if (error === 0 || getSystemErrorName(error) === "ENOTSUP") return messages;
+      throw describeFailure(error);
+    }
+    messages.push({ head: body, attributes: readAttributes(body.subarray(filter.length)) });
+  }
+  throw new Error("cannot read the routes: the reply of netlink is incomplete");
+}
+
+function describeFailure(error: number): Error {
+  const code = getSystemErrorName(error);
+  return new Error(`cannot read the routes (${code}); the server needs sockets of AF_NETLINK`);
+}
+
+export function readAttributes(bytes: Buffer = Buffer.alloc(0)): Attributes {
+  const attributes = new Map<number, Buffer>();
+  for (let at = 0; at < bytes.length; at += align(bytes.readUInt16LE(at))) {
+    const type = bytes.readUInt16LE(at + 2) & NLA_TYPE_MASK;
+    attributes.set(type, bytes.subarray(at + 4, at + bytes.readUInt16LE(at)));
+  }
+  return attributes;
+}
+
+export function readNumber(attributes: Attributes, type: number): number | undefined {
+  return attributes.get(type)?.readUInt32LE(0);
+}
+
+export function readText(attributes: Attributes, type: number): string | undefined {
+  return attributes.get(type)?.subarray(0, -1).toString();
+}

@@ -1,0 +1,266 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads the interfaces, neighbours, routes and rules of the machine. Constants have their names in Linux. */
+import {
+  type AskNetlink,
+  type Attributes,
+  align,
+  dump,
+  type Message,
+  readAttributes,
+  readNumber,
+  readText,
+  writeRequest,
+} from "./netlink.ts";
+import { makePrefix, type Prefix, prefixAddress, prefixFamily } from "./prefix.ts";
+
+/** An Ethernet interface. Hardware addresses and tags are hexadecimal, as on the wire. */
+export interface Interface {
+  readonly name: string;
+  readonly index: number;
+  readonly hardware: string;
+  readonly mtu: number;
+  /** Such as `vlan` or `bond`; "" for a card. */
+  readonly kind: string;
+  /** Index of the interface below a VLAN or macvlan, or 0. */
+  readonly parent: number;
+  /** Index of the bond or bridge whose port it is, or 0. */
+  readonly master: number;
+  /** "" unless it is a VLAN. */
+  readonly tag: string;
+}
+
+export interface Neighbour {
+  readonly interfaceIndex: number;
+  readonly address: Prefix;
+  readonly hardware: string;
+  readonly isStale: boolean;
+}
+
+export interface NextHop {
+  readonly interfaceIndex: number;
+  /** Null if the destination is on the link. */
+  readonly gateway: Prefix | null;
+}
+
+export interface Route {
+  readonly table: number;
+  readonly from: Prefix;
+  readonly to: Prefix;
+  readonly metric: number;
+  readonly kind: "unicast" | "local" | "throw" | "other";
+  /** Without dead ones, and those that add a header. */
+  readonly hops: readonly NextHop[];
+}
+
+export interface Rule {
+  readonly from: Prefix;
+  readonly to: Prefix;
+  /** Null if the rule rejects the packet. */
+  readonly table: number | null;
+  /** Routes up to this length are ignored; -1 for none. */
+  readonly suppressedLength: number;
+  /** False if it also depends on something else, such as a firewall mark or a port. */
+  readonly isCertain: boolean;
+}
+
+export interface Network {
+  readonly interfaces: readonly Interface[];
+  /** Those whose hardware address is known. */
+  readonly neighbours: readonly Neighbour[];
+  readonly routes: readonly Route[];
+  /** In their order, without those that cannot apply to an answer. */
+  readonly rules: readonly Rule[];
+}
+
+export const RT_TABLE = { MAIN: 254, LOCAL: 255 } as const;
+
+const AF = { 4: 2, 6: 10 } as const;
+const RTM = { GETLINK: 18, GETROUTE: 26, NEWNEIGH: 28, GETNEIGH: 30, GETRULE: 34 } as const;
+
+/** Every change of the network reads all of them again. */
+const ROUTES_MAX = 10_000;
+export const TOO_MANY_ROUTES =
+  "the machine has too many routes to follow; set node.xdp.replyTo: sender if the routers that send queries also forward the answers";
+
+/** Without `needsRoutes`, only the routes to the machine itself are read. */
+export function readNetwork(ask: AskNetlink, needsRoutes: boolean): Network {
+  const list = (type: number, table = 0): Message[] => {
+    const filter = new Uint8Array(12);
+    filter[4] = table;
+    const messages = dump(ask, type, filter);
+    if (messages === null) throw new Error(TOO_MANY_ROUTES);
+    return messages.filter(({ head }) => head[0] === AF[4] || head[0] === AF[6]);
+  };
+
+  const links = dump(ask, RTM.GETLINK, new Uint8Array(16));
+  if (links === null) throw new Error("the machine has too many interfaces to follow");
+  const routes = list(RTM.GETROUTE, needsRoutes ? 0 : RT_TABLE.LOCAL);
+  if (needsRoutes && routes.length > ROUTES_MAX) throw new Error(TOO_MANY_ROUTES);
+
+  return {
+    interfaces: links.flatMap(readInterface),
+    routes: routes.flatMap(readRoute),
+    neighbours: needsRoutes ? list(RTM.GETNEIGH).flatMap(readNeighbour) : [],
+    rules: needsRoutes ? readRules(list(RTM.GETRULE)) : [],
+  };
+}
+
+const ARPHRD_ETHER = 1;
+const IFLA = { ADDRESS: 1, IFNAME: 3, MTU: 4, LINK: 5, MASTER: 10, LINKINFO: 18, LINK_NETNSID: 37 };
+const IFLA_INFO = { KIND: 1, DATA: 2 };
+const IFLA_VLAN = { ID: 1, PROTOCOL: 5 };
+
+function readInterface({ head, attributes }: Message): Interface[] {
+  if (head.readUInt16LE(2) !== ARPHRD_ETHER) return [];
+
+  const info = readAttributes(attributes.get(IFLA.LINKINFO));
+  const kind = readText(info, IFLA_INFO.KIND) ?? "";
+  const hasParent = (kind === "vlan" || kind === "macvlan") && !attributes.has(IFLA.LINK_NETNSID);
+  return [
+    {
+      name: readText(attributes, IFLA.IFNAME)!,
+      index: head.readUInt32LE(4),
+      hardware: attributes.get(IFLA.ADDRESS)!.toString("hex"),
+      mtu: readNumber(attributes, IFLA.MTU)!,
+      kind,
+      parent: hasParent ? readNumber(attributes, IFLA.LINK)! : 0,
+      master: readNumber(attributes, IFLA.MASTER) ?? 0,
+      tag: kind === "vlan" ? readTag(readAttributes(info.get(IFLA_INFO.DATA))) : "",
+    },
+  ];
+}
+
+function readTag(vlan: Attributes): string {
+  const id = vlan.get(IFLA_VLAN.ID)!.readUInt16LE(0);
+  return vlan.get(IFLA_VLAN.PROTOCOL)!.toString("hex") + id.toString(16).padStart(4, "0");
+}
+
+const NDA = { DST: 1, LLADDR: 2 };
+const NUD_STALE = 4;
+const NTF_USE = 1;
+const NLM_F_CREATE = 0x400;
+
+function readNeighbour({ head, attributes }: Message): Neighbour[] {
+  const hardware = attributes.get(NDA.LLADDR);
+  if (hardware?.length !== 6) return [];
+  return [
+    {
+      interfaceIndex: head.readUInt32LE(4),
+      address: makePrefix(attributes.get(NDA.DST)!),
+      hardware: hardware.toString("hex"),
+      isStale: head.readUInt16LE(8) === NUD_STALE,
+    },
+  ];
+}
+
+/** Has Linux find or confirm the hardware address of a gateway, as if a socket had sent to it. */
+export function probeGateway(ask: AskNetlink, { interfaceIndex, gateway }: NextHop): void {
+  const address = prefixAddress(gateway!);
+  const body = Buffer.concat([Buffer.alloc(16), address]);
+  body[0] = AF[prefixFamily(gateway!)];
+  body.writeUInt32LE(interfaceIndex, 4);
+  body[10] = NTF_USE;
+  body.writeUInt16LE(4 + address.length, 12);
+  body.writeUInt16LE(NDA.DST, 14);
+  ask(writeRequest(RTM.NEWNEIGH, NLM_F_CREATE, body), 0);
+}
+
+const RTA = {
+  DST: 1,
+  SRC: 2,
+  OIF: 4,
+  GATEWAY: 5,
+  PRIORITY: 6,
+  MULTIPATH: 9,
+  TABLE: 15,
+  VIA: 18,
+  ENCAP: 22,
+};
+const ROUTE_KINDS: Record<number, Route["kind"]> = { 1: "unicast", 2: "local", 9: "throw" };
+const RTNH_F_DEAD = 1;
+
+/** Routes and rules have the same head, and the same numbers for these attributes. */
+function readSelector({ head, attributes }: Message) {
+  const zero = new Uint8Array(head[0] === AF[4] ? 4 : 16);
+  return {
+    to: makePrefix(attributes.get(RTA.DST) ?? zero, head[1]),
+    from: makePrefix(attributes.get(RTA.SRC) ?? zero, head[2]),
+    tos: head[3]!,
+    table: readNumber(attributes, RTA.TABLE) ?? head[4]!,
+    type: head[7]!,
+    flags: head.readUInt32LE(8),
+  };
+}
+
+function readRoute(message: Message): Route[] {
+  const { attributes } = message;
+  const { to, from, tos, table, type, flags } = readSelector(message);
+  if (tos !== 0 || (flags & RTNH_F_DEAD) !== 0) return [];
+
+  const kind = ROUTE_KINDS[type] ?? "other";
+  const metric = readNumber(attributes, RTA.PRIORITY) ?? 0;
+  return [{ table, from, to, metric, kind, hops: kind === "unicast" ? readHops(attributes) : [] }];
+}
+
+function readHops(attributes: Attributes): NextHop[] {
+  const paths = attributes.get(RTA.MULTIPATH);
+  if (paths === undefined) return readHop(readNumber(attributes, RTA.OIF) ?? 0, attributes);
+
+  const hops: NextHop[] = [];
+  for (let at = 0; at < paths.length; at += align(paths.readUInt16LE(at))) {
+    const path = paths.subarray(at, at + paths.readUInt16LE(at));
+    if ((path[2]! & RTNH_F_DEAD) !== 0) continue;
+    hops.push(...readHop(path.readUInt32LE(4), readAttributes(path.subarray(8))));
+  }
+  return hops;
+}
+
+function readHop(interfaceIndex: number, attributes: Attributes): NextHop[] {
+  if (attributes.has(RTA.ENCAP)) return [];
+  // An IPv4 route may have an IPv6 gateway, which then follows its family.
+  const gateway = attributes.get(RTA.GATEWAY) ?? attributes.get(RTA.VIA)?.subarray(2);
+  return [{ interfaceIndex, gateway: gateway === undefined ? null : makePrefix(gateway) }];
+}
+
+const FRA = {
+  IIFNAME: 3,
+  GOTO: 4,
+  PRIORITY: 6,
+  SUPPRESS_PREFIXLEN: 14,
+  OIFNAME: 17,
+  L3MDEV: 19,
+  PROTOCOL: 21,
+};
+const UNDERSTOOD = [RTA.DST, RTA.SRC, RTA.TABLE, ...Object.values(FRA)];
+const FR_ACT = { TO_TBL: 1, GOTO: 2, NOP: 3 };
+const FIB_RULE_INVERT = 2;
+
+function readRules(messages: readonly Message[]): Rule[] {
+  const rules: Rule[] = [];
+  /** A `goto` may jump over the rules below this priority. */
+  const skippedUntil = { 4: 0, 6: 0 };
+
+  for (const message of messages) {
+    const { attributes } = message;
+    const { to, from, tos, table, type, flags } = readSelector(message);
+    const family = prefixFamily(to);
+    const isInverted = (flags & FIB_RULE_INVERT) !== 0;
+    const isForForwarding = (readText(attributes, FRA.IIFNAME) ?? "lo") !== "lo";
+    const isForBoundSockets = attributes.has(FRA.OIFNAME) || attributes.has(FRA.L3MDEV);
+    if (!isInverted && (isForForwarding || isForBoundSockets || tos !== 0)) continue;
+
+    skippedUntil[family] = Math.max(skippedUntil[family], readNumber(attributes, FRA.GOTO) ?? 0);
+    if (type === FR_ACT.GOTO || type === FR_ACT.NOP) continue;
+
+    const mayBeSkipped = (readNumber(attributes, FRA.PRIORITY) ?? 0) < skippedUntil[family];
+    const isUnderstood = [...attributes.keys()].every((key) => UNDERSTOOD.includes(key));
+    rules.push({
+      from: isInverted ? `${family}` : from,
+      to: isInverted ? `${family}` : to,
+      table: type === FR_ACT.TO_TBL ? table : null,
+      suppressedLength: attributes.get(FRA.SUPPRESS_PREFIXLEN)?.readInt32LE(0) ?? -1,
+      isCertain: isUnderstood && !isInverted && !mayBeSkipped,
+    });
+  }
+  return rules;
+}

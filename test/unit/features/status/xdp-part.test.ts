@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { RecentXdp } from "../../../../src/features/status/xdp-part.ts";
+
+test("a recent part near zero is explained, whatever was before", () => {
+  const counts = { answers: 1e9, passed: { type: 5000, route: 0 }, socketQueries: 5000 };
+  const recent = new RecentXdp(() => structuredClone(counts));
+  recent.tick(0);
+  assert.equal(recent.part(), null);
+
+  counts.socketQueries += 300;
+  assert.deepEqual(recent.explain(), [], "local health checks are no trouble");
+  counts.passed.route += 225;
+  counts.socketQueries += 225;
+  assert.match(recent.explain()[0], /0 of the last 525 .* 225 for the reason "route"/);
+  counts.socketQueries += 9000;
+  assert.match(recent.explain()[0], /not in node.xdp.interfaces/);
+
+  recent.tick(60_000);
+  counts.answers += 3;
+  counts.socketQueries += 1;
+  recent.tick(120_000);
+  assert.deepEqual([recent.part(), recent.explain()], [0.75, []]);
+});
