@@ -285,6 +285,7 @@ struct Lane {
   uint32_t choices;
   uint32_t picked_count;
   uint32_t picked[16];
+  uint32_t picked_members[16];
   uint32_t last_member;  // Of the endpoint that was picked last, in words of plan memory.
   uint32_t homes[2 * answers_max];  // Members at the places of a name, then their substitutes.
   // With room for a group beyond the limit, which is checked after each group.

@@ -73,13 +73,12 @@ AZIMUTH_STEP pick_group(Lane* lane, uint32_t key) {
   return 0;
 }
 
+// An endpoint that is in two groups of a plan competes twice, as in the other kernels.
 AZIMUTH_INLINE uint32_t is_taken(Lane* lane, uint32_t member) {
-  const uint32_t index = plan_word(member + offsetof(GroupMember, endpoint) / 4);
-  const uint32_t endpoint = lane->endpoints + index * uint32_t{sizeof(Endpoint)};
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < answers_max; i += 1) {
     if (i >= lane->picked_count) break;
-    if (lane->picked[i] == endpoint) return 1;
+    if (lane->picked_members[i] == member) return 1;
   }
   return 0;
 }

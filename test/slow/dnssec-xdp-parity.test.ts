@@ -214,7 +214,8 @@ test("random policies: shared addresses, two keys, and types that are down", {
   skip,
 }, async (t) => {
   const random = createPrng(SEED + 2);
-  for (let round = 0; round < rounds(8, 24); round += 1) {
+  // Round 11 has a plan with a POP's group beside that of the whole pool.
+  for (let round = 0; round < rounds(12, 24); round += 1) {
     const signing = SIGNINGS[round % SIGNINGS.length]!;
     await t.test(`${round}: ${signing?.denial ?? "unsigned"}`, (its) => {
       const { xdp, world, ask } = open(its, (memory) => steeredWorld(random, memory, signing));
