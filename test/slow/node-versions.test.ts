@@ -119,7 +119,7 @@ async function runCluster(t: TestContext, program: Program): Promise<void> {
   const cluster = await createCluster({
     folder: site.path("servers"),
     names,
-    inside: (_, [, , ...args]) => [...program, ...args],
+    inside: (_, command) => [...program, ...command.slice(command.indexOf("serve"))],
     more: () => [`signing: { secretFile: ${site.path("secret")} }`],
   });
   site.atEnd(cluster.endAll);
