@@ -38,7 +38,7 @@ export function serverSymptoms(host: Host, facts: ServerFacts): readonly Symptom
     ...warned("table-refused", core.refusal.map(faultText)),
     ...warned("disk", given(host.unsaved())),
     ...warned("listeners", [...reported.missing, ...xdpWarnings(reported.xdp)]),
-    ...warned("xdp-unused", facts.recentXdp?.explain() ?? []),
+    ...warned("xdp-unused", facts.recentXdp?.explain(reported.listen.length) ?? []),
     ...warned("cluster", [...(host.joining.isHolding() ? [JOINING] : []), ...placeWarnings(core)]),
     ...warned(
       "thread-restarted",

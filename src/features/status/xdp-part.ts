@@ -15,7 +15,7 @@ const WINDOW_MS = 60_000;
 const PART_MIN = 0.05;
 const PASSED_MIN = 100;
 /** More than the health checks on the machine itself send, which never cross an interface. */
-const UNSEEN_MIN = 2000;
+const UNSEEN_MIN = { base: 2000, perAddress: 150 };
 
 const REMEDIES: Readonly<Record<string, string>> = {
   route:
@@ -50,14 +50,14 @@ export class RecentXdp {
   }
 
   /** Empty unless the part is near zero. */
-  explain(): string[] {
+  explain(listenAddresses: number): string[] {
     if ((this.part() ?? 1) >= PART_MIN) return [];
 
     const { answers, passed, socketQueries } = this.#recent();
     const [reason, count] = Object.entries(passed).sort((a, b) => b[1] - a[1])[0]!;
     const unseen = Object.values(passed).reduce((rest, more) => rest - more, socketQueries);
     const summary = `XDP answered ${answers} of the last ${answers + socketQueries} UDP queries`;
-    if (unseen >= UNSEEN_MIN && unseen > count) {
+    if (unseen >= UNSEEN_MIN.base + UNSEEN_MIN.perAddress * listenAddresses && unseen > count) {
       return [`${summary}; most came on an interface that is not in node.xdp.interfaces`];
     }
     if (count < PASSED_MIN) return [];

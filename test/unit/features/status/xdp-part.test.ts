@@ -10,16 +10,17 @@ test("a recent part near zero is explained, whatever was before", () => {
   assert.equal(recent.part(), null);
 
   counts.socketQueries += 300;
-  assert.deepEqual(recent.explain(), [], "local health checks are no trouble");
+  assert.deepEqual(recent.explain(2), [], "local health checks are no trouble");
   counts.passed.route += 225;
   counts.socketQueries += 225;
-  assert.match(recent.explain()[0], /0 of the last 525 .* 225 for the reason "route"/);
+  assert.match(recent.explain(2)[0], /0 of the last 525 .* 225 for the reason "route"/);
   counts.socketQueries += 9000;
-  assert.match(recent.explain()[0], /not in node.xdp.interfaces/);
+  assert.match(recent.explain(2)[0], /not in node.xdp.interfaces/);
+  assert.match(recent.explain(200)[0], /route/);
 
   recent.tick(60_000);
   counts.answers += 3;
   counts.socketQueries += 1;
   recent.tick(120_000);
-  assert.deepEqual([recent.part(), recent.explain()], [0.75, []]);
+  assert.deepEqual([recent.part(), recent.explain(2)], [0.75, []]);
 });
