@@ -34,7 +34,7 @@ jobs:
       - run: git config --global --add safe.directory '*'
       - run: .ci/run
       - if: github.event_name == 'schedule'
-        run: npm run test:long
+        run: scripts/install-release-tools.sh && npm run test:long
       - if: env.IS_RELEASE == 'true'
         run: scripts/install-release-tools.sh && npm run release
       - if: env.IS_RELEASE == 'true'

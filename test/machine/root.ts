@@ -40,14 +40,21 @@ for unit in console-getty getty@tty1 getty-static serial-getty@ttyS0 systemd-net
 done`;
 
 /** Returns the folder. Needs root and mmdebstrap, and Debian's mirror for the first call. */
-export async function buildRoot(extraPackages: readonly string[] = []): Promise<string> {
-  const options = [
+export function buildRoot(extraPackages: readonly string[] = []): Promise<string> {
+  return bootstrap([
     "--variant=apt",
     "--dpkgopt=force-unsafe-io",
-    '--aptopt=Acquire::Check-Valid-Until "false"',
-    '--aptopt=Acquire::Retries "5"',
     `--include=${[...PACKAGES, ...extraPackages].sort()}`,
     `--customize-hook=${CUSTOMIZE}`,
+  ]);
+}
+
+/** The folder that mmdebstrap makes with these options. */
+export async function bootstrap(ownOptions: readonly string[]): Promise<string> {
+  const options = [
+    ...ownOptions,
+    '--aptopt=Acquire::Check-Valid-Until "false"',
+    '--aptopt=Acquire::Retries "5"',
     "bookworm",
   ];
   const digest = createHash("sha256").update(options.join("\n")).digest("hex");

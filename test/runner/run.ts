@@ -13,7 +13,8 @@ import { planProcesses } from "./processes.ts";
 import { Report } from "./report.ts";
 import { type SUITES, selectFiles, TESTS } from "./suites.ts";
 
-const TIMEOUT_MS = 1_800_000;
+/** Of a file. The long tests boot emulated machines. */
+const TIMEOUT_MS = { usual: 1_800_000, long: 7_200_000 };
 
 const COVERAGE = {
   coverage: true,
@@ -77,7 +78,7 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) {
 const events = run({
   files: planProcesses(files, folder),
   concurrency: Number(jobs),
-  timeout: TIMEOUT_MS,
+  timeout: suite === "long" ? TIMEOUT_MS.long : TIMEOUT_MS.usual,
   signal: interruption.signal,
   execArgv: [
     ...ENGINE_FLAGS,
