@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Actions that create and delete zones by API, on any server that takes changes. */
 import type { Dice } from "./dice.ts";
-import { Broken } from "./patience.ts";
+import { ask } from "./dns.ts";
+import { Broken, eventually, forAll } from "./patience.ts";
 import { outcomeOf, record } from "./records.ts";
 import type { Row } from "./row.ts";
 import { api, type Reply, type Server } from "./server.ts";
@@ -64,7 +65,46 @@ async function remove(world: World, server: Server, zone: string): Promise<void>
   await recordZone(world, server, zone, () => "REFUSED", reply);
 }
 
+const [PARENT, CHILD] = ["parent.example", "child.parent.example"];
+/** A DS is added only when caches have forgotten the unsigned zone. */
+const QUICK_APEX =
+  "$TTL 1\n@ SOA ns.invalid. admin.invalid. 1 3600 600 86400 1\n@ NS ns.invalid.\n";
+
+/** The troubles come between the two, so the DS must still be known as Azimuth's own after them. */
+async function addOrRemoveChild(world: World, dice: Dice): Promise<boolean> {
+  if (world.broken.size > 0) return false;
+  const server = dice.pick(deciders(world));
+  const add = (zone: string, lines = "") =>
+    api(server, "POST", "/api/v1/zones", {
+      zone,
+      text: `${QUICK_APEX}${lines}`,
+      settings: { dnssec: "nested" },
+    });
+
+  const parent = await add(PARENT, "child NS ns.invalid.\n");
+  if (parent.status !== 201 && parent.status !== 409) return false;
+  const added = await add(CHILD);
+  const reply =
+    added.status === 409 ? await api(server, "DELETE", `/api/v1/zones/${CHILD}`) : added;
+  world.note(`${server.name}: add or remove ${CHILD} → ${reply.status}: ${reply.text}`);
+  if (reply.status < 200 || reply.status >= 300) return false;
+
+  await eventually("D1", "a DS comes and goes with its zone", () =>
+    forAll(world.servers, async ({ name, host }) => {
+      const { rcode, values } = await ask(host.v4, CHILD, "DS");
+      const isRight = rcode === "NOERROR" && values.length === (reply === added ? 1 : 0);
+      return isRight ? null : `${name} answers ${rcode} with ${values.length} DS`;
+    }),
+  );
+  return true;
+}
+
 export const madeZoneActions: readonly Row[] = [
+  {
+    name: "add or remove a signed child zone",
+    fits: ({ isSigned }) => isSigned === true,
+    run: addOrRemoveChild,
+  },
   { name: "create a zone", run: aimed(create) },
   { name: "delete a zone", run: aimed(remove) },
   {

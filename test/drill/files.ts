@@ -91,7 +91,11 @@ export function sharedSections(world: World, config: Config): string {
     keys: { update: { secret: TSIG_SECRET } },
     remotes: Object.fromEntries(remotes),
     signing: world.shape.isSigned
-      ? { brisk: BRISK_SIGNING, takeover: { replaceSignatures: true } }
+      ? {
+          brisk: BRISK_SIGNING,
+          nested: { parentCheckSecs: 2, marginSecs: 0, dnskeyTtlSecs: 1 },
+          takeover: { replaceSignatures: true },
+        }
       : undefined,
     zones: zones(world, config),
     catalogs: world.shape.hasManyZones ? { [PRODUCED_CATALOG]: {} } : undefined,

@@ -44,7 +44,14 @@ const movedInCluster = planOf({ kind: "raft", hasTokens: true }, [
   ["majority lost and recovered"],
 ]);
 
+const CHILD = "add or remove a signed child zone";
+const nested = planOf({ kind: "raft", isSigned: true }, [
+  [CHILD, "SIGKILL"],
+  [CHILD, "partition"],
+]);
+
 testPlans([
+  ["a DS goes with its zone after a crash", nested],
   ["a single server changes its address", moved],
   ["the servers of a cluster change their addresses", movedInCluster],
   ["signed zones validate through a rollover, new addresses and lost servers", signed],
