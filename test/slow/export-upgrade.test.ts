@@ -2,14 +2,17 @@
 /** Rollbacks past an export that was applied while voters ran version 0.3.0. */
 
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { appendFileSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { suite, type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { promisify } from "node:util";
 import { createSite, startTestDaemon, until, untilPasses, zoneText } from "../support/daemon.ts";
-import { earlierProgram, lacksCommit, RELEASES } from "../support/earlier-version.ts";
+import {
+  earlierProgram,
+  lacksCommit,
+  loadEarlierCommandLine,
+  RELEASES,
+} from "../support/earlier-version.ts";
 import { skipEtcd, startEtcd } from "../support/etcd.ts";
 import {
   addSteered,
@@ -23,6 +26,7 @@ import {
 } from "../support/export-cluster.ts";
 import { stateFolder } from "../support/follow.ts";
 import { createRecordCluster } from "../support/record-cluster.ts";
+import { runVerbAt } from "../support/verbs.ts";
 
 const NAMES = ["a", "b", "c"];
 const [shop, gone, copy] = ["shop.example.org", "gone.example.org", "copy.example.org"];
@@ -49,11 +53,9 @@ async function openCluster(
   const released = earlierProgram(RELEASES["0.3.0"]);
   const old = new Set(earlier);
   const run = async (name: string, line: string): Promise<string> => {
-    if (old.has(name)) {
-      const words = [released, ...line.split(" "), "-c", cluster.config(name)];
-      return (await promisify(execFile)(process.execPath, words, { cwd: site.path(".") })).stdout;
-    }
-    const { code, out, err } = await world.verb(name, ...line.split(" "));
+    const load = old.has(name) ? () => loadEarlierCommandLine(RELEASES["0.3.0"]) : undefined;
+    const words = [...line.split(" "), "-c", cluster.config(name)];
+    const { code, out, err } = await runVerbAt(site, {}, words, load);
     assert.equal(code, 0, `${line}: ${out}${err}`);
     return out + err;
   };
