@@ -35,7 +35,7 @@ export function makeConfig(node: object): string {
 }
 
 export async function connectRouter({ run }: Machine): Promise<void> {
-  await run(`modprobe -a virtio_net e1000
+  await run(`modprobe -a virtio_net e1000; modprobe bonding max_bonds=0
     echo 1 >/proc/sys/net/ipv4/conf/all/arp_ignore
     ip netns add router`);
   const server = [
