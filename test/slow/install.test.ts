@@ -7,7 +7,6 @@ import { type TestContext, test } from "node:test";
 import type { Site } from "../support/daemon.ts";
 import { install, skipInstall, WAYS } from "../support/install.ts";
 import { serveOnce, siteToServe } from "../support/installed.ts";
-import { skipUnlessLong } from "../support/long.ts";
 
 /** The installed package in `home` serves with its addon, and holds what it names. */
 async function assertWhole(t: TestContext, site: Site, home: string): Promise<void> {
@@ -27,9 +26,7 @@ async function assertWhole(t: TestContext, site: Site, home: string): Promise<vo
 }
 
 for (const way of WAYS) {
-  // Other tests need the tarball anyway.
-  const skip = skipInstall || (way === "its repository" && skipUnlessLong);
-  test(`an install from ${way} gives a server with its addon`, { skip }, async (t) => {
+  test(`an install from ${way} gives a server with its addon`, { skip: skipInstall }, async (t) => {
     const site = siteToServe(t);
     await assertWhole(t, site, await install(t, way));
   });
