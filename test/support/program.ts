@@ -68,8 +68,13 @@ function compiledProgram(): string {
 
 const program = compiledProgram();
 
+/** Coverage does not see which lines of the sources the compiled program runs. */
+const usesSources = process.env["NODE_V8_COVERAGE"] !== undefined;
+
 /** The exports of a file that the compiler names, or of one that it puts among the shared ones. */
-async function importCompiled<T>(pattern: string): Promise<T> {
+async function importCompiled<T>(pattern: string, source: string): Promise<T> {
+  if (usesSources) return import(pathToFileURL(join(ROOT, "src", source)).href);
+
   const [file] = globSync(pattern, { cwd: join(program, "dist/src") });
   if (file === undefined) throw new Error(`the compiled program has no ${pattern}`);
   return (await import(pathToFileURL(join(program, "dist/src", file)).href)) as T;
@@ -81,10 +86,14 @@ export const COMPILED = join(program, "dist");
 export const LAUNCHER = join(program, "bin/azimuth.mjs");
 /** Where a thread begins, by the name of its file in `workers`: `udp/index`. */
 export function workerEntry(name: string): URL {
+  if (usesSources) return pathToFileURL(join(ROOT, "workers", `${name}.ts`));
   return pathToFileURL(join(program, "dist/workers", `${name}.js`));
 }
 /** Starts a server in this process. */
-export const { start } = await importCompiled<{ readonly start: typeof Start }>("server/main.js");
+export const { start } = await importCompiled<{ readonly start: typeof Start }>(
+  "server/main.js",
+  "server/main.ts",
+);
 
 /** The command line, for verbs that run in this process. */
 export async function commandLine(): Promise<{
@@ -92,7 +101,13 @@ export async function commandLine(): Promise<{
   readonly createActions: typeof CreateActions;
 }> {
   return {
-    ...(await importCompiled<{ runProgram: typeof RunProgram }>("shared/program-*.js")),
-    ...(await importCompiled<{ createActions: typeof CreateActions }>("shared/actions-*.js")),
+    ...(await importCompiled<{ runProgram: typeof RunProgram }>(
+      "shared/program-*.js",
+      "cli/program.ts",
+    )),
+    ...(await importCompiled<{ createActions: typeof CreateActions }>(
+      "shared/actions-*.js",
+      "server/actions.ts",
+    )),
   };
 }
