@@ -210,8 +210,8 @@ const xdpFields = z
     ).default("native"),
     replyTo: oneOf(
       ["route", "sender"],
-      "`route`: answers follow the routes of the machine. `sender`: they go to the router that sent the query; for machines with a full BGP table, or routing by firewall marks.",
-    ).default("route"),
+      "`route`, the default: answers follow the routes of the machine. `sender`: they go to the router that sent the query; for machines with a full BGP table, or routing by firewall marks.",
+    ).optional(),
   })
   .meta({ description: "Answers at XDP." });
 

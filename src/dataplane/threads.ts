@@ -192,7 +192,7 @@ export interface XdpData {
   readonly reader: number;
   readonly interfaces: readonly string[];
   readonly mode: "native" | "generic";
-  readonly replyTo: "route" | "sender";
+  readonly replyTo?: "route" | "sender" | undefined;
   readonly listen: readonly BoundAddress[];
   readonly udpSizeMax: number;
   readonly outcomes: Float64Array;

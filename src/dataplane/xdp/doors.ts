@@ -16,7 +16,7 @@ export interface DoorSettings {
   /** Names of the interfaces. */
   readonly interfaces: readonly string[];
   readonly mode: "native" | "generic";
-  readonly replyTo: "route" | "sender";
+  readonly replyTo?: "route" | "sender" | undefined;
   /** The addresses of the sockets. */
   readonly listen: readonly BoundAddress[];
 }

@@ -44,6 +44,6 @@ test("a system that gives no map is told of", () => {
   const refusing = { layMemory: () => -1 } as unknown as NativeAddon;
   assert.match(
     String(createSeenMemory(refusing, 16)),
-    /^cannot create a BPF map of 16777216 .*: EPERM$/,
+    /^cannot create a BPF map of 16777216 .*: EPERM; allow/,
   );
 });
