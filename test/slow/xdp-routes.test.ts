@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
 import fc from "fast-check";
 import { readNetwork } from "../../src/dataplane/xdp/network.ts";
 import { PrefixTable, parsePrefix } from "../../src/dataplane/xdp/prefix.ts";
@@ -123,6 +124,20 @@ if (isAlone) {
       assert.ok(routed > 100, `${routed} clients had a route`);
     });
   }
+
+  test("IPv6 routes have a preference, and expire", async () => {
+    ip(6, ["route flush table all proto 99"]);
+    ip(6, ["rule flush protocol 99"]);
+    ip(6, [
+      "route add default via 2001:db8::2 metric 1 expires 1",
+      "route add default dev eth1 pref low",
+      "route append default via 2001:db8::3 pref high",
+    ]);
+    await pause(1500);
+    const [{ gateway }] = listNextHops(read(), "6").get(parsePrefix("::/0"));
+    assert.equal(gateway, parsePrefix("2001:db8::3"));
+    compare(6, FAMILIES[6].sources[0], true);
+  });
 
   test("a full table is refused with its remedy, which works", () => {
     const add = (_, i) => `route add 100.${i >> 16}.${(i >> 8) & 255}.${i & 255} via 192.0.2.2`;

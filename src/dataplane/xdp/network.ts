@@ -172,12 +172,16 @@ const RTA = {
   GATEWAY: 5,
   PRIORITY: 6,
   MULTIPATH: 9,
+  CACHEINFO: 12,
   TABLE: 15,
   VIA: 18,
+  PREF: 20,
   ENCAP: 22,
 };
 const ROUTE_KINDS: Record<number, Route["kind"]> = { 1: "unicast", 2: "local", 9: "throw" };
 const RTNH_F_DEAD = 1;
+/** The preference of an IPv6 router (RFC 4191 §2.1) decides between equal metrics. */
+const PREFERENCE_COSTS: Record<number, number> = { 1: -0.25, 3: 0.25 };
 
 /** Routes and rules have the same head, and the same numbers for these attributes. */
 function readSelector({ head, attributes }: Message) {
@@ -195,10 +199,13 @@ function readSelector({ head, attributes }: Message) {
 function readRoute(message: Message): Route[] {
   const { attributes } = message;
   const { to, from, tos, table, type, flags } = readSelector(message);
-  if (tos !== 0 || (flags & RTNH_F_DEAD) !== 0) return [];
+  // Linux lists an expired route until it collects it.
+  const isExpired = (attributes.get(RTA.CACHEINFO)?.readInt32LE(8) ?? 0) < 0;
+  if (tos !== 0 || isExpired || (flags & RTNH_F_DEAD) !== 0) return [];
 
   const kind = ROUTE_KINDS[type] ?? "other";
-  const metric = readNumber(attributes, RTA.PRIORITY) ?? 0;
+  const preference = attributes.get(RTA.PREF)?.[0] ?? 0;
+  const metric = (readNumber(attributes, RTA.PRIORITY) ?? 0) + (PREFERENCE_COSTS[preference] ?? 0);
   return [{ table, from, to, metric, kind, hops: kind === "unicast" ? readHops(attributes) : [] }];
 }
 

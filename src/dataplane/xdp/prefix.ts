@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+/** Networks of both families as text of bits, for the routes of the XDP program. */
 import { addressFromText } from "../../base/address.ts";
 
 /**
