@@ -154,7 +154,7 @@ const verbs: readonly Verb<SetupActions>[] = [
   {
     name: "move",
     summary: "give this server a new address",
-    doc: "Changes the address in the configuration, in the certificate of the API and in the cluster. A running server takes it up without a restart. It works for voters, followers and single servers, and can be repeated.",
+    doc: "Changes the address in the configuration, in the certificate of the API and in the cluster. A running server hands over to a new process, as in `azimuth upgrade`. It works for voters, followers and single servers, and can be repeated.",
     arguments: [
       {
         name: "address",

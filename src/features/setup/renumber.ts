@@ -15,6 +15,9 @@ import { writeConfig } from "./start.ts";
 
 type Path = readonly string[];
 
+/** Linux lets a socket bind these, so they would pass for addresses of the machine. */
+const UNREACHABLE = /^((22[4-9]|23\d|255)\.|(ff\w\w|fe80):)/;
+
 const CLUSTER_LISTEN = ["cluster", "listen"];
 /** The keys below `node` with addresses that the server binds. */
 const LISTENERS: readonly Path[] = [
@@ -94,6 +97,9 @@ export async function planRenumbering(
 
   const formerPort = splitAddress(former ?? "").port;
   const address = lastAddress(voterAddress(wanted, formerPort))!;
+  if (UNREACHABLE.test(address.address))
+    throw new Error(`${wanted} is a multicast, broadcast or link-local address: choose another`);
+
   const isOwn = await isOwnAddress(address.address);
   if (!isOwn)
     editor.lines.push(

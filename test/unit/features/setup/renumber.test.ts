@@ -44,6 +44,8 @@ test("what is ambiguous or would have no effect is refused", async () => {
   await assert.rejects(move(node, "127.0.0.9"), /with --from/);
   await assert.rejects(move(node, "127.0.0.9", "203.0.113.3"), /omit --from/);
   await assert.rejects(move(node, "127.0.0.9:54"), /without a port/);
+  for (const address of ["224.0.0.1", "255.255.255.255", "fe80::1", "FF02::1"])
+    await assert.rejects(move({}, address), /multicast, broadcast or link-local/);
 });
 
 test("a voter's address that the machine lacks is named", async () => {
