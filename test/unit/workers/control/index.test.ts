@@ -2,13 +2,14 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { pathToFileURL } from "node:url";
 import { MessageChannel, Worker } from "node:worker_threads";
 import { loadConfig } from "../../../../src/config/load.ts";
 import { createMemory } from "../../../../src/dataplane/memory.ts";
 import { currentRoot } from "../../../../src/table/publish.ts";
 import type { ControlData, ControlReport } from "../../../../src/threads/messages.ts";
 import { createSite, until, zoneText } from "../../../support/daemon.ts";
-import { workerEntry } from "../../../support/program.ts";
+import { COMPILED, workerEntry } from "../../../support/program.ts";
 
 /** The file and all that it imports at once. */
 function filesOf(file: URL, found = new Set<string>()): ReadonlySet<string> {
@@ -20,7 +21,7 @@ function filesOf(file: URL, found = new Set<string>()): ReadonlySet<string> {
 }
 
 test("the compiled control thread starts from a few files", () => {
-  const entry = workerEntry("control/index");
+  const entry = pathToFileURL(`${COMPILED}/workers/control/index.js`);
   const [, run] = /import\(\s*"([^"]+\/run-\w+\.js)"/.exec(readFileSync(entry, "utf8"))!;
   const { size } = filesOf(new URL(run!, entry));
   assert.ok(size > 1 && size <= 5, `${size} files`);
