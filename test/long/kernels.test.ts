@@ -86,7 +86,7 @@ async function tryUpgrade(machine) {
   const answers = await machine.run(`
     until [ -e /run/upgraded ]; do echo www.example.org; sleep 2; done | ${digCommand("198.51.100.7", "+short -f -")} &
     trap 'touch /run/upgraded; wait' EXIT
-    azimuth upgrade --wait 900 &>/run/log || cat /run/log`);
+    azimuth upgrade --wait 900 &>/run/said || cat /run/said`);
 
   assert.deepEqual([...new Set(answers.split("\n"))], ["192.0.2.11"]);
   assert.notEqual((await readStatus(machine)).pid, before.pid);
@@ -182,7 +182,7 @@ test("arm64", { skip }, async (t) => {
     { workers: 1 },
   );
   await machine.run(
-    `${PROGRAM}/node_modules/node/bin/node ${PROGRAM}/bin/azimuth.mjs serve /etc/azimuth/azimuth.yaml &>/run/log &`,
+    `${PROGRAM}/node_modules/node/bin/node ${PROGRAM}/bin/azimuth.mjs serve /etc/azimuth/azimuth.yaml &>/run/said &`,
   );
   await tryXdp(t, machine);
 });
