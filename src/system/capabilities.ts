@@ -31,7 +31,12 @@ export function dropCapabilities(
 function listAmbient(): number[] {
   if (!existsSync("/proc/self/status")) return [];
 
-  const status = readFileSync("/proc/self/status", "latin1");
-  const mask = BigInt(`0x${/^CapAmb:\t(\w+)/m.exec(status)?.[1] ?? 0}`);
+  return parseCapabilities(readFileSync("/proc/self/status", "latin1"), "CapAmb");
+}
+
+/** The numbers of the capabilities in one set, from the text of /proc/PID/status. */
+export function parseCapabilities(processStatus: string, set: "CapAmb" | "CapEff"): number[] {
+  const digits = new RegExp(`^${set}:\\t(\\w+)`, "m").exec(processStatus)?.[1];
+  const mask = BigInt(`0x${digits ?? 0}`);
   return [...Array(64).keys()].filter((number) => (mask >> BigInt(number)) & 1n);
 }

@@ -69,7 +69,8 @@ export function planDoors(network: Network, settings: DoorSettings): DoorPlan {
   for (const { kind, to } of network.routes) if (kind === "local") local.set(to, true);
   const addresses = settings.listen
     .map(({ host, port }) => ({ address: parsePrefix(host.split("%")[0]!), port }))
-    .filter(({ address }) => !isMartian(address) && local.find(address));
+    .filter(({ address }) => !isMartian(address) && local.find(address))
+    .map((socket) => ({ ...socket, source: classifySource(network, socket.address) }));
 
   const doors: Door[] = [];
   const tables = new Map<string, Replies>();
@@ -82,8 +83,7 @@ export function planDoors(network: Network, settings: DoorSettings): DoorPlan {
       ({ master, name }) => master === card.index && !settings.interfaces.includes(name),
     );
     const uppers = listUppers(network.interfaces, card);
-    for (const { address, port } of addresses) {
-      const source = classifySource(network, address);
+    for (const { address, port, source } of addresses) {
       const entrances = uppers.map((upper) => {
         const table = `${card.index} ${upper.index} ${source}`;
         if (!tables.has(table)) tables.set(table, planner.plan(source, upper, uppers));

@@ -2,10 +2,11 @@
 /** Where a new server listens, and whether it can. */
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { connect, isIPv6 } from "node:net";
+import { isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
 import { lastAddress, listenText, type PeerAddress } from "../../config/listen.ts";
 import type { NodeConfig } from "../../config/node.ts";
+import { acceptsTcp } from "../../net/accepts-tcp.ts";
 import { claimAddresses, whyMissing } from "../../threads/claim.ts";
 
 const CLUSTER_PORT = 5301;
@@ -57,17 +58,8 @@ export const hasPort = (text: string): boolean => splitAddress(text, -1).port !=
 /** A shell would take the brackets of an IPv6 address for a pattern. */
 export const quoteAddress = (text: string): string => (text.includes("[") ? `'${text}'` : text);
 
-export async function canConnect({ address: host, port }: PeerAddress): Promise<boolean> {
-  const socket = connect({ host, port, signal: AbortSignal.timeout(CONNECT_MS) });
-  try {
-    await once(socket, "connect");
-    return true;
-  } catch {
-    return false;
-  } finally {
-    socket.on("error", () => {}).destroy();
-  }
-}
+export const canConnect = ({ address, port }: PeerAddress): Promise<boolean> =>
+  acceptsTcp(address, port, CONNECT_MS);
 
 export async function chooseListen(): Promise<string> {
   const error = await claimAddresses([placeOf("127.0.0.1", 53)], ["UDP"]).catch(

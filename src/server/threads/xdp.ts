@@ -13,6 +13,7 @@ import type { LoadedNative } from "../../dataplane/native.ts";
 import type { XdpAddresses, XdpData, XdpReport, XdpStatus } from "../../dataplane/threads.ts";
 import { XDP_OUTCOME_WORDS } from "../../dataplane/xdp/program.ts";
 import type { BoundAddress } from "../../system/address.ts";
+import { parseCapabilities } from "../../system/capabilities.ts";
 import { goOffline } from "../../table/publish.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { SupervisedThreads } from "../../threads/supervised-threads.ts";
@@ -46,15 +47,16 @@ export function prepareXdp(
   return { seen, refusal: null, waitForRuns: () => addon.waitForRuns() };
 }
 
-const CAPABILITIES = { CAP_BPF: 39n, CAP_PERFMON: 38n, CAP_NET_ADMIN: 12n };
-const CAP_SYS_ADMIN = 21n;
+const CAPABILITIES = { CAP_BPF: 39, CAP_PERFMON: 38, CAP_NET_ADMIN: 12 };
+const CAP_SYS_ADMIN = 21;
 
 /** Linux would only say EPERM, or without CAP_PERFMON reject the program in the words of its verifier. */
 export function listMissingCapabilities(processStatus: string): string[] {
-  const effective = BigInt(`0x${/^CapEff:\s*(\w+)/m.exec(processStatus)![1]}`);
-  const has = (bit: bigint): boolean => ((effective >> bit) & 1n) === 1n;
-  if (has(CAP_SYS_ADMIN)) return [];
-  return Object.entries(CAPABILITIES).flatMap(([name, bit]) => (has(bit) ? [] : [name]));
+  const effective = parseCapabilities(processStatus, "CapEff");
+  if (effective.includes(CAP_SYS_ADMIN)) return [];
+  return Object.entries(CAPABILITIES).flatMap(([name, bit]) =>
+    effective.includes(bit) ? [] : [name],
+  );
 }
 
 export interface XdpThread {

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The side of a voter: makes join tokens, and gives certificates to those who have one. */
 import { createPublicKey } from "node:crypto";
-import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { connect } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { reasonOf } from "../../../base/reason.ts";
 import { lastAddress, listenText } from "../../../config/listen.ts";
+import { acceptsTcp } from "../../../net/accepts-tcp.ts";
 import { receiveFrames, sendFrame } from "../../../net/frames.ts";
 import {
   decodeRow,
@@ -215,14 +214,9 @@ function memberFor(e: Enrolling, join: Join): Member {
 async function callBack({ name }: Enrolling, { address: text, isPending }: Member): Promise<void> {
   const { address: host = "", port = 0, every = true } = lastAddress(text) ?? {};
   if (every || port === 0) throw new Error(`${text} is not an address that others can reach`);
-  const socket = connect({ host, port, signal: AbortSignal.timeout(CALL_BACK_MS) });
-  try {
-    await once(socket, "connect");
-  } catch {
+  if (!(await acceptsTcp(host, port, CALL_BACK_MS))) {
     throw new Error(
       `${name} cannot reach this server at ${text}: open that TCP port, or use ${isPending ? "--address" : "`azimuth move`"}`,
     );
-  } finally {
-    socket.on("error", () => {}).destroy();
   }
 }
