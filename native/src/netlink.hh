@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Sockets of rtnetlink(7), which Node.js cannot open. src/dataplane/xdp/netlink.ts writes and reads the
+// Sockets of netlink(7), which Node.js cannot open. src/dataplane/xdp/netlink.ts writes and reads the
 // messages.
 #pragma once
 #include <linux/rtnetlink.h>
@@ -16,19 +16,20 @@
 namespace azimuth {
 
 // The kernel makes each part of a reply during the call that reads it, so nothing has to wait.
-inline int open_netlink() noexcept {
-  return socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE);
+inline int open_netlink(int protocol) noexcept {
+  return socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, protocol);
 }
 
 // Sends a request and collects all parts of the reply. 0 or an errno; E2BIG beyond `size_max` bytes.
-inline int ask_netlink(std::span<const uint8_t> request, size_t size_max, std::vector<uint8_t>& reply) {
+inline int ask_netlink(int protocol, std::span<const uint8_t> request, size_t size_max,
+                       std::vector<uint8_t>& reply) {
   // Without NETLINK_GET_STRICT_CHK the kernel ignores the filters of a request. Old headers lack both.
   constexpr int level_netlink = 270;
   constexpr int option_strict = 12;
   constexpr size_t part_size_max = 64 * 1024;
   const int on = 1;
 
-  const Descriptor netlink(open_netlink());
+  const Descriptor netlink(open_netlink(protocol));
   if (netlink.get() < 0) return errno;
   if (setsockopt(netlink.get(), level_netlink, option_strict, &on, sizeof on) != 0) return errno;
   if (send(netlink.get(), request.data(), request.size(), 0) < 0) return errno;
@@ -60,7 +61,7 @@ class NetworkWatch {
     address.nl_family = AF_NETLINK;
     address.nl_groups = RTMGRP_LINK | RTMGRP_NEIGH | RTMGRP_IPV4_ROUTE | RTMGRP_IPV6_ROUTE |
                         RTMGRP_IPV4_RULE | 1u << (RTNLGRP_IPV6_RULE - 1);
-    netlink_ = Descriptor(open_netlink());
+    netlink_ = Descriptor(open_netlink(NETLINK_ROUTE));
     if (bind(netlink_.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) != 0) netlink_.reset();
   }
 

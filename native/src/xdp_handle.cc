@@ -64,7 +64,7 @@ Napi::Value XdpHandle::ChangeEntry(const Napi::CallbackInfo& info) {
 
 Napi::Value XdpHandle::AskNetlink(const Napi::CallbackInfo& info) {
   std::vector<uint8_t> reply;
-  const int error = ask_netlink(octets(info[0]), number(info[1]), reply);
+  const int error = ask_netlink(static_cast<int>(number(info[0])), octets(info[1]), number(info[2]), reply);
   if (error != 0) return Napi::Number::New(info.Env(), error);
   return Napi::Buffer<uint8_t>::Copy(info.Env(), reply.data(), reply.size());
 }

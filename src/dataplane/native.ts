@@ -160,7 +160,7 @@ export interface NativeXdpHandle {
   ): string;
   log(): string;
   changeEntry(isRoute: boolean, key: Uint8Array, value: Uint8Array | null): number;
-  askNetlink(request: Uint8Array, sizeMax: number): Buffer | number;
+  askNetlink(protocol: number, request: Uint8Array, sizeMax: number): Buffer | number;
   hasNetworkChanged(): boolean;
   attach(interfaceIndex: number, native: boolean): number;
   detach(): void;

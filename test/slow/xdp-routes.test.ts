@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import fc from "fast-check";
 import { readNetwork } from "../../src/dataplane/xdp/network.ts";
-import { PrefixTable, parsePrefix } from "../../src/dataplane/xdp/prefix.ts";
+import { PrefixTable, parseRoutePrefix } from "../../src/dataplane/xdp/prefix.ts";
 import { classifySource, listNextHops } from "../../src/dataplane/xdp/routes.ts";
 import { rounds } from "../support/long.ts";
 import { nativeForTests } from "../support/native.ts";
@@ -73,10 +73,10 @@ function compare(family, source, isExact) {
   const { clients } = FAMILIES[family];
   const network = read();
   const table = new PrefixTable();
-  for (const entry of listNextHops(network, classifySource(network, parsePrefix(source))))
+  for (const entry of listNextHops(network, classifySource(network, parseRoutePrefix(source))))
     table.set(...entry);
   const findGateways = (client) =>
-    (table.find(parsePrefix(client)) ?? []).map(({ gateway }) => gateway);
+    (table.find(parseRoutePrefix(client)) ?? []).map(({ gateway }) => gateway);
 
   for (const mark of [0, 1]) {
     const { stdout, stderr } = ip(
@@ -88,7 +88,7 @@ function compare(family, source, isExact) {
       const [route] = stderr.includes(`failed -:${i + 1}\n`) ? [{}] : JSON.parse(found.shift());
       const expected = (route.nexthops ?? [route])
         .flatMap((hop) => hop.gateway ?? hop.via?.host ?? [])
-        .map(parsePrefix);
+        .map(parseRoutePrefix);
       const gateways = findGateways(client);
       if (isExact) assert.deepEqual(gateways.sort(), expected.sort(), `${client} from ${source}`);
       else if (expected.length > 0)
@@ -134,9 +134,38 @@ if (isAlone) {
       "route append default via 2001:db8::3 pref high",
     ]);
     await pause(1500);
-    const [{ gateway }] = listNextHops(read(), "6").get(parsePrefix("::/0"));
-    assert.equal(gateway, parsePrefix("2001:db8::3"));
+    const [{ gateway }] = listNextHops(read(), "6").get(parseRoutePrefix("::/0"));
+    assert.equal(gateway, parseRoutePrefix("2001:db8::3"));
     compare(6, FAMILIES[6].sources[0], true);
+  });
+
+  test("answers that IPsec would encrypt have no next hop", () => {
+    for (const family of [4, 6]) {
+      const { sources, networks, clients, gateways } = FAMILIES[family];
+      const all = `src ${networks[0]} dst ${networks[0]}`;
+      ip(family, ["route flush table all proto 99"]);
+      ip(family, ["rule flush protocol 99"]);
+      const { stderr } = ip(family, [
+        `route add ${networks[1]} via ${gateways[0]}`,
+        `xfrm policy add src ${sources[0]} dst ${networks[2]} dir out tmpl proto esp`,
+        `xfrm policy add ${all} dir out mark 7 tmpl proto esp`,
+        `xfrm policy add ${all} dir out priority 9`,
+      ]);
+      // A kernel without IPsec encrypts nothing.
+      const encryptedHops = /not supported/.test(stderr) ? 1 : 0;
+
+      const network = read();
+      const counts = sources.flatMap((source) => {
+        const table = new PrefixTable();
+        for (const entry of listNextHops(
+          network,
+          classifySource(network, parseRoutePrefix(source)),
+        ))
+          table.set(...entry);
+        return clients.slice(1, 3).map((client) => table.find(parseRoutePrefix(client)).length);
+      });
+      assert.deepEqual(counts, [1, encryptedHops, 1, 1], stderr);
+    }
   });
 
   test("a full table is refused with its remedy, which works", () => {
@@ -147,7 +176,7 @@ if (isAlone) {
     const { routes } = read(false);
     assert.ok(routes.length < 50);
     for (const { sources } of Object.values(FAMILIES))
-      assert.ok(routes.some(({ to }) => to === parsePrefix(sources[0])));
+      assert.ok(routes.some(({ to }) => to === parseRoutePrefix(sources[0])));
   });
 } else {
   test("XDP routes an answer as Linux does", { skip: reason || netnsReason() }, async (t) => {

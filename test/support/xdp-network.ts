@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The machine of the tests that run the XDP program on bytes: one card, two VLANs, one router on each. */
-import { parsePrefix } from "../../src/dataplane/xdp/prefix.ts";
+import { parseRoutePrefix } from "../../src/dataplane/xdp/prefix.ts";
 import { CLIENT_STATION, SERVER, SERVER_STATION } from "./frames.ts";
 
 export const TAGS = ["", "81000007", "88a80064"];
@@ -14,14 +14,14 @@ export function link(index: number, name: string, more = {}) {
 
 export function neighbour(interfaceIndex: number, address: string, station = CLIENT_STATION) {
   const hardware = Buffer.from(station).toString("hex");
-  return { interfaceIndex, address: parsePrefix(address), hardware, isStale: false };
+  return { interfaceIndex, address: parseRoutePrefix(address), hardware, isStale: false };
 }
 
 export function route(destination: string, ...via: [index: number, gateway?: string][]) {
-  const to = parsePrefix(destination);
+  const to = parseRoutePrefix(destination);
   const hops = via.map(([interfaceIndex, gateway]) => ({
     interfaceIndex,
-    gateway: gateway === undefined ? null : parsePrefix(gateway),
+    gateway: gateway === undefined ? null : parseRoutePrefix(gateway),
   }));
   return { table: 254, from: to[0]!, to, metric: 0, kind: "unicast" as const, hops };
 }

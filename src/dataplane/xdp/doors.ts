@@ -9,7 +9,7 @@
  */
 import type { BoundAddress } from "../../system/address.ts";
 import { type Interface, type Neighbour, type Network, type NextHop, RT_TABLE } from "./network.ts";
-import { type Prefix, PrefixTable, parsePrefix, prefixFamily } from "./prefix.ts";
+import { type Prefix, PrefixTable, parseRoutePrefix, prefixFamily } from "./prefix.ts";
 import { classifySource, listNextHops } from "./routes.ts";
 
 export interface DoorSettings {
@@ -60,7 +60,9 @@ interface Upper extends Interface {
 }
 
 /** Linux drops packets from and to these. */
-const MARTIANS = ["0.0.0.0/8", "127.0.0.0/8", "224.0.0.0/3", "::/127", "ff00::/8"].map(parsePrefix);
+const MARTIANS = ["0.0.0.0/8", "127.0.0.0/8", "224.0.0.0/3", "::/127", "ff00::/8"].map(
+  parseRoutePrefix,
+);
 const isMartian = (prefix: Prefix): boolean => MARTIANS.some((net) => prefix.startsWith(net));
 
 export function planDoors(network: Network, settings: DoorSettings): DoorPlan {
@@ -68,7 +70,7 @@ export function planDoors(network: Network, settings: DoorSettings): DoorPlan {
   const local = new PrefixTable<true>();
   for (const { kind, to } of network.routes) if (kind === "local") local.set(to, true);
   const addresses = settings.listen
-    .map(({ host, port }) => ({ address: parsePrefix(host.split("%")[0]!), port }))
+    .map(({ host, port }) => ({ address: parseRoutePrefix(host.split("%")[0]!), port }))
     .filter(({ address }) => !isMartian(address) && local.find(address))
     .map((socket) => ({ ...socket, source: classifySource(network, socket.address) }));
 

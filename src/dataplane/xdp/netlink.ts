@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The framing of rtnetlink(7). Its numbers are little-endian, as on all machines that have the addon. */
+/** The framing of netlink(7). Its numbers are little-endian, as on all machines that have the addon. */
 import { getSystemErrorName } from "node:util";
 
 /** Sends a request to the Linux kernel. Gives the reply, or an errno. */
-export type AskNetlink = (request: Uint8Array, sizeMax: number) => Buffer | number;
+export type AskNetlink = (
+  protocol: number,
+  request: Uint8Array,
+  sizeMax: number,
+) => Buffer | number;
 
 export type Attributes = ReadonlyMap<number, Buffer>;
 
@@ -12,6 +16,8 @@ export interface Message {
   readonly head: Buffer;
   readonly attributes: Attributes;
 }
+
+export const NETLINK = { ROUTE: 0, XFRM: 6 } as const;
 
 const HEADER_SIZE = 16;
 const NLM_F_REQUEST = 1;
@@ -33,10 +39,17 @@ export function writeRequest(type: number, flags: number, body: Uint8Array): Buf
 }
 
 /** Lists the objects that match `filter`, which has the form of their head. Null if there are too many. */
-export function dump(ask: AskNetlink, type: number, filter: Uint8Array): Message[] | null {
-  const reply = ask(writeRequest(type, NLM_F_DUMP, filter), REPLY_SIZE_MAX);
+export function dump(
+  ask: AskNetlink,
+  type: number,
+  filter: Uint8Array,
+  protocol: number = NETLINK.ROUTE,
+): Message[] | null {
+  const reply = ask(protocol, writeRequest(type, NLM_F_DUMP, filter), REPLY_SIZE_MAX);
   if (typeof reply === "number") {
     if (getSystemErrorName(-reply) === "E2BIG") return null;
+    // A kernel may have been built without IPsec.
+    if (getSystemErrorName(-reply) === "EPROTONOSUPPORT") return [];
     throw describeFailure(-reply);
   }
 

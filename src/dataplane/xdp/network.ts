@@ -6,6 +6,7 @@ import {
   align,
   dump,
   type Message,
+  NETLINK,
   readAttributes,
   readNumber,
   readText,
@@ -55,7 +56,7 @@ export interface Route {
 export interface Rule {
   readonly from: Prefix;
   readonly to: Prefix;
-  /** Null if the rule rejects the packet. */
+  /** Null if the rule rejects the packet, or encrypts it. */
   readonly table: number | null;
   /** Routes up to this length are ignored; -1 for none. */
   readonly suppressedLength: number;
@@ -101,7 +102,7 @@ export function readNetwork(ask: AskNetlink, needsRoutes: boolean): Network {
     interfaces: links.flatMap(readInterface),
     routes: routes.flatMap(readRoute),
     neighbours: needsRoutes ? list(RTM.GETNEIGH).flatMap(readNeighbour) : [],
-    rules: needsRoutes ? readRules(list(RTM.GETRULE)) : [],
+    rules: needsRoutes ? [...readIpsecRules(ask), ...readRules(list(RTM.GETRULE))] : [],
   };
 }
 
@@ -162,7 +163,7 @@ export function probeGateway(ask: AskNetlink, { interfaceIndex, gateway }: NextH
   body[10] = NTF_USE;
   body.writeUInt16LE(4 + address.length, 12);
   body.writeUInt16LE(NDA.DST, 14);
-  ask(writeRequest(RTM.NEWNEIGH, NLM_F_CREATE, body), 0);
+  ask(NETLINK.ROUTE, writeRequest(RTM.NEWNEIGH, NLM_F_CREATE, body), 0);
 }
 
 const RTA = {
@@ -270,4 +271,37 @@ function readRules(messages: readonly Message[]): Rule[] {
     });
   }
   return rules;
+}
+
+const XFRM_MSG_GETPOLICY = 21;
+const XFRM_POLICY_OUT = 1;
+const XFRMA = { TMPL: 5, MARK: 21, IF_ID: 31 };
+/** Offsets in `struct xfrm_userpolicy_info`. */
+const POLICY = {
+  TO: 0,
+  FROM: 16,
+  FAMILY: 40,
+  TO_BITS: 42,
+  FROM_BITS: 43,
+  DIR: 160,
+  BLOCK: 161,
+  SIZE: 168,
+};
+
+/** XDP cannot encrypt, so each policy of IPsec counts as a rule without a route. */
+function readIpsecRules(ask: AskNetlink): Rule[] {
+  const policies = dump(ask, XFRM_MSG_GETPOLICY, new Uint8Array(POLICY.SIZE), NETLINK.XFRM);
+  if (policies === null) throw new Error("the machine has too many IPsec policies to follow");
+
+  return policies.flatMap(({ head, attributes }) => {
+    const isBypass = head[POLICY.BLOCK] === 0 && !attributes.has(XFRMA.TMPL);
+    // The routes say what enters a tunnel interface; its policies usually match every address.
+    const isOfTunnel = attributes.has(XFRMA.IF_ID) || attributes.has(XFRMA.MARK);
+    if (head[POLICY.DIR] !== XFRM_POLICY_OUT || isBypass || isOfTunnel) return [];
+
+    const size = head[POLICY.FAMILY] === AF[4] ? 4 : 16;
+    const to = makePrefix(head.subarray(POLICY.TO, POLICY.TO + size), head[POLICY.TO_BITS]);
+    const from = makePrefix(head.subarray(POLICY.FROM, POLICY.FROM + size), head[POLICY.FROM_BITS]);
+    return [{ from, to, table: null, suppressedLength: -1, isCertain: true }];
+  });
 }

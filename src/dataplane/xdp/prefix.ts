@@ -14,7 +14,7 @@ export function makePrefix(address: Uint8Array, length = address.length * 8): Pr
 }
 
 /** Of `192.0.2.0/24`, or of a whole address. */
-export function parsePrefix(text: string): Prefix {
+export function parseRoutePrefix(text: string): Prefix {
   const [address, length] = text.split("/");
   return makePrefix(addressFromText(address!)!, length === undefined ? undefined : Number(length));
 }

@@ -99,7 +99,7 @@ export function loadXdp(
       const error = handle.changeEntry(map === "routes", key, value);
       if (error !== 0) throw new Error(`cannot change a BPF map: ${getSystemErrorName(-error)}`);
     },
-    askNetlink: (request, sizeMax) => handle.askNetlink(request, sizeMax),
+    askNetlink: (...request) => handle.askNetlink(...request),
     hasNetworkChanged: () => handle.hasNetworkChanged(),
     attach(interfaceIndex, mode) {
       const given = handle.attach(interfaceIndex, mode === "native");

@@ -21,7 +21,7 @@ export function listNextHops(network: Network, source: Prefix): Map<Prefix, read
   const family = `${prefixFamily(source)}`;
   const routes = network.routes.filter(({ from }) => source.startsWith(from));
   const rules = network.rules.filter(({ from }) => source.startsWith(from));
-  if (rules.length === 0) {
+  if (rules.every(({ table }) => table === null)) {
     // A kernel without policy routing.
     for (const table of [RT_TABLE.LOCAL, RT_TABLE.MAIN]) {
       rules.push({ from: family, to: family, table, suppressedLength: -1, isCertain: true });
