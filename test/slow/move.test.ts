@@ -231,6 +231,29 @@ longTest("all voters move at once", { skip: netnsReason() }, async (t) => {
   await change(one, ...hosts);
 });
 
+test("a founder that is restored before its first revision can raise its serials", async (t) => {
+  const one = await createNewcomer(t, "ns1");
+  const start = async (): Promise<void> => {
+    one.serve();
+    await until("it takes changes", async () => (await askFleet(one))?.trouble === "");
+  };
+  await one.run(`init --cluster ${one.options} --start no`);
+  await start();
+  await one.run("zone add example.org --nameservers ns.invalid");
+  await one.run("backup saved.tar");
+  await one.kill();
+
+  await one.run("restore saved.tar --force");
+  await start();
+  await one.run("fleet recover --yes");
+  await untilPasses("the serial is raised", async () =>
+    assert.match(String(await one.ask("example.org", "SOA")), / 1001 /),
+  );
+
+  await one.run("invite");
+  await one.refuses("fleet recover --yes", /has a majority/);
+});
+
 test("init prints the public address, in brackets for IPv6", async (t) => {
   const one = await createNewcomer(t, "ns1");
   const api = one.api.replace("127.0.0.1", "*");

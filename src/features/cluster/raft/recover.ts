@@ -88,6 +88,11 @@ function refusalOf(view: ClusterView): string {
   const isLeftOut = view.refusedBy.size > 0 || !servers.some((one) => one.name === name);
   if (isLeftOut || isOutsider(view))
     return `the other servers continue without it: ${troubleOf(view)}`;
+
+  // Before the first revision a backup has only the store, so a restored founder has begun a cluster by itself.
+  // Its serials are still those of the backup.
+  if (servers.length === 1 && state.revisions.length === 0) return "";
+
   const members = [[name, own] as const, ...statuses].filter(([, one]) => one.isMember);
   if (raft.leader !== "" || members.length * 2 > servers.length) {
     const names = members.map(([one]) => one).sort();
