@@ -83,10 +83,21 @@ async function setUp(guest: Guest, { install, isDebian }: Package): Promise<void
   if (isDebian) await leaveCluster(guest);
 
   await configurePop(guest);
+  await allowPings(guest);
   await run(quoteLine("install.md", "systemctl restart"));
   await enableAgentAndAnnouncer(guest);
   await assertServing(guest);
   await run("azimuth record set example.org kept TXT stored");
+}
+
+/** The service itself changes no setting of the machine. */
+async function allowPings({ run, write }: Guest): Promise<void> {
+  assert.equal(await run("cat /proc/sys/net/ipv4/ping_group_range"), "1\t0");
+
+  const folder = "/etc/systemd/system/azimuth.service.d";
+  await run(`mkdir -p ${folder}`);
+  await write(`${folder}/override.conf`, quoteBlock("probes.md", "ExecStartPre"));
+  await run("systemctl daemon-reload");
 }
 
 /** The other steps edit the zone files of a single server. */
