@@ -85,25 +85,37 @@ test("servers change their addresses", { skip: netnsReason(), timeout: 900_000 }
   const backup = join(one.folder, "saved.tar");
   let edgeHost = star.host("edge");
 
-  await t.test("a forgotten --address is named by join, and corrected by invite", async () => {
-    translate("ns1", "192.0.2.61");
-    const printed = await one.run(
-      "init --cluster --name ns1 --api *:8443 --host-names ns1.example.org",
-    );
-    assert.match(printed, /Console +https:..ns1\.example\.org:8443.*write ns1\.example\.org:5301/s);
-    await one.run("zone add example.org --nameservers ns.invalid");
-    const line = (await makeJoinLine(one, "follower", edge)).replace(
-      star.host("ns1"),
-      "192.0.2.61",
-    );
-    await edge.refuses(line, /advertises 10\..* run `azimuth move 192\.0\.2\.61:5301` on ns1/);
+  await t.test(
+    "a forgotten --address is named by join and invite, and corrected by move",
+    async () => {
+      translate("ns1", "192.0.2.61");
+      const printed = await one.run(
+        "init --cluster --name ns1 --api *:8443 --host-names ns1.example.org",
+      );
+      assert.match(
+        printed,
+        /Console +https:..ns1\.example\.org:8443.*write ns1\.example\.org:5301/s,
+      );
+      await one.run("zone add example.org --nameservers ns.invalid");
+      const line = (await makeJoinLine(one, "follower", edge)).replace(
+        star.host("ns1"),
+        "192.0.2.61",
+      );
+      await edge.refuses(line, /advertises 10\..* run `azimuth move 192\.0\.2\.61:5301` on ns1/);
 
-    assert.match(await one.run("invite --address 192.0.2.61"), /join 192\.0\.2\.61:5301 /);
-    await edge.run(`${line} --listen ${edgeHost}:53`);
-    const curl = `curl -sS --noproxy '*' --cacert ${one.state}/api.crt --connect-to ::192.0.2.61:`;
-    for (const host of ["192.0.2.61", "ns1.example.org"])
-      assert.match(runOn("edge", `${curl} https://${host}:8443/metrics`), /401/);
-  });
+      const before = one.read("azimuth.yaml");
+      const { out, err } = await one.call("invite --address 192.0.2.61");
+      assert.match(out, /join 192\.0\.2\.61:5301 /);
+      assert.match(err, /first run `azimuth move 192\.0\.2\.61:5301`/);
+      assert.equal(one.read("azimuth.yaml"), before);
+
+      await one.run("move 192.0.2.61:5301");
+      await edge.run(`${line} --listen ${edgeHost}:53`);
+      const curl = `curl -sS --noproxy '*' --cacert ${one.state}/api.crt --connect-to ::192.0.2.61:`;
+      for (const host of ["192.0.2.61", "ns1.example.org"])
+        assert.match(runOn("edge", `${curl} https://${host}:8443/metrics`), /401/);
+    },
+  );
 
   await t.test("the only voter moves, and takes its follower along", async () => {
     translate("ns1", "192.0.2.62");

@@ -25,7 +25,6 @@ import {
   usualAddress,
   voterAddress,
 } from "./addresses.ts";
-import { moveServer } from "./move.ts";
 import {
   findSite,
   listHostNames,
@@ -70,10 +69,9 @@ export async function runInvite(call: Call<SetupOptions>, file: string): Promise
   // Also after a command that was interrupted between the two steps.
   if (!cluster || (isRunning(site) && !existsSync(join(stateFolder, "cluster"))))
     await bringUp(call, site);
-  const address =
-    cluster && options.address ? await takeAddress(call, site, options.address) : null;
   const made = await invitation(call, site, role, parseDuration(options.expires!)!);
-  const invited = { ...made, address: address ?? made.address };
+  const address = cluster ? choosePrintedAddress(call, made.address) : made.address;
+  const invited = { ...made, address };
   if (!cluster)
     terminal.err("This server is now a cluster of one. Edits of its files need `azimuth apply`.\n");
   if (json) terminal.out(jsonText({ role, ...invited }));
@@ -81,23 +79,20 @@ export async function runInvite(call: Call<SetupOptions>, file: string): Promise
   return exitCodes.GOOD;
 }
 
-/** --address on a voter. It moves a founder that nobody has joined yet; other servers may rely on the present address. */
-async function takeAddress(call: Call<SetupOptions>, site: Site, wanted: string): Promise<string> {
-  const { name } = site.loaded.node;
-  const fleet = await readFleet(site);
-  if (typeof fleet === "string") throw new Error(fleet);
-
-  const present = fleet.members.find((member) => member.name === name)?.address ?? "";
-  const { host, port } = splitAddress(wanted, splitAddress(present).port);
+/** --address does not move a voter: that would restart it, and replace the certificate that clients of its API trust. */
+function choosePrintedAddress(call: Call<SetupOptions>, advertised: string): string {
+  const { host, port } = splitAddress(
+    call.options.address || advertised,
+    splitAddress(advertised).port,
+  );
   const address = listenText({ address: host, port });
-  if (address === present) return address;
-
-  const isAlone =
-    fleet.members.length === 1 && !fleet.subscribers?.length && !fleet.absentSubscribers?.length;
-  if (isAlone && isIP(host) && isRunning(site))
-    await moveServer(call, site, address, (line) => call.terminal.err(`${printable(line)}\n`));
-  else
-    warn(call, `after joining, servers call ${name} at ${present}: \`azimuth move\` changes that`);
+  if (address !== advertised) {
+    const move = `azimuth move ${isIP(host) ? quoteAddress(address) : "ADDRESS"}`;
+    warn(
+      call,
+      `after joining, servers call this one at ${advertised}. If they cannot, first run \`${move}\``,
+    );
+  }
   return address;
 }
 

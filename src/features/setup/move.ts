@@ -53,7 +53,7 @@ export async function runMove(call: Call<SetupOptions>, file: string): Promise<n
   return exitCodes.GOOD;
 }
 
-export async function moveServer(
+async function moveServer(
   call: Call<SetupOptions>,
   site: Site,
   wanted: string,
