@@ -38,6 +38,9 @@ export type TreeChanges = ReadonlyMap<string, FileDigest | null>;
 export const CLUSTER_SOCKET_NAME = "cluster.sock";
 /** Beside it: why the cluster thread has failed, until it works again. */
 export const CLUSTER_FAILURE_NAME = "cluster.failure";
+/** An empty file beside that, if the error had the code `NO_CLUSTER_PORT`. */
+export const CLUSTER_NO_PORT_NAME = "cluster.no-port";
+export const NO_CLUSTER_PORT = "NO_CLUSTER_PORT";
 
 export const SHARED_CONFIG_NAME = "azimuth.yaml";
 

@@ -150,6 +150,10 @@ export const clusterShape = z.looseObject({
   shutOut: texts
     .optional()
     .describe("Servers that are refused since a recovery, and answer with old data."),
+  lacksPort: z
+    .boolean()
+    .optional()
+    .describe("This voter cannot listen for other servers; `trouble` has the reason."),
 });
 
 export const rolloutShape = z.looseObject({

@@ -37,11 +37,11 @@ test("with a damaged log or a port in use it stays ready, and commands give the 
   });
   assert.deepEqual(await ask(v4, "www.example.org"), ["192.0.2.1"]);
   rmSync(site.path("state/cluster/log/00000001.log"));
-  // The cluster's thread goes on without its port, so this reason is a part of the report.
-  await until("fleet fails, and names the port", async () => {
-    const { code, out } = await runVerb(site, "fleet");
-    return code === 1 && /node\.cluster\): another program uses this address/.test(out);
-  });
+  await fleetSays(/node\.cluster\): another program uses this address/);
+  for (const words of [["fleet"], ["fleet", "remove", "other"]]) {
+    const { code, out } = await runVerb(site, ...words);
+    assert.deepEqual([code, out], [3, ""]);
+  }
   other.close();
   await until("it takes part", async () => (await runVerb(site, "fleet")).code === 0);
 

@@ -85,7 +85,7 @@ export const protoFields: Readonly<Record<string, readonly string[]>> = {
   ExplanationSteeringSites: "pool pop rank distanceKm standby otherRow endpoints living status serves policy leftOut latencyMs latencyBy downHere unreached".split(" "),
   FilePart: "size offset data".split(" "),
   FindSteeredNamesRequest: "policy find limit".split(" "),
-  Fleet: "name leader term revision trouble members rollout subscribers following absentSubscribers warnings followers shutOut".split(" "),
+  Fleet: "name leader term revision trouble members rollout subscribers following absentSubscribers warnings followers shutOut lacksPort".split(" "),
   FleetAbsentSubscribers: "name follows revision seenAt".split(" "),
   FleetFollowers: "connected serving absent next".split(" "),
   FleetFollowing: "server generation ageSecs doubted refused refusal inForce reasons report servers".split(" "),

@@ -60,8 +60,14 @@ export function askCluster(
     socket.on("close", () => done({ kind: "unreachable", detail: `${path}: it has ended` }));
     socket.on("connect", () => sendFrame(socket, question));
     receiveFrames(socket, 2 * CHANGE_SIZE_MAX, (reply) => {
-      const { value, error } = reply as { readonly value: unknown; readonly error: string };
-      done(error === "" ? { kind: "answer", value } : { kind: "refused", detail: error });
+      const { value, error, lacksPort } = reply as {
+        value: unknown;
+        error: string;
+        lacksPort?: true;
+      };
+      // Without its port the server is outside the cluster, so its refusal is not that of the cluster.
+      const kind = lacksPort ? "unreachable" : "refused";
+      done(error === "" ? { kind: "answer", value } : { kind, detail: error });
       socket.destroy();
     });
   });

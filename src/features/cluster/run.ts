@@ -151,6 +151,14 @@ export function runClusterStatus(context: ClusterContext): Promise<number> {
       SETTLE_MS,
       (one) => conditionOf(one) !== "unsettled",
     );
+    if (cluster.lacksPort) {
+      context.terminal.err(
+        `azimuth: the server is not participating in the cluster: ${printable(cluster.trouble)}\n`,
+      );
+      // The same codes as for a cluster thread that has failed.
+      return context.remote ? exitCodes.NEGATIVE : exitCodes.UNREACHABLE;
+    }
+
     printDocument(context, cluster, clusterText);
     return conditionOf(cluster) === "sound" ? exitCodes.GOOD : exitCodes.NEGATIVE;
   });

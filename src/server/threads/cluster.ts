@@ -10,7 +10,12 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { NodeConfig } from "../../config/node.ts";
-import { CLUSTER_FAILURE_NAME, JOINED_FILE } from "../../revision/revision.ts";
+import {
+  CLUSTER_FAILURE_NAME,
+  CLUSTER_NO_PORT_NAME,
+  JOINED_FILE,
+  NO_CLUSTER_PORT,
+} from "../../revision/revision.ts";
 import { STORE_USED_FILE } from "../../store/database.ts";
 import type { Entries } from "../../threads/entries.ts";
 import type {
@@ -104,9 +109,13 @@ function forgetCluster(stateFolder: string): void {
 }
 
 /** For commands, because the socket of the cluster is closed meanwhile. */
-function noteFailure(stateFolder: string, error: Error | null): void {
+function noteFailure(stateFolder: string, error: NodeJS.ErrnoException | null): void {
   const file = join(stateFolder, CLUSTER_FAILURE_NAME);
+  const mark = join(stateFolder, CLUSTER_NO_PORT_NAME);
   try {
+    if (error?.code === NO_CLUSTER_PORT) writeFileSync(mark, "");
+    else rmSync(mark, { force: true });
+
     if (error === null) rmSync(file, { force: true });
     else writeFileSync(file, error.message);
   } catch {

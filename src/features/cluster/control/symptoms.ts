@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What is wrong with the cluster, its other servers and a rollout, for the list of troubles. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { type Symptom, warned } from "../../../control/symptom.ts";
 import type { Host } from "../../../host/service.ts";
@@ -10,6 +12,7 @@ import type {
   ClusterReply,
   RolloutDocument,
 } from "../../../revision/documents.ts";
+import { CLUSTER_NO_PORT_NAME } from "../../../revision/revision.ts";
 import { FEW_COPIES, hasFewCopies, type Standing } from "../../../revision/served.ts";
 
 /** All in milliseconds. The documents are read again after `FRESH_MS`, and `EACH_MS` more for each follower. */
@@ -20,9 +23,7 @@ const WITHDRAWAL_SHOWN_MS = 3_600_000;
 
 const SILENT = warned("no-leader", ["the thread of the cluster does not answer"]);
 
-/** A thread that has failed leaves only its message. */
-const classifyTrouble = (text: string) =>
-  text.includes("cannot listen on ") ? "cluster-port" : "no-leader";
+const classifyTrouble = (lacksPort = false) => (lacksPort ? "cluster-port" : "no-leader");
 
 export function watchFleet(
   host: Host,
@@ -35,8 +36,12 @@ export function watchFleet(
     askedAt = host.now();
     const [fleet, rollout] = await Promise.all([ask({ kind: "fleet" }), ask({ kind: "rollout" })]);
     asking = null;
-    if (fleet.kind !== "answer")
-      return void (last = warned(classifyTrouble(fleet.detail), [fleet.detail]));
+    if (fleet.kind !== "answer") {
+      const lacksPort = existsSync(join(host.stateFolder, CLUSTER_NO_PORT_NAME));
+      last = warned(classifyTrouble(lacksPort), [fleet.detail]);
+      return;
+    }
+
     const cluster = fleet.value as ClusterDocument;
     const own = ownOf(host);
     const staged = rollout.kind === "answer" ? (rollout.value as RolloutDocument) : null;
@@ -85,7 +90,7 @@ const FIRST_CONTACT_MS = 10_000;
 export function* fleetSymptoms(cluster: ClusterDocument, own: Own): Generator<Symptom> {
   const { name, members, subscribers = [], absentSubscribers = [], following, trouble } = cluster;
   yield* warned(
-    following ? "not-following" : classifyTrouble(trouble),
+    following ? "not-following" : classifyTrouble(cluster.lacksPort),
     trouble === "" ? [] : [trouble],
   );
   for (const subject of cluster.shutOut ?? []) {

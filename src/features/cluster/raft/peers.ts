@@ -21,6 +21,7 @@ import type { RaftCluster } from "../../../config/node/cluster.ts";
 import { createAuthorities } from "../../../net/authorities.ts";
 import { receiveFrames, sendFrame } from "../../../net/frames.ts";
 import type { Message } from "../../../raft/types.ts";
+import { NO_CLUSTER_PORT } from "../../../revision/revision.ts";
 import { refuseAddress } from "../../../threads/claim.ts";
 import type { FollowerFrame } from "../follow/frames.ts";
 import { keyIn, type WithRoster } from "../identity/roster.ts";
@@ -268,7 +269,8 @@ export async function listen(
   })
     .catch((error) => refuseAddress({ host, port, family }, "TCP, node.cluster", error))
     .catch((error: Error) => {
-      throw new Error(`${error.message}. \`azimuth move ADDRESS\` gives this server another one`);
+      const message = `${error.message}. \`azimuth move ADDRESS\` gives this server another one`;
+      throw Object.assign(new Error(message), { code: NO_CLUSTER_PORT });
     });
   const stopPolling = everySecond(() => {
     for (const [socket, isOver] of sockets) if (isOver()) socket.destroy();

@@ -134,6 +134,7 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
     onServed: parts.onServed,
     document: () => clusterDocument(view()),
     trouble: () => clusterDocument(view()).trouble,
+    lacksPort: () => peers.portTrouble() !== "",
     isConnected: () => driver.raft.leader !== "",
     admission,
     changeServer: admission?.changeServer ?? ((one) => changeServer(one, services.changes, view())),

@@ -18,6 +18,7 @@ const RETRY_MS = 5000;
 export async function listenToOperators(
   path: string,
   answer: (question: unknown) => Promise<unknown>,
+  lacksPort = (): boolean => false,
 ): Promise<() => Promise<void>> {
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {
@@ -30,7 +31,11 @@ export async function listenToOperators(
       const respond = async (): Promise<void> => {
         const reply = await answer(question).then(
           (value) => ({ value, error: "" }),
-          (error: Error) => ({ value: null, error: error.message }),
+          (error: Error) => ({
+            value: null,
+            error: error.message,
+            ...(lacksPort() && { lacksPort: true }),
+          }),
         );
         if (socket.writable) sendFrame(socket, id === undefined ? reply : { ...reply, id });
       };

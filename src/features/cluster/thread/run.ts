@@ -115,6 +115,8 @@ export interface Backend extends Services {
   document(): ClusterDocument;
   /** Why nothing can be changed now; "" if changes are accepted. */
   trouble(): string;
+  /** Only a voter goes on without its port. */
+  readonly lacksPort?: () => boolean;
   /** There is a leader, or etcd answers. */
   isConnected(): boolean;
   changeServer(options: ServerOptions): Promise<unknown>;
@@ -166,11 +168,12 @@ export async function runBackend(
   const ended = Promise.withResolvers<Recovery | null>();
   const { replica, vantages, publishing, forced, rollout } = backend;
   const socket = join(stateFolder, CLUSTER_SOCKET_NAME);
-  const closeOperators = await listenToOperators(socket, async (asked) => {
+  const answer = async (asked: unknown): Promise<unknown> => {
     const question = await withFiles(backend.changes, asked as Question);
     if (question.kind === "change") await proposals.prepare(question);
     return answerOperator(backend, earlier, question, ended.resolve);
-  });
+  };
+  const closeOperators = await listenToOperators(socket, answer, backend.lacksPort);
   const pollSerials = watchFollowerSerials(() => publishing?.followers() ?? [], post);
   const stopTimer = backend.startTimer(() => {
     board.write({

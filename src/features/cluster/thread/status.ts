@@ -162,6 +162,7 @@ export function clusterDocument(view: ClusterView): ClusterDocument {
     members,
     rollout,
     ...(shutOut.length > 0 && { shutOut }),
+    ...(view.portTrouble ? { lacksPort: true } : {}),
   };
 }
 

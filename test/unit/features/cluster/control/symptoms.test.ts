@@ -60,6 +60,8 @@ test("other servers are named, and what this one says itself is not said twice",
     );
   assert.deepEqual(kinds({ members: [member("ns1", refusal), member("ns2")] }), []);
   assert.deepEqual(kinds({ trouble: "silence", following: {} }), ["not-following"]);
+  assert.deepEqual(kinds({ trouble: "in use", lacksPort: true }), ["cluster-port"]);
+  assert.deepEqual(kinds({ trouble: "ns2 cannot listen on it" }), ["no-leader"]);
 });
 
 test("a rollout is a notice until a guard fails, and its withdrawal is shown for an hour", () => {
