@@ -18,8 +18,8 @@ import {
   splitAddress,
   voterAddress,
 } from "./addresses.ts";
+import { NodeEditor } from "./node-editor.ts";
 import {
-  NodeEditor,
   planRenumbering,
   type Renumbering,
   saveRenumbering,

@@ -3,17 +3,13 @@
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { isLoopback, type ListenAddress, lastAddress, listenText } from "../../config/listen.ts";
-import { parseYaml } from "../../config/yaml.ts";
 import { contains, parseAddress, parsePrefix } from "../../geo/prefix.ts";
 import { API_CERTIFICATE_NAME, coversName } from "../../net/self-signed.ts";
-import { isMapping, type Written } from "../../resource/written.ts";
 import { saveMove } from "../cluster/raft/moves.ts";
-import { editYaml } from "../export/yaml-edit.ts";
 import { hasPort, isOwnAddress, splitAddress, usualAddress, voterAddress } from "./addresses.ts";
+import { NodeEditor, type Path } from "./node-editor.ts";
 import { actAsOwner, loadText } from "./site.ts";
 import { writeConfig } from "./start.ts";
-
-type Path = readonly string[];
 
 /** Linux lets a socket bind these, so they would pass for addresses of the machine. */
 const UNREACHABLE = /^((22[4-9]|23\d|255)\.|(ff\w\w|fe80):)/;
@@ -30,47 +26,6 @@ const LISTENERS: readonly Path[] = [
   ["proxy", "listenHttps"],
   CLUSTER_LISTEN,
 ];
-
-/** The section `node` of a configuration, and a line for each change of it. */
-export class NodeEditor {
-  readonly lines: string[] = [];
-  readonly #text: string;
-  readonly #before: Written;
-  #node: unknown;
-
-  constructor(text: string) {
-    const { value } = parseYaml("", Buffer.from(text));
-    if (!isMapping(value))
-      throw new Error("the configuration cannot be edited: change its addresses by hand");
-    this.#text = text;
-    this.#before = value;
-    this.#node = value["node"];
-  }
-
-  get(path: Path): unknown {
-    return path.reduce((value, key) => (isMapping(value) ? value[key] : undefined), this.#node);
-  }
-
-  list(path: Path): string[] {
-    return [this.get(path) ?? []].flat().map(String);
-  }
-
-  set(path: Path, value: string | readonly string[]): void {
-    if (String(this.get(path)) === String(value)) return;
-
-    const put = (parent: unknown, [key, ...rest]: Path): unknown => {
-      const mapping = isMapping(parent) ? parent : {};
-      return key === undefined ? value : { ...mapping, [key]: put(mapping[key], rest) };
-    };
-    this.#node = put(this.#node, path);
-    this.lines.push(`node.${path.join(".")}: ${[value].flat().join(", ")}`);
-  }
-
-  text(): string {
-    if (this.lines.length === 0) return this.#text;
-    return editYaml(this.#text, this.#before, { ...this.#before, node: this.#node });
-  }
-}
 
 export interface Renumbering {
   readonly text: string;

@@ -22,6 +22,7 @@ import { type IdentityFile, identityPath, writeIdentity } from "../cluster/ident
 import { votersIn } from "../cluster/identity/roster.ts";
 import { editYaml } from "../export/yaml-edit.ts";
 import { chooseListen, isOwnAddress, splitAddress } from "./addresses.ts";
+import { NodeEditor } from "./node-editor.ts";
 import { canUseSystemd, SYSTEM_CONFIG, SYSTEM_STATE, serviceUser } from "./systemd.ts";
 
 export interface SetupOptions {
@@ -184,13 +185,9 @@ export async function withPublicNames(
   if (!isVoter && host !== "" && !(isIP(host) && (await isOwnAddress(host)))) names.push(host);
   if (names.length === 0) return site;
 
-  const raw = parseYaml(site.file, Buffer.from(site.text)).value as Written;
-  const node = (raw["node"] ?? {}) as Written;
-  const apiAccess = {
-    ...(node["apiAccess"] as Written | undefined),
-    names: [...new Set([...(site.loaded.node.apiAccess?.names ?? []), ...names])],
-  };
-  const text = editYaml(site.text, raw, { ...raw, node: { ...node, apiAccess } });
+  const editor = new NodeEditor(site.text);
+  editor.add(["apiAccess", "names"], names);
+  const text = editor.text();
   return { ...site, text, loaded: loadText(site.file, text) };
 }
 

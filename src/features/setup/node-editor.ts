@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Edits this server's own options, and keeps the rest of the file as it is. */
+import { parseYaml } from "../../config/yaml.ts";
+import { isMapping, type Written } from "../../resource/written.ts";
+import { editYaml } from "../export/yaml-edit.ts";
+
+export type Path = readonly string[];
+
+/** The section `node` of a configuration, and a line for each change of it. */
+export class NodeEditor {
+  readonly lines: string[] = [];
+  readonly #text: string;
+  readonly #before: Written;
+  #node: unknown;
+
+  constructor(text: string) {
+    const { value } = parseYaml("", Buffer.from(text));
+    if (!isMapping(value))
+      throw new Error("the configuration cannot be edited: change its addresses by hand");
+    this.#text = text;
+    this.#before = value;
+    this.#node = value["node"];
+  }
+
+  get(path: Path): unknown {
+    return path.reduce((value, key) => (isMapping(value) ? value[key] : undefined), this.#node);
+  }
+
+  list(path: Path): string[] {
+    return [this.get(path) ?? []].flat().map(String);
+  }
+
+  set(path: Path, value: string | readonly string[]): void {
+    if (String(this.get(path)) === String(value)) return;
+
+    const put = (parent: unknown, [key, ...rest]: Path): unknown => {
+      const mapping = isMapping(parent) ? parent : {};
+      return key === undefined ? value : { ...mapping, [key]: put(mapping[key], rest) };
+    };
+    this.#node = put(this.#node, path);
+    this.lines.push(`node.${path.join(".")}: ${[value].flat().join(", ")}`);
+  }
+
+  add(path: Path, values: readonly string[]): void {
+    this.set(path, [...new Set([...this.list(path), ...values])]);
+  }
+
+  text(): string {
+    if (this.lines.length === 0) return this.#text;
+    return editYaml(this.#text, this.#before, { ...this.#before, node: this.#node });
+  }
+}
