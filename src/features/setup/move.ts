@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth move`. The server's part is in ../cluster/raft/moves.ts. */
 import { listText } from "../../base/list-text.ts";
-import { listenText } from "../../config/listen.ts";
+import { isLoopback, listenText } from "../../config/listen.ts";
 import { findOwnAddress } from "../../config/node/cluster.ts";
+import type { NodeConfig } from "../../config/node.ts";
 import type { Call } from "../../terminal/command.ts";
 import { printable } from "../../terminal/table.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
@@ -38,7 +39,7 @@ import { handOver, isRunning, readFleet, socketOf, waitFor, writeConfig } from "
 
 type Print = (line: string) => void;
 
-/** How long the only voter waits for its followers before it leaves its address. Milliseconds. */
+/** How long followers may take to learn the new address, or to turn to another server. Milliseconds. */
 const FOLLOWERS_MS = 10_000;
 const NAMED_MAX = 10;
 const LATER = "This takes effect when the server starts.";
@@ -61,20 +62,25 @@ async function moveServer(
 ): Promise<void> {
   const { name, stateFolder } = site.loaded.node;
   const plan = await planRenumbering(site.text, name, wanted, call.options.from);
-  const { cluster } = loadText(site.file, plan.text).node;
+  const { node } = loadText(site.file, plan.text);
+  const { cluster } = node;
   const address = listenText(plan.address);
   if (plan.isVoter) await requireUnused(site, plan);
+  else if (plan.text === site.text) await requireListening(node, plan);
 
   const lines = saveRenumbering(site.file, plan);
   for (const line of lines) print(line);
   for (const text of await warnOfMissingAddresses(plan.text, name)) warn(call, text);
-  if (lines.length === 0 && !plan.isVoter)
+  warnOfOwnCertificate(call, node, plan);
+  const hasNewCertificate = lines.length > plan.lines.length;
+  if (plan.text === site.text && !hasNewCertificate && !plan.isVoter)
     return print(
       `Nothing changes: ${name} has all addresses that it listens on. --from replaces one of them.`,
     );
   if (!isRunning(site)) return print(LATER);
 
   const followers = plan.isVoter ? await tellFollowers(call, site, address) : [];
+  const untold = await listUntoldFollowers(site);
   await restart(call, site);
   const lack = !cluster
     ? ""
@@ -97,11 +103,51 @@ async function moveServer(
       `${name} has moved, but misses ${lost}: open TCP ${address} to them. If that address is wrong, repeat this, and run \`azimuth move ADDRESS --of ${name}\` there`,
     );
 
+  const redirect = `azimuth move ${quoteAddress(address)} --of ${name}`;
+  const cutOff = await waitFor(() => findUnconnected(site, untold), { waitMs: FOLLOWERS_MS });
+  if (cutOff !== "")
+    throw new Error(`${name} has moved, but misses ${cutOff}: run \`${redirect}\` there`);
+
   print(`${name} has moved to ${plan.isVoter ? address : plan.address.address}.`);
   if (cluster && ("etcd" in cluster ? cluster.publish : cluster.listen))
-    print(
-      `On a server that does not find it, run: azimuth move ${quoteAddress(address)} --of ${name}`,
-    );
+    print(`On a server that does not find it, run: ${redirect}`);
+}
+
+/** For a move that replaces no address. */
+async function requireListening(
+  { name, listen, api, cluster }: NodeConfig,
+  { address }: Renumbering,
+): Promise<void> {
+  const forServers = cluster && ("etcd" in cluster ? cluster.publish?.listen : cluster.listen);
+  const isBound = [...listen, api, forServers].some((bound) => bound?.address === address.address);
+  const isCovered = listen.some(({ every, family }) => every && family === address.family);
+  if (isBound || isCovered || !(await isOwnAddress(address.address))) return;
+
+  throw new Error(
+    `${name} would not listen on ${address.address}: name the address to replace with --from`,
+  );
+}
+
+function warnOfOwnCertificate(
+  call: Call,
+  { api, apiAccess }: NodeConfig,
+  { address }: Renumbering,
+): void {
+  const file = apiAccess?.files?.certificate;
+  if (!file || !api || isLoopback(api)) return;
+  warn(
+    call,
+    `${file} stays as it is: if clients call the API by address, it must name ${address.address}`,
+  );
+}
+
+/** Without a roster, followers have the address of this server only from their own files. */
+async function listUntoldFollowers(site: Site): Promise<string[]> {
+  const { cluster, stateFolder } = site.loaded.node;
+  if (!cluster || ("files" in cluster && isIssued(stateFolder, cluster.files))) return [];
+
+  const fleet = await readFleet(site);
+  return typeof fleet === "string" ? [] : (fleet.subscribers ?? []).map(({ name }) => name);
 }
 
 async function requireUnused(site: Site, { address }: Renumbering): Promise<void> {

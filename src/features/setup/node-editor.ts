@@ -30,15 +30,20 @@ export class NodeEditor {
     return [this.get(path) ?? []].flat().map(String);
   }
 
-  set(path: Path, value: string | readonly string[]): void {
+  /** `undefined` removes the key. */
+  set(path: Path, value: string | readonly string[] | undefined): void {
     if (String(this.get(path)) === String(value)) return;
 
     const put = (parent: unknown, [key, ...rest]: Path): unknown => {
-      const mapping = isMapping(parent) ? parent : {};
-      return key === undefined ? value : { ...mapping, [key]: put(mapping[key], rest) };
+      if (key === undefined) return value;
+
+      const mapping: Record<string, unknown> = isMapping(parent) ? { ...parent } : {};
+      mapping[key] = put(mapping[key], rest);
+      if (mapping[key] === undefined) delete mapping[key];
+      return mapping;
     };
     this.#node = put(this.#node, path);
-    this.lines.push(`node.${path.join(".")}: ${[value].flat().join(", ")}`);
+    this.lines.push(`node.${path.join(".")}: ${[value].flat().join(", ") || "removed"}`);
   }
 
   add(path: Path, values: readonly string[]): void {

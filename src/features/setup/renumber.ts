@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { isLoopback, type ListenAddress, lastAddress, listenText } from "../../config/listen.ts";
 import { contains, parseAddress, parsePrefix } from "../../geo/prefix.ts";
 import { API_CERTIFICATE_NAME, coversName } from "../../net/self-signed.ts";
+import { identityPath } from "../cluster/identity/files.ts";
 import { saveMove } from "../cluster/raft/moves.ts";
 import { hasPort, isOwnAddress, splitAddress, usualAddress, voterAddress } from "./addresses.ts";
 import { NodeEditor, type Path } from "./node-editor.ts";
@@ -14,6 +15,7 @@ import { writeConfig } from "./start.ts";
 /** Linux lets a socket bind these, so they would pass for addresses of the machine. */
 const UNREACHABLE = /^((22[4-9]|23\d|255)\.|(ff\w\w|fe80):)/;
 
+const API_NAMES = ["apiAccess", "names"];
 const CLUSTER_LISTEN = ["cluster", "listen"];
 /** The keys below `node` with addresses that the server binds. */
 const LISTENERS: readonly Path[] = [
@@ -33,6 +35,8 @@ export interface Renumbering {
   readonly lines: readonly string[];
   readonly address: ListenAddress;
   readonly isVoter: boolean;
+  /** A former address that the machine does not have. */
+  readonly abandoned: string | undefined;
 }
 
 /** Changes nothing. `from`: the former address, if the operator has named it. */
@@ -61,7 +65,7 @@ export async function planRenumbering(
       `This machine does not have ${address.address}, so it counts as a public address of NAT.`,
     );
 
-  const old = await findFormerHost(editor, address, advertised, from);
+  const old = await findFormerHost(editor, address, former, from);
   const isKept = old !== undefined && from === undefined && (await isOwnAddress(old));
   if (old !== undefined && (isOwn || !isKept)) {
     const host = isOwn ? address.address : await usualAddress();
@@ -69,12 +73,22 @@ export async function planRenumbering(
       replaceHost(editor, path, old, host, isKept);
   }
 
+  const left = lastAddress(advertised ?? "")?.address ?? old;
+  const isAbandoned = left !== undefined && left !== address.address && !(await isOwnAddress(left));
+  const names = editor.list(API_NAMES);
+  if (isAbandoned && names.includes(left))
+    editor.set(
+      API_NAMES,
+      names.filter((host) => host !== left),
+    );
+
   if (advertised !== undefined) editor.set(entry, listenText(address));
-  else if (!isOwn) {
-    const names = ["apiAccess", "names"];
-    if (hasPublicCertificate(editor))
-      editor.set(names, [...new Set([...editor.list(names), address.address])]);
-  }
+  else if (!isOwn && hasPublicCertificate(editor)) editor.add(API_NAMES, [address.address]);
+
+  // An operator who has written the wildcard may have followers that call other addresses of the machine.
+  const isForNat = bound === `*:${formerPort}` && (isSetUpByCommand(editor) || from !== undefined);
+  if (advertised !== undefined && isOwn && isAbandoned && isForNat)
+    editor.set(CLUSTER_LISTEN, undefined);
 
   const [listen] = editor.list(CLUSTER_LISTEN);
   if (listen === undefined) {
@@ -83,7 +97,18 @@ export async function planRenumbering(
   else if (isOwn || address.port !== formerPort)
     editor.set(CLUSTER_LISTEN, listen.replace(/\d+$/, String(address.port)));
 
-  return { text: editor.text(), lines: editor.lines, address, isVoter: advertised !== undefined };
+  return {
+    text: editor.text(),
+    lines: editor.lines,
+    address,
+    isVoter: advertised !== undefined,
+    abandoned: isAbandoned ? left : undefined,
+  };
+}
+
+function isSetUpByCommand(editor: NodeEditor): boolean {
+  const [state = "state"] = editor.list(["state"]);
+  return editor.get(["cluster", "certificate"]) === identityPath(state, "certificate");
 }
 
 /** Other machines reach the API, and get the self-signed certificate. */
@@ -128,15 +153,16 @@ export async function warnOfMissingAddresses(text: string, name: string): Promis
 async function findFormerHost(
   editor: NodeEditor,
   next: ListenAddress,
-  advertised = "",
+  former = "",
   from?: string,
 ): Promise<string | undefined> {
   const bound = listBound(editor);
-  const voter = lastAddress(advertised);
+  const voter = lastAddress(former);
   const isBound = (host: string): boolean => bound.some(({ address }) => address === host);
   if (from !== undefined) {
     const { host } = splitAddress(voterAddress(from));
-    if (isBound(host) || host === voter?.address) return host;
+    if (isBound(host) || host === voter?.address || editor.list(API_NAMES).includes(host))
+      return host;
     throw new Error(`this server does not listen on ${host} in particular: omit --from`);
   }
 
@@ -172,7 +198,7 @@ function replaceHost(
 
 /** For the next start of the server. Returns all that has changed, for people. */
 export function saveRenumbering(file: string, plan: Renumbering): readonly string[] {
-  const { text, lines, address, isVoter } = plan;
+  const { text, lines, address, isVoter, abandoned } = plan;
   const { name, stateFolder } = loadText(file, text).node;
   if (text !== readFileSync(file, "utf8")) writeConfig(file, Buffer.from(text), true);
   if (!existsSync(stateFolder)) return lines;
@@ -180,7 +206,10 @@ export function saveRenumbering(file: string, plan: Renumbering): readonly strin
 
   const certificate = join(stateFolder, API_CERTIFICATE_NAME);
   if (!hasPublicCertificate(new NodeEditor(text)) || !existsSync(certificate)) return lines;
-  if (coversName(readFileSync(certificate), address.address)) return lines;
+
+  const pem = readFileSync(certificate);
+  const isStale = abandoned !== undefined && coversName(pem, abandoned);
+  if (coversName(pem, address.address) && !isStale) return lines;
 
   rmSync(certificate);
   return [

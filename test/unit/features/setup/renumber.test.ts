@@ -1,12 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** This machine has all of 127.0.0.0/8, and no address of 203.0.113.0/24. */
 import assert from "node:assert/strict";
+import { existsSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { parse, stringify } from "yaml";
 import {
   planRenumbering,
+  saveRenumbering,
   warnOfMissingAddresses,
 } from "../../../../src/features/setup/renumber.ts";
+import { makeSelfSigned } from "../../../../src/net/self-signed.ts";
+import { createFolder } from "../../../support/control.ts";
 
 async function move(node: object, address: string, from?: string) {
   const { text } = await planRenumbering(`# ours\n${stringify({ node })}`, "ns1", address, from);
@@ -51,4 +55,29 @@ test("what is ambiguous or would have no effect is refused", async () => {
 test("a voter's address that the machine lacks is named", async () => {
   const text = stringify({ node: { cluster: voterAt("203.0.113.1").cluster } });
   assert.match(String(await warnOfMissingAddresses(text, "ns1")), /203\.0\.113\.1: .*azimuth move/);
+});
+
+test("undoing a mistyped move removes its wildcard, unless the operator may have written that", async () => {
+  const own = voterAt("127.0.0.8");
+  const issued = { ...own, cluster: { ...own.cluster, certificate: "state/identity/server.pem" } };
+  assert.deepEqual(await move(await move(issued, "203.0.113.1"), "127.0.0.8"), issued);
+
+  const mistyped = await move(own, "203.0.113.1");
+  assert.equal((await move(mistyped, "127.0.0.8")).cluster.listen, "*:7000");
+  assert.deepEqual(await move(mistyped, "127.0.0.8", "203.0.113.1"), own);
+});
+
+test("a mistyped address leaves the certificate of the API", async (t) => {
+  const { write } = createFolder(t);
+  const node = await move({ api: "*:8443", state: "." }, "203.0.113.1");
+  const text = stringify({ node, zones: {} });
+  const file = write("azimuth.yaml", text);
+  const certificate = write("api.crt", makeSelfSigned(["127.0.0.8", "203.0.113.1"]).certificate);
+
+  saveRenumbering(file, await planRenumbering(text, "ns1", "127.0.0.8"));
+  assert.ok(existsSync(certificate));
+
+  saveRenumbering(file, await planRenumbering(text, "ns1", "127.0.0.8", "203.0.113.1"));
+  assert.ok(!existsSync(certificate));
+  assert.doesNotMatch(readFileSync(file, "utf8"), /203\.0\.113\.1/);
 });
