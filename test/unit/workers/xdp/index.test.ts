@@ -36,8 +36,8 @@ async function start(memory: SharedMemory) {
 
 test("memories that no program sees are a reason, and no end of the thread", async () => {
   const { status, stop } = await start(createMemory(16).shared);
-  assert.match(status.refusal!, /memories|addon/);
   await stop();
+  assert.match(status.refusal!, addon === null ? /addon|azimuth\.node/ : /memories/);
 });
 
 test("it loads the program, and goes offline when it is stopped", {
