@@ -123,7 +123,7 @@ export function observeOutcome(
     const since = track.status === "unknown" ? track.since : outcome.at;
     return { ...next, status: "unknown", since, provisional: false, noVerdict: true };
   }
-  if (track.status === seen) return { ...next, provisional: false };
+  if (track.status === seen) return track.provisional ? { ...next, provisional: false } : next;
   if (track.status === "unknown" || track.provisional) return turn(next, seen, outcome.at);
 
   const against = track.against + 1;

@@ -54,10 +54,14 @@ export interface ReusableProtocol<L extends ReusedConnection> {
 
 export type RequestHeaders = Readonly<Record<string, string>>;
 
+const NO_HEADERS: RequestHeaders = {};
+
 /** Those of the probe, with the values from its files. */
 function headersOf({ probe }: ProbeTarget, tools: ProbeTools): RequestHeaders | Error {
+  if (probe.secrets === undefined) return probe.headers ?? NO_HEADERS;
+
   const headers = { ...probe.headers };
-  for (const secret of probe.secrets ?? []) {
+  for (const secret of probe.secrets) {
     const value = tools.secretOf(secret);
     if (value instanceof Error) return value;
     headers[secret.header] = value;
@@ -96,7 +100,7 @@ export function startPooledProbes<L extends ReusedConnection>(
             settle.failed(line);
             return;
           }
-          at = { line, connection, isOpen: line.isOpen, close: line.close };
+          at = { line, connection, isOpen: () => line.isOpen(), close: () => line.close() };
           ask(false);
         });
       };

@@ -133,6 +133,11 @@ async function runCluster(t: TestContext, program: Program): Promise<void> {
   for (const server of servers) await servesSigned(server, "new", "192.0.2.3");
 }
 
+test("HTTP probes can use the parser of other versions of Node.js", { skip }, async () => {
+  const file = join(import.meta.dirname, "../unit/plugins/http-line.test.ts");
+  for (const node of NODES) await promisify(execFile)(node, [file], { env: {} });
+});
+
 test("the installed package works on other versions of Node.js", { skip }, async (t) => {
   const home = await install(t);
   const folder = join(home, "node_modules/azimuth-dns");

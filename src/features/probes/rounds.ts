@@ -86,7 +86,7 @@ export interface Prober {
 
 /** Sockets open at once: below the usual limit of 1024 descriptors there would be no room to fail. */
 export const IN_FLIGHT_MAX = 1024;
-/** About half a core of plain HTTP probes (121 µs each). */
+/** Less than half a core of plain HTTP probes. */
 const ROUNDS_PER_SEC_MAX = 4000;
 /** Outcomes are posted together, at most this often. */
 export const POST_INTERVAL_MS = 50;
@@ -237,12 +237,15 @@ function outcomeOf(
 ): Outcome {
   const { target } = mark;
   const { passed, rttMs, certificate, noVerdict } = result;
-  const about = { key: target.key, passed, rttMs, at };
+  const { key } = target;
   if (result.blocked || isCutOff) {
     const cutOff = "not judged, because this server fails its control targets";
     const reason = result.blocked ? result.reason : cutOff;
     return {
-      ...about,
+      key,
+      passed,
+      rttMs,
+      at,
       reason,
       abstained: true,
       holds: true,
@@ -256,7 +259,8 @@ function outcomeOf(
   const isCut = !result.abstained && result.noWayOut && !counts();
   const reason = isCut ? `the network of the prober is down: ${result.reason}` : result.reason;
   const abstained = result.abstained || isCut;
-  return { ...about, reason, abstained, certificate, ...(noVerdict && { noVerdict }) };
+  const outcome = { key, passed, rttMs, at, reason, abstained, certificate };
+  return noVerdict ? { ...outcome, noVerdict } : outcome;
 }
 
 function count(state: State, { abstained, passed }: ProbeResult): void {

@@ -3,11 +3,10 @@
  * Fetches the page with the load over HTTP/1.1, with or without TLS. Redirects are not followed: a
  * token must not be sent to another server.
  */
-import type { IncomingMessage } from "node:http";
 import type { LoadQuery, ProbeTarget } from "../../health/types.ts";
-import { type ReusableProtocol, startPooledProbes } from "../connection-pool.ts";
+import { type HttpLine, startHttpRequests } from "../http-line.ts";
+import { type BodyReader, findHeaders, isCompressed, type ResponseHead } from "../http-parser.ts";
 import type { ProbeRunner, ProbeTools, Settle } from "../probe.ts";
-import { beginHttp, type HttpLine, requestHttp } from "../probe-http/run.ts";
 import { headerAgeMs, readFigures } from "./read.ts";
 
 /** Octets of a page: a large Envoy has some megabytes without a filter. */
@@ -21,12 +20,10 @@ const ACCEPT = {
 };
 
 export function startLoadRequests(tools: ProbeTools): ProbeRunner {
-  const protocol: ReusableProtocol<HttpLine> = {
-    alpn: "http/1.1",
-    begin: beginHttp,
-    ask: (target, line, settle, closed) => ask(tools, target, line, settle, closed),
-  };
-  return startPooledProbes(protocol, tools);
+  return startHttpRequests(
+    (target, line, settle, closed) => ask(tools, target, line, settle, closed),
+    tools,
+  );
 }
 
 function ask(
@@ -47,36 +44,44 @@ function ask(
     "accept-encoding": "identity",
     ...(token === "" ? {} : { authorization: `Bearer ${token}` }),
   };
-  requestHttp(target, line, headers, settle, closed, (response) => take(query, response, settle));
+  const onResponse = (head: ResponseHead) => readPage(query, head, settle);
+  line.send({ target, headers, settle, closed, onResponse });
 }
 
-function take(query: LoadQuery, response: IncomingMessage, settle: Settle): void {
-  const { statusCode: status = 0, headers } = response;
-  if (status !== 200) {
-    settle.failed(`status ${status}`);
-    return;
+function readPage(query: LoadQuery, head: ResponseHead, settle: Settle): BodyReader | null {
+  if (head.status !== 200) {
+    settle.failed(`status ${head.status}`);
+    return null;
   }
-  if (!/^(identity)?$/i.test(headers["content-encoding"] ?? "")) {
+  if (isCompressed(head)) {
     settle.failed("the server compressed the page without being asked to");
-    return;
+    return null;
   }
+
+  const dates = {
+    date: findHeaders(head, "date").join(", "),
+    "last-modified": findHeaders(head, "last-modified")[0],
+  };
   const chunks: Buffer[] = [];
   let size = 0;
-  response.on("data", (chunk: Buffer) => {
-    size += chunk.length;
-    if (size <= PAGE_SIZE_MAX) chunks.push(chunk);
-    else settle.failed(`the page has more than ${PAGE_SIZE_MAX} bytes`);
-  });
-  response.on("end", () => {
-    const nowMs = Date.now();
-    const page = Buffer.concat(chunks).toString("utf8");
-    const figures = readFigures(query, page, nowMs, headerAgeMs(headers, nowMs));
-    if (typeof figures === "string") {
-      settle.failed(figures);
-      return;
-    }
-    settle.reported(figures);
-    settle.passed(`status ${status}`);
-  });
-  response.on("error", settle.broken);
+
+  return {
+    data(chunk) {
+      size += chunk.length;
+      if (size <= PAGE_SIZE_MAX) chunks.push(chunk);
+      else settle.failed(`the page has more than ${PAGE_SIZE_MAX} bytes`);
+    },
+    end() {
+      const nowMs = Date.now();
+      const page = Buffer.concat(chunks).toString("utf8");
+      const figures = readFigures(query, page, nowMs, headerAgeMs(dates, nowMs));
+      if (typeof figures === "string") {
+        settle.failed(figures);
+        return;
+      }
+
+      settle.reported(figures);
+      settle.passed(`status ${head.status}`);
+    },
+  };
 }

@@ -2,54 +2,20 @@
 /**
  * Sends a request over HTTP/1.1, with or without TLS, and checks the status, and the body if a text
  * or a JSON field is expected in it. Redirects are not followed. RFC 9110 §15 status codes.
- *
- * Node's agent decides whether a connection can be used again (RFC 9112 §9.3). Each connection has
- * its own agent, which cannot open another one, so it is known which connection a request uses.
  */
 
-import type { Agent, IncomingMessage } from "node:http";
 import type { ProbeTarget } from "../../health/types.ts";
-import { authorityOf, type Connection } from "../connect.ts";
-import {
-  type RequestHeaders,
-  type ReusableProtocol,
-  type ReusedConnection,
-  startPooledProbes,
-} from "../connection-pool.ts";
+import type { RequestHeaders } from "../connection-pool.ts";
+import { type HttpLine, startHttpRequests } from "../http-line.ts";
+import { type BodyReader, isCompressed, type ResponseHead } from "../http-parser.ts";
 import type { ProbeRunner, ProbeTools, Settle } from "../probe.ts";
 import { jsonFailure } from "./json.ts";
 
 /** Octets of a body that are read: to find a text, and to use the connection again. */
 export const BODY_SIZE_MAX = 65_536;
 
-/**
- * An endpoint that browsers and curl can use must not be down. RFC 9112 §2.2 allows a client to accept
- * bare line feeds, as health scripts write them. The strict parser guards against smuggled messages,
- * which are no danger here: no response is passed on.
- */
-const PARSING = { maxHeaderSize: 256 * 1024, insecureHTTPParser: true } as const;
-
-/**
- * Not imported as a module: every export would be made, and one of them loads a whole HTTP client, in
- * each thread that knows the kinds of probes.
- */
-const http = () => process.getBuiltinModule("node:http");
-
-export interface HttpLine extends ReusedConnection {
-  readonly agent: Agent;
-}
-
-const protocol: ReusableProtocol<HttpLine> = { alpn: "http/1.1", begin: beginHttp, ask };
-
 export function startHttpProbes(tools: ProbeTools): ProbeRunner {
-  return startPooledProbes(protocol, tools);
-}
-
-export function beginHttp(_: ProbeTarget, { socket, drop }: Connection): HttpLine {
-  const agent = new (http().Agent)({ keepAlive: true });
-  agent.createConnection = () => socket;
-  const isOpen = () => !socket.destroyed && Object.keys(agent.freeSockets).length > 0;
-  return { agent, isOpen, close: drop };
+  return startHttpRequests(ask, tools);
 }
 
 function ask(
@@ -63,96 +29,81 @@ function ask(
   // A text is not found in a compressed body (RFC 9110 §12.5.3).
   const isRead = expect !== "" || json !== undefined;
   const headers = isRead ? { "accept-encoding": "identity", ...own } : own;
-  requestHttp(target, line, headers, settle, closed, (response) =>
-    judge(target, response, line, settle),
-  );
+  const onResponse = (head: ResponseHead) => judgeHead(target, head, line, settle);
+  line.send({ target, headers, settle, closed, onResponse });
 }
 
-/** One request on a connection, with these headers beside those that each has. */
-export function requestHttp(
-  target: ProbeTarget,
-  line: HttpLine,
-  more: RequestHeaders,
-  settle: Settle,
-  closed: (error: Error) => void,
-  answer: (response: IncomingMessage) => void,
-): void {
-  const { path, method } = target.probe;
-  const headers = { host: authorityOf(target), "user-agent": "azimuth-probe", ...more };
-  let answered = false;
-  try {
-    const asking = http().request({ agent: line.agent, headers, method, path, ...PARSING });
-    asking.on("response", (response) => {
-      answered = true;
-      // Node takes an answer without Content-Length for one that ends with its connection, also if
-      // it answers HEAD and therefore has no body (RFC 9112 §6.3).
-      if (method === "HEAD") asking.shouldKeepAlive = isPersistent(response);
-      answer(response);
-    });
-    // Stays after the end: what a dropped connection still reports is of no interest.
-    asking.on("error", (error: NodeJS.ErrnoException) => {
-      const isClosed = error.code === "ECONNRESET" || error.code === "EPIPE";
-      if (isClosed && !answered) closed(error);
-      else settle.broken(error);
-    });
-    asking.end();
-  } catch (error) {
-    // A path that cannot be sent.
-    settle.broken(error as NodeJS.ErrnoException);
-  }
-}
-
-/** RFC 9112 §9.3. */
-function isPersistent({ httpVersion, headers }: IncomingMessage): boolean {
-  return httpVersion === "1.1" && !/\bclose\b/i.test(headers.connection ?? "");
-}
-
-function judge(
+function judgeHead(
   { probe }: ProbeTarget,
-  response: IncomingMessage,
+  head: ResponseHead,
   line: HttpLine,
   settle: Settle,
-): void {
-  const { statuses, expect, json } = probe;
-  const status = response.statusCode ?? 0;
-  const reason = `status ${status}`;
-  if (!statuses.some(([low, high]) => status >= low && status <= high)) {
-    settle.failed(reason + statusHint(probe, status));
-    return;
+): BodyReader | null {
+  const { status } = head;
+  if (!probe.statuses.some(([low, high]) => status >= low && status <= high)) {
+    settle.failed(`status ${status}${statusHint(probe, status)}`);
+    return null;
   }
-  const isEncoded = !/^(identity)?$/i.test(response.headers["content-encoding"] ?? "");
-  const isAsked = Object.keys(probe.headers ?? {}).some((name) => /^accept-encoding$/i.test(name));
-  const cause = isAsked ? "as `headers` allow" : "without being asked to";
-  const why = isEncoded ? `: the server compressed the body ${cause}` : "";
-  const fail = (text: string) => settle.failed(`${reason}, but ${text}${why}`);
-  const wanted = Buffer.from(expect);
+
+  if (probe.expect !== "" || probe.json !== undefined) return judgeBody(probe, head, line, settle);
+
+  settle.passed(`status ${status}`);
+  return skipBody(line);
+}
+
+/** The connection can only be used again after the body. A new one is cheaper than a large body. */
+function skipBody(line: HttpLine): BodyReader {
+  let size = 0;
+  return {
+    data(chunk) {
+      size += chunk.length;
+      if (size >= BODY_SIZE_MAX) line.close();
+    },
+    end() {},
+  };
+}
+
+function judgeBody(
+  probe: ProbeTarget["probe"],
+  head: ResponseHead,
+  line: HttpLine,
+  settle: Settle,
+): BodyReader {
+  const { expect, json } = probe;
+  const reason = `status ${head.status}`;
+  const fail = (text: string) =>
+    settle.failed(`${reason}, but ${text}${encodingHint(probe, head)}`);
   let body = Buffer.alloc(0);
   let size = 0;
   let found = expect === "";
-  const search = () => {
-    found ||= body.includes(wanted);
-    if (found && json === undefined) settle.passed(reason);
+
+  return {
+    data(chunk) {
+      const isNeeded = !found || json !== undefined;
+      if (isNeeded) body = Buffer.concat([body, chunk.subarray(0, BODY_SIZE_MAX - body.length)]);
+      size += chunk.length;
+      found ||= body.includes(expect);
+      if (found && json === undefined) settle.passed(reason);
+      if (size < BODY_SIZE_MAX) return;
+
+      if (found) fail(`the body is too large for a JSON check: ${BODY_SIZE_MAX} bytes or more`);
+      else fail(`the first ${BODY_SIZE_MAX} bytes do not contain the expected text`);
+      line.close();
+    },
+    end() {
+      const failure = found
+        ? json && jsonFailure(json, body.toString("utf8"))
+        : "the body does not contain the expected text";
+      if (failure) fail(failure);
+      else settle.passed(reason);
+    },
   };
-  search();
-  // The rest is read as well, since the connection can only be used again after it.
-  response.on("data", (chunk: Buffer) => {
-    const isNeeded = !found || json !== undefined;
-    if (isNeeded) body = Buffer.concat([body, chunk.subarray(0, BODY_SIZE_MAX - size)]);
-    size += chunk.length;
-    if (!found) search();
-    if (size < BODY_SIZE_MAX) return;
-    if (found) fail(`the body is too large for a JSON check: ${BODY_SIZE_MAX} bytes or more`);
-    else fail(`the first ${BODY_SIZE_MAX} bytes do not contain the expected text`);
-    line.close();
-  });
-  response.on("end", () => {
-    const failure = found
-      ? json && jsonFailure(json, body.toString("utf8"))
-      : "the body does not contain the expected text";
-    if (failure) fail(failure);
-    else settle.passed(reason);
-  });
-  response.on("error", settle.broken);
+}
+
+function encodingHint({ headers = {} }: ProbeTarget["probe"], head: ResponseHead): string {
+  if (!isCompressed(head)) return "";
+  const cause = "accept-encoding" in headers ? "as `headers` allow" : "without being asked to";
+  return `: the server compressed the body ${cause}`;
 }
 
 function statusHint({ method, withholdsSecrets }: ProbeTarget["probe"], status: number): string {

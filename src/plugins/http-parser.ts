@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reads HTTP/1.1 responses with llhttp, the parser in Node.js.
+ *
+ * `http.request` wraps the same parser in two streams, an agent and a dozen listeners, which are a large part
+ * of the cost of a probe. Node.js exports the parser but does not document it, so this file is its only
+ * user, and a test compares the results with those of `http.request`.
+ *
+ * The parser is lenient, because an endpoint that browsers and curl can use must not be down. RFC 9112 §2.2
+ * allows bare line feeds, as health scripts write them. Strictness guards against smuggled messages, which
+ * are no danger here: no response is passed on.
+ */
+
+export interface ResponseHead {
+  readonly status: number;
+  /** Names and values in turn. */
+  readonly headers: readonly string[];
+}
+
+export interface BodyReader {
+  data(chunk: Buffer): void;
+  end(): void;
+}
+
+/** Returns null if the body is of no interest. */
+export type OnResponse = (head: ResponseHead) => BodyReader | null;
+
+/** The values of all headers with this lower-case name. */
+export function findHeaders({ headers }: ResponseHead, name: string): string[] {
+  const values: string[] = [];
+  for (let i = 0; i < headers.length; i += 2) {
+    const written = headers[i]!;
+    if (written.length !== name.length) continue;
+    if (written.toLowerCase() === name) values.push(headers[i + 1]!);
+  }
+  return values;
+}
+
+export function isCompressed(head: ResponseHead): boolean {
+  return !/^(identity)?$/i.test(findHeaders(head, "content-encoding").join());
+}
+
+interface Llhttp {
+  initialize(type: number, resource: object, headSizeMax: number, leniency: number): void;
+  execute(chunk: Buffer): number | Error;
+  finish(): void;
+  [callback: number]: unknown;
+}
+
+type Callback = "kOnHeaders" | "kOnHeadersComplete" | "kOnBody" | "kOnMessageComplete";
+type LlhttpClass = (new () => Llhttp) & Record<Callback | "RESPONSE" | "kLenientAll", number>;
+
+function findLlhttp(): LlhttpClass | undefined {
+  const common = process.getBuiltinModule("node:_http_common");
+  return (common as { HTTPParser?: LlhttpClass } | undefined)?.HTTPParser;
+}
+
+export const hasResponseParser = (): boolean => findLlhttp() !== undefined;
+
+const HEAD_SIZE_MAX = 256 * 1024;
+/** What llhttp is to do after the headers. */
+const NEXT = { readBody: 0, skipBody: 1, stop: 2 } as const;
+
+/** Reads one response after each `begin`. */
+export class ResponseParser {
+  /** `switched`: the server speaks another protocol from here on. */
+  phase: "head" | "body" | "complete" | "switched" = "head";
+  /** Whether the connection can carry another request after this response. */
+  isPersistent = false;
+
+  readonly #class = findLlhttp()!;
+  readonly #llhttp = new this.#class();
+  #method = "";
+  #onResponse: OnResponse | null = null;
+  #body: BodyReader | null = null;
+  /** llhttp passes many headers in several parts. */
+  #headerParts: string[] = [];
+
+  constructor() {
+    const { kOnHeaders, kOnHeadersComplete, kOnBody, kOnMessageComplete } = this.#class;
+
+    this.#llhttp[kOnHeaders] = (part: string[]) => {
+      if (this.phase === "head") this.#headerParts.push(...part);
+    };
+    this.#llhttp[kOnHeadersComplete] = this.#takeHead.bind(this);
+    this.#llhttp[kOnBody] = (chunk: Buffer) => this.#body?.data(chunk);
+    this.#llhttp[kOnMessageComplete] = () => {
+      if (this.phase !== "body") return;
+      this.phase = "complete";
+      this.#body?.end();
+      this.forget();
+    };
+  }
+
+  begin(method: string, onResponse: OnResponse): void {
+    this.phase = "head";
+    this.#method = method;
+    this.#onResponse = onResponse;
+    this.#llhttp.initialize(this.#class.RESPONSE, this, HEAD_SIZE_MAX, this.#class.kLenientAll);
+  }
+
+  /** Returns the error if the octets are not HTTP. */
+  push(chunk: Buffer): Error | null {
+    const result = this.#llhttp.execute(chunk);
+    return result instanceof Error ? result : null;
+  }
+
+  /** The connection has ended. That completes a body without a length. */
+  finish(): void {
+    this.#llhttp.finish();
+  }
+
+  /** A spare parser must not keep a page of megabytes alive. */
+  forget(): void {
+    this.#onResponse = null;
+    this.#body = null;
+    this.#headerParts.length = 0;
+  }
+
+  #takeHead(
+    major: number,
+    minor: number,
+    headers: string[] | undefined,
+    _method: unknown,
+    _url: unknown,
+    status: number,
+    _statusText: unknown,
+    isUpgrade: boolean,
+    keepsAlive: boolean,
+  ): number {
+    if (this.phase !== "head" || isUpgrade) {
+      if (this.phase === "head") this.phase = "switched";
+      this.isPersistent = false;
+      return NEXT.stop;
+    }
+
+    const head = { status, headers: headers ?? this.#headerParts.splice(0) };
+    const isInterim = status >= 100 && status < 200 && status !== 101;
+    if (isInterim) return NEXT.skipBody;
+
+    // llhttp takes a response without Content-Length for one that ends with its connection, also if it
+    // answers HEAD and therefore has no body (RFC 9112 §6.3).
+    const isHead = this.#method === "HEAD";
+    const staysOpen = isHead ? major === 1 && minor === 1 && !asksToClose(head) : keepsAlive;
+    this.isPersistent = staysOpen && !closesSoon(head);
+
+    this.phase = "body";
+    this.#body = this.#onResponse!(head);
+    return isHead || status === 304 ? NEXT.skipBody : NEXT.readBody;
+  }
+}
+
+/** RFC 9112 §9.3. */
+function asksToClose(head: ResponseHead): boolean {
+  return findHeaders(head, "connection").some((value) => /\bclose\b/i.test(value));
+}
+
+function closesSoon(head: ResponseHead): boolean {
+  return findHeaders(head, "keep-alive").some((value) => /^timeout=[01]\b/.test(value));
+}
