@@ -21,7 +21,6 @@ import {
 } from "yaml";
 import type { Place } from "../base/faults.ts";
 import type { PlaceOf } from "../resource/place.ts";
-import type { CutText } from "./yaml-rows.ts";
 
 /** The tree of a text, as all of this room reads it. */
 export function parseText(text: string): Document.Parsed {
@@ -40,11 +39,7 @@ const HOPS_MAX = 32;
  * The place of an offset. Not the library's own counter: that one misses line ends in what it could
  * not understand, which is where places matter.
  */
-export function placesIn(
-  file: string,
-  text: string,
-  gaps: CutText["gaps"] = [],
-): (offset: number) => Place {
+export function placesIn(file: string, text: string): (offset: number) => Place {
   const starts = [0];
   for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1)) starts.push(at + 1);
   return (offset) => {
@@ -55,9 +50,7 @@ export function placesIn(
       if (starts[middle]! <= offset) low = middle;
       else high = middle;
     }
-    let line = low + 1;
-    for (const { at, lines } of gaps) if (at <= offset) line += lines;
-    return { file, line, column: offset - starts[low]! + 1 };
+    return { file, line: low + 1, column: offset - starts[low]! + 1 };
   };
 }
 

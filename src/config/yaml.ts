@@ -2,6 +2,8 @@
 /**
  * Converts YAML text to plain data, with the place of every path.
  *
+ * A correct text is read by yaml-events.ts, which is quick. All faults come from the syntax tree here.
+ *
  * The library's own conversion is not used, because it throws if aliases expand too far, drops
  * duplicate keys without their place, and does not record the places of values. Here the syntax
  * tree is walked once, with a limit, and kept for `placeOf`.
@@ -28,14 +30,13 @@ import {
   type Node,
   type YAMLMap,
 } from "yaml";
-import { type Fault, type FaultKey, fault, hasError, type Place } from "../base/faults.ts";
+import { type Fault, type FaultKey, fault, type Place } from "../base/faults.ts";
 import { type Encoding, encodingOf, textOf } from "../base/text.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import { commaSlip, keySlip, type Slip, slipIn } from "../resource/slips.ts";
 import { PARSED_SIZE_MAX } from "./read-text.ts";
-import { placesInRows } from "./row-places.ts";
+import { readEvents } from "./yaml-events.ts";
 import { keyOf, MERGE_KEY, parseText, placesIn, placesOf, startOf } from "./yaml-places.ts";
-import { type CutText, cutRows, MARK } from "./yaml-rows.ts";
 
 /** Nodes visited, about ten for an endpoint. */
 export const NODES_MAX = 1_000_000;
@@ -83,29 +84,14 @@ export function parseYaml(file: string, octets: Uint8Array): Parsed {
     return none("CONFIG_TOO_LARGE", `brackets are nested more than ${DEPTH_MAX * 8} levels deep`);
   }
 
-  const cut = cutRows(text);
-  return (cut === null ? null : readCut(file, text, cut)) ?? readText(file, text);
+  const read = readEvents(file, text, { nodesMax: NODES_MAX, depthMax: DEPTH_MAX });
+  return read === null ? readTree(file, text) : { ...read, faults: [] };
 }
 
-/** The text with its plain sections read by themselves; null if it is to be read as a whole. */
-function readCut(file: string, text: string, cut: CutText): Parsed | null {
-  const { value, placeOf, faults, nodes = 0 } = readText(file, cut.rest, cut);
-  if (value === null || typeof value !== "object" || hasError(faults)) return null;
-  const raw = value as Record<string, unknown>;
-  for (const [name, section] of cut.sections) {
-    // R2 of yaml-rows.ts
-    if (raw[name] !== MARK || placeOf([name], "key").column !== 1) return null;
-    raw[name] = section.value;
-  }
-  const places = placesInRows(file, text, cut.sections, placeOf);
-  // Without the marks.
-  return { value, faults, placeOf: places, nodes: nodes - cut.sections.size };
-}
-
-/** Reads a text with the library: a whole one, or what is left of it. */
-function readText(file: string, text: string, cut: CutText | null = null): Parsed {
+/** Reads any text, and finds all its faults. */
+export function readTree(file: string, text: string): Parsed {
   const whole: Place = { file, line: 0, column: 0 };
-  const placeAt = placesIn(file, text, cut?.gaps);
+  const placeAt = placesIn(file, text);
   let document: Document.Parsed;
   try {
     document = parseText(text);
@@ -128,7 +114,7 @@ function readText(file: string, text: string, cut: CutText | null = null): Parse
     faults,
     anchors: new Map(),
     targets: new Map(),
-    nodes: cut?.nodes ?? 0,
+    nodes: 0,
     isLost: false,
   };
   const value = document.contents === null ? null : plain(document.contents, 0, false, walk);

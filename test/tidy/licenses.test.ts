@@ -20,6 +20,7 @@ const ALLOWED: Readonly<Record<string, RegExp>> = {
   "BSD-2-Clause": /Redistribution and use/,
   "BSD-3-Clause": /Redistribution and use/,
   "Apache-2.0": /Apache License,? Version 2\.0/,
+  "PSF-2.0": /PYTHON SOFTWARE FOUNDATION LICENSE VERSION 2/,
   "Unicode-3.0": /UNICODE LICENSE V3/,
   "CC-BY-4.0": /Creative Commons Attribution 4\.0/,
 };
