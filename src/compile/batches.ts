@@ -38,7 +38,7 @@ export type Wanted = Zone & {
 export interface TextCheck {
   readonly text: ReceivedText;
   readonly value?: ReceivedValue | undefined;
-  readonly done: (result: ZoneResult) => void;
+  readonly done: (result: CompiledZone) => void;
 }
 
 /** The result of a zone, compiled by itself or in a pack. */

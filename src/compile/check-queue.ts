@@ -7,11 +7,10 @@ import type { ReceivedText } from "../dataplane/transfer-link.ts";
 import type { Zone } from "../resource/types.ts";
 import { sizeOf } from "../system/file.ts";
 import type { ReceivedValue } from "../zone/received.ts";
-import type { Wanted } from "./batches.ts";
-import type { ZoneResult } from "./zone.ts";
+import type { CompiledZone, Wanted } from "./batches.ts";
 
 export interface CheckQueue {
-  readonly add: (zone: Zone, text: ReceivedText, value?: ReceivedValue) => Promise<ZoneResult>;
+  readonly add: (zone: Zone, text: ReceivedText, value?: ReceivedValue) => Promise<CompiledZone>;
   close(): void;
 }
 
@@ -30,7 +29,7 @@ export function createCheckQueue(
     (typeof text === "string" ? sizeOf(text) : text.length) <= SMALL_SIZE_MAX;
   return {
     async add(zone, text, value) {
-      const { promise, resolve: done } = Promise.withResolvers<ZoneResult>();
+      const { promise, resolve: done } = Promise.withResolvers<CompiledZone>();
       const check = { text, value, done };
       if (!mayWait(text)) start([{ ...zone, check }]);
       else if (gathered.push({ ...zone, check }) === 1) {

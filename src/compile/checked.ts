@@ -15,7 +15,8 @@ import { trimMemory } from "../dataplane/spare-memory.ts";
 import type { Zone } from "../resource/types.ts";
 import { collectIfLarge } from "../system/garbage.ts";
 import { valueSize } from "../zone/records.ts";
-import { isSameText, stampOf, type ZoneJob, type ZoneResult } from "./zone.ts";
+import type { CompiledZone } from "./batches.ts";
+import { isSameText, stampOf, type ZoneJob } from "./zone.ts";
 import type { ZoneInForce } from "./zone-source.ts";
 
 /** The file is renamed as soon as the check has passed. */
@@ -23,16 +24,16 @@ const KEEP_MS = 10_000;
 
 export interface CheckedZones {
   /** Keeps the result of a check; `known` of the job are the digests that it left out. */
-  keep(job: ZoneJob, result: ZoneResult): void;
+  keep(job: ZoneJob, result: CompiledZone): void;
   /** The result for a zone whose file is the text that was checked; null if there is none. */
-  take(zone: Zone, inForce: () => ZoneInForce | null): ZoneResult | null;
+  take(zone: Zone, inForce: () => ZoneInForce | null): CompiledZone | null;
   has(apex: string): boolean;
   close(): void;
 }
 
 interface Cached {
   readonly job: ZoneJob;
-  readonly result: ZoneResult;
+  readonly result: CompiledZone;
   readonly timer: NodeJS.Timeout;
 }
 

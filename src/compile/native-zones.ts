@@ -6,6 +6,7 @@
  * Other side: native/src/zone_handle.hh.
  */
 import type { NativeAddon } from "../dataplane/native.ts";
+import { currentAddon } from "../dataplane/native-sources.ts";
 import { reserve, type Writer } from "../table/writer.ts";
 
 /** Each appends a zone in the form of PackedZones, or leaves the writer as it was. */
@@ -16,6 +17,16 @@ export interface NativeZones {
   putFile(w: Writer, apex: string, file: string): { stamp: string; endsLine: boolean } | null;
   /** `text` has one character for each octet. False if the zone is declined. */
   putText(w: Writer, apex: string, text: string): boolean;
+}
+
+let own: NativeZones | null | undefined;
+
+/** The compiler of this thread; null without the addon. */
+export function loadNativeZones(): NativeZones | null {
+  if (own !== undefined) return own;
+  const addon = currentAddon();
+  own = addon && createNativeZones(addon);
+  return own;
 }
 
 export function createNativeZones({ ZoneCompiler }: NativeAddon): NativeZones {

@@ -10,7 +10,6 @@
  *   P3  A zone with ALIAS records has policies, which only the table can number. It comes beside the pack.
  */
 
-import { currentAddon } from "../dataplane/native-sources.ts";
 import { SEGMENT_SIZE, ZONE_DENIALS, ZONE_SHARDS } from "../layout/gen/table.ts";
 import { SEGMENT_ALIGN } from "../layout/limits.ts";
 import { sha256 } from "../system/digest.ts";
@@ -21,7 +20,7 @@ import { joinDigests } from "../table/digest.ts";
 import { openSegment } from "../table/open.ts";
 import { viewsOf } from "../table/reader.ts";
 import { align, createWriter, put32, putOctets, skip, type Writer } from "../table/writer.ts";
-import { createNativeZones, type NativeZones } from "./native-zones.ts";
+import { loadNativeZones, type NativeZones } from "./native-zones.ts";
 import type { StoreJob } from "./stored-rows.ts";
 import { readStoredTexts, type StoredText } from "./stored-texts.ts";
 import { compileQuick, QUICK_SIZE_MAX, type ZoneResult } from "./zone.ts";
@@ -73,7 +72,10 @@ let spare: Writer | null = null;
 const SPARE_SIZE_MAX = 8 * 1024 * 1024;
 
 /** Never throws for what a file or the store holds. `native` is null to go without the addon. */
-export function packZones(job: PackJob, native: NativeZones | null = ownNative()): PackedZones {
+export function packZones(
+  job: PackJob,
+  native: NativeZones | null = loadNativeZones(),
+): PackedZones {
   const count = job.apexes.length;
   const stored = storedZones(job);
   if (stored === null) return packNothing(count);
@@ -99,15 +101,6 @@ export function packZones(job: PackJob, native: NativeZones | null = ownNative()
 function rewind(w: Writer, to: number): void {
   w.octets.fill(0, to, w.at);
   w.at = to;
-}
-
-let own: NativeZones | null | undefined;
-
-function ownNative(): NativeZones | null {
-  if (own !== undefined) return own;
-  const addon = currentAddon();
-  own = addon && createNativeZones(addon);
-  return own;
 }
 
 /** Null if the store cannot be read, which the compilation of each zone reports. */

@@ -15,8 +15,9 @@ import { type Build, textOf, type Wanted } from "../compile/batches.ts";
 import { createCheckedZones } from "../compile/checked.ts";
 import type { BuildOptions } from "../compile/compilers.ts";
 import { HELPER_SIZE_MIN } from "../compile/pool.ts";
+import { compileReceived, compileUnreceived } from "../compile/secondary-zone.ts";
 import { sameFiles, serialFaults } from "../compile/serials.ts";
-import { QUICK_SIZE_MAX, type ZoneJob, type ZoneResult } from "../compile/zone.ts";
+import { QUICK_SIZE_MAX, type ZoneJob } from "../compile/zone.ts";
 import { uncompiledText } from "../desired/unserved-text.ts";
 import { TICK_MS } from "../failover/runner.ts";
 import { isSourceOf } from "../reconcile/next-signing.ts";
@@ -102,7 +103,9 @@ export function createBuilds(s: RowParts, edits: Edits): Builds {
         work.restarts = result === null ? work.restarts + 1 : 0;
         if (s.queue.end(work) && result !== null) take(work, zone, result);
       };
-      gathered.push({ zone, done });
+      const unreceived = compileUnreceived(zone);
+      if (unreceived === null) gathered.push({ zone, done });
+      else done(unreceived);
       return true;
     },
     check(work) {
@@ -110,13 +113,14 @@ export function createBuilds(s: RowParts, edits: Edits): Builds {
       work.checks = work.checks.slice(1);
       s.queue.begin(work, "check");
       const done: Build["done"] = (result, job = jobOf(s, zone, null)) => {
-        // A check is neither packed nor interrupted.
-        if (s.queue.end(work)) checked.keep(job, result as ZoneResult);
-        zone.check!.done(result as ZoneResult);
+        // A check is never interrupted.
+        if (s.queue.end(work)) checked.keep(job, result!);
+        zone.check!.done(result!);
       };
       const edited = edits.has(work.apex) ? edits.ofFiles(zone) : null;
-      if (edited === null) gathered.push({ zone, done });
-      else done(edited);
+      const result = edited ?? compileReceived(zone, s.publisher.memory.shared.table.byteLength);
+      if (result === null) gathered.push({ zone, done });
+      else done(result);
     },
     flush(isUrgent, backlog) {
       if (gathered.length > 0)

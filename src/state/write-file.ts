@@ -8,6 +8,7 @@
  */
 import {
   closeSync,
+  existsSync,
   fchmodSync,
   fchownSync,
   fsync,
@@ -48,6 +49,8 @@ export interface FileWriter {
 
 /** Octets that are gathered before they are written. */
 const BUFFER_SIZE = 256 * 1024;
+
+const fsyncInBackground = promisify(fsync);
 
 /** Begins a new version of `file`, aside. Throws errors of the file system. */
 export function beginFile(file: string, mode = 0o600, aside = `${file}.new`): FileWriter {
@@ -95,7 +98,7 @@ export function beginFile(file: string, mode = 0o600, aside = `${file}.new`): Fi
       flush();
       return temporary;
     },
-    syncInBackground: () => promisify(fsync)(fd),
+    syncInBackground: () => fsyncInBackground(fd),
     takeRights: (of) => setRights(fd, of),
     commit() {
       finish();
@@ -157,12 +160,15 @@ export function writePieces(
   }
 }
 
-/** As `writePieces`, but a power failure may bring the old file back. That saves half of the waiting. */
+/**
+ * As `writePieces`, but a power failure may bring the old file back. That saves half of the waiting. The
+ * first version has nothing to destroy and does not wait at all, so a power failure may leave it empty.
+ */
 export function writeRevocably(file: string, content: Uint8Array): void {
   const writer = beginFile(file);
   try {
     writer.write(content);
-    writer.finish();
+    if (existsSync(file)) writer.finish();
     writer.commitUnsynced();
   } finally {
     writer.discard();

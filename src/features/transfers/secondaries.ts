@@ -49,7 +49,13 @@ import { type Agenda, createAgenda } from "./agenda.ts";
 import { createPlaces, type Places } from "./places.ts";
 import { type Primary, primariesOf } from "./primaries.ts";
 import { createSavedZones, type SavedZones } from "./saved-zones.ts";
-import { type EditedVersion, type TransferEnd, timesOf, transferIn } from "./transfer-in.ts";
+import {
+  type EditedVersion,
+  type IncomingTransfer,
+  type TransferEnd,
+  timesOf,
+  transferIn,
+} from "./transfer-in.ts";
 
 /** S3. BIND sends ten transfers at a time, to all its clients together. */
 const PLACES_PER_PRIMARY = 8;
@@ -314,10 +320,12 @@ async function carryOut(s: State, held: Held, request: Request): Promise<void> {
     s.checking.add(abort.signal);
     places.leave(peer);
   };
+  // A transfer that still has its place would hold up those that it waits for.
+  const hasBacklog = (): boolean => s.checking.has(abort.signal) && places.waiting(peer) > 0;
   try {
     if (!isWanted()) return;
-    const result = await send(s, held, request, abort.signal, onFetched).catch((error: unknown) =>
-      failure(request, reasonOf(error)),
+    const result = await send(s, held, request, abort.signal, { onFetched, hasBacklog }).catch(
+      (error: unknown) => failure(request, reasonOf(error)),
     );
     if (!isWanted()) return;
     logFailure(s, held, request.primary, result);
@@ -337,7 +345,7 @@ async function send(
   held: Held,
   request: Request,
   signal: AbortSignal,
-  onFetched: () => void,
+  queue: Pick<IncomingTransfer, "onFetched" | "hasBacklog">,
 ): Promise<TransferEnd> {
   const { zone } = held;
   const { primary } = request;
@@ -357,7 +365,7 @@ async function send(
     isUnsaved,
     kept: s.kept,
     edited: held.edited,
-    onFetched,
+    ...queue,
   });
 }
 

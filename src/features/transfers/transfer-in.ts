@@ -58,6 +58,8 @@ export interface IncomingTransfer {
   readonly edited: EditedVersion;
   /** A small zone is on disk, and only waits for its check. */
   readonly onFetched: () => void;
+  /** Whether other zones wait for a transfer from the same primary. */
+  readonly hasBacklog: () => boolean;
 }
 
 /** Records. Hundreds of such zones may wait for their checks. */
@@ -148,7 +150,7 @@ async function receive(
   const wrong = await checked;
   server.signal?.throwIfAborted();
   if (wrong !== null) return failed(wrong);
-  await draft.commit(server.signal);
+  await draft.commit(server.signal, job.hasBacklog());
   server.signal?.throwIfAborted();
   return typeof text === "string" ? end : { ...end, text };
 }

@@ -13,8 +13,8 @@ export interface ZoneDraft {
   finish(): ReceivedText;
   /** Forces a finished file to disk. Nothing else may be called until it has ended. */
   sync(): Promise<void>;
-  /** Puts a synced file in the place of the zone's file, unless the signal comes first. */
-  commit(signal?: AbortSignal): Promise<void>;
+  /** Puts a synced file in the place of the zone's file, unless the signal comes first. `mayWait`: others follow. */
+  commit(signal?: AbortSignal, mayWait?: boolean): Promise<void>;
   /** Removes what was not committed. Never throws. */
   discard(): void;
 }
@@ -42,11 +42,11 @@ export function draftOnDisk(file: string): ZoneDraft {
       }
     },
     sync: () => open().syncInBackground().catch(failOnDisk),
-    async commit(signal) {
+    async commit(signal, mayWait = false) {
       const replace = (): void => {
         if (!signal?.aborted) open().commitUnsynced();
       };
-      await commitTogether(dirname(file), replace).catch(failOnDisk);
+      await commitTogether(dirname(file), replace, mayWait).catch(failOnDisk);
     },
     discard: () => writer?.discard(),
   };
@@ -62,24 +62,45 @@ interface Commit {
   readonly reject: (error: unknown) => void;
 }
 
-/** The commits of this turn, by folder. */
-const waiting = new Map<string, Commit[]>();
+interface Group {
+  readonly commits: Commit[];
+  readonly timer: NodeJS.Timeout;
+}
+
+/** The commits that wait, by folder. */
+const waiting = new Map<string, Group>();
+
+/** While other zones are being received, a commit waits for them: so long, or until there are so many. */
+const GROUP_MS_MAX = 200;
+const GROUP_SIZE_MAX = 192;
 
 /**
- * The zones of one turn wait for the disk once. Their callers go on in the turn that has replaced the
- * files, so no change of the configuration comes between.
+ * The zones of a group wait for the disk once, and are published together. Their callers go on in the turn
+ * that has replaced the files, so no change of the configuration comes between.
  */
-function commitTogether(folder: string, replace: Commit["replace"]): Promise<void> {
-  if (!waiting.has(folder)) {
-    waiting.set(folder, []);
-    setImmediate(commitWaiting, folder);
-  }
-  return new Promise((resolve, reject) => waiting.get(folder)!.push({ replace, resolve, reject }));
+function commitTogether(
+  folder: string,
+  replace: Commit["replace"],
+  mayWait: boolean,
+): Promise<void> {
+  const group = waiting.get(folder) ?? {
+    commits: [],
+    timer: setTimeout(commitWaiting, GROUP_MS_MAX, folder),
+  };
+  waiting.set(folder, group);
+
+  return new Promise((resolve, reject) => {
+    const size = group.commits.push({ replace, resolve, reject });
+    if (!mayWait || size === GROUP_SIZE_MAX) setImmediate(commitWaiting, folder);
+  });
 }
 
 function commitWaiting(folder: string): void {
-  const commits = waiting.get(folder)!;
+  if (!waiting.has(folder)) return;
+  const { commits, timer } = waiting.get(folder)!;
   waiting.delete(folder);
+  clearTimeout(timer);
+
   for (const { replace, reject } of commits) {
     try {
       replace();

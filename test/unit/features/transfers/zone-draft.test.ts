@@ -25,3 +25,25 @@ test("of drafts that are committed together, one that fails or is cancelled spoi
   assert.deepEqual([readFileSync(good, "utf8"), readFileSync(cancelled, "utf8")], ["new", "old"]);
   assert.ok(readdirSync(folder).every((name) => !name.endsWith(".new")));
 });
+
+test("a commit that may wait goes with the next one that may not, or alone after a while", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const folder = join(createFolder(t).folder, "received");
+  const listCommitted = () => readdirSync(folder).filter((name) => !name.endsWith(".new"));
+  const commit = (name: string, mayWait: boolean) => {
+    const draft = draftOnDisk(join(folder, name));
+    draft.write("new");
+    return draft.commit(undefined, mayWait);
+  };
+
+  const first = commit("a", true);
+  await new Promise(setImmediate);
+  assert.deepEqual(listCommitted(), []);
+  await Promise.all([first, commit("b", false)]);
+  assert.deepEqual(listCommitted(), ["a", "b"]);
+
+  const last = commit("c", true);
+  t.mock.timers.runAll();
+  await last;
+  assert.deepEqual(listCommitted(), ["a", "b", "c"]);
+});

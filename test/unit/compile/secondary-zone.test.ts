@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import type { Wanted } from "../../../src/compile/batches.ts";
+import { compileReceived, compileUnreceived } from "../../../src/compile/secondary-zone.ts";
+import { compileZone } from "../../../src/compile/zone.ts";
+import { loadConfigText } from "../../../src/config/load.ts";
+import { shardDigestsOf } from "../../../src/table/packed-zone.ts";
+import { createFolder } from "../../support/control.ts";
+import { zoneText } from "../../support/daemon.ts";
+import { nativeForTests } from "../../support/native.ts";
+
+const { reason: skip } = nativeForTests();
+const TABLE_SIZE = 2 ** 24;
+
+const CONFIG = `
+remotes: { main: { addresses: [192.0.2.1] } }
+pops: { fra: { latitude: 50, longitude: 8 } }
+pools: { edge: { endpoints: { a: { pop: fra, v4: 192.0.2.2 } } } }
+policies: { www: { pool: edge } }
+zones:
+  example.org: { primaries: [main] }
+  steered.example.org: { primaries: [main], steer: { cdn: www } }
+`;
+const [plain, steered] = loadConfigText("azimuth.yaml", Buffer.from(CONFIG), {
+  defaultCountryFile: "",
+}).value!.state.zones;
+
+test("same-result: a secondary that has no file yet", (t) => {
+  const { folder, write } = createFolder(t);
+  const zone = { ...plain!, file: join(folder, "zone") };
+  const { apex, built, faults, files } = compileZone({ ...zone, known: null });
+  assert.deepEqual(compileUnreceived(zone), { apex, built, faults, files });
+
+  assert.equal(compileUnreceived({ ...zone, unsaved: Buffer.from(zoneText(1)) }), null);
+  write("zone", zoneText(1));
+  assert.equal(compileUnreceived(zone), null);
+});
+
+test("same-result: received texts, of which only usual ones get a result", { skip }, (t) => {
+  const { write } = createFolder(t);
+  const check = (zone: Wanted, text: string, tableSize = TABLE_SIZE) =>
+    compileReceived({ ...zone, check: { text, done() {} } }, tableSize);
+
+  const texts = [write("long", zoneText(1, "more TXT text")), write("short", zoneText(2))];
+  const results = texts.map((text) => check(plain!, text)!);
+  for (const [i, { built, faults, files }] of results.entries()) {
+    const whole = compileZone({ ...plain!, text: texts[i]!, known: null, isSecondary: true });
+    assert.deepEqual([...shardDigestsOf(built!)], [...shardDigestsOf(whole.built!)]);
+    assert.deepEqual([faults, files[0]!.stamp], [whole.faults, whole.files[0]!.stamp]);
+  }
+
+  assert.equal(check(steered!, texts[0]!), null);
+  assert.equal(check(plain!, texts[0]!, 1024), null);
+  for (const line of ["@ CNAME other.example.", "a ALIAS other.example."]) {
+    assert.equal(check(plain!, write("unusual", zoneText(1, line))), null, line);
+  }
+});
