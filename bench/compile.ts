@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The default country database folded into a map: what a start and a new database file cost. */
+/** The bundled databases folded into maps: what a start and a new database file cost. */
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -14,12 +14,14 @@ pops:
   iad: { latitude: 38.95, longitude: -77.45, country: US }
 maps:
   country: { country: default, granularity: country, default: EU }
+  builtin: { database: builtin }
+  builtin-networks: { database: builtin, networks: { own: { prefixes: [192.0.2.0/24], location: fra } } }
   continent: { country: default, granularity: continent, default: EU }
 `;
 
 export const compile: Bench = {
   name: "compile",
-  doc: "the default country database folded into a map",
+  doc: "the bundled databases folded into maps",
   run: ({ rounds }) => inFolder((folder) => measure(folder, rounds)),
 };
 
@@ -51,8 +53,8 @@ async function measure(folder: string, rounds: number): Promise<Report | Skipped
     figures: { rounds, rows },
     tables: [
       {
-        title: "Default country database to map segment",
-        head: ["granularity", "first ms", "median ms", "networks", "regions", "octets"],
+        title: "Bundled database to map segment",
+        head: ["map", "first ms", "median ms", "networks", "regions", "octets"],
         rows: rows.map((row) => [
           row.granularity,
           row.firstMs,
