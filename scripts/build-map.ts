@@ -1,17 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes the built-in database, data/world.mmdb, from DB-IP's City Lite. Run it before a release.
+ * Writes the built-in database, data/world.mmdb, from DB-IP's City Lite, and its folded form. Run it before a
+ * release. Without arguments it only folds again, as is needed after a change of src/geo.
  *
- *     node scripts/build-map.ts dbip-city-lite.mmdb [file with IPv6, if that is apart]
+ *     node scripts/build-map.ts [dbip-city-lite.mmdb [file with IPv6, if that is apart]]
  */
 import { writeFileSync } from "node:fs";
+import { packagedFile } from "../src/compile/builtin-map.ts";
+import { FOLDED_GRANULARITY, foldedFile, packFolded } from "../src/compile/folded-file.ts";
+import { stateCodesOf } from "../src/compile/state-codes.ts";
 import { condense } from "../src/features/databases/condense.ts";
+import { foldMap } from "../src/geo/build.ts";
+import { meansOf } from "../src/geo/regions.ts";
+import type { WalkedDatabase } from "../src/geo/types.ts";
 import { readMmdb } from "../src/mmdb/mmdb.ts";
 
-const [v4, v6 = v4] = process.argv.slice(2).map((file) => {
+function readDatabase(file: string): WalkedDatabase {
   const { value, faults } = readMmdb(file);
   if (value === null) throw new Error(`${file}: ${faults[0]?.detail}`);
   return value;
+}
+
+const [v4, v6] = process.argv.slice(2).map(readDatabase);
+if (v4 !== undefined) writeFileSync(packagedFile(), condense(v4, v6 ?? v4));
+
+const geo = readDatabase(packagedFile());
+const { value, faults } = foldMap({
+  map: { id: "", granularity: FOLDED_GRANULARITY, networks: [], asns: [], defaultLocation: "" },
+  geo,
+  asn: null,
+  pops: [],
+  stateCodes: stateCodesOf(geo),
 });
-if (v4 === undefined || v6 === undefined) throw new Error("name a database of cities");
-writeFileSync(new URL("../data/world.mmdb", import.meta.url), condense(v4, v6));
+if (value === null || faults.length > 0) throw new Error(faults[0]?.detail);
+writeFileSync(foldedFile(), packFolded(value, meansOf(geo)));

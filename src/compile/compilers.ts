@@ -23,6 +23,7 @@ import { collectIfLarge } from "../system/garbage.ts";
 import type { BuiltZone } from "../table/build-zone.ts";
 import { type Batch, type Build, batches, isMuch, type Wanted } from "./batches.ts";
 import { buildPacks, type PackOptions } from "./bulk.ts";
+import { isQuickMap } from "./folded-file.ts";
 import type { MapJob, MapResult } from "./map.ts";
 import { callHelper, createPools, growLater, growPool, type Pools, THREADS } from "./pool.ts";
 import type { RowEdit, RowsJob } from "./row-edit.ts";
@@ -117,7 +118,7 @@ export function createCompilers(entry: URL, jobMs = JOB_MS): Compilers {
         signInPool(pool, job, onProgress, abort),
       ),
     expectLarge: pools.warmUp,
-    isBusy: pools.isBusy,
+    isBusy: () => pools.isBusy() || s.maps.size > 0,
     close() {
       s.isClosed = true;
       return pools.close();
@@ -236,13 +237,21 @@ async function runMap({ pools, maps, jobMs }: State, job: MapJob): Promise<MapRe
     growPool(pool);
     return pool.run(job, { name: "map", signal: abort.signal });
   };
-  // All changes of steering wait for it.
-  const result = await pools.run({ isUrgent: true }, compile).catch(({ message }: Error) => {
+  // small-at-once. Otherwise it is urgent, since all changes of steering wait for it.
+  const compiling = isQuickMap(job.map)
+    ? compileMapHere(job)
+    : pools.run({ isUrgent: true }, compile);
+  const result = await compiling.catch(({ message }: Error) => {
     const faults = [compilerFault(id, message)];
     return { id, built: null, regions: [], latencies: [], faults, files: [], networkCount: 0 };
   });
   clearTimeout(timer);
   return maps.get(id) === abort && maps.delete(id) ? result : null;
+}
+
+async function compileMapHere(job: MapJob): Promise<MapResult> {
+  const { compileMap } = await import("./map.ts");
+  return compileMap({ ...job, keeps: true });
 }
 
 /** A compiler that died, out of memory for instance, is a fault of this input and of nothing else. */

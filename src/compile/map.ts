@@ -8,12 +8,13 @@ import { FEED_SIZE_MAX, feedProblem, type Geofeed, readGeofeed } from "../geo/ge
 import { type Latency, readLatencies, SAMPLES_MIN } from "../geo/latency.ts";
 import { doubtOf, problemOf, type ResolverList, readResolvers } from "../geo/resolvers.ts";
 import { withSizes } from "../geo/sizes.ts";
-import type { Region, WalkedDatabase } from "../geo/types.ts";
+import type { FoldedMap, Region, WalkedDatabase } from "../geo/types.ts";
 import { readMmdb } from "../mmdb/mmdb.ts";
 import type { GeoMap, Pop } from "../resource/types.ts";
 import { sha256 } from "../system/digest.ts";
 import { type BuiltMap, buildMap } from "../table/build-map.ts";
 import { builtinFile, downloadedFile } from "./builtin-map.ts";
+import { comesFolded, readFolded } from "./folded-file.ts";
 import { type Found, type ListKind, readList, savedListFile } from "./lists.ts";
 import { stateCodesOf } from "./state-codes.ts";
 import { type FileStamp, stampOf } from "./zone.ts";
@@ -39,50 +40,16 @@ export interface MapResult {
   readonly networkCount: number;
 }
 
-/** Walks the databases and folds the layers. A bad file gives faults and no segment. */
+/** A bad file gives faults and no segment. */
 export function compileMap(job: MapJob): MapResult {
   const { map } = job;
   const files: FileStamp[] = [];
   const faults: Fault[] = [];
-  let failed = false;
-  const walk = (file: string): WalkedDatabase | null => {
-    if (file === "") return null;
-    files.push({ file, stamp: stampOf(file) });
-    const walked = readMmdb(file);
-    faults.push(...walked.faults);
-    failed ||= walked.value === null;
-    return walked.value;
-  };
-  const isBuiltin = map.isBuiltin && map.cityFile === "";
-  const geoFile = isBuiltin ? builtinFile(map) : map.cityFile || map.countryFile;
-  const downloaded = downloadedFile(map);
-  if (isBuiltin && geoFile !== downloaded)
-    files.push({ file: downloaded, stamp: stampOf(downloaded) });
-  const geo = walk(geoFile);
-  const asn = walk(map.asnFile);
-  const none = {
-    id: map.id,
-    built: null,
-    regions: [],
-    latencies: [],
-    faults,
-    files,
-    networkCount: 0,
-  };
-  if (failed) return none;
   const found = { files, faults };
-  const resolvers = readResolverList(job, geo, found);
-  const folded = foldMap({
-    ...job,
-    geo,
-    asn,
-    stateCodes: stateCodesOf(geo),
-    feeds: readFeeds(job, found),
-    ...(resolvers && { resolvers }),
-  });
-  faults.push(...folded.faults);
-  if (folded.value === null) return none;
-  const { value } = folded;
+  const value = foldSources(job, found);
+  if (value === null)
+    return { id: map.id, built: null, regions: [], latencies: [], faults, files, networkCount: 0 };
+
   const pops = new Set(job.pops.map(({ id }) => id));
   const { latencyFile = "", listFolder = "" } = map;
   const latencies = readList(
@@ -103,14 +70,43 @@ export function compileMap(job: MapJob): MapResult {
   return {
     id: map.id,
     latencies: latencies?.rows ?? [],
-    built: buildMap(map.id, folded.value, sha256),
-    regions: withSizes(folded.value).map((one) =>
-      map.isRouted ? { ...one, isRouted: true } : one,
-    ),
+    built: buildMap(map.id, value, sha256),
+    regions: withSizes(value).map((one) => (map.isRouted ? { ...one, isRouted: true } : one)),
     faults,
     files,
-    networkCount: folded.value.v4Starts.length + folded.value.v6High.length,
+    networkCount: value.v4Starts.length + value.v6High.length,
   };
+}
+
+/** Walks the databases and folds the layers, unless the result comes with the program. */
+function foldSources(job: MapJob, found: Found): FoldedMap | null {
+  const { map } = job;
+  const isBuiltin = map.isBuiltin && map.cityFile === "";
+  const geoFile = isBuiltin ? builtinFile(map) : map.cityFile || map.countryFile;
+  const awaited = isBuiltin && geoFile !== downloadedFile(map) ? downloadedFile(map) : "";
+  for (const file of [awaited, geoFile, map.asnFile]) {
+    if (file !== "") found.files.push({ file, stamp: stampOf(file) });
+  }
+
+  const packaged = comesFolded(map) ? readFolded(map.defaultLocation) : null;
+  if (packaged !== null) return packaged;
+
+  const walked = [geoFile, map.asnFile].map((file) => (file === "" ? null : readMmdb(file)));
+  found.faults.push(...walked.flatMap((result) => result?.faults ?? []));
+  if (walked.some((result) => result?.value === null)) return null;
+
+  const [geo = null, asn = null] = walked.map((result) => result?.value);
+  const resolvers = readResolverList(job, geo, found);
+  const folded = foldMap({
+    ...job,
+    geo,
+    asn,
+    stateCodes: stateCodesOf(geo),
+    feeds: readFeeds(job, found),
+    ...(resolvers && { resolvers }),
+  });
+  found.faults.push(...folded.faults);
+  return folded.value;
 }
 
 /** Ten million measurements. */

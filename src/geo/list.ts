@@ -28,3 +28,8 @@ export function push(list: U32List, value: number): void {
 export function toArray(list: U32List): Uint32Array {
   return list.items.slice(0, list.size);
 }
+
+/** The same for values below 256. */
+export function toOctets(list: U32List): Uint8Array {
+  return new Uint8Array(list.items.subarray(0, list.size));
+}

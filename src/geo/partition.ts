@@ -22,7 +22,7 @@
  *       the order in memory.
  */
 import { assert } from "../base/assert.ts";
-import { createList, push, toArray, type U32List } from "./list.ts";
+import { createList, push, toArray, toOctets, type U32List } from "./list.ts";
 
 /** The value of an address that a layer does not cover. */
 export const NONE = 0xffffffff;
@@ -51,6 +51,8 @@ export interface Cover {
 }
 
 const TWO_32 = 0x1_0000_0000;
+/** Up to 2^32. The operator `**` takes longer than all other work on a network. */
+export const POWERS_OF_TWO = Float64Array.from({ length: 33 }, (_, bits) => 2 ** bits);
 
 /** The step function of networks; `valueAt` is asked once for each. Gaps are `otherwise`. */
 export function stepsOf(
@@ -74,8 +76,8 @@ export function stepsOf(
     append(steps, high, low, valueAt(i));
     endHigh = high;
     endLow = low;
-    if (length <= 32) endHigh += 2 ** (32 - length);
-    else endLow += 2 ** (64 - length);
+    if (length <= 32) endHigh += POWERS_OF_TWO[32 - length]!;
+    else endLow += POWERS_OF_TWO[64 - length]!;
     if (endLow === TWO_32) {
       endHigh += 1;
       endLow = 0;
@@ -147,8 +149,8 @@ export function coverOf(steps: Steps, bits: 32 | 64): Cover {
       if (bits === 64) push(lows, low);
       push(values, value);
       push(lengths, 64 - free);
-      if (free >= 32) high += 2 ** (free - 32);
-      else low += 2 ** free;
+      if (free >= 32) high += POWERS_OF_TWO[free - 32]!;
+      else low += POWERS_OF_TWO[free]!;
       if (low === TWO_32) {
         high += 1;
         low = 0;
@@ -159,7 +161,7 @@ export function coverOf(steps: Steps, bits: 32 | 64): Cover {
     highs: toArray(highs),
     lows: toArray(lows),
     values: toArray(values),
-    lengths: Uint8Array.from(toArray(lengths)),
+    lengths: toOctets(lengths),
   };
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The number of IPv4 addresses of each region: the first estimate of its number of clients. */
 import { geoLayers } from "./layers.ts";
+import { POWERS_OF_TWO } from "./partition.ts";
 import type { FoldedMap, Region } from "./types.ts";
 
 /**
@@ -22,10 +23,11 @@ export function withSizes({
 }: Pick<FoldedMap, "regions" | "v4Leaves">): readonly Region[] {
   const isUsed = usedLeaves([v4Leaves]);
   const sizes = new Float64Array(regions.length);
-  for (const leaf of v4Leaves) {
+  for (let i = 0; i < v4Leaves.length; i += 1) {
+    const leaf = v4Leaves[i]!;
     if (!isUsed(leaf)) continue;
     const region = leaf & 0xffff;
-    sizes[region] = sizes[region]! + 2 ** (24 - ((leaf >>> 16) & 0xff));
+    sizes[region] = sizes[region]! + POWERS_OF_TWO[32 - ((leaf >>> 16) & 0xff)]! / 256;
   }
   return regions.map((region, i) => ({ ...region, addresses: Math.max(1, Math.round(sizes[i]!)) }));
 }

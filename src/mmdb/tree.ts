@@ -18,7 +18,7 @@
  *   W2  Networks come in order of their addresses, disjoint.
  *   W3  IPv6 networks longer than /64 become the /64 around them, which has the data of the lowest.
  */
-import { createList, push, toArray, type U32List } from "../geo/list.ts";
+import { createList, push, toArray, toOctets, type U32List } from "../geo/list.ts";
 
 /** Ends a walk; caught in mmdb.ts and reported as a fault. */
 export class Corruption extends Error {
@@ -76,11 +76,11 @@ export function walkTree(tree: Tree): WalkedTree {
   }
   return {
     v4Starts: toArray(v4.high),
-    v4Lengths: Uint8Array.from(toArray(v4.lengths)),
+    v4Lengths: toOctets(v4.lengths),
     v4Values: toArray(v4.values),
     v6High: toArray(v6.high),
     v6Low: toArray(v6.low),
-    v6Lengths: Uint8Array.from(toArray(v6.lengths)),
+    v6Lengths: toOctets(v6.lengths),
     v6Values: toArray(v6.values),
     visits: tree.nodeCount * VISITS_PER_NODE - budget.visits,
   };

@@ -49,7 +49,7 @@ export interface BuiltMap extends BuiltSegment {
 export function buildMap(id: string, map: FoldedMap, digest: Digest): BuiltMap {
   const v4Count = map.v4Starts.length;
   const v6Count = map.v6High.length;
-  const room = 2 * 4 * (MAP_BUCKETS + 1) + v4Count * 6 + v6Count * 12 + map.regions.length * 48;
+  const room = 2 * 4 * (MAP_BUCKETS + 1) + v4Count * 6 + v6Count * 12 + map.regions.length * 96;
   const w = createWriter(room + 4096);
   const start = beginSegment(w, SEGMENT_KIND_MAP, layout.MAP_SIZE);
   const head = start + layout.SEGMENT_SIZE;

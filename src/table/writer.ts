@@ -114,7 +114,9 @@ export interface BuiltSegment {
 
 /** Cuts a finished leaf segment out of its writer and seals it with its digest. */
 export function sealLeaf(w: Writer, digest: Digest): BuiltSegment {
-  const octets = w.octets.slice(0, w.at);
+  // A copy of a map would take many megabytes for a moment, to save a few kilobytes.
+  const isNearlyFull = w.at > 0.99 * w.octets.length;
+  const octets = isNearlyFull ? w.octets.subarray(0, w.at) : w.octets.slice(0, w.at);
   const value = leafDigest(octets, digest);
   octets.set(value, at.SEGMENT_DIGEST);
   return { octets, digest: value };

@@ -22,6 +22,7 @@ export const SLOW_UNITS: readonly string[] = [
   "unit/cli/program.test.ts",
   "unit/cli/verbs.test.ts",
   "unit/compile/compilers.test.ts",
+  "unit/compile/folded-file.test.ts",
   "unit/compile/stored-rebase.test.ts",
   "unit/compile/zone-source.test.ts",
   "unit/compile/zone.test.ts",

@@ -10,6 +10,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
 import { isOneBatch } from "../../src/compile/batches.ts";
+import { isQuickMap } from "../../src/compile/folded-file.ts";
 import { beginPool, HELPER_SIZE_MIN } from "../../src/compile/pool.ts";
 import { KNOWN_ZONES_NAME } from "../../src/state/known-zones.ts";
 import { setKeepPriorities } from "../../src/system/priority.ts";
@@ -75,7 +76,7 @@ function needsCompilerPool({ lastGood }: ControlData): boolean {
   // A packed configuration means that this thread was restarted, so a table exists.
   if (lastGood === null || Array.isArray(lastGood)) return false;
   const { maps, zones } = lastGood.state;
-  if (maps.length > 0) return true;
+  if (!maps.every(isQuickMap)) return true;
   // Most will turn out not to have changed (known-zones.ts).
   const isKnown = existsSync(join(lastGood.node.stateFolder, KNOWN_ZONES_NAME));
   return !isKnown && !isOneBatch(zones, HELPER_SIZE_MIN - 1);

@@ -67,14 +67,20 @@ function walk(
   visit: (start: number, size: number, key: number, leaves: readonly number[]) => void,
 ): void {
   const at = maps.map(() => 0);
+  // A map has a million runs, so nothing is allocated for one.
+  const leaves = maps.map(() => 0);
+  const findEnd = (i: number): number => maps[i]!.starts[at[i]! + 1] ?? 2 ** 32;
   for (let start = 0; start < 2 ** 32; ) {
-    const end = Math.min(...maps.map(({ starts }, i) => starts[at[i]! + 1] ?? 2 ** 32));
-    const leaves = maps.map((map, i) => map.leaves[at[i]!]!);
-    const key = leaves.reduce((all, leaf) => all * 0x10000 + (leaf & 0xffff), 0);
+    let end = 2 ** 32;
+    let key = 0;
+    for (let i = 0; i < maps.length; i += 1) {
+      end = Math.min(end, findEnd(i));
+      leaves[i] = maps[i]!.leaves[at[i]!]!;
+      key = key * 0x10000 + (leaves[i]! & 0xffff);
+    }
+
     visit(start, end - start, key, leaves);
-    maps.forEach(({ starts }, i) => {
-      if ((starts[at[i]! + 1] ?? 2 ** 32) === end) at[i]! += 1;
-    });
+    for (let i = 0; i < maps.length; i += 1) if (findEnd(i) === end) at[i]! += 1;
     start = end;
   }
 }
