@@ -19,6 +19,7 @@ import { availableParallelism } from "node:os";
 import type { Piscina } from "piscina";
 import { FINGERPRINT } from "../layout/gen/enums.ts";
 import type { WorkLink } from "./shared-work.ts";
+import { sizeHeap } from "../system/heap.ts";
 
 /** A pool of more threads than this would only compete with the data plane. */
 const THREADS_MAX = 4;
@@ -131,7 +132,7 @@ export function createPool(
     idleTimeout: idleMs,
     name: "zones",
     workerData,
-    resourceLimits: { maxOldGenerationSizeMb: HEAP_MIB_MAX },
+    resourceLimits: { ...sizeHeap("job"), maxOldGenerationSizeMb: HEAP_MIB_MAX },
   });
   // A job rejects when its thread dies. An idle thread has no job; without a listener its death
   // would end the control thread.

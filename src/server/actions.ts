@@ -37,6 +37,7 @@ import { type DaemonOptions } from "./options.ts";
 import { type Daemon, startDaemon } from "./supervisor.ts";
 import type { ServiceManager } from "./systemd.ts";
 import type { Predecessor } from "./upgrade/handover.ts";
+import { limitHeapGrowth } from "../system/heap.ts";
 
 /** What a start has beside its configuration. */
 export type Start = Pick<DaemonOptions, "early" | "predecessor" | "onUpgrade">;
@@ -197,6 +198,7 @@ async function serve(configFile: string, early: Early | null): Promise<number> {
   }
   collectAfterStart(trimSoon);
   trimRegularly();
+  void daemon.serving.then(limitHeapGrowth);
   // What it was asked for may have come after the file was read.
   if (reloadAsked) daemon.reload();
   manager = await serviceManager();

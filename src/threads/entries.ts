@@ -2,10 +2,11 @@
 /**
  * The paths of the thread entries, and threads that are started in advance.
  *
- * This file imports nothing: a thread takes 40 ms to start, and the first one is started before
+ * This file imports next to nothing: a thread takes 40 ms to start, and the first one is started before
  * anything else is imported.
  */
 import { Worker } from "node:worker_threads";
+import { sizeHeap } from "../system/heap.ts";
 
 /** URLs of sources or of compiled output, which stand beside each other. */
 export interface Entries {
@@ -43,7 +44,7 @@ export function threadEntries(): Entries {
 
 /** A thread that waits for a message with its work. It keeps no process alive. */
 export function spareThread(entry: URL, name: string): Worker {
-  const worker = new Worker(entry, { workerData: null, name });
+  const worker = new Worker(entry, { workerData: null, name, resourceLimits: sizeHeap(name === "control" ? "control" : "light") });
   // A later user of the thread sees that it has ended.
   worker.on("error", () => {});
   worker.unref();

@@ -3,6 +3,7 @@
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { reasonOf } from "../base/reason.ts";
+import { sizeHeap } from "../system/heap.ts";
 
 export async function runOnce<T>(
   entry: URL,
@@ -12,7 +13,7 @@ export async function runOnce<T>(
 ): Promise<{ readonly value: T } | { readonly error: string }> {
   let worker: Worker | undefined;
   try {
-    worker = new Worker(entry, { name, workerData: job });
+    worker = new Worker(entry, { name, workerData: job, resourceLimits: sizeHeap("job") });
     worker.on("error", () => {});
     const [value] = await once(worker, "message", { signal });
     return { value };

@@ -8,6 +8,7 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { StrategyAnswer } from "../plugins/strategy.ts";
+import { sizeHeap } from "../system/heap.ts";
 
 /** Loading and one round of scores. A busy machine must not cost an honest file its place. */
 export const STRATEGY_ANSWER_MS = 10_000;
@@ -28,7 +29,7 @@ export function startStrategyThread(entry: URL, files: readonly string[]): Worke
   return new Worker(entry, {
     name: "strategy",
     workerData: { files } satisfies StrategyData,
-    resourceLimits: { maxOldGenerationSizeMb: HEAP_MIB },
+    resourceLimits: { ...sizeHeap("light"), maxOldGenerationSizeMb: HEAP_MIB },
   });
 }
 

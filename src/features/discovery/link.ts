@@ -6,6 +6,7 @@ import { sameValue } from "../../base/same-value.ts";
 import type { Lookup, SourceContext } from "../../discovery/types.ts";
 import type { SourceReport } from "../../discovery/watch.ts";
 import type { WatchOrder } from "./thread.ts";
+import { sizeHeap } from "../../system/heap.ts";
 
 export interface Link {
   /** All lookups that are to be made, by key. `again`: those that run begin anew. */
@@ -35,7 +36,7 @@ export function createLink({ entry, contextOf, onReports, onDeath }: LinkOptions
   let deaths = 0;
   const withContext = ([key, lookup]: [string, Lookup]) => [key, lookup, contextOf(key)] as const;
   const start = (): void => {
-    const resourceLimits = { maxOldGenerationSizeMb: HEAP_MIB_MAX };
+    const resourceLimits = { ...sizeHeap("light"), maxOldGenerationSizeMb: HEAP_MIB_MAX };
     const own = new Worker(entry, { name: "discovery", resourceLimits });
     const startedAt = performance.now();
     let reason = "it has ended";

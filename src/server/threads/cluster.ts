@@ -26,6 +26,7 @@ import type {
   RaftReport,
 } from "../../threads/messages.ts";
 import type { SupervisedThread, SupervisedThreads } from "../../threads/supervised-threads.ts";
+import { sizeHeap } from "../../system/heap.ts";
 
 export interface RaftThread {
   start(): void;
@@ -60,7 +61,7 @@ export function createRaftThread(
       storeEntry,
       signingSecretFile,
     };
-    const worker = new Worker(entries.raft, { workerData: data, name: "raft" });
+    const worker = new Worker(entries.raft, { workerData: data, name: "raft", resourceLimits: sizeHeap("light") });
     worker.on("message", (report: RaftReport) => {
       if (report.kind === "rollout-moved" || report.kind === "store-changed") sendToControl(report);
       else if (report.kind === "revision-proposed" || report.kind === "follower-serials")

@@ -30,6 +30,7 @@ import {
   type SupervisedThreads,
 } from "../../threads/supervised-threads.ts";
 import { createFailoverThread } from "./failover.ts";
+import { sizeHeap } from "../../system/heap.ts";
 
 /** The control thread speaks every five seconds; after this silence it hangs. Milliseconds. */
 const SILENCE_MS_MAX = 30_000;
@@ -225,7 +226,7 @@ function startProberWorker(
   return new Worker(entry, {
     workerData: { port, controls, commandsFolder },
     transferList: [port],
-    name: "prober",
+    name: "prober", resourceLimits: sizeHeap("light"),
   });
 }
 
@@ -238,7 +239,7 @@ function startWorker(
 ): Worker {
   const transferList = data.handBack ? [data.prober, data.handBack] : [data.prober];
   if (spare === null || !isAlive(spare)) {
-    const start = () => new Worker(entry, { workerData: data, transferList, name: "control" });
+    const start = () => new Worker(entry, { workerData: data, transferList, name: "control", resourceLimits: sizeHeap("control") });
     return givesWay ? startGivingWay(NICE_CONTROL, start) : start();
   }
   spare.ref();

@@ -11,6 +11,7 @@ import type {
   HealthReport,
 } from "../../threads/messages.ts";
 import type { SupervisedThread, SupervisedThreads } from "../../threads/supervised-threads.ts";
+import { sizeHeap } from "../../system/heap.ts";
 
 /** A thread that has not handed back by then hangs, and is ended. Milliseconds. */
 const HAND_BACK_MS_MAX = 10_000;
@@ -48,7 +49,7 @@ export function createFailoverThread(
     toControl({ kind: "failover", port: port2, signal });
   };
   const create = (): Worker =>
-    new Worker(entry, { name: "failover" }).on("message", (report: FailoverReport) => {
+    new Worker(entry, { name: "failover", resourceLimits: sizeHeap("light") }).on("message", (report: FailoverReport) => {
       if (report.kind !== "ready") return onReport(report);
       clearTimeout(overdue);
       if (thread!.state !== "running") supervised.running(thread!);

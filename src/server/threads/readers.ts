@@ -37,6 +37,7 @@ import { isAlive } from "../../threads/entries.ts";
 import { firstMessage, type SupervisedThreads } from "../../threads/supervised-threads.ts";
 import type { Inheritance } from "../upgrade/inheritance.ts";
 import type { TransferThread } from "./transfer.ts";
+import { sizeHeap } from "../../system/heap.ts";
 
 /** By the role of the UDP sockets, where a role has both transports. */
 export type Wanted = Readonly<Record<"udp" | "tls" | "https" | "proxy", readonly ListenAddress[]>>;
@@ -123,7 +124,7 @@ export function createReaderThreads(
           reader,
           ...shared(node, inheritance, name, stream, listen(), streams()),
         };
-        const worker = waiting ?? new Worker(entry, { workerData: data, name });
+        const worker = waiting ?? new Worker(entry, { workerData: data, name, resourceLimits: sizeHeap("light") });
         if (waiting !== null) worker.postMessage(data);
         waiting = null;
         worker.ref();

@@ -24,6 +24,7 @@ import {
   type SupervisedThread,
   type SupervisedThreads,
 } from "../../threads/supervised-threads.ts";
+import { sizeHeap } from "../../system/heap.ts";
 
 export interface TransferThread {
   /**
@@ -113,7 +114,7 @@ export function createTransferThread(
 }
 
 function createWorker(entry: URL, workerData: TransferData): Worker {
-  return startGivingWay(NICE_TRANSFER, () => new Worker(entry, { workerData, name: "transfer" }));
+  return startGivingWay(NICE_TRANSFER, () => new Worker(entry, { workerData, name: "transfer", resourceLimits: sizeHeap("control") }));
 }
 
 /** After the end of the thread. */

@@ -17,6 +17,7 @@ import { parseCapabilities } from "../../system/capabilities.ts";
 import { goOffline } from "../../table/publish.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { SupervisedThreads } from "../../threads/supervised-threads.ts";
+import { sizeHeap } from "../../system/heap.ts";
 
 /** What the program stands on. */
 export interface XdpGround {
@@ -108,7 +109,7 @@ export function createXdpThread(
         () => {
           const worker = new Worker(entry, {
             workerData: { ...data, listen: addresses },
-            name: "xdp",
+            name: "xdp", resourceLimits: sizeHeap("light"),
           });
           worker.on("message", (report: XdpReport) => {
             supervised.running(thread);

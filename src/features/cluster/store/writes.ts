@@ -10,6 +10,7 @@ import { openForReading } from "../../../store/database.ts";
 import type { Head, Result, Row, Transaction } from "../../../store/transaction.ts";
 import { type Copy, openStoreWriter } from "../../../store/writer.ts";
 import { type Batch, decodeBatch } from "./batch.ts";
+import { sizeHeap } from "../../../system/heap.ts";
 
 export type Writes = ReturnType<typeof createWrites>;
 
@@ -101,7 +102,7 @@ export function openWrites(stateFolder: string, entry: string | undefined): Call
 }
 
 function startThread(stateFolder: string, entry: URL) {
-  const worker = new Worker(entry, { workerData: stateFolder, name: "store" });
+  const worker = new Worker(entry, { workerData: stateFolder, name: "store", resourceLimits: sizeHeap("light") });
   const waiting: ((reply: WriteReply) => void)[] = [];
   let isOpen = true;
   let message = "the thread that writes the store has ended";
