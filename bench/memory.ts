@@ -100,7 +100,9 @@ async function measureServer(folder: string) {
   const rows = [
     await measureStep(server.pid!, "the tutorial", async () => {
       await until("the server is ready", async () => (await send("GET", "/readyz")) === 200);
-      await until("a leader takes the zone", () => run("zone add example.org --nameservers ns1.example.net --dnssec on"));
+      await until("a leader takes the zone", () =>
+        run("zone add example.org --nameservers ns1.example.net --dnssec on"),
+      );
       const probe = `--probe http://:${webPort}/health`;
       await run(`steer add www.example.org 127.0.0.11@Frankfurt 127.0.0.12@IAD ${probe} --yes`);
     }),

@@ -72,7 +72,7 @@ void fill(Subject& subject, const Choice& choice, std::span<const uint8_t> reque
   put(k.forwarded, {apex, 0, static_cast<uint32_t>(ForwardFlag::Rules)}, 0, choice.position + 8192,
       head, {reinterpret_cast<const uint8_t*>(&choice.rule), sizeof choice.rule});
   head.data_size = static_cast<uint16_t>(message.size() + choice.more_data);
-  head.stored_ms = 0 - choice.age_ms;
+  head.stored_ms = WrappedMs(0 - choice.age_ms);
   head.ttl_secs = choice.ttl_secs;
   uint32_t variant = apex_labels << 8;
   if (q.dnssec_ok != 0) variant |= static_cast<uint32_t>(ForwardFlag::DnssecOk);

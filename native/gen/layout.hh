@@ -4,6 +4,8 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "../src/wrapping.hh"
+
 namespace azimuth {
 
 // Begins every segment.
@@ -392,18 +394,20 @@ static_assert(offsetof(GroupMember, accept) == 12);
 
 // WORKERS_MAX Readers follow.
 struct ControlBlock {
-  uint32_t epoch;  // Count of publications. Stored after `root` (P1).
+  uint32_t epoch;  // Count of publications, as a word that wraps (P5). Stored after `root` (P1).
   uint32_t root;  // Absolute ref of the Directory in force; null before the first publication.
   uint32_t stop;  // Not zero: readers finish and leave.
   uint32_t stale_since_secs;  // UNIX time of the data when it comes from the saved table; 0 when it is live.
-  uint8_t spare[48];  // Fills the cache line: the readers' words begin on the next.
+  uint32_t era;  // High bits of the count of publications (P5).
+  uint8_t spare[44];  // Fills the cache line: the readers' words begin on the next.
 };
 static_assert(sizeof(ControlBlock) == 64);
 static_assert(offsetof(ControlBlock, epoch) == 0);
 static_assert(offsetof(ControlBlock, root) == 4);
 static_assert(offsetof(ControlBlock, stop) == 8);
 static_assert(offsetof(ControlBlock, stale_since_secs) == 12);
-static_assert(offsetof(ControlBlock, spare) == 16);
+static_assert(offsetof(ControlBlock, era) == 16);
+static_assert(offsetof(ControlBlock, spare) == 20);
 
 // One reader's words, on a cache line of its own.
 struct Reader {
@@ -429,7 +433,7 @@ struct PacketSlot {
   uint32_t size_out;  // Octets of the answer; 0 sends none.
   uint32_t room;  // Octets that the slot can hold.
   uint32_t unix_secs;  // UNIX time, from the pump: the kernels have no clock.
-  uint32_t now_ms;  // Milliseconds of a clock that never goes back; wraps.
+  WrappedMs now_ms;  // Milliseconds of a clock that never goes back; wraps.
   uint8_t verdict;  // Out: what the kernel made of the request, one of verdicts.
   uint8_t flags;  // Out: slotFlags.
   uint8_t spare[2];  // Fills the word.
@@ -585,7 +589,7 @@ struct ForwardEntry {
   uint32_t hash;  // Of the key: question, variant and name.
   uint32_t question;  // Type in the upper half, class in the lower.
   uint32_t variant;  // forwardFlags, plus 256 times the labels of the apex of the zone.
-  uint32_t stored_ms;  // As PacketSlot.nowMs.
+  WrappedMs stored_ms;  // As PacketSlot.nowMs.
   uint32_t ttl_secs;  // How long it is fresh.
   uint16_t data_size;  // Octets.
   uint8_t name_size;  // Octets, root label included.
@@ -812,7 +816,7 @@ enum class ForwardFlag : uint32_t {
   Rules = 4u,
 };
 
-constexpr uint32_t layout_fingerprint = 0x3466508fu;
+constexpr uint32_t layout_fingerprint = 0x7daa2d88u;
 constexpr uint32_t table_fingerprint = 0xffdb3e38u;
 
 }  // namespace azimuth

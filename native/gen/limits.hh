@@ -115,7 +115,7 @@ constexpr uint32_t workers_max = 64u;
 constexpr uint32_t tallies_max = 262144u;
 // Words for answers by zone, between the two: the first is that of all zones without one of their own. A power of two.
 constexpr uint32_t zone_tallies_max = 1024u;
-// Also the mark of a reader that is asleep: it holds nothing back.
+// Above the word of every epoch. Marks a reader that is asleep: it holds nothing back.
 constexpr uint32_t epoch_max = 2147483647u;
 // Octets of table memory: every Ref stays a small integer in both kernels.
 constexpr uint32_t table_size_max = 2147483392u;

@@ -92,7 +92,7 @@ void Batch::admit(uint32_t received, Chance& chance, CounterWords counters) noex
   if (received == 0) return;
   const uint32_t wall_secs = unix_secs();
   received_ns_ = monotonic_ns();
-  const auto now_ms = static_cast<uint32_t>(received_ns_ / 1'000'000);
+  const auto now_ms = WrappedMs::from_ns(received_ns_);
   for (uint32_t i = 0; i < count_;) {
     const Peer& peer = peers_[i];
     // Port 0 cannot be answered, and is only ever forged.

@@ -108,7 +108,7 @@ bool lower_ttls(const Writer& out, std::span<uint8_t> records, uint32_t age_secs
 bool copy_answer(Kernel& k, Question& q, const Entry& entry) noexcept {
   Writer& out = k.out;
   const PacketSlot& slot = *k.slot;
-  const uint32_t age_secs = (slot.now_ms - entry.head.stored_ms) / 1000;
+  const uint32_t age_secs = slot.now_ms.since(entry.head.stored_ms) / 1000;
   if (entry.head.data_size < q.end || age_secs >= entry.head.ttl_secs) return false;
   const uint32_t size = entry.head.data_size - q.end;
   out.rcode = entry.data[3] & 15u;

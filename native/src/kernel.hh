@@ -381,9 +381,9 @@ Limit limit_request(Kernel& k) noexcept;
 // Whether its answer, of one of the classes and about the name of that hash, may be sent.
 Limit limit_answer(Kernel& k, uint32_t kind, uint32_t what) noexcept;
 // Whether a stream thread may begin work for a client, whose address is as in a slot.
-Limit limit_time(Kernel& k, const uint8_t* client, uint8_t family, uint32_t now_ms) noexcept;
+Limit limit_time(Kernel& k, const uint8_t* client, uint8_t family, WrappedMs now_ms) noexcept;
 // Charges work that was done for it; false if it does not pay.
-bool charge_time(Kernel& k, const uint8_t* client, uint8_t family, uint32_t now_ms,
+bool charge_time(Kernel& k, const uint8_t* client, uint8_t family, WrappedMs now_ms,
                  uint32_t micros) noexcept;
 
 // throttle.cc

@@ -68,14 +68,12 @@ void store(std::span<int32_t> words, uint32_t at, uint32_t value) noexcept {
   std::atomic_ref(words[at]).store(static_cast<int32_t>(value), std::memory_order_relaxed);
 }
 
-int32_t ahead_of(uint32_t time, uint32_t now) noexcept { return static_cast<int32_t>(time - now); }
-
 // The word of the tag of the bucket that can best be spared: never used, slept, else the idlest.
-uint32_t idlest_of(std::span<int32_t> words, uint32_t base, uint32_t now) noexcept {
+uint32_t idlest_of(std::span<int32_t> words, uint32_t base, WrappedMicros now) noexcept {
   uint32_t idlest = base;
   int32_t least = 0x7fffffff;
   for (uint32_t i = 0; i < limit_ways; i += 1) {
-    int32_t ahead = ahead_of(load(words, base + limit_ways + i), now);
+    int32_t ahead = now.until(load(words, base + limit_ways + i));
     if (load(words, base + i) == 0 || ahead > stale) ahead = static_cast<int32_t>(idle);
     idlest = ahead < least ? base + i : idlest;
     least = std::min(least, ahead);
@@ -84,13 +82,14 @@ uint32_t idlest_of(std::span<int32_t> words, uint32_t base, uint32_t now) noexce
 }
 
 // The word of the time of the bucket with that tag in the set at `base`; taken over if need be.
-uint32_t bucket_of(std::span<int32_t> words, uint32_t base, uint32_t tag, uint32_t now) noexcept {
+uint32_t bucket_of(std::span<int32_t> words, uint32_t base, uint32_t tag,
+                   WrappedMicros now) noexcept {
   for (uint32_t i = 0; i < limit_ways; i += 1) {
     if (load(words, base + i) == tag) return base + limit_ways + i;
   }
   const uint32_t idlest = idlest_of(words, base, now);
   store(words, idlest, tag);
-  store(words, idlest + limit_ways, now);
+  store(words, idlest + limit_ways, now.word_after(0));
   return idlest + limit_ways;
 }
 
@@ -124,20 +123,20 @@ Place place_of(const Kernel& k, uint32_t seed, uint32_t bits) noexcept {
 }
 
 // Finds the bucket of one level, and gives the time that it holds. It is never filled beyond `most`.
-uint32_t content_of(Kernel& k, uint32_t level, const Place& at, uint32_t now,
+uint32_t content_of(Kernel& k, uint32_t level, const Place& at, WrappedMicros now,
                     uint32_t most) noexcept {
   k.limit_places[level] = bucket_of(k.limits, at.base, at.tag, now);
-  const int32_t ahead = ahead_of(load(k.limits, k.limit_places[level]), now);
+  const int32_t ahead = now.until(load(k.limits, k.limit_places[level]));
   // Further ahead than it can have been filled, it slept for most of the circle.
   const bool has_slept = ahead < 0 || ahead > static_cast<int32_t>(most + skew_micros);
   return has_slept ? 0 : static_cast<uint32_t>(ahead);
 }
 
 // Finds what the bucket of one level will hold; false if it does not conform.
-bool look(Kernel& k, uint32_t level, const Place& at, uint32_t now, uint32_t interval,
+bool look(Kernel& k, uint32_t level, const Place& at, WrappedMicros now, uint32_t interval,
           uint32_t window) noexcept {
   const uint32_t ahead = content_of(k, level, at, now, window + interval);
-  k.limit_times[level] = now + ahead + interval;
+  k.limit_times[level] = now.word_after(ahead + interval);
   return ahead <= window;
 }
 
@@ -172,7 +171,7 @@ Limit over(Kernel& k, uint32_t kind, uint8_t mode) noexcept {
 template <size_t Count>
 Limit limit_levels(Kernel& k, const std::array<Level, Count>& levels, uint32_t kind,
                    uint32_t what) noexcept {
-  const uint32_t now = k.slot->now_ms * 1000;
+  const WrappedMicros now = k.slot->now_ms.to_micros();
   std::array<Place, Count> places;
   const uint32_t seed = seed_of(k, kind, what);
   for (uint32_t i = 0; i < Count; i += 1) places[i] = place_of(k, seed, levels[i].bits);
@@ -194,9 +193,9 @@ std::span<const Level> levels_of(const Kernel& k) noexcept {
 }
 
 // Whether a bucket of the client holds too much; finds what they hold after more work, for `fill`.
-bool is_ahead(Kernel& k, uint32_t now_ms, uint32_t micros) noexcept {
+bool is_ahead(Kernel& k, WrappedMs now_ms, uint32_t micros) noexcept {
   const std::span<const Level> levels = levels_of(k);
-  const uint32_t now = now_ms * 1000;
+  const WrappedMicros now = now_ms.to_micros();
   const uint64_t rate = std::max(1u, k.settings.stream_micros_per_second);
   const uint32_t most = k.settings.stream_window_micros + debt_micros_max;
   const uint32_t seed = seed_of(k, class_stream, 0);
@@ -204,7 +203,7 @@ bool is_ahead(Kernel& k, uint32_t now_ms, uint32_t micros) noexcept {
   for (uint32_t i = 0; i < levels.size(); i += 1) {
     const uint32_t ahead = content_of(k, i, place_of(k, seed, levels[i].bits), now, most);
     const uint64_t cost = uint64_t{micros} * 1'000'000 / (rate * levels[i].times);
-    k.limit_times[i] = now + static_cast<uint32_t>(std::min<uint64_t>(ahead + cost, most));
+    k.limit_times[i] = now.word_after(static_cast<uint32_t>(std::min<uint64_t>(ahead + cost, most)));
     is_over = is_over || ahead > k.settings.stream_window_micros;
   }
   return is_over;
@@ -212,14 +211,14 @@ bool is_ahead(Kernel& k, uint32_t now_ms, uint32_t micros) noexcept {
 
 }  // namespace
 
-Limit limit_time(Kernel& k, const uint8_t* client, uint8_t family, uint32_t now_ms) noexcept {
+Limit limit_time(Kernel& k, const uint8_t* client, uint8_t family, WrappedMs now_ms) noexcept {
   if (k.settings.stream_mode == mode_off) return Limit::pass;
   load_address(k, client, family);
   if (!is_ahead(k, now_ms, 0) || is_allowed(k)) return Limit::pass;
   return over(k, class_stream, k.settings.stream_mode);
 }
 
-bool charge_time(Kernel& k, const uint8_t* client, uint8_t family, uint32_t now_ms,
+bool charge_time(Kernel& k, const uint8_t* client, uint8_t family, WrappedMs now_ms,
                  uint32_t micros) noexcept {
   if (k.settings.stream_mode == mode_off) return false;
   load_address(k, client, family);
@@ -234,7 +233,7 @@ Limit limit_request(Kernel& k) noexcept {
   if (s.request_mode == mode_off) return Limit::pass;
   load_address(k, k.slot->client, k.slot->family);
   const bool v4 = k.slot->family == 4;
-  const uint32_t now = k.slot->now_ms * 1000;
+  const WrappedMicros now = k.slot->now_ms.to_micros();
   const uint32_t window = s.request_window_micros;
   const Place address = place_of(k, seed_of(k, class_address, 0), v4 ? 32 : 64);
   const Place network = place_of(k, seed_of(k, class_network, 0), v4 ? 24 : 48);

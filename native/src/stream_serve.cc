@@ -15,8 +15,6 @@ namespace azimuth {
 
 namespace {
 
-uint32_t ms_of(uint64_t ns) noexcept { return static_cast<uint32_t>(ns / 1'000'000); }
-
 Transport transport_of(Role role) noexcept {
   if (role == Role::Tls) return Transport::Tls;
   return role == Role::Https ? Transport::Https : Transport::Tcp;
@@ -153,7 +151,7 @@ Bytes StreamPump::answer(const Connection& connection, Bytes message, uint32_t r
   slot.size_in = static_cast<uint32_t>(message.size());
   slot.room = tcp_size_max;
   slot.unix_secs = unix_secs();
-  slot.now_ms = ms_of(now);
+  slot.now_ms = WrappedMs::from_ns(now);
   std::memcpy(&slab_[sizeof(PacketSlot)], message.data(), message.size());
   hooks_.answer(root);
   sampler_.note(now, 1, slot.random, [&](uint32_t) -> const PacketSlot& { return slot; });
@@ -214,14 +212,15 @@ void StreamPump::hand_over(uint32_t number, const Served& served) noexcept {
 // Whether the client has time left. Each piece of work begins with it, so it renews the settings.
 bool StreamPump::may(const Address& client, uint64_t now) noexcept {
   follow();
-  if (limit_time(kernel_, client.octets, client.family, ms_of(now)) == Limit::pass) return true;
+  const auto now_ms = WrappedMs::from_ns(now);
+  if (limit_time(kernel_, client.octets, client.family, now_ms) == Limit::pass) return true;
   kernel_.count(offsetof(Counters, tcp_limited));
   return false;
 }
 
 void StreamPump::charge(const Address& client, uint64_t since, uint64_t now) noexcept {
   const auto micros = static_cast<uint32_t>((now - since + 999) / 1000);
-  if (!charge_time(kernel_, client.octets, client.family, ms_of(now), micros)) return;
+  if (!charge_time(kernel_, client.octets, client.family, WrappedMs::from_ns(now), micros)) return;
   add_count(kernel_.counters, offsetof(Counters, stream_micros), micros);
 }
 

@@ -12,6 +12,7 @@
 
 #include "gen/counters.hh"
 #include "gen/limits.hh"
+#include "src/wrapping.hh"
 #include "src/variant_key.hh"
 
 namespace azimuth::xdp {
@@ -300,7 +301,7 @@ struct Lane {
   uint32_t question_at;  // and that of the question are compared.
 
   // Rate limits.
-  uint32_t now_micros;
+  WrappedMicros now_micros;
   uint32_t limit_seed;
   uint32_t limit_places[8];
   uint32_t limit_times[8];

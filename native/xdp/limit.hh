@@ -43,8 +43,9 @@ AZIMUTH_INLINE uint32_t head_of(uint32_t word, uint32_t bits) {
 }
 
 // The word of the time of the bucket with that tag in the set at `base`; the idlest one is taken over
-// if there is none.
-AZIMUTH_STEP find_bucket(uint32_t base, uint32_t tag, uint32_t now) {
+// if there is none. The verifier lets a step take no class by value, so the time comes as a word.
+AZIMUTH_STEP find_bucket(uint32_t base, uint32_t tag, uint32_t now_word) {
+  const WrappedMicros now(now_word);
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < limit_ways; i += 1) {
     if (bucket_word(base + i) == tag) return base + limit_ways + i;
@@ -53,7 +54,7 @@ AZIMUTH_STEP find_bucket(uint32_t base, uint32_t tag, uint32_t now) {
   int64_t least = 0x7fffffff;
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < limit_ways; i += 1) {
-    int64_t ahead = static_cast<int32_t>(bucket_word(base + limit_ways + i) - now);
+    int64_t ahead = now.until(bucket_word(base + limit_ways + i));
     if (bucket_word(base + i) == 0 || ahead > stale) ahead = -0x80000000ll;
     // As a mask: a branch at each would have 256 ways through it.
     const uint64_t mask = static_cast<uint64_t>((ahead - least) >> 63);
@@ -63,7 +64,7 @@ AZIMUTH_STEP find_bucket(uint32_t base, uint32_t tag, uint32_t now) {
   }
   const auto word = static_cast<uint32_t>(idlest);
   bucket_word(word) = tag;
-  bucket_word(word + limit_ways) = now;
+  bucket_word(word + limit_ways) = now_word;
   return word + limit_ways;
 }
 
@@ -82,13 +83,13 @@ AZIMUTH_STEP look(Lane* lane, uint32_t level, uint32_t bits, uint32_t interval, 
     if (i * 32 >= bits) break;
     h = mix(h, head_of(asker_word(lane, i), bits - i * 32));
   }
-  const uint32_t now = lane->now_micros;
+  const WrappedMicros now = lane->now_micros;
   const uint32_t base = (h & (limit_sets - 1)) * set_words;
-  const uint32_t place = find_bucket(base, mix(h, settings_now().limit_key1) | 1, now);
-  auto ahead = static_cast<int32_t>(bucket_word(place) - now);
+  const uint32_t place = find_bucket(base, mix(h, settings_now().limit_key1) | 1, now.word_after(0));
+  int32_t ahead = now.until(bucket_word(place));
   if (ahead < 0 || ahead > static_cast<int32_t>(window + interval + skew_micros)) ahead = 0;
   lane->limit_places[below<8>(level)] = place;
-  lane->limit_times[below<8>(level)] = now + static_cast<uint32_t>(ahead) + interval;
+  lane->limit_times[below<8>(level)] = now.word_after(static_cast<uint32_t>(ahead) + interval);
   return ahead <= static_cast<int32_t>(window) ? 1 : 0;
 }
 
@@ -228,7 +229,7 @@ AZIMUTH_STEP throttle(Lane* lane) {
   if (lane->is_proved != 0) return send_whole;
   const auto& settings = settings_now();
   uint32_t outcome = send_whole;
-  lane->now_micros = static_cast<uint32_t>(clock_ns() / 1'000'000) * 1000;
+  lane->now_micros = WrappedMs::from_ns(clock_ns()).to_micros();
   if (settings.request_mode != 0 && limit_request(lane) != 0) {
     lane->counters[offsetof(Counters, limited_slipped) / sizeof(double)] += 1;
     // For the others it never came to a look-up: a step that nobody sees is taken back.

@@ -192,10 +192,11 @@ function cppOf(): string {
     u16: "uint16_t",
     u32: "uint32_t",
     f64: "double",
+    ms: "WrappedMs",
     ref: "uint32_t",
     bytes: "uint8_t",
   };
-  let out = `${HEAD}#pragma once\n#include <cstddef>\n#include <cstdint>\n\nnamespace azimuth {\n`;
+  let out = `${HEAD}#pragma once\n#include <cstddef>\n#include <cstdint>\n\n#include "../src/wrapping.hh"\n\nnamespace azimuth {\n`;
   for (const s of Object.values(groups).flat()) {
     out += `\n// ${s.doc}\nstruct ${s.name} {\n`;
     for (const field of s.fields) {

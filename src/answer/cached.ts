@@ -10,6 +10,8 @@
  *
  * Twin: native/src/cached.cc.
  */
+
+import { elapsedMs, readMs } from "../base/wrapping.ts";
 import { get16, get32 } from "../dns/sink.ts";
 import { COUNTER_FORWARD_CACHED } from "../layout/gen/counters.ts";
 import {
@@ -120,8 +122,8 @@ function copyAnswer(
   const { question: q, out } = k;
   const { packet, start } = out;
   const entry = entryAt(place);
-  const storedMs = cache.i32[(entry + FORWARD_ENTRY_STORED_MS) >> 2]!;
-  const ageMs = (slab.i32[(slot + PACKET_SLOT_NOW_MS) >> 2]! - storedMs) >>> 0;
+  const storedMs = readMs(cache.i32, entry + FORWARD_ENTRY_STORED_MS);
+  const ageMs = elapsedMs(storedMs, readMs(slab.i32, slot + PACKET_SLOT_NOW_MS));
   const ageSecs = Math.floor(ageMs / 1000);
   const size = dataSizeOf(cache, entry) - q.end;
   if (size < 0 || ageSecs >= cache.u32[(entry + FORWARD_ENTRY_TTL_SECS) >> 2]!) return false;

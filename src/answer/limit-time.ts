@@ -18,6 +18,8 @@
  *
  * As Knot's time-rate-limit, and with its rate. Twin: native/src/limit.cc.
  */
+
+import { toMicros, type WrappedMs, wordAfter } from "../base/wrapping.ts";
 import { LIMIT_MODE_OFF } from "../layout/gen/enums.ts";
 import * as at from "../layout/gen/settings.ts";
 import {
@@ -56,7 +58,7 @@ export function limitTime(
   counters: Float64Array,
   client: Uint8Array,
   family: number,
-  nowMs: number,
+  nowMs: WrappedMs,
 ): number {
   if (!isTimeLimited(s)) return PASS;
   loadAddress(l, client, 0, family);
@@ -71,7 +73,7 @@ export function chargeTime(
   s: Settings,
   client: Uint8Array,
   family: number,
-  nowMs: number,
+  nowMs: WrappedMs,
   micros: number,
 ): boolean {
   if (!isTimeLimited(s)) return false;
@@ -83,10 +85,16 @@ export function chargeTime(
 }
 
 /** Whether a bucket of the client holds too much; finds what they hold after more work, for `fill`. */
-function isAhead(l: Limiter, s: Settings, family: number, nowMs: number, micros: number): boolean {
+function isAhead(
+  l: Limiter,
+  s: Settings,
+  family: number,
+  nowMs: WrappedMs,
+  micros: number,
+): boolean {
   const bits = family === 4 ? V4_BITS : V6_BITS;
   const times = family === 4 ? V4_TIMES : V6_TIMES;
-  const now = Math.imul(nowMs, 1000);
+  const now = toMicros(nowMs);
   const rate = s.i32[at.SETTINGS_STREAM_MICROS_PER_SECOND >> 2]!;
   const window = s.i32[at.SETTINGS_STREAM_WINDOW_MICROS >> 2]!;
   const most = window + DEBT_MICROS_MAX;
@@ -95,7 +103,7 @@ function isAhead(l: Limiter, s: Settings, family: number, nowMs: number, micros:
   for (let i = 0; i < bits.length; i += 1) {
     const cost = Math.min(Math.floor((micros * 1e6) / (rate * times[i]!)), most);
     const ahead = look(l, s, i, seed, bits[i]!, now, cost, most);
-    l.times[i] = (now + Math.min(ahead + cost, most)) | 0;
+    l.times[i] = wordAfter(now, Math.min(ahead + cost, most));
     if (ahead > window) isOver = true;
   }
   return isOver;

@@ -8,7 +8,7 @@
  * flood from a whole network fills the bucket of that network, even if each address sends little.
  *
  * A bucket is one number, the time at which it would be empty again (GCRA: the arrival time of the
- * next cell that conforms). It needs one word and no clean-up, and integers are exact, so that two
+ * next cell that conforms). It needs one word, and integers are exact, so that two
  * kernels agree. All readers share the buckets, because a client's datagrams reach every thread.
  *
  *   set = 8 ways: tag tag tag tag tag tag tag tag │ time time time time time time time time
@@ -23,6 +23,14 @@
  *
  * Rates, prefixes and multipliers are those of Knot's rrl module. Twin: native/src/limit.cc.
  */
+
+import {
+  microsUntil,
+  toMicros,
+  type WrappedMicros,
+  type WrappedMs,
+  wordAfter,
+} from "../base/wrapping.ts";
 import { get32 } from "../dns/sink.ts";
 import {
   COUNTER_LIMITED_ADDRESS,
@@ -120,13 +128,13 @@ export function limitRequest(
   packet: Uint8Array,
   client: number,
   family: number,
-  nowMs: number,
+  nowMs: WrappedMs,
 ): number {
   const mode = s.u8[at.SETTINGS_REQUEST_MODE]!;
   if (mode === LIMIT_MODE_OFF) return PASS;
   loadAddress(l, packet, client, family);
   const bits = family === 4 ? REQUEST_V4_BITS : REQUEST_V6_BITS;
-  const now = Math.imul(nowMs, 1000);
+  const now = toMicros(nowMs);
   const window = s.i32[at.SETTINGS_REQUEST_WINDOW_MICROS >> 2]!;
   const each = s.i32[at.SETTINGS_ADDRESS_INTERVAL_MICROS >> 2]!;
   const all = s.i32[at.SETTINGS_NETWORK_INTERVAL_MICROS >> 2]!;
@@ -153,7 +161,7 @@ export function limitAnswer(
   packet: Uint8Array,
   client: number,
   family: number,
-  nowMs: number,
+  nowMs: WrappedMs,
   kind: number,
   what: number,
 ): number {
@@ -162,7 +170,7 @@ export function limitAnswer(
   loadAddress(l, packet, client, family);
   const bits = family === 4 ? V4_BITS : V6_BITS;
   const times = family === 4 ? V4_TIMES : V6_TIMES;
-  const now = Math.imul(nowMs, 1000);
+  const now = toMicros(nowMs);
   const window = s.i32[at.SETTINGS_ANSWER_WINDOW_MICROS >> 2]!;
   const interval = s.i32[at.SETTINGS_ANSWER_INTERVAL_MICROS >> 2]!;
   const seed = seedOf(s, kind, family, what);
@@ -210,7 +218,7 @@ export function look(
   level: number,
   seed: number,
   bits: number,
-  now: number,
+  now: WrappedMicros,
   interval: number,
   most: number,
 ): number {
@@ -220,11 +228,11 @@ export function look(
   }
   const tag = mix(h, s.i32[at.SETTINGS_LIMIT_KEY1 >> 2]!) | 1;
   const place = bucketOf(l.words, (h & SET_MASK) * SET_WORDS, tag, now);
-  let ahead = (l.words[place]! - now) | 0;
+  let ahead = microsUntil(l.words[place]!, now);
   // Further ahead than it can have been filled, it slept for most of the circle.
   if (ahead < 0 || ahead > most + SKEW_MICROS) ahead = 0;
   l.places[level] = place;
-  l.times[level] = (now + ahead + interval) | 0;
+  l.times[level] = wordAfter(now, ahead + interval);
   return ahead;
 }
 
@@ -233,22 +241,22 @@ export function fill(l: Limiter, levels: number): void {
 }
 
 /** The word of the time of the bucket with that tag in the set at `base`; taken over if need be. */
-function bucketOf(words: Int32Array, base: number, tag: number, now: number): number {
+function bucketOf(words: Int32Array, base: number, tag: number, now: WrappedMicros): number {
   for (let i = 0; i < LIMIT_WAYS; i += 1) {
     if (words[base + i] === tag) return base + LIMIT_WAYS + i;
   }
   const idlest = idlestOf(words, base, now);
   words[idlest] = tag;
-  words[idlest + LIMIT_WAYS] = now;
+  words[idlest + LIMIT_WAYS] = wordAfter(now, 0);
   return idlest + LIMIT_WAYS;
 }
 
 /** The word of the tag of the bucket that can best be spared: never used, slept, else the idlest. */
-function idlestOf(words: Int32Array, base: number, now: number): number {
+function idlestOf(words: Int32Array, base: number, now: WrappedMicros): number {
   let idlest = base;
   let least = 0x7fffffff;
   for (let i = 0; i < LIMIT_WAYS; i += 1) {
-    let ahead = (words[base + LIMIT_WAYS + i]! - now) | 0;
+    let ahead = microsUntil(words[base + LIMIT_WAYS + i]!, now);
     if (words[base + i] === 0 || ahead > 2 * LIMIT_WINDOW_MICROS_MAX) ahead = -0x80000000;
     if (ahead < least) {
       least = ahead;
@@ -256,6 +264,23 @@ function idlestOf(words: Int32Array, base: number, now: number): number {
     }
   }
   return idlest;
+}
+
+/** Well within the 35 minutes for which a past time is known to be past. Milliseconds. */
+export const BUCKET_SWEEP_MS = 600_000;
+
+/**
+ * Frees the empty buckets. After 71.6 minutes the clock comes round to their times: they would look
+ * full, and a client that returns just then would be refused.
+ */
+export function sweepBuckets(words: Int32Array, nowMs: WrappedMs): void {
+  const now = toMicros(nowMs);
+  for (let base = 0; base < LIMIT_MEMORY_WORDS; base += SET_WORDS) {
+    for (let way = base; way < base + LIMIT_WAYS; way += 1) {
+      // Pages that were never written stay so.
+      if (words[way] !== 0 && microsUntil(words[way + LIMIT_WAYS]!, now) < 0) words[way] = 0;
+    }
+  }
 }
 
 /** Asked only of what is over its limit, so a list is quick enough. */

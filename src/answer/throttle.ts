@@ -10,6 +10,8 @@
  *
  * Twin: native/src/throttle.cc.
  */
+
+import { readMs } from "../base/wrapping.ts";
 import { COUNTER_DROPPED_LIMITED, COUNTER_LIMITED_SLIPPED } from "../layout/gen/counters.ts";
 import {
   LIMIT_MODE_OFF,
@@ -90,7 +92,7 @@ export function throttleRequest(k: Kernel, slab: TableViews, slot: number): bool
     slab.u8,
     slot + PACKET_SLOT_CLIENT,
     slab.u8[slot + PACKET_SLOT_FAMILY]!,
-    slab.i32[(slot + PACKET_SLOT_NOW_MS) >> 2]!,
+    readMs(slab.i32, slot + PACKET_SLOT_NOW_MS),
   );
   if (limited === PASS) return false;
   k.counters[COUNTER_LIMITED_SLIPPED] = k.counters[COUNTER_LIMITED_SLIPPED]! + 1;
@@ -116,7 +118,7 @@ export function throttleAnswer(k: Kernel, slab: TableViews, slot: number, verdic
     slab.u8,
     slot + PACKET_SLOT_CLIENT,
     slab.u8[slot + PACKET_SLOT_FAMILY]!,
-    slab.i32[(slot + PACKET_SLOT_NOW_MS) >> 2]!,
+    readMs(slab.i32, slot + PACKET_SLOT_NOW_MS),
     kind,
     subjectOf(k, kind),
   );

@@ -18,8 +18,8 @@ import { createRequire } from "node:module";
 import { availableParallelism } from "node:os";
 import type { Piscina } from "piscina";
 import { FINGERPRINT } from "../layout/gen/enums.ts";
-import type { WorkLink } from "./shared-work.ts";
 import { sizeHeap } from "../system/heap.ts";
+import type { WorkLink } from "./shared-work.ts";
 
 /** A pool of more threads than this would only compete with the data plane. */
 const THREADS_MAX = 4;

@@ -4,6 +4,7 @@
  * samples that the threads that answer write. Twin: native/src/overload.hh.
  */
 import { mixHash } from "../base/hash.ts";
+import { readMs, toStep } from "../base/wrapping.ts";
 import * as at from "../layout/gen/overload.ts";
 import * as slot from "../layout/gen/slab.ts";
 import { HEADER_SIZE, REGULAR_FILTER_WORDS, SAMPLES_MAX, WORKERS_MAX } from "../layout/limits.ts";
@@ -78,7 +79,7 @@ export function createSampler(
   const stepWord = (ring + at.SAMPLE_RING_TAKEN_AT) >> 2;
   const octets = new Uint8Array(words.buffer, words.byteOffset, words.byteLength);
   return (slab, slotAt) => {
-    const step = slab.u32[(slotAt + slot.PACKET_SLOT_NOW_MS) >> 2]! >>> 1;
+    const step = toStep(readMs(slab.i32, slotAt + slot.PACKET_SLOT_NOW_MS), 1);
     const count = words[countWord]!;
     const isNew = step !== words[stepWord] || count === 0;
     const place = isNew ? count : count - 1;

@@ -7,6 +7,8 @@
  *
  * The access list of a zone is an entry too. Without it the kernels answer nothing of the zone.
  */
+
+import { elapsedMs, readMs } from "../base/wrapping.ts";
 import type { Question } from "../dns/message.ts";
 import { lowerName } from "../dns/names.ts";
 import type { Prefix } from "../geo/prefix.ts";
@@ -76,7 +78,7 @@ export function createAnswerCache(memory: TableViews, seed: number): AnswerCache
   const field = (entry: number, offset: number): number => memory.u32[(entry + offset) >> 2]!;
   const ttlOf = (entry: number): number => field(entry, at.FORWARD_ENTRY_TTL_SECS);
   const ageOf = (entry: number, now: number): number =>
-    (now - field(entry, at.FORWARD_ENTRY_STORED_MS)) >>> 0;
+    elapsedMs(readMs(memory.i32, entry + at.FORWARD_ENTRY_STORED_MS), now);
   const isGone = (entry: number, now: number): boolean =>
     ageOf(entry, now) >= ttlOf(entry) * 1000 + STALE_MS_MAX;
   clearEntries(memory);

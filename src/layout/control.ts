@@ -8,14 +8,15 @@ export const controlBlock = struct({
   name: "ControlBlock",
   doc: "WORKERS_MAX Readers follow.",
   fields: [
-    u32("epoch", "Count of publications. Stored after `root` (P1)."),
+    u32("epoch", "Count of publications, as a word that wraps (P5). Stored after `root` (P1)."),
     ref("root", "Absolute ref of the Directory in force; null before the first publication."),
     u32("stop", "Not zero: readers finish and leave."),
     u32(
       "staleSinceSecs",
       "UNIX time of the data when it comes from the saved table; 0 when it is live.",
     ),
-    bytes("spare", 48, "Fills the cache line: the readers' words begin on the next."),
+    u32("era", "High bits of the count of publications (P5)."),
+    bytes("spare", 44, "Fills the cache line: the readers' words begin on the next."),
   ],
 });
 

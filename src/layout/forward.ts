@@ -5,7 +5,7 @@
  *
  * Zeroed memory is an empty cache.
  */
-import { bytes, struct, u8, u16, u32 } from "./schema.ts";
+import { bytes, ms, struct, u8, u16, u32 } from "./schema.ts";
 
 /** What an entry is for, beside name, type and class. */
 export const forwardFlags = {
@@ -44,7 +44,7 @@ export const forwardEntry = struct({
     u32("hash", "Of the key: question, variant and name."),
     u32("question", "Type in the upper half, class in the lower."),
     u32("variant", "forwardFlags, plus 256 times the labels of the apex of the zone."),
-    u32("storedMs", "As PacketSlot.nowMs."),
+    ms("storedMs", "As PacketSlot.nowMs."),
     u32("ttlSecs", "How long it is fresh."),
     u16("dataSize", "Octets."),
     u8("nameSize", "Octets, root label included."),

@@ -167,7 +167,7 @@ export const limits = {
   },
   EPOCH_MAX: {
     value: 0x7fffffff,
-    doc: "Also the mark of a reader that is asleep: it holds nothing back.",
+    doc: "Above the word of every epoch. Marks a reader that is asleep: it holds nothing back.",
   },
   TABLE_SIZE_MAX: {
     value: 0x7fffff00,

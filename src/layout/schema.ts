@@ -16,7 +16,7 @@
 
 /** One field. `count` is 1 except for `bytes`. */
 export interface Field {
-  readonly kind: "u8" | "u16" | "u32" | "f64" | "ref" | "bytes";
+  readonly kind: "u8" | "u16" | "u32" | "f64" | "ms" | "ref" | "bytes";
   readonly name: string;
   readonly doc: string;
   readonly width: number;
@@ -41,6 +41,8 @@ export const u8 = (name: string, doc: string): Field => row("u8", 1, name, doc);
 export const u16 = (name: string, doc: string): Field => row("u16", 2, name, doc);
 export const u32 = (name: string, doc: string): Field => row("u32", 4, name, doc);
 export const f64 = (name: string, doc: string): Field => row("f64", 8, name, doc);
+/** The low 32 bits of a time in milliseconds (src/base/wrapping.ts). */
+export const ms = (name: string, doc: string): Field => row("ms", 4, name, doc);
 /** A u32 octet offset, multiple of 4, zero for none; relative to the segment unless noted in `doc`. */
 export const ref = (name: string, doc: string): Field => row("ref", 4, name, doc);
 export const bytes = (name: string, count: number, doc: string): Field =>

@@ -4,7 +4,7 @@
  *
  * The question keeps its place and its case (RFC 4343); the answer is written behind it.
  */
-import { bytes, struct, u8, u16, u32 } from "./schema.ts";
+import { bytes, ms, struct, u8, u16, u32 } from "./schema.ts";
 
 export const transports = { UDP: 0, TCP: 1, TLS: 2, HTTPS: 3 } as const;
 
@@ -27,7 +27,7 @@ export const packetSlot = struct({
     u32("sizeOut", "Octets of the answer; 0 sends none."),
     u32("room", "Octets that the slot can hold."),
     u32("unixSecs", "UNIX time, from the pump: the kernels have no clock."),
-    u32("nowMs", "Milliseconds of a clock that never goes back; wraps."),
+    ms("nowMs", "Milliseconds of a clock that never goes back; wraps."),
     u8("verdict", "Out: what the kernel made of the request, one of verdicts."),
     u8("flags", "Out: slotFlags."),
     bytes("spare", 2, "Fills the word."),

@@ -23,6 +23,7 @@ import { hadLargeFolders } from "../reload/last-good.ts";
 import { defaultCountryFile } from "../system/default-country.ts";
 import { makeFolder } from "../system/folder.ts";
 import { collectAfterStart } from "../system/garbage.ts";
+import { limitHeapGrowth } from "../system/heap.ts";
 import { version } from "../system/version.ts";
 import { guardThread } from "../telemetry/guard.ts";
 import { createLog } from "../telemetry/log.ts";
@@ -37,7 +38,6 @@ import { type DaemonOptions } from "./options.ts";
 import { type Daemon, startDaemon } from "./supervisor.ts";
 import type { ServiceManager } from "./systemd.ts";
 import type { Predecessor } from "./upgrade/handover.ts";
-import { limitHeapGrowth } from "../system/heap.ts";
 
 /** What a start has beside its configuration. */
 export type Start = Pick<DaemonOptions, "early" | "predecessor" | "onUpgrade">;

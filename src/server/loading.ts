@@ -17,11 +17,11 @@ import { createMemory, type Memory, type SharedMemory } from "../dataplane/memor
 import { clearTable, removeTable, type TableRead } from "../dataplane/saved/saved.ts";
 import { hasSavedTable } from "../dataplane/saved/saved-name.ts";
 import type { ReaderMessage, ReadOrder, ReadReply, VerifierData } from "../dataplane/threads.ts";
+import { sizeHeap } from "../system/heap.ts";
 import { NICE_CONTROL, startGivingWay } from "../system/priority.ts";
 import type { ImageHeader } from "../table/image.ts";
 import { minObserved, publishRoot } from "../table/publish.ts";
 import { isAlive } from "../threads/entries.ts";
-import { sizeHeap } from "../system/heap.ts";
 
 /** How long readers may take to leave a table that is withdrawn. Milliseconds. */
 const LEAVE_MS_MAX = 5000;
@@ -78,7 +78,8 @@ export function verify(
   // The control thread, and so failover, waits for it.
   const worker = startGivingWay(
     NICE_CONTROL,
-    () => new Worker(entry, { workerData: data, name: "verifier", resourceLimits: sizeHeap("job") }),
+    () =>
+      new Worker(entry, { workerData: data, name: "verifier", resourceLimits: sizeHeap("job") }),
   );
   worker.on("message", resolve);
   worker.on("error", (error) =>

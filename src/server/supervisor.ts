@@ -19,6 +19,7 @@
  */
 
 import type { Worker } from "node:worker_threads";
+import { BUCKET_SWEEP_MS, sweepBuckets } from "../answer/limit.ts";
 import { reasonOf } from "../base/reason.ts";
 import type { NodeConfig } from "../config/node.ts";
 import type { Memory } from "../dataplane/memory.ts";
@@ -28,6 +29,7 @@ import { CONTROL_BLOCK_STOP } from "../layout/gen/control.ts";
 import { isFirstStart } from "../reload/first-start.ts";
 import { checkpointStore } from "../store/database.ts";
 import type { BoundAddress } from "../system/address.ts";
+import { monotonicMs } from "../system/clock.ts";
 import { setKeepPriorities } from "../system/priority.ts";
 import { sweepScratchFolders } from "../system/scratch.ts";
 import { version } from "../system/version.ts";
@@ -146,6 +148,8 @@ function releaseFolder({ node, log }: DaemonOptions, { claim }: Wiring): void {
 function daemonOf(options: DaemonOptions, server: Wiring, bound: Bound): Daemon {
   const { control, serving, supervised } = server.threads;
   let ended: Promise<void> | null = null;
+  const sweep = (): void => sweepBuckets(server.memory.limits, monotonicMs());
+  const sweeper = setInterval(sweep, BUCKET_SWEEP_MS).unref();
   return {
     ...bound,
     api: server.api.addresses,
@@ -155,6 +159,7 @@ function daemonOf(options: DaemonOptions, server: Wiring, bound: Bound): Daemon 
     upgrader: server.upgrader,
     reload: () => control.send({ kind: "reload" }),
     stop() {
+      clearInterval(sweeper);
       ended ??= stopThreads(server).finally(() => releaseFolder(options, server));
       return ended;
     },

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The time that a slot carries: milliseconds of CLOCK_MONOTONIC, in 32 bits.
+ * Milliseconds of CLOCK_MONOTONIC. They never wrap here; shared memory keeps their low 32 bits
+ * (src/base/wrapping.ts).
  *
  * All readers share the buckets of the rate limiter, in both languages, so all must use the same
  * clock. `performance.now()` counts from the start of each thread. A restarted thread would be
@@ -8,11 +9,11 @@
  * same clock (native/src/batch.cc).
  */
 
-/** Wraps every 49 days. */
+/** Whole milliseconds. */
 export function monotonicMs(): number {
   const [secs, nanos] = process.hrtime();
-  return (secs * 1000 + Math.floor(nanos / 1e6)) % 0x1_0000_0000;
+  return secs * 1000 + Math.floor(nanos / 1e6);
 }
 
-/** The same clock with fractions, which does not wrap: the time of events in all threads. */
+/** The same clock with fractions: the time of events in all threads. */
 export const nowMs = (): number => Number(process.hrtime.bigint()) / 1e6;

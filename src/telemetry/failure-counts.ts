@@ -12,14 +12,14 @@ const INDEX = { droppedLines: 0, unhandledErrors: 1 } as const;
 
 export type Failure = keyof typeof INDEX;
 
-const inherited = getEnvironmentData(KEY) as Int32Array | undefined;
-const words = inherited ?? new Int32Array(new SharedArrayBuffer(4 * Object.keys(INDEX).length));
+const inherited = getEnvironmentData(KEY) as BigInt64Array | undefined;
+const words = inherited ?? new BigInt64Array(new SharedArrayBuffer(8 * Object.keys(INDEX).length));
 setEnvironmentData(KEY, words);
 
 export function countFailure(failure: Failure, count = 1): void {
-  Atomics.add(words, INDEX[failure], count);
+  Atomics.add(words, INDEX[failure], BigInt(count));
 }
 
 export function failureCount(failure: Failure): number {
-  return Atomics.load(words, INDEX[failure]) >>> 0;
+  return Number(Atomics.load(words, INDEX[failure]));
 }

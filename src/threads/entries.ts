@@ -44,7 +44,11 @@ export function threadEntries(): Entries {
 
 /** A thread that waits for a message with its work. It keeps no process alive. */
 export function spareThread(entry: URL, name: string): Worker {
-  const worker = new Worker(entry, { workerData: null, name, resourceLimits: sizeHeap(name === "control" ? "control" : "light") });
+  const worker = new Worker(entry, {
+    workerData: null,
+    name,
+    resourceLimits: sizeHeap(name === "control" ? "control" : "light"),
+  });
   // A later user of the thread sees that it has ended.
   worker.on("error", () => {});
   worker.unref();

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs a plan in namespaces of its own for network, mounts and processes. No packet can leave them,
+ * Runs a plan in namespaces of its own for network, mounts, time and processes. No packet can leave them,
  * and however the drill ends, the kernel removes all that a world has made.
  */
 import { execFileSync, spawn, spawnSync } from "node:child_process";
@@ -17,6 +17,8 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { crc32 } from "node:zlib";
+import { createDice } from "./dice.ts";
 import type { PromiseId } from "./patience.ts";
 import type { Plan } from "./plan.ts";
 import { isInstalled } from "./system.ts";
@@ -44,8 +46,21 @@ export interface Failure {
 
 const UNSHARE = [
   ...(process.getuid!() === 0 ? [] : ["--user", "--map-root-user"]),
-  ..."--net --mount --pid --fork --kill-child --mount-proc".split(" "),
+  ..."--net --mount --time --pid --fork --kill-child --mount-proc".split(" "),
 ];
+
+/**
+ * Uptimes at which milliseconds in 32 bits change their sign, at which they wrap, and at which the steps of
+ * samples wrap. The microseconds of the rate limiter wrap at the first two as well.
+ */
+const WRAPS_MS = [2 ** 31, 2 ** 32, 2 ** 53 / 1e6];
+
+/** Seconds to add to the monotonic clock, so that a wrap comes during the first scenes, also in a replay. */
+function drawClockOffset({ shape }: Plan): number {
+  const dice = createDice(crc32(JSON.stringify(shape)));
+  const leadSecs = (shape.kind === "single" ? 5 : 15) + dice.below(15);
+  return Math.round(dice.pick(WRAPS_MS) / 1000) - leadSecs - process.hrtime()[0];
+}
 
 /** Why the drill cannot run here; false if it can. */
 export function drillReason(): string | false {
@@ -111,7 +126,11 @@ export async function playIsolated(job: Job): Promise<Result & { readonly folder
   const shell = ["sh", "-c", '"$@"; exit', "sh"];
   const player = [process.execPath, join(import.meta.dirname, "play.ts"), folder];
   const env = { ...process.env, NODE_TEST_CONTEXT: undefined };
-  const child = spawn("unshare", [...UNSHARE, ...shell, ...player], { stdio: "inherit", env });
+  const clock = `--monotonic=${drawClockOffset(job.plan)}`;
+  const child = spawn("unshare", [...UNSHARE, clock, ...shell, ...player], {
+    stdio: "inherit",
+    env,
+  });
   const kill = () => void child.kill("SIGKILL");
   process.once("exit", kill);
   const [code] = await once(child, "exit");

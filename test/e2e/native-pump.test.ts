@@ -22,9 +22,8 @@ import {
   HISTOGRAM_ANSWER_TIME,
   HISTOGRAM_WORDS,
 } from "../../src/layout/gen/counters.ts";
-import { EPOCH_MAX } from "../../src/layout/limits.ts";
 import type { BoundAddress } from "../../src/system/address.ts";
-import { minObserved, observedBy } from "../../src/table/publish.ts";
+import { minObserved, OFFLINE, observedBy } from "../../src/table/publish.ts";
 import { until } from "../support/daemon.ts";
 import { ask, askUdp, exchange, rdataOf, startLoad } from "../support/daemon-client.ts";
 import { nativeForTests } from "../support/native.ts";
@@ -215,7 +214,7 @@ test("two threads share an address, and one that is stopped answers what it has"
   const before = load.answered();
   await until("the other one serves on", () => load.answered() > before + 500);
   await load.stop();
-  assert.equal(observedBy(world.memory.control, READER), EPOCH_MAX);
+  assert.equal(observedBy(world.memory.control, READER), OFFLINE);
 });
 
 test("a sleeping reader holds nothing, and wakes to the newest root", { skip }, async (t) => {
@@ -225,7 +224,7 @@ test("a sleeping reader holds nothing, and wakes to the newest root", { skip }, 
   const at = served.addresses[0]!;
   for (let serial = 2; serial < 12; serial += 1) {
     assert.deepEqual(await ask(at, "static.example.org."), ["192.0.2.80"]);
-    await until("it sleeps", () => minObserved(control) === EPOCH_MAX);
+    await until("it sleeps", () => minObserved(control) === OFFLINE);
     const { built } = compileText(
       "example.org.",
       `${apex(serial)}static A 192.0.2.80\nmore A 192.0.2.${serial}\n`,
@@ -233,7 +232,7 @@ test("a sleeping reader holds nothing, and wakes to the newest root", { skip }, 
     const result = publish(world.publisher, { revision: serial, put: [built] });
     assert.ok("root" in result, JSON.stringify(result));
     // Nobody woke it: it needs not look at what it does not serve.
-    assert.equal(observedBy(control, READER), EPOCH_MAX);
+    assert.equal(observedBy(control, READER), OFFLINE);
     assert.deepEqual(await ask(at, "more.example.org."), [`192.0.2.${serial}`]);
   }
 });

@@ -20,7 +20,7 @@ import { isDeepStrictEqual } from "node:util";
 import { CONTROL_BLOCK_EPOCH } from "../../layout/gen/control.ts";
 import { COUNTER_DROPPED_LATE } from "../../layout/gen/counters.ts";
 import type { BoundAddress } from "../../system/address.ts";
-import { currentEpoch, goOffline, observeEpoch } from "../../table/publish.ts";
+import { currentEpoch, encodeEpoch, goOffline, observeEpoch } from "../../table/publish.ts";
 import type { XdpStatus } from "../threads.ts";
 import { createBudgetKeeper, lostFrames } from "./budget.ts";
 import type { DoorSettings } from "./doors.ts";
@@ -110,5 +110,5 @@ export function startXdpReader(
 
 /** Until there is another epoch than `seen`, or it is time to look. */
 async function changed(control: Int32Array, seen: number): Promise<void> {
-  await Atomics.waitAsync(control, EPOCH, seen, POLL_MS).value;
+  await Atomics.waitAsync(control, EPOCH, encodeEpoch(seen), POLL_MS).value;
 }

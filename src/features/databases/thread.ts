@@ -7,8 +7,8 @@ import { Worker } from "node:worker_threads";
 import { reasonOf } from "../../base/reason.ts";
 import type { DatabaseConfig } from "../../config/node/databases.ts";
 import type { DatabaseOutcome } from "../../control/databases.ts";
-import { noteFailure } from "./files.ts";
 import { sizeHeap } from "../../system/heap.ts";
+import { noteFailure } from "./files.ts";
 
 export interface DatabaseJob {
   readonly config: string;
@@ -60,7 +60,11 @@ export function startDatabaseThread(
   job: DatabaseJob,
   deadlineMs = DEADLINE_MS,
 ): DatabaseThread {
-  const worker = new Worker(entry, { name: "database", workerData: job, resourceLimits: sizeHeap("job") });
+  const worker = new Worker(entry, {
+    name: "database",
+    workerData: job,
+    resourceLimits: sizeHeap("job"),
+  });
   const { promise, resolve } = Promise.withResolvers<DatabaseOutcome | null>();
   let outcome: DatabaseOutcome | null = null;
   worker.on("message", (reply: DatabaseOutcome) => {

@@ -5,8 +5,8 @@ import { reasonOf } from "../../base/reason.ts";
 import { sameValue } from "../../base/same-value.ts";
 import type { Lookup, SourceContext } from "../../discovery/types.ts";
 import type { SourceReport } from "../../discovery/watch.ts";
-import type { WatchOrder } from "./thread.ts";
 import { sizeHeap } from "../../system/heap.ts";
+import type { WatchOrder } from "./thread.ts";
 
 export interface Link {
   /** All lookups that are to be made, by key. `again`: those that run begin anew. */

@@ -10,9 +10,8 @@ import type { Host } from "../../host/service.ts";
 import { zoneCounts } from "../../host/zone-counts.ts";
 import { CONTROL_BLOCK_SIZE, READER_SIZE, READER_STATE } from "../../layout/gen/control.ts";
 import { READER_STATE_SERVING } from "../../layout/gen/enums.ts";
-import { EPOCH_MAX } from "../../layout/limits.ts";
 import { refusedFiles, refusedFileWarnings } from "../../reload/refused-files.ts";
-import { currentEpoch, observedBy } from "../../table/publish.ts";
+import { currentEpoch, OFFLINE, observedBy } from "../../table/publish.ts";
 
 function condition(reasons: readonly string[]): Condition {
   return { ok: reasons.length === 0, reasons };
@@ -60,7 +59,7 @@ export function whyNotReady(
     if (readerState(memory, reader) !== READER_STATE_SERVING)
       reasons.push(`${name} is not serving`);
     const observed = observedBy(memory.control, reader);
-    if (observed !== EPOCH_MAX && epoch - observed > EPOCH_LAG_MAX) {
+    if (observed !== OFFLINE && epoch - observed > EPOCH_LAG_MAX) {
       reasons.push(`${name} is ${epoch - observed} epochs behind`);
     }
   }

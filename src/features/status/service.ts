@@ -12,7 +12,6 @@ import { faultLine } from "../../desired/unserved-text.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
 import { createZoneReadiness } from "../../host/zone-readiness.ts";
 import { COUNTER_DROPPED_LATE } from "../../layout/gen/counters.ts";
-import { EPOCH_MAX } from "../../layout/limits.ts";
 import type { Loop } from "../../loop/loop.ts";
 import { phaseOf } from "../../reconcile/serving.ts";
 import { watchCertificates } from "../../reload/expiries.ts";
@@ -20,7 +19,7 @@ import { shownEndpoints } from "../../steer/endpoints.ts";
 import { socketDrops } from "../../system/socket-drops.ts";
 import { version } from "../../system/version.ts";
 import { digestText } from "../../table/digest.ts";
-import { currentEpoch, observedBy } from "../../table/publish.ts";
+import { currentEpoch, OFFLINE, observedBy } from "../../table/publish.ts";
 import { exposition, withBaseUnits } from "../../telemetry/metrics.ts";
 import { type Reported, servedZones, serverMetrics, staleSince } from "./metrics.ts";
 import { dataWarnings, live, readiness, whyNotReady } from "./readiness.ts";
@@ -148,7 +147,7 @@ function pollReaders({ memory, data }: Host, seen: Seen): void {
     const queries = queriesOf(memory, reader);
     const before = seen.queries.get(reader);
     seen.queries.set(reader, queries);
-    if (observed !== EPOCH_MAX) seen.epochs.set(reader, observed);
+    if (observed !== OFFLINE) seen.epochs.set(reader, observed);
     else if (before !== undefined && queries > before && seen.epochAtPoll > 0) {
       seen.epochs.set(reader, Math.max(seen.epochs.get(reader) ?? 0, seen.epochAtPoll));
     }

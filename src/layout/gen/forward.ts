@@ -31,7 +31,7 @@ export const FORWARD_ENTRY_HASH = 0;
 export const FORWARD_ENTRY_QUESTION = 4;
 /** u32. forwardFlags, plus 256 times the labels of the apex of the zone. */
 export const FORWARD_ENTRY_VARIANT = 8;
-/** u32. As PacketSlot.nowMs. */
+/** ms. As PacketSlot.nowMs. */
 export const FORWARD_ENTRY_STORED_MS = 12;
 /** u32. How long it is fresh. */
 export const FORWARD_ENTRY_TTL_SECS = 16;

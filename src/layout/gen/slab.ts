@@ -21,7 +21,7 @@ export const PACKET_SLOT_SIZE_OUT = 28;
 export const PACKET_SLOT_ROOM = 32;
 /** u32. UNIX time, from the pump: the kernels have no clock. */
 export const PACKET_SLOT_UNIX_SECS = 36;
-/** u32. Milliseconds of a clock that never goes back; wraps. */
+/** ms. Milliseconds of a clock that never goes back; wraps. */
 export const PACKET_SLOT_NOW_MS = 40;
 /** u8. Out: what the kernel made of the request, one of verdicts. */
 export const PACKET_SLOT_VERDICT = 44;

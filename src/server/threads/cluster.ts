@@ -17,6 +17,7 @@ import {
   NO_CLUSTER_PORT,
 } from "../../revision/revision.ts";
 import { STORE_USED_FILE } from "../../store/database.ts";
+import { sizeHeap } from "../../system/heap.ts";
 import type { Entries } from "../../threads/entries.ts";
 import type {
   ClusterReport,
@@ -26,7 +27,6 @@ import type {
   RaftReport,
 } from "../../threads/messages.ts";
 import type { SupervisedThread, SupervisedThreads } from "../../threads/supervised-threads.ts";
-import { sizeHeap } from "../../system/heap.ts";
 
 export interface RaftThread {
   start(): void;
@@ -61,7 +61,11 @@ export function createRaftThread(
       storeEntry,
       signingSecretFile,
     };
-    const worker = new Worker(entries.raft, { workerData: data, name: "raft", resourceLimits: sizeHeap("light") });
+    const worker = new Worker(entries.raft, {
+      workerData: data,
+      name: "raft",
+      resourceLimits: sizeHeap("light"),
+    });
     worker.on("message", (report: RaftReport) => {
       if (report.kind === "rollout-moved" || report.kind === "store-changed") sendToControl(report);
       else if (report.kind === "revision-proposed" || report.kind === "follower-serials")

@@ -11,6 +11,7 @@
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import type { NodeConfig } from "../../config/node.ts";
 import { collectIfLarge } from "../../system/garbage.ts";
+import { sizeHeap } from "../../system/heap.ts";
 import { NICE_CONTROL, startGivingWay, starvedMsOf } from "../../system/priority.ts";
 import { currentRoot } from "../../table/publish.ts";
 import type { Log } from "../../telemetry/log.ts";
@@ -30,7 +31,6 @@ import {
   type SupervisedThreads,
 } from "../../threads/supervised-threads.ts";
 import { createFailoverThread } from "./failover.ts";
-import { sizeHeap } from "../../system/heap.ts";
 
 /** The control thread speaks every five seconds; after this silence it hangs. Milliseconds. */
 const SILENCE_MS_MAX = 30_000;
@@ -226,7 +226,8 @@ function startProberWorker(
   return new Worker(entry, {
     workerData: { port, controls, commandsFolder },
     transferList: [port],
-    name: "prober", resourceLimits: sizeHeap("light"),
+    name: "prober",
+    resourceLimits: sizeHeap("light"),
   });
 }
 
@@ -239,7 +240,13 @@ function startWorker(
 ): Worker {
   const transferList = data.handBack ? [data.prober, data.handBack] : [data.prober];
   if (spare === null || !isAlive(spare)) {
-    const start = () => new Worker(entry, { workerData: data, transferList, name: "control", resourceLimits: sizeHeap("control") });
+    const start = () =>
+      new Worker(entry, {
+        workerData: data,
+        transferList,
+        name: "control",
+        resourceLimits: sizeHeap("control"),
+      });
     return givesWay ? startGivingWay(NICE_CONTROL, start) : start();
   }
   spare.ref();

@@ -3,6 +3,7 @@
 
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import { createSignal, signalEnd } from "../../failover/channel.ts";
+import { sizeHeap } from "../../system/heap.ts";
 import type {
   ClusterHealth,
   FailoverChannel,
@@ -11,7 +12,6 @@ import type {
   HealthReport,
 } from "../../threads/messages.ts";
 import type { SupervisedThread, SupervisedThreads } from "../../threads/supervised-threads.ts";
-import { sizeHeap } from "../../system/heap.ts";
 
 /** A thread that has not handed back by then hangs, and is ended. Milliseconds. */
 const HAND_BACK_MS_MAX = 10_000;
@@ -49,12 +49,15 @@ export function createFailoverThread(
     toControl({ kind: "failover", port: port2, signal });
   };
   const create = (): Worker =>
-    new Worker(entry, { name: "failover", resourceLimits: sizeHeap("light") }).on("message", (report: FailoverReport) => {
-      if (report.kind !== "ready") return onReport(report);
-      clearTimeout(overdue);
-      if (thread!.state !== "running") supervised.running(thread!);
-      connect();
-    });
+    new Worker(entry, { name: "failover", resourceLimits: sizeHeap("light") }).on(
+      "message",
+      (report: FailoverReport) => {
+        if (report.kind !== "ready") return onReport(report);
+        clearTimeout(overdue);
+        if (thread!.state !== "running") supervised.running(thread!);
+        connect();
+      },
+    );
   const onEnd = (): void => {
     clearTimeout(overdue);
     if (signal !== null) signalEnd(signal);

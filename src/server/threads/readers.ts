@@ -31,13 +31,13 @@ import { CONTROL_BLOCK_SIZE, READER_SIZE, READER_STATE } from "../../layout/gen/
 import { READER_STATE_ABSENT, READER_STATE_STARTING } from "../../layout/gen/enums.ts";
 import type { ListenAddress } from "../../system/address.ts";
 import { includesAddress } from "../../system/address.ts";
+import { sizeHeap } from "../../system/heap.ts";
 import { version } from "../../system/version.ts";
 import { goOffline } from "../../table/publish.ts";
 import { isAlive } from "../../threads/entries.ts";
 import { firstMessage, type SupervisedThreads } from "../../threads/supervised-threads.ts";
 import type { Inheritance } from "../upgrade/inheritance.ts";
 import type { TransferThread } from "./transfer.ts";
-import { sizeHeap } from "../../system/heap.ts";
 
 /** By the role of the UDP sockets, where a role has both transports. */
 export type Wanted = Readonly<Record<"udp" | "tls" | "https" | "proxy", readonly ListenAddress[]>>;
@@ -124,7 +124,9 @@ export function createReaderThreads(
           reader,
           ...shared(node, inheritance, name, stream, listen(), streams()),
         };
-        const worker = waiting ?? new Worker(entry, { workerData: data, name, resourceLimits: sizeHeap("light") });
+        const worker =
+          waiting ??
+          new Worker(entry, { workerData: data, name, resourceLimits: sizeHeap("light") });
         if (waiting !== null) worker.postMessage(data);
         waiting = null;
         worker.ref();

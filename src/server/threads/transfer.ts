@@ -15,6 +15,7 @@ import type { NodeConfig } from "../../config/node.ts";
 import type { Memory } from "../../dataplane/memory.ts";
 import type { ReaderOrder } from "../../dataplane/threads.ts";
 import { JOURNAL_FOLDER } from "../../dataplane/transfer-link.ts";
+import { sizeHeap } from "../../system/heap.ts";
 import { NICE_TRANSFER, startGivingWay } from "../../system/priority.ts";
 import { clearEntries } from "../../table/cache-entries.ts";
 import { goOffline } from "../../table/publish.ts";
@@ -24,7 +25,6 @@ import {
   type SupervisedThread,
   type SupervisedThreads,
 } from "../../threads/supervised-threads.ts";
-import { sizeHeap } from "../../system/heap.ts";
 
 export interface TransferThread {
   /**
@@ -114,7 +114,10 @@ export function createTransferThread(
 }
 
 function createWorker(entry: URL, workerData: TransferData): Worker {
-  return startGivingWay(NICE_TRANSFER, () => new Worker(entry, { workerData, name: "transfer", resourceLimits: sizeHeap("control") }));
+  return startGivingWay(
+    NICE_TRANSFER,
+    () => new Worker(entry, { workerData, name: "transfer", resourceLimits: sizeHeap("control") }),
+  );
 }
 
 /** After the end of the thread. */

@@ -14,10 +14,10 @@ import type { XdpAddresses, XdpData, XdpReport, XdpStatus } from "../../dataplan
 import { XDP_OUTCOME_WORDS } from "../../dataplane/xdp/program.ts";
 import type { BoundAddress } from "../../system/address.ts";
 import { parseCapabilities } from "../../system/capabilities.ts";
+import { sizeHeap } from "../../system/heap.ts";
 import { goOffline } from "../../table/publish.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { SupervisedThreads } from "../../threads/supervised-threads.ts";
-import { sizeHeap } from "../../system/heap.ts";
 
 /** What the program stands on. */
 export interface XdpGround {
@@ -109,7 +109,8 @@ export function createXdpThread(
         () => {
           const worker = new Worker(entry, {
             workerData: { ...data, listen: addresses },
-            name: "xdp", resourceLimits: sizeHeap("light"),
+            name: "xdp",
+            resourceLimits: sizeHeap("light"),
           });
           worker.on("message", (report: XdpReport) => {
             supervised.running(thread);

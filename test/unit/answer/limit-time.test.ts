@@ -2,7 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { limitAnswer, OVER, PASS } from "../../../src/answer/limit.ts";
+import {
+  BUCKET_SWEEP_MS,
+  limitAnswer,
+  OVER,
+  PASS,
+  sweepBuckets,
+} from "../../../src/answer/limit.ts";
 import { chargeTime, isTimeLimited, limitTime } from "../../../src/answer/limit-time.ts";
 import { type LimitValues, limitsOff } from "../../../src/dataplane/settings.ts";
 import { COUNTER_LIMITED_DRY, COUNTER_LIMITED_STREAM } from "../../../src/layout/gen/counters.ts";
@@ -168,4 +174,16 @@ test("whenever it is asked and however much was taken, half a minute later there
     ),
     { numRuns: 200 },
   );
+});
+
+test("after a sweep, a client that returns a lap of the clock later is not refused", () => {
+  const w = world();
+  const returnMs = Math.floor(2 ** 32 / 1000) - 20_000;
+  w.work(0, "192.0.2.1", 100);
+  assert.equal(w.may(returnMs, "192.0.2.1"), false, "without a sweep");
+
+  w.work(BUCKET_SWEEP_MS, "198.51.100.1", 100_000);
+  sweepBuckets(w.limiter.words, BUCKET_SWEEP_MS);
+  assert.equal(w.may(BUCKET_SWEEP_MS, "198.51.100.1"), false, "a full bucket stays");
+  assert.ok(w.may(returnMs, "192.0.2.1"));
 });

@@ -23,12 +23,13 @@ import { COUNTER_BLOCK_WORDS, COUNTER_DROPPED_SEND } from "../../../src/layout/g
 import { FINGERPRINT } from "../../../src/layout/gen/enums.ts";
 import { SETTINGS_SIZE } from "../../../src/layout/gen/settings.ts";
 import * as slot from "../../../src/layout/gen/slab.ts";
-import { BATCH_MAX, EPOCH_MAX, UDP_SIZE_MAX, WORKERS_MAX } from "../../../src/layout/limits.ts";
+import { BATCH_MAX, UDP_SIZE_MAX, WORKERS_MAX } from "../../../src/layout/limits.ts";
 import type { ListenAddress } from "../../../src/system/address.ts";
 import {
   CONTROL_MEMORY_SIZE,
   initControl,
   minObserved,
+  OFFLINE,
   observedBy,
   publishRoot,
 } from "../../../src/table/publish.ts";
@@ -229,7 +230,7 @@ test("requests lie in the slab, answers leave from it", { skip }, async (t) => {
       { host: peer.address, port: peer.port },
       { ...pump.addresses[i], host: loopback(family).host },
     );
-    assert.equal(observedBy(memory.control, READER), EPOCH_MAX);
+    assert.equal(observedBy(memory.control, READER), OFFLINE);
   }
   const common = {
     count: 1,
@@ -244,7 +245,7 @@ test("requests lie in the slab, answers leave from it", { skip }, async (t) => {
     { ...common, family: 4, client: "127.0.0.1" },
     { ...common, family: 6, client: "0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.1" },
   ]);
-  assert.equal(minObserved(memory.control), EPOCH_MAX);
+  assert.equal(minObserved(memory.control), OFFLINE);
   assert.equal(memory.counters[COUNTER_DROPPED_SEND], 0);
 });
 
@@ -282,7 +283,7 @@ test("what an answer throws is thrown, and the reader is offline", { skip }, asy
       throw breach;
     }, 1000);
   assert.throws(run, (error) => error === breach);
-  assert.equal(observedBy(memory.control, READER), EPOCH_MAX);
+  assert.equal(observedBy(memory.control, READER), OFFLINE);
 });
 
 test("an address in use is named, and those before it are given back", { skip }, async (t) => {

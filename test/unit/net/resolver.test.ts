@@ -117,3 +117,15 @@ test("a bounded number of questions is under way, and cancelled ones are not sen
   const names = new Set(upstream.queries.map(({ questions }) => questions[0]!.name.join()));
   assert.equal(names.size, RUNNING_MAX);
 });
+
+test("a new resolver of the system is used after 49.7 days of uptime", async (t) => {
+  let uptimeSecs = Math.floor(2 ** 32 / 1000) - 1;
+  t.mock.method(process, "hrtime", () => [uptimeSecs, 0]);
+  let upstream = await startUpstream(t, addressAnswer(1));
+  const resolve = createResolver([], () => [printServer(upstream)]);
+  assert.deepEqual(lastOctets(await resolve(ASKED)), [1]);
+
+  upstream = await startUpstream(t, addressAnswer(2));
+  uptimeSecs += 138;
+  assert.deepEqual(lastOctets(await resolve(ASKED)), [2]);
+});

@@ -7,9 +7,6 @@ import { Worker } from "node:worker_threads";
 import { monotonicMs } from "../../../src/system/clock.ts";
 import { codeOf, read, sources } from "../../tidy/tree.ts";
 
-/** Whether `b` is not before `a`, though the count may have begun again. */
-const inOrder = (a: number, b: number): boolean => ((b - a) | 0) >= 0;
-
 test("all threads go by one clock, whenever they were started", async () => {
   const module = new URL("../../../src/system/clock.ts", import.meta.url).href;
   const text = `
@@ -19,8 +16,8 @@ test("all threads go by one clock, whenever they were started", async () => {
   const worker = new Worker(text, { eval: true });
   const [there] = (await once(worker, "message")) as [number];
   const after = monotonicMs();
-  assert.ok(inOrder(before, there), `${before} ${there}`);
-  assert.ok(inOrder(there, after), `${there} ${after}`);
+  assert.ok(before <= there, `${before} ${there}`);
+  assert.ok(there <= after, `${there} ${after}`);
   await worker.terminate();
 });
 

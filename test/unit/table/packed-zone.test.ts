@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { packZones } from "../../../src/compile/pack-zones.ts";
-import { EPOCH_MAX } from "../../../src/layout/limits.ts";
 import { arenaUse, reclaim } from "../../../src/table/arena.ts";
 import { openTable } from "../../../src/table/open.ts";
 import { PackedZone, shardDigestsOf } from "../../../src/table/packed-zone.ts";
 import { applyChange, retireAll } from "../../../src/table/patch.ts";
+import { OFFLINE } from "../../../src/table/publish.ts";
 import { viewsOf } from "../../../src/table/reader.ts";
 import { liveExtents } from "../../../src/table/table-image.ts";
 import { createFolder } from "../../support/control.ts";
@@ -55,7 +55,7 @@ test("C2, C3: any changes with packed zones give the table of built ones, and lo
         [plain, expected],
       ]) {
         retireAll(one, retired, revision);
-        reclaim(one.arena, EPOCH_MAX);
+        reclaim(one.arena, OFFLINE);
       }
       assert.deepEqual(patch.digest, expected.digest);
       assert.deepEqual(openTable(image.views, patch.root, { digest }), []);

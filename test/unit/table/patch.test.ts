@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import type { Epoch } from "../../../src/base/units.ts";
-import { EPOCH_MAX } from "../../../src/layout/limits.ts";
 import { arenaUse, createArena, POISON, reclaim } from "../../../src/table/arena.ts";
 import { type BuiltZone, buildEmptyZone } from "../../../src/table/build-zone.ts";
 import { openTable } from "../../../src/table/open.ts";
 import { applyChange, retireAll, type TableChange } from "../../../src/table/patch.ts";
+import { OFFLINE } from "../../../src/table/publish.ts";
 import {
   createImage,
   findZone,
@@ -226,7 +226,7 @@ test("readers of the old root see the old table until they left it", () => {
   applied(image, { revision: 3, put: [zoneOf("b.test.", 3)] });
   assert.equal(reclaim(image.arena, 1 as Epoch), 0);
   assert.equal(dumpTable(image.views, first.root), before);
-  reclaim(image.arena, EPOCH_MAX as Epoch);
+  reclaim(image.arena, OFFLINE as Epoch);
   assert.equal(image.views.u8[first.root], POISON);
 });
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Ref } from "../../../src/base/units.ts";
-import { EPOCH_MAX, WORKERS_MAX } from "../../../src/layout/limits.ts";
+import { WORKERS_MAX } from "../../../src/layout/limits.ts";
 import {
   CONTROL_MEMORY_SIZE,
   currentEpoch,
@@ -10,6 +10,7 @@ import {
   goOffline,
   initControl,
   minObserved,
+  OFFLINE,
   observedBy,
   observeRoot,
   publishRoot,
@@ -67,13 +68,13 @@ function explore(order: readonly Step[], rootFirst = true, sleeps = false): numb
       const m: Model = {
         epoch: 0,
         root: 0,
-        observed: sleeps ? EPOCH_MAX : 0,
+        observed: sleeps ? OFFLINE : 0,
         freed: new Set(),
         holding: null,
       };
       function* sleep(): Generator<void, void> {
         if (!sleeps) return;
-        m.observed = EPOCH_MAX;
+        m.observed = OFFLINE;
         yield;
       }
       const control = inTurn(
@@ -142,7 +143,7 @@ function newBlock(): Int32Array {
 test("absent and sleeping readers hold nothing back", () => {
   const block = newBlock();
   assert.equal(currentRoot(block), 0);
-  assert.equal(minObserved(block), EPOCH_MAX);
+  assert.equal(minObserved(block), OFFLINE);
   assert.equal(publishRoot(block, 160 as Ref), 1);
   assert.equal(observeRoot(block, 0), 160);
   assert.equal(observeRoot(block, WORKERS_MAX - 1), 160);
@@ -153,4 +154,19 @@ test("absent and sleeping readers hold nothing back", () => {
   assert.equal(observedBy(block, WORKERS_MAX - 1), 1);
   goOffline(block, WORKERS_MAX - 1);
   assert.equal(minObserved(block), 2);
+});
+
+test("P5: epochs rise through every wrap, and a reader from before it holds its root", () => {
+  for (const first of [0, ...[27, 29, 30, 31, 32, 40].map((bits) => 2 ** bits - 8)]) {
+    const block = newBlock();
+    initControl(block, first);
+    observeRoot(block, 0);
+
+    for (let epoch = first + 1; epoch < first + 20; epoch += 1) {
+      assert.equal(publishRoot(block, 160 as Ref), epoch);
+      observeRoot(block, 1);
+      assert.deepEqual([minObserved(block), observedBy(block, 1)], [first, epoch]);
+      assert.ok(observedBy(block, 2) > epoch);
+    }
+  }
 });

@@ -9,8 +9,8 @@ import { Worker } from "node:worker_threads";
 import { openForReading } from "../../../store/database.ts";
 import type { Head, Result, Row, Transaction } from "../../../store/transaction.ts";
 import { type Copy, openStoreWriter } from "../../../store/writer.ts";
-import { type Batch, decodeBatch } from "./batch.ts";
 import { sizeHeap } from "../../../system/heap.ts";
+import { type Batch, decodeBatch } from "./batch.ts";
 
 export type Writes = ReturnType<typeof createWrites>;
 
@@ -102,7 +102,11 @@ export function openWrites(stateFolder: string, entry: string | undefined): Call
 }
 
 function startThread(stateFolder: string, entry: URL) {
-  const worker = new Worker(entry, { workerData: stateFolder, name: "store", resourceLimits: sizeHeap("light") });
+  const worker = new Worker(entry, {
+    workerData: stateFolder,
+    name: "store",
+    resourceLimits: sizeHeap("light"),
+  });
   const waiting: ((reply: WriteReply) => void)[] = [];
   let isOpen = true;
   let message = "the thread that writes the store has ended";

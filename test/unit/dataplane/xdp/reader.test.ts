@@ -5,10 +5,10 @@ import { test } from "node:test";
 import type { Ref } from "../../../../src/base/units.ts";
 import type { XdpProgram } from "../../../../src/dataplane/xdp/program.ts";
 import { startXdpReader } from "../../../../src/dataplane/xdp/reader.ts";
-import { EPOCH_MAX } from "../../../../src/layout/limits.ts";
 import {
   CONTROL_MEMORY_SIZE,
   initControl,
+  OFFLINE,
   observedBy,
   publishRoot,
 } from "../../../../src/table/publish.ts";
@@ -134,5 +134,5 @@ test("the code takes its steps in that order, and leaves nothing behind", async 
   assert.deepEqual(steps, ["wait at 1"]);
   await reader.close();
   assert.deepEqual(steps, ["wait at 1", "detach at 2", "wait at 2"]);
-  assert.equal(observedBy(control, 5), EPOCH_MAX);
+  assert.equal(observedBy(control, 5), OFFLINE);
 });

@@ -6,13 +6,12 @@ import type { NodeConfig } from "../../../../src/config/node.ts";
 import { createMemory } from "../../../../src/dataplane/memory.ts";
 import type { NativeAddon } from "../../../../src/dataplane/native.ts";
 import type { XdpStatus } from "../../../../src/dataplane/threads.ts";
-import { EPOCH_MAX } from "../../../../src/layout/limits.ts";
 import {
   createXdpThread,
   listMissingCapabilities,
   prepareXdp,
 } from "../../../../src/server/threads/xdp.ts";
-import { observedBy } from "../../../../src/table/publish.ts";
+import { OFFLINE, observedBy } from "../../../../src/table/publish.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
 import { createSupervisedThreads } from "../../../../src/threads/supervised-threads.ts";
 import { until } from "../../../support/daemon.ts";
@@ -62,7 +61,7 @@ test("what the thread says goes to control, now and when that comes up again", a
   assert.equal(heard.length, 2);
   memory.control.fill(1, memory.control.length / 4);
   await supervised.threads.get("xdp")!.terminate();
-  assert.deepEqual([waits, observedBy(memory.control, 9)], [["wait"], EPOCH_MAX]);
+  assert.deepEqual([waits, observedBy(memory.control, 9)], [["wait"], OFFLINE]);
   await until("another thread speaks", () => heard.length === 3);
 });
 

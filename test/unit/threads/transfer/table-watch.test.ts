@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Ref } from "../../../../src/base/units.ts";
-import { EPOCH_MAX } from "../../../../src/layout/limits.ts";
 import {
   CONTROL_MEMORY_SIZE,
   initControl,
   minObserved,
+  OFFLINE,
   observedBy,
   publishRoot,
 } from "../../../../src/table/publish.ts";
@@ -59,13 +59,13 @@ test("what is published while it compares is compared the next time", () => {
 test("who holds nothing is asleep but while it reads, and begins anew", () => {
   const { block, watch } = setUp();
   watch.advance(() => assert.fail("there is no table"));
-  assert.equal(observedBy(block, 3), EPOCH_MAX);
+  assert.equal(observedBy(block, 3), OFFLINE);
   publishRoot(block, 64 as Ref);
   watch.read(() => assert.equal(observedBy(block, 3), 1));
-  assert.equal(observedBy(block, 3), EPOCH_MAX);
+  assert.equal(observedBy(block, 3), OFFLINE);
   watch.advance(() => {});
   watch.release();
-  assert.equal(observedBy(block, 3), EPOCH_MAX);
+  assert.equal(observedBy(block, 3), OFFLINE);
   const seen: number[] = [];
   watch.advance((before) => seen.push(before));
   assert.deepEqual(seen, [0]);

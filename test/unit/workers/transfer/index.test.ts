@@ -14,9 +14,8 @@ import {
   type TsigKey,
 } from "../../../../src/dns/tsig.ts";
 import { TRANSPORT_UDP } from "../../../../src/layout/gen/enums.ts";
-import { EPOCH_MAX } from "../../../../src/layout/limits.ts";
 import { tsigCrypto } from "../../../../src/net/tsig.ts";
-import { observedBy } from "../../../../src/table/publish.ts";
+import { OFFLINE, observedBy } from "../../../../src/table/publish.ts";
 import { parse } from "../../../support/daemon-client.ts";
 import { apexText, builtZone } from "../../../support/tables.ts";
 import { rcodeOf, startTransferThread, wantedZone } from "../../../support/transfer-thread.ts";
@@ -160,5 +159,5 @@ test("it holds nothing back at its end", async (t) => {
   const thread = await startTransferThread(t);
   await thread.publish(builtZone("example.org.", apexText(9)));
   await thread.restart();
-  assert.equal(observedBy(thread.memory.control, 5), EPOCH_MAX);
+  assert.equal(observedBy(thread.memory.control, 5), OFFLINE);
 });

@@ -12,9 +12,8 @@ import { composeQuery } from "../../../../src/dns/compose.ts";
 import { Rcode } from "../../../../src/dns/iana.ts";
 import { nameFromText } from "../../../../src/dns/names.ts";
 import { COUNTER_QUERIES_UDP } from "../../../../src/layout/gen/counters.ts";
-import { EPOCH_MAX } from "../../../../src/layout/limits.ts";
 import type { ListenAddress } from "../../../../src/system/address.ts";
-import { observedBy } from "../../../../src/table/publish.ts";
+import { OFFLINE, observedBy } from "../../../../src/table/publish.ts";
 import type { Reader } from "../../../../workers/boot.ts";
 import { startPump } from "../../../../workers/udp/dgram.ts";
 import { createFolder } from "../../../support/control.ts";
@@ -51,7 +50,7 @@ test("datagrams are answered on every address; G1: between turns the reader is o
     assert.deepEqual(await ask(address, "a.example.org."), ["192.0.2.10"]);
   }
   assert.equal(reader.counters[COUNTER_QUERIES_UDP], 2);
-  await until("it is offline", () => observedBy(reader.memory.control, 0) === EPOCH_MAX);
+  await until("it is offline", () => observedBy(reader.memory.control, 0) === OFFLINE);
 });
 
 test("G1: a query gets what was published before it, also in the middle of a turn", async (t) => {

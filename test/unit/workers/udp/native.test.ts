@@ -10,9 +10,9 @@ import { composeQuery } from "../../../../src/dns/compose.ts";
 import { isMessage, readMessage } from "../../../../src/dns/message.ts";
 import { READER_TURNS } from "../../../../src/layout/gen/control.ts";
 import { COUNTER_QUERIES_UDP } from "../../../../src/layout/gen/counters.ts";
-import { BATCH_MAX, EPOCH_MAX } from "../../../../src/layout/limits.ts";
+import { BATCH_MAX } from "../../../../src/layout/limits.ts";
 import type { BoundAddress } from "../../../../src/system/address.ts";
-import { observedBy } from "../../../../src/table/publish.ts";
+import { OFFLINE, observedBy } from "../../../../src/table/publish.ts";
 import { type Reader, readerWord } from "../../../../workers/boot.ts";
 import { startPump } from "../../../../workers/udp/native.ts";
 import { nativeForTests } from "../../../support/native.ts";
@@ -81,7 +81,7 @@ function turns(kernel: "ts" | "native", udp: Partial<UdpSettings>): void {
     for (let id = 0; id < 20; id += 1) {
       client.send(id);
       await client.got(id + 1);
-      assert.equal(observedBy(reader.memory.control, READER), EPOCH_MAX);
+      assert.equal(observedBy(reader.memory.control, READER), OFFLINE);
     }
     await pump.close();
     assert.equal(reader.counters[COUNTER_QUERIES_UDP], 20);

@@ -7,8 +7,7 @@ import { Worker } from "node:worker_threads";
 import { createMemory, type SharedMemory } from "../../../../src/dataplane/memory.ts";
 import type { XdpData, XdpReport } from "../../../../src/dataplane/threads.ts";
 import { XDP_OUTCOME_WORDS } from "../../../../src/dataplane/xdp/program.ts";
-import { EPOCH_MAX } from "../../../../src/layout/limits.ts";
-import { observedBy } from "../../../../src/table/publish.ts";
+import { OFFLINE, observedBy } from "../../../../src/table/publish.ts";
 import { threadEntries } from "../../../../src/threads/entries.ts";
 import { nativeForTests } from "../../../support/native.ts";
 import { seenMemory, xdpReason } from "../../../support/xdp.ts";
@@ -50,5 +49,5 @@ test("it loads the program, and goes offline when it is stopped", {
   assert.equal(status.interfaces[0]!.refusal, "no Ethernet interface");
   assert.equal(observedBy(seen.memory.control, 2), 0);
   await stop();
-  assert.equal(observedBy(seen.memory.control, 2), EPOCH_MAX);
+  assert.equal(observedBy(seen.memory.control, 2), OFFLINE);
 });
