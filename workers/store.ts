@@ -2,6 +2,7 @@
 /** Thread store: writes the file of the store for the cluster thread (src/features/cluster/store/writes.ts). */
 import { parentPort, workerData } from "node:worker_threads";
 import { answerWrite, createWrites, type WriteCall } from "../src/features/cluster/store/writes.ts";
+import { collectAfterStart } from "../src/system/garbage.ts";
 
 const port = parentPort!;
 const writes = createWrites(workerData as string);
@@ -9,3 +10,4 @@ port.on("message", (call: WriteCall) => {
   port.postMessage(answerWrite(writes, call));
   if (call.method === "close") port.close();
 });
+collectAfterStart();

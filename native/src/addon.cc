@@ -51,6 +51,11 @@ Napi::Value PinThread(const Napi::CallbackInfo& info) {
 // any. One heap for each thread that ever ran keeps what their starts took.
 Napi::Value TrimMemory(const Napi::CallbackInfo& info) {
 #ifdef __GLIBC__
+  // malloc_trim leaves the end of a thread's heap alone, and after one large buffer the library would
+  // let that end grow to 64 MiB. Fixed thresholds prevent it.
+  constexpr int kept_size_max = 2 << 20;
+  mallopt(M_MMAP_THRESHOLD, kept_size_max);
+  mallopt(M_TRIM_THRESHOLD, kept_size_max);
   return Napi::Boolean::New(info.Env(), malloc_trim(0) != 0);
 #else
   return Napi::Boolean::New(info.Env(), false);

@@ -12,6 +12,7 @@ import type { FoldedMap, Region, WalkedDatabase } from "../geo/types.ts";
 import { readMmdb } from "../mmdb/mmdb.ts";
 import type { GeoMap, Pop } from "../resource/types.ts";
 import { sha256 } from "../system/digest.ts";
+import { freeBuffers } from "../system/garbage.ts";
 import { type BuiltMap, buildMap } from "../table/build-map.ts";
 import { builtinFile, downloadedFile } from "./builtin-map.ts";
 import { comesFolded, readFolded } from "./folded-file.ts";
@@ -67,7 +68,7 @@ export function compileMap(job: MapJob): MapResult {
     },
     found,
   );
-  return {
+  const result: MapResult = {
     id: map.id,
     latencies: latencies?.rows ?? [],
     built: buildMap(map.id, value, sha256),
@@ -76,6 +77,9 @@ export function compileMap(job: MapJob): MapResult {
     files,
     networkCount: value.v4Starts.length + value.v6High.length,
   };
+
+  freeBuffers(value.v4Starts, value.v4Leaves, value.v6High, value.v6Low, value.v6Leaves);
+  return result;
 }
 
 /** Walks the databases and folds the layers, unless the result comes with the program. */

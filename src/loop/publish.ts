@@ -9,7 +9,7 @@ import type { PublicationDone } from "../reconcile/event.ts";
 import { bySize } from "../reconcile/signed-zones.ts";
 import type { ZoneRecord } from "../reconcile/state.ts";
 import { sha256 } from "../system/digest.ts";
-import type { BuiltMap } from "../table/build-map.ts";
+import { freeBuffers } from "../system/garbage.ts";
 import { buildSteering } from "../table/build-steering.ts";
 import { digestText } from "../table/digest.ts";
 import { currentEpoch } from "../table/publish.ts";
@@ -35,7 +35,7 @@ export function publishTable(
     logFaults(log, "publication refused", faults);
     return { faults };
   }
-  for (const map of steering?.maps ?? []) freeOctets(map);
+  freeMaps(effect);
   if (done.epoch === epochBefore) {
     // Rows that were kept may have other plans.
     if (steering !== null) onTableChanged();
@@ -51,9 +51,9 @@ export function publishTable(
   return { faults: [] };
 }
 
-/** A map has megabytes, and later publications find it in the table by its digest. This needs no collection. */
-function freeOctets({ octets }: BuiltMap): void {
-  if (octets.length > 0) (octets.buffer as ArrayBuffer).transfer(0);
+/** A map has megabytes, and later publications find it in the table by its digest. */
+export function freeMaps({ steering }: PublishEffect): void {
+  for (const { octets } of steering?.maps ?? []) freeBuffers(octets);
 }
 
 /** The table only knows the last piece that it has found no room for. */

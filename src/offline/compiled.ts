@@ -21,7 +21,7 @@ import { storedLookups, withLookups } from "../desired/stored-lookups.ts";
 import { withStored } from "../desired/stored-steering.ts";
 import { onlyAllowed } from "../discovery/addresses.ts";
 import { type Aliases, createAliases } from "../loop/aliases.ts";
-import { publishEffect } from "../loop/publish.ts";
+import { freeMaps, publishEffect } from "../loop/publish.ts";
 import { createCore, step } from "../reconcile/core.ts";
 import type { ControlEffect } from "../reconcile/effect.ts";
 import type { ControlEvent } from "../reconcile/event.ts";
@@ -222,6 +222,7 @@ function carryOut(
   if (effect.kind === "call-again") return [{ kind: "turn-ended", now: 0 }];
   if (effect.kind !== "publish") return [];
   const done = publishEffect(publisher, effect);
+  if ("epoch" in done) freeMaps(effect);
   const found = "epoch" in done ? [] : done;
   append(faults, found);
   return [{ kind: "publication-done", now: 0, faults: found }];

@@ -16,7 +16,7 @@ import type { NodeConfig } from "../config/node.ts";
 import type { UpgradeStatus } from "../control/documents.ts";
 import { loadCurrentNative } from "../dataplane/native-sources.ts";
 import { hasSavedTable } from "../dataplane/saved/saved-name.ts";
-import { trimRegularly, trimSoon } from "../dataplane/spare-memory.ts";
+import { trimMemory, trimRegularly, trimSoon } from "../dataplane/spare-memory.ts";
 import { CONTROL_SOCKET_NAME } from "../http/socket.ts";
 import { guessNode } from "../reload/guess.ts";
 import { hadLargeFolders } from "../reload/last-good.ts";
@@ -198,7 +198,7 @@ async function serve(configFile: string, early: Early | null): Promise<number> {
   }
   collectAfterStart(trimSoon);
   trimRegularly();
-  void daemon.serving.then(limitHeapGrowth);
+  void daemon.serving.then(limitHeapGrowth).then(trimMemory);
   // What it was asked for may have come after the file was read.
   if (reloadAsked) daemon.reload();
   manager = await serviceManager();

@@ -10,6 +10,7 @@
 import { availableParallelism, cpus, loadavg } from "node:os";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import { isMemoryTight } from "./heap.ts";
 
 /** The engine's own function; `last-resort` repeats until nothing more is found, and returns free pages. */
 type Collect = (options: { type: "major"; flavor: "last-resort" | "regular" }) => void;
@@ -110,7 +111,7 @@ const OVERLOAD_MS = { step: 10_000, max: 180_000 } as const;
 function afterOverload(work: () => void, waitedMs = 0): void {
   // The load is that of the whole machine, also in a container.
   const isOverloaded = loadavg()[0]! > cpus().length;
-  if (!isOverloaded || waitedMs >= OVERLOAD_MS.max) work();
+  if (!isOverloaded || isMemoryTight() || waitedMs >= OVERLOAD_MS.max) work();
   else setTimeout(afterOverload, OVERLOAD_MS.step, work, waitedMs + OVERLOAD_MS.step).unref();
 }
 
@@ -136,4 +137,40 @@ const WORTH_AFTER_MS = 1000;
 /** For a job that leaves about so many octets behind. */
 export function collectIfLarge(size: number, done?: () => void): void {
   if (size >= WORTH_SIZE_MIN) collectLater(WORTH_AFTER_MS, done);
+}
+
+/** Frees large arrays without a collection. All views of their buffers are empty afterwards. */
+export function freeBuffers(...views: readonly ArrayBufferView[]): void {
+  for (const { buffer } of views) if (buffer.byteLength > 0) (buffer as ArrayBuffer).transfer(0);
+}
+
+const LOOK_MS = 10_000;
+/** Parts of its time that a thread works: above the first it is busy, below the second at rest. */
+const WORK_RATIO = { busy: 0.1, rest: 0.05 } as const;
+/** Growth of a heap that is worth a collection. */
+const WORTH_RATIO = 1.25;
+
+/** Collects when this thread comes to rest after work that has grown its heap, which would stay that large. */
+export function collectAfterBursts(done: () => void = () => {}): void {
+  const measureHeap = (): number => getHeapStatistics().total_physical_size;
+  let collectedSize = 0;
+  let hasWorked = false;
+  let before = performance.eventLoopUtilization();
+
+  setInterval(() => {
+    const { utilization } = performance.eventLoopUtilization(before);
+    hasWorked ||= utilization > WORK_RATIO.busy;
+
+    // A large heap would hold up the next request for seconds.
+    const size = measureHeap();
+    const isWorthwhile = size > WORTH_RATIO * collectedSize && size < LARGE_HEAP_SIZE;
+    if (hasWorked && utilization < WORK_RATIO.rest && isWorthwhile) {
+      hasWorked = false;
+      collectWhenCalm(() => {
+        collectedSize = measureHeap();
+        done();
+      });
+    }
+    before = performance.eventLoopUtilization();
+  }, LOOK_MS).unref();
 }

@@ -21,11 +21,13 @@ const BOUNDS = {
 /** A `job` thread ends after its work, and so returns its memory. */
 type ThreadKind = "light" | "control" | "job";
 
-function chooseBounds() {
+export function isMemoryTight(): boolean {
   // Without a cgroup's limit it is zero or huge.
   const size = Math.min(process.constrainedMemory() || Infinity, totalmem());
-  return size <= TIGHT_SIZE ? BOUNDS.tight : BOUNDS.roomy;
+  return size <= TIGHT_SIZE;
 }
+
+const chooseBounds = () => (isMemoryTight() ? BOUNDS.tight : BOUNDS.roomy);
 
 /** The `resourceLimits` of a new thread. */
 export function sizeHeap(kind: ThreadKind): ResourceLimits {

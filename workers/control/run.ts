@@ -15,7 +15,7 @@ import { TICK_MS } from "../../src/failover/runner.ts";
 import { services as featureServices } from "../../src/features/gen/service.ts";
 import { defineService, type Host, type ThreadEntries } from "../../src/host/service.ts";
 import { reloadAll } from "../../src/host/settled.ts";
-import { collectWhenCalm } from "../../src/system/garbage.ts";
+import { collectAfterBursts, collectWhenCalm } from "../../src/system/garbage.ts";
 import { engineGivesWay, giveWay, NICE_CONTROL, ownTask } from "../../src/system/priority.ts";
 import type { ControlCommand, ControlData, KnownHealth } from "../../src/threads/messages.ts";
 import { type ControlHost, openHost } from "./host.ts";
@@ -81,6 +81,7 @@ export async function runControl(
   post({ kind: "ready", api: api.addresses, task: ownTask() });
   // The start leaves some 50 MiB here. Once queries keep the process busy, they would stay.
   void host.firstTable.then(() => collectWhenCalm(trimMemory));
+  collectAfterBursts(trimMemory);
 
   await new Promise<void>((stop) => {
     takeCommands((command) => {

@@ -4,7 +4,7 @@
  * workers/transfer/run.ts.
  */
 import { parentPort, workerData } from "node:worker_threads";
-import { collectAfterStart } from "../../src/system/garbage.ts";
+import { collectAfterBursts, collectAfterStart } from "../../src/system/garbage.ts";
 import { giveWay, NICE_TRANSFER } from "../../src/system/priority.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
 import type { TransferData } from "../../src/threads/messages.ts";
@@ -15,6 +15,7 @@ guardThread("transfer");
 const port = parentPort!;
 giveWay(NICE_TRANSFER);
 collectAfterStart();
+collectAfterBursts();
 await runTransfer(
   workerData as TransferData,
   (message) => port.postMessage(message),

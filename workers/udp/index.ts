@@ -8,6 +8,8 @@ import { parentPort } from "node:worker_threads";
 import { createSlowLink, SLOW_WAITING_MAX } from "../../src/dataplane/slow-link.ts";
 import type { ReaderOrder } from "../../src/dataplane/threads.ts";
 import { READER_STATE_STOPPED } from "../../src/layout/gen/enums.ts";
+import { collectAfterStart } from "../../src/system/garbage.ts";
+import { isMemoryTight } from "../../src/system/heap.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
 import { addCounts, askForTransfer, bootReader, setReaderState } from "../boot.ts";
 import { startListeners } from "./listeners.ts";
@@ -29,6 +31,8 @@ parentPort?.on("message", async (order: ReaderOrder) => {
   if (order.kind === "stop") await stop();
 });
 await listeners.opened;
+// It saves 3 MiB, and delays some answers once.
+if (isMemoryTight()) collectAfterStart();
 
 /** Only clients of forwarded zones have to be waited for. New queries are answered meanwhile. */
 async function drain(ms: number): Promise<void> {

@@ -18,6 +18,7 @@ import { STEERING_SCOPE } from "../../store/steering-rows.ts";
 import type { Row } from "../../store/transaction.ts";
 import { rrsetText } from "../../store/zone-rule.ts";
 import { attempts } from "../../system/attempts.ts";
+import { isMemoryTight } from "../../system/heap.ts";
 import type { RRset } from "../../zone/records.ts";
 import { service as impact } from "../impact/service.ts";
 import { runTrial, trialJob } from "./dry-run.ts";
@@ -170,8 +171,11 @@ async function tryChange(
   shownPolicy: string | undefined,
 ): Promise<DryRun | Refused> {
   const job = trialJob(configuration.state.loaded.node, states);
+  const predicting = services.get(impact).predict({ states });
+  // Each of the two has a thread, with a copy of the maps.
+  if (isMemoryTight()) await predicting;
   const [predicted, report] = await Promise.all([
-    services.get(impact).predict({ states }),
+    predicting,
     job && runTrial(entries.trial, { ...job, shownPolicy }, stop),
   ]);
   if (report !== null && "error" in report) {

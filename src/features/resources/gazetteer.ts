@@ -6,11 +6,13 @@
  * latitude, longitude, and population in thousands. The key of an airport is its IATA code in upper case. The first
  * key of a city is its main name. The files are read for each request and not kept, since places are rarely needed.
  */
+
+import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
-import { Reader } from "maxmind";
+import { Reader, type Response } from "maxmind";
 import { countries } from "../../base/countries.ts";
 import { packagedFile } from "../../compile/builtin-map.ts";
 import { distanceKm } from "../../geo/distance.ts";
@@ -41,6 +43,9 @@ const OTHER_NAME_WEIGHT = 1 / 20;
 /** Namesakes within this distance are one place for steering. Kilometres. */
 const NAMESAKE_KM = 100;
 
+/** All places fit in one chunk, which is then not copied. */
+const CHUNK_SIZE = 8 * 1024 * 1024;
+
 const COUNTRY_WORDS = new Map([
   ["UK", "GB"],
   ["USA", "US"],
@@ -48,8 +53,8 @@ const COUNTRY_WORDS = new Map([
 
 export async function openGazetteer(): Promise<Gazetteer> {
   const packed = await readFile(join(dirname(packagedFile()), "places.tsv.gz"));
-  const lines = (await promisify(gunzip)(packed)).toString();
-  const database = new Reader(await readFile(packagedFile()));
+  const lines = await promisify(gunzip)(packed, { chunkSize: CHUNK_SIZE });
+  let database: Reader<Response> | undefined;
   return {
     named(text) {
       const [name = "", ...areas] = text.split(",").map((part) => part.trim());
@@ -63,7 +68,10 @@ export async function openGazetteer(): Promise<Gazetteer> {
       const isCity = airports.length === 0 || (/^[A-Z][a-z]/.test(name) && cities.length > 0);
       return isCity ? cities : airports.filter(isInAreas);
     },
-    ofAddress: (address) => placeOfRecord(database.get(address)),
+    ofAddress(address) {
+      database ??= new Reader(readFileSync(packagedFile()));
+      return placeOfRecord(database.get(address));
+    },
   };
 }
 
@@ -89,11 +97,11 @@ function isIn({ state, country }: Row, area: string): boolean {
   return isNamed || [state, country].includes(code);
 }
 
-function rowsWith(lines: string, key: string): Row[] {
+function rowsWith(lines: Buffer, key: string): Row[] {
   const [rows, wanted] = [[] as Row[], `|${key}|`];
   for (let at = lines.indexOf(wanted); at >= 0; at = lines.indexOf(wanted, at + 1)) {
     const start = lines.lastIndexOf("\n", at) + 1;
-    const fields = lines.slice(start, lines.indexOf("\n", at)).split("\t");
+    const fields = lines.toString("utf8", start, lines.indexOf("\n", at)).split("\t");
     const [, name, state = "", country = "", latitude, longitude, thousands] = fields;
     rows.push({
       id: key.toLowerCase(),

@@ -123,7 +123,7 @@ export function trySteered(
 
 /** `isStrict`: a strategy that fails refuses all. */
 function trialOf(compiled: Compiled, isStrict: boolean, homes?: readonly SigningZone[]): Trial {
-  const { memory, core, publisher, loaded } = compiled;
+  const { core, loaded } = compiled;
   let now = 0;
   const strategies = createScorer(compiled, () => now);
   /** As a server does every few seconds. */
@@ -144,11 +144,7 @@ function trialOf(compiled: Compiled, isStrict: boolean, homes?: readonly Signing
     names: loaded.state.zones
       .flatMap(({ apex, steered }) => [...namesIn(steered), ...aliasNames(compiled, apex)])
       .sort((a, b) => (a.owner < b.owner ? -1 : 1)),
-    networks(policy) {
-      const map = core.desired.policies.find(({ id }) => id === policy)?.map;
-      const entry = publisher.image.maps.find(({ id }) => id === map);
-      return entry === undefined ? null : networksOf(memory.table, entry.ref);
-    },
+    networks: createNetworks(compiled),
     async setScene(down, loads = new Map(), mix = {}) {
       const states = statesOf(compiled, down);
       if ("refusal" in states) return states;
@@ -186,6 +182,19 @@ function trialOf(compiled: Compiled, isStrict: boolean, homes?: readonly Signing
       }
       return parts;
     },
+  };
+}
+
+/** The list of a map has megabytes, so its policies share it. */
+function createNetworks({ core, memory, publisher }: Compiled): Trial["networks"] {
+  const lists = new WeakMap<object, MapNetworks>();
+  return (policy) => {
+    const map = core.desired.policies.find(({ id }) => id === policy)?.map;
+    const entry = publisher.image.maps.find(({ id }) => id === map);
+    if (entry === undefined) return null;
+
+    if (!lists.has(entry)) lists.set(entry, networksOf(memory.table, entry.ref));
+    return lists.get(entry)!;
   };
 }
 

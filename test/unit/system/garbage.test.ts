@@ -5,6 +5,7 @@ import { syncBuiltinESMExports } from "node:module";
 import os from "node:os";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
+import v8 from "node:v8";
 import { collectAfterStartIfIdle, collectGarbage, whenCalm } from "../../../src/system/garbage.ts";
 
 test("unused memory is returned to the system", () => {
@@ -96,4 +97,27 @@ test("an overloaded machine delays a collection, but not for ever", async (t) =>
   mock.restore();
   syncBuiltinESMExports();
   assert.deepEqual(callsByMinute, [0, 0, 0, 1]);
+});
+
+test("one collection follows a burst of work, and none comes during it or without it", async (t) => {
+  const { collectAfterBursts } = await import(`${MODULE}?bursts`);
+  t.mock.timers.enable({ apis: ["setTimeout", "setInterval"] });
+  t.mock.method(process, "cpuUsage", () => ({ user: 0, system: 0 }));
+  const work = { utilization: 0 };
+  t.mock.method(performance, "eventLoopUtilization", () => work);
+  const { mock } = t.mock.method(v8, "getHeapStatistics", () => ({ total_physical_size: 1e7 }));
+  syncBuiltinESMExports();
+
+  let calls = 0;
+  collectAfterBursts(() => (calls += 1));
+  const callsByPhase = [0, 1, 0, 1, 0].map((utilization) => {
+    work.utilization = utilization;
+    for (let second = 0; second < 300; second += 1) t.mock.timers.tick(1000);
+    return calls;
+  });
+
+  t.mock.timers.reset();
+  mock.restore();
+  syncBuiltinESMExports();
+  assert.deepEqual(callsByPhase, [0, 0, 1, 1, 1], "the second burst has not grown the heap");
 });
