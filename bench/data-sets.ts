@@ -6,11 +6,13 @@
  *     node bench/data-sets.ts [--delegations N] [--zones N] [--rounds N] [--seconds S] [--prepare]
  *
  * Starts take longer than the loads, so all servers of a data set are started once and then take turns.
+ * The turns are many and short, because the speed of a virtual machine changes within seconds.
  * `--prepare` only writes the zone files.
  */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { compareRounds, intervalText } from "./compare/ratio.ts";
 import { untilIdle } from "./idle.ts";
 import { inFolder, interleave, logLine, storeResults } from "./kit.ts";
 import { buildLoad, type ClosedLoad, runLoad } from "./load/load.ts";
@@ -28,8 +30,8 @@ const { values } = parseArgs({
   options: {
     delegations: { type: "string", default: "100000" },
     zones: { type: "string", default: "10000" },
-    rounds: { type: "string", default: "3" },
-    seconds: { type: "string", default: "0.4" },
+    rounds: { type: "string", default: "40" },
+    seconds: { type: "string", default: "0.05" },
     servers: { type: "string", default: "azimuth-native,nsd,knot,gdnsd" },
     prepare: { type: "boolean", default: false },
   },
@@ -126,7 +128,23 @@ async function measure(set: DataSet, servers: readonly PeerServer[], folder: str
   const turns = sides.map((side) => [side.name, () => loads(set, side, questions)]);
   const rounds = await interleave<Figures>(Object.fromEntries(turns), Number(values.rounds));
   await Promise.all(sides.map(({ running }) => running.stop()));
+  logRatios(`${set.name} udp`, rounds);
   return rounds;
+}
+
+/** The rate of the first server to that of each other one, turn by turn. */
+function logRatios(row: string, rounds: Readonly<Record<string, readonly Figures[]>>): void {
+  const listRates = (name: string) => rounds[name]!.flatMap((figures) => figures[row] ?? []);
+  const complete = Object.keys(rounds).filter(
+    (name) => listRates(name).length === Number(values.rounds),
+  );
+  const [first, ...others] = complete;
+
+  for (const name of others) {
+    const pairs = { base: listRates(name), head: listRates(first!) };
+    const ratio = compareRounds({ name, unit: "", isRate: true, ...pairs });
+    logLine(`${row}: ${first} ÷ ${name} ${intervalText(ratio)}`);
+  }
 }
 
 async function measureAll(folder: string): Promise<void> {

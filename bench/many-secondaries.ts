@@ -3,7 +3,7 @@
  * A new secondary fetches many small zones from one NSD in another network namespace, with Linux's
  * default ports. Timed from the start of the process until every zone has been answered. Needs root.
  *
- *   node bench/many-secondaries.ts [zones] [azimuth,knot]        saved in bench/results
+ *   node bench/many-secondaries.ts [zones] [azimuth,knot] [rounds]        saved in bench/results
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -20,6 +20,7 @@ import { compileProgram, openAsker } from "./server.ts";
 
 const ZONES = Number(process.argv[2] ?? 100_000);
 const SERVERS = (process.argv[3] ?? "azimuth,knot").split(",");
+const ROUNDS = Number(process.argv[4] ?? 3);
 /** Set in the process that runs in the namespace of the secondary: the namespace and address of NSD. */
 const PRIMARY = "BENCH_PRIMARY";
 const PORT = 5300;
@@ -118,18 +119,28 @@ ${forEachZone((apex) => `zone:\n  name: ${apex}\n  include-pattern: all\n`)}`;
   const rounds: Record<string, Figures[]> = {};
   try {
     await untilServed(apexes.slice(-1), primary, () => nsd.exitCode !== null);
-    for (const name of SERVERS) {
-      rounds[name] = [await inFolder((own) => measure(name, own, primary))];
-      logLine(`${name}: ${JSON.stringify(rounds[name])}`);
+    for (let i = 0; i < ROUNDS; i += 1) {
+      for (const name of SERVERS) {
+        // Folders stay until the end: ext4 can be slow to create files after many were deleted.
+        const own = join(folder, `${name}-${i}`);
+        mkdirSync(own);
+        const figures = await measure(name, own, primary);
+        rounds[name] = [...(rounds[name] ?? []), figures];
+        logLine(`${name}: ${JSON.stringify(figures)}`);
+      }
     }
   } finally {
     await stopDaemon(nsd);
   }
   const rows = mediansByRow(rounds);
   const labels = { ms: "ms", cpuMs: "CPU ms", connections: "connections" };
-  printRows(`A new secondary of ${ZONES} zones`, labels, rows);
-  const command = `node bench/many-secondaries.ts ${ZONES} ${SERVERS}`;
-  storeResults("many-secondaries", command, { zones: ZONES, rows });
+  printRows(
+    `A new secondary of ${ZONES} zones, medians of ${ROUNDS} interleaved rounds`,
+    labels,
+    rows,
+  );
+  const command = `node bench/many-secondaries.ts ${ZONES} ${SERVERS} ${ROUNDS}`;
+  storeResults("many-secondaries", command, { zones: ZONES, rows, rounds });
 }
 
 const [namespace, address] = process.env[PRIMARY]?.split(" ") ?? [];

@@ -31,7 +31,7 @@ const { values, positionals } = parseArgs({
   },
 });
 const ZONES = Number(positionals[0] ?? 100_000);
-const ROUNDS = Number(positionals[1] ?? 1);
+const ROUNDS = Number(positionals[1] ?? 3);
 /** A server may clean up some seconds after a large start. That counts for its time and its memory. */
 const SETTLE_MS = 7000;
 const SETTLING_ZONES = 10_000;

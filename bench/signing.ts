@@ -4,7 +4,7 @@
  * one after the other and each with all processors. A server is timed from its start to its first signed
  * answer, dnssec-signzone until its file is written. Then both servers get UPDATEs of one new name each.
  *
- *     node bench/signing.ts [records] [azimuth | knotd | dnssec-signzone ...]
+ *     node bench/signing.ts [records] [azimuth | knotd | dnssec-signzone ...] [--rounds N]
  */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -12,6 +12,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { parseArgs } from "node:util";
 import { dynamicZone, KNOT_UPDATE_ACL, UPDATE_SECRET } from "../test/support/dynamic-zone.ts";
 import { findDaemon } from "../test/support/peers.ts";
 import { freePort } from "../test/support/ports.ts";
@@ -21,7 +22,12 @@ import { inFolder, interleave, logLine, median, round, storeResults, tableText }
 import { compileProgram, type Server, startAzimuth, startProcess } from "./server.ts";
 import { APEX, hostName, writeZone } from "./zones.ts";
 
-const [records = "50000", ...chosen] = process.argv.slice(2);
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { rounds: { type: "string", default: "3" } },
+});
+const [records = "50000", ...chosen] = positionals;
+const ROUNDS = Number(values.rounds);
 const RECORDS = Number(records);
 const THREADS = availableParallelism();
 const UPDATES = 41;
@@ -146,8 +152,7 @@ function updates(server: Server): () => Promise<number> {
   };
 }
 
-const results = await inFolder(async (folder) => {
-  const program = compileProgram(join(folder, "program"));
+async function measureRound(folder: string, program: string) {
   const [knotd, signzone] = ["knotd", "dnssec-signzone"].map(pathOf);
   const first: Record<string, Signing> = {};
   const servers: Record<string, Server> = {};
@@ -165,28 +170,39 @@ const results = await inFolder(async (folder) => {
   } finally {
     for (const server of Object.values(servers)) await server.stop();
   }
+}
+
+const rounds: Awaited<ReturnType<typeof measureRound>>[] = [];
+await inFolder(async (folder) => {
+  const program = compileProgram(join(folder, "program"));
+  while (rounds.length < ROUNDS) rounds.push(await inFolder((own) => measureRound(own, program)));
 });
-const rows = Object.entries(results.first).map(([name, { wallSecs, cpuSecs, peakMiB }]) => {
-  const times = results.updateMs[name];
-  const updateMs = times === undefined ? null : round(median(times), 1);
+
+const rows = Object.keys(rounds[0]!.first).map((name) => {
+  const findMedian = (key: keyof Signing) => median(rounds.map(({ first }) => first[name]![key]));
+  const times = rounds.flatMap(({ updateMs }) => updateMs[name] ?? []);
   return {
     name,
-    wallSecs: round(wallSecs, 1),
-    cpuSecs: round(cpuSecs, 1),
-    peakMiB: round(peakMiB),
-    updateMs,
+    wallSecs: round(findMedian("wallSecs"), 1),
+    cpuSecs: round(findMedian("cpuSecs"), 1),
+    peakMiB: round(findMedian("peakMiB")),
+    updateMs: times.length === 0 ? null : round(median(times), 1),
   };
 });
 process.stdout.write(
   `${tableText({
-    title: `Signing ${RECORDS} records with ${THREADS} processors, and the median of ${UPDATES} UPDATEs`,
+    title: `Signing ${RECORDS} records with ${THREADS} processors, and ${UPDATES} UPDATEs; medians of ${ROUNDS} rounds`,
     head: ["signer", "seconds", "processor seconds", "peak MiB", "UPDATE until served, ms"],
     rows: rows.map((row) => Object.values(row).map((value) => value ?? "")),
   })}\n`,
 );
-storeResults("signing", `node bench/signing.ts ${[RECORDS, ...chosen].join(" ")}`, {
-  records: RECORDS,
-  threads: THREADS,
-  rows,
-  raw: results,
-});
+storeResults(
+  "signing",
+  `node bench/signing.ts ${[RECORDS, ...chosen].join(" ")} --rounds ${ROUNDS}`,
+  {
+    records: RECORDS,
+    threads: THREADS,
+    rows,
+    rounds,
+  },
+);

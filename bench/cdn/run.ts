@@ -96,10 +96,11 @@ async function start(server: PeerServer, cdn: Cdn, folder: string) {
 
 type Side = Awaited<ReturnType<typeof start>>;
 
-/** Answers per second that dnsperf gets; null without it. */
-async function byDnsperf({ port }: Side, file: string): Promise<number | null> {
-  if (!hasCommand("dnsperf")) return null;
-  const args = ["-s", "127.0.0.1", "-p", `${port}`, "-B", "-d", file, "-l", "3", "-q", "128"];
+const DNSPERF_ROUNDS = Math.min(ROUNDS, 5);
+
+/** Answers per second that dnsperf gets. */
+async function byDnsperf({ port }: Side, file: string): Promise<number> {
+  const args = ["-s", "127.0.0.1", "-p", `${port}`, "-B", "-d", file, "-l", "1", "-q", "128"];
   const { stdout } = await promisify(execFile)("taskset", ["-c", "0", "dnsperf", ...args]);
   return round(Number(/Queries per second: +([\d.]+)/.exec(stdout)?.[1]));
 }
@@ -136,8 +137,10 @@ async function measure(sides: readonly Side[], cdn: Cdn) {
       high: round(high, 3),
     };
   };
-  const byOther = new Map<Side, number | null>();
-  for (const side of sides) byOther.set(side, await byDnsperf(side, cdn.streamFile));
+  const dnsperfTurns = Object.fromEntries(
+    sides.map((one) => [one.server.name, () => byDnsperf(one, cdn.streamFile)]),
+  );
+  const byOther = hasCommand("dnsperf") ? await interleave(dnsperfTurns, DNSPERF_ROUNDS) : null;
   return sides.map((side) => {
     const { name } = side.server;
     const all = [...highest[name]!, ...steady[name]!, ...(overV6[name] ?? [])];
@@ -149,7 +152,7 @@ async function measure(sides: readonly Side[], cdn: Cdn) {
       p50Micros: figure(steady, name, (one) => one.latencyMicros.p50),
       p99Micros: figure(steady, name, (one) => one.latencyMicros.p99),
       memoryMiB: round(memoryOf(side.running.pid).rssKib / 1024),
-      dnsperfRate: byOther.get(side),
+      dnsperfMedian: byOther && median(byOther[name]!),
       lost: all.reduce((sum, { lost }) => sum + lost, 0),
       wrong: all.reduce((sum, { wrong }) => sum + wrong, 0),
     };
@@ -160,7 +163,7 @@ type CdnRows = Awaited<ReturnType<typeof measure>>;
 
 function tableOf(rows: CdnRows): string {
   const keys = ["rate", "rateV6", "cpuMicros", "p50Micros", "p99Micros"] as const;
-  const plain = ["memoryMiB", "dnsperfRate", "lost", "wrong"] as const;
+  const plain = ["memoryMiB", "dnsperfMedian", "lost", "wrong"] as const;
   return tableText({
     title:
       "The queries of a CDN; in brackets, how many times better Azimuth is, with the 95 % interval",

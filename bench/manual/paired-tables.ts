@@ -17,7 +17,7 @@ const CDN_ROWS = {
   cpuMicros: "CPU µs of all threads",
   p50Micros: "median latency, µs",
   p99Micros: "99th percentile, µs",
-  dnsperfRate: "answers per second by dnsperf, one run",
+  dnsperfMedian: "answers per second by dnsperf",
   memoryMiB: "memory, MiB",
   lost: "lost queries",
 } as const;
@@ -36,7 +36,8 @@ export function cdnTable(results: Results): string | null {
     });
     return [label, ...cells];
   });
-  return markdownTable(["", ...Object.values(CDN_SERVERS)], lines);
+  const measured = lines.filter(([, own]) => own !== "–");
+  return markdownTable(["", ...Object.values(CDN_SERVERS)], measured);
 }
 
 /** For the README. */

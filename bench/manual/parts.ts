@@ -61,7 +61,13 @@ export const PARTS = {
     peers: true,
     seconds: 90,
   },
-  signing: { command: "signing.ts", full: "200000", smoke: "200", peers: true, seconds: 80 },
+  signing: {
+    command: "signing.ts",
+    full: "200000",
+    smoke: "200 --rounds 1",
+    peers: true,
+    seconds: 240,
+  },
   forward: { command: "forward.ts", full: "3", smoke: "1", peers: true, seconds: 40 },
   http: {
     command: "http/run.ts --rates 500,1000",
@@ -81,15 +87,15 @@ export const PARTS = {
     smoke: "--delegations 300 --zones 100 --rounds 1 --seconds 0.1",
     peers: true,
     prepares: true,
-    seconds: 90,
+    seconds: 180,
   },
   zones: {
     command: "many-zones.ts",
-    full: "100000 1",
+    full: "100000 3",
     smoke: "20 1",
     peers: true,
     prepares: true,
-    seconds: 160,
+    seconds: 480,
   },
   updates: {
     command: "updates.ts",
@@ -123,9 +129,9 @@ export const PARTS = {
   secondaries: {
     command: "many-secondaries.ts",
     full: "20000",
-    smoke: "20",
+    smoke: "20 azimuth,knot 1",
     peers: true,
-    seconds: 90,
+    seconds: 150,
   },
   xdp: {
     command: "xdp/run.ts --sides bare-xdp,azimuth-xdp,azimuth-xdp-signed,knot-xdp,azimuth,gdnsd",
