@@ -26,12 +26,25 @@ PacketSlot* slot_at(std::span<uint8_t> slab, size_t at) noexcept {
   return slot;
 }
 
+void fetch_ancestors(const Table& table, std::span<Lane> lanes) noexcept {
+  std::array<Lane*, lanes_max> room;
+  size_t count = 0;
+  for (Lane& lane : lanes) {
+    if (fetch_ancestor_shard(table, lane)) room[count++] = &lane;
+  }
+
+  const std::span<Lane*> missed(room.data(), count);
+  for (const Lane* lane : missed) fetch_slot(table, *lane);
+  for (Lane* lane : missed) fetch_node(table, *lane);
+}
+
 void answer_group(Kernel& k, uint32_t count) noexcept {
   const std::span<Lane> lanes(k.lanes.data(), count);
   for (Lane& lane : lanes) accept(k, lane);
   for (Lane& lane : lanes) fetch_shard(k.table, k.root, lane);
   for (const Lane& lane : lanes) fetch_slot(k.table, lane);
   for (Lane& lane : lanes) fetch_node(k.table, lane);
+  fetch_ancestors(k.table, lanes);
   for (const Lane& lane : lanes) fetch_rrset(k.table, lane);
   for (Lane& lane : lanes) answer(k, lane);
 }

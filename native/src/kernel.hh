@@ -264,6 +264,7 @@ struct Lane {
   Ref zone;   // Of the question; set if the verdict is Ok.
   Ref shard;  // Where the name would be, for prefetching alone.
   Ref target;
+  uint32_t hash;  // Of the name, or of the ancestor that is fetched in its place.
   uint32_t mixed;
   Question question;
   NameScratch name;
@@ -468,10 +469,11 @@ Ref find_node(const Table& table, Found& found, const NameScratch& name, uint32_
 Ref find_rrset(const Table& table, Ref node, uint32_t type) noexcept;
 // The next RRsetRef of a node behind `after`, or its first for 0, that has signatures; else 0.
 Ref find_signed(const Table& table, Ref node, Ref after) noexcept;
-// Three steps that bring what a lookup will read nearer; they decide nothing.
+// Steps that bring what a lookup will read nearer; they decide nothing.
 void fetch_shard(const Table& table, Ref root, Lane& lane) noexcept;
 void fetch_slot(const Table& table, const Lane& lane) noexcept;
 void fetch_node(const Table& table, Lane& lane) noexcept;
+bool fetch_ancestor_shard(const Table& table, Lane& lane) noexcept;
 void fetch_rrset(const Table& table, const Lane& lane) noexcept;
 
 // locate.cc

@@ -164,6 +164,14 @@ Lookup lookup_in_zone(const Table& table, const NameScratch& name, uint32_t type
   return walk(table, name, type, found);
 }
 
+// For the suffix of the name that begins with label `label`.
+void fetch_shard_of(const Table& table, Lane& lane, uint32_t label) noexcept {
+  lane.hash = lane.name.hash[label];
+  lane.mixed = mix_hash(lane.hash);
+  lane.shard = shard_of(table, lane.zone, lane.mixed);
+  __builtin_prefetch(table.octets + lane.shard + segment_size);
+}
+
 }  // namespace
 
 // The zone with the longest apex that `name` ends in. DS is data of the parent's side, so a zone
@@ -234,9 +242,18 @@ void fetch_shard(const Table& table, Ref root, Lane& lane) noexcept {
   if (lane.verdict != Verdict::Ok) return;
   lane.zone = find_zone(table, root, lane.name, lane.question.type);
   if (lane.zone == 0) return;
-  lane.mixed = mix_hash(lane.name.hash[0]);
-  lane.shard = shard_of(table, lane.zone, lane.mixed);
-  __builtin_prefetch(table.octets + lane.shard + segment_size);
+  fetch_shard_of(table, lane, 0);
+}
+
+// A name without a node is looked up from the apex down. The first step of that walk is the
+// delegation in a zone of delegations. False if there is no such step.
+bool fetch_ancestor_shard(const Table& table, Lane& lane) noexcept {
+  if (lane.shard == 0 || lane.target != 0) return false;
+  const uint32_t labels = lane.name.label_count - table.segment<Zone>(lane.zone).apex_labels;
+  if (labels < 2) return false;
+
+  fetch_shard_of(table, lane, labels - 1);
+  return true;
 }
 
 void fetch_slot(const Table& table, const Lane& lane) noexcept {
@@ -254,7 +271,7 @@ void fetch_node(const Table& table, Lane& lane) noexcept {
     const auto& slot =
         table.at<Slot>(lane.shard + slots_of_zone + ((lane.mixed + i) & mask) * slot_size);
     if (slot.target == 0) return;
-    if (slot.hash != lane.name.hash[0]) continue;
+    if (slot.hash != lane.hash) continue;
     lane.target = lane.shard + slot.target;
     // Its RRsetRefs and its owner often reach into the next line.
     __builtin_prefetch(table.octets + lane.target);
