@@ -94,8 +94,11 @@ const STATS_INTERVAL_MS = 1000;
 /** Pause before a retry: at least this, at most RETRY_GAP_MAX_MS. */
 export const RETRY_GAP_MIN_MS = 50;
 
-/** The loop's grain: rounds due within it start together, so timers are few. */
-const GRAIN_MS = 10;
+/**
+ * Rounds due within this time start together. A thread that wakes has cold caches, so few large groups cost
+ * less. But the responses of a group wait until all its requests are sent, which adds to their RTT.
+ */
+const GRAIN_MS = 25;
 
 interface State {
   readonly options: ProberOptions;
