@@ -7,7 +7,7 @@
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { inFolder, logLine, storeResults } from "../kit.ts";
+import { inFolder, interleave, logLine, median, storeResults } from "../kit.ts";
 import { STEERED } from "../served.ts";
 import { hasH2load, runH2load } from "./h2load.ts";
 import { cpuMsOfAll, findK6, runStep } from "./k6.ts";
@@ -38,6 +38,7 @@ const { values } = parseArgs({
     /** V8 compiles the code of the API while it runs: the first requests cost twice as much. */
     warmup: { type: "string", default: "20" },
     seconds: { type: "string", default: "10" },
+    rounds: { type: "string", default: "3" },
     /** Of a run of h2load, and of its warm-up. */
     requests: { type: "string", default: "40000" },
     ways: { type: "string", default: Object.keys(WAYS).join(",") },
@@ -47,6 +48,7 @@ const { values } = parseArgs({
 });
 const rates = values.rates.split(",").map(Number);
 const seconds = Number(values.seconds);
+const rounds = Number(values.rounds);
 const requests = Number(values.requests);
 const warmupSecs = Number(values.warmup);
 const ways = values.ways.split(",").filter((way): way is Way => way in WAYS);
@@ -89,6 +91,16 @@ async function askByH2load(target: Target, transport: Transport, folder: string)
   return { ...got, cpuMicros };
 }
 
+/** The median of each figure, but the failures of the worst round. */
+function combineRounds<T extends object>(all: readonly T[]): T {
+  const entries = Object.entries(all[0]!).map(([key, first]) => {
+    if (typeof first !== "number") return [key, first];
+    const figures = all.map((round) => round[key as keyof T] as number);
+    return [key, key === "failed" ? Math.max(...figures) : median(figures)];
+  });
+  return Object.fromEntries(entries);
+}
+
 async function measure(folder: string): Promise<readonly WayResult[]> {
   const k6 = findK6();
   const target = await startTarget(folder, cpu);
@@ -109,14 +121,21 @@ async function measure(folder: string): Promise<readonly WayResult[]> {
       const steps: Step[] = [];
       for (const rate of rates) {
         logLine(`http: ${WAYS[way]}, ${rate} per second`);
-        steps.push(await askByK6(asked, rate, seconds));
+        const got: Step[] = [];
+        while (got.length < rounds) got.push(await askByK6(asked, rate, seconds));
+        steps.push(combineRounds(got));
       }
       const tops: TopRate[] = [];
       for (const transport of hasH2load() ? TRANSPORTS[way] : []) {
         logLine(`http: ${transport} by h2load`);
-        const ours = await askByH2load(target, transport, folder);
-        const bare = await onBare(transport, (one) => askByH2load(one, transport, folder));
-        tops.push({ transport, ours, bare });
+        const ours = () => askByH2load(target, transport, folder);
+        const bare = () => onBare(transport, (one) => askByH2load(one, transport, folder));
+        const got = await interleave({ ours, bare }, rounds);
+        tops.push({
+          transport,
+          ours: combineRounds(got["ours"]!),
+          bare: combineRounds(got["bare"]!),
+        });
       }
       results.push({ way, steps, tops });
     }

@@ -90,7 +90,10 @@ function blocksOf(results: Results): Readonly<Record<string, string>> {
     upgrade: upgradeText(results),
     cdn: cdnTable(results) ?? notMeasured("cdn"),
     xdp: xdpTable(results),
-    http: `${httpRateTable(results)}\n\n${httpLatencyTable(results)}`,
+    http:
+      "http" in results
+        ? `${httpRateTable(results)}\n\n${httpLatencyTable(results)}`
+        : notMeasured("http"),
     sources: sourcesText(results),
   };
 }
@@ -231,5 +234,7 @@ function sourcesText(results: Results): string {
   const servers = Object.entries(versions)
     .filter(([name]) => ["nsd", "knot", "gdnsd"].includes(name))
     .map(([name, version]) => `${SERVER_OF[name]} ${version}`);
+  const missing = PART_NAMES.filter((name) => !(name in results));
+  if (missing.length > 0) lines.push(`- ${notMeasured(missing.join(" "))}`);
   return [...lines, `- ${servers.join(", ")}.`].join("\n");
 }

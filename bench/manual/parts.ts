@@ -72,8 +72,8 @@ export const PARTS = {
   http: {
     command: "http/run.ts --rates 500,1000",
     full: "--seconds 4 --warmup 10",
-    smoke: "--seconds 1 --warmup 1 --requests 128",
-    seconds: 110,
+    smoke: "--seconds 1 --warmup 1 --requests 128 --rounds 1",
+    seconds: 270,
   },
   failover: {
     command: "failover-time.ts --store",
@@ -87,7 +87,7 @@ export const PARTS = {
     smoke: "--delegations 300 --zones 100 --rounds 1 --seconds 0.1",
     peers: true,
     prepares: true,
-    seconds: 180,
+    seconds: 240,
   },
   zones: {
     command: "many-zones.ts",
