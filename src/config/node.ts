@@ -207,10 +207,10 @@ export function decodeNode(
 }
 
 function nodeSigningOf(
-  { signing: { secretFile, variantsMax } }: NodeFields,
+  { signing: { secretFile, ...limits } }: NodeFields,
   resolvePath: (path: string) => string,
 ): NodeSigning {
-  return { secretFile: secretFile === undefined ? "" : resolvePath(secretFile), variantsMax };
+  return { secretFile: secretFile === undefined ? "" : resolvePath(secretFile), ...limits };
 }
 
 function limitsOf(

@@ -4,14 +4,14 @@
  * there, and `state.json`, a copy of the zone's row of the store.
  *
  * Invariants
- *   F1  A key file is never overwritten or deleted.
+ *   F1  A key file is never overwritten. Only `deleteRetiredKeys` deletes any.
  *   F2  When `writeKey` resolves, the key survives a power failure.
  *   F3  No fault has a part of a key.
  *
  * Writes do not block the thread. Only one may run at a time for a zone.
  */
 import { hash } from "node:crypto";
-import { readdirSync } from "node:fs";
+import { existsSync, readdirSync, rmSync } from "node:fs";
 import { rename } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { type Fault, type FaultKey, fault } from "../base/faults.ts";
@@ -146,6 +146,16 @@ export async function retireKey(stateFolder: string, apex: string, id: string): 
   if (typeof octets === "string" || typeof privateKeyIn(textOf(octets), id) === "string") return;
   makeFolder(join(folder, RETIRED), 0o700);
   await rename(file, join(folder, RETIRED, `${id}.pem`));
+}
+
+/** Deletes the folder of a zone. False, and nothing is deleted, if it has more than retired keys and the state. */
+export function deleteRetiredKeys(stateFolder: string, apex: string): boolean {
+  const folder = zoneFolder(stateFolder, apex);
+  if (!existsSync(folder)) return true;
+  if (readdirSync(folder).some((name) => name !== RETIRED && name !== STATE_COPY)) return false;
+
+  rmSync(folder, { recursive: true });
+  return true;
 }
 
 export function readStateCopy(stateFolder: string, apex: string): Uint8Array | null {

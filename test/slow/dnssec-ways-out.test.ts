@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { rmSync } from "node:fs";
+import { readdirSync, rmSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { until } from "../support/daemon.ts";
@@ -193,4 +193,31 @@ test("a parent that was silent is soon asked again", async (t) => {
     between.send(packet, port === parentPort ? askers.get(id) : parentPort, "127.0.0.1");
   });
   await becomes(own, "a.test", "bogus");
+});
+
+test("with keepRemovedDays a removed zone loses its keys, and others keep theirs", async (t) => {
+  const node = { signing: { keepRemovedDays: 1 / 86_400 } };
+  const zones = { test: { file: "parent" } };
+  const own = await startSigning(t, { node, zones }, { parent: quickZone(1) });
+  const addSigned = async (zone: string) => {
+    const settings = { dnssec: "own" };
+    await own.server.api("/api/v1/zones", "POST", { zone, text: quickZone(1), settings });
+    await own.reaches(zone, "awaiting-ds");
+    return own.keys(zone);
+  };
+  const [former] = await Promise.all(["gone.test", "kept.test"].map(addSigned));
+
+  await own.server.api("/api/v1/zones/gone.test", "DELETE");
+  await until(
+    "its files are gone",
+    () => `${readdirSync(own.site.path("state/dnssec"))}` === "kept.test",
+  );
+  await until(
+    "its row is gone",
+    async () => (await runVerb(own.site, "dnssec", "forget", "gone.test")).code === 1,
+  );
+
+  assert.notDeepEqual(await addSigned("gone.test"), former);
+  await own.secure("gone.test");
+  await own.secure("kept.test");
 });

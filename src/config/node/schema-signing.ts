@@ -14,5 +14,14 @@ export const nodeSigningFields = z
       max: 100_000_000,
       doc: "Maximum number of signatures for the steered answers of all zones together, for one key. A change that needs more is refused.",
     }).default(NODE_SIGNING_DEFAULT.variantsMax),
+    keepRemovedDays: z
+      .number()
+      .positive()
+      .max(36_500)
+      .meta({
+        description:
+          "Days after which the private keys of a removed zone are deleted for good. Without it, they are kept.",
+      })
+      .optional(),
   })
   .meta({ description: "DNSSEC signing on this server." });

@@ -14,6 +14,7 @@ export interface NodeSigning {
   /** Absolute path, or "". */
   readonly secretFile: string;
   readonly variantsMax: number;
+  readonly keepRemovedDays?: number | undefined;
 }
 
 export const NODE_SIGNING_DEFAULT: NodeSigning = { secretFile: "", variantsMax: 1_000_000 };

@@ -49,7 +49,8 @@ export function openKeyBook(host: BookHost, hasZone: (apex: string) => boolean):
   const put = (apex: string, state: KeyState | Fault | null, version: number): void => {
     if (state === null) states.delete(apex);
     else states.set(apex, state);
-    versions.set(apex, version);
+    if (state === null) versions.delete(apex);
+    else versions.set(apex, version);
     unserved.check(apex, version);
   };
   const readAll = (): string[] => {

@@ -26,6 +26,7 @@ import { keyRowWrite, readKeyRow, unreadableKeyState } from "../../store/key-row
 import type { KeyImport } from "./import/adopt.ts";
 import { OTHER_ZONES_SCOPE, openKeyBook } from "./key-book.ts";
 import type { Keyring } from "./keyring.ts";
+import { RemovedKeys } from "./removed-keys.ts";
 import type { Clock, Confirmation, Outcome, Shared } from "./stepping/context.ts";
 import type { Runner } from "./stepping/runner.ts";
 
@@ -76,6 +77,7 @@ export function createStepper(host: Host, keyring: Keyring, clock: Clock): Stepp
     if (isSerialAhead(s, apex, state)) void load().then((it) => it.raiseSerial(apex, state.step));
   });
   keyring.onChange(wake);
+  const removedKeys = new RemovedKeys(s, async (apex) => (await load()).forget(apex, false));
   /** Zones whose obstacle may be that, among possibly thousands with others. */
   const unsaved = new Set<string>();
   s.listeners.push((apexes) => {
@@ -111,6 +113,7 @@ export function createStepper(host: Host, keyring: Keyring, clock: Clock): Stepp
       const concerned = put.filter(({ apex, dnssec }) => dnssec !== undefined || isKnown(apex));
       const apexes = [...removed.filter(isKnown), ...concerned.map(apexOf)];
       for (const apex of apexes) book.check(apex);
+      for (const { apex } of concerned) removedKeys.endAbsence(apex);
       wake(apexes);
     },
     onStore(changes) {
@@ -120,7 +123,10 @@ export function createStepper(host: Host, keyring: Keyring, clock: Clock): Stepp
       if (changes?.some(({ scope }) => scope === OTHER_ZONES_SCOPE) ?? true) runner?.onRoster();
       wake(apexes);
     },
-    tick: () => wake(alarms.ringing()),
+    tick() {
+      wake(alarms.ringing());
+      void removedKeys.sweepIfDue();
+    },
     storeLags: book.lags,
     reportPart: () => ({
       signing: keyring.isSigner() ? "signer" : "receiver",

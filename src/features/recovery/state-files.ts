@@ -21,7 +21,7 @@ const COPIED = [
 /** The server makes these again. Beside restored data they would be wrong. */
 const DERIVED = [
   /^(journal|table\.azimuth|zones\.known|steering\.last|configuration\.last(-base)?)$/,
-  /^(health|produced|resources|serials|signing|steering|troubles)\.json$/,
+  /^(health|produced|removed-zones|resources|serials|signing|steering|troubles)\.json$/,
 ];
 
 /** A restore puts what it replaces into a folder of the state folder whose name begins with this. */

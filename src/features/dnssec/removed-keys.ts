@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Deletes the keys of zones that were removed more than `node.signing.keepRemovedDays` ago. One sweep retires
+ * them, as `azimuth dnssec forget` does, and the next one deletes files and rows.
+ *
+ * Invariants
+ *   only-by-order  Without the option nothing is deleted: no undo or rollback can bring a private key back.
+ *   doubt-keeps    Each signer counts from when it first missed the zone. It starts again after a restore,
+ *                  and if the row has changed, since the zone may have been back meanwhile.
+ */
+import { reasonOf } from "../../base/reason.ts";
+import { signingOf } from "../../config/node/section.ts";
+import { deleteRetiredKeys } from "../../keys/key-folder.ts";
+import { isKeyState } from "../../sign/key-state.ts";
+import { parseRows, stateFile } from "../../state/state-file.ts";
+import { keyRowWrite } from "../../store/key-rows.ts";
+import { OWN_DS_SCOPE } from "../../store/own-ds-rows.ts";
+import { putText } from "../../store/transaction.ts";
+import { baseOf, type Outcome, type Shared, submit } from "./stepping/context.ts";
+
+interface Absence {
+  readonly apex: string;
+  readonly sinceSecs: number;
+  /** Of the row of its keys. */
+  readonly version: number;
+}
+
+const absencesFile = stateFile("removed-zones.json", {
+  sizeMax: 256 * 1024 * 1024,
+  parse: (document) =>
+    parseRows(document, "zones", ({ apex, sinceSecs, version }) =>
+      typeof apex === "string" && typeof sinceSecs === "number" && typeof version === "number"
+        ? ([apex, { apex, sinceSecs, version }] as const)
+        : null,
+    ),
+});
+
+const SWEEP_SECS = 60;
+
+export class RemovedKeys {
+  readonly #shared: Shared;
+  readonly #retire: (apex: string) => Promise<Outcome>;
+  readonly #absences: Map<string, Absence>;
+  #isUnsaved = false;
+  /** By `host.now`; infinite during a sweep. */
+  #sweptAt: number;
+
+  constructor(shared: Shared, retire: (apex: string) => Promise<Outcome>) {
+    this.#shared = shared;
+    this.#retire = retire;
+    this.#absences = new Map(absencesFile.read(shared.host.stateFolder).value);
+    this.#sweptAt = shared.host.now();
+  }
+
+  endAbsence(apex: string): void {
+    if (this.#absences.delete(apex)) this.#isUnsaved = true;
+  }
+
+  /** Never rejects. */
+  async sweepIfDue(): Promise<void> {
+    const { host } = this.#shared;
+    const { keepRemovedDays = Infinity } = signingOf(host.configuration.state.loaded.node);
+    const keepSecs = keepRemovedDays * 86_400;
+    if (host.now() - this.#sweptAt < Math.min(keepSecs, SWEEP_SECS) * 1000) return;
+
+    this.#sweptAt = Infinity;
+    try {
+      if (keepSecs === Infinity) for (const apex of this.#absences.keys()) this.endAbsence(apex);
+      else await this.#sweep(keepSecs);
+      this.#save();
+    } catch (error) {
+      host.log.warn({ reason: reasonOf(error) }, "the keys of removed zones cannot be deleted");
+    }
+    this.#sweptAt = host.now();
+  }
+
+  #save(): void {
+    if (!this.#isUnsaved || this.#shared.isClosed) return;
+    absencesFile.write(this.#shared.host.stateFolder, { zones: [...this.#absences.values()] });
+    this.#isUnsaved = false;
+  }
+
+  #canSweep(): boolean {
+    const { host, book, clock, keyring, isClosed } = this.#shared;
+    if (isClosed || !keyring.isSigner() || !clock.isTrusted()) return false;
+    return book.trouble() === null && host.store.trouble() === "" && !host.joining.isHolding();
+  }
+
+  async #sweep(keepSecs: number): Promise<void> {
+    const { book, clock, zoneOf } = this.#shared;
+    if (!this.#canSweep()) return;
+
+    for (const [apex, state] of book.states) {
+      if (zoneOf(apex) !== undefined || !isKeyState(state)) continue;
+      const [known, version] = [this.#absences.get(apex), book.versionOf(apex)];
+      if (known !== undefined && (known.version === version || state.phase === "off")) continue;
+      this.#absences.set(apex, { apex, version, sinceSecs: clock.nowSecs() });
+      this.#isUnsaved = true;
+    }
+
+    for (const { apex, sinceSecs } of this.#absences.values()) {
+      if (zoneOf(apex) !== undefined) this.endAbsence(apex);
+      else if (clock.nowSecs() - sinceSecs > keepSecs && this.#canSweep()) await this.#expire(apex);
+    }
+  }
+
+  async #expire(apex: string): Promise<void> {
+    const { host, book } = this.#shared;
+    // There is none if another signer was first.
+    const state = book.states.get(apex);
+    if (state !== undefined && !isKeyState(state)) return;
+    if (state !== undefined && state.phase !== "off") return void (await this.#retire(apex));
+
+    const isDeleted = deleteRetiredKeys(host.stateFolder, apex);
+    if (state !== undefined) {
+      const writes = [keyRowWrite(apex, null), putText(OWN_DS_SCOPE, apex, null)];
+      if (!isDeleted || !(await submit(host, baseOf(host), writes))) return;
+    }
+
+    this.endAbsence(apex);
+    if (isDeleted) host.log.info({ zone: apex }, "the keys of a removed zone are deleted");
+    else host.log.warn({ zone: apex }, "key files of a removed zone were never retired, and stay");
+  }
+}
