@@ -2,7 +2,7 @@
 /**
  * Memory of the server of the tutorial: a voter with a signed zone, and a probed name on the built-in map.
  *
- *   node bench/memory.ts [--changes 100000] [--limit 256] [--single] [--tree CHECKOUT] [--store]
+ *   node bench/memory.ts [--changes 100000] [--limit 256] [--rest SECONDS] [--single] [--tree CHECKOUT] [--store]
  *
  * `--changes` goes on with mixed changes. `--limit` shows the server a cgroup of so many MiB, in a mount
  * namespace. Nothing enforces it: compare it with the peak of private memory, which the system cannot reclaim.
@@ -25,6 +25,7 @@ import { clientOf } from "./writers.ts";
 const { values } = parseArgs({
   options: {
     changes: { type: "string", default: "0" },
+    rest: { type: "string", default: "50" },
     limit: { type: "string" },
     single: { type: "boolean" },
     tree: { type: "string" },
@@ -33,7 +34,7 @@ const { values } = parseArgs({
 });
 
 /** By then the threads of a job have ended, and their memory is returned. */
-const REST_MS = 50_000;
+const REST_MS = Number(values.rest) * 1000;
 const SAMPLE_MS = 20;
 
 /** For both versions of cgroups. */
@@ -121,8 +122,8 @@ async function measureServer(folder: string) {
 }
 
 const table = {
-  title: "Memory, MiB",
-  head: ["after", "at rest", "peak", "private at rest", "private peak", "CPU ms"],
+  title: "MiB after",
+  head: ["", "at rest", "peak", "private at rest", "private peak", "CPU ms"],
   rows: await inFolder(measureServer),
 };
 process.stdout.write(tableText(table));

@@ -84,6 +84,7 @@ function blocksOf(results: Results): Readonly<Record<string, string>> {
     "signed-steering": signedSteeringTable(results) ?? notMeasured("signed-steering"),
     signing: signingTable(results) ?? notMeasured("signing"),
     store: ownTables(results, "store"),
+    memory: ownTables(results, "memory"),
     threads: ownTables(results, "threads"),
     failover: failoverTable(results),
     load: loadTable(results),

@@ -105,6 +105,12 @@ export const PARTS = {
     seconds: 30,
   },
   store: { command: "changes.ts single cluster --store", full: "", smoke: "--smoke", seconds: 90 },
+  memory: {
+    command: "memory.ts --store",
+    full: "--changes 100000",
+    smoke: "--rest 0",
+    seconds: 900,
+  },
   "transfer-out": {
     command: "axfr.ts",
     full: "1000000 11",
