@@ -35,6 +35,7 @@ export interface AzimuthOptions {
   readonly api?: string;
   /** More lines of the section `node`, such as `kernel: ts`. */
   readonly nodeLines?: readonly string[];
+  readonly logLevel?: "error";
   /** Flags for Node, such as --cpu-prof. */
   readonly nodeFlags?: readonly string[];
   /** How long the first answer may take. Milliseconds. */
@@ -54,7 +55,7 @@ export async function startAzimuth(options: AzimuthOptions): Promise<Server> {
   workers: 1
   state: ./state
   api: ${options.api ?? "off"}
-  log: { level: warn }
+  log: { level: ${options.logLevel ?? "warn"} }
 ${(options.nodeLines ?? []).map((line) => `  ${line}\n`).join("")}${options.resources}`,
   );
   const program = options.program ?? join(ROOT, "bin/azimuth.mjs");

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * `node bench/large-cdn/run.ts`: what the control plane costs with hundreds of POPs and thousands of policies.
+ *
+ *   --forms equal,varied  --sizes tenth,full,tenfold  --rounds 3  --changes 5
+ *   --sides azimuth,gdnsd,base  --base FOLDER   `base` is another checkout
+ *   --loads  machines report their load      --only PATTERN  of the requests
+ *   --profile FOLDER  for V8's profiles      --print  saves no results
+ */
+import { join, resolve } from "node:path";
+import { parseArgs } from "node:util";
+import {
+  environment,
+  inFolder,
+  interleave,
+  logLine,
+  median,
+  round,
+  storeResults,
+  tableText,
+} from "../kit.ts";
+import { compileProgram } from "../server.ts";
+import { type Figures, measureRound, type Options } from "./measure.ts";
+import { SIZES } from "./site.ts";
+
+const { values } = parseArgs({
+  options: {
+    forms: { type: "string", default: "equal,varied" },
+    sizes: { type: "string", default: "tenth,full" },
+    sides: { type: "string", default: "azimuth,gdnsd" },
+    base: { type: "string", default: "." },
+    rounds: { type: "string", default: "3" },
+    changes: { type: "string", default: "5" },
+    only: { type: "string", default: "" },
+    loads: { type: "boolean", default: false },
+    profile: { type: "string" },
+    print: { type: "boolean", default: false },
+  },
+});
+
+async function compareSides(
+  programs: ReadonlyMap<string, string | null>,
+  title: string,
+  options: Options,
+) {
+  const sides: Record<string, () => Promise<Figures>> = {};
+  for (const [side, program] of programs) {
+    // gdnsd does not sign.
+    if (program === null && options.form === "varied") continue;
+    sides[side] = () => {
+      logLine(`${title}: ${side}`);
+      return measureRound(program, options);
+    };
+  }
+
+  const results = await interleave(sides, Number(values.rounds));
+  const columns = Object.values(results);
+  const rows = [...new Set(columns.flat().flatMap(Object.keys))].map((label) => [
+    label,
+    ...columns.map((rounds) =>
+      label in rounds[0]! ? round(median(rounds.map((figures) => figures[label]!)), 1) : "",
+    ),
+  ]);
+  process.stdout.write(`${tableText({ title, head: ["", ...Object.keys(results)], rows })}\n`);
+  return results;
+}
+
+await inFolder(async (folder) => {
+  const facts = environment();
+  const programs = new Map<string, string | null>();
+  for (const side of values.sides.split(",")) {
+    const tree = side === "base" ? resolve(values.base) : undefined;
+    programs.set(side, side === "gdnsd" ? null : compileProgram(join(folder, side), tree));
+  }
+
+  const results: Record<string, unknown> = {};
+  for (const form of values.forms.split(",") as Options["form"][]) {
+    for (const size of values.sizes.split(",") as (keyof typeof SIZES)[]) {
+      results[`${form} ${size}`] = await compareSides(programs, `${form} ${size}`, {
+        form,
+        ...SIZES[size],
+        hasLoads: values.loads,
+        changes: Number(values.changes),
+        only: new RegExp(values.only),
+        nodeFlags: values.profile
+          ? ["--cpu-prof", `--cpu-prof-dir=${resolve(values.profile)}`]
+          : [],
+      });
+    }
+  }
+  const command = ["node bench/large-cdn/run.ts", ...process.argv.slice(2)].join(" ");
+  if (!values.print) storeResults("large-cdn", command, results, facts);
+});
