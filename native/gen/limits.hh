@@ -99,10 +99,10 @@ constexpr uint32_t ramp_steps = 16u;
 constexpr uint32_t plan_part_all = 127u;
 // Bits of a row's number in an entry of a plan.
 constexpr uint32_t plan_row_bits = 22u;
-// Rows of plan memory: the plans and groups of two configurations, since the new ones are written before the old ones are given up.
+// Rows of plan memory: the plans and groups of three configurations: the one in force, the next one, and one that is being saved.
 constexpr uint32_t plan_rows_max = 4194304u;
-// Policies times regions of one configuration.
-constexpr uint32_t policy_regions_max = 1048576u;
+// Policies times regions of one configuration. Equal policies count once.
+constexpr uint32_t policy_regions_max = 1310720u;
 // Regions of one map: a leaf names its region with 16 bits.
 constexpr uint32_t regions_max = 65535u;
 // Endpoints of one configuration.
@@ -111,8 +111,10 @@ constexpr uint32_t endpoints_max = 65535u;
 constexpr uint32_t map_search_steps_max = 28u;
 // Readers of the table in one process.
 constexpr uint32_t workers_max = 64u;
-// Words for answers by policy and POP, behind the counters of each reader: two configurations of 250 policies and 500 POPs.
-constexpr uint32_t tallies_max = 262144u;
+// Words for answers by policy and POP, behind the counters of each reader: two configurations of 2,600 policies and 200 POPs.
+constexpr uint32_t tallies_max = 1048576u;
+// Bits of the tally of a plan that number its counter word. The others are its stride.
+constexpr uint32_t tally_word_bits = 21u;
 // Words for answers by zone, between the two: the first is that of all zones without one of their own. A power of two.
 constexpr uint32_t zone_tallies_max = 1024u;
 // Above the word of every epoch. Marks a reader that is asleep: it holds nothing back.

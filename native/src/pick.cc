@@ -212,9 +212,11 @@ bool is_bundled(const Kernel& k, const Policy& policy, uint32_t type) noexcept {
 // Counts the answer for its policy and the POP of its first endpoint.
 void count_pop(Kernel& k) noexcept {
   const uint32_t tally = k.plans.word(k.picked.plan_at + offsetof(Plan, tally) / 4);
-  const size_t at = size_t{tally} + k.table.at<Endpoint>(k.picked.endpoints[0]).pop;
+  const uint32_t word = tally & ((1u << tally_word_bits) - 1);
+  const size_t own = word + size_t{tally >> tally_word_bits} * k.picked.policy;
+  const size_t at = own + k.table.at<Endpoint>(k.picked.endpoints[0]).pop;
   // In a saved table it may be from a process with fewer counters.
-  if (tally >= policy_tallies_at && at < k.counters.size()) k.counters[at] += 1;
+  if (word >= policy_tallies_at && at < k.counters.size()) k.counters[at] += 1;
 }
 
 // Fills `k.picked` for the steered RRset with zone-local policy number `local`.

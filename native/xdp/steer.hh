@@ -123,8 +123,11 @@ AZIMUTH_INLINE uint32_t write_picked(Lane* lane, uint32_t ttl) {
 // The word that counts answers of this policy and POP; 0 for none.
 AZIMUTH_INLINE uint32_t find_tally(Lane* lane) {
   const uint32_t tally = row_word(lane, offsetof(Plan, tally));
-  const uint32_t word = tally + table_at<Endpoint>(lane->picked[0]).pop;
-  if (tally < policy_tallies_at || word >= policy_tallies_at + tallies_max) return 0;
+  const uint32_t first = tally & ((1u << tally_word_bits) - 1);
+  const uint32_t policy = (lane->policy - policy_ref(lane, 0)) / uint32_t{sizeof(Policy)};
+  const uint32_t own = first + (tally >> tally_word_bits) * policy;
+  const uint32_t word = own + table_at<Endpoint>(lane->picked[0]).pop;
+  if (first < policy_tallies_at || word >= policy_tallies_at + tallies_max) return 0;
   return word - policy_tallies_at + 1;
 }
 

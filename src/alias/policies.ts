@@ -12,6 +12,7 @@ import { HIDDEN_ID } from "../base/alias-id.ts";
 import { ANSWERS_MAX, ENDPOINTS_MAX, POLICY_REGIONS_MAX } from "../layout/limits.ts";
 import { resourceOf } from "../resource/changes.ts";
 import { policyOfBranch, withBranches } from "../resource/shares.ts";
+import { countPlanRows } from "../resource/twins.ts";
 import type { DesiredState, GeoMap, Policy, Pool, Pop } from "../resource/types.ts";
 import { textDigest } from "../sign/offers.ts";
 import { STAGE_POLICIES_MAX } from "../table/plans.ts";
@@ -58,10 +59,8 @@ export function addAliases(
   );
   const planned = withBranches(state.policies);
   const branches = Map.groupBy(planned, ({ id }) => policyOfBranch(id));
-  let rowsLeft = planned.reduce(
-    (left, { map }) => left - regionCount(map) - 1,
-    POLICY_REGIONS_MAX - given.size,
-  );
+  let rowsLeft =
+    POLICY_REGIONS_MAX - given.size - countPlanRows(planned, ({ map }) => regionCount(map) + 1);
   let branchesLeft = STAGE_POLICIES_MAX - planned.length - given.size;
   const resolved = new Map(given);
   const pools = new Map<string, Pool>();

@@ -69,6 +69,7 @@ import {
   PLAN_FAMILIES,
   PLAN_ROW_BITS,
   SHARES_DEPTH_MAX,
+  TALLY_WORD_BITS,
 } from "../layout/limits.ts";
 import { BRANCH_FAMILIES_SHIFT, BRANCH_POLICY_SHIFT, BRANCH_WEIGHT_MAX } from "../layout/plan.ts";
 import { PLAN_ROW_WORDS } from "../table/plans.ts";
@@ -297,9 +298,11 @@ function keepAnswering(k: Kernel, steering: number, type: number): boolean {
 /** Counts the answer for its policy and the POP of its first endpoint. */
 export function countPop({ plans, table, picked, counters }: Kernel): void {
   const tally = plans[picked.planAt + (PLAN_TALLY >> 2)]!;
-  const at = tally + table.u16[(picked.endpoints[0]! + ENDPOINT_POP) >> 1]!;
+  const word = tally & ((1 << TALLY_WORD_BITS) - 1);
+  const own = word + (tally >>> TALLY_WORD_BITS) * picked.policy;
+  const at = own + table.u16[(picked.endpoints[0]! + ENDPOINT_POP) >> 1]!;
   // In a saved table it may be from a process with fewer counters.
-  if (tally >= POLICY_TALLIES_AT && at < counters.length) counters[at] = counters[at]! + 1;
+  if (word >= POLICY_TALLIES_AT && at < counters.length) counters[at] = counters[at]! + 1;
 }
 
 /** Whether the plan has no group for any type. */

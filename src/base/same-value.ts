@@ -3,6 +3,7 @@
  * Compares two values of plain data, without converting them to JSON. For a hundred thousand rows,
  * the conversion would take most of the time, and leave garbage.
  */
+import { remembered } from "./remembered.ts";
 
 /** Keys named `except` or `also` are passed over, wherever they stand; a key without a value is none. */
 export function sameValue(a: unknown, b: unknown, except?: string, also?: string): boolean {
@@ -23,4 +24,13 @@ export function sameValue(a: unknown, b: unknown, except?: string, also?: string
     if (right[key] !== undefined && left[key] === undefined) return false;
   }
   return true;
+}
+
+const compareOnce = remembered((a: object) => remembered((b: object) => sameValue(a, b)));
+
+/** For lists of large values that never change and are compared often, such as the pools of each policy. */
+export function sameLargeValues(a: readonly object[], b: readonly object[]): boolean {
+  return (
+    a.length === b.length && a.every((value, i) => value === b[i] || compareOnce(value)(b[i]!))
+  );
 }

@@ -12,7 +12,7 @@ export function stagedId(id: string, revision: number): string {
 
 /** The id in the configuration, of `pool~12` and of `pool~12/endpoint` too; others stay as they are. */
 export function plainId(id: string): string {
-  return id.replace(/~\d+(?=\/|$)/g, "");
+  return id.includes(MARK) ? id.replace(/~\d+(?=\/|$)/g, "") : id;
 }
 
 /** Whether it belongs to a staged revision. */

@@ -7,6 +7,7 @@
  */
 
 import { runOf, runStart } from "../base/runs.ts";
+import { type Twins } from "../resource/twins.ts";
 import type { AnswerCounts, SteeringCore } from "./state.ts";
 
 /** What is left of a count after one step. The last minute counts for most. */
@@ -26,6 +27,19 @@ const RISE_MAX = 3;
 const PEAK_MIN = 20;
 /** Standard deviations of a count by which it must have grown. */
 const RISE_SIGMAS = 5;
+
+/** Load sharing knows twins by their owner. */
+export function sumByOwner(
+  answers: ReadonlyMap<string, Float64Array>,
+  twins: Twins,
+): ReadonlyMap<string, Float64Array> {
+  const sums = new Map<string, Float64Array>();
+  for (const [policy, counts] of answers) {
+    const owner = twins.get(policy) ?? policy;
+    sums.set(owner, sums.get(owner)?.map((sum, part) => sum + counts[part]!) ?? counts);
+  }
+  return sums;
+}
 
 /** `answers`: totals of this server. Those of the other servers are added. */
 export function countAnswers(

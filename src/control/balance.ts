@@ -36,10 +36,15 @@ export function balanceOf(
   if (records.length === 0) return null;
   const { planned } = core;
   const before = planned.balance;
-  if (before !== null && isCurrent(core, before, next, records, now)) return before;
+  if (before !== null && isCurrent(core, before, next, listOwners(next, records), now))
+    return before;
   if (before !== null) core.earlierBalance = null;
   const input = inputOf(core, next, records);
   return balanceClients(input, before, now, earlierBalanceOf(core, now), sharedOf(core));
+}
+
+function listOwners({ twins }: Pick<PlannedWith, "twins">, records: readonly PolicyRecord[]) {
+  return records.filter(({ structure }) => !twins.has(structure.policy.id));
 }
 
 /** Whether `balanceOf` would keep this balance for the plans in force. */
@@ -69,7 +74,7 @@ function isCurrent(
   now: number,
 ): boolean {
   const { rowCount } = before;
-  if (isDue(core, before, now)) return false;
+  if (isDue(core, before, now) || records.length !== before.structures.length) return false;
   const isSame = records.every(({ structure }, i) => structure === before.structures[i]);
   if (rowCount > QUICK_ROWS_MAX && isSame) return true;
   return (
@@ -81,9 +86,10 @@ function isCurrent(
 /** Everything that the balance follows from. */
 export function inputOf(
   core: SteeringCore,
-  { endpoints: index, groups, strengths }: PlannedWith,
-  policies: readonly PolicyRecord[],
+  { endpoints: index, groups, strengths, twins }: PlannedWith,
+  records: readonly PolicyRecord[],
 ): BalanceInput {
+  const policies = listOwners({ twins }, records);
   const { loads } = core;
   const { lastFacts: lastLoads, trends } = core.loadTable;
   const latency = (map: string, region: string, pop: string): number | null =>
@@ -95,7 +101,7 @@ export function inputOf(
   const asked: BalanceInput["asked"] = (policy, region) => askedBy(core, policy, region);
   const rise: BalanceInput["rise"] = (policy, region) => riseOf(core, policy, region);
   const demand = { loads, lastLoads, trends, asked, rise };
-  return { policies, index, groups, strengths, latency, probed, scores, ...demand };
+  return { policies, twins, index, groups, strengths, latency, probed, scores, ...demand };
 }
 
 /** Scorers that compare latencies. */
@@ -108,7 +114,6 @@ export function comparedLatencies(
   region: number,
 ): ReadonlyMap<string, { readonly latencyMs: number; readonly latencyBy: string }> {
   const { balance } = core.planned;
-  const place = [...core.policies.keys()].indexOf(policy);
   const record = core.policies.get(policy);
   if (balance === null || record === undefined) return new Map();
   const { scorer, strategy } = record.plans[region]?.by ?? record.structure.policy;
@@ -116,6 +121,8 @@ export function comparedLatencies(
   const { rows } = balance;
   const input = inputOf(core, core.planned, [...core.policies.values()]);
   const loads = siteLoads(input, rows);
+  const owner = core.planned.twins.get(policy) ?? policy;
+  const place = input.policies.findIndex(({ structure }) => structure.policy.id === owner);
   const all = candidatesOf(input, rows, loads, rowAt(input, rows, rows.first[place]! + region));
   const latencies = latenciesOf(all);
   const { name } = record.structure.regions[region]!;

@@ -21,6 +21,7 @@ import { inheritTracks } from "../health/inherit.ts";
 import { planTargets } from "../health/targets.ts";
 import { keepTracks, observeOutcome, type Track } from "../health/track.ts";
 import type { ProbeTarget } from "../health/types.ts";
+import { NO_TWINS } from "../resource/twins.ts";
 import type { DesiredState } from "../resource/types.ts";
 import { indexEndpoints } from "../steer/endpoints.ts";
 import { countAnswers } from "./answers.ts";
@@ -93,6 +94,7 @@ export function createSteeringCore(): SteeringCore {
       strengths: [],
       relief: null,
       balance: null,
+      twins: NO_TWINS,
       overloadedSince: null,
     },
     prepared: null,
@@ -345,9 +347,7 @@ function planSaved(core: SteeringCore, now: number): ReturnType<typeof replan> |
   core.planned = planned;
   return {
     groups: planned.strengths.map(({ shares }, group) => ({ group, shares })),
-    rows: [...policies].flatMap(([policy, { rows }]) =>
-      rows.map((content, region) => ({ policy, region, content })),
-    ),
+    rows: [...policies].map(([policy, { rows }]) => ({ policy, regions: [...rows.keys()], rows })),
     notes: [],
   };
 }

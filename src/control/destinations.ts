@@ -211,6 +211,7 @@ export function rowsInForce(
   if (structure.branches === undefined) return rows;
   const ids = [...structure.branches.keys()];
   const inner = new Map(ids.map((id) => [id, rowsInForce(policies, policies.get(id)!)]));
+  if (ids.every((id) => inner.get(id) === policies.get(id)!.plans)) return rows;
   return rows.map((row, region) => {
     const branches = row.branches?.map((one) => ({ ...one, plan: inner.get(one.id)![region]! }));
     return branches === undefined ? row : { ...row, branches };

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What health and plans ask for after an event. */
+
 import type { ProbeTarget } from "../health/types.ts";
+import { type Twins } from "../resource/twins.ts";
 import type { Policy } from "../resource/types.ts";
 import type { RegionBranch, RegionEntry } from "../steer/region-plan.ts";
 import type { MemberShare } from "../steer/strength.ts";
@@ -26,11 +28,12 @@ export interface PolicyPlans {
   readonly copyOf?: string;
 }
 
-/** One row whose content changed. */
+/** The rows of one policy whose content changed. */
 export interface RowChange {
   readonly policy: string;
-  readonly region: number;
-  readonly content: RowContent;
+  readonly regions: readonly number[];
+  /** By region, also the unchanged ones. */
+  readonly rows: readonly RowContent[];
 }
 
 /** One group: its members, and their current weights. */
@@ -51,6 +54,7 @@ export interface GroupChange {
 export interface PlansChange {
   readonly groups: readonly GroupContent[];
   readonly policies: readonly PolicyPlans[];
+  readonly twins?: Twins;
 }
 
 /** One line of the log of state transitions. */

@@ -5,6 +5,7 @@
  * A name server without IPv6 knows nothing of any IPv6 address. As `unknown`, such an address would stay in
  * the answers when its machine is dead, and take no part in slow starts and load sharing.
  */
+import { remembered } from "../base/remembered.ts";
 import type { EndpointVerdict } from "../health/verdict.ts";
 import { endpointFlags } from "../layout/table.ts";
 import type { EndpointIndex } from "../steer/endpoints.ts";
@@ -14,12 +15,16 @@ const IPV4 = { key: "v4", flag: endpointFlags.V4 } as const;
 const IPV6 = { key: "v6", flag: endpointFlags.V6 } as const;
 type Family = typeof IPV4 | typeof IPV6;
 
+const areAllProbed = remembered((verdicts: readonly EndpointVerdict[]) =>
+  verdicts.every(({ unprobed }) => unprobed === undefined),
+);
+
 /** `verdicts` by endpoint index; the same list if everything can be probed. */
 export function followOtherFamily(
   { endpoints }: EndpointIndex,
   verdicts: readonly EndpointVerdict[],
 ): readonly EndpointVerdict[] {
-  if (verdicts.every(({ unprobed }) => unprobed === undefined)) return verdicts;
+  if (areAllProbed(verdicts)) return verdicts;
   const members = Map.groupBy(verdicts, (_, i) => endpoints[i]!.parent);
   return verdicts.map((own, i) => {
     if (own.unprobed === undefined) return own;

@@ -27,6 +27,7 @@
  *       an outage, its clients return by the slow start of the policy and not all at once.
  */
 
+import { remembered } from "../base/remembered.ts";
 import { isStagedId, plainId } from "../base/staged-id.ts";
 import { timeText } from "../dns/fields-dnssec.ts";
 import type { EndpointVerdict, ForcedState, Leaving } from "../health/verdict.ts";
@@ -82,20 +83,28 @@ function stateOf(table: ForcedTable, subject: string): ForcedState | undefined {
 }
 
 /** What `drain: true` stands for, by subject. */
-export function configuredDrains({ pops, pools }: DesiredState): readonly ForcedState[] {
-  const drain = (scope: ForcedState["scope"], id: string) => drainOf(scope, id, "configuration");
-  return [
-    ...pops.flatMap((pop) => (pop.drain === true ? [drain("pop", pop.id)] : [])),
-    ...pools.flatMap((pool) => [
-      ...(pool.drain === true ? [drain("pool", pool.id)] : []),
-      ...pool.endpoints.flatMap((one) =>
-        one.drain === true
-          ? [drainOf("endpoint", `${pool.id}/${one.id}`, one.from ? "discovery" : "configuration")]
-          : [],
-      ),
-    ]),
-  ];
-}
+export const configuredDrains = remembered(
+  ({ pops, pools }: DesiredState): readonly ForcedState[] => {
+    const drain = (scope: ForcedState["scope"], id: string) => drainOf(scope, id, "configuration");
+    return [
+      ...pops.flatMap((pop) => (pop.drain === true ? [drain("pop", pop.id)] : [])),
+      ...pools.flatMap((pool) => [
+        ...(pool.drain === true ? [drain("pool", pool.id)] : []),
+        ...pool.endpoints.flatMap((one) =>
+          one.drain === true
+            ? [
+                drainOf(
+                  "endpoint",
+                  `${pool.id}/${one.id}`,
+                  one.from ? "discovery" : "configuration",
+                ),
+              ]
+            : [],
+        ),
+      ]),
+    ];
+  },
+);
 
 function drainOf(
   scope: ForcedState["scope"],
@@ -117,9 +126,10 @@ export function overlayForced(
   clock: ForcedClock | null,
 ): readonly EndpointVerdict[] {
   if (table.size === 0) return judged;
+  const isNamed = findNamed(index, table);
   return judged.map((verdict, i) => {
     const one = index.endpoints[i]!;
-    const forced = forcedFor(table, one);
+    const forced = isNamed[i] ? forcedFor(table, one) : null;
     if (forced === null) return verdict;
     const { phase } = one.endpoint;
     if (phase !== undefined && forced.state === "draining") return inPhase(verdict, forced, phase);
@@ -212,6 +222,7 @@ export function forceVerdicts(
   const table = forcedTable(desired, forcedStates, drains);
   const verdicts = overlayForced(endpoints, judged, table, clock);
   for (const id of returns.keys()) if (!endpoints.at.has(id)) returns.delete(id);
+  if (table.size + returns.size === 0) return verdicts;
   return verdicts.map((verdict, i) => {
     const { id } = endpoints.endpoints[i]!;
     const { forced } = verdict;
@@ -338,4 +349,20 @@ export function noteForced(
     const reason = next === undefined ? why : forcedText(next);
     return [{ subject: "forced", name, from, to: from === to ? `${to}, changed` : to, reason }];
   });
+}
+
+const lastNamed = new WeakMap<
+  EndpointIndex,
+  { readonly subjects: string; readonly isNamed: readonly boolean[] }
+>();
+
+/** By endpoint: whether the table has a state for it. Every tick asks that, as long as anything is drained. */
+function findNamed(index: EndpointIndex, table: ForcedTable): readonly boolean[] {
+  const subjects = Array.from(table, ([subject, { source }]) => `${subject} ${source}`).join();
+  const last = lastNamed.get(index);
+  if (last?.subjects === subjects) return last.isNamed;
+
+  const isNamed = index.endpoints.map((endpoint) => forcedFor(table, endpoint) !== null);
+  lastNamed.set(index, { subjects, isNamed });
+  return isNamed;
 }

@@ -10,6 +10,7 @@
  *   leaving-hands-over  A leaving endpoint needs no new steering. It keeps its clients while nothing else is up
  *       at its POP, and a starting one there has no verdict yet.
  */
+import { remembered } from "../base/remembered.ts";
 import type { EndpointVerdict } from "../health/verdict.ts";
 import { endpointFlags } from "../layout/table.ts";
 import { siteOf } from "./starts.ts";
@@ -41,12 +42,16 @@ export function isHandingOver({ serving, endpoints, verdicts }: SteeringCore): b
     });
 }
 
+const hasLeaving = remembered((verdicts: readonly EndpointVerdict[]) =>
+  verdicts.some(({ phase }) => phase === "leaving"),
+);
+
 /** leaving-hands-over. `verdicts`: with the forced states. */
 export function handOver(
   { endpoints: { endpoints }, judged }: Judged,
   verdicts: readonly EndpointVerdict[],
 ): readonly EndpointVerdict[] {
-  if (!verdicts.some(({ phase }) => phase === "leaving")) return verdicts;
+  if (!hasLeaving(verdicts)) return verdicts;
   const coming = endpoints.filter((_, i) => {
     return verdicts[i]!.phase === "starting" && isAwaited(verdicts[i]!);
   });

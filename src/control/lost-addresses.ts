@@ -8,22 +8,24 @@
  * each location that a row names stands for all clients.
  */
 
-import { sameValue } from "../base/same-value.ts";
+import { getOrCompute } from "../base/remembered.ts";
+import { sameLargeValues } from "../base/same-value.ts";
 import { pointOfPath } from "../geo/regions.ts";
 import type { Region } from "../geo/types.ts";
-import { planTargets } from "../health/targets.ts";
+import { planTargets, type TargetPlan } from "../health/targets.ts";
 import { newTrack } from "../health/track.ts";
 import type { ProbeTarget } from "../health/types.ts";
 import { type ForcedState, type JudgedStatus, judgeEndpoint } from "../health/verdict.ts";
 import { endpointFlags } from "../layout/table.ts";
 import { reachOf } from "../resource/chain.ts";
 import { sampleNames } from "../resource/steered-names.ts";
+import { describeRules } from "../resource/twins.ts";
 import type { DesiredState, Policy, SteeredName } from "../resource/types.ts";
 import { structuresOf } from "../steer/compose.ts";
 import { indexEndpoints } from "../steer/endpoints.ts";
 import { createGroups } from "../steer/groups.ts";
-import { createPlanner } from "../steer/plans.ts";
-import { strengthOf } from "../steer/strength.ts";
+import { createPlanner } from "../steer/planner.ts";
+import { type Strength, strengthOf } from "../steer/strength.ts";
 import { forcedTable, overlayForced } from "./forced.ts";
 import { believedTracks } from "./plan.ts";
 import { service, serviceIn } from "./preview.ts";
@@ -46,14 +48,20 @@ export interface PresentHealth {
   statusOf(target: ProbeTarget): JudgedStatus;
   /** By commands and agents; those of the configuration are in each version. */
   readonly forced: readonly ForcedState[];
+  /** Those in force, which need not be derived again. */
+  readonly targets?: TargetPlan;
 }
 
 export function presentHealth(
-  core: Pick<SteeringCore, "agreed" | "tracks" | "vantages" | "desired" | "forced" | "drains">,
+  core: Pick<
+    SteeringCore,
+    "agreed" | "tracks" | "vantages" | "desired" | "forced" | "drains" | "targets"
+  >,
 ): PresentHealth {
   const tracks = believedTracks(core);
   const forced = [...forcedTable(core.desired, core.forced, core.drains).values()];
   return {
+    targets: core.targets,
     statusOf: ({ key }) => tracks.get(key)?.status ?? "unknown",
     forced: forced.filter(({ source }) => source !== "configuration"),
   };
@@ -116,12 +124,13 @@ function lossesOf<T extends Names>(
   showsLocations = true,
 ): readonly AddressLoss[] {
   const known = new Map<string, readonly AddressLoss[]>();
+  const regionLists: RegionLists = new Map();
   const found = new Map<string, Names & { readonly isEmpty: boolean }>();
   for (const names of groups) {
     for (const type of ADDRESS_TYPES) {
       const [from, to] = sourcesOf(names, type);
       const key = `${type} ${from.key} ${to.key}`;
-      const losses = known.get(key) ?? compare(type, from, to, showsLocations);
+      const losses = known.get(key) ?? compare(type, from, to, showsLocations, regionLists);
       known.set(key, losses);
       for (const { text, isEmpty } of losses) {
         const { owners = [], count = 0 } = found.get(text) ?? {};
@@ -164,21 +173,30 @@ interface Source {
   /** Not all of its endpoints are known yet. */
   readonly isPending?: boolean | undefined;
   /** All that its answers depend on. */
-  inputs(): unknown;
+  inputs(): readonly object[];
   /** One of `service` for each region. */
   levels(regions: readonly Region[]): readonly number[];
 }
+
+/** By locations. The order of POPs is computed once for each list. */
+type RegionLists = Map<string, readonly Region[]>;
 
 function compare(
   type: AddressType,
   from: Source,
   to: Source,
   showsLocations: boolean,
+  regionLists: RegionLists,
 ): readonly AddressLoss[] {
-  if (to.isPending || sameValue(from.inputs(), to.inputs())) return [];
+  if (to.isPending || from === NO_RECORDS) return [];
+  if (from.key === to.key && sameLargeValues(from.inputs(), to.inputs())) return [];
+
   const locations = [...new Set(["default", ...from.locations(), ...to.locations()])];
-  const regions = locations.map(regionAt);
-  const [old, next] = [from.levels(regions), to.levels(regions)];
+  const regions = getOrCompute(regionLists, locations.join(), () => locations.map(regionAt));
+  const next = to.levels(regions);
+  if (next.every((level) => level === service.HEALTHY)) return [];
+
+  const old = from.levels(regions);
   const losing = [...locations.keys()].filter((at) => next[at]! < old[at]!);
   const family = type === "A" ? "IPv4" : "IPv6";
   const left = [
@@ -204,58 +222,73 @@ function regionAt(name: string): Region {
 function createJudge(state: DesiredState, health: PresentHealth) {
   const policies = new Map(state.policies.map((one) => [one.id, one]));
   const pools = new Map(state.pools.map((one) => [one.id, one]));
-  /** The configuration with nothing but what a policy uses. */
-  const partOf = (policy: Policy): DesiredState => {
-    const reach = reachOf(policy, policies);
-    const own = [...reach.pools].map((id) => pools.get(id)!);
-    return { ...state, policies: [...reach.policies], pools: own, zones: [] };
-  };
+  /** Equal policies are compared once, by the id of the first. */
+  const firstIds = new Map<string, string>();
+  const findLevels = createLevelFinder(state, health);
   return (asked: keyof typeof FLAGS, id: Answer): Source => {
-    if (typeof id === "boolean") return plainSource(id);
+    if (typeof id === "boolean") return id ? plainSource(true) : NO_RECORDS;
     // It may come with a change that is only tried.
-    if (!policies.has(id)) return { ...plainSource(false), key: "", isPending: true };
-    const part = (): DesiredState => partOf(policies.get(id)!);
+    if (!policies.has(id)) return { ...NO_RECORDS, key: "", isPending: true };
+    const policy = policies.get(id)!;
+    const reach = () => reachOf(policy, policies);
     return {
-      key: `${asked}:${id}`,
-      isPending: policies.get(id)!.isPending,
-      locations: () => part().policies.flatMap(({ match }) => match.map((row) => row.location)),
+      key: `${asked}:${getOrCompute(firstIds, describeRules(policy), () => id)}`,
+      isPending: policy.isPending,
+      locations: () =>
+        [...reach().policies].flatMap(({ match }) => match.map((row) => row.location)),
       inputs() {
-        const own = part();
-        return [asked, own.policies, own.pools, own.pops, own.probes];
+        const used = reach();
+        return [
+          ...used.policies,
+          ...[...used.pools].map((pool) => pools.get(pool)!),
+          state.pops,
+          state.probes,
+        ];
       },
-      levels: (regions) => levelsOf(part(), regions, FLAGS[asked], health),
+      levels: (regions) => findLevels([...reach().policies], regions, FLAGS[asked]),
     };
   };
 }
+
+const NO_RECORDS = plainSource(false);
 
 function plainSource(hasRecords: boolean): Source {
   return {
     key: String(hasRecords),
     locations: () => [],
-    inputs: () => hasRecords,
+    inputs: () => [],
     levels: (regions) => regions.map(() => (hasRecords ? service.HEALTHY : service.NONE)),
   };
 }
 
-/** How the first policy of `state` serves the regions in one family, after all slow starts. */
-function levelsOf(
-  state: DesiredState,
-  regions: readonly Region[],
-  family: number,
-  { statusOf, forced }: PresentHealth,
-): readonly number[] {
+/** Gives how the first of some policies serves the regions in one family, after all slow starts. */
+function createLevelFinder(state: DesiredState, health: PresentHealth) {
+  let judged: ReturnType<typeof judgeEndpoints> | undefined;
+  let strengths: readonly Strength[] = [];
+
+  return (policies: readonly Policy[], regions: readonly Region[], family: number): number[] => {
+    judged ??= judgeEndpoints(state, health);
+    const { table, verdicts } = judged;
+    const structure = structuresOf(policies, () => regions, table)[0]!;
+    if (strengths.length < table.groups.length)
+      strengths = table.groups.map(
+        (group, i) => strengths[i] ?? strengthOf(group, table.index, verdicts, 0),
+      );
+
+    const planOf = createPlanner(structure, strengths, 0);
+    return regions.map((_, region) => serviceIn(family, structure, planOf(region), strengths));
+  };
+}
+
+function judgeEndpoints(state: DesiredState, { statusOf, forced, targets }: PresentHealth) {
   const index = indexEndpoints(state);
-  const plan = planTargets(state);
+  const plan = planTargets(state, targets);
   const tracks = new Map(
     plan.targets.map((target) => [target.key, { ...newTrack(0), status: statusOf(target) }]),
   );
   const judged = index.endpoints.map(({ id }) => judgeEndpoint(plan.endpoints.get(id)!, tracks));
   const verdicts = overlayForced(index, judged, forcedTable(state, forced), null);
-  const table = createGroups(index);
-  const structure = structuresOf(state.policies, () => regions, table)[0]!;
-  const strengths = table.groups.map((group) => strengthOf(group, index, verdicts, 0));
-  const planOf = createPlanner(structure, strengths, 0);
-  return regions.map((_, region) => serviceIn(family, structure, planOf(region), strengths));
+  return { table: createGroups(index), verdicts };
 }
 
 /** By owner and type: the id of the policy. */

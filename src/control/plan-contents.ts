@@ -13,7 +13,7 @@ import type { GroupContent, PlansChange, PolicyPlans } from "./effect.ts";
 import type { PlannedWith, PlanSet, PolicyRecord } from "./state.ts";
 
 export function plansOf({ planned, policies }: PlanSet): PlansChange {
-  return { groups: groupContents(planned), policies: policyPlans(policies) };
+  return { groups: groupContents(planned), policies: policyPlans(policies), twins: planned.twins };
 }
 
 export function groupContents({

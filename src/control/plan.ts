@@ -5,23 +5,21 @@
  * Level, not edge: each time, everything that may have changed is computed from the present state
  * and compared with the previous result. A lost message costs a tick, never correctness.
  */
+import { remembered } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
 import type { Region } from "../geo/types.ts";
 import { agreeOnTracks, speakersOf, targetList } from "../health/agree.ts";
 import { alignReports, rememberList } from "../health/recent-lists.ts";
-import type { EndpointTargets } from "../health/targets.ts";
 import { expireTrack, periodOf, type Track } from "../health/track.ts";
 import type { HealthStatus } from "../health/types.ts";
-import { type EndpointVerdict, judgeEndpoint, VERDICT_UNPROBED } from "../health/verdict.ts";
-import { planStates } from "../layout/plan.ts";
-import { isBranch } from "../resource/shares.ts";
+import { type EndpointVerdict, VERDICT_UNPROBED } from "../health/verdict.ts";
+import { withBranches } from "../resource/shares.ts";
+import { findTwins } from "../resource/twins.ts";
 import type { Policy } from "../resource/types.ts";
 import { withItsBranches } from "../steer/branches.ts";
 import { structuresOf } from "../steer/compose.ts";
 import { createGroups, type Group } from "../steer/groups.ts";
 import type { PolicyStructure } from "../steer/lines.ts";
-import { createPlanner } from "../steer/plans.ts";
-import type { RegionBranch, RegionPlan } from "../steer/region-plan.ts";
 import { relieve } from "../steer/relief.ts";
 import { type Strength, strengthOf } from "../steer/strength.ts";
 import {
@@ -41,10 +39,12 @@ import { agreeWithFollowed } from "./following.ts";
 import { forcedTable, forceVerdicts } from "./forced.ts";
 import { handOver } from "./handover.ts";
 import { judgePlaces } from "./places.ts";
+import { putRecords } from "./plan-changes.ts";
+import { classifyChange, compareGroups, createRecordUpdater } from "./plan-records.ts";
+import { judgeByProbes } from "./probe-verdicts.ts";
 import { judgeStarts } from "./starts.ts";
 import {
   type Judged,
-  type PlannedWith,
   type PlanSet,
   type PolicyRecord,
   type SteeringCore,
@@ -55,17 +55,28 @@ import { judgeUnreached } from "./unreached.ts";
 /** Lets leases run out and judges every endpoint again; gives notes on those that turned. */
 export function judgeAll(core: SteeringCore, now: number): readonly TransitionNote[] {
   // What a cluster has said holds until it says something else (W1 of following.ts).
-  const expiring = core.following === null ? core.tracks : [];
-  for (const [key, track] of expiring) {
-    const expired: Track = expireTrack(track, now, periodOf(core.probed.get(key)!.probe));
-    if (expired !== track) core.tracks.set(key, expired);
-  }
+  if (core.following === null) expireTracks(core, now);
   const tracks = tracksOfAll(core, now);
   const wanted = judge(core, core, tracks, now);
   if (core.serving === null) return wanted;
   const { at } = core.serving.endpoints;
   const isOther = ({ subject, name }: TransitionNote) => subject === "endpoint" && !at.has(name);
   return [...judge(core.serving, core, tracks, now), ...wanted.filter(isOther)];
+}
+
+const findShortestPeriod = remembered((probed: SteeringCore["probed"]) =>
+  probed
+    .values()
+    .reduce((ms, { probe }) => Math.min(ms, periodOf(probe)), Number.POSITIVE_INFINITY),
+);
+
+function expireTracks({ tracks, probed }: SteeringCore, now: number): void {
+  const shortestMs = findShortestPeriod(probed);
+  tracks.forEach((track, key) => {
+    // Most tracks are recent by any probe, and need no lookup of their own.
+    if (expireTrack(track, now, shortestMs) === track) return;
+    tracks.set(key, expireTrack(track, now, periodOf(probed.get(key)!.probe)));
+  });
 }
 
 /** Whether a target has no outcome yet. */
@@ -137,9 +148,7 @@ function judge(
   now: number,
 ): readonly TransitionNote[] {
   const before = of.verdicts;
-  const common = targetsInOrder(of).map((targets) =>
-    targets === undefined ? VERDICT_UNPROBED : judgeEndpoint(targets, tracks),
-  );
+  const common = judgeByProbes(of, tracks);
   const placed = judgePlaces(of, core.agreed, core.places, common);
   of.byProbes = judgeStarts(of.endpoints, core.starts, placed, now);
   const forced = forcedTable(of.desired, core.forced, of.drains);
@@ -150,7 +159,7 @@ function judge(
   const after = withEnds(of, handOver(of, forceVerdicts(of, core.forced, clock)));
   of.verdicts = after;
   const notes: TransitionNote[] = [];
-  if (before.length !== after.length) return notes;
+  if (before === after || before.length !== after.length) return notes;
   of.endpoints.endpoints.forEach(({ id, endpoint }, i) => {
     if (before[i] === after[i]) return;
     const { lingers = 0 } = before[i]!;
@@ -163,16 +172,6 @@ function judge(
     notes.push({ subject: "endpoint", name: id, from, to, reason: reason || "probes pass" });
   });
   return notes.length === 0 ? notes : [...notes, ...notePops(of, before)];
-}
-
-const ordered = new WeakMap<object, readonly (EndpointTargets | undefined)[]>();
-
-/** By the index of each endpoint. A configuration gets its index and its targets together. */
-function targetsInOrder({ endpoints, targets }: Judged): readonly (EndpointTargets | undefined)[] {
-  const list =
-    ordered.get(targets) ?? endpoints.endpoints.map(({ id }) => targets.endpoints.get(id));
-  ordered.set(targets, list);
-  return list;
 }
 
 /** `up`, `down for EU`. */
@@ -200,6 +199,7 @@ function notePops({ endpoints, verdicts }: Judged, before: Judged["verdicts"]): 
     .filter((i) => endpoints.endpoints[i]!.parent === undefined);
   const places = Map.groupBy(written, (i) => endpoints.endpoints[i]!.pop.id);
   return [...places].flatMap(([name, members]): TransitionNote[] => {
+    if (members.every((i) => verdicts[i] === before[i])) return [];
     const own = members.map((i) => verdicts[i]!);
     const from = popText(members.map((i) => before[i]!));
     const to = popText(own);
@@ -245,63 +245,34 @@ export function planAll(
       : (sharedRelief(core, endpoints) ?? relieve(groups, endpoints, core.loads, null, silent));
   const strengths = groups.map((group) => strengthOf(group, endpoints, verdicts, now, relief));
   const { overloadedSince } = core;
-  const state = { relief, balance: null, overloadedSince };
+  const twins = findTwins(withBranches(desired.policies), ({ map }) => regionsOf(map).length);
+  const state = { relief, balance: null, overloadedSince, twins };
   const planned = { endpoints, verdicts, groups, strengths, ...state };
-  const known = isPlannedAlike(core.planned, planned) ? core.policies : null;
+
+  const changed = compareGroups(core.planned, planned);
+  const update = createRecordUpdater(planned, changed, now);
+  const hasSameGroups = changed !== null && sameValue(core.planned.groups, groups);
   const records = structures.map((structure) => {
-    const before = known?.get(structure.policy.id);
-    if (before !== undefined && isPlanOf(before, structure, now)) return before;
-    return planAnew(structure, planned, now);
+    const before = core.policies.get(structure.policy.id);
+    if (before === undefined || !hasSameRules(before.structure, structure))
+      return update(structure);
+    return update(hasSameGroups ? before.structure : structure, before);
   });
-  const balance = balanceOf(core, planned, records, now);
-  const shared = { ...planned, balance };
-  const policies = new Map(
-    records.map((record) => {
-      const { id } = record.structure.policy;
-      return [id, shareRows(record, shared, now, known?.get(id), false)];
-    }),
-  );
+
+  const shared = { ...planned, balance: balanceOf(core, planned, records, now) };
+  const policies = new Map<string, PolicyRecord>();
+  for (const record of records) {
+    const { structure } = record;
+    const { id } = structure.policy;
+    const owner = policies.get(twins.get(id) ?? "");
+    const kept = core.policies.get(id) === record ? record : undefined;
+    policies.set(id, owner ? { ...owner, structure } : shareRows(record, shared, now, kept, false));
+  }
   return { policies, planned: shared };
 }
 
-/** What plans of all policies depend on is the same: then another TTL makes new plans of one. */
-function isPlannedAlike(a: PlannedWith, b: PlannedWith): boolean {
-  return (
-    a.overloadedSince === b.overloadedSince &&
-    sameValue(a.endpoints.pops, b.endpoints.pops) &&
-    sameValue(a.endpoints.endpoints, b.endpoints.endpoints) &&
-    sameValue(a.groups, b.groups) &&
-    sameValue(a.strengths, b.strengths)
-  );
-}
-
-function isPlanOf(record: PolicyRecord, { policy, regions, named }: PolicyStructure, now: number) {
-  const { structure, nextChangeAt } = record;
-  return (
-    nextChangeAt > now &&
-    structure.regions === regions &&
-    sameValue(structure.policy, policy) &&
-    sameValue(structure.named, named)
-  );
-}
-
-/** The plans of all regions of a policy. */
-function planAnew(
-  structure: PolicyStructure,
-  { strengths, overloadedSince }: PlannedWith,
-  now: number,
-): PolicyRecord {
-  const plan = createPlanner(structure, strengths, now, overloadedSince);
-  const plans = structure.regions.map((_, region) => plan(region));
-  return recordOf(structure, plans);
-}
-
-function recordOf(structure: PolicyStructure, plans: readonly RegionPlan[]): PolicyRecord {
-  const nextChangeAt = plans.reduce(
-    (next, row) => Math.min(next, row.nextChangeAt),
-    Number.POSITIVE_INFINITY,
-  );
-  return { structure, plans, rows: plans, moved: null, nextChangeAt };
+function hasSameRules(a: PolicyStructure, b: PolicyStructure): boolean {
+  return a.regions === b.regions && sameValue(a.policy, b.policy) && sameValue(a.named, b.named);
 }
 
 /** Verdicts by the numbers of the policies in force; an endpoint that is gone keeps its last one. */
@@ -336,10 +307,6 @@ function sameVerdict(a: EndpointVerdict | undefined, b: EndpointVerdict): boolea
   );
 }
 
-/** What is different of a group: anything, or even in which families and ways it lives. */
-const CHANGED = 1;
-const LIVES_OTHERWISE = 2;
-
 /** Brings the strengths up to date, and returns the changes of each group. */
 function restrengthen(
   core: SteeringCore,
@@ -347,24 +314,21 @@ function restrengthen(
 ): { readonly groups: readonly GroupChange[]; readonly changed: Uint8Array } {
   const { endpoints, groups, strengths: before } = core.planned;
   const verdicts = settledVerdicts(core, endpoints, plannedVerdicts(core), now);
-  const turned = verdicts.map((verdict, i) => !sameVerdict(core.planned.verdicts[i], verdict));
+  const hasTurned = (i: number): boolean => !sameVerdict(core.planned.verdicts[i], verdicts[i]!);
   const relief = reliefOf(core, now);
   const isRelieved = (i: number): boolean => relief?.[i] !== core.planned.relief?.[i];
+  const hasSameFacts = verdicts === core.planned.verdicts && relief === core.planned.relief;
   const isDue = (group: Group, strength: Strength): boolean =>
     strength.nextStepAt <= now ||
-    group.endpoints.some((endpoint) => turned[endpoint]! || isRelieved(endpoint));
+    (!hasSameFacts &&
+      group.endpoints.some((endpoint) => hasTurned(endpoint) || isRelieved(endpoint)));
   const changed = new Uint8Array(groups.length);
   const changes: GroupChange[] = [];
   const strengths = groups.map((group, i) => {
     const old = before[i]!;
     if (!isDue(group, old)) return old;
     const next = strengthOf(group, endpoints, verdicts, now, relief);
-    const lives =
-      next.thin === old.thin &&
-      next.partlyDown === old.partlyDown &&
-      next.serves.every((flags, way) => flags === old.serves[way]) &&
-      sameValue(next.absent, old.absent);
-    changed[i] = lives ? CHANGED : CHANGED | LIVES_OTHERWISE;
+    changed[i] = classifyChange(old, next);
     if (!sameShares(old, next)) changes.push({ group: i, shares: next.shares });
     return next;
   });
@@ -408,21 +372,14 @@ export function replan(
   const isOtherwise = overloadedSince !== core.planned.overloadedSince;
   const anything = isOtherwise || changed.some((one) => one !== 0);
   if (!anything && isAtRest(core, now)) return { groups, rows: [], notes: [] };
-  const isDue = ({ considered, gates, nextChangeAt }: RegionPlan): boolean =>
-    isOtherwise ||
-    nextChangeAt <= now ||
-    considered.some((group) => changed[group] !== 0) ||
-    gates.some((group) => (changed[group]! & LIVES_OTHERWISE) !== 0);
+
+  const update = createRecordUpdater(
+    { strengths, overloadedSince },
+    isOtherwise ? null : changed,
+    now,
+  );
   const present = [...core.policies.values()];
-  const records = present.map((record) => {
-    if (!anything && record.nextChangeAt > now) return record;
-    const { structure } = record;
-    const plan = createPlanner(structure, strengths, now, overloadedSince);
-    const plans = record.plans.map((old, region) => (isDue(old) ? plan(region) : old));
-    const isSame = plans.every((one, region) => one === record.plans[region]);
-    const next = recordOf(structure, isSame ? record.plans : plans);
-    return { ...next, rows: record.rows };
-  });
+  const records = present.map((record) => update(record.structure, record));
   const balance = balanceOf(core, core.planned, records, now);
   const isAll = anything || balance !== core.planned.balance;
   core.planned = { ...core.planned, balance, overloadedSince };
@@ -447,98 +404,9 @@ export function retime(
   now: number,
   retimed: readonly Policy[],
 ): ReturnType<typeof replan> {
-  const records = retimed.map((policy) => {
-    const structure = { ...core.policies.get(policy.id)!.structure, policy };
-    return planAnew(structure, core.planned, now);
-  });
+  const update = createRecordUpdater(core.planned, null, now);
+  const records = retimed.map((policy) =>
+    update({ ...core.policies.get(policy.id)!.structure, policy }),
+  );
   return { groups: [], ...putRecords(core, records, now, false) };
-}
-
-/** Puts records with new plans in the place of the old ones. `isTurned`: strengths are others. */
-function putRecords(
-  core: SteeringCore,
-  records: readonly PolicyRecord[],
-  now: number,
-  isTurned: boolean,
-): { readonly rows: readonly RowChange[]; readonly notes: readonly TransitionNote[] } {
-  const changes: RowChange[] = [];
-  const notes: TransitionNote[] = [];
-  core.planned = { ...core.planned, nextChangeAt: undefined };
-  for (const record of records) {
-    const { id } = record.structure.policy;
-    const before = core.policies.get(id)!;
-    const next = shareRows(record, core.planned, now, before, isTurned);
-    if (next === before) continue;
-    let turned = false;
-    next.rows.forEach((content, region) => {
-      const old = before.rows[region]!;
-      if (old === content || sameRow(old, content)) return;
-      changes.push({ policy: id, region, content });
-      turned ||= old.state !== content.state;
-    });
-    if (turned && !isBranch(id)) notes.push(...noteOf(core, id, before.rows, next.rows));
-    core.policies.set(id, next);
-  }
-  return { rows: changes, notes };
-}
-
-/** planStates, the worst last. */
-const BY_SEVERITY: readonly number[] = [
-  planStates.NORMAL,
-  planStates.RECOVERING,
-  planStates.DEGRADED,
-  planStates.ALL_DOWN,
-];
-
-/**
- * A policy is as well as the worst of its regions. An outage turns one region after the other; that
- * is one event for its operator.
- */
-function noteOf(
-  core: SteeringCore,
-  name: string,
-  before: readonly RegionPlan[],
-  after: readonly RegionPlan[],
-): TransitionNote[] {
-  const worstOf = (rows: readonly RegionPlan[]): number =>
-    rows.reduce((worst, { state }) => Math.max(worst, BY_SEVERITY.indexOf(state)), 0);
-  const [old, worst] = [worstOf(before), worstOf(after)];
-  if (old === worst) return [];
-  const [from, to] = [stateText(BY_SEVERITY[old]!), stateText(BY_SEVERITY[worst]!)];
-  const rows = after.filter(({ state }) => state === BY_SEVERITY[worst]);
-  const where = worst === 0 ? "" : `${rows.length} of ${after.length} regions: `;
-  return [{ subject: "policy", name, from, to, reason: where + reasonOf(core, rows[0]!) }];
-}
-
-/** Endpoints that a reason names. */
-const NAMED_MAX = 5;
-
-/** Which endpoints that concern the region are not up, for the log. */
-function reasonOf({ planned }: SteeringCore, { considered }: RegionPlan): string {
-  const { endpoints, verdicts, groups } = planned;
-  const concerned = new Set(considered.flatMap((group) => groups[group]!.endpoints));
-  const parts = [...concerned].flatMap((endpoint) => {
-    const { status, reason } = verdicts[endpoint]!;
-    return status === "up" ? [] : [`${endpoints.endpoints[endpoint]!.id} ${status}: ${reason}`];
-  });
-  if (parts.length === 0) return "all endpoints are up";
-  const more = parts.length - NAMED_MAX;
-  return `${parts.slice(0, NAMED_MAX).join("; ")}${more > 0 ? `; and ${more} more` : ""}`;
-}
-
-function stateText(state: number): string {
-  const found = Object.entries(planStates).find(([, value]) => value === state);
-  return (found?.[0] ?? "?").toLowerCase().replaceAll("_", "-");
-}
-
-function sameRow(a: RegionPlan, b: RegionPlan): boolean {
-  if (a.ttlSecs !== b.ttlSecs || a.state !== b.state || a.by !== b.by) return false;
-  if (a.entries.length !== b.entries.length) return false;
-  const isSame = ({ weight, families }: RegionBranch, i: number): boolean =>
-    weight === b.branches?.[i]?.weight && families === b.branches[i].families;
-  if (a.branches?.every(isSame) === false) return false;
-  return a.entries.every(({ group, families, part }, i) => {
-    const other = b.entries[i]!;
-    return group === other.group && families === other.families && part === other.part;
-  });
 }

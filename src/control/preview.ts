@@ -10,15 +10,19 @@
  * The plans are those after all slow starts, so a returning POP is shown with its final share of
  * clients.
  */
+
 import { isHidden } from "../base/alias-id.ts";
+import { getOrCompute } from "../base/remembered.ts";
+import { sameValue } from "../base/same-value.ts";
 import type { EndpointVerdict, ForcedState } from "../health/verdict.ts";
 import { planStates } from "../layout/plan.ts";
 import { endpointFlags } from "../layout/table.ts";
 import { innerPolicies, reachOf } from "../resource/chain.ts";
 import { isBranch } from "../resource/shares.ts";
+import { describeRules } from "../resource/twins.ts";
 import type { EndpointIndex } from "../steer/endpoints.ts";
 import { only } from "../steer/overlay.ts";
-import { createPlanner } from "../steer/plans.ts";
+import { createPlanners } from "../steer/planner.ts";
 import type { RegionEntry, RegionPlan } from "../steer/region-plan.ts";
 import { type Strength, strengthOf, ways } from "../steer/strength.ts";
 import { type Delays, delayVerdicts } from "./delays.ts";
@@ -75,20 +79,29 @@ export function previewForced(
   const [outBefore, outAfter] = [isOut(core.forced), isOut(forced)];
   const policies = new Map(desired.policies.map((policy) => [policy.id, policy]));
   const inner = innerPolicies(desired);
-  const changes = [...core.policies].flatMap(([policy, record]) =>
-    inner.has(policy) || isBranch(policy) || isHidden(policy)
-      ? []
-      : [compare(core.planned.endpoints, policy, record, before!, after!, now)],
+  const sides = [before!, after!].map((strengths) =>
+    createSide(core.planned.endpoints, strengths, now),
   );
+  const byRules = new Map<string, ReturnType<typeof compare>>();
+  const changes = [...core.policies].flatMap(([policy, { structure }]) => {
+    if (inner.has(policy) || isBranch(policy) || isHidden(policy)) return [];
+    return {
+      policy,
+      ...getOrCompute(byRules, describeRules(structure.policy), () => compare(structure, sides)),
+    };
+  });
+  const outByPools = new Map<string, (readonly string[])[]>();
   return {
-    moves: changes.flatMap(({ moves }) => moves),
+    moves: changes.flatMap(({ policy, moves }) => moves.map((move) => ({ policy, ...move }))),
     lastLiving: [
       ...changes.flatMap(({ losses, policy }) => losses.map((why) => ({ policy, why }))),
       ...desired.policies.flatMap((policy) => {
-        if (isHidden(policy.id)) return [];
-        const { popsOutMax: most = Number.POSITIVE_INFINITY } = policy;
+        const { popsOutMax: most } = policy;
+        if (most === undefined || isHidden(policy.id)) return [];
         const { pools } = reachOf(policy, policies);
-        const [few, many] = [outBefore, outAfter].map((out) => popsOut(endpoints, pools, out));
+        const [few, many] = getOrCompute(outByPools, [...pools].join(), () =>
+          [outBefore, outAfter].map((out) => popsOut(endpoints, pools, out)),
+        );
         if (many!.length <= most || many!.length <= few!.length) return [];
         const why = `${many!.join(", ")} would be out of service together; popsOutMax is ${most}`;
         return [{ policy: policy.id, why, isRule: true } as const];
@@ -137,31 +150,34 @@ const FAMILIES = [
   { flag: endpointFlags.V6, name: "IPv6" },
 ] as const;
 
+type Side = (structure: PolicyRecord["structure"]) => (region: number) => Served;
+
+/** What clients get with these strengths. */
+function createSide(index: EndpointIndex, strengths: readonly Strength[], now: number): Side {
+  const createPlanner = createPlanners(strengths, now);
+  /** A group may have thousands of endpoints, and is the same for thousands of plans. */
+  const byGroups = new Map<string, Served>();
+  const byPlan = new Map<RegionPlan, Served>();
+
+  return (structure) => {
+    const planOf = createPlanner(structure);
+    const describe = (plan: RegionPlan): Served => {
+      const groups = answering(structure, plan).map(
+        ({ group, families }) => `${group}.${families}`,
+      );
+      const key = `${plan.state} ${plan.failed} ${plan.left === undefined} ${groups.join()}`;
+      return getOrCompute(byGroups, key, () => servedBy(structure, plan, strengths, index));
+    };
+    return (region) => getOrCompute(byPlan, planOf(region), describe);
+  };
+}
+
 /** Moves of one policy's regions, and what is left for the clients who lose. */
-function compare(
-  index: EndpointIndex,
-  policy: string,
-  { structure }: PolicyRecord,
-  before: readonly Strength[],
-  after: readonly Strength[],
-  now: number,
-) {
+function compare(structure: PolicyRecord["structure"], sides: readonly Side[]) {
   const moves = new Map<string, Omit<Preview["moves"][number], "policy"> & { regions: string[] }>();
   /** By what is left: regions that lose. */
   const left = new Map<string, number[]>();
-  const sides = [before, after].map((strengths) => {
-    const planOf = createPlanner(structure, strengths, now);
-    /** A group may have thousands of endpoints, and is the same for thousands of regions. */
-    const known = new Map<string, Served>();
-    return (region: number): Served => {
-      const plan = planOf(region);
-      const groups = plan.entries.map(({ group, families }) => `${group}.${families}`);
-      const key = `${plan.state} ${plan.failed} ${plan.left === undefined} ${groups.join()}`;
-      const found = known.get(key) ?? servedBy(structure, plan, strengths, index);
-      known.set(key, found);
-      return found;
-    };
-  });
+  const [servedBefore, servedAfter] = sides.map((side) => side(structure));
   const known = new Map<Served, Map<Served, string[] | null>>();
   /** The regions of the move between these two; null if that is none. */
   const regionsOf = (old: Served, next: Served): string[] | null => {
@@ -173,22 +189,23 @@ function compare(
     return move.regions;
   };
   structure.regions.forEach(({ name }, region) => {
-    const [old, next] = sides.map((servedAt) => servedAt(region));
-    for (const words of lossesOf(old!, next!).map(leftWords)) {
+    const [old, next] = [servedBefore!(region), servedAfter!(region)];
+    if (sameValue(old, next)) return;
+    for (const words of lossesOf(old, next).map(leftWords)) {
       const losing = left.get(words) ?? [];
       left.set(words, losing);
       losing.push(region);
     }
-    const own = known.get(old!) ?? new Map<Served, string[] | null>();
-    known.set(old!, own);
-    if (!own.has(next!)) own.set(next!, regionsOf(old!, next!));
-    own.get(next!)?.push(name);
+    const own = known.get(old) ?? new Map<Served, string[] | null>();
+    known.set(old, own);
+    if (!own.has(next)) own.set(next, regionsOf(old, next));
+    own.get(next)?.push(name);
   });
   const sorted = [...moves.values()].sort((a, b) => b.regions.length - a.regions.length);
   const losses = [...left].map(
     ([words, losing]) => `with this change, ${clientsText(losing, structure)} get ${words}`,
   );
-  return { policy, losses, moves: sorted.map((move) => ({ policy, ...move })) };
+  return { losses, moves: sorted };
 }
 
 /** What the clients of a region get. */

@@ -14,6 +14,7 @@
  * The pickers `all` and `independent` are not compared: only the first endpoint of an answer is
  * counted, and there it does not depend on weights.
  */
+import { getOrCompute } from "../base/remembered.ts";
 import { runStart } from "../base/runs.ts";
 import { sameValue } from "../base/same-value.ts";
 import { planStates } from "../layout/plan.ts";
@@ -79,6 +80,8 @@ export function watchShares(
   const cells = withoutBranches(counted);
   const sharesOf = createExpectedShares(core, pops);
   const { strengths } = core.planned;
+  // Equal policies have the same rows, and equally many runs of regions.
+  const byRows = new Map<Watched["rows"], Watched["wanted"]>();
   for (const policy of watch.keys()) if (!cells.has(policy)) watch.delete(policy);
   cells.forEach((counts, policy) => {
     const record = core.policies.get(policy);
@@ -90,10 +93,14 @@ export function watchShares(
       addAnswers(old, counts);
     } else if (record === undefined || pickersOf(record).some(isUnweighted)) watch.delete(policy);
     else {
-      const wanted = expectedSharesOf(rows, counts.length / pops.length, sharesOf);
+      const wanted = getOrCompute(byRows, rows, () =>
+        expectedSharesOf(rows, counts.length / pops.length, sharesOf),
+      );
       // While plans change, nobody knows which one an answer followed.
       if (isAlike && sameShares(old.wanted, wanted)) addAnswers(old, counts);
-      const sums = isSame ? old : emptySums(pops.length);
+      // With thousands of policies all regions are counted together, and most have nothing to compare.
+      const isComparable = wanted.some((shares) => shares !== null);
+      const sums = isSame && old.given.length > 0 ? old : emptySums(isComparable ? pops.length : 0);
       watch.set(policy, { ...sums, rows, strengths, pops, cells: counts.slice(), wanted });
     }
   });
@@ -199,7 +206,9 @@ function expectedSharesOf(
     const end = runStart(part + 1, rows.length, parts);
     const first = runStart(part, rows.length, parts);
     const shares = sharesOf(rows[first]!);
-    for (let i = first + 1; i < end; i += 1) if (!isEqual(sharesOf(rows[i]!), shares)) return null;
+    for (let i = first + 1; i < end; i += 1) {
+      if (rows[i] !== rows[i - 1] && !isEqual(sharesOf(rows[i]!), shares)) return null;
+    }
     return shares;
   });
 }

@@ -12,6 +12,7 @@ import type { TargetPlan } from "../health/targets.ts";
 import type { Track } from "../health/track.ts";
 import type { PlacedLatencies, ProbeTarget, Vantages } from "../health/types.ts";
 import type { EndpointVerdict, ForcedState, Leaving } from "../health/verdict.ts";
+import { type Twins } from "../resource/twins.ts";
 import type { DesiredState, PlainState } from "../resource/types.ts";
 import type { Balance } from "../steer/balance.ts";
 import type { EndpointIndex } from "../steer/endpoints.ts";
@@ -51,6 +52,7 @@ export interface PlannedWith {
   readonly relief: Uint8Array | null;
   /** How clients are shared by load; null while nobody reports any. */
   readonly balance: Balance | null;
+  readonly twins: Twins;
   /** See SteeringCore. */
   readonly overloadedSince: number | null;
   /** The earliest `nextChangeAt` of all policies; undefined until a tick has looked for it. */

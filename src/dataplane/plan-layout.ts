@@ -4,6 +4,7 @@
 import { type Fault, fault } from "../base/faults.ts";
 import type { GroupContent, PlansChange } from "../control/effect.ts";
 import { isBranch, policyOfBranch } from "../resource/shares.ts";
+import { groupTwins, NO_TWINS } from "../resource/twins.ts";
 import { isFixed } from "../steer/bundles.ts";
 import type { BuiltSteering } from "../table/build-steering.ts";
 import { formGroup, type GroupForm, groupWords, shapeGroup } from "../table/groups.ts";
@@ -65,32 +66,42 @@ interface Allocator {
  */
 export function allocatePlans(
   p: Allocator,
-  { groups, policies }: PlansChange,
+  { groups, policies, twins = NO_TWINS }: PlansChange,
   steering: BuiltSteering | null | undefined,
   adopted?: ReadonlyMap<string, number>,
 ): PlanLayout | Fault {
   const groupRows = groupsFor(p, groups, steering?.endpointSeeds ?? []);
   if (groupRows === null) return fullPlans(`the groups of ${groups.length} pools and POPs`);
+  const ids = policies.map(({ policy }) => policy).sort();
+  const numbers = new Map(ids.map((id, i) => [id, i]));
+  const isTwin = (id: string): boolean => twins.has(id) || groupTwins(twins).has(id);
   const counted = policies
     .map(({ policy: id, rows, copyOf }) => ({
       id,
       regions: rows.length,
       ...(copyOf && { copyOf }),
+      ...(twins.size > 0 && { number: numbers.get(id)!, isTwin: isTwin(id) }),
     }))
     .filter((one) => !isFixed(one));
   const tally = tallyRunFor(p.tallies, counted, [...(steering?.popIndex.keys() ?? [])]);
   const runs = new Map<string, PolicyRows>();
   const layout = { groups: groupRows, policies: runs, tally, isAdopted: adopted !== undefined };
-  const ids = policies.map(({ policy }) => policy).sort();
-  const numbers = new Map(ids.map((id, i) => [id, i]));
   const shared = new Set(ids.filter(isBranch).map(policyOfBranch));
   // Readers of the old table go on with its groups, whose endpoints have other numbers.
   const mayKeep = groupRows === p.layout.groups && !p.layout.isAdopted;
+  // Rows of twins are not kept: other policies may still read them, and may not be twins any more.
+  const users = Map.groupBy(p.layout.policies.values(), ({ row }) => row);
   for (const {
     policy,
     rows,
     rule: { staged, ...itself },
   } of policies) {
+    const ofOwner = runs.get(twins.get(policy) ?? "");
+    // In a table that an earlier release has saved, twins have rows of their own.
+    if (ofOwner !== undefined && (adopted?.get(policy) ?? ofOwner.row) === ofOwner.row) {
+      runs.set(policy, ofOwner);
+      continue;
+    }
     // Rows with shares refer to other rows, and may not become plain ones in place (layout/plan.ts O4).
     const own = shared.has(policyOfBranch(policy)) ? numbers : null;
     const stage = staged && { policy: numbers.get(staged.policy)!, share: staged.share };
@@ -98,6 +109,8 @@ export function allocatePlans(
     const present = mayKeep ? p.layout.policies.get(policy) : undefined;
     const isSame =
       present?.count === rows.length &&
+      users.get(present.row)!.length === 1 &&
+      (present.tallies === tally || rule.tally === 0) &&
       (present.numbers ?? own) === null &&
       JSON.stringify(present.rule) === JSON.stringify(rule);
     if (isSame) {
@@ -123,7 +136,9 @@ export function releasePlans(p: Allocator, layout: PlanLayout): void {
 
 /** The rows that were allocated for it. */
 export function runsOf({ groups, policies, isAdopted }: PlanLayout): readonly RowRun[] {
-  return [groups, ...(isAdopted ? [] : policies.values())].filter(({ count }) => count > 0);
+  return [groups, ...(isAdopted ? [] : new Set(policies.values()))].filter(
+    ({ count }) => count > 0,
+  );
 }
 
 /** The first row of each policy, in the order of the table. */

@@ -4,6 +4,7 @@
  * the failover thread, or the control thread while there is none.
  */
 
+import { getOrCompute } from "../base/remembered.ts";
 import type {
   GroupChange,
   PlansChange,
@@ -13,7 +14,14 @@ import type {
 } from "../control/effect.ts";
 import { answerRule } from "../control/plan-contents.ts";
 import { setGroup } from "../table/groups.ts";
-import { PLAN_ROW_WORDS, type PlanContent, type Plans, setPlan } from "../table/plans.ts";
+import {
+  type EncodedPlan,
+  encodePlan,
+  PLAN_ROW_WORDS,
+  type PlanContent,
+  type Plans,
+  storePlan,
+} from "../table/plans.ts";
 import { type PlanLayout, type PolicyRows, rowsOfGroup } from "./plan-layout.ts";
 import { noteRows, type Unsaved } from "./saved/unsaved.ts";
 import { regionTally } from "./tallies.ts";
@@ -42,12 +50,9 @@ export function putPlans(
   groups.forEach(({ shares }, group) => {
     writeGroup(w, { group, shares });
   });
+  const writeRows = createRowWriter(w);
   for (const { policy, rows } of policies) {
-    if (w.written.get(policy) === rows) continue;
-    const run = layout.policies.get(policy)!;
-    rows.forEach((content, region) => {
-      writeRow(w, run, region, content);
-    });
+    if (w.written.get(policy) !== rows) writeRows(layout.policies.get(policy)!, rows);
     w.written.set(policy, rows);
   }
 }
@@ -56,15 +61,16 @@ export function putPlans(
 export function writePlans(
   w: PlanWriter,
   groups: readonly GroupChange[],
-  rows: readonly RowChange[],
+  changes: readonly RowChange[],
 ): number {
   let words = 0;
   for (const change of groups) words += writeGroup(w, change);
-  for (const { policy, region, content } of rows) {
+  const writeRows = createRowWriter(w);
+  for (const { policy, regions, rows } of changes) {
     const run = w.layout.policies.get(policy);
-    if (run === undefined || region >= run.count) continue;
+    if (run === undefined) continue;
     w.written.delete(policy);
-    words += writeRow(w, run, region, content);
+    words += writeRows(run, rows, regions);
   }
   return words;
 }
@@ -81,19 +87,35 @@ function writeGroup(
   return words;
 }
 
-function writeRow(
-  { plans, layout, unsaved }: PlanWriter,
-  { row, count, rule, tallies, numbers }: PolicyRows,
-  region: number,
-  content: RowContent,
-): number {
-  const tally = regionTally(tallies, rule.tally, region, count);
-  const other =
-    content.by === undefined ? {} : answerRule(content.by, content.branches !== undefined);
-  const placed = inMemory(layout, numbers, content);
-  const words = setPlan(plans, row + region, { ...rule, ...other, tally }, placed);
-  if (words > 0) noteRows(unsaved, row + region, 1);
-  return words;
+/** Many regions and policies have the same plan (src/steer/planner.ts), which is encoded once. Without `regions`, all are written. */
+function createRowWriter({ plans, layout, unsaved }: PlanWriter) {
+  const byRule = new Map<string, Map<RowContent, EncodedPlan>>();
+  const done = new Set<PolicyRows>();
+
+  return (run: PolicyRows, rows: readonly RowContent[], regions?: readonly number[]): number => {
+    // Twins have the same run.
+    if (done.has(run)) return 0;
+    done.add(run);
+
+    const { tally, ...rule } = run.rule;
+    const encoded = getOrCompute(byRule, JSON.stringify(rule), () => new Map());
+    const encode = (content: RowContent): EncodedPlan => {
+      const other = content.by && answerRule(content.by, content.branches !== undefined);
+      return encodePlan({ ...rule, ...other }, inMemory(layout, run.numbers, content));
+    };
+
+    let words = 0;
+    for (let i = 0; i < (regions ?? rows).length; i += 1) {
+      const region = regions?.[i] ?? i;
+      if (region >= run.count) continue;
+      const plan = encoded.get(rows[region]!) ?? getOrCompute(encoded, rows[region]!, encode);
+      const counter = regionTally(run.tallies, tally, region, run.count);
+      const changed = storePlan(plans.words, run.row + region, plan, counter);
+      if (changed > 0) noteRows(unsaved, run.row + region, 1);
+      words += changed;
+    }
+    return words;
+  };
 }
 
 /** The content with the places of its groups in plan memory. */

@@ -20,6 +20,7 @@ import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../layout/gen/control.ts";
 import { sha256 } from "../system/digest.ts";
 import { type ArenaUse, arenaUse, createArena, reclaim } from "../table/arena.ts";
 import type { BuiltSteering } from "../table/build-steering.ts";
+import { hasTwins } from "../table/image.ts";
 import { applyChange, retireAll, type TableChange } from "../table/patch.ts";
 import {
   createPlans,
@@ -61,6 +62,8 @@ export interface Publisher extends PlanWriter {
   /** Rows that a restored directory names, until the first publication replaces them. */
   orphans: readonly RowRun[];
   readonly holds: Set<Hold>;
+  /** Rows that were replaced at an epoch, while a hold still needs them. */
+  heldRows: readonly { readonly run: RowRun; readonly epoch: Epoch }[];
 }
 
 /** Keeps the space of the root that was in force when it was taken (U4). */
@@ -68,6 +71,8 @@ export interface Hold {
   readonly epoch: Epoch;
   /** It ends if a publication lacks room. */
   readonly isWeak: boolean;
+  /** It keeps only these plans: those of a few later configurations could fill their memory. */
+  readonly rows: Pick<Publisher, "layout" | "orphans">;
 }
 
 /** A publisher over `memory`; if a root is in force there, it goes on from that table. */
@@ -86,18 +91,23 @@ export function createPublisher(memory: Memory): Publisher {
     zoneTallies: createZoneTallies(memory.shared, image),
     orphans,
     holds: new Set(),
+    heldRows: [],
     unsaved: createUnsaved(true),
   };
 }
 
 /** The rows and groups that the table in force names, or may name with the next change of plans. */
-export function planRuns({ layout, orphans }: Publisher): readonly RowRun[] {
+export function planRuns({ layout, orphans }: Hold["rows"]): readonly RowRun[] {
   return [...runsOf(layout), ...orphans];
 }
 
 /** Takes a hold on what the root in force reaches, for a reader that needs several turns (U4). */
 export function takeHold(p: Publisher, { isWeak = false } = {}): Hold {
-  const hold = { epoch: currentEpoch(p.memory.control), isWeak };
+  const hold = {
+    epoch: currentEpoch(p.memory.control),
+    isWeak,
+    rows: { layout: p.layout, orphans: p.orphans },
+  };
   p.holds.add(hold);
   return hold;
 }
@@ -142,9 +152,13 @@ function tryPublish(p: Publisher, change: Publication): Published | readonly Fau
   const { control } = p.memory;
   const { plans, fill = (layout) => putPlans(p, layout, plans!), ...table } = change;
   const old = p.layout;
+  // Changes may follow each other faster than the ticks that free their rows.
+  if (plans !== undefined) reclaimAll(p);
   const fresh = plans === undefined ? null : allocatePlans(p, plans, table.steering);
   if (fresh !== null && "key" in fresh) return [fresh];
   const planRows = fresh === null ? {} : { planRows: firstRows(fresh) };
+  // The header of the saved table says whether it has twins, and an increment cannot change that.
+  if (planRows.planRows && hasTwins(planRows) !== hasTwins(p.image)) p.unsaved.isAll = true;
   const before = p.image.directory?.ref ?? 0;
   const tallies = changeTallies(p.zoneTallies);
   const applied = applyChange(p.image, { ...table, ...planRows, tallies, digest: sha256 });
@@ -164,20 +178,31 @@ function tryPublish(p: Publisher, change: Publication): Published | readonly Fau
   if (fresh !== null) {
     const kept = new Set(runsOf(fresh));
     const gone = [...runsOf(old).filter((run) => !kept.has(run)), ...p.orphans];
-    for (const { row, count } of gone) retireRows(p.plans, row, count, epoch);
+    p.heldRows = [...p.heldRows, ...gone.map((run) => ({ run, epoch }))];
+    retireUnheldRows(p);
     p.orphans = [];
     replaceTallies(p.tallies, fresh.tally, epoch);
   }
   return { epoch, root, digest, placedOctets: placed.reduce((sum, one) => sum + one.size, 0) };
 }
 
+function retireUnheldRows(p: Publisher): void {
+  if (p.heldRows.length === 0) return;
+
+  const held = new Set(p.holds.values().flatMap(({ rows }) => planRuns(rows)));
+  for (const { run, epoch } of p.heldRows)
+    if (!held.has(run)) retireRows(p.plans, run.row, run.count, epoch);
+  p.heldRows = p.heldRows.filter(({ run }) => held.has(run));
+}
+
 /** Gives back what no reader and no hold can still see. */
 export function reclaimAll(p: Publisher): void {
   let observed = minObserved(p.memory.control);
-  for (const { epoch } of p.holds) if (epoch < observed) observed = epoch;
-  reclaim(p.image.arena, observed);
+  retireUnheldRows(p);
   reclaimRows(p.plans, observed);
   reclaimTallies(p.tallies, observed);
+  for (const { epoch } of p.holds) if (epoch < observed) observed = epoch;
+  reclaim(p.image.arena, observed);
   reclaimZoneTallies(p.zoneTallies, observed);
 }
 
@@ -197,7 +222,10 @@ export function adoptPlans(p: Publisher, plans: PlansChange, steering: BuiltStee
       const base = (rows.get(policy)! + region) * PLAN_ROW_WORDS;
       return hasBranches(p.plans.words, base) === (branches !== undefined);
     });
-  if (!plans.policies.every(isSameKind)) return false;
+  const byRow = [...Map.groupBy(plans.policies, ({ policy }) => rows.get(policy)).values()];
+  const areTwins = (sharing: readonly PolicyPlans[]): boolean =>
+    new Set(sharing.map(({ policy }) => plans.twins?.get(policy) ?? policy)).size === 1;
+  if (!byRow.every((sharing) => areTwins(sharing) && isSameKind(sharing[0]!))) return false;
   const layout = allocatePlans(p, plans, steering, rows);
   if ("key" in layout) return false;
   p.layout = layout;

@@ -8,14 +8,17 @@
  * The numbers of policies and POPs belong to one configuration. The next configuration uses other
  * words. The old words are added to the totals when every reader has left them.
  *
- * A configuration with more than half of TALLIES_MAX pairs of policy and POP is served, but not
- * counted.
+ * Twins (src/resource/twins.ts) have the same plans. With them all policies take equally many words, the
+ * stride, and a kernel finds those of a twin by its number in the table.
+ *
+ * A configuration has half of TALLIES_MAX. Policies that find no room there are counted together.
  */
+import { getOrCompute } from "../base/remembered.ts";
 import { runOf } from "../base/runs.ts";
 import type { Epoch } from "../base/units.ts";
 import type { AnswerCells } from "../control/shares.ts";
 import { COUNTER_STEERED, POLICY_TALLIES_AT } from "../layout/gen/counters.ts";
-import { TALLIES_MAX, WORKERS_MAX } from "../layout/limits.ts";
+import { TALLIES_MAX, TALLY_WORD_BITS, WORKERS_MAX } from "../layout/limits.ts";
 import { createSpace, giveRun, type Space, takeRun } from "../table/space.ts";
 import { counterBlock, type SharedMemory } from "./memory.ts";
 
@@ -28,7 +31,11 @@ export interface TallyRun {
   /** A policy with more regions is divided into so many runs of neighbours. */
   readonly parts: number;
   readonly pops: readonly string[];
+  /** Ids of the policies that are counted as OTHER_POLICIES. */
+  readonly others: ReadonlySet<string>;
 }
+
+export const OTHER_POLICIES = "*";
 
 export interface TalliedPolicy {
   readonly id: string;
@@ -36,6 +43,9 @@ export interface TalliedPolicy {
   readonly regions: number;
   /** Its totals are added to those of this policy. */
   readonly copyOf?: string | undefined;
+  /** In a configuration with twins: its number in the table, and whether it shares its rows. */
+  readonly number?: number;
+  readonly isTwin?: boolean;
 }
 
 interface PolicyWords extends TalliedPolicy {
@@ -46,6 +56,10 @@ interface PolicyWords extends TalliedPolicy {
 
 /** Words that telling regions apart may take: they are summed up every few seconds. */
 const PARTS_WORDS_MAX = 32_768;
+const RUN_SIZE_MAX = TALLIES_MAX / 2;
+const STRIDE_MAX = 2 ** (32 - TALLY_WORD_BITS) - 1;
+
+type Totals = Map<string, Map<string, number>>;
 
 export interface Tallies {
   readonly shared: SharedMemory;
@@ -53,7 +67,9 @@ export interface Tallies {
   present: TallyRun | null;
   leaving: { readonly run: TallyRun; readonly epoch: Epoch }[];
   /** Of runs that are gone, by policy and POP. */
-  readonly past: Map<string, number>;
+  readonly past: Totals;
+  /** The same by POP, with the answers of deleted policies. */
+  readonly pastByPop: Map<string, number>;
 }
 
 export interface PopAnswers {
@@ -64,7 +80,7 @@ export interface PopAnswers {
 
 export function createTallies(shared: SharedMemory): Tallies {
   const space = createSpace(POLICY_TALLIES_AT, POLICY_TALLIES_AT + TALLIES_MAX);
-  return { shared, space, present: null, leaving: [], past: new Map() };
+  return { shared, space, present: null, leaving: [], past: new Map(), pastByPop: new Map() };
 }
 
 /** The words in force if they fit, else new ones; null if there is no room. */
@@ -75,22 +91,61 @@ export function tallyRunFor(
 ): TallyRun | null {
   const key = JSON.stringify([policies, pops]);
   if (tallies.present?.key === key) return tallies.present;
-  const parts = partsFor(policies, Math.floor(PARTS_WORDS_MAX / Math.max(1, pops.length)));
-  const places = new Map<string, PolicyWords>();
-  let size = 0;
-  for (const policy of policies) {
-    const own = Math.max(1, Math.min(policy.regions, parts)) * pops.length;
-    places.set(policy.id, { ...policy, at: size, size: own });
-    size += own;
-  }
+
+  const places = placeByNumber(policies, pops.length) ?? placeInTurn(policies, pops.length);
+  const { size } = places;
   const first = size === 0 ? -1 : takeRun(tallies.space, size);
   if (first < 0) return null;
-  for (let reader = 0; reader < WORKERS_MAX; reader += 1) {
-    const words = counterBlock(tallies.shared, reader);
+
+  for (const words of listBlocks(tallies, WORKERS_MAX)) {
     // Pages that were never written stay so.
     for (let i = first; i < first + size; i += 1) if (words[i] !== 0) words[i] = 0;
   }
-  return { key, first, size, policies: places, parts, pops };
+  return { key, first, pops, ...places };
+}
+
+type Places = Pick<TallyRun, "size" | "policies" | "parts" | "others">;
+
+/** Null without twins, or if the policies do not fit. */
+function placeByNumber(policies: readonly TalliedPolicy[], pops: number): Places | null {
+  if (!policies.some(({ isTwin }) => isTwin)) return null;
+
+  const count = policies.reduce((most, { number }) => Math.max(most, number! + 1), 0);
+  const parts = Math.max(1, Math.floor(Math.min(PARTS_WORDS_MAX / count, STRIDE_MAX) / pops));
+  const stride = parts * pops;
+  if (stride > STRIDE_MAX || count * stride > RUN_SIZE_MAX) return null;
+
+  const places = policies.map((policy) => {
+    const size = Math.max(1, Math.min(policy.regions, parts)) * pops;
+    return [policy.id, { ...policy, at: policy.number! * stride, size }] as const;
+  });
+  return { size: count * stride, policies: new Map(places), parts, others: new Set() };
+}
+
+function placeInTurn(policies: readonly TalliedPolicy[], pops: number): Places {
+  const parts = partsFor(policies, Math.floor(PARTS_WORDS_MAX / Math.max(1, pops)));
+  const places = new Map<string, PolicyWords>();
+  const others = new Set<string>();
+  let size = 0;
+  const place = (policy: TalliedPolicy): void => {
+    const own = Math.max(1, Math.min(policy.regions, parts)) * pops;
+    places.set(policy.id, { ...policy, at: size, size: own });
+    size += own;
+  };
+
+  for (const policy of policies) {
+    const hasRoom = size + 2 * parts * pops <= RUN_SIZE_MAX;
+    if (hasRoom && !policy.isTwin) place(policy);
+    else others.add(policy.id);
+  }
+  if (others.size > 0) place({ id: OTHER_POLICIES, regions: parts });
+  return { size, policies: places, parts, others };
+}
+
+/** The words of the readers that have ever steered an answer. */
+function listBlocks({ shared }: Tallies, readers: number): Float64Array[] {
+  const blocks = Array.from({ length: readers }, (_, reader) => counterBlock(shared, reader));
+  return blocks.filter((words) => words[COUNTER_STEERED] !== 0);
 }
 
 /** The runs of one policy if all together may have `runs`. Small policies leave their rest to the others. */
@@ -107,8 +162,9 @@ function partsFor(policies: readonly TalliedPolicy[], runs: number): number {
 
 /** Where the answers of a policy are counted, from its first region; 0 if they are not. */
 export function tallyOf(run: TallyRun | null, policy: string): number {
-  const place = run?.policies.get(policy);
-  return place === undefined ? 0 : run!.first + place.at;
+  const place = run?.policies.get(run.others.has(policy) ? OTHER_POLICIES : policy);
+  if (run === null || place === undefined) return 0;
+  return run.first + (place.isTwin ? run.parts * run.pops.length * 2 ** TALLY_WORD_BITS : place.at);
 }
 
 /** The same for one of `regions`; `tally` is that of the policy. */
@@ -138,17 +194,36 @@ export function replaceTallies(tallies: Tallies, run: TallyRun | null, epoch: Ep
 
 /** Takes over the counts that no reader adds to any more. */
 export function reclaimTallies(tallies: Tallies, observed: Epoch): void {
-  const { past, leaving } = tallies;
+  const { past, pastByPop, leaving } = tallies;
   if (leaving.length === 0) return;
   tallies.leaving = leaving.filter(({ run, epoch }) => {
     if (epoch > observed) return true;
-    for (const { policy, pop, answers } of readRun(tallies, run, WORKERS_MAX)) {
-      const key = JSON.stringify([policy, pop]);
-      past.set(key, (past.get(key) ?? 0) + answers);
-    }
+    visitCounts(tallies, run, WORKERS_MAX, (policy, pop, answers) => {
+      addAnswers(
+        getOrCompute(past, policy, () => new Map()),
+        pop,
+        answers,
+      );
+      addAnswers(pastByPop, pop, answers);
+    });
     giveRun(tallies.space, run.first, run.size);
     return false;
   });
+  if (tallies.leaving.length < leaving.length) forgetDeleted(tallies);
+}
+
+function forgetDeleted({ past, pastByPop, present }: Tallies): void {
+  for (const policy of past.keys()) if (tallyOf(present, policy) === 0) past.delete(policy);
+
+  const pops = new Set(present?.pops);
+  for (const pop of pastByPop.keys()) {
+    if (pops.has(pop)) continue;
+    for (const byPop of [pastByPop, ...past.values()]) byPop.delete(pop);
+  }
+}
+
+function addAnswers(byPop: Map<string, number>, pop: string, answers: number): void {
+  byPop.set(pop, (byPop.get(pop) ?? 0) + answers);
 }
 
 /** Of all policies since the start, without reading their words. */
@@ -179,18 +254,31 @@ export function watchTallies(tallies: Tallies, readers: number): () => boolean {
 
 /** Answers since the start; pairs without any are left out. `readers`: how many there are. */
 export function answersByPop(tallies: Tallies, readers: number): readonly PopAnswers[] {
-  const totals = new Map(tallies.past);
-  const runs = [...tallies.leaving.map(({ run }) => run), tallies.present];
-  for (const run of runs) {
-    for (const { policy, pop, answers } of run === null ? [] : readRun(tallies, run, readers)) {
-      const key = JSON.stringify([policy, pop]);
-      totals.set(key, (totals.get(key) ?? 0) + answers);
-    }
+  const totals: Totals = new Map(tallies.past.entries().map(([id, byPop]) => [id, new Map(byPop)]));
+  for (const run of listRuns(tallies)) {
+    visitCounts(tallies, run, readers, (policy, pop, answers) =>
+      addAnswers(
+        getOrCompute(totals, policy, () => new Map()),
+        pop,
+        answers,
+      ),
+    );
   }
-  return [...totals].map(([key, answers]) => {
-    const [policy, pop] = JSON.parse(key) as [string, string];
-    return { policy, pop, answers };
-  });
+  return [...totals].flatMap(([policy, byPop]) =>
+    Array.from(byPop, ([pop, answers]) => ({ policy, pop, answers })),
+  );
+}
+
+/** The same for all policies together. */
+export function totalsByPop(tallies: Tallies, readers: number): Omit<PopAnswers, "policy">[] {
+  const totals = new Map(tallies.pastByPop);
+  for (const run of listRuns(tallies))
+    visitCounts(tallies, run, readers, (_, pop, answers) => addAnswers(totals, pop, answers));
+  return Array.from(totals, ([pop, answers]) => ({ pop, answers }));
+}
+
+function listRuns({ leaving, present }: Tallies): TallyRun[] {
+  return [...leaving.map(({ run }) => run), ...(present ? [present] : [])];
 }
 
 /** By policy in force: answers since its words were taken, by run of regions. */
@@ -239,18 +327,21 @@ export function answersByCell({ shared, present }: Tallies, readers: number): An
   for (const counts of cells.values()) counts.fill(0);
   for (let reader = 0; reader < readers; reader += 1) {
     const words = counterBlock(shared, reader);
-    let at = first;
-    for (const counts of cells.values()) {
-      for (let i = 0; i < counts.length; i += 1, at += 1) counts[i]! += words[at]!;
+    for (const [id, counts] of cells) {
+      const at = first + policies.get(id)!.at;
+      for (let i = 0; i < counts.length; i += 1) counts[i]! += words[at + i]!;
     }
   }
   return { pops, cells };
 }
 
-function readRun({ shared }: Tallies, run: TallyRun, readers: number): PopAnswers[] {
-  const { first, policies, pops } = run;
-  const blocks = Array.from({ length: readers }, (_, reader) => counterBlock(shared, reader));
-  const found: PopAnswers[] = [];
+function visitCounts(
+  tallies: Tallies,
+  { first, policies, pops }: TallyRun,
+  readers: number,
+  visit: (policy: string, pop: string, answers: number) => void,
+): void {
+  const blocks = listBlocks(tallies, readers);
   // Plain loops: it runs every few seconds, and most policies have nothing to report.
   for (const { id, copyOf = id, at, size } of policies.values()) {
     for (let pop = 0; pop < pops.length; pop += 1) {
@@ -258,8 +349,7 @@ function readRun({ shared }: Tallies, run: TallyRun, readers: number): PopAnswer
       for (const words of blocks) {
         for (let i = pop; i < size; i += pops.length) answers += words[first + at + i]!;
       }
-      if (answers !== 0) found.push({ policy: copyOf, pop: pops[pop]!, answers });
+      if (answers !== 0) visit(copyOf, pops[pop]!, answers);
     }
   }
-  return found;
 }

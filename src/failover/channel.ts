@@ -7,13 +7,14 @@
  */
 
 import { receiveMessageOnPort } from "node:worker_threads";
-import type { SteeringEvent } from "../control/event.ts";
+import type { SteeringEvent, Wanted } from "../control/event.ts";
 import type { SteeringCore } from "../control/state.ts";
 import type { PlanLayout } from "../dataplane/plan-layout.ts";
 import type { Unsaved } from "../dataplane/saved/unsaved.ts";
 import type { ProberReport } from "../health/types.ts";
 import type { FailoverChannel, ProberChannel } from "../threads/messages.ts";
 import type { Membership } from "./cluster-health.ts";
+import type { SentRules } from "./sent-rules.ts";
 
 /** Control → failover. */
 export type Request =
@@ -22,7 +23,9 @@ export type Request =
   /** Answered with `begun` and `done`. */
   | {
       readonly kind: "step";
-      readonly event: SteeringEvent;
+      readonly event:
+        | Exclude<SteeringEvent, Wanted>
+        | (Omit<Wanted, "state"> & { readonly state: SentRules });
       readonly layout: PlanLayout | undefined;
     }
   /** Answered with `done`, after which the thread writes nothing. */

@@ -30,6 +30,7 @@ import {
   type Runner,
   type RunnerOptions,
 } from "./runner.ts";
+import { packRules } from "./sent-rules.ts";
 
 export interface Failover {
   /** When it returns, the plans have followed the event. It gives the notes, and those of events before it. */
@@ -144,7 +145,10 @@ function steer(link: Link, event: SteeringEvent, layout?: PlanLayout): readonly 
 
 function call(link: Link, event: SteeringEvent, layout?: PlanLayout): readonly NoteEffect[] {
   const { channel, options } = link;
-  const sent = event.kind === "wanted" ? { ...event, state: steeringRules(event.state) } : event;
+  const sent =
+    event.kind === "wanted"
+      ? { ...event, state: packRules(event.state, options.core.desired) }
+      : event;
   channel!.port.postMessage({ kind: "step", event: sent, layout } satisfies Request);
   if (!replayUntil(link, "begun")) {
     takeBack(link);

@@ -18,6 +18,7 @@ import type {
 import { type Handover, type Request, sendNews } from "./channel.ts";
 import { eventOf } from "./cluster-health.ts";
 import { createRunner, eventOfReport, notBefore, TICK_MS } from "./runner.ts";
+import { unpackRules } from "./sent-rules.ts";
 
 export interface Session {
   take(news: ClusterHealth): void;
@@ -118,7 +119,11 @@ function run(
     setProber: runner.setProber,
     step(request) {
       sendNews(channel, { kind: "begun" });
-      const event = notBefore(request.event, latest);
+      const sent = request.event;
+      const event = notBefore(
+        sent.kind === "wanted" ? { ...sent, state: unpackRules(sent.state, core.desired) } : sent,
+        latest,
+      );
       latest = event.now;
       runner.step(event, request.layout);
       if (request.layout !== undefined) sendWritten(0);

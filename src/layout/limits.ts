@@ -147,9 +147,12 @@ export const limits = {
   PLAN_ROW_BITS: { value: 22, doc: "Bits of a row's number in an entry of a plan." },
   PLAN_ROWS_MAX: {
     value: 4194304,
-    doc: "Rows of plan memory: the plans and groups of two configurations, since the new ones are written before the old ones are given up.",
+    doc: "Rows of plan memory: the plans and groups of three configurations: the one in force, the next one, and one that is being saved.",
   },
-  POLICY_REGIONS_MAX: { value: 1048576, doc: "Policies times regions of one configuration." },
+  POLICY_REGIONS_MAX: {
+    value: 1310720,
+    doc: "Policies times regions of one configuration. Equal policies count once.",
+  },
   REGIONS_MAX: { value: 65535, doc: "Regions of one map: a leaf names its region with 16 bits." },
   ENDPOINTS_MAX: { value: 65535, doc: "Endpoints of one configuration." },
   MAP_SEARCH_STEPS_MAX: {
@@ -158,8 +161,12 @@ export const limits = {
   },
   WORKERS_MAX: { value: 64, doc: "Readers of the table in one process." },
   TALLIES_MAX: {
-    value: 262144,
-    doc: "Words for answers by policy and POP, behind the counters of each reader: two configurations of 250 policies and 500 POPs.",
+    value: 1048576,
+    doc: "Words for answers by policy and POP, behind the counters of each reader: two configurations of 2,600 policies and 200 POPs.",
+  },
+  TALLY_WORD_BITS: {
+    value: 21,
+    doc: "Bits of the tally of a plan that number its counter word. The others are its stride.",
   },
   ZONE_TALLIES_MAX: {
     value: 1024,
@@ -271,6 +278,7 @@ export const ENDPOINTS_MAX = limits.ENDPOINTS_MAX.value;
 export const MAP_SEARCH_STEPS_MAX = limits.MAP_SEARCH_STEPS_MAX.value;
 export const WORKERS_MAX = limits.WORKERS_MAX.value;
 export const TALLIES_MAX = limits.TALLIES_MAX.value;
+export const TALLY_WORD_BITS = limits.TALLY_WORD_BITS.value;
 export const ZONE_TALLIES_MAX = limits.ZONE_TALLIES_MAX.value;
 export const EPOCH_MAX = limits.EPOCH_MAX.value;
 export const TABLE_SIZE_MAX = limits.TABLE_SIZE_MAX.value;

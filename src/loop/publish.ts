@@ -72,10 +72,10 @@ export function publishEffect(
 ): ReturnType<typeof publish> {
   const zones = { ...more, revision, put, hold: hold.flatMap((apex) => nameFromText(apex) ?? []) };
   if (steering === null) return publish(publisher, zones);
-  const { state, maps, groups, policies } = steering;
+  const { state, maps, ...plans } = steering;
   const { value, faults } = buildSteering(state, maps, sha256);
   if (value === null) return faults;
-  return publish(publisher, { ...zones, maps, steering: value, plans: { groups, policies } });
+  return publish(publisher, { ...zones, maps, steering: value, plans });
 }
 
 /** Their apexes in wire form. */

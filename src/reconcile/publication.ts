@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decides when to publish, and what, by the invariants of core.ts. */
+
 import { isHidden } from "../base/alias-id.ts";
 import { type Fault, fault } from "../base/faults.ts";
 import { awaitsCluster } from "../control/following.ts";
@@ -10,6 +11,7 @@ import { served } from "../control/state.ts";
 import { POLICY_REGIONS_MAX } from "../layout/limits.ts";
 import { resourceOf } from "../resource/changes.ts";
 import { isBranch, withBranches } from "../resource/shares.ts";
+import { countPlanRows } from "../resource/twins.ts";
 import type { Policy, Pool } from "../resource/types.ts";
 import { regionsOfPolicy } from "../steer/site-region.ts";
 import { STAGE_POLICIES_MAX } from "../table/plans.ts";
@@ -148,9 +150,9 @@ export function mapsComplete(core: ControlCore): boolean {
  */
 export function refusePlans({ desired, maps }: ControlCore): Fault | null {
   const policies = withBranches(desired.policies);
-  const rows = policies.reduce(
-    (sum, one) => sum + regionsOfPolicy(one, maps.get(one.map)!.regions).length,
-    0,
+  const rows = countPlanRows(
+    policies,
+    (one) => regionsOfPolicy(one, maps.get(one.map)!.regions).length,
   );
   // Rows name stages and branches by number. Those of ALIAS records come last, and few have a branch.
   const isNamed = policies.some(({ id }) => isHidden(id) && isBranch(id));

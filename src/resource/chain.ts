@@ -3,6 +3,7 @@
  * Policies in the lists of other policies: `policy:eu` among pools stands for the answer that the
  * policy `eu` would give the same client.
  */
+import { remembered } from "../base/remembered.ts";
 import { steeringIn } from "./steered-names.ts";
 import type { DesiredState, GeoMatch, Policy } from "./types.ts";
 
@@ -14,10 +15,10 @@ export function namedPolicy(entry: string): string | null {
 }
 
 /** Policies that the rows of `match` name, each once. */
-export function namedBy({ match }: Policy): readonly string[] {
+export const namedBy = remembered(({ match }: Policy): readonly string[] => {
   const named = match.flatMap((row) => row.pools.flatMap((one) => namedPolicy(one) ?? []));
   return [...new Set(named)];
-}
+});
 
 export interface Reach {
   /** The policy itself, those that it names, and those that they name. */

@@ -86,6 +86,7 @@ function checkBranches(context: CheckContext): void {
   if (!policies.some(hasShares)) return;
   const waysOf = createWays(context.policies);
   for (const policy of policies) {
+    if (!hasShares(policy) && namedBy(policy).length === 0) continue;
     const { id } = policy;
     const ways = waysOf(policy);
     if (ways.some(({ length }) => length > SHARES_DEPTH_MAX)) {

@@ -13,6 +13,7 @@ import { add, addAtKey, type CheckContext, refer } from "./check-context.ts";
 import type { WrittenSteer } from "./decode-zones.ts";
 import { isAtOrBelow, type Location, locationRefusal, parseLocation } from "./location.ts";
 import { type Path, valueAt } from "./place.ts";
+import { sampleEndpoints } from "./sample-endpoints.ts";
 import { aliasesField } from "./schema-aliases.ts";
 import { MACHINES_DEFAULT, stepsOf } from "./shares.ts";
 import { suggestionText } from "./suggest.ts";
@@ -218,13 +219,14 @@ export function checkSteer(steer: WrittenSteer, context: CheckContext): void {
   if (addresses.length > 0) checkFamilies(steer, addresses, endpoints, context);
 }
 
-/** The written endpoints, and one for each source: with any addresses, and the records of any POP. */
+/** Samples of the written endpoints, and one for each source: with any addresses, and the records of any POP. */
 function possibleEndpoints(pool: Pool | undefined): readonly Endpoint[] {
-  if (pool?.discover === undefined) return pool?.endpoints ?? [];
+  if (pool === undefined) return [];
+  if (pool.discover === undefined) return sampleEndpoints(pool);
   const records = (pool.popRecords ?? []).flatMap((one) => one.records);
   const standIn = { v4: null, v6: null, target: null, host: "", records };
   return [
-    ...pool.endpoints,
+    ...sampleEndpoints(pool),
     ...pool.discover.map((id) => ({ ...standIn, id: `${id}:*` }) as unknown as Endpoint),
   ];
 }

@@ -6,6 +6,7 @@
  * The checks of maps, policies and steered names are in files of their own. `checkState` runs all
  * checks, whatever they find, so one run shows everything.
  */
+
 import { type Fault, fault, type Place } from "../base/faults.ts";
 import { ENDPOINTS_MAX, POLICY_REGIONS_MAX } from "../layout/limits.ts";
 import { namedBy } from "./chain.ts";
@@ -18,6 +19,7 @@ import { checkProbeTls, checkProbeUse, probesNamedBy } from "./check-probes.ts";
 import type { Decoded } from "./decode.ts";
 import { type Path, type PlaceOf, placeNowhere, valueAt } from "./place.ts";
 import type { SectionName } from "./schema.ts";
+import { countPlanRows } from "./twins.ts";
 import type { Period, Policy, Pool, Pop, Probe } from "./types.ts";
 import type { DiscoverySource } from "./types-sources.ts";
 
@@ -28,30 +30,63 @@ const NEAR_RATIO = 0.9;
 
 /** Everything that is wrong with a state whose shapes are right. Pure. */
 export function checkState(decoded: Decoded, raw: unknown, placeOf: PlaceOf): readonly Fault[] {
-  const { state } = decoded;
   const context = createContext(decoded, raw, placeOf);
+  checkResources(context, new Set());
+  checkUse(context, checkAliases(context));
+  checkCapacities(context);
+  return context.faults;
+}
+
+/** The checks that have found nothing, by their resource or a text. Valid as long as no resource changes. */
+export type PassedChecks = Set<object | string>;
+
+/** The same without the search for unused resources, and without the checks that have `passed`. */
+export function checkChanged(
+  decoded: Decoded,
+  raw: unknown,
+  placeOf: PlaceOf,
+  passed: PassedChecks,
+): readonly Fault[] {
+  const context = createContext(decoded, raw, placeOf);
+  checkResources(context, passed);
+  return context.faults;
+}
+
+function checkResources(context: CheckContext, passed: PassedChecks): void {
+  const { state, steers } = context.decoded;
+  const checkOnce = <T extends object>(
+    subject: T,
+    check: (subject: T, context: CheckContext) => void,
+    key: object | string = subject,
+  ): void => {
+    if (passed.has(key)) return;
+    const before = context.faults.length;
+    check(subject, context);
+    if (context.faults.length === before) passed.add(key);
+  };
+
   for (const pop of state.pops) {
     checkPop(pop, context);
     checkPeriod(pop.active, ["pops", pop.id], context);
   }
   for (const probe of state.probes) checkProbe(probe, context);
-  checkProbeUse(context);
-  checkProbeTls(context);
+  checkOnce(context, checkProbeUse, "probes");
+  checkOnce(context, checkProbeTls, "TLS");
   for (const source of state.sources ?? []) checkSource(source, context);
-  for (const pool of state.pools) checkPool(pool, context);
-  for (const map of state.maps) checkMap(map, context);
-  for (const policy of state.policies) checkPolicy(policy, context);
+  for (const pool of state.pools) checkOnce(pool, checkPool);
+  for (const map of state.maps) checkOnce(map, checkMap);
+  for (const policy of state.policies) checkOnce(policy, checkPolicy);
   checkChains(context);
   checkHosts(context);
   for (const policy of state.policies) checkSkip(policy, context);
-  for (const steer of decoded.steers) checkSteer(steer, context);
+  for (const steer of steers) {
+    const { policy, types } = steer.steered;
+    checkOnce(steer, checkSteer, `${policy} ${types} ${steer.typesPath === null}`);
+  }
   for (const { id, key } of state.remotes) {
     if (key !== null) refer(context, "keys", key, ["remotes", id, "key"]);
   }
   checkLimits(context);
-  checkUse(context, checkAliases(context));
-  checkCapacities(context);
-  return context.faults;
 }
 
 /** The part of `checkState` that is about `policies` and the steered names, each by itself (edit.ts). */
@@ -181,7 +216,7 @@ export function checkPlanRows(
   regionCounts: ReadonlyMap<string, number>,
   placeOf: PlaceOf,
 ): readonly Fault[] {
-  const count = policies.reduce((sum, { map }) => sum + (regionCounts.get(map) ?? 0), 0);
+  const count = countPlanRows(policies, ({ map }) => regionCounts.get(map) ?? 0);
   const words = "plan rows (policies times regions of their maps)";
   const place = () => placeOf(["policies"], "key");
   return limitFaults(count, POLICY_REGIONS_MAX, NEAR_RATIO, words, place);

@@ -13,7 +13,7 @@
  *   H2  The id of a branch has the names that lead to it, and no weight or position. Its hash seed
  *       follows from the id, so other weights or other neighbours move no more clients than they must.
  */
-import { namedPolicy } from "./chain.ts";
+import { namedBy, namedPolicy } from "./chain.ts";
 import type { GeoMatch, Policy } from "./types.ts";
 
 /** Branches of one policy, those of its branches included: each has a plan for every region. */
@@ -120,6 +120,7 @@ export function withBranches(policies: readonly Policy[]): readonly Policy[] {
 function expand(policies: readonly Policy[]): readonly Policy[] {
   const waysOf = createWays(new Map(policies.map((policy) => [policy.id, policy])));
   return policies.flatMap((policy) => {
+    if (!hasShares(policy) && namedBy(policy).length === 0) return policy;
     // The stage is decided before the branch.
     const { staged: _staged, ...options } = policy;
     const branch = (id: string): Policy => {

@@ -25,7 +25,13 @@ import { PLAN_PART_ALL } from "../layout/limits.ts";
 import { absentAt } from "./absent.ts";
 import { createDemand, type Demand } from "./demand.ts";
 import { withDoubts } from "./doubt.ts";
-import { hasSameNames, type LearnedBalance, learnedOf, takeLearned } from "./learned.ts";
+import {
+  hasSameNames,
+  type LearnedBalance,
+  learnedOf,
+  passToHeirs,
+  takeLearned,
+} from "./learned.ts";
 import { newWalk, nextRank, type PolicyStructure } from "./lines.ts";
 import { createMissed } from "./missed.ts";
 import { observe } from "./observe.ts";
@@ -314,7 +320,7 @@ function begin(
   const guess = structures.flatMap(({ regions }) => regions.map(({ addresses = 1 }) => addresses));
   const demand = createDemand(guess, preferences, rows.sites.sites.length);
   const learner = { rows, structures, demand, shares: [...preferences] };
-  const learned = before === null ? earlier : learnedOf(before);
+  const learned = before === null ? earlier : passToHeirs(learnedOf(before), before.rows, rows);
   if (learned !== null) takeLearned(learner, learned);
   // The time without a server does not count: reports go on where they have ended, too.
   const { observedAt, movedAt } = before ?? {

@@ -78,7 +78,8 @@ function compose(plain: PolicyStructure, parts: Parts, table: GroupTable): Polic
   /** Regions with the same rows here and in all that is named have the same line. */
   const known = new Map<string, number>();
   const lineOf = rows.map((row, region) => {
-    const key = [row, ...named.map((part) => part.lineOf[region]!)].join();
+    let key = `${row}`;
+    for (const part of named) key += ` ${part.lineOf[region]}`;
     const before = known.get(key);
     if (before !== undefined) return before;
     known.set(key, lines.length);

@@ -17,9 +17,11 @@
 
 import { continentOf } from "../base/countries.ts";
 import { type Fault, fault } from "../base/faults.ts";
+import { getOrCompute, remembered } from "../base/remembered.ts";
 import type { Region } from "../geo/types.ts";
 import { innerPolicies } from "../resource/chain.ts";
 import type { PlaceOf } from "../resource/place.ts";
+import { describeRules } from "../resource/twins.ts";
 import type { DesiredState, Policy, Pool, Pop } from "../resource/types.ts";
 import { structuresOf } from "./compose.ts";
 import { indexEndpoints } from "./endpoints.ts";
@@ -49,12 +51,17 @@ interface RowRecord {
 
 interface PolicyRecord {
   readonly rows: readonly RowRecord[];
-  /** POPs that are the first choice of some region; of one in their own country. */
-  readonly chosen: ReadonlySet<number>;
-  readonly chosenAtHome: ReadonlySet<number>;
-  /** POPs that a region in their own country could have, and has another one before them. */
-  readonly passedAtHome: ReadonlySet<number>;
+  /** By POP: the marks that its regions have given it. */
+  readonly marks: Uint8Array;
 }
+
+/** The POP is the first choice of a region; of one in its own country; such a region prefers another. */
+const CHOSEN = 1;
+const CHOSEN_AT_HOME = 2;
+const PASSED_AT_HOME = 4;
+
+type Marks = readonly { readonly pop: number; readonly mark: number }[];
+type Homes = ReadonlyMap<string, readonly number[]>;
 
 /** Warnings STEER_ONE_POP and STEER_POP_PASSED. Pure. */
 export function failoverFaults(input: FailoverInput): readonly Fault[] {
@@ -65,7 +72,7 @@ export function failoverFaults(input: FailoverInput): readonly Fault[] {
   if (new Set(endpoints.map(({ pop }) => pop)).size < 2) return [];
   const unknown = new Set(state.pools.filter(hasUnknownPlaces).map(({ id }) => id));
   const homes = Map.groupBy(pops.keys(), (i) => homeOf(pops[i]!));
-  // Most policies differ in their TTLs and endpoints, and not in what is asked here.
+  const examine = createExaminer(table, unknown, homes);
   const records = new Map<string, PolicyRecord>();
   const known = state.policies.filter(({ map }) => regions.has(map));
   const structures = structuresOf(known, (map) => regions.get(map)!, table);
@@ -74,14 +81,7 @@ export function failoverFaults(input: FailoverInput): readonly Fault[] {
   return structures.flatMap((structure) => {
     const { policy } = structure;
     if (inner.has(policy.id)) return [];
-    const rows = structure.lines.map((line) => rowOf(line, table, unknown));
-    const options = [policy, ...(structure.named ?? [])].map((one) => {
-      const { map, order, spread, toleranceRatio } = one;
-      return [map, order, spread, toleranceRatio, one === policy ? null : one.match];
-    });
-    const key = JSON.stringify([options, rows]);
-    const record = records.get(key) ?? examine(structure, rows, homes);
-    records.set(key, record);
+    const record = getOrCompute(records, describeRules(policy), () => examine(structure));
     return [
       ...onePopFaults(policy, record, input, pops),
       ...passedFaults(policy, record, input, pops),
@@ -121,36 +121,60 @@ function rowOf(
 }
 
 /** Follows each region to the row that decides for it, and to the POPs that come first there. */
-function examine(
-  structure: PolicyStructure,
-  rows: readonly RowRecord[],
-  homes: ReadonlyMap<string, readonly number[]>,
-): PolicyRecord {
-  const chosen = new Set<number>();
-  const chosenAtHome = new Set<number>();
-  const passedAtHome = new Set<number>();
-  const popAt = new Map(structure.nearest.pops.map((pop, i) => [pop, i]));
-  structure.regions.forEach((region, i) => {
-    const row = rows[structure.lineOf[i]!]!;
-    row.regionCount += 1;
-    if (row.example === "") row.example = region.name;
-    if (row.first.length === 0) return;
-    const section = structure.lines[structure.lineOf[i]!]!.own[0]!;
-    const groups = nextRank(structure, i, section, newWalk())!;
-    if (structure.groups[groups[0]!]!.pop === null) {
-      // Clients without a place go to all POPs, and are at home nowhere.
-      for (const pop of row.first) chosen.add(pop);
-      return;
-    }
-    for (const group of groups) chosen.add(popAt.get(structure.groups[group]!.pop!)!);
-    const country = region.location.split("/", 2).join("/");
-    for (const pop of country === "" ? [] : (homes.get(country) ?? [])) {
-      const group = section.atPop[pop]!;
-      if (groups.includes(group)) chosenAtHome.add(pop);
-      else if (group >= 0) passedAtHome.add(pop);
-    }
-  });
-  return { rows, chosen, chosenAtHome, passedAtHome };
+function createExaminer(table: GroupTable, unknown: ReadonlySet<string>, homes: Homes) {
+  const rowsBySections = new Map<string, RowRecord>();
+  /** By first pool and options, and by region. Policies that differ still have few of these. */
+  const knownMarks = new Map<string, Marks[]>();
+
+  return (structure: PolicyStructure): PolicyRecord => {
+    const { policy, lines, lineOf, regions } = structure;
+    const rows = lines.map((line) => ({
+      ...getOrCompute(rowsBySections, listSections(line), () => rowOf(line, table, unknown)),
+      location: line.location,
+    }));
+    const marksByLine = lines.map(({ own: [first] }) => {
+      const { map, order, spread, toleranceRatio } = first?.by ?? policy;
+      return getOrCompute(
+        knownMarks,
+        [first?.whole, map, order, spread, toleranceRatio].join(),
+        () => [],
+      );
+    });
+
+    const marks = new Uint8Array(table.index.pops.length);
+    lineOf.forEach((line, region) => {
+      const row = rows[line]!;
+      row.regionCount += 1;
+      row.example ||= regions[region]!.name;
+      if (row.first.length === 0) return;
+
+      const known = marksByLine[line]!;
+      known[region] ??= markPops(structure, region, row, homes);
+      for (const { pop, mark } of known[region]) marks[pop]! |= mark;
+    });
+    return { rows, marks };
+  };
+}
+
+function listSections({ own, others }: Line): string {
+  return [own.length, ...[...own, ...others].map(({ whole }) => whole)].join();
+}
+
+function markPops(structure: PolicyStructure, region: number, row: RowRecord, homes: Homes): Marks {
+  const section = structure.lines[structure.lineOf[region]!]!.own[0]!;
+  const groups = nextRank(structure, region, section, newWalk())!;
+  // Clients without a place go to all POPs, and are at home nowhere.
+  if (structure.groups[groups[0]!]!.pop === null)
+    return row.first.map((pop) => ({ pop, mark: CHOSEN }));
+
+  const marks = groups.map((group) => ({ pop: section.atPop.indexOf(group), mark: CHOSEN }));
+  const country = structure.regions[region]!.location.split("/", 2).join("/");
+  for (const pop of country === "" ? [] : (homes.get(country) ?? [])) {
+    const group = section.atPop[pop]!;
+    if (group >= 0)
+      marks.push({ pop, mark: groups.includes(group) ? CHOSEN_AT_HOME : PASSED_AT_HOME });
+  }
+  return marks;
 }
 
 function onePopFaults(
@@ -183,12 +207,7 @@ function passedFaults(
   all: readonly Pop[],
 ): Fault[] {
   if (policy.order === "weight") return [];
-  const { chosen, chosenAtHome, passedAtHome } = record;
-  const reached = record.rows.filter(({ regionCount }) => regionCount > 0);
-  const names = [...new Set(reached.flatMap(({ first }) => first))]
-    .sort((a, b) => a - b)
-    .filter((pop) => !chosen.has(pop) || (passedAtHome.has(pop) && !chosenAtHome.has(pop)))
-    .map((pop) => all[pop]!.id);
+  const names = listPassedPops(record).map((pop) => all[pop]!.id);
   if (names.length === 0) return [];
   const more = names.length - POPS_NAMED_MAX;
   const named = names.slice(0, POPS_NAMED_MAX).join(", ") + (more > 0 ? ` and ${more} more` : "");
@@ -197,3 +216,13 @@ function passedFaults(
     `which are nearer to the centre of their regions in map ${policy.map}`;
   return [fault("STEER_POP_PASSED", input.placeOf(["policies", policy.id], "key"), detail)];
 }
+
+const listPassedPops = remembered(({ rows, marks }: PolicyRecord): readonly number[] => {
+  const isPassed = (pop: number): boolean =>
+    (marks[pop]! & CHOSEN) === 0 ||
+    (marks[pop]! & (CHOSEN_AT_HOME | PASSED_AT_HOME)) === PASSED_AT_HOME;
+  const passed = rows.flatMap(({ regionCount, first }) =>
+    regionCount > 0 ? first.filter(isPassed) : [],
+  );
+  return [...new Set(passed)].sort((a, b) => a - b);
+});

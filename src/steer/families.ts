@@ -5,9 +5,11 @@
  * Each family goes down a list by itself. So a backup with IPv6 behind a pool without it gets all AAAA
  * queries, and with them most clients that have both families, since these prefer IPv6.
  */
+
 import { type Fault, fault } from "../base/faults.ts";
 import { namedPolicy, reachOf } from "../resource/chain.ts";
 import type { PlaceOf } from "../resource/place.ts";
+import { sampleEndpoints } from "../resource/sample-endpoints.ts";
 import { stepsOf } from "../resource/shares.ts";
 import { steeringIn } from "../resource/steered-names.ts";
 import type { DesiredState, GeoMatch, Policy, Pool } from "../resource/types.ts";
@@ -66,7 +68,7 @@ function overturned(
   const [step = []] = stepsOf(row);
   const first =
     typeof step === "string" ? [step] : step.flatMap((one) => (one.weight > 0 ? one.entry : []));
-  const endpointsOf = (entry: string) => poolsOf(entry).flatMap((pool) => pool.endpoints);
+  const endpointsOf = (entry: string) => poolsOf(entry).flatMap(sampleEndpoints);
   const has = (entry: string): boolean => endpointsOf(entry).some((one) => one[key] !== null);
   const mayHave = (entry: string): boolean =>
     has(entry) || endpointsOf(entry).some(({ host }) => host !== undefined);

@@ -4,6 +4,7 @@
  * sites belong to one configuration; in this form it survives a reload and a restart, and goes to
  * the other servers of a cluster.
  */
+import { groupTwins } from "../resource/twins.ts";
 import { type Demand, TRUSTED, type Trust } from "./demand.ts";
 import type { PolicyStructure } from "./lines.ts";
 import type { BalanceInput, Rows } from "./rows.ts";
@@ -98,6 +99,23 @@ export function learnedOf(balance: Learner<readonly (readonly Share[])[]>): Lear
   };
 }
 
+/** When an owner is changed or deleted, the demand of its twins stays with most of them. */
+export function passToHeirs(
+  learned: LearnedBalance,
+  before: Rows,
+  { twins }: Rows,
+): LearnedBalance {
+  const heirs = new Map<string, string>();
+  for (const [owner, members] of groupTwins(before.twins)) {
+    const byOwner = [...Map.groupBy(members, (id) => twins.get(id) ?? id)];
+    heirs.set(owner, byOwner.sort((a, b) => b[1].length - a[1].length)[0]![0]);
+  }
+  const rows = learned.rows.map((row) =>
+    heirs.has(row.policy) ? { ...row, policy: heirs.get(row.policy)! } : row,
+  );
+  return { ...learned, rows };
+}
+
 /** Writes into a new balance what is known of its regions and sites. */
 export function takeLearned(balance: Learner<(readonly Share[])[]>, learned: LearnedBalance): void {
   const { rows, structures, demand, shares } = balance;
@@ -115,22 +133,23 @@ export function takeLearned(balance: Learner<(readonly Share[])[]>, learned: Lea
       const site = siteOf[group];
       return site === undefined ? [] : [{ group: site, part }];
     });
-  const byPolicy = Map.groupBy(learned.rows, ({ policy }) => policy);
+  const byPolicy = Map.groupBy(learned.rows, ({ policy }) => rows.twins.get(policy) ?? policy);
   structures.forEach(({ policy, regions }, i) => {
     const own = byPolicy.get(policy.id);
     if (own === undefined) return;
-    const byRegion = new Map(own.map((old) => [old.region, old]));
+    const byRegion = Map.groupBy(own, ({ region }) => region);
     regions.forEach(({ name }, region) => {
-      const old = byRegion.get(name);
+      // What was learned before policies became twins has a row for each.
+      const all = byRegion.get(name) ?? [];
+      const [old] = all;
       if (old === undefined) return;
       const row = rows.first[i]! + region;
       const carried = carry(old.shares);
       // The policy may have lost a pool that other policies still have.
       const isOwn = carried.every(({ group }) => rows.groupAt[i]![group]! >= 0);
       if (isOwn && carried.length === old.shares.length) shares[row] = carried;
-      demand.asked[row] = old.asked;
-      demand.ahead[row] = old.ahead ?? 0;
-      demand.clients[row] = old.clients ?? 0;
+      for (const field of ["asked", "ahead", "clients"] as const)
+        demand[field][row] = all.reduce((sum, learnedRow) => sum + (learnedRow[field] ?? 0), 0);
       demand.settling[row] = old.settling === undefined ? carried : carry(old.settling);
       demand.present[row] = old.present === undefined ? carried : carry(old.present);
     });

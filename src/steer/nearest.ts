@@ -35,7 +35,11 @@ const known = new WeakMap<readonly Region[], NearestPops>();
 /** `pops` are sorted by id, which decides between equal distances. */
 export function nearestPops(regions: readonly Region[], pops: readonly Pop[]): NearestPops {
   const before = known.get(regions);
-  if (before !== undefined && samePlaces(before.pops, pops)) return { ...before, pops };
+  if (before?.pops === pops) return before;
+  if (before !== undefined && samePlaces(before.pops, pops)) {
+    known.set(regions, { ...before, pops });
+    return known.get(regions)!;
+  }
   const places = indexPlaces(
     pops.map((pop) => {
       const { latitude, longitude, costKm = 0 } = pop;

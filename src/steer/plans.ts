@@ -35,9 +35,7 @@ import { PLAN_ENTRIES_MAX, PLAN_FAMILIES, PLAN_PART_ALL, SPREAD_MAX } from "../l
 import { planStates } from "../layout/plan.ts";
 import { endpointFlags } from "../layout/table.ts";
 import type { Policy } from "../resource/types.ts";
-import { isDivided, planWithout } from "./absent.ts";
 import { textHash } from "./endpoints.ts";
-import { createForkPlanner } from "./forks.ts";
 import type { Section } from "./groups.ts";
 import { degradedTtl, leaseOfPlan } from "./lease.ts";
 import { type Line, newWalk, nextRank, type PolicyStructure, ranksOf } from "./lines.ts";
@@ -64,54 +62,6 @@ interface Search {
   readonly asked: Set<Policy>;
   /** Where the first entry comes from. */
   first: Section | null;
-}
-
-/** Plans of many regions of one policy at one moment. */
-export function createPlanner(
-  structure: PolicyStructure,
-  strengths: readonly Strength[],
-  now: number,
-  overloadedSince: number | null = null,
-): (region: number) => RegionPlan {
-  const plain = createLinePlanner(structure, strengths, now, overloadedSince);
-  if (structure.branches === undefined) return plain;
-  return createForkPlanner(structure, strengths, plain, (branch) =>
-    createPlanner(branch, strengths, now, overloadedSince),
-  );
-}
-
-/**
- * The same for lines without shares. Nearly all regions are served by the first rank of their line, and
- * regions that have the same one share its plan: with thousands of regions that is most of the work, and
- * most of the memory.
- */
-function createLinePlanner(
-  structure: PolicyStructure,
-  strengths: readonly Strength[],
-  now: number,
-  overloadedSince: number | null,
-): (region: number) => RegionPlan {
-  const known = new Map<string | number, RegionPlan>();
-  const planCommon = (region: number): RegionPlan => {
-    const line = structure.lineOf[region]!;
-    const [section] = structure.lines[line]!.own;
-    const rank = section && nextRank(structure, region, section, newWalk());
-    if (!rank) return planRegion(structure, region, strengths, now, overloadedSince);
-    const key = rank.length === 1 ? line * 2 ** 32 + rank[0]! : `${line} ${rank.join()}`;
-    const before = known.get(key);
-    if (before !== undefined) return before;
-    const plan = planRegion(structure, region, strengths, now, overloadedSince);
-    // What was followed further depends on what else is near.
-    if (plan.considered.length === rank.length && rank.length <= SPREAD_MAX) known.set(key, plan);
-    return plan;
-  };
-  if (!isDivided(strengths)) return planCommon;
-  return (region) => {
-    const common = planCommon(region);
-    return planWithout(structure, region, strengths, common, (seen, left) =>
-      planRegion(structure, region, seen, now, overloadedSince, left),
-    );
-  };
 }
 
 /** The plan of one region. `strengths` by group. `overloadedSince`: lease.ts. `left`: what is left out already. */

@@ -4,8 +4,10 @@
  * capacity of sites that policies share is used only once. Numbers of rows and sites belong to one
  * configuration.
  */
+
 import type { Region } from "../geo/types.ts";
 import type { LoadTrend } from "../health/load.ts";
+import { NO_TWINS, type Twins } from "../resource/twins.ts";
 import type { Policy } from "../resource/types.ts";
 import { absentAt, seenStrengths } from "./absent.ts";
 import type { EndpointIndex } from "./endpoints.ts";
@@ -23,6 +25,8 @@ export interface BalancedPolicy {
 
 export interface BalanceInput {
   readonly policies: readonly BalancedPolicy[];
+  /** They are not among `policies`: their clients count for their owners. */
+  readonly twins?: Twins;
   readonly index: EndpointIndex;
   readonly groups: readonly Group[];
   readonly strengths: readonly Strength[];
@@ -50,6 +54,7 @@ export interface BalanceInput {
 }
 
 export interface Rows {
+  readonly twins: Twins;
   readonly sites: Sites;
   readonly groups: readonly Group[];
   /** By policy, in their order: its first row; then the number of rows. */
@@ -62,7 +67,7 @@ export interface Rows {
   readonly harm: Float64Array;
 }
 
-export function rowsOf({ policies, groups, index }: BalanceInput): Rows {
+export function rowsOf({ policies, groups, index, twins = NO_TWINS }: BalanceInput): Rows {
   const sites = sitesOf(groups, index);
   const first = new Uint32Array(policies.length + 1);
   policies.forEach(({ plans }, i) => {
@@ -82,7 +87,7 @@ export function rowsOf({ policies, groups, index }: BalanceInput): Rows {
     return own;
   });
   const harm = new Float64Array(policyOf.length).fill(Number.NaN);
-  return { sites, groups, first, policyOf, groupAt, harm };
+  return { twins, sites, groups, first, policyOf, groupAt, harm };
 }
 
 export function siteLoads(input: BalanceInput, { sites }: Rows): SiteLoads {

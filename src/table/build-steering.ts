@@ -35,6 +35,7 @@ import {
 import * as layout from "../layout/gen/table.ts";
 import { ENDPOINTS_MAX, POLICY_REGIONS_MAX } from "../layout/limits.ts";
 import { withBranches } from "../resource/shares.ts";
+import { countPlanRows } from "../resource/twins.ts";
 import type { DesiredState, Endpoint, Policy, Pop } from "../resource/types.ts";
 import { bundledFamilies } from "../steer/bundles.ts";
 import { microdegrees } from "./build-map.ts";
@@ -94,10 +95,10 @@ export function buildSteering(
   const mapIndex = indexOf(sortedMaps);
   const popIndex = indexOf(pops);
   const faults = findFaults(policies, endpoints, mapIndex, popIndex);
-  const policyRows = policies.map(
-    (one) => (sortedMaps[mapIndex.get(one.map) ?? -1]?.regionCount ?? 0) + siteRows(one),
-  );
-  faults.push(...sizeFaults(policyRows, endpoints.length, pops.length));
+  const countRegions = (one: Policy): number =>
+    (sortedMaps[mapIndex.get(one.map) ?? -1]?.regionCount ?? 0) + siteRows(one);
+  const policyRows = policies.map(countRegions);
+  faults.push(...sizeFaults(countPlanRows(policies, countRegions), endpoints.length, pops.length));
   if (faults.length > 0) return bad(faults);
 
   const w = createWriter(4096 + endpoints.length * 96 + policies.length * 64);
@@ -166,9 +167,8 @@ function tableFault(key: FaultKey, detail: string): Fault {
   return fault(key, { file: "", line: 0, column: 0 }, detail);
 }
 
-function sizeFaults(policyRows: readonly number[], endpoints: number, pops: number): Fault[] {
+function sizeFaults(rows: number, endpoints: number, pops: number): Fault[] {
   const found: Fault[] = [];
-  const rows = policyRows.reduce((sum, count) => sum + count, 0);
   if (rows > POLICY_REGIONS_MAX) {
     found.push(tableFault("TABLE_TOO_MANY", `${rows} plan rows: policies times regions`));
   }

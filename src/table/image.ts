@@ -37,6 +37,8 @@ import { liveEnd, type TableImage } from "./table-image.ts";
 export const IMAGE_HEADER_SIZE = 56;
 /** Changes when the header does; the layout of what follows has its fingerprint. */
 const IMAGE_VERSION = 1;
+/** The same header. Releases before 0.5.0 cannot manage rows of several policies, and refuse this version. */
+const TWINS_VERSION = 2;
 /** `AZTB` and `IMG\n`: a transfer in text mode breaks the line end, as PNG taught. */
 const MAGIC = [0x42545a41, 0x0a474d49] as const;
 
@@ -56,6 +58,7 @@ export interface ImageHeader {
   readonly used: number;
   /** Rows of plan memory that follow those. */
   readonly planRows: number;
+  readonly hasTwins?: true;
   /** UNIX time of saving, in seconds: the data is at least that old. */
   readonly savedAtSecs: number;
   /** TABLE_FINGERPRINT, or one that migrate.ts knows. */
@@ -80,6 +83,7 @@ export interface ImageOutline {
   readonly used: number;
   /** Rows of plan memory from its start. */
   readonly planRows: number;
+  readonly hasTwins?: true;
 }
 
 /**
@@ -89,7 +93,17 @@ export interface ImageOutline {
 export function outlineImage(image: TableImage, runs: readonly RowRun[]): ImageOutline | null {
   if (image.directory === null) return null;
   const planRows = runs.reduce((most, run) => Math.max(most, run.row + run.count), 0);
-  return { root: image.directory.ref, used: liveEnd(image), planRows };
+  return {
+    root: image.directory.ref,
+    used: liveEnd(image),
+    planRows,
+    ...(hasTwins(image) && { hasTwins: true }),
+  };
+}
+
+/** Several policies have the same rows. */
+export function hasTwins({ planRows }: Pick<TableImage, "planRows">): boolean {
+  return new Set(planRows).size < planRows.length;
 }
 
 /**
@@ -118,7 +132,8 @@ function headerWords(
   const view = new DataView(header.buffer);
   const { root, used, planRows } = outline;
   const time = [savedAtSecs >>> 0, Math.floor(savedAtSecs / 2 ** 32)];
-  [...MAGIC, IMAGE_VERSION, layout, root, used, planRows, ...time].forEach((word, i) => {
+  const version = outline.hasTwins ? TWINS_VERSION : IMAGE_VERSION;
+  [...MAGIC, version, layout, root, used, planRows, ...time].forEach((word, i) => {
     view.setUint32(i * 4, word, true);
   });
   return header;
@@ -139,7 +154,8 @@ export function readImageHeader(
   const word = (at: number): number => view.getUint32(at, true);
   if (word(0) !== MAGIC[0] || word(4) !== MAGIC[1])
     return refuse("it does not begin like a saved table");
-  if (word(VERSION) !== IMAGE_VERSION || word(SPARE) !== 0) return refuse("it has another version");
+  if (![IMAGE_VERSION, TWINS_VERSION].includes(word(VERSION)) || word(SPARE) !== 0)
+    return refuse("it has another version");
   if (word(LAYOUT) !== TABLE_FINGERPRINT && !earlier.includes(word(LAYOUT))) {
     return bad([imageFault("TABLE_FINGERPRINT", `its layout is ${word(LAYOUT).toString(16)}`)]);
   }
@@ -157,6 +173,7 @@ export function readImageHeader(
     planRows,
     savedAtSecs: word(TIME_LOW) + word(TIME_HIGH) * 2 ** 32,
     layout: word(LAYOUT),
+    ...(word(VERSION) === TWINS_VERSION && { hasTwins: true }),
     digest: octets.slice(DIGEST, DIGEST + DIGEST_SIZE),
   });
 }

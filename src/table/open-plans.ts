@@ -53,9 +53,13 @@ export function openPlans(views: TableViews, root: number, words: Int32Array): F
     word(policies + policy * layout.POLICY_SIZE + layout.POLICY_REGION_COUNT),
   );
   const known: Known = { words, endpoints, groups: new Set(), regions };
+  const checked = new Map<number, number>();
   for (let policy = 0; policy < policyCount; policy += 1) {
     const start = word(root + word(head + layout.DIRECTORY_PLAN_ROWS) + policy * 4);
     const rows = regions[policy]!;
+    // Twins have the same rows.
+    if (checked.get(start) === rows) continue;
+    checked.set(start, rows);
     for (let row = start; row < start + rows; row += 1) {
       const wrong = rowError(known, row * PLAN_ROW_WORDS, rows);
       if (wrong !== null) {

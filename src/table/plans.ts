@@ -45,6 +45,8 @@ const SETTINGS = at.PLAN_SETTINGS >> 2;
 const STATE = at.PLAN_STATE >> 2;
 const TALLY = at.PLAN_TALLY >> 2;
 const ENTRIES = at.PLAN_SIZE >> 2;
+/** The entries behind the first one of each family. */
+const SHARED = ENTRIES + PLAN_FAMILIES;
 const PART_SHIFT = 25;
 const STAGE_SHARE_SHIFT = 8;
 const STAGE_POLICY_SHIFT = 16;
@@ -157,28 +159,43 @@ export function setPlan(
   rule: PlanRule,
   content: PlanContent,
 ): number {
-  const { words } = plans;
-  const base = row * PLAN_ROW_WORDS;
+  return storePlan(plans.words, row, encodePlan(rule, content), rule.tally);
+}
+
+/** The words of a row, without its tally and the unused entries at its end. Many rows have the same. */
+export type EncodedPlan = readonly number[];
+
+export function encodePlan(rule: Omit<PlanRule, "tally">, content: PlanContent): EncodedPlan {
   const { branches } = content;
   const { own, shared } = branches === undefined ? arrange(content.entries) : lineUp(branches);
   const count = branches?.length ?? (shared.length === 0 ? 0 : PLAN_FAMILIES + shared.length);
-  let changed = storeWord(words, base + TTL, wireWord(content.ttlSecs));
-  changed += storeWord(words, base + STATE, content.state | stageBits(rule.stage));
-  changed += storeWord(words, base + TALLY, rule.tally);
-  const first = base + ENTRIES;
-  shared.forEach((entry, i) => {
-    changed += storeWord(words, first + PLAN_FAMILIES + i, entry);
-  });
   const isUnknown = rule.isPending && content.entries.length === 0;
   const allDown = isUnknown ? ALL_DOWN_SERVFAIL : rule.allDown;
-  const settings = rule.picker | (rule.answers << 8) | (allDown << 16) | (count << 24);
-  changed += storeWord(words, base + SETTINGS, settings);
-  own.forEach((entry, kind) => {
-    changed += storeWord(words, first + kind, entry);
-  });
-  for (let i = PLAN_FAMILIES + shared.length; i < PLAN_ENTRIES_MAX; i += 1) {
-    changed += storeWord(words, first + i, 0);
-  }
+
+  const words = new Array<number>(ENTRIES).fill(0);
+  words[TTL] = wireWord(content.ttlSecs);
+  words[STATE] = content.state | stageBits(rule.stage);
+  words[SETTINGS] = rule.picker | (rule.answers << 8) | (allDown << 16) | (count << 24);
+  return words.concat(own, shared);
+}
+
+/** An entry is stored before the settings count it, and cleared only afterwards (O1). */
+export function storePlan(
+  words: Int32Array,
+  row: number,
+  plan: EncodedPlan,
+  tally: number,
+): number {
+  const base = row * PLAN_ROW_WORDS;
+  // A new row is empty, and a configuration may have a million.
+  const oldEnd = words[base + SETTINGS] === 0 ? 0 : PLAN_ROW_WORDS;
+  let changed = storeWord(words, base + TTL, plan[TTL]!);
+  changed += storeWord(words, base + STATE, plan[STATE]!);
+  changed += storeWord(words, base + TALLY, tally);
+  for (let i = SHARED; i < plan.length; i += 1) changed += storeWord(words, base + i, plan[i]!);
+  changed += storeWord(words, base + SETTINGS, plan[SETTINGS]!);
+  for (let i = ENTRIES; i < SHARED; i += 1) changed += storeWord(words, base + i, plan[i]!);
+  for (let i = plan.length; i < oldEnd; i += 1) changed += storeWord(words, base + i, 0);
   return changed;
 }
 

@@ -348,9 +348,11 @@ function forEachSegment(views: TableViews, shard: number, visit: (ref: number) =
 /** The rows that the directory names, and the groups that these name: what plan memory must keep. */
 export function liveRows(image: TableImage, plans: Int32Array): RowRun[] {
   const counts = image.steering?.policyRows ?? [];
-  const rows = image.planRows
+  const runs = image.planRows
     .map((row, i) => ({ row, count: counts[i] ?? 0 }))
     .filter((run) => run.count > 0);
+  // Twins have the same rows.
+  const rows = [...new Map(runs.map((run) => [run.row, run])).values()];
   return [...rows, ...groupRuns(plans, rows)];
 }
 

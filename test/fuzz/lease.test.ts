@@ -12,7 +12,7 @@ import { type Balance, balanceClients } from "../../src/steer/balance.ts";
 import { indexEndpoints } from "../../src/steer/endpoints.ts";
 import { createGroups } from "../../src/steer/groups.ts";
 import { structureOf } from "../../src/steer/lines.ts";
-import { createPlanner } from "../../src/steer/plans.ts";
+import { createPlanner } from "../../src/steer/planner.ts";
 import type { RegionPlan } from "../../src/steer/region-plan.ts";
 import { type EndpointFact, strengthOf } from "../../src/steer/strength.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";

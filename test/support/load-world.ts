@@ -15,7 +15,7 @@ import { indexEndpoints } from "../../src/steer/endpoints.ts";
 import { createGroups } from "../../src/steer/groups.ts";
 import { structureOf } from "../../src/steer/lines.ts";
 import { overlayShares } from "../../src/steer/overlay.ts";
-import { createPlanner } from "../../src/steer/plans.ts";
+import { createPlanner } from "../../src/steer/planner.ts";
 import type { RegionPlan } from "../../src/steer/region-plan.ts";
 import { strengthOf } from "../../src/steer/strength.ts";
 import { DOWN, endpoint, policy, pool, pop, region, UP } from "../unit/steer/world.ts";

@@ -103,18 +103,19 @@ export function shakePlans(random: Prng, world: World): void {
   const { groups, policies } = plansOf(world.planner, Object.fromEntries(facts), now);
   const rows = policies.flatMap(({ policy, rows }, n) =>
     rows.map((content, region) => {
-      if (below(3) !== 0 || content.branches !== undefined) return { policy, region, content };
+      if (below(3) !== 0 || content.branches !== undefined)
+        return { policy, regions: [region], rows };
       const { lines, lineOf } = world.planner.structures[n]!;
       const { own, others } = lines[lineOf[region]!]!;
       const any = [...own, ...others].flatMap((section) => section.groups);
-      if (any.length === 0) return { policy, region, content };
+      if (any.length === 0) return { policy, regions: [region], rows };
       const entries = [...new Set([0, 1, 2].map(() => any[below(any.length)]!))].flatMap(
         (group) => {
           const families = groups[group]!.shares.reduce((sum, { answers }) => sum | answers, 0);
           return families === 0 ? [] : { group, families, part: 1 + below(127) };
         },
       );
-      return { policy, region, content: { ...content, entries } };
+      return { policy, regions: [region], rows: rows.with(region, { ...content, entries }) };
     }),
   );
   writePlans(

@@ -5,6 +5,7 @@
  *
  * Nothing is mocked. What a test does not name has the defaults of `policy` and `endpoint` below.
  */
+
 import assert from "node:assert/strict";
 import { answer } from "../../src/answer/answer.ts";
 import { LIMIT_MEMORY_WORDS } from "../../src/answer/limit.ts";
@@ -31,13 +32,14 @@ import { SETTINGS_SIZE } from "../../src/layout/gen/settings.ts";
 import * as slot from "../../src/layout/gen/slab.ts";
 import { TCP_SIZE_MAX, UDP_SIZE_MAX, WORKERS_MAX } from "../../src/layout/limits.ts";
 import { transports } from "../../src/layout/slab.ts";
+import { findTwins } from "../../src/resource/twins.ts";
 import type { Endpoint, GeoMap, Policy, Pool, Pop } from "../../src/resource/types.ts";
 import { withItsBranches } from "../../src/steer/branches.ts";
 import { structuresOf } from "../../src/steer/compose.ts";
 import { indexEndpoints } from "../../src/steer/endpoints.ts";
 import { createGroups, type GroupTable } from "../../src/steer/groups.ts";
 import type { PolicyStructure } from "../../src/steer/lines.ts";
-import { createPlanner as plannerOf } from "../../src/steer/plans.ts";
+import { createPlanner as plannerOf } from "../../src/steer/planner.ts";
 import { strengthOf } from "../../src/steer/strength.ts";
 import { sha256 } from "../../src/system/digest.ts";
 import { buildMap } from "../../src/table/build-map.ts";
@@ -271,8 +273,18 @@ export function plansOf({ groups, structures }: Planner, facts: Facts = {}, now 
     relief: null,
     balance: null,
     overloadedSince: null,
+    twins: twinsOf(structures),
   };
-  return { groups: groupContents(planned), policies: policyPlans(new Map(policies)) };
+  return {
+    groups: groupContents(planned),
+    policies: policyPlans(new Map(policies)),
+    twins: planned.twins,
+  };
+}
+
+function twinsOf(structures: Planner["structures"]) {
+  const regions = new Map(structures.map(({ policy, regions }) => [policy, regions.length]));
+  return findTwins([...regions.keys()], (policy) => regions.get(policy)!);
 }
 
 /** Changes all plans of a world to what these facts make of them. */
@@ -281,9 +293,7 @@ export function setFacts(world: World, facts: Facts, now = 0): number {
   return writePlans(
     world.publisher,
     groups.map(({ shares }, group) => ({ group, shares })),
-    policies.flatMap(({ policy, rows }) =>
-      rows.map((content, region) => ({ policy, region, content })),
-    ),
+    policies.map(({ policy, rows }) => ({ policy, regions: [...rows.keys()], rows })),
   );
 }
 

@@ -44,7 +44,7 @@ export const NOW = 0x6a00_0000;
 const TEST_PLACE = DOOR_SETTINGS.interfaces.indexOf("eth0");
 const ANSWER_SIZE_MAX = 1232;
 /** Counters of a reader, and answers by zone, policy and POP of a test. */
-const WORDS = POLICY_TALLIES_AT + 256;
+const WORDS = POLICY_TALLIES_AT + 32_768;
 
 export interface XdpWorld {
   readonly memory: Memory;

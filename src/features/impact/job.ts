@@ -18,6 +18,7 @@ import type { CoreView } from "../../reconcile/state.ts";
 import { innerPolicies } from "../../resource/chain.ts";
 import { applyPeriods } from "../../resource/periods.ts";
 import { sampleNames } from "../../resource/steered-names.ts";
+import { groupTwins } from "../../resource/twins.ts";
 import type { DesiredState } from "../../resource/types.ts";
 import { runOnce } from "../../threads/run-once.ts";
 
@@ -87,7 +88,7 @@ export function jobOf(core: CoreView, change: Change, present: Present): ImpactJ
     lastLoads: core.loadTable.lastFacts,
     drains: [...core.drains],
     rates: new Map(rates),
-    asked: askedOf(core),
+    asked: askedOf(core, traffic),
     trims: (balance?.rows.sites.sites ?? []).map(({ pool, pop }, site) => {
       return { pool, pop: pop.id, trim: balance!.demand.trim[site]! };
     }),
@@ -208,13 +209,28 @@ function mapsInForce({ policies, maps }: CoreView): ImpactJob["maps"] {
 }
 
 /** The copies that ALIAS records use count for their policy, as they do in the traffic. */
-function askedOf({ planned: { balance } }: CoreView): ImpactJob["asked"] {
+function askedOf(
+  { planned: { balance, twins }, policies }: CoreView,
+  traffic: Traffic,
+): ImpactJob["asked"] {
   const found = new Map<string, Float64Array>();
-  balance?.structures.forEach(({ policy: { id, copyOf = id } }, i) => {
-    const own = balance.demand.asked.slice(balance.rows.first[i], balance.rows.first[i + 1]);
-    if (isHidden(copyOf) || own.every((one) => one === 0)) return;
-    const others = found.get(copyOf);
-    found.set(copyOf, others?.map((one, region) => one + (own[region] ?? 0)) ?? own);
+  balance?.structures.forEach(({ policy: owner }, i) => {
+    const all = balance.demand.asked.subarray(balance.rows.first[i], balance.rows.first[i + 1]);
+    if (all.every((one) => one === 0)) return;
+
+    // Twins have one estimate, which is divided by their queries, or equally without any.
+    const members = groupTwins(twins).get(owner.id) ?? [owner.id];
+    const rates = members.map((id) => traffic.ofPolicy(id) || Number.EPSILON);
+    const total = rates.reduce((sum, rate) => sum + rate, 0);
+    members.forEach((id, member) => {
+      const policy = policies.get(id)?.structure.policy.copyOf ?? id;
+      const [others, part] = [found.get(policy), rates[member]! / total];
+      if (!isHidden(policy))
+        found.set(
+          policy,
+          all.map((load, region) => load * part + (others?.[region] ?? 0)),
+        );
+    });
   });
   return found;
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Puts regions together whose clients move alike, and orders these moves by their traffic. */
+import { getOrCompute, remembered } from "../../base/remembered.ts";
 import type { Impact } from "../../control/documents.ts";
 import { lossesOf } from "../../control/preview.ts";
 import type { Flow } from "./demand.ts";
@@ -62,15 +63,14 @@ export function movesOf(
 /** Thousands of regions have few different outcomes, and each pair of them is compared once. */
 function groupFlows(flows: readonly Flow[]) {
   const found = new Map<string, { readonly way: Way; readonly own: Flow[] }>();
-  for (const [before, some] of Map.groupBy(flows, (one) => one.before)) {
-    for (const [after, alike] of Map.groupBy(some, (one) => one.after)) {
-      const way = wayOf(before, after);
-      if (way === null) continue;
-      const key = JSON.stringify([alike[0]!.policy, way]);
-      const move = found.get(key) ?? { way, own: [] };
-      found.set(key, move);
-      for (const one of alike) move.own.push(one);
-    }
+  const waysFrom = remembered((_: Outcome) => new Map<Outcome | null, Way | null>());
+  const describe = remembered((way: Way) => JSON.stringify(way));
+
+  for (const flow of flows) {
+    const { policy, before, after } = flow;
+    const way = getOrCompute(waysFrom(before), after, () => wayOf(before, after));
+    if (way !== null)
+      getOrCompute(found, policy + describe(way), () => ({ way, own: [] })).own.push(flow);
   }
   return [...found.values()];
 }

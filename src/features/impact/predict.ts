@@ -117,7 +117,9 @@ function flowsOf(
   const [old, next] = [before.policies.get(from)!, after.policies.get(to ?? "")];
   const successor = createSuccessor(old.regions, next?.regions ?? old.regions);
   return clients.get(from)!.map((own, region) => ({
-    ...own,
+    policy: own.policy,
+    region: own.region,
+    before: own.before,
     rate: part * own.rate,
     weight: part * own.weight,
     load: part * own.load,

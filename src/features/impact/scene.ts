@@ -3,6 +3,7 @@
  * Where the clients of each region go in one version of the steering, once all slow starts are over.
  * The plans are made by the code that makes those in force, with the present health and demand.
  */
+import { getOrCompute, remembered } from "../../base/remembered.ts";
 import { createSteeringCore } from "../../control/core.ts";
 import { createWeights, rowsInForce, textOf } from "../../control/destinations.ts";
 import { forcedTable, overlayForced } from "../../control/forced.ts";
@@ -79,22 +80,25 @@ export function sceneOf(
   const verdicts = overlayForced(endpoints, settled, forcedTable(state, forced, job.drains), null);
   const { policies, planned } = planAll(core, 0, { ...core, desired: state, endpoints, verdicts });
   const spreadOf = createSpreads(planned);
+  const byPlan = remembered((_: RegionPlan) => new Map<RegionPlan, Outcome>());
+  const byText = new Map<string, Outcome>();
+  const describe = (structure: PolicyStructure, row: RegionPlan, plan: RegionPlan): Outcome => {
+    const key = [textOf(row), textOf(plan), plan.failed, !plan.left, structure.policy.allDown];
+    return getOrCompute(byText, key.join("|"), () => ({
+      spread: spreadOf(structure, row),
+      calm: spreadOf(structure, plan),
+      served: servedBy(structure, plan, planned.strengths, endpoints),
+    }));
+  };
+
   const scenes = new Map<string, PolicyScene>();
   for (const [id, record] of policies) {
     if (isBranch(id)) continue;
     const { structure, plans } = record;
     const rows = rowsInForce(policies, record);
-    const known = new Map<string, Outcome>();
     const outcome = (region: number): Outcome => {
       const [row, plan] = [rows[region]!, plans[region]!];
-      const key = `${textOf(row)}|${textOf(plan)}|${plan.failed}|${plan.left === undefined}`;
-      const found = known.get(key) ?? {
-        spread: spreadOf(structure, row),
-        calm: spreadOf(structure, plan),
-        served: servedBy(structure, plan, planned.strengths, endpoints),
-      };
-      known.set(key, found);
-      return found;
+      return getOrCompute(byPlan(plan), row, () => describe(structure, row, plan));
     };
     scenes.set(id, { regions: structure.regions, outcome });
   }

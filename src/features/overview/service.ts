@@ -8,7 +8,7 @@ import {
   queriesOf,
   readersEnd,
 } from "../../dataplane/reader-counts.ts";
-import { answersByPop, watchTallies } from "../../dataplane/tallies.ts";
+import { totalsByPop, watchTallies } from "../../dataplane/tallies.ts";
 import { defineService, type Service } from "../../host/service.ts";
 import { counters } from "../../layout/counters.ts";
 import { keyOf } from "../../telemetry/breakdown.ts";
@@ -34,7 +34,7 @@ export const service = defineService("overview", (host): Scoped & Service => {
     core: loop.core,
     queries: () => counting.reduce((sum, reader) => sum + queriesOf(memory, reader), 0),
     durations: () => allAnswerTimes(memory, data.readers),
-    answers: () => (hasNews() ? answersByPop(tallies, readersEnd(data)) : null),
+    answers: () => (hasNews() ? totalsByPop(tallies, readersEnd(data)) : null),
     traffic: host.services.get(impact).traffic,
     kinds: () => [
       ...codes().map(([name, count]) => [keyOf("code", name), count] as const),

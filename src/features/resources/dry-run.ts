@@ -4,7 +4,7 @@
  * thousands of clients, so it runs in a thread of its own, which gets only what the change concerns.
  */
 
-import { sameValue } from "../../base/same-value.ts";
+import { sameLargeValues } from "../../base/same-value.ts";
 import type { NodeConfig } from "../../config/node.ts";
 import type { SigningZone } from "../../offline/to-be-signed.ts";
 import { reachOf } from "../../resource/chain.ts";
@@ -52,8 +52,11 @@ export function trialJob(
     ),
   );
   const concerned = [...cases.values()].filter(([owner]) => {
-    const [before, after] = namesOf(owner!).map((names, i) => [names, reaches[i]!(names)]);
-    return !sameValue(before, after);
+    const [before, after] = namesOf(owner!).map((names, i) => {
+      const { pops, loads = [], policies, maps, pools } = reaches[i]!(names);
+      return [names, pops, loads, policies, ...maps, ...pools];
+    });
+    return !sameLargeValues(before!, after!);
   });
   if (concerned.length === 0) return null;
   const compared = concerned.slice(0, CASES_MAX).flat();

@@ -5,6 +5,7 @@
  * overload.
  */
 
+import { sumByOwner } from "../../control/answers.ts";
 import {
   fadeShares,
   type PopShare,
@@ -84,7 +85,11 @@ export function createAnswerCounter(
       } else idleSteps += 1;
       planned = core.planned.strengths;
       if (core.loads.size === 0) return;
-      feed({ kind: "answers-counted", now, answers: answersByPart(tallies, end) });
+      feed({
+        kind: "answers-counted",
+        now,
+        answers: sumByOwner(answersByPart(tallies, end), core.planned.twins),
+      });
     },
     differences: () => popShares(core, caughtUp()).filter(({ differs }) => differs),
     metrics: () => familiesOf(popShares(core, caughtUp())),

@@ -77,7 +77,7 @@ export function serverMetrics(host: Host, { threads, xdp, listen }: Reported): r
     single("azimuth_publications_total", loop.last.publications),
     single("azimuth_publications_refused_total", loop.last.refused),
     single("azimuth_plan_words_written_total", loop.last.wordsWritten),
-    popFamily(host),
+    ...popFamilies(host),
     regionFamily(host),
     zoneFamily(host),
     dropFamily(listen),
@@ -111,15 +111,28 @@ function policyLabels(id: string): { policy: string; branch?: string } {
   return isBranch(id) ? { policy: policyOfBranch(id), branch: wayOfBranch(id) } : { policy: id };
 }
 
-function popFamily(host: Host): Family {
-  const { loop } = host;
-  return family(
-    "azimuth_steered_answers_total",
-    answersByPop(loop.publisher.tallies, readersEnd(host.data)).map(({ policy, pop, answers }) => ({
-      labels: { ...policyLabels(policy), pop },
-      value: answers,
-    })),
-  );
+/** A scrape of more series takes seconds, and their text tens of megabytes. */
+const POP_SERIES_MAX = 65_536;
+
+function popFamilies({ loop, data }: Host): Family[] {
+  const { tallies } = loop.publisher;
+  const all = answersByPop(tallies, readersEnd(data));
+  const shown =
+    all.length <= POP_SERIES_MAX
+      ? all
+      : all.toSorted((a, b) => b.answers - a.answers).slice(0, POP_SERIES_MAX);
+  const samples = shown.map(({ policy, pop, answers }) => ({
+    labels: { ...policyLabels(policy), pop },
+    value: answers,
+  }));
+
+  return [
+    family("azimuth_steered_answers_total", samples),
+    family("azimuth_steered_series_omitted", [{ labels: {}, value: all.length - shown.length }]),
+    family("azimuth_steered_policies_combined", [
+      { labels: {}, value: tallies.present?.others.size ?? 0 },
+    ]),
+  ];
 }
 
 /** Zones without a counter of their own have one series together, if anybody asks for them. */

@@ -34,7 +34,7 @@ import { writtenId } from "../../steer/endpoints.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 import { type AskedName, findSteered } from "./asked-names.ts";
 import { fullness, loadsOf, type Mix, mixOf } from "./fullness.ts";
-import { type SampleClient, sampleClients } from "./samples.ts";
+import { createSampler, type SampleClient } from "./samples.ts";
 import { type Trial, tryConfig } from "./trial.ts";
 
 /** One expectation; `why` is null if it holds. */
@@ -246,8 +246,9 @@ async function survive(
     const alike = all.filter(({ types }) => types.join() === name.types.join());
     return trial.isByName(name.policy) ? { ...name, among: alike.map(({ owner }) => owner) } : name;
   });
+  const sample = createSampler(SAMPLES);
   const asking = names.map((name) => {
-    return { name, clients: sampleClients([trial.networks(name.policy)!], SAMPLES) };
+    return { name, clients: sample([trial.networks(name.policy)!]) };
   });
   const broken = await trial.setScene([]);
   if (broken !== null) return [{ what: `without each ${what}`, why: broken.refusal }];

@@ -8,6 +8,7 @@
  * better data can provide a list of clients (`query-list.ts`).
  */
 
+import { getOrCompute } from "../../base/remembered.ts";
 import { v4Octets } from "../../geo/prefix.ts";
 import { usedLeaves } from "../../geo/sizes.ts";
 import type { MapNetworks } from "../../table/map-networks.ts";
@@ -25,6 +26,19 @@ interface Cell {
   passed: number;
   picked: number;
   wanted: number;
+}
+
+/** Samples one or two maps, each pair once: thousands of policies may use the same. */
+export function createSampler(
+  count: number,
+): (maps: readonly MapNetworks[]) => readonly SampleClient[] {
+  const byFirst = new Map<unknown, Map<unknown, readonly SampleClient[]>>();
+  return (maps) =>
+    getOrCompute(
+      getOrCompute(byFirst, maps[0], () => new Map()),
+      maps[1],
+      () => sampleClients(maps, count),
+    );
 }
 
 /** About `count` clients. */

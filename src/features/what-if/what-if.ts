@@ -24,7 +24,7 @@ import { asksSite } from "./expectations.ts";
 import { fullness, loadsOf, type Mix, mixOf } from "./fullness.ts";
 import { readQueryList } from "./query-list.ts";
 import { compareRoundTrips, type MeasuredNetwork, readRoundTrips } from "./round-trips.ts";
-import { type SampleClient, sampleClients } from "./samples.ts";
+import { createSampler, type SampleClient } from "./samples.ts";
 import { type Refused, type Trial, type Tried, tryConfig } from "./trial.ts";
 import { answersOf, changedPart, moveTexts, placesOf, plainAnswer } from "./trial-answers.ts";
 
@@ -108,13 +108,14 @@ async function compareTried(
     const file = [request.before, request.after][i]!;
     if (!isBuilt) return { error: `${file}: a map cannot be built`, faults };
   }
+  const sample = createSampler(SAMPLES);
   const compared = found.map((one): Case => {
     const maps = trials.flatMap((trial, i) => trial.networks(one.names[i]?.policy ?? "") ?? []);
     const isByName = one.names.some((name, i) => name !== null && trials[i]!.isByName(name.policy));
     const ask = (name: SteeredName | null) =>
       name && isByName ? { ...name, among: one.owners } : name;
     const names = [ask(one.names[0]), ask(one.names[1])] as const;
-    return { ...one, names, maps, clients: list?.clients ?? sampleClients(maps, SAMPLES) };
+    return { ...one, names, maps, clients: list?.clients ?? sample(maps) };
   });
   let full: ReadonlyMap<string, number> = new Map();
   const loaded = compared.filter(({ names }) => !names.includes(null));

@@ -7,13 +7,15 @@
 import { append } from "../../base/append.ts";
 import { type Fault, fault, hasError, type Place, severityOf } from "../../base/faults.ts";
 import { groupKeys, lookUp, mapValues } from "../../base/packed-map.ts";
+import { getOrCompute } from "../../base/remembered.ts";
 import { withChanges } from "../../base/sorted-list.ts";
 import { apexOf, resourceOf, zoneAt, zoneChanges } from "../changes.ts";
-import { checkState } from "../check.ts";
+import { checkChanged, type PassedChecks } from "../check.ts";
 import { type Decoded, type DecodeOptions, decodeState } from "../decode.ts";
 import { byCode } from "../decode-rows.ts";
 import type { WrittenSteer } from "../decode-zones.ts";
 import { type Path, type PlaceOf, pathText, valueAt } from "../place.ts";
+import { reusePool } from "../reuse-pool.ts";
 import { sections as allSections } from "../schema.ts";
 import { isPacked, rowsOf } from "../steered-names.ts";
 import type {
@@ -103,7 +105,10 @@ function combineSome(files: View, view: View, context: CombineContext, checked: 
     used += 1;
     return row.decoded;
   };
-  const entries = writtenSections.map((name) => [name, listOf(name, files, view, decode)]);
+  const entries = writtenSections.map((name) => [
+    name,
+    keepList(context, name, listOf(name, files, view, decode)),
+  ]);
   const parts = Object.fromEntries(entries) as Combined["parts"];
   const found: Fault[] = [];
   const { steers, names } = namesOf(view, context, checked, { shapes, found });
@@ -112,8 +117,13 @@ function combineSome(files: View, view: View, context: CombineContext, checked: 
   if (!hasError(shapes)) {
     const decoded = { state, broken: NOTHING_BROKEN, steers };
     const raw = writtenSections.map((name) => [name, Object.fromEntries(view.sections[name])]);
+    const faults = checkChanged(
+      decoded,
+      Object.fromEntries(raw),
+      placeOf,
+      findPassed(context, state),
+    );
     // Resources are made one by one, and are unused in between.
-    const faults = checkState(decoded, Object.fromEntries(raw), placeOf);
     for (const one of faults) if (one.key !== "CONFIG_UNUSED") found.push(one);
     state = context.place(decoded, placeOf, found);
   }
@@ -127,6 +137,28 @@ function combineSome(files: View, view: View, context: CombineContext, checked: 
     );
   const placed = { ...parts, policies: state.policies };
   return { view, parts: placed, names, errors: of("error"), warnings: of("warning") };
+}
+
+/** By the cache of a context. */
+const lastChecks = new WeakMap<
+  object,
+  { readonly lists: readonly unknown[]; readonly passed: PassedChecks }
+>();
+
+/** What has passed stays valid while only steered names change. */
+function findPassed({ cache }: CombineContext, state: PlainState): PassedChecks {
+  const lists = [
+    state.written,
+    state.loads,
+    state.sources,
+    ...writtenSections.map((name) => state[name]),
+  ];
+  const last = lastChecks.get(cache);
+  if (last?.lists.every((list, i) => list === lists[i])) return last.passed;
+
+  const passed: PassedChecks = new Set();
+  lastChecks.set(cache, { lists, passed });
+  return passed;
 }
 
 /** An earlier call of `withCombined`. */
@@ -167,7 +199,7 @@ function withSteered(zone: Zone, steered: SteeredNames): Zone {
 type Decode = (key: string, raw: Written) => Decoded;
 
 function decodeCached(
-  { maps }: DesiredState,
+  { maps, pools }: DesiredState,
   key: string,
   raw: Written,
   context: CombineContext,
@@ -179,13 +211,29 @@ function decodeCached(
   const { resolvePath, learnedFolder } = context;
   const defaultCountryFile = "maps" in raw ? context.defaultCountryFile : "";
   const options = { resolvePath, learnedFolder, defaultCountryFile, soleMap, placeOf };
-  const row = { text, ...decodeState(raw, { ...options, foundZones: [], zonesFolder: "" }) };
+  const { decoded, faults } = decodeState(raw, { ...options, foundZones: [], zonesFolder: "" });
+  const earlier = known?.decoded.state.pools ?? pools;
+  const reused = decoded.state.pools.map((pool) => reusePool(pool, resourceOf(earlier, pool.id)));
+  const row = { text, faults, decoded: { ...decoded, state: { ...decoded.state, pools: reused } } };
   context.cache.set(key, row);
   return row;
 }
 
 interface Row {
   readonly id: string;
+}
+
+/** By the cache of a context. */
+const lastLists = new WeakMap<object, Map<WrittenSection, readonly Row[]>>();
+
+/** The list of the last call, if it has the same resources: its readers then see at once that nothing has changed. */
+function keepList({ cache }: CombineContext, name: WrittenSection, list: readonly Row[]) {
+  const lists = getOrCompute(lastLists, cache, () => new Map());
+  const last = lists.get(name);
+  if (last?.length === list.length && list.every((row, i) => row === last[i])) return last;
+
+  lists.set(name, list);
+  return list;
 }
 
 function listOf(name: WrittenSection, files: View, view: View, decode: Decode): readonly Row[] {

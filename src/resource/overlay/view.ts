@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The steering resources in their written form: those of the files, or with overrides on top. */
 
+import { getOrCompute, remembered } from "../../base/remembered.ts";
+import { sameValue } from "../../base/same-value.ts";
 import { namedPolicy } from "../chain.ts";
 import { resourceOf, zoneAt } from "../changes.ts";
 import { valueAt } from "../place.ts";
@@ -67,30 +69,43 @@ export function withOverrides(
   const sections = copySections(files.sections);
   const all = RowMap.from(rows);
   const names = all.mapNames(({ value }) => value);
-  const endpoints = new Map<string, Map<string, unknown>>();
-  const endpointsIn = (pool: string): Map<string, unknown> => {
-    const own = endpoints.get(pool) ?? endpointsOf(files.sections.pools.get(pool));
-    endpoints.set(pool, own);
-    return own;
-  };
+  const endpoints = new Map<string, [id: string, value: unknown][]>();
+  const changesIn = (pool: string) => getOrCompute(endpoints, pool, () => []);
   for (const [text, { value }] of all.others) {
     const { kind, parent, id } = keyOf(text);
-    putValue(
-      kind === "endpoints" ? endpointsIn(parent) : sections[kind as WrittenSection],
-      id,
-      value,
-    );
-    if (kind === "pools") endpointsIn(id);
+    if (kind === "endpoints") changesIn(parent).push([id, value]);
+    else putValue(sections[kind as WrittenSection], id, value);
+    if (kind === "pools") changesIn(id);
   }
-  for (const [id, own] of endpoints) {
+  for (const [id, changes] of endpoints) {
     const pool = sections.pools.get(id);
-    if (isMapping(pool)) sections.pools.set(id, { ...pool, endpoints: Object.fromEntries(own) });
+    if (isMapping(pool))
+      sections.pools.set(id, withEndpoints(pool, files.sections.pools.get(id), changes));
   }
   for (const [text, value] of held) {
     const { kind, id } = keyOf(text);
     sections[kind as WrittenSection].set(id, value);
   }
   return { ...files, sections, names };
+}
+
+const lastPools = new WeakMap<Written, { readonly inputs: unknown; readonly pool: Written }>();
+
+/** The same object for the same input: the text and the references of a large pool are kept by it. */
+function withEndpoints(
+  settings: Written,
+  inFiles: unknown,
+  changes: readonly (readonly [id: string, value: unknown])[],
+): Written {
+  const inputs = [inFiles, changes];
+  const last = lastPools.get(settings);
+  if (last !== undefined && sameValue(last.inputs, inputs)) return last.pool;
+
+  const endpoints = endpointsOf(inFiles);
+  for (const [id, value] of changes) putValue(endpoints, id, value);
+  const pool = { ...settings, endpoints: Object.fromEntries(endpoints) };
+  lastPools.set(settings, { inputs, pool });
+  return pool;
 }
 
 export function putValue(values: Map<string, unknown>, id: string, value: unknown): void {
@@ -141,6 +156,14 @@ export function baseOf(files: View, key: ResourceKey, value: unknown): string {
   return canonicalText(key.kind === "pools" && value !== null ? settingsOf(written) : written);
 }
 
+const listPops = remembered((pool: Written): readonly unknown[] => [
+  ...new Set(
+    endpointsOf(pool)
+      .values()
+      .map((endpoint) => valueAt(endpoint, ["pop"])),
+  ),
+]);
+
 /** The resources that a value names, and the endpoints of a pool. */
 export function referencesOf(view: View, key: ResourceKey, value: unknown): ResourceKey[] {
   const named = (kind: ResourceKey["kind"], ids: unknown): ResourceKey[] =>
@@ -154,7 +177,10 @@ export function referencesOf(view: View, key: ResourceKey, value: unknown): Reso
     case "endpoints":
       return named("pops", at("pop"));
     case "pools":
-      return [...named("probes", at("probes")), ...named("pops", inRows(at("endpoints"), "pop"))];
+      return [
+        ...named("probes", at("probes")),
+        ...named("pops", isMapping(value) ? listPops(value) : []),
+      ];
     case "maps":
       // A location that is a path names no POP, and is found nowhere.
       return [

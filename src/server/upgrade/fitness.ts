@@ -10,7 +10,15 @@ import { execFile } from "node:child_process";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { listText } from "../../base/list-text.ts";
+import type { Memory } from "../../dataplane/memory.ts";
 import { TABLE_FINGERPRINT } from "../../layout/gen/enums.ts";
+import {
+  DIRECTORY_PLAN_ROWS,
+  DIRECTORY_POLICY_COUNT,
+  SEGMENT_SIZE,
+} from "../../layout/gen/table.ts";
+import { hasTwins } from "../../table/image.ts";
+import { currentRoot } from "../../table/publish.ts";
 import { ABILITIES, type Ability } from "../../threads/abilities.ts";
 import type { Prepared } from "./handover.ts";
 
@@ -25,8 +33,18 @@ export function missingAbilities({ abilities, canSign }: Prepared): readonly Abi
   return ABILITIES.filter((one) => !has.includes(one));
 }
 
-export function readsTable({ layouts, canSign }: Prepared): boolean {
+export function readsTable({ layouts, canSign, readsTwins }: Prepared, memory: Memory): boolean {
+  if (!readsTwins && hasTwins({ planRows: readFirstRows(memory) })) return false;
   return (layouts ?? (canSign ? RELEASE_0_3.layouts : [])).includes(TABLE_FINGERPRINT);
+}
+
+function readFirstRows({ table: { u32 }, control }: Memory): number[] {
+  const root = currentRoot(control);
+  if (root === 0) return [];
+
+  const readField = (field: number): number => u32[(root + SEGMENT_SIZE + field) >> 2]!;
+  const first = (root + readField(DIRECTORY_PLAN_ROWS)) >> 2;
+  return [...u32.subarray(first, first + readField(DIRECTORY_POLICY_COUNT))];
 }
 
 /** Throws with a reason for people, unless `losses` is empty. */

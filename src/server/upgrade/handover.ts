@@ -59,6 +59,8 @@ export interface Prepared {
   readonly abilities?: readonly string[];
   /** Fingerprints of the saved tables that it reads. Not given up to release 0.3.0. */
   readonly layouts?: readonly number[];
+  /** It reads a table in which several policies have the same rows. Not given up to release 0.4.0. */
+  readonly readsTwins?: true;
 }
 
 export type ToPredecessor =
@@ -150,7 +152,14 @@ export async function meetPredecessor(env: NodeJS.ProcessEnv): Promise<Predecess
     offer,
     async take(version) {
       const layouts = [TABLE_FINGERPRINT, ...EARLIER_LAYOUTS];
-      await link.send({ kind: "prepared", version, canSign: true, abilities: ABILITIES, layouts });
+      await link.send({
+        kind: "prepared",
+        version,
+        canSign: true,
+        abilities: ABILITIES,
+        layouts,
+        readsTwins: true,
+      });
       return (await link.next("yours"))?.counts ?? {};
     },
     async relieve() {

@@ -121,7 +121,7 @@ export function createUpgrader(options: DaemonOptions, estate: Estate): Upgrader
         setStatus({ to: prepared.version });
         const found = await Promise.all([
           losses.ask(missingAbilities(prepared), order.waitMs),
-          readsTable(prepared) ? [] : successor.tryFiles(offer.stateFolder),
+          readsTable(prepared, estate.memory) ? [] : successor.tryFiles(offer.stateFolder),
         ]);
         refuseLosses(found.flat());
         await handOver(successor, offer, estate, counts, losses);

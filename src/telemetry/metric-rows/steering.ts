@@ -7,6 +7,14 @@ export const steeringRows = {
     ["policy", "branch?", "pop"],
     "Answers from the policy, by the POP of their first endpoint. Only policies with shares have `branch`.",
   ),
+  azimuth_steered_series_omitted: gauge(
+    [],
+    "Series of answers by policy and POP that are left out. The 65,536 with the most answers are shown.",
+  ),
+  azimuth_steered_policies_combined: gauge(
+    [],
+    "Policies whose answers are counted together as the policy `*`. That begins at about 524,000 pairs of policy and POP.",
+  ),
   azimuth_steered_region_answers_total: counter(
     ["policy", "branch?", "region"],
     "Answers from the policy by the region of the client, since policies or POPs last changed. Above 250 regions, neighbours share a series.",

@@ -37,7 +37,9 @@ test("a full POP gives clients to the next one, in the plans that are written", 
   ]);
   const { rows } = replan(core, 10_000);
   assert.ok(rows.length > 0);
-  assert.ok(rows.every(({ content }) => content.entries.length === 2));
+  assert.ok(
+    rows.every(({ regions, rows }) => regions.every((region) => rows[region].entries.length === 2)),
+  );
   assert.deepEqual(replan(core, 10_250).rows, []);
   // The reports end: everybody goes to the nearest again.
   core.loads = new Map();

@@ -116,9 +116,9 @@ test("a drain is in force at once: plans change, and the note has author, reason
   const drain = force("pop", "fra", "draining", { reason: "kernel", until: NOON + 2 * HOUR_MS });
   const effects = put(core, 2, drain);
   const [plans] = effects.filter((one) => one.kind === "write-plans");
-  const served = plans!.rows.flatMap(({ content }) =>
-    content.entries.map(({ group }) => core.planned.groups[group]!.pop?.id),
-  );
+  const served = plans!.rows
+    .flatMap(({ regions, rows }) => regions.map((region) => rows[region]))
+    .flatMap((content) => content.entries.map(({ group }) => core.planned.groups[group]!.pop?.id));
   assert.ok(served.length > 0 && !served.includes("fra"), `${served}`);
   const notes = effects.flatMap((one) => (one.kind === "note" ? one.notes : []));
   const text = "kernel, until 2026-11-22 14:00 UTC, by ops";

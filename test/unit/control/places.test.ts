@@ -11,7 +11,7 @@ import type { ForcedState } from "../../../src/health/verdict.ts";
 import { endpointFlags } from "../../../src/layout/table.ts";
 import { createCore, step } from "../../../src/reconcile/core.ts";
 import type { ControlEffect } from "../../../src/reconcile/effect.ts";
-import { createPlanner } from "../../../src/steer/plans.ts";
+import { createPlanner } from "../../../src/steer/planner.ts";
 import "../../support/seeded.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
 

@@ -7,6 +7,14 @@ import { createCore, step } from "../../../src/reconcile/core.ts";
 import { mapsComplete, refusePlans } from "../../../src/reconcile/publication.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
 
+function replanByRow(core, now) {
+  const changes = replan(core, now);
+  const rows = changes.rows.flatMap(({ policy, regions, rows }) =>
+    regions.map((region) => ({ policy, content: rows[region] })),
+  );
+  return { ...changes, rows };
+}
+
 test("policies have plans for every region, which name groups that there are", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
@@ -36,7 +44,7 @@ test("an overload raises the TTLs of policies that allow it, and its end brings 
   drive(core, { kind: "configured", now: 0, state, tableInForce: false });
   const ttls = (now: number, since: number | null) => {
     step(core, { kind: "overloaded", now, since });
-    return replan(core, now).rows.map(({ content }) => content.ttlSecs);
+    return replanByRow(core, now).rows.map(({ content }) => content.ttlSecs);
   };
   assert.deepEqual(ttls(1000, 1000), [600, 600]);
   assert.deepEqual(ttls(61_000, 1000), [900, 900]);
@@ -62,7 +70,7 @@ test("level, not edge: the same facts change no row, and other facts change thos
   const { folder } = createFolder(t);
   const core = createCore();
   drive(core, { kind: "configured", now: 0, state: desiredState(folder), tableInForce: false });
-  assert.deepEqual(replan(core, 1).rows, []);
+  assert.deepEqual(replanByRow(core, 1).rows, []);
   const outcomes = core.targets.targets.map(({ key, address }) => ({
     key,
     at: 2,
@@ -81,7 +89,7 @@ test("level, not edge: the same facts change no row, and other facts change thos
       ["iad", "up"],
     ],
   );
-  const { rows, groups } = replan(core, 3);
+  const { rows, groups } = replanByRow(core, 3);
   assert.ok(rows.length > 0 && groups.length > 0);
   const nameOf = (group: number): string[] =>
     core.planned.groups[group]!.endpoints.map((one) => core.endpoints.endpoints[one]!.id);
@@ -90,7 +98,7 @@ test("level, not edge: the same facts change no row, and other facts change thos
     const served = content.entries.flatMap(({ group }) => nameOf(group));
     assert.ok(served.includes("web/iad1"), "the one that is up");
   }
-  assert.deepEqual(replan(core, 3), { rows: [], groups: [], notes: [] });
+  assert.deepEqual(replanByRow(core, 3), { rows: [], groups: [], notes: [] });
 });
 
 test("another TTL makes new plans of one policy, and another POP of all", (t) => {
@@ -127,7 +135,7 @@ test("an outage is one note for a policy, however many regions it turns", (t) =>
     }));
     for (let n = 0; n < 5; n += 1) step(core, { kind: "probe-reported", now: now + n, outcomes });
     judgeAll(core, now + 5);
-    return replan(core, now + 5);
+    return replanByRow(core, now + 5);
   };
   report(1, true);
   const { rows, notes } = report(10, false);

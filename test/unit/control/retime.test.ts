@@ -37,7 +37,11 @@ test("another TTL writes the plans of its policy, and publishes nothing", (t) =>
   const nearest = core.policies.get("nearest");
   const effects = edit(TEXT.replace("ttlSecs: 50", "ttlSecs: 51"));
   assert.deepEqual(publications(effects), []);
-  const rows = effects.flatMap((one) => (one.kind === "write-plans" ? one.rows : []));
+  const rows = effects
+    .flatMap((one) => (one.kind === "write-plans" ? one.rows : []))
+    .flatMap(({ policy, regions, rows }) =>
+      regions.map((region) => ({ policy, content: rows[region] })),
+    );
   assert.equal(rows.length, core.policies.get("other")!.rows.length);
   assert.ok(rows.every(({ policy, content }) => policy === "other" && content.ttlSecs === 51));
   assert.equal(core.policies.get("nearest"), nearest);

@@ -123,10 +123,10 @@ test("plan words are written where they differ, and nowhere else", (t) => {
   const { plans } = publishAll(p, folder);
   const [row] = plans.policies[0]!.rows;
   const content = { ...row!, ttlSecs: row!.ttlSecs + 1 };
-  assert.ok(writePlans(p, [], [{ policy: "nearest", region: 0, content }]) > 0);
-  assert.equal(writePlans(p, [], [{ policy: "nearest", region: 0, content }]), 0);
-  assert.equal(writePlans(p, [], [{ policy: "nearest", region: 99_999, content }]), 0);
-  assert.equal(writePlans(p, [], [{ policy: "unknown", region: 0, content }]), 0);
+  assert.ok(writePlans(p, [], [{ policy: "nearest", regions: [0], rows: [content] }]) > 0);
+  assert.equal(writePlans(p, [], [{ policy: "nearest", regions: [0], rows: [content] }]), 0);
+  assert.equal(writePlans(p, [], [{ policy: "nearest", regions: [99_999], rows: [content] }]), 0);
+  assert.equal(writePlans(p, [], [{ policy: "unknown", regions: [0], rows: [content] }]), 0);
 });
 
 test("a row has the picker and the number of answers of the policy that serves it", (t) => {
@@ -135,7 +135,7 @@ test("a row has the picker and the number of answers of the policy that serves i
   const { plans, core } = publishAll(p, folder);
   const by = { ...core.desired.policies[0]!, picker: "all", answers: 4 } as const;
   const content = { ...plans.policies[0]!.rows[0]!, by };
-  writePlans(p, [], [{ policy: "nearest", region: 0, content }]);
+  writePlans(p, [], [{ policy: "nearest", regions: [0], rows: [content] }]);
   const { row } = p.layout.policies.get("nearest")!;
   const rules = [row, row + 1].map((one) => readPlan(p.memory.plans, one));
   assert.deepEqual(

@@ -14,10 +14,11 @@ import {
   type Tallies,
   tallyOf,
   tallyRunFor,
+  totalsByPop,
   watchTallies,
 } from "../../../src/dataplane/tallies.ts";
 import { composeQuery } from "../../../src/dns/compose.ts";
-import { POLICY_TALLIES_AT } from "../../../src/layout/gen/counters.ts";
+import { COUNTER_STEERED, POLICY_TALLIES_AT } from "../../../src/layout/gen/counters.ts";
 import { TALLIES_MAX } from "../../../src/layout/limits.ts";
 import { createWorld, replyOf, setFacts } from "../../support/world.ts";
 
@@ -90,6 +91,7 @@ test("counts outlive the configuration that they were made under", () => {
   );
   const add = (reader: number, at: number, count: number): void => {
     counterBlock(shared, reader)[at]! += count;
+    counterBlock(shared, reader)[COUNTER_STEERED]! += count;
   };
   add(0, tallyOf(first, "q") + 1, 5);
   add(2, tallyOf(first, "q") + 1, 2);
@@ -108,15 +110,37 @@ test("counts outlive the configuration that they were made under", () => {
   assert.deepEqual(textOf(tallies), ["q ams 4", "q iad 8"]);
 });
 
-test("what does not fit is not counted, and gives back what it took", () => {
+test("policies that do not fit are counted together, and a refused change gives its words back", () => {
   const tallies = createTallies(createMemory(1).shared);
-  const many = Array.from({ length: TALLIES_MAX }, (_, i) => ({ id: `p${i}`, regions: 1 }));
-  assert.equal(tallyRunFor(tallies, many, ["fra", "iad"]), null);
-  assert.equal(tallyOf(null, "p1"), 0);
-  const run = tallyRunFor(tallies, many, ["fra"])!;
+  const pops = Array.from({ length: 256 }, (_, i) => `pop${i}`);
+  const many = Array.from({ length: TALLIES_MAX / 256 }, (_, i) => ({ id: `p${i}`, regions: 1 }));
+  const run = tallyRunFor(tallies, many, pops)!;
+  assert.equal(run.others.size, many.length / 2 + 1);
+  assert.equal(tallyOf(run, "p1"), run.first + 256);
+  assert.equal(tallyOf(run, many.at(-1)!.id), run.first + run.policies.get("*")!.at);
+
+  assert.ok(tallyRunFor(tallies, many, pops) !== null, "the next configuration has room");
   assert.equal(tallyRunFor(tallies, [{ id: "x", regions: 1 }], ["fra"]), null);
+  assert.equal(tallyOf(null, "p1"), 0);
   releaseTallies(tallies, run);
   assert.ok(tallyRunFor(tallies, [{ id: "x", regions: 1 }], ["fra"]) !== null);
+});
+
+test("deleted policies and POPs lose their series, and the totals of POPs go on", () => {
+  const tallies = createTallies(createMemory(1).shared);
+  const words = counterBlock(tallies.shared, 0);
+  for (let i = 1; i <= 50; i += 1) {
+    const policies = ["kept", `p${i}`].map((id) => ({ id, regions: 1 }));
+    const run = tallyRunFor(tallies, policies, ["fra", `pop${i}`])!;
+    replaceTallies(tallies, run, i as Epoch);
+    reclaimTallies(tallies, i as Epoch);
+    words.fill(1, run.first, run.first + run.size)[COUNTER_STEERED] += run.size;
+  }
+  assert.deepEqual(textOf(tallies), ["kept fra 50", "kept pop50 1", "p50 fra 1", "p50 pop50 1"]);
+  assert.deepEqual(totalsByPop(tallies, 1), [
+    { pop: "fra", answers: 100 },
+    { pop: "pop50", answers: 2 },
+  ]);
 });
 
 test("regions are told apart as long as there is room, and neighbours are counted together else", () => {
@@ -127,6 +151,7 @@ test("regions are told apart as long as there is room, and neighbours are counte
     counterBlock(tallies.shared, 1)[regionTally(run, tallyOf(run, "p"), region, regions) + pop]! +=
       1;
   };
+  counterBlock(tallies.shared, 1)[COUNTER_STEERED] = 3;
   count(few, 0, 4, 0);
   count(few, 3, 4, 1);
   count(few, 3, 4, 0);
@@ -146,6 +171,7 @@ test("policies with one region do not merge the regions of another one", () => {
   const run = tallyRunFor(tallies, [...small, { id: "p", regions: 4 }], ["fra", "iad"])!;
   replaceTallies(tallies, run, 1 as Epoch);
   const words = counterBlock(tallies.shared, 1);
+  words[COUNTER_STEERED] = 4;
   words[regionTally(run, tallyOf(run, "p"), 2, 4) + 1]! += 3;
   words[regionTally(run, tallyOf(run, "s4999"), 0, 1)]! += 1;
   assert.deepEqual([...answersByPart(tallies, 2).get("p")!], [0, 0, 3, 0]);

@@ -104,17 +104,21 @@ test("nothing is called unused while a broken resource might use it", () => {
   );
 });
 
-test("plan rows are policies times regions; a limit has its number, exceeded or near", () => {
+test("plan rows are different policies times regions; a limit has its number, exceeded or near", () => {
   const www = desiredState("/", CONFIG).policies[0]!;
-  const policies = Array.from({ length: 100 }, () => www);
+  const policies = Array.from({ length: 200 }, (_, i) => ({
+    ...www,
+    id: `p${i}`,
+    ttlSecs: i >> 1,
+  }));
   const at = (regions: number) =>
     checkPlanRows(policies, new Map([["world", regions]]), placeNowhere("test"));
   assert.deepEqual(at(5000), []);
   assert.deepEqual(
-    [...at(9500), ...at(11_000)].map(({ key, detail }) => `${key} ${detail}`),
+    [...at(12_000), ...at(14_000)].map(({ key, detail }) => `${key} ${detail}`),
     [
-      "CONFIG_LIMIT_NEAR 950000 plan rows (policies times regions of their maps) of at most 1048576",
-      "CONFIG_LIMIT 1100000 plan rows (policies times regions of their maps) exceed the maximum of 1048576",
+      "CONFIG_LIMIT_NEAR 1200000 plan rows (policies times regions of their maps) of at most 1310720",
+      "CONFIG_LIMIT 1400000 plan rows (policies times regions of their maps) exceed the maximum of 1310720",
     ],
   );
 });

@@ -5,7 +5,7 @@ import { type Balance, balanceClients } from "../../../src/steer/balance.ts";
 import { indexEndpoints } from "../../../src/steer/endpoints.ts";
 import { createGroups } from "../../../src/steer/groups.ts";
 import { structureOf } from "../../../src/steer/lines.ts";
-import { createPlanner } from "../../../src/steer/plans.ts";
+import { createPlanner } from "../../../src/steer/planner.ts";
 import { strengthOf } from "../../../src/steer/strength.ts";
 import { runLoadWorld } from "../../support/load-world.ts";
 import { isLong } from "../../support/long.ts";

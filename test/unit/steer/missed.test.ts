@@ -6,7 +6,7 @@ import { indexEndpoints } from "../../../src/steer/endpoints.ts";
 import { createGroups } from "../../../src/steer/groups.ts";
 import { structureOf } from "../../../src/steer/lines.ts";
 import { createMissed } from "../../../src/steer/missed.ts";
-import { createPlanner } from "../../../src/steer/plans.ts";
+import { createPlanner } from "../../../src/steer/planner.ts";
 import { rowsOf } from "../../../src/steer/rows.ts";
 import { strengthOf } from "../../../src/steer/strength.ts";
 import { DOWN, endpoint, policy, pool, pop, region, UP } from "./world.ts";

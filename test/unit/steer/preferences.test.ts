@@ -6,7 +6,7 @@ import { balanceClients } from "../../../src/steer/balance.ts";
 import { indexEndpoints } from "../../../src/steer/endpoints.ts";
 import { createGroups } from "../../../src/steer/groups.ts";
 import { structureOf } from "../../../src/steer/lines.ts";
-import { createPlanner } from "../../../src/steer/plans.ts";
+import { createPlanner } from "../../../src/steer/planner.ts";
 import { type EndpointFact, strengthOf } from "../../../src/steer/strength.ts";
 import { endpoint, policy, pool, pop, region, UP } from "./world.ts";
 

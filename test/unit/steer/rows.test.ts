@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { indexEndpoints } from "../../../src/steer/endpoints.ts";
 import { createGroups } from "../../../src/steer/groups.ts";
 import { structureOf } from "../../../src/steer/lines.ts";
-import { createPlanner } from "../../../src/steer/plans.ts";
+import { createPlanner } from "../../../src/steer/planner.ts";
 import { kmFrom, rowAt, rowsOf, siteRanks } from "../../../src/steer/rows.ts";
 import { strengthOf } from "../../../src/steer/strength.ts";
 import { DOWN, endpoint, policy, pool, pop, region, UP } from "./world.ts";

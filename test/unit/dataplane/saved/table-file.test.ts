@@ -96,7 +96,11 @@ test("after any changes the file has the table in force", async (t) => {
       const { policy, rows } = plans.policies[below(plans.policies.length)]!;
       const region = below(rows.length);
       const content = { ...rows[region]!, ttlSecs: below(1000) };
-      writePlans(publisher, [], [{ policy, region, content }]);
+      writePlans(
+        publisher,
+        [],
+        [{ policy, regions: [region], rows: Array(region + 1).fill(content) }],
+      );
     },
     () => {
       const group = below(plans.groups.length);

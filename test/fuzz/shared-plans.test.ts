@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Plans that are shared among policies, or kept across changes, equal those that are made from nothing. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { sameValue } from "../../src/base/same-value.ts";
+import { planRuns, reclaimAll, releaseHold, takeHold } from "../../src/dataplane/publisher.ts";
+import { composeQuery } from "../../src/dns/compose.ts";
+import { compileAll } from "../../src/offline/compiled.ts";
+import { createPlanners } from "../../src/steer/planner.ts";
+import { planRegion } from "../../src/steer/plans.ts";
+import { strengthOf } from "../../src/steer/strength.ts";
+import { tableViews } from "../../src/table/reader.ts";
+import { createFolder, desiredState } from "../support/control.ts";
+import { rounds } from "../support/long.ts";
+import { createSections, drawPolicy, POPS, range } from "../support/many-policies.ts";
+import { createPrng, nextRandom } from "../support/prng.ts";
+import { askOctets, createWorldKernel, hex } from "../support/world.ts";
+import { UP } from "../unit/steer/world.ts";
+
+const SEED = Number(process.env["SEED"] ?? 72);
+const DAY_MS = 86_400_000;
+
+function start(t, sections) {
+  const { folder, write } = createFolder(t);
+  write("a.zone", "@ 300 SOA ns1 h 1 7200 1800 259200 120\n@ 300 NS ns1\nns1 300 A 192.0.2.53\n");
+  const text = () =>
+    JSON.stringify({ node: { state: "state", limits: { tableMiB: 16 } }, ...sections });
+  const { compiled, faults } = compileAll(write("azimuth.yaml", text()));
+  assert.ok(compiled?.core.policies.size, JSON.stringify(faults));
+
+  let now = 0;
+  const wait = (ms) => compiled.feed({ kind: "tick", now: (now += ms) });
+  const reload = () => {
+    compiled.feed({
+      kind: "configured",
+      now,
+      state: desiredState(folder, text()),
+      tableInForce: false,
+    });
+    assert.deepEqual(compiled.core.refusal, []);
+  };
+  return { ...compiled, wait, reload };
+}
+
+function listAnswers({ memory }) {
+  const world = {
+    kernel: createWorldKernel(memory, 1232, 0),
+    slab: tableViews(new ArrayBuffer(1 << 17)),
+  };
+  return range(12).flatMap((name) =>
+    range(24).map((i) => {
+      const query = composeQuery({ id: 1, name: `n${name}.a.test.`, type: i % 2 ? "A" : "AAAA" });
+      return hex(askOctets(world, query, { client: `10.${i >> 1}.7.1` }));
+    }),
+  );
+}
+
+function changeSomething(random, { pops, pools, policies }) {
+  const below = (n) => nextRandom(random) % n;
+  const pool = pools[`pool${below(3)}`];
+  const endpoint = pool.endpoints[`e${below(10)}`];
+  const [pop, name, extra] = [`pop${below(POPS)}`, below(10), below(3)];
+  const changes = [
+    () => Object.assign(endpoint, { weight: [0, 1, 50, 200][below(4)] }),
+    () => Object.assign(endpoint, { drain: !endpoint.drain }),
+    () => Object.assign(endpoint, { v6: endpoint.v6 ? undefined : `2001:db8:1::${below(999)}` }),
+    () => Object.assign(pool.endpoints, { [`a${extra}`]: { pop, v4: `198.19.0.${extra}` } }),
+    () => delete pool.endpoints[`a${extra}`],
+    () => Object.assign(pool, { drain: below(3) === 0, minUpRatio: below(2) * 0.9 }),
+    () => Object.assign(pops[pop], { drain: !pops[pop].drain }),
+    () => Object.assign(pops[pop], { longitude: below(50) }),
+    () => Object.assign(policies, { [`n${name}`]: drawPolicy(random, name > 0) }),
+    () => Object.assign(policies, { [`n${name}`]: { pool: "pool0" } }),
+    () => Object.assign(policies[`n${name}`], { ttlSecs: 30 + below(2) }),
+    () => Object.assign(policies, { [`a${extra}`]: below(2) ? { pool: "pool0" } : undefined }),
+  ];
+  for (let left = below(2); left >= 0; left -= 1) changes[below(changes.length)]();
+}
+
+for (const [policies, regions, steps] of [
+  [12, 11, rounds(30, 1000)],
+  [270, 250, rounds(12, 200)],
+]) {
+  test(`after drawn changes, ${policies} policies answer as after a start`, (t) => {
+    const random = createPrng(SEED + policies);
+    const sections = createSections(policies, regions);
+    for (let i = 4; i < 10; i += 1) sections.policies[`n${i}`] = drawPolicy(random);
+    const server = start(t, sections);
+    assert.equal(server.core.planned.twins.size > 0, policies > 12);
+
+    for (let step = 0; step < steps; step += 1) {
+      changeSomething(random, sections);
+      server.reload();
+      // Slow starts begin, and end.
+      for (const ms of [250, DAY_MS]) server.wait(ms);
+      assert.deepEqual(listAnswers(server), listAnswers(start(t, sections)), `step ${step}`);
+    }
+  });
+}
+
+test("in drawn states of health, a shared plan is that of its region alone", (t) => {
+  const random = createPrng(SEED);
+  const below = (n) => nextRandom(random) % n;
+  const sections = createSections(60, 14);
+  for (let i = 1; i < 60; i += 1) sections.policies[`n${i}`] = drawPolicy(random);
+  sections.pools.pool2.minUpRatio = 0.5;
+  const { policies, planned } = start(t, sections).core;
+  const troubles = [
+    {},
+    ...["down", "unknown", "draining"].map((status) => ({ status })),
+    { v4: "up", v6: "down" },
+    { v4: "down", v6: "unknown" },
+    { status: "down", lingers: 3 },
+    { status: "draining", leaving: { from: 0, ms: 9000 } },
+    { recoveredAt: 0, returnedAt: 0 },
+  ];
+
+  for (let round = 0; round < rounds(40, 1000); round += 1) {
+    const [ofPools, ofSites] = [3, 15].map((n) => range(n).map(() => troubles[below(14)]));
+    const facts = range(30).map((i) => ({
+      ...UP,
+      ...(ofPools[Math.floor(i / 10)] ?? ofSites[i >> 1]),
+    }));
+    const strengths = planned.groups.map((group) =>
+      strengthOf(group, planned.endpoints, facts, 3000),
+    );
+    const createPlanner = createPlanners(strengths, 3000);
+    for (const { structure } of policies.values()) {
+      if (structure.branches !== undefined) continue;
+      const plan = createPlanner(structure);
+      for (const region of structure.regions.keys()) {
+        const alone = planRegion(structure, region, strengths, 3000);
+        if (!sameValue(plan(region), alone))
+          assert.deepEqual(plan(region), alone, `round ${round}`);
+      }
+    }
+  }
+});
+
+test("policies that begin with the same pool have few plans, and a new weight keeps those of other POPs", (t) => {
+  const sections = createSections(200, 200);
+  for (const i of range(200))
+    sections.policies[`n${i}`] = { match: { [`net/r${i}`]: "pool1", default: "pool0" } };
+  const server = start(t, sections);
+  const listPlans = () => new Set(server.core.policies.values().flatMap(({ plans }) => plans));
+  const before = listPlans();
+  assert.ok(before.size < 30, `${before.size} plans for 40,000 rows`);
+
+  sections.pools.pool0.endpoints.e0.weight = 7;
+  server.reload();
+  const made = listPlans().difference(before);
+  assert.ok(made.size > 0 && made.size <= 4, `${made.size} new plans`);
+});
+
+test("twins have one run of rows and one estimate, which stays with them when their owner leaves", (t) => {
+  const sections = createSections(270, 250);
+  const server = start(t, sections);
+  const { core, publisher } = server;
+  assert.equal(planRuns(publisher).length, 2);
+
+  const calm = listAnswers(server);
+  core.loads = new Map(
+    range(10).map((i) => [`pool0/e${i}`, { load: i < 2 ? 400 : 5, capacity: 0 }]),
+  );
+  server.wait(5000);
+  assert.equal(core.planned.balance.rowCount, core.policies.get("n0").rows.length);
+  assert.notDeepEqual(
+    listAnswers(server).slice(-24),
+    calm.slice(-24),
+    "clients of a twin have moved",
+  );
+
+  const { rows } = core.policies.get("n11");
+  sections.policies.n0 = { pool: "pool1" };
+  server.reload();
+  const pops = (plans) => plans.map(({ entries }) => entries.map(({ part }) => part));
+  assert.deepEqual(pops(core.policies.get("n11").rows), pops(rows));
+});
+
+test("a slow save keeps its own plans, and not those of each later change", (t) => {
+  const sections = createSections(12, 11);
+  const { publisher, reload } = start(t, sections);
+  const usedRows = () => {
+    reclaimAll(publisher);
+    return publisher.plans.space.end - publisher.plans.space.freeUnits;
+  };
+  const alone = usedRows();
+
+  const hold = takeHold(publisher);
+  for (const weight of [2, 3, 4, 5, undefined]) {
+    sections.pools.pool0.endpoints.e0.weight = weight;
+    reload();
+  }
+  assert.equal(usedRows(), 2 * alone);
+  releaseHold(publisher, hold);
+  assert.equal(usedRows(), alone);
+});
