@@ -74,13 +74,13 @@ export function allocatePlans(
   if (groupRows === null) return fullPlans(`the groups of ${groups.length} pools and POPs`);
   const ids = policies.map(({ policy }) => policy).sort();
   const numbers = new Map(ids.map((id, i) => [id, i]));
-  const isTwin = (id: string): boolean => twins.has(id) || groupTwins(twins).has(id);
+  const findOwner = (id: string) => (groupTwins(twins).has(id) ? id : twins.get(id));
   const counted = policies
     .map(({ policy: id, rows, copyOf }) => ({
       id,
       regions: rows.length,
       ...(copyOf && { copyOf }),
-      ...(twins.size > 0 && { number: numbers.get(id)!, isTwin: isTwin(id) }),
+      ...(twins.size > 0 && { number: numbers.get(id)!, owner: findOwner(id) }),
     }))
     .filter((one) => !isFixed(one));
   const tally = tallyRunFor(p.tallies, counted, [...(steering?.popIndex.keys() ?? [])]);

@@ -43,9 +43,10 @@ export interface TalliedPolicy {
   readonly regions: number;
   /** Its totals are added to those of this policy. */
   readonly copyOf?: string | undefined;
-  /** In a configuration with twins: its number in the table, and whether it shares its rows. */
+  /** In a configuration with twins: its number in the table. */
   readonly number?: number;
-  readonly isTwin?: boolean;
+  /** If it shares its rows. Totals are summed by owner, so with another one they must begin again. */
+  readonly owner?: string | undefined;
 }
 
 interface PolicyWords extends TalliedPolicy {
@@ -108,7 +109,7 @@ type Places = Pick<TallyRun, "size" | "policies" | "parts" | "others">;
 
 /** Null without twins, or if the policies do not fit. */
 function placeByNumber(policies: readonly TalliedPolicy[], pops: number): Places | null {
-  if (!policies.some(({ isTwin }) => isTwin)) return null;
+  if (pops === 0 || !policies.some(({ owner }) => owner)) return null;
 
   const count = policies.reduce((most, { number }) => Math.max(most, number! + 1), 0);
   const parts = Math.max(1, Math.floor(Math.min(PARTS_WORDS_MAX / count, STRIDE_MAX) / pops));
@@ -135,7 +136,7 @@ function placeInTurn(policies: readonly TalliedPolicy[], pops: number): Places {
 
   for (const policy of policies) {
     const hasRoom = size + 2 * parts * pops <= RUN_SIZE_MAX;
-    if (hasRoom && !policy.isTwin) place(policy);
+    if (hasRoom && !policy.owner) place(policy);
     else others.add(policy.id);
   }
   if (others.size > 0) place({ id: OTHER_POLICIES, regions: parts });
@@ -164,7 +165,7 @@ function partsFor(policies: readonly TalliedPolicy[], runs: number): number {
 export function tallyOf(run: TallyRun | null, policy: string): number {
   const place = run?.policies.get(run.others.has(policy) ? OTHER_POLICIES : policy);
   if (run === null || place === undefined) return 0;
-  return run.first + (place.isTwin ? run.parts * run.pops.length * 2 ** TALLY_WORD_BITS : place.at);
+  return run.first + (place.owner ? run.parts * run.pops.length * 2 ** TALLY_WORD_BITS : place.at);
 }
 
 /** The same for one of `regions`; `tally` is that of the policy. */

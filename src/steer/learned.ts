@@ -99,20 +99,31 @@ export function learnedOf(balance: Learner<readonly (readonly Share[])[]>): Lear
   };
 }
 
-/** When an owner is changed or deleted, the demand of its twins stays with most of them. */
+/** When twins part, as in a staged rollout, each takes an equal part of their demand along. */
 export function passToHeirs(
   learned: LearnedBalance,
   before: Rows,
   { twins }: Rows,
 ): LearnedBalance {
-  const heirs = new Map<string, string>();
+  const heirs = new Map<string, { policy: string; part: number }[]>();
   for (const [owner, members] of groupTwins(before.twins)) {
     const byOwner = [...Map.groupBy(members, (id) => twins.get(id) ?? id)];
-    heirs.set(owner, byOwner.sort((a, b) => b[1].length - a[1].length)[0]![0]);
+    heirs.set(
+      owner,
+      byOwner.map(([policy, own]) => ({ policy, part: own.length / members.length })),
+    );
   }
-  const rows = learned.rows.map((row) =>
-    heirs.has(row.policy) ? { ...row, policy: heirs.get(row.policy)! } : row,
-  );
+
+  const rows = learned.rows.flatMap((row) => {
+    const divided = heirs.get(row.policy)?.map(({ policy, part }) => ({
+      ...row,
+      policy,
+      asked: row.asked * part,
+      ahead: (row.ahead ?? 0) * part,
+      clients: (row.clients ?? 0) * part,
+    }));
+    return divided ?? row;
+  });
   return { ...learned, rows };
 }
 
@@ -139,9 +150,9 @@ export function takeLearned(balance: Learner<(readonly Share[])[]>, learned: Lea
     if (own === undefined) return;
     const byRegion = Map.groupBy(own, ({ region }) => region);
     regions.forEach(({ name }, region) => {
-      // What was learned before policies became twins has a row for each.
+      // What was learned before policies became twins has a row for each. The busiest gives the shares.
       const all = byRegion.get(name) ?? [];
-      const [old] = all;
+      const [old] = all.sort((a, b) => b.asked - a.asked);
       if (old === undefined) return;
       const row = rows.first[i]! + region;
       const carried = carry(old.shares);

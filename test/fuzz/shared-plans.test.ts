@@ -3,7 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { sameValue } from "../../src/base/same-value.ts";
+import { sumByOwner } from "../../src/control/answers.ts";
 import { planRuns, reclaimAll, releaseHold, takeHold } from "../../src/dataplane/publisher.ts";
+import { answersByPart, tallyRunFor } from "../../src/dataplane/tallies.ts";
 import { composeQuery } from "../../src/dns/compose.ts";
 import { compileAll } from "../../src/offline/compiled.ts";
 import { createPlanners } from "../../src/steer/planner.ts";
@@ -175,6 +177,46 @@ test("twins have one run of rows and one estimate, which stays with them when th
   server.reload();
   const pops = (plans) => plans.map(({ entries }) => entries.map(({ part }) => part));
   assert.deepEqual(pops(core.policies.get("n11").rows), pops(rows));
+});
+
+test("policies that are twins no longer keep their part of the demand", (t) => {
+  const sections = createSections(270, 250);
+  const { core, wait, reload } = start(t, sections);
+  core.loads = new Map(
+    range(10).map((i) => [`pool0/e${i}`, { load: i < 2 ? 400 : 5, capacity: 0 }]),
+  );
+  wait(5000);
+  const sumDemand = (policy) => {
+    const { demand, rows } = core.planned.balance;
+    return demand.asked.slice(rows.first[policy], rows.first[policy + 1]).reduce((a, b) => a + b);
+  };
+  const whole = sumDemand(0);
+
+  for (const i of range(90)) sections.policies[`n${i}`].ttlSecs = 77;
+  reload();
+  assert.deepEqual(
+    [0, 1].map((policy) => Math.round((270 * sumDemand(policy)) / whole)),
+    [90, 180],
+  );
+});
+
+test("a policy that joins other twins does not bring its past answers as a surge", (t) => {
+  const sections = createSections(270, 250);
+  sections.policies.n100 = sections.policies.n101 = { pool: "pool1" };
+  const server = start(t, sections);
+  const countAnswers = (owner) =>
+    sumByOwner(answersByPart(server.publisher.tallies, 1), server.core.planned.twins)
+      .get(owner)
+      .reduce((a, b) => a + b);
+  listAnswers(server);
+  assert.ok(countAnswers("n0") > 0);
+
+  sections.policies.n5 = { pool: "pool1" };
+  server.reload();
+  assert.equal(countAnswers("n100"), 0);
+
+  const twin = { id: "a", regions: 1, number: 0, owner: "a" };
+  assert.equal(tallyRunFor(server.publisher.tallies, [twin], []), null, "without any POP");
 });
 
 test("a slow save keeps its own plans, and not those of each later change", (t) => {
