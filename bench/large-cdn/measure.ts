@@ -62,11 +62,6 @@ const REQUESTS: Readonly<Record<string, (i: number) => Parameters<Send>>> = {
     { value: { pop: "p2", v4: machineAddress(2, MACHINES + i) } },
   ],
   "drained POP": (i) => ["POST", `/api/v1/forced/drain?subject=p${3 + i}`],
-  "dry run": () => [
-    "PATCH",
-    `${RESOURCES}/endpoints/edge0/p2-4?dryRun=true`,
-    { set: { weight: 7 } },
-  ],
   explain: () => ["GET", `/api/v1/explain?name=${NAME}`],
   metrics: () => ["GET", "/metrics"],
   status: () => ["GET", "/api/v1/status"],
@@ -75,6 +70,12 @@ const REQUESTS: Readonly<Record<string, (i: number) => Parameters<Send>>> = {
   "list of POPs": () => ["GET", "/api/v1/pops"],
   traffic: () => ["GET", "/api/v1/traffic"],
 };
+
+const DRY_RUN: Parameters<Send> = [
+  "PATCH",
+  `${RESOURCES}/endpoints/edge0/p2-4?dryRun=true`,
+  { set: { weight: 7 } },
+];
 
 /** `program`: the launcher of Azimuth, or null for gdnsd. */
 export function measureRound(program: string | null, options: Options): Promise<Figures> {
@@ -86,6 +87,7 @@ export function measureRound(program: string | null, options: Options): Promise<
     };
 
     const machines = await startMachines(folder);
+    const send = clientOf({ socketPath: join(folder, "state/control.sock") });
     let server: Server | undefined;
     try {
       server = await startServer(program, { ...options, probePort: machines.port }, folder);
@@ -97,16 +99,15 @@ export function measureRound(program: string | null, options: Options): Promise<
             Number.NaN) /
             2 ** 20,
         );
-        await measureRequests(
-          clientOf({ socketPath: join(folder, "state/control.sock") }),
-          options,
-          record,
-        );
+        await measureRequests(send, options, record);
       }
       record("failover, s", await measureFailover(server, machines));
       record("memory afterwards, MiB", server.rssMiB());
-      const status = readFileSync(`/proc/${server.pid}/status`, "utf8");
-      record("peak of memory, MiB", Number(/VmHWM:\s+(\d+)/.exec(status)![1]) / 1024);
+      record("peak of memory, MiB", readPeakMiB(server));
+      if (program !== null && options.only.test("dry run")) {
+        record("dry run of a weight, s", (await timeRequest(send, DRY_RUN)) / 1000);
+        record("peak with the dry run, MiB", readPeakMiB(server));
+      }
       return figures;
     } finally {
       await server?.stop();
@@ -163,14 +164,20 @@ async function measureRequests(
     if (!only.test(label)) continue;
 
     const times: number[] = [];
-    for (const i of range(changes)) {
-      const begunAt = performance.now();
-      const status = await send(...makeRequest(i));
-      if (status !== 200 && status !== 201) throw new Error(`${label}: status ${status}`);
-      times.push(performance.now() - begunAt);
-    }
+    for (const i of range(changes)) times.push(await timeRequest(send, makeRequest(i)));
     record(`${label}, ms`, median(times));
   }
+}
+
+async function timeRequest(send: Send, request: Parameters<Send>): Promise<number> {
+  const begunAt = performance.now();
+  const status = await send(...request);
+  if (status !== 200 && status !== 201) throw new Error(`${request[1]}: status ${status}`);
+  return performance.now() - begunAt;
+}
+
+function readPeakMiB({ pid }: Server): number {
+  return Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]) / 1024;
 }
 
 /** From the failure of all machines of a POP until its client gets another one. Seconds. */

@@ -17,6 +17,7 @@ import {
   median,
   round,
   storeResults,
+  type Table,
   tableText,
 } from "../kit.ts";
 import { compileProgram } from "../server.ts";
@@ -58,11 +59,12 @@ async function compareSides(
   const rows = [...new Set(columns.flat().flatMap(Object.keys))].map((label) => [
     label,
     ...columns.map((rounds) =>
-      label in rounds[0]! ? round(median(rounds.map((figures) => figures[label]!)), 1) : "",
+      label in rounds[0]! ? round(median(rounds.map((figures) => figures[label]!)), 1) : "–",
     ),
   ]);
-  process.stdout.write(`${tableText({ title, head: ["", ...Object.keys(results)], rows })}\n`);
-  return results;
+  const table: Table = { title, head: ["", ...Object.keys(results)], rows };
+  process.stdout.write(`${tableText(table)}\n`);
+  return { table, rounds: results };
 }
 
 await inFolder(async (folder) => {
@@ -73,10 +75,11 @@ await inFolder(async (folder) => {
     programs.set(side, side === "gdnsd" ? null : compileProgram(join(folder, side), tree));
   }
 
-  const results: Record<string, unknown> = {};
+  const cases: Awaited<ReturnType<typeof compareSides>>[] = [];
   for (const form of values.forms.split(",") as Options["form"][]) {
     for (const size of values.sizes.split(",") as (keyof typeof SIZES)[]) {
-      results[`${form} ${size}`] = await compareSides(programs, `${form} ${size}`, {
+      const title = `${SIZES[size].policies} ${form} policies`;
+      const measured = await compareSides(programs, title, {
         form,
         ...SIZES[size],
         hasLoads: values.loads,
@@ -86,8 +89,13 @@ await inFolder(async (folder) => {
           ? ["--cpu-prof", `--cpu-prof-dir=${resolve(values.profile)}`]
           : [],
       });
+      cases.push(measured);
     }
   }
+  const results = {
+    tables: cases.map(({ table }) => table),
+    rounds: cases.map(({ rounds }) => rounds),
+  };
   const command = ["node bench/large-cdn/run.ts", ...process.argv.slice(2)].join(" ");
   if (!values.print) storeResults("large-cdn", command, results, facts);
 });

@@ -85,6 +85,7 @@ function blocksOf(results: Results): Readonly<Record<string, string>> {
     signing: signingTable(results) ?? notMeasured("signing"),
     store: ownTables(results, "store"),
     memory: ownTables(results, "memory"),
+    "large-cdn": ownTables(results, "large-cdn"),
     threads: ownTables(results, "threads"),
     failover: failoverTable(results),
     load: loadTable(results),

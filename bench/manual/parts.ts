@@ -111,6 +111,12 @@ export const PARTS = {
     smoke: "--rest 0",
     seconds: 900,
   },
+  "large-cdn": {
+    command: "large-cdn/run.ts --forms equal",
+    full: "--sizes full",
+    smoke: "--sizes tenth --rounds 1 --changes 1 --sides azimuth",
+    seconds: 600,
+  },
   "transfer-out": {
     command: "axfr.ts",
     full: "1000000 11",

@@ -47,8 +47,6 @@ export interface LoadedText {
 
 /** Octets of rows that are always loaded here; of more, only a quarter of the text. */
 const SMALL_SIZE = 4096;
-/** A whole load counts a node more for each section that it cuts out (yaml-rows.ts). */
-const SECTIONS_MAX = 32;
 /** What the meaning of a zone depends on. */
 const ZONE_SECTIONS = ["keys", "remotes", "signing", "zoneDefaults"];
 /** Anchors and merge keys connect rows with other parts of the text. Whatever may be one counts. */
@@ -78,7 +76,7 @@ export function loadEdit(
   const edited = editedState(file, loaded, reading, rows, members);
   const faults = edited && movedWarnings(before.faults, old, reading.spans, rows);
   const nodes = loaded.nodes + reading.moreNodes;
-  if (edited === null || faults === null || nodes > NODES_MAX - SECTIONS_MAX) return null;
+  if (edited === null || faults === null || nodes > NODES_MAX) return null;
   if (Buffer.compare(octets, before.octets) === 0) {
     const value = edited.state === loaded.state ? loaded : { ...loaded, ...edited };
     return { octets: before.octets, sections, value, faults };
