@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The estimate of demand as others see it: the servers of the cluster, and operators. */
 import { RAMP_STEPS } from "../layout/limits.ts";
+import { groupTwins } from "../resource/twins.ts";
 import type { Balance } from "../steer/balance.ts";
 import type { Trust } from "../steer/demand.ts";
 import { learnedOf } from "../steer/learned.ts";
@@ -14,7 +15,11 @@ const SHARED_ROWS_MAX = 10_000;
 function canShare({ rowCount, structures, shares, rows }: Balance): boolean {
   const isBySite = ({ policy }: PolicyStructure, i: number): boolean =>
     policy.client === "site" && shares[rows.first[i + 1]! - 1]!.length > 0;
-  return rowCount <= SHARED_ROWS_MAX && !structures.some(isBySite);
+  // Release 0.4.0 would take the demand of all twins for that of their owner.
+  const isOfTwins = ({ policy }: PolicyStructure, i: number): boolean =>
+    groupTwins(rows.twins).has(policy.id) &&
+    shares.slice(rows.first[i], rows.first[i + 1]).some(({ length }) => length > 0);
+  return rowCount <= SHARED_ROWS_MAX && !structures.some(isBySite) && !structures.some(isOfTwins);
 }
 
 /** For the other servers; null if there is none to share. */

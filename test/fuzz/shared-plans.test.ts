@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { sameValue } from "../../src/base/same-value.ts";
 import { sumByOwner } from "../../src/control/answers.ts";
+import { estimateOf } from "../../src/control/estimate.ts";
 import { planRuns, reclaimAll, releaseHold, takeHold } from "../../src/dataplane/publisher.ts";
 import { answersByPart, tallyRunFor } from "../../src/dataplane/tallies.ts";
 import { composeQuery } from "../../src/dns/compose.ts";
@@ -166,6 +167,7 @@ test("twins have one run of rows and one estimate, which stays with them when th
   );
   server.wait(5000);
   assert.equal(core.planned.balance.rowCount, core.policies.get("n0").rows.length);
+  assert.equal(estimateOf(core, "ns1"), null, "earlier releases would misread it");
   assert.notDeepEqual(
     listAnswers(server).slice(-24),
     calm.slice(-24),
