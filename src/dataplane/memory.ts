@@ -12,7 +12,7 @@
 import { LIMIT_MEMORY_WORDS } from "../answer/limit.ts";
 import { POLICY_TALLIES_AT } from "../layout/gen/counters.ts";
 import { SETTINGS_SIZE } from "../layout/gen/settings.ts";
-import { PLAN_ROWS_MAX, TABLE_SIZE_MAX, TALLIES_MAX, WORKERS_MAX } from "../layout/limits.ts";
+import { PLAN_ROWS_MAX, TABLE_SIZE_MAX, TALLIES_MAX } from "../layout/limits.ts";
 import { FORWARD_MEMORY_SIZE } from "../table/cache-entries.ts";
 import { PLAN_ROW_SIZE, PLAN_ROW_WORDS } from "../table/plans.ts";
 import { CONTROL_MEMORY_SIZE, initControl } from "../table/publish.ts";
@@ -58,7 +58,7 @@ export function createMemory(tableMiB: number, seen: Partial<SharedMemory> = {})
     table: seen.table ?? new SharedArrayBuffer(size - (size % 64)),
     plans: seen.plans ?? new SharedArrayBuffer(PLAN_ROWS_MAX * PLAN_ROW_SIZE),
     control: seen.control ?? new SharedArrayBuffer(CONTROL_MEMORY_SIZE),
-    counters: new SharedArrayBuffer(WORKERS_MAX * READER_WORDS * 8),
+    counters: new SharedArrayBuffer(USUAL_READERS * READER_WORDS * 8),
     settings: seen.settings ?? new SharedArrayBuffer(SETTINGS_SIZE),
     limits: seen.limits ?? new SharedArrayBuffer(LIMIT_MEMORY_WORDS * 4),
     forwarded: new SharedArrayBuffer(FORWARD_MEMORY_SIZE),
@@ -67,6 +67,21 @@ export function createMemory(tableMiB: number, seen: Partial<SharedMemory> = {})
   });
   initControl(memory.control);
   return memory;
+}
+
+/** The counters of a reader take 8 MiB of address space, and Linux refuses to fork a process that has too much. */
+const USUAL_READERS = 16;
+
+/** With counters for so many readers. To be called before any of them counts. */
+export function withReaders(memory: Memory, readers: number): Memory {
+  if (readers <= countReaders(memory.shared)) return memory;
+  const counters = new SharedArrayBuffer(readers * READER_WORDS * 8);
+  return { ...memory, shared: { ...memory.shared, counters } };
+}
+
+/** Those that have counters. */
+export function countReaders({ counters }: SharedMemory): number {
+  return counters.byteLength / (READER_WORDS * 8);
 }
 
 /** Views of memories that another thread made. One that a program sees fills whole pages. */

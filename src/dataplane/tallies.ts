@@ -18,9 +18,9 @@ import { runOf } from "../base/runs.ts";
 import type { Epoch } from "../base/units.ts";
 import type { AnswerCells } from "../control/shares.ts";
 import { COUNTER_STEERED, POLICY_TALLIES_AT } from "../layout/gen/counters.ts";
-import { TALLIES_MAX, TALLY_WORD_BITS, WORKERS_MAX } from "../layout/limits.ts";
+import { TALLIES_MAX, TALLY_WORD_BITS } from "../layout/limits.ts";
 import { createSpace, giveRun, type Space, takeRun } from "../table/space.ts";
-import { counterBlock, type SharedMemory } from "./memory.ts";
+import { counterBlock, countReaders, type SharedMemory } from "./memory.ts";
 
 /** Words of one configuration: policies in their order, for each of them its runs of regions, for each of these the POPs. */
 export interface TallyRun {
@@ -98,7 +98,7 @@ export function tallyRunFor(
   const first = size === 0 ? -1 : takeRun(tallies.space, size);
   if (first < 0) return null;
 
-  for (const words of listBlocks(tallies, WORKERS_MAX)) {
+  for (const words of listBlocks(tallies, countReaders(tallies.shared))) {
     // Pages that were never written stay so.
     for (let i = first; i < first + size; i += 1) if (words[i] !== 0) words[i] = 0;
   }
@@ -199,7 +199,7 @@ export function reclaimTallies(tallies: Tallies, observed: Epoch): void {
   if (leaving.length === 0) return;
   tallies.leaving = leaving.filter(({ run, epoch }) => {
     if (epoch > observed) return true;
-    visitCounts(tallies, run, WORKERS_MAX, (policy, pop, answers) => {
+    visitCounts(tallies, run, countReaders(tallies.shared), (policy, pop, answers) => {
       addAnswers(
         getOrCompute(past, policy, () => new Map()),
         pop,

@@ -12,11 +12,11 @@
 import type { Epoch } from "../base/units.ts";
 import { COUNTER_BLOCK_WORDS } from "../layout/gen/counters.ts";
 import { SEGMENT_SIZE, ZONE_TALLY } from "../layout/gen/table.ts";
-import { WORKERS_MAX, ZONE_TALLIES_MAX } from "../layout/limits.ts";
+import { ZONE_TALLIES_MAX } from "../layout/limits.ts";
 import { apexAt } from "../table/find-zone.ts";
 import type { TallySource } from "../table/patch.ts";
 import { allHeaders, type TableImage } from "../table/table-image.ts";
-import { counterBlock, type SharedMemory } from "./memory.ts";
+import { counterBlock, countReaders, type SharedMemory } from "./memory.ts";
 
 export interface ZoneTallies {
   readonly shared: SharedMemory;
@@ -76,7 +76,7 @@ export function reclaimZoneTallies(all: ZoneTallies, observed: Epoch): void {
   const gone = all.leaving.filter(({ epoch }) => epoch <= observed);
   all.leaving = all.leaving.filter(({ epoch }) => epoch > observed);
   for (const { tally } of gone) {
-    for (let reader = 0; reader < WORKERS_MAX; reader += 1) {
+    for (let reader = 0; reader < countReaders(all.shared); reader += 1) {
       const words = counterBlock(all.shared, reader);
       // Pages that were never written stay so.
       if (words[COUNTER_BLOCK_WORDS + tally] !== 0) words[COUNTER_BLOCK_WORDS + tally] = 0;

@@ -4,7 +4,7 @@
  * supervisor.ts starts them.
  */
 
-import type { Memory } from "../dataplane/memory.ts";
+import { type Memory, withReaders } from "../dataplane/memory.ts";
 import type { LoadedNative } from "../dataplane/native.ts";
 import { loadCurrentNative } from "../dataplane/native-sources.ts";
 import type { TlsReport } from "../dataplane/threads.ts";
@@ -49,7 +49,8 @@ export function wireServer(options: DaemonOptions, ground: Ground) {
   const loading =
     early?.take(stateFolder, limits.tableMiB) ??
     beginLoading(stateFolder, limits.tableMiB, spareOf(options, "udp-0"), xdpGround.seen);
-  const { memory } = loading;
+  // The transfer thread and XDP are readers too.
+  const memory = withReaders(loading.memory, node.workers + node.streamWorkers + 2);
   const cookieSecret = secretOf(predecessor) ?? chanceSecret();
   const refusal = createNodeSettings(memory.settings, cookieSecret).apply(node);
   if (refusal !== null) log.error(refusal);

@@ -30,7 +30,7 @@ import { type CounterName, counters as counterRows } from "../../src/layout/coun
 import { COUNTER_BLOCK_WORDS } from "../../src/layout/gen/counters.ts";
 import { SETTINGS_SIZE } from "../../src/layout/gen/settings.ts";
 import * as slot from "../../src/layout/gen/slab.ts";
-import { TCP_SIZE_MAX, UDP_SIZE_MAX, WORKERS_MAX } from "../../src/layout/limits.ts";
+import { TCP_SIZE_MAX, UDP_SIZE_MAX } from "../../src/layout/limits.ts";
 import { transports } from "../../src/layout/slab.ts";
 import { findTwins } from "../../src/resource/twins.ts";
 import type { Endpoint, GeoMap, Policy, Pool, Pop } from "../../src/resource/types.ts";
@@ -215,7 +215,7 @@ function createWorldMemory(tableMiB: number, planRows: number): Memory {
     table: new SharedArrayBuffer(tableMiB * 1024 * 1024),
     plans: new SharedArrayBuffer(planRows * PLAN_ROW_SIZE),
     control: new SharedArrayBuffer(CONTROL_MEMORY_SIZE),
-    counters: new SharedArrayBuffer(WORKERS_MAX * READER_WORDS * 8),
+    counters: new SharedArrayBuffer(16 * READER_WORDS * 8),
     settings: new SharedArrayBuffer(SETTINGS_SIZE),
     limits: new SharedArrayBuffer(LIMIT_MEMORY_WORDS * 4),
     forwarded: new SharedArrayBuffer(FORWARD_MEMORY_SIZE),
