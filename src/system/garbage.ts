@@ -7,8 +7,8 @@
  * collection takes some milliseconds, in threads that serve no clients.
  */
 
-import { performance } from "node:perf_hooks";
 import { availableParallelism, cpus, loadavg } from "node:os";
+import { performance } from "node:perf_hooks";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { isMemoryTight } from "./heap.ts";
