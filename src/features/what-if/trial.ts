@@ -9,6 +9,7 @@ import { explain } from "../../answer/explain.ts";
 import { createSelector, type Selection } from "../../answer/select.ts";
 import { isHidden } from "../../base/alias-id.ts";
 import type { Fault } from "../../base/faults.ts";
+import { getOrCompute } from "../../base/remembered.ts";
 import type { NodeConfig } from "../../config/node.ts";
 import { atSite, serverPlace } from "../../config/site.ts";
 import { configuredSubjects, findSubject } from "../../control/forced-order.ts";
@@ -187,14 +188,13 @@ function trialOf(compiled: Compiled, isStrict: boolean, homes?: readonly Signing
 
 /** The list of a map has megabytes, so its policies share it. */
 function createNetworks({ core, memory, publisher }: Compiled): Trial["networks"] {
-  const lists = new WeakMap<object, MapNetworks>();
+  const lists = new WeakMap<{ readonly ref: number }, MapNetworks>();
   return (policy) => {
     const map = core.desired.policies.find(({ id }) => id === policy)?.map;
     const entry = publisher.image.maps.find(({ id }) => id === map);
     if (entry === undefined) return null;
 
-    if (!lists.has(entry)) lists.set(entry, networksOf(memory.table, entry.ref));
-    return lists.get(entry)!;
+    return getOrCompute(lists, entry, ({ ref }) => networksOf(memory.table, ref));
   };
 }
 
