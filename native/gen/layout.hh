@@ -35,7 +35,7 @@ struct Directory {
   uint32_t maps;  // List of mapCount absolute refs of Maps, sorted by id.
   uint32_t steering;  // Absolute ref of Steering; null without policies.
   uint32_t policy_count;  // Policies.
-  uint32_t plan_rows;  // List of policyCount first rows in plan memory; process-local, outside the digest.
+  uint32_t plan_rows;  // List of policyCount first rows in plan memory, or indices (PLAN_INDEX_BASE); process-local, outside the digest.
 };
 static_assert(sizeof(Directory) == 60);
 static_assert(offsetof(Directory, fingerprint) == 0);
@@ -351,7 +351,7 @@ struct Plan {
   uint32_t ttl;  // TTL in wire order: stored so that its octets in memory are those on the wire.
   uint32_t settings;  // picker | answers << 8 | allDown << 16 | entries in use << 24.
   uint32_t state;  // Why it is as it is: planStates. ALL_DOWN has its rule applied. | share << 8 | policy << 16: so many 256ths of the clients are answered by that policy instead.
-  uint32_t tally;  // Counter word of the first POP, for answers by policy and POP (src/dataplane/tallies.ts); 0 counts nothing. | stride << TALLY_WORD_BITS: in a row of twins, each policy counts its number times so many words further on.
+  uint32_t tally;  // Counter word of the first POP, for answers by policy and POP (src/dataplane/tallies.ts); 0 counts nothing. | stride << TALLY_WORD_BITS: in a shared row, each policy counts its number times so many words further on.
 };
 static_assert(sizeof(Plan) == 16);
 static_assert(offsetof(Plan, ttl) == 0);
@@ -816,7 +816,7 @@ enum class ForwardFlag : uint32_t {
   Rules = 4u,
 };
 
-constexpr uint32_t layout_fingerprint = 0x97375a80u;
+constexpr uint32_t layout_fingerprint = 0xe81e7587u;
 constexpr uint32_t table_fingerprint = 0xffdb3e38u;
 
 }  // namespace azimuth

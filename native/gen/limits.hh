@@ -101,8 +101,10 @@ constexpr uint32_t plan_part_all = 127u;
 constexpr uint32_t plan_row_bits = 22u;
 // Rows of plan memory: the plans and groups of three configurations: the one in force, the next one, and one that is being saved.
 constexpr uint32_t plan_rows_max = 4194304u;
-// Policies times regions of one configuration. Equal policies count once.
-constexpr uint32_t policy_regions_max = 1310720u;
+// Policies times regions of one configuration.
+constexpr uint32_t policy_regions_max = 20971520u;
+// In the directory, from this value on a policy has an index of shared rows, at the word that the rest gives.
+constexpr uint32_t plan_index_base = 536870912u;
 // Regions of one map: a leaf names its region with 16 bits.
 constexpr uint32_t regions_max = 65535u;
 // Endpoints of one configuration.

@@ -122,7 +122,10 @@ bool rows_fit(const Walk& walk, const Part& directory, const Part& steering) noe
   for (uint32_t i = 0; i < walk.policy_count; i += 1) {
     const uint64_t row = listed(directory, offsetof(Directory, plan_rows), i);
     const size_t at = policies + size_t{i} * sizeof(Policy) + offsetof(Policy, region_count);
-    if (row + word(steering, at) > walk.plan_rows) return false;
+    const uint64_t end = row < plan_index_base
+                             ? walk.plan_rows
+                             : plan_index_base + uint64_t{walk.plan_rows} * Plans::row_words;
+    if (row + word(steering, at) > end) return false;
   }
   return true;
 }

@@ -216,7 +216,9 @@ Opened open_plans(const ImageMemory& memory, Ref root) noexcept {
   for (uint32_t policy = 0; policy < policy_count; policy += 1) {
     const uint64_t first = word(directory, plan_rows + size_t{policy} * 4);
     const uint64_t count = known.regions_of(policy);
-    for (uint64_t row = first; row < first + count; row += 1) {
+    for (uint64_t at = first; at < first + count; at += 1) {
+      const bool is_index = at - plan_index_base < memory.plans.size();
+      const uint64_t row = is_index ? static_cast<uint32_t>(memory.plans[at - plan_index_base]) : at;
       if (is_row(known, row * Plans::row_words, count)) continue;
       return {TableFault::steering, 0, static_cast<uint32_t>(row)};
     }

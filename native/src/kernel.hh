@@ -197,6 +197,7 @@ struct Picked {
   uint32_t region;
   uint32_t leaf;
   uint32_t row;
+  uint32_t branch;  // The number of the policy or branch whose row that is.
   size_t plan_at;  // Of the plan row, in words.
   uint32_t kind;     // What is asked for: 0 IPv4, 1 IPv6, 2 CNAME.
   uint32_t groups;   // Groups that serve, in Kernel::groups.

@@ -74,14 +74,22 @@ struct Way {
   bool tailored = false;
 };
 
+// Finds the row of a policy or a branch for `picked.region`; false if it is outside of plan memory.
+bool enter_row(Kernel& k, uint32_t number) noexcept {
+  Picked& picked = k.picked;
+  const Ref rows = k.root + k.table.segment<Directory>(k.root).plan_rows;
+  picked.branch = number;
+  picked.row = k.table.word(rows, number) + picked.region;
+  if (picked.row - plan_index_base < k.plans.size()) picked.row = k.plans.word(picked.row - plan_index_base);
+  picked.plan_at = size_t{picked.row} * Plans::row_words;
+  return picked.row < k.plans.rows() && picked.row < k.cursors.size();
+}
+
 // Finds region and row of the client for `picked.policy`.
 Way find_plan(Kernel& k, Ref steering) noexcept {
   Picked& picked = k.picked;
   const bool tailored = find_region(k, policy_at(k.table, steering, picked.policy));
-  const auto& directory = k.table.segment<Directory>(k.root);
-  picked.row = k.table.word(k.root + directory.plan_rows, picked.policy) + picked.region;
-  picked.plan_at = size_t{picked.row} * Plans::row_words;
-  return {picked.row < k.plans.rows() && picked.row < k.cursors.size(), tailored};
+  return {enter_row(k, picked.policy), tailored};
 }
 
 uint32_t state_of(const Kernel& k) noexcept {
@@ -140,10 +148,7 @@ bool take_branch(Kernel& k, Ref steering, uint32_t settings, bool tailored) noex
   if (tailored && sticks && choices > 1) {
     picked.scope = std::max(picked.scope, bits + k.client.scope_base);
   }
-  const Ref rows = k.root + k.table.segment<Directory>(k.root).plan_rows;
-  picked.row = k.table.word(rows, best >> branch_policy_shift) + picked.region;
-  picked.plan_at = size_t{picked.row} * Plans::row_words;
-  return picked.row < k.plans.rows() && picked.row < k.cursors.size();
+  return enter_row(k, best >> branch_policy_shift);
 }
 
 // Whether the plan has no group for any type.
@@ -213,7 +218,7 @@ bool is_bundled(const Kernel& k, const Policy& policy, uint32_t type) noexcept {
 void count_pop(Kernel& k) noexcept {
   const uint32_t tally = k.plans.word(k.picked.plan_at + offsetof(Plan, tally) / 4);
   const uint32_t word = tally & ((1u << tally_word_bits) - 1);
-  const size_t own = word + size_t{tally >> tally_word_bits} * k.picked.policy;
+  const size_t own = word + size_t{tally >> tally_word_bits} * k.picked.branch;
   const size_t at = own + k.table.at<Endpoint>(k.picked.endpoints[0]).pop;
   // In a saved table it may be from a process with fewer counters.
   if (word >= policy_tallies_at && at < k.counters.size()) k.counters[at] += 1;

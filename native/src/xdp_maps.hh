@@ -272,6 +272,7 @@ struct Lane {
   uint32_t region;
   uint32_t is_tailored;  // 1 if the client's subnet has decided the region.
   uint32_t row;
+  uint32_t branch;  // The number of the policy or branch whose row that is.
   uint32_t settings;     // Of the row, as it was read once,
   uint32_t ttl;          // and its TTL in wire order.
   uint32_t stepped;      // Steps that a cursor took for this answer,

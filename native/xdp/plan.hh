@@ -20,8 +20,13 @@ AZIMUTH_INLINE uint32_t policy_ref(Lane* lane, uint32_t number) {
   return steering + segment_at<Steering>(steering).policies + number * uint32_t{sizeof(Policy)};
 }
 
-AZIMUTH_INLINE uint32_t first_row(Lane* lane, uint32_t number) {
-  return table_word(lane->root + segment_at<Directory>(lane->root).plan_rows, number);
+// Finds the row of a policy or a branch for `lane->region`.
+AZIMUTH_STEP enter_row(Lane* lane, uint32_t number) {
+  if (lane == nullptr) return 0;
+  const uint32_t row = table_word(lane->root + segment_at<Directory>(lane->root).plan_rows, number) + lane->region;
+  lane->branch = number;
+  lane->row = row < plan_index_base ? row : plan_word(row - plan_index_base);
+  return 0;
 }
 
 AZIMUTH_INLINE uint32_t row_word(Lane* lane, uint32_t offset) {
@@ -71,7 +76,7 @@ AZIMUTH_INLINE uint32_t find_region(Lane* lane, const Policy& policy) {
 AZIMUTH_INLINE void enter_policy(Lane* lane, uint32_t number) {
   lane->policy = policy_ref(lane, number);
   lane->region = find_region(lane, table_at<Policy>(lane->policy));
-  lane->row = first_row(lane, number) + lane->region;
+  enter_row(lane, number);
 }
 
 // D5: `stage` is the share and the policy of the row that was found.
@@ -117,7 +122,7 @@ AZIMUTH_STEP take_branch(Lane* lane) {
   }
   if (lane->member[0] == 0) return passed_steering;
   if (lane->choices > 1) narrow_scope(lane, keyed);
-  lane->row = first_row(lane, lane->member[0] >> branch_policy_shift) + lane->region;
+  enter_row(lane, lane->member[0] >> branch_policy_shift);
   lane->settings = row_word(lane, offsetof(Plan, settings));
   return go_on;
 }

@@ -124,8 +124,7 @@ AZIMUTH_INLINE uint32_t write_picked(Lane* lane, uint32_t ttl) {
 AZIMUTH_INLINE uint32_t find_tally(Lane* lane) {
   const uint32_t tally = row_word(lane, offsetof(Plan, tally));
   const uint32_t first = tally & ((1u << tally_word_bits) - 1);
-  const uint32_t policy = (lane->policy - policy_ref(lane, 0)) / uint32_t{sizeof(Policy)};
-  const uint32_t own = first + (tally >> tally_word_bits) * policy;
+  const uint32_t own = first + (tally >> tally_word_bits) * lane->branch;
   const uint32_t word = own + table_at<Endpoint>(lane->picked[0]).pop;
   if (first < policy_tallies_at || word >= policy_tallies_at + tallies_max) return 0;
   return word - policy_tallies_at + 1;

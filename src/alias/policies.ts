@@ -11,8 +11,8 @@
 import { HIDDEN_ID } from "../base/alias-id.ts";
 import { ANSWERS_MAX, ENDPOINTS_MAX, POLICY_REGIONS_MAX } from "../layout/limits.ts";
 import { resourceOf } from "../resource/changes.ts";
+import { countPlanRows } from "../resource/equal-policies.ts";
 import { policyOfBranch, withBranches } from "../resource/shares.ts";
-import { countPlanRows } from "../resource/twins.ts";
 import type { DesiredState, GeoMap, Policy, Pool, Pop } from "../resource/types.ts";
 import { textDigest } from "../sign/offers.ts";
 import { STAGE_POLICIES_MAX } from "../table/plans.ts";

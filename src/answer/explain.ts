@@ -158,14 +158,11 @@ function explainSteering(k: Kernel): ExplainedSteering {
 }
 
 /** The policy that the row belongs to, if that is not the policy of the name (pick.ts D6). */
-function branchOf({ table, root, picked }: Kernel, steering: number): { branch?: string } {
+function branchOf({ table, picked }: Kernel, steering: number): { branch?: string } {
   const { u32 } = table;
-  const first = (root + u32[(root + t.SEGMENT_SIZE + t.DIRECTORY_PLAN_ROWS) >> 2]!) >> 2;
-  const count = u32[(root + t.SEGMENT_SIZE + t.DIRECTORY_POLICY_COUNT) >> 2]!;
-  if (u32[first + picked.policy] === picked.row - picked.region) return {};
-  const number = u32.subarray(first, first + count).indexOf(picked.row - picked.region);
+  if (picked.branch === picked.policy) return {};
   const policies = steering + u32[(steering + t.SEGMENT_SIZE + t.STEERING_POLICIES) >> 2]!;
-  const name = u32[(policies + number * t.POLICY_SIZE + t.POLICY_NAME) >> 2]!;
+  const name = u32[(policies + picked.branch * t.POLICY_SIZE + t.POLICY_NAME) >> 2]!;
   return { branch: readText(table, steering + name) };
 }
 

@@ -74,6 +74,7 @@ import {
 import { BRANCH_FAMILIES_SHIFT, BRANCH_POLICY_SHIFT, BRANCH_WEIGHT_MAX } from "../layout/plan.ts";
 import { PLAN_ROW_WORDS } from "../table/plans.ts";
 import type { TableViews } from "../table/reader.ts";
+import { findRow } from "../table/shared-rows.ts";
 import { chooseByName } from "./affinity.ts";
 import { choose, chooseBundled, clientKey } from "./choose.ts";
 import { TYPE_A, TYPE_AAAA, TYPE_CNAME } from "./codes.ts";
@@ -198,10 +199,16 @@ function findPlan(
   const { table, picked } = k;
   const policy = policyAt(table, steering, picked.policy);
   const tailored = findRegion(k, policy, address, addressAt, family);
-  const rows = k.root + table.u32[(k.root + SEGMENT_SIZE + DIRECTORY_PLAN_ROWS) >> 2]!;
-  picked.row = table.u32[(rows + picked.policy * 4) >> 2]! + picked.region;
-  picked.planAt = picked.row * PLAN_ROW_WORDS;
+  enterRow(k, picked.policy);
   return tailored;
+}
+
+/** Finds the row of a policy or a branch for `picked.region`. */
+function enterRow({ root, table, plans, picked }: Kernel, number: number): void {
+  const rows = root + table.u32[(root + SEGMENT_SIZE + DIRECTORY_PLAN_ROWS) >> 2]!;
+  picked.branch = number;
+  picked.row = findRow(plans, table.u32[(rows + number * 4) >> 2]!, picked.region);
+  picked.planAt = picked.row * PLAN_ROW_WORDS;
 }
 
 /** D5: `stage` is the share and the policy of the row that was found. */
@@ -264,9 +271,7 @@ function takeBranch(
   if (best === 0) return false;
   if (tailored && sticks && choices > 1)
     picked.scope = Math.max(picked.scope, bits + client.scopeBase);
-  const rows = k.root + table.u32[(k.root + SEGMENT_SIZE + DIRECTORY_PLAN_ROWS) >> 2]!;
-  picked.row = table.u32[(rows + (best >>> BRANCH_POLICY_SHIFT) * 4) >> 2]! + picked.region;
-  picked.planAt = picked.row * PLAN_ROW_WORDS;
+  enterRow(k, best >>> BRANCH_POLICY_SHIFT);
   return true;
 }
 
@@ -299,7 +304,7 @@ function keepAnswering(k: Kernel, steering: number, type: number): boolean {
 export function countPop({ plans, table, picked, counters }: Kernel): void {
   const tally = plans[picked.planAt + (PLAN_TALLY >> 2)]!;
   const word = tally & ((1 << TALLY_WORD_BITS) - 1);
-  const own = word + (tally >>> TALLY_WORD_BITS) * picked.policy;
+  const own = word + (tally >>> TALLY_WORD_BITS) * picked.branch;
   const at = own + table.u16[(picked.endpoints[0]! + ENDPOINT_POP) >> 1]!;
   // In a saved table it may be from a process with fewer counters.
   if (word >= POLICY_TALLIES_AT && at < counters.length) counters[at] = counters[at]! + 1;

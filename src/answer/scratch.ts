@@ -210,6 +210,8 @@ export interface Picked {
   row: number;
   /** Offset of the plan row in plan memory, in words. */
   planAt: number;
+  /** The policy whose row that is: `policy`, or a branch of it. */
+  branch: number;
   /** What is asked for: 0 IPv4, 1 IPv6, 2 any other type. */
   kind: number;
   /** Groups that serve, in `Kernel.groups`. */
@@ -426,6 +428,7 @@ export function createKernel(memory: KernelMemory, options: KernelOptions): Kern
       leaf: 0,
       row: 0,
       planAt: 0,
+      branch: 0,
       kind: 0,
       groups: 0,
       choices: 0,

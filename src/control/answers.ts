@@ -6,8 +6,11 @@
  * from load reports. In a cluster the queries of all servers count.
  */
 
-import { runOf, runStart } from "../base/runs.ts";
-import { type Twins } from "../resource/twins.ts";
+import { getOrCompute, remembered } from "../base/remembered.ts";
+import { runOf } from "../base/runs.ts";
+import { type Region } from "../geo/types.ts";
+import { type Merging } from "../steer/merged-lines.ts";
+import { type BalanceInput } from "../steer/rows.ts";
 import type { AnswerCounts, SteeringCore } from "./state.ts";
 
 /** What is left of a count after one step. The last minute counts for most. */
@@ -27,19 +30,6 @@ const RISE_MAX = 3;
 const PEAK_MIN = 20;
 /** Standard deviations of a count by which it must have grown. */
 const RISE_SIGMAS = 5;
-
-/** Load sharing knows twins by their owner. */
-export function sumByOwner(
-  answers: ReadonlyMap<string, Float64Array>,
-  twins: Twins,
-): ReadonlyMap<string, Float64Array> {
-  const sums = new Map<string, Float64Array>();
-  for (const [policy, counts] of answers) {
-    const owner = twins.get(policy) ?? policy;
-    sums.set(owner, sums.get(owner)?.map((sum, part) => sum + counts[part]!) ?? counts);
-  }
-  return sums;
-}
 
 /** `answers`: totals of this server. Those of the other servers are added. */
 export function countAnswers(
@@ -86,7 +76,10 @@ export function riseOf(core: SteeringCore, policy: string, region: number): numb
   const regions = core.policies.get(policy)?.structure.regions;
   if (flow === undefined || regions === undefined || flow.known < WARM_STEPS) return 1;
   const part = runOf(region, regions.length, flow.peak.length);
-  const [count, peak] = [flow.steps.at(-1)![part]!, flow.peak[part]!];
+  return measureRise(flow.steps.at(-1)![part]!, flow.peak[part]!);
+}
+
+function measureRise(count: number, peak: number): number {
   const isRise = count >= Math.max(RISE_MIN * peak, peak + RISE_SIGMAS * Math.sqrt(peak));
   return isRise && peak >= PEAK_MIN ? Math.min(RISE_MAX, count / peak) : 1;
 }
@@ -97,12 +90,73 @@ export function askedBy(core: SteeringCore, policy: string, region: number): num
   const regions = core.policies.get(policy)?.structure.regions;
   if (counts === undefined || regions === undefined || !counts.isAsked) return null;
   const parts = counts.recent.length;
-  const part = runOf(region, regions.length, parts);
-  if (parts === regions.length) return counts.recent[part]!;
-  // Neighbours that are counted together are told apart by their addresses.
-  const first = runStart(part, regions.length, parts);
-  const end = runStart(part + 1, regions.length, parts);
-  let addresses = 0;
-  for (let i = first; i < end; i += 1) addresses += regions[i]!.addresses ?? 1;
-  return (counts.recent[part]! * (regions[region]!.addresses ?? 1)) / addresses;
+  return (
+    counts.recent[runOf(region, regions.length, parts)]! * weighRegions(regions, parts)[region]!
+  );
+}
+
+const findWeights = remembered((_: readonly Region[]) => new Map<number, Float64Array>());
+
+/** By region: its part of the neighbours that it is counted with, by their addresses. */
+function weighRegions(regions: readonly Region[], parts: number): Float64Array {
+  return getOrCompute(findWeights(regions), parts, () => {
+    if (parts === regions.length) return new Float64Array(parts).fill(1);
+
+    const sums = new Float64Array(parts);
+    for (const [i, { addresses = 1 }] of regions.entries())
+      sums[runOf(i, regions.length, parts)]! += addresses;
+    return Float64Array.from(
+      regions,
+      ({ addresses = 1 }, i) => addresses / sums[runOf(i, regions.length, parts)]!,
+    );
+  });
+}
+
+/** `askedBy` and `riseOf`, also for the stand-ins of merged lines. */
+export function createQueryCounts(
+  core: SteeringCore,
+  merging: Merging | null,
+): Pick<BalanceInput, "asked" | "rise"> {
+  const sums = new Map<string, ReturnType<typeof sumMembers>>();
+  const findSums = (id: string) => getOrCompute(sums, id, () => sumMembers(core, merging!, id));
+
+  return {
+    asked: (id, region) =>
+      merging?.lines.has(id) ? findSums(id).asked[region]! : askedBy(core, id, region),
+    rise(id, region) {
+      if (!merging?.lines.has(id)) return riseOf(core, id, region);
+      const { latest, peak } = findSums(id);
+      return measureRise(latest[region]!, peak[region]!);
+    },
+  };
+}
+
+/** By region. */
+function sumMembers({ answered }: SteeringCore, { lines, sources }: Merging, id: string) {
+  const {
+    members,
+    structure: { regions },
+  } = lines.get(id)!;
+  const asked = new Float64Array(regions.length);
+  const [latest, peak] = [asked.slice(), asked.slice()];
+
+  for (const { source, line } of members) {
+    const { policy, lineOf } = sources[source]!;
+    const counts = answered.get(policy.id);
+    if (!counts?.isAsked) continue;
+
+    const { recent, flow } = counts;
+    const weights = weighRegions(regions, recent.length);
+    const step = flow !== undefined && flow.known >= WARM_STEPS ? flow.steps.at(-1)! : null;
+    for (let region = 0; region < regions.length; region += 1) {
+      if (lineOf[region] !== line) continue;
+
+      const part = runOf(region, regions.length, recent.length);
+      asked[region]! += recent[part]! * weights[region]!;
+      if (step === null) continue;
+      latest[region]! += step[part]!;
+      peak[region]! += flow!.peak[part]!;
+    }
+  }
+  return { asked, latest, peak };
 }

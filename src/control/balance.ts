@@ -1,22 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Load balancing among sites as a part of planning: when it is computed, and what it changes. */
 import { RAMP_STEPS } from "../layout/limits.ts";
-import { planStates } from "../layout/plan.ts";
 import type { ScorerName } from "../resource/types.ts";
-import { absentAt, inTrouble, seenStrengths } from "../steer/absent.ts";
 import { type Balance, balanceClients, balanceStepMs } from "../steer/balance.ts";
 import { withDoubts } from "../steer/doubt.ts";
 import type { EndpointIndex } from "../steer/endpoints.ts";
-import { leaseOfPlan } from "../steer/lease.ts";
-import { overlayShares, replaceLeft, type Sharing } from "../steer/overlay.ts";
-import { candidatesOf } from "../steer/preferences.ts";
-import type { RegionPlan } from "../steer/region-plan.ts";
+import { findBalancedId, listBalanced, mergeLines } from "../steer/merged-lines.ts";
+import { candidatesOf, concernedOf } from "../steer/preferences.ts";
 import { relieve } from "../steer/relief.ts";
 import { type BalanceInput, rowAt, siteLoads } from "../steer/rows.ts";
 import { latenciesOf } from "../steer/score.ts";
 import type { EndpointLoad } from "../steer/sites.ts";
-import { type Strength, ways } from "../steer/strength.ts";
-import { askedBy, riseOf } from "./answers.ts";
+import { ways } from "../steer/strength.ts";
+import { createQueryCounts } from "./answers.ts";
 import { clientLatency } from "./latencies.ts";
 import { earlierBalanceOf } from "./learned.ts";
 import { allProbeLatencies, probedMs } from "./probe-latencies.ts";
@@ -36,15 +32,14 @@ export function balanceOf(
   if (records.length === 0) return null;
   const { planned } = core;
   const before = planned.balance;
-  if (before !== null && isCurrent(core, before, next, listOwners(next, records), now))
-    return before;
+  if (before !== null && isCurrent(core, before, next, records, now)) return before;
   if (before !== null) core.earlierBalance = null;
-  const input = inputOf(core, next, records);
-  return balanceClients(input, before, now, earlierBalanceOf(core, now), sharedOf(core));
-}
+  const concerned = concernedOf({ policies: records, index: next.endpoints, loads: core.loads });
+  if (core.loads.size === 0 && !concerned.includes(true)) return null;
 
-function listOwners({ twins }: Pick<PlannedWith, "twins">, records: readonly PolicyRecord[]) {
-  return records.filter(({ structure }) => !twins.has(structure.policy.id));
+  const merging = mergeLines(records, concerned, before?.rows.merging);
+  const input = inputOf(core, next, records, merging);
+  return balanceClients(input, before, now, earlierBalanceOf(core, now), sharedOf(core));
 }
 
 /** Whether `balanceOf` would keep this balance for the plans in force. */
@@ -74,8 +69,9 @@ function isCurrent(
   now: number,
 ): boolean {
   const { rowCount } = before;
-  if (isDue(core, before, now) || records.length !== before.structures.length) return false;
-  const isSame = records.every(({ structure }, i) => structure === before.structures[i]);
+  const structures = before.rows.merging?.sources ?? before.structures;
+  if (isDue(core, before, now) || records.length !== structures.length) return false;
+  const isSame = records.every(({ structure }, i) => structure === structures[i]);
   if (rowCount > QUICK_ROWS_MAX && isSame) return true;
   return (
     strengths === before.strengths &&
@@ -86,10 +82,11 @@ function isCurrent(
 /** Everything that the balance follows from. */
 export function inputOf(
   core: SteeringCore,
-  { endpoints: index, groups, strengths, twins }: PlannedWith,
+  { endpoints: index, groups, strengths, balance }: PlannedWith,
   records: readonly PolicyRecord[],
+  merging = balance?.rows.merging ?? null,
 ): BalanceInput {
-  const policies = listOwners({ twins }, records);
+  const policies = merging === null ? records : listBalanced(merging, records);
   const { loads } = core;
   const { lastFacts: lastLoads, trends } = core.loadTable;
   const latency = (map: string, region: string, pop: string): number | null =>
@@ -98,10 +95,8 @@ export function inputOf(
   const probed: BalanceInput["probed"] = ({ location }, pop) =>
     servers.length === 0 ? null : probedMs(servers, location, pop);
   const scores: BalanceInput["scores"] = (...names) => core.scores.get(scoreKey(...names));
-  const asked: BalanceInput["asked"] = (policy, region) => askedBy(core, policy, region);
-  const rise: BalanceInput["rise"] = (policy, region) => riseOf(core, policy, region);
-  const demand = { loads, lastLoads, trends, asked, rise };
-  return { policies, twins, index, groups, strengths, latency, probed, scores, ...demand };
+  const demand = { loads, lastLoads, trends, ...createQueryCounts(core, merging) };
+  return { policies, merging, index, groups, strengths, latency, probed, scores, ...demand };
 }
 
 /** Scorers that compare latencies. */
@@ -121,8 +116,9 @@ export function comparedLatencies(
   const { rows } = balance;
   const input = inputOf(core, core.planned, [...core.policies.values()]);
   const loads = siteLoads(input, rows);
-  const owner = core.planned.twins.get(policy) ?? policy;
+  const owner = findBalancedId(rows.merging, policy, record.structure.lineOf[region]!);
   const place = input.policies.findIndex(({ structure }) => structure.policy.id === owner);
+  if (place < 0) return new Map();
   const all = candidatesOf(input, rows, loads, rowAt(input, rows, rows.first[place]! + region));
   const latencies = latenciesOf(all);
   const { name } = record.structure.regions[region]!;
@@ -182,49 +178,6 @@ export function silentLoads(
   const isUp = (id: string): boolean =>
     ways[verdicts[endpoints.at.get(id) ?? -1]?.status ?? "down"] === ways.up;
   return new Map([...loadTable.lastFacts].filter(([id]) => !loads.has(id) && isUp(id)));
-}
-
-/**
- * The rows of a policy with what is shared by load or scores on top. Gives `before` back if nothing is
- * different; `turned`: strengths are, on which the parts of a share depend.
- */
-export function shareRows(
-  record: PolicyRecord,
-  { balance, strengths, overloadedSince }: PlannedWith,
-  now: number,
-  before?: PolicyRecord,
-  turned = true,
-): PolicyRecord {
-  const { policy } = record.structure;
-  const alone = [policy];
-  const moved = balance?.moved.get(policy.id) ?? null;
-  const isAlike = before?.plans === record.plans && before.moved === moved;
-  if (isAlike && before.nextChangeAt > now && (moved === null || !turned)) return before;
-  if (moved === null) return { ...record, rows: record.plans, moved };
-  let { nextChangeAt } = record;
-  const rows = record.plans.map((plan, region) => {
-    const sharing = moved.get(region);
-    if (sharing === undefined || plan.state === planStates.ALL_DOWN) return plan;
-    const absent = absentAt(record.structure.regions[region]!, strengths, plan.despite);
-    const seen = seenStrengths(strengths, absent);
-    const row = shareRow(plan, sharing, seen);
-    const lease = leaseOfPlan(plan.asked ?? alone, row, seen, now, overloadedSince);
-    nextChangeAt = Math.min(nextChangeAt, lease.nextChangeAt);
-    const next = { ...row, ...lease };
-    return plan.despite === undefined ? next : inTrouble(policy, next);
-  });
-  return { ...record, rows, moved, nextChangeAt };
-}
-
-function shareRow(plan: RegionPlan, sharing: Sharing, strengths: readonly Strength[]): RegionPlan {
-  const groups = sharing.shares.map(({ group }) => group);
-  const isAble = (group: number): boolean =>
-    strengths[group]!.serves[ways.up] !== 0 && (sharing.scored || plan.left?.has(group) !== true);
-  if (groups.every(isAble)) return overlayShares(plan, sharing, strengths);
-  // Who died since the shares were made is not waited for, and who is left out since then gets nobody.
-  const entries = replaceLeft(plan.entries, sharing);
-  const considered = [...new Set([...plan.considered, ...groups, ...sharing.missed])];
-  return { ...plan, entries, considered };
 }
 
 /** Key of a score of `SteeringCore.scores`. */

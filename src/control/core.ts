@@ -21,7 +21,6 @@ import { inheritTracks } from "../health/inherit.ts";
 import { planTargets } from "../health/targets.ts";
 import { keepTracks, observeOutcome, type Track } from "../health/track.ts";
 import type { ProbeTarget } from "../health/types.ts";
-import { NO_TWINS } from "../resource/twins.ts";
 import type { DesiredState } from "../resource/types.ts";
 import { indexEndpoints } from "../steer/endpoints.ts";
 import { countAnswers } from "./answers.ts";
@@ -94,7 +93,6 @@ export function createSteeringCore(): SteeringCore {
       strengths: [],
       relief: null,
       balance: null,
-      twins: NO_TWINS,
       overloadedSince: null,
     },
     prepared: null,

@@ -2,7 +2,6 @@
 /** What health and plans ask for after an event. */
 
 import type { ProbeTarget } from "../health/types.ts";
-import { type Twins } from "../resource/twins.ts";
 import type { Policy } from "../resource/types.ts";
 import type { RegionBranch, RegionEntry } from "../steer/region-plan.ts";
 import type { MemberShare } from "../steer/strength.ts";
@@ -26,6 +25,8 @@ export interface PolicyPlans {
   readonly rule: Omit<PlanRule, "tally" | "stage"> & Pick<Policy, "staged">;
   readonly rows: readonly RowContent[];
   readonly copyOf?: string;
+  /** The picker `wrr` counts its turns by row, so such a policy cannot share rows. */
+  readonly hasTurns?: true;
 }
 
 /** The rows of one policy whose content changed. */
@@ -54,7 +55,6 @@ export interface GroupChange {
 export interface PlansChange {
   readonly groups: readonly GroupContent[];
   readonly policies: readonly PolicyPlans[];
-  readonly twins?: Twins;
 }
 
 /** One line of the log of state transitions. */

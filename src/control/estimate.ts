@@ -1,25 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The estimate of demand as others see it: the servers of the cluster, and operators. */
 import { RAMP_STEPS } from "../layout/limits.ts";
-import { groupTwins } from "../resource/twins.ts";
 import type { Balance } from "../steer/balance.ts";
 import type { Trust } from "../steer/demand.ts";
 import { learnedOf } from "../steer/learned.ts";
 import type { PolicyStructure } from "../steer/lines.ts";
+import { SHARED_ROWS_MAX } from "../steer/merged-lines.ts";
 import type { SharedEstimate, SteeringCore } from "./state.ts";
-
-/** An estimate is sent every few seconds to hundreds of followers. */
-const SHARED_ROWS_MAX = 10_000;
 
 /** The last region of a policy with `client: site` is another place on each server. */
 function canShare({ rowCount, structures, shares, rows }: Balance): boolean {
   const isBySite = ({ policy }: PolicyStructure, i: number): boolean =>
     policy.client === "site" && shares[rows.first[i + 1]! - 1]!.length > 0;
-  // Release 0.4.0 would take the demand of all twins for that of their owner.
-  const isOfTwins = ({ policy }: PolicyStructure, i: number): boolean =>
-    groupTwins(rows.twins).has(policy.id) &&
+  // Release 0.4.0 would not find its policies in the estimate, and stop learning.
+  const isMerged = ({ policy }: PolicyStructure, i: number): boolean =>
+    rows.merging?.lines.has(policy.id) === true &&
     shares.slice(rows.first[i], rows.first[i + 1]).some(({ length }) => length > 0);
-  return rowCount <= SHARED_ROWS_MAX && !structures.some(isBySite) && !structures.some(isOfTwins);
+  // An estimate is sent every few seconds to hundreds of followers.
+  return rowCount <= SHARED_ROWS_MAX && !structures.some(isBySite) && !structures.some(isMerged);
 }
 
 /** For the other servers; null if there is none to share. */

@@ -4,7 +4,7 @@ import { getOrCompute, remembered } from "../base/remembered.ts";
 import { planStates } from "../layout/plan.ts";
 import { isBranch } from "../resource/shares.ts";
 import type { RegionBranch, RegionPlan } from "../steer/region-plan.ts";
-import { shareRows } from "./balance.ts";
+import { createRowSharer } from "./balanced-rows.ts";
 import type { RowChange, TransitionNote } from "./effect.ts";
 import type { PolicyRecord, SteeringCore } from "./state.ts";
 
@@ -20,16 +20,14 @@ export function putRecords(
 ): { readonly rows: readonly RowChange[]; readonly notes: readonly TransitionNote[] } {
   const changes: RowChange[] = [];
   const notes: TransitionNote[] = [];
+  const shareRows = createRowSharer(core.planned, now, isTurned);
   const compare = createRowComparer(core);
   core.planned = { ...core.planned, nextChangeAt: undefined };
 
   for (const record of records) {
     const { id } = record.structure.policy;
     const before = core.policies.get(id)!;
-    const owner = core.policies.get(core.planned.twins.get(id) ?? "");
-    const next = owner
-      ? { ...owner, structure: record.structure }
-      : shareRows(record, core.planned, now, before, isTurned);
+    const next = shareRows(record, before);
     core.policies.set(id, next);
     if (next.rows === before.rows) continue;
 

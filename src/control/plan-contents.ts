@@ -13,7 +13,7 @@ import type { GroupContent, PlansChange, PolicyPlans } from "./effect.ts";
 import type { PlannedWith, PlanSet, PolicyRecord } from "./state.ts";
 
 export function plansOf({ planned, policies }: PlanSet): PlansChange {
-  return { groups: groupContents(planned), policies: policyPlans(policies), twins: planned.twins };
+  return { groups: groupContents(planned), policies: policyPlans(policies) };
 }
 
 export function groupContents({
@@ -66,6 +66,9 @@ export function policyPlans(policies: ReadonlyMap<string, PolicyRecord>): readon
       ...(staged && { staged }),
     };
     const { copyOf } = structure.policy;
-    return { policy, rule, rows, ...(copyOf && { copyOf }) };
+    const hasTurns = [structure.policy, ...(structure.named ?? [])].some(
+      ({ picker }) => picker === "wrr",
+    );
+    return { policy, rule, rows, ...(copyOf && { copyOf }), ...(hasTurns && { hasTurns }) };
   });
 }

@@ -6,7 +6,7 @@
 
 import { getOrCompute } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
-import { describeRules } from "../resource/twins.ts";
+import { describeRules } from "../resource/equal-policies.ts";
 import type { Group } from "../steer/groups.ts";
 import type { PolicyStructure } from "../steer/lines.ts";
 import { createPlanners } from "../steer/planner.ts";

@@ -13,8 +13,6 @@ import { alignReports, rememberList } from "../health/recent-lists.ts";
 import { expireTrack, periodOf, type Track } from "../health/track.ts";
 import type { HealthStatus } from "../health/types.ts";
 import { type EndpointVerdict, VERDICT_UNPROBED } from "../health/verdict.ts";
-import { withBranches } from "../resource/shares.ts";
-import { findTwins } from "../resource/twins.ts";
 import type { Policy } from "../resource/types.ts";
 import { withItsBranches } from "../steer/branches.ts";
 import { structuresOf } from "../steer/compose.ts";
@@ -22,14 +20,8 @@ import { createGroups, type Group } from "../steer/groups.ts";
 import type { PolicyStructure } from "../steer/lines.ts";
 import { relieve } from "../steer/relief.ts";
 import { type Strength, strengthOf } from "../steer/strength.ts";
-import {
-  balanceOf,
-  isBalanced,
-  reliefOf,
-  sharedRelief,
-  shareRows,
-  silentLoads,
-} from "./balance.ts";
+import { balanceOf, isBalanced, reliefOf, sharedRelief, silentLoads } from "./balance.ts";
+import { createRowSharer } from "./balanced-rows.ts";
 import { delayVerdicts } from "./delays.ts";
 import { agreedBefore, forgetEarlierPlaces } from "./earlier.ts";
 import type { GroupChange, RowChange, TransitionNote } from "./effect.ts";
@@ -245,8 +237,7 @@ export function planAll(
       : (sharedRelief(core, endpoints) ?? relieve(groups, endpoints, core.loads, null, silent));
   const strengths = groups.map((group) => strengthOf(group, endpoints, verdicts, now, relief));
   const { overloadedSince } = core;
-  const twins = findTwins(withBranches(desired.policies), ({ map }) => regionsOf(map).length);
-  const state = { relief, balance: null, overloadedSince, twins };
+  const state = { relief, balance: null, overloadedSince };
   const planned = { endpoints, verdicts, groups, strengths, ...state };
 
   const changed = compareGroups(core.planned, planned);
@@ -261,12 +252,10 @@ export function planAll(
 
   const shared = { ...planned, balance: balanceOf(core, planned, records, now) };
   const policies = new Map<string, PolicyRecord>();
+  const shareRows = createRowSharer(shared, now, false);
   for (const record of records) {
-    const { structure } = record;
-    const { id } = structure.policy;
-    const owner = policies.get(twins.get(id) ?? "");
-    const kept = core.policies.get(id) === record ? record : undefined;
-    policies.set(id, owner ? { ...owner, structure } : shareRows(record, shared, now, kept, false));
+    const { id } = record.structure.policy;
+    policies.set(id, shareRows(record, core.policies.get(id) === record ? record : undefined));
   }
   return { policies, planned: shared };
 }

@@ -8,7 +8,6 @@
 
 import { sameValue } from "../base/same-value.ts";
 import { policyChanges } from "../resource/changes.ts";
-import { groupTwins } from "../resource/twins.ts";
 import type { DesiredState, Policy } from "../resource/types.ts";
 import type { SteeringCore } from "./state.ts";
 
@@ -24,8 +23,6 @@ export function retimedPolicies(core: SteeringCore, state: DesiredState): readon
   const isRetimed = (policy: Policy): boolean =>
     sameValue(withoutTtls(inForce(policy)), withoutTtls(policy)) && !policy.skip;
   if (removed.length > 0 || changed.length === 0 || !changed.every(isRetimed)) return null;
-  const { twins } = core.planned;
-  if (changed.some(({ id }) => twins.has(id) || groupTwins(twins).has(id))) return null;
   // Like a policy with `skip`, one that others name is a part of lines, which would keep the old one.
   const ids = new Set(changed.map(({ id }) => id));
   for (const { structure } of policies.values()) {

@@ -12,7 +12,6 @@ import type { TargetPlan } from "../health/targets.ts";
 import type { Track } from "../health/track.ts";
 import type { PlacedLatencies, ProbeTarget, Vantages } from "../health/types.ts";
 import type { EndpointVerdict, ForcedState, Leaving } from "../health/verdict.ts";
-import { type Twins } from "../resource/twins.ts";
 import type { DesiredState, PlainState } from "../resource/types.ts";
 import type { Balance } from "../steer/balance.ts";
 import type { EndpointIndex } from "../steer/endpoints.ts";
@@ -32,8 +31,8 @@ export interface PolicyRecord {
   readonly plans: readonly RegionPlan[];
   /** By region: what it gets. The same objects, but for regions that are shared by load or scores. */
   readonly rows: readonly RegionPlan[];
-  /** By region: how those are shared; null if there are none. */
-  readonly moved: ReadonlyMap<number, Sharing> | null;
+  /** By line and region: how those are shared; null if there are none. */
+  readonly moved: readonly (ReadonlyMap<number, Sharing> | undefined)[] | null;
   /** Until then the same facts give the same rows; infinity: forever. */
   readonly nextChangeAt: number;
 }
@@ -52,7 +51,6 @@ export interface PlannedWith {
   readonly relief: Uint8Array | null;
   /** How clients are shared by load; null while nobody reports any. */
   readonly balance: Balance | null;
-  readonly twins: Twins;
   /** See SteeringCore. */
   readonly overloadedSince: number | null;
   /** The earliest `nextChangeAt` of all policies; undefined until a tick has looked for it. */

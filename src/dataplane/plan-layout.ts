@@ -2,9 +2,11 @@
 /** Which rows of plan memory the groups and policies of a configuration have. */
 
 import { type Fault, fault } from "../base/faults.ts";
-import type { GroupContent, PlansChange } from "../control/effect.ts";
+import { sameValue } from "../base/same-value.ts";
+import type { GroupContent, PlansChange, PolicyPlans } from "../control/effect.ts";
+import { PLAN_INDEX_BASE } from "../layout/limits.ts";
+import { countPlanRows, isLarge } from "../resource/equal-policies.ts";
 import { isBranch, policyOfBranch } from "../resource/shares.ts";
-import { groupTwins, NO_TWINS } from "../resource/twins.ts";
 import { isFixed } from "../steer/bundles.ts";
 import type { BuiltSteering } from "../table/build-steering.ts";
 import { formGroup, type GroupForm, groupWords, shapeGroup } from "../table/groups.ts";
@@ -16,6 +18,13 @@ import {
   type RowRun,
   releaseRows,
 } from "../table/plans.ts";
+import {
+  createSharedRows,
+  findSharedRows,
+  isIndex,
+  type SharedRows,
+} from "../table/shared-rows.ts";
+import { countSharedRows } from "./plan-index.ts";
 import { noteRows, type Unsaved } from "./saved/unsaved.ts";
 import { releaseTallies, type Tallies, type TallyRun, tallyOf, tallyRunFor } from "./tallies.ts";
 
@@ -24,11 +33,14 @@ export interface PlanLayout {
   readonly groups: GroupRows;
   /** By id. */
   readonly policies: ReadonlyMap<string, PolicyRows>;
+  /** Of a large configuration. */
+  readonly shared: SharedRows | null;
   readonly tally: TallyRun | null;
   /** The rows of the policies are those of a saved table, and belong to it. */
   readonly isAdopted: boolean;
 }
 
+/** `row` is what the directory has: the first row, or an index into the shared rows. */
 export interface PolicyRows extends RowRun {
   readonly rule: PlanRule;
   /** Of all policies in the table, by id; null if it has nothing to do with shares. */
@@ -48,6 +60,7 @@ interface GroupRows extends RowRun {
 export const NO_LAYOUT: PlanLayout = {
   groups: { row: 0, count: 0, key: "[]", forms: [], rows: [] },
   policies: new Map(),
+  shared: null,
   tally: null,
   isAdopted: false,
 };
@@ -66,65 +79,102 @@ interface Allocator {
  */
 export function allocatePlans(
   p: Allocator,
-  { groups, policies, twins = NO_TWINS }: PlansChange,
+  { groups, policies }: PlansChange,
   steering: BuiltSteering | null | undefined,
   adopted?: ReadonlyMap<string, number>,
 ): PlanLayout | Fault {
   const groupRows = groupsFor(p, groups, steering?.endpointSeeds ?? []);
   if (groupRows === null) return fullPlans(`the groups of ${groups.length} pools and POPs`);
+
   const ids = policies.map(({ policy }) => policy).sort();
   const numbers = new Map(ids.map((id, i) => [id, i]));
-  const findOwner = (id: string) => (groupTwins(twins).has(id) ? id : twins.get(id));
+  const isShared =
+    adopted?.values().some(isIndex) ??
+    isLarge(
+      policies.filter(({ hasTurns }) => !hasTurns),
+      ({ rows }) => rows.length,
+    );
   const counted = policies
     .map(({ policy: id, rows, copyOf }) => ({
       id,
       regions: rows.length,
       ...(copyOf && { copyOf }),
-      ...(twins.size > 0 && { number: numbers.get(id)!, owner: findOwner(id) }),
+      ...(isShared && { number: numbers.get(id)! }),
     }))
     .filter((one) => !isFixed(one));
   const tally = tallyRunFor(p.tallies, counted, [...(steering?.popIndex.keys() ?? [])]);
-  const runs = new Map<string, PolicyRows>();
-  const layout = { groups: groupRows, policies: runs, tally, isAdopted: adopted !== undefined };
-  const shared = new Set(ids.filter(isBranch).map(policyOfBranch));
-  // Readers of the old table go on with its groups, whose endpoints have other numbers.
-  const mayKeep = groupRows === p.layout.groups && !p.layout.isAdopted;
-  // Rows of twins are not kept: other policies may still read them, and may not be twins any more.
-  const users = Map.groupBy(p.layout.policies.values(), ({ row }) => row);
-  for (const {
-    policy,
-    rows,
-    rule: { staged, ...itself },
-  } of policies) {
-    const ofOwner = runs.get(twins.get(policy) ?? "");
-    // In a table that an earlier release has saved, twins have rows of their own.
-    if (ofOwner !== undefined && (adopted?.get(policy) ?? ofOwner.row) === ofOwner.row) {
-      runs.set(policy, ofOwner);
-      continue;
-    }
-    // Rows with shares refer to other rows, and may not become plain ones in place (layout/plan.ts O4).
-    const own = shared.has(policyOfBranch(policy)) ? numbers : null;
+
+  const forked = new Set(ids.filter(isBranch).map(policyOfBranch));
+  const wanted = policies.map(({ policy, rows, hasTurns, rule: { staged, ...itself } }) => {
     const stage = staged && { policy: numbers.get(staged.policy)!, share: staged.share };
-    const rule = { ...itself, tally: tallyOf(tally, policy), ...(stage && { stage }) };
-    const present = mayKeep ? p.layout.policies.get(policy) : undefined;
-    const isSame =
-      present?.count === rows.length &&
-      users.get(present.row)!.length === 1 &&
-      (present.tallies === tally || rule.tally === 0) &&
-      (present.numbers ?? own) === null &&
-      JSON.stringify(present.rule) === JSON.stringify(rule);
-    if (isSame) {
+    const run = {
+      row: adopted?.get(policy) ?? (isShared && !hasTurns ? PLAN_INDEX_BASE : 0),
+      count: rows.length,
+      rule: { ...itself, tally: tallyOf(tally, policy), ...(stage && { stage }) },
+      tallies: tally,
+      numbers: forked.has(policyOfBranch(policy)) ? numbers : null,
+    };
+    return [policy, run] as const;
+  });
+
+  const layout = { ...NO_LAYOUT, groups: groupRows, policies: new Map(wanted), tally };
+  if (adopted === undefined) return placePolicies(p, layout, policies);
+  const shared = findSharedRows(p.plans.words, [...layout.policies.values()]);
+  return { ...layout, shared, isAdopted: true };
+}
+
+/** Takes the rows for a layout. Of the rows that it names, it only matters which are indices. */
+export function placePolicies(
+  p: Allocator,
+  wanted: PlanLayout,
+  plans: readonly PolicyPlans[],
+): PlanLayout | Fault {
+  const runs = new Map<string, PolicyRows>();
+  const layout = { ...wanted, policies: runs, shared: null, isAdopted: false };
+  const refuse = (what: string): Fault => {
+    releasePlans(p, layout);
+    return fullPlans(what);
+  };
+
+  // Readers of the old table go on with its groups, whose endpoints have other numbers.
+  const mayKeep = wanted.groups === p.layout.groups && !p.layout.isAdopted;
+  for (const [policy, run] of wanted.policies) {
+    if (isIndex(run.row)) continue;
+
+    const present = p.layout.policies.get(policy);
+    if (mayKeep && present !== undefined && canKeep(present, run)) {
       runs.set(policy, present);
       continue;
     }
-    const row = adopted?.get(policy) ?? takeRows(p, rows.length);
-    if (row === null) {
-      releasePlans(p, layout);
-      return fullPlans(`the plan rows of policy ${policy}`);
-    }
-    runs.set(policy, { row, count: rows.length, rule, tallies: tally, numbers: own });
+    const row = takeRows(p, run.count);
+    if (row === null) return refuse(`the plan rows of policy ${policy}`);
+    runs.set(policy, { ...run, row });
   }
-  return layout;
+
+  const sharing = plans.filter(({ policy }) => !runs.has(policy));
+  if (sharing.length === 0) return layout;
+
+  const shared = createSharedRows(
+    p.plans.words,
+    countPlanRows(sharing, ({ rows }) => rows.length),
+    countSharedRows(sharing.map(({ policy, rows }) => [wanted.policies.get(policy)!, rows])),
+    (count) => takeRows(p, count),
+  );
+  if (shared === null) return refuse(`the plan rows of ${sharing.length} policies`);
+
+  let index = PLAN_INDEX_BASE + shared.row * PLAN_ROW_WORDS;
+  for (const { policy, rows } of sharing) {
+    runs.set(policy, { ...wanted.policies.get(policy)!, row: index });
+    index += rows.length;
+  }
+  return { ...layout, shared };
+}
+
+function canKeep(present: PolicyRows, { count, tallies, numbers, rule }: PolicyRows): boolean {
+  if (isIndex(present.row) || present.count !== count) return false;
+  // Rows with shares refer to other rows, and may not become plain ones in place (layout/plan.ts O4).
+  if (present.numbers !== null || numbers !== null) return false;
+  return (present.tallies === tallies || rule.tally === 0) && sameValue(present.rule, rule);
 }
 
 /** Gives back what was taken for a layout that has not come into force. */
@@ -135,10 +185,9 @@ export function releasePlans(p: Allocator, layout: PlanLayout): void {
 }
 
 /** The rows that were allocated for it. */
-export function runsOf({ groups, policies, isAdopted }: PlanLayout): readonly RowRun[] {
-  return [groups, ...(isAdopted ? [] : new Set(policies.values()))].filter(
-    ({ count }) => count > 0,
-  );
+export function runsOf({ groups, policies, shared, isAdopted }: PlanLayout): readonly RowRun[] {
+  const taken = isAdopted ? [] : [...policies.values(), ...(shared ? [shared] : [])];
+  return [groups, ...taken].filter(({ row, count }) => count > 0 && !isIndex(row));
 }
 
 /** The first row of each policy, in the order of the table. */

@@ -4,7 +4,7 @@
  * the failover thread, or the control thread while there is none.
  */
 
-import { getOrCompute } from "../base/remembered.ts";
+import { remembered } from "../base/remembered.ts";
 import type {
   GroupChange,
   PlansChange,
@@ -13,6 +13,7 @@ import type {
   RowContent,
 } from "../control/effect.ts";
 import { answerRule } from "../control/plan-contents.ts";
+import { PLAN_INDEX_BASE } from "../layout/limits.ts";
 import { setGroup } from "../table/groups.ts";
 import {
   type EncodedPlan,
@@ -22,6 +23,8 @@ import {
   type Plans,
   storePlan,
 } from "../table/plans.ts";
+import { appendRow, isIndex, type SharedRows } from "../table/shared-rows.ts";
+import { createFirstEqual, createRowFinder, type KnownRows } from "./plan-index.ts";
 import { type PlanLayout, type PolicyRows, rowsOfGroup } from "./plan-layout.ts";
 import { noteRows, type Unsaved } from "./saved/unsaved.ts";
 import { regionTally } from "./tallies.ts";
@@ -87,35 +90,68 @@ function writeGroup(
   return words;
 }
 
-/** Many regions and policies have the same plan (src/steer/planner.ts), which is encoded once. Without `regions`, all are written. */
-function createRowWriter({ plans, layout, unsaved }: PlanWriter) {
-  const byRule = new Map<string, Map<RowContent, EncodedPlan>>();
-  const done = new Set<PolicyRows>();
+/** Gives how many words have changed. Without `regions`, all are written. */
+type RowWriter = (
+  run: PolicyRows,
+  rows: readonly RowContent[],
+  regions?: readonly number[],
+) => number;
 
-  return (run: PolicyRows, rows: readonly RowContent[], regions?: readonly number[]): number => {
-    // Twins have the same run.
-    if (done.has(run)) return 0;
-    done.add(run);
+function createRowWriter(w: PlanWriter): RowWriter {
+  const writeIndex = createIndexWriter(w);
+  const { plans, layout, unsaved } = w;
 
-    const { tally, ...rule } = run.rule;
-    const encoded = getOrCompute(byRule, JSON.stringify(rule), () => new Map());
-    const encode = (content: RowContent): EncodedPlan => {
-      const other = content.by && answerRule(content.by, content.branches !== undefined);
-      return encodePlan({ ...rule, ...other }, inMemory(layout, run.numbers, content));
-    };
+  return (run, rows, regions) => {
+    if (isIndex(run.row)) return writeIndex(run, rows, regions);
 
+    // Many regions have the same plan (src/steer/planner.ts).
+    const encode = remembered((content: RowContent) => encodeRow(layout, run, content));
     let words = 0;
-    for (let i = 0; i < (regions ?? rows).length; i += 1) {
-      const region = regions?.[i] ?? i;
+    for (const region of regions ?? rows.keys()) {
       if (region >= run.count) continue;
-      const plan = encoded.get(rows[region]!) ?? getOrCompute(encoded, rows[region]!, encode);
-      const counter = regionTally(run.tallies, tally, region, run.count);
-      const changed = storePlan(plans.words, run.row + region, plan, counter);
+      const tally = regionTally(run.tallies, run.rule.tally, region, run.count);
+      const changed = storePlan(plans.words, run.row + region, encode(rows[region]!), tally);
       if (changed > 0) noteRows(unsaved, run.row + region, 1);
       words += changed;
     }
     return words;
   };
+}
+
+/** A thread that takes over from another one knows none of its rows, and appends its own. */
+const findKnownRows = remembered((_: SharedRows): KnownRows => new Map());
+
+function createIndexWriter({ plans: { words }, layout, unsaved }: PlanWriter): RowWriter {
+  const findFirstEqual = createFirstEqual<PolicyRows>();
+
+  return (run, rows, regions) => {
+    const shared = layout.shared!;
+    const findSharedRow = createRowFinder(findKnownRows(shared), run, rows, (content, tally) =>
+      appendRow(words, shared, encodeRow(layout, run, content), tally),
+    );
+    const index = run.row - PLAN_INDEX_BASE;
+    const equal = findFirstEqual(run, rows).row - PLAN_INDEX_BASE;
+
+    let changed = 0;
+    for (let i = 0; i < (regions ?? rows).length; i += 1) {
+      const region = regions?.[i] ?? i;
+      if (region >= run.count) continue;
+
+      const row = equal === index ? findSharedRow(region) : words[equal + region]!;
+      // Without a spare row the earlier plan stays, until the publisher renews the run.
+      if (row === null || row === words[index + region]) continue;
+      words[index + region] = row;
+      changed += 1;
+    }
+    // An increment could have an index without its row.
+    if (changed > 0) unsaved.isAll = true;
+    return changed;
+  };
+}
+
+function encodeRow(layout: PlanLayout, run: PolicyRows, content: RowContent): EncodedPlan {
+  const other = content.by && answerRule(content.by, content.branches !== undefined);
+  return encodePlan({ ...run.rule, ...other }, inMemory(layout, run.numbers, content));
 }
 
 /** The content with the places of its groups in plan memory. */

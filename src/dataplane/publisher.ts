@@ -20,7 +20,7 @@ import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../layout/gen/control.ts";
 import { sha256 } from "../system/digest.ts";
 import { type ArenaUse, arenaUse, createArena, reclaim } from "../table/arena.ts";
 import type { BuiltSteering } from "../table/build-steering.ts";
-import { hasTwins } from "../table/image.ts";
+import { sharesRows } from "../table/image.ts";
 import { applyChange, retireAll, type TableChange } from "../table/patch.ts";
 import {
   createPlans,
@@ -32,6 +32,7 @@ import {
   retireRows,
 } from "../table/plans.ts";
 import { currentEpoch, currentRoot, minObserved, publishRoot } from "../table/publish.ts";
+import { isIndex, needsRenewal } from "../table/shared-rows.ts";
 import { createImage, liveRows, restoreImage, type TableImage } from "../table/table-image.ts";
 import type { Memory } from "./memory.ts";
 import {
@@ -39,6 +40,7 @@ import {
   firstRows,
   NO_LAYOUT,
   type PlanLayout,
+  placePolicies,
   releasePlans,
   runsOf,
 } from "./plan-layout.ts";
@@ -149,16 +151,38 @@ export function publish(p: Publisher, change: Publication): Published | readonly
 }
 
 function tryPublish(p: Publisher, change: Publication): Published | readonly Fault[] {
+  const { plans, steering } = change;
+  // Changes may follow each other faster than the ticks that free their rows.
+  if (plans !== undefined) reclaimAll(p);
+  return publishLayout(p, change, plans === undefined ? null : allocatePlans(p, plans, steering));
+}
+
+export function lacksSpareRows({ plans, layout: { shared } }: Publisher): boolean {
+  return shared !== null && needsRenewal(plans.words, shared);
+}
+
+/** Moves the plans in force to new shared rows. The table keeps its digest and its revision. */
+export function renewSharedRows(
+  p: Publisher,
+  change: { readonly plans: PlansChange } & Pick<Publication, "fill">,
+): Published | readonly Fault[] {
+  const fresh = placePolicies(p, p.layout, change.plans.policies);
+  return publishLayout(p, { ...change, revision: p.image.revision }, fresh);
+}
+
+function publishLayout(
+  p: Publisher,
+  change: Publication,
+  fresh: PlanLayout | Fault | null,
+): Published | readonly Fault[] {
+  if (fresh !== null && "key" in fresh) return [fresh];
+
   const { control } = p.memory;
   const { plans, fill = (layout) => putPlans(p, layout, plans!), ...table } = change;
   const old = p.layout;
-  // Changes may follow each other faster than the ticks that free their rows.
-  if (plans !== undefined) reclaimAll(p);
-  const fresh = plans === undefined ? null : allocatePlans(p, plans, table.steering);
-  if (fresh !== null && "key" in fresh) return [fresh];
   const planRows = fresh === null ? {} : { planRows: firstRows(fresh) };
-  // The header of the saved table says whether it has twins, and an increment cannot change that.
-  if (planRows.planRows && hasTwins(planRows) !== hasTwins(p.image)) p.unsaved.isAll = true;
+  // The header of the saved table says whether it shares rows, and an increment cannot change that.
+  if (planRows.planRows && sharesRows(planRows) !== sharesRows(p.image)) p.unsaved.isAll = true;
   const before = p.image.directory?.ref ?? 0;
   const tallies = changeTallies(p.zoneTallies);
   const applied = applyChange(p.image, { ...table, ...planRows, tallies, digest: sha256 });
@@ -218,14 +242,12 @@ export function adoptPlans(p: Publisher, plans: PlansChange, steering: BuiltStee
   const rows = new Map([...steering.policyIndex].map(([id, i]) => [id, p.image.planRows[i]!]));
   // layout/plan.ts O4
   const isSameKind = ({ policy, rows: contents }: PolicyPlans): boolean =>
+    isIndex(rows.get(policy)!) ||
     contents.every(({ branches }, region) => {
       const base = (rows.get(policy)! + region) * PLAN_ROW_WORDS;
       return hasBranches(p.plans.words, base) === (branches !== undefined);
     });
-  const byRow = [...Map.groupBy(plans.policies, ({ policy }) => rows.get(policy)).values()];
-  const areTwins = (sharing: readonly PolicyPlans[]): boolean =>
-    new Set(sharing.map(({ policy }) => plans.twins?.get(policy) ?? policy)).size === 1;
-  if (!byRow.every((sharing) => areTwins(sharing) && isSameKind(sharing[0]!))) return false;
+  if (!plans.policies.every(isSameKind)) return false;
   const layout = allocatePlans(p, plans, steering, rows);
   if ("key" in layout) return false;
   p.layout = layout;

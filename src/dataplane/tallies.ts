@@ -8,10 +8,11 @@
  * The numbers of policies and POPs belong to one configuration. The next configuration uses other
  * words. The old words are added to the totals when every reader has left them.
  *
- * Twins (src/resource/twins.ts) have the same plans. With them all policies take equally many words, the
- * stride, and a kernel finds those of a twin by its number in the table.
+ * Where policies share rows (src/table/shared-rows.ts), all take equally many words, the stride, and a
+ * kernel finds those of a policy by its number in the table.
  *
- * A configuration has half of TALLIES_MAX. Policies that find no room there are counted together.
+ * A configuration has half of TALLIES_MAX. Policies that find no room there are counted together. If they
+ * share rows, all are: each policy with words of its own would need rows of its own.
  */
 import { getOrCompute } from "../base/remembered.ts";
 import { runOf } from "../base/runs.ts";
@@ -30,6 +31,8 @@ export interface TallyRun {
   readonly policies: ReadonlyMap<string, PolicyWords>;
   /** A policy with more regions is divided into so many runs of neighbours. */
   readonly parts: number;
+  /** 0: the plans of each policy name its own words. */
+  readonly stride: number;
   readonly pops: readonly string[];
   /** Ids of the policies that are counted as OTHER_POLICIES. */
   readonly others: ReadonlySet<string>;
@@ -43,10 +46,8 @@ export interface TalliedPolicy {
   readonly regions: number;
   /** Its totals are added to those of this policy. */
   readonly copyOf?: string | undefined;
-  /** In a configuration with twins: its number in the table. */
+  /** If rows are shared: its number in the table. */
   readonly number?: number;
-  /** If it shares its rows. Totals are summed by owner, so with another one they must begin again. */
-  readonly owner?: string | undefined;
 }
 
 interface PolicyWords extends TalliedPolicy {
@@ -105,11 +106,11 @@ export function tallyRunFor(
   return { key, first, pops, ...places };
 }
 
-type Places = Pick<TallyRun, "size" | "policies" | "parts" | "others">;
+type Places = Pick<TallyRun, "size" | "policies" | "parts" | "stride" | "others">;
 
-/** Null without twins, or if the policies do not fit. */
+/** Null without shared rows, or if the policies do not fit. */
 function placeByNumber(policies: readonly TalliedPolicy[], pops: number): Places | null {
-  if (pops === 0 || !policies.some(({ owner }) => owner)) return null;
+  if (pops === 0 || policies[0]?.number === undefined) return null;
 
   const count = policies.reduce((most, { number }) => Math.max(most, number! + 1), 0);
   const parts = Math.max(1, Math.floor(Math.min(PARTS_WORDS_MAX / count, STRIDE_MAX) / pops));
@@ -120,7 +121,7 @@ function placeByNumber(policies: readonly TalliedPolicy[], pops: number): Places
     const size = Math.max(1, Math.min(policy.regions, parts)) * pops;
     return [policy.id, { ...policy, at: policy.number! * stride, size }] as const;
   });
-  return { size: count * stride, policies: new Map(places), parts, others: new Set() };
+  return { size: count * stride, policies: new Map(places), parts, stride, others: new Set() };
 }
 
 function placeInTurn(policies: readonly TalliedPolicy[], pops: number): Places {
@@ -134,13 +135,14 @@ function placeInTurn(policies: readonly TalliedPolicy[], pops: number): Places {
     size += own;
   };
 
+  const isCrowded = (policies.length + 1) * pops > RUN_SIZE_MAX;
   for (const policy of policies) {
     const hasRoom = size + 2 * parts * pops <= RUN_SIZE_MAX;
-    if (hasRoom && !policy.owner) place(policy);
+    if (hasRoom && (!isCrowded || policy.number === undefined)) place(policy);
     else others.add(policy.id);
   }
   if (others.size > 0) place({ id: OTHER_POLICIES, regions: parts });
-  return { size, policies: places, parts, others };
+  return { size, policies: places, parts, stride: 0, others };
 }
 
 /** The words of the readers that have ever steered an answer. */
@@ -165,7 +167,7 @@ function partsFor(policies: readonly TalliedPolicy[], runs: number): number {
 export function tallyOf(run: TallyRun | null, policy: string): number {
   const place = run?.policies.get(run.others.has(policy) ? OTHER_POLICIES : policy);
   if (run === null || place === undefined) return 0;
-  return run.first + (place.owner ? run.parts * run.pops.length * 2 ** TALLY_WORD_BITS : place.at);
+  return run.first + (run.stride > 0 ? run.stride * 2 ** TALLY_WORD_BITS : place.at);
 }
 
 /** The same for one of `regions`; `tally` is that of the policy. */

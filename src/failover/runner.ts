@@ -18,7 +18,7 @@ import { createHealthReporter, type Membership } from "./cluster-health.ts";
 export const TICK_MS = 250;
 
 export interface Runner {
-  /** `layout`: of a `commit`, the rows that its plans get. */
+  /** `layout`: new rows for all plans, as with a `commit`. */
   step(event: SteeringEvent, layout?: PlanLayout): readonly NoteEffect[];
   /** Takes the channel to a prober, and sends it the targets. */
   setProber(port: MessagePort): void;

@@ -320,7 +320,7 @@ function branchesOf({ policies }: CoreView, { policy, branch }: Steering, region
 function sharedOf(core: CoreView, id: string, region: number) {
   const { planned, policies } = core;
   const record = policies.get(id);
-  const sharing = record?.moved?.get(region);
+  const sharing = record?.moved?.[record.structure.lineOf[region]!]?.get(region);
   if (record === undefined || sharing === undefined) return undefined;
   const fullnessOf = createFullness(core);
   const pops = sharing.shares.map(({ group, part }) => ({

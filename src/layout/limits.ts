@@ -150,8 +150,12 @@ export const limits = {
     doc: "Rows of plan memory: the plans and groups of three configurations: the one in force, the next one, and one that is being saved.",
   },
   POLICY_REGIONS_MAX: {
-    value: 1310720,
-    doc: "Policies times regions of one configuration. Equal policies count once.",
+    value: 20971520,
+    doc: "Policies times regions of one configuration.",
+  },
+  PLAN_INDEX_BASE: {
+    value: 536870912,
+    doc: "In the directory, from this value on a policy has an index of shared rows, at the word that the rest gives.",
   },
   REGIONS_MAX: { value: 65535, doc: "Regions of one map: a leaf names its region with 16 bits." },
   ENDPOINTS_MAX: { value: 65535, doc: "Endpoints of one configuration." },
@@ -272,6 +276,7 @@ export const RAMP_STEPS = limits.RAMP_STEPS.value;
 export const PLAN_PART_ALL = limits.PLAN_PART_ALL.value;
 export const PLAN_ROW_BITS = limits.PLAN_ROW_BITS.value;
 export const PLAN_ROWS_MAX = limits.PLAN_ROWS_MAX.value;
+export const PLAN_INDEX_BASE = limits.PLAN_INDEX_BASE.value;
 export const POLICY_REGIONS_MAX = limits.POLICY_REGIONS_MAX.value;
 export const REGIONS_MAX = limits.REGIONS_MAX.value;
 export const ENDPOINTS_MAX = limits.ENDPOINTS_MAX.value;

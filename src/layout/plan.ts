@@ -66,7 +66,7 @@ export const plan = struct({
     ),
     u32(
       "tally",
-      "Counter word of the first POP, for answers by policy and POP (src/dataplane/tallies.ts); 0 counts nothing. | stride << TALLY_WORD_BITS: in a row of twins, each policy counts its number times so many words further on.",
+      "Counter word of the first POP, for answers by policy and POP (src/dataplane/tallies.ts); 0 counts nothing. | stride << TALLY_WORD_BITS: in a shared row, each policy counts its number times so many words further on.",
     ),
   ],
 });

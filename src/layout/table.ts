@@ -86,7 +86,7 @@ export const directory = struct({
     u32("policyCount", "Policies."),
     ref(
       "planRows",
-      "List of policyCount first rows in plan memory; process-local, outside the digest.",
+      "List of policyCount first rows in plan memory, or indices (PLAN_INDEX_BASE); process-local, outside the digest.",
     ),
   ],
 });

@@ -17,7 +17,8 @@ import { type Compilers, createCompilers } from "../compile/compilers.ts";
 import type { MapJob } from "../compile/map.ts";
 import type { ZoneInForce } from "../compile/zone-source.ts";
 import type { NoteEffect } from "../control/effect.ts";
-import { reclaimAll } from "../dataplane/publisher.ts";
+import { plansOf } from "../control/plan-contents.ts";
+import { lacksSpareRows, reclaimAll, renewSharedRows } from "../dataplane/publisher.ts";
 import type { ReceivedText, ZoneBasis } from "../dataplane/transfer-link.ts";
 import { createFailover, type Failover, type FailoverOptions } from "../failover/link.ts";
 import { createCore, step } from "../reconcile/core.ts";
@@ -283,10 +284,24 @@ function feed(s: LoopState, event: ControlEvent): void {
   if (event.kind === "turn-ended" && !s.core.isPublishScheduled) s.queue.afterPublication();
   if (event.kind !== "tick" && event.kind !== "publication-tick") return;
   reclaimAll(s.publisher);
+  if (s.core.policies.size > 0 && lacksSpareRows(s.publisher)) renewPlanRows(s);
   s.bases.floors.save();
   retryEarly(s);
   s.signing.tick();
   s.queue.tick(s.now());
+}
+
+/** A save may hold the memory that this needs. Then the next tick tries again. */
+function renewPlanRows(s: LoopState): void {
+  const turned: NoteEffect[] = [];
+  const done = renewSharedRows(s.publisher, {
+    plans: plansOf(s.core),
+    fill: (layout) => turned.push(...s.failover.steer({ kind: "tick", now: s.now() }, layout)),
+  });
+
+  for (const notes of turned) record(s, notes);
+  if ("epoch" in done) s.onTableChanged();
+  else logFaults(s.log, "plan rows were not renewed", done);
 }
 
 /** Expired data on disk does not come back for the moment until the transfer thread reports it. */

@@ -17,9 +17,9 @@ import { checkMap, checkPop } from "./check-maps.ts";
 import { checkAliases, checkPolicy, checkSteer } from "./check-policies.ts";
 import { checkProbeTls, checkProbeUse, probesNamedBy } from "./check-probes.ts";
 import type { Decoded } from "./decode.ts";
+import { countPlanRows } from "./equal-policies.ts";
 import { type Path, type PlaceOf, placeNowhere, valueAt } from "./place.ts";
 import type { SectionName } from "./schema.ts";
-import { countPlanRows } from "./twins.ts";
 import type { Period, Policy, Pool, Pop, Probe } from "./types.ts";
 import type { DiscoverySource } from "./types-sources.ts";
 

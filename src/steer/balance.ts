@@ -190,8 +190,12 @@ function withCapacitiesOf(shared: LearnedBalance | null, rows: Rows, loads: Site
   return { ...loads, capacity };
 }
 
-function isSame({ structures, rows }: Balance, { policies, groups }: BalanceInput): boolean {
+function isSame(
+  { structures, rows }: Balance,
+  { policies, groups, merging = null }: BalanceInput,
+): boolean {
   return (
+    rows.merging === merging &&
     rows.groups === groups &&
     structures.length === policies.length &&
     policies.every(({ structure }, i) => structure === structures[i])

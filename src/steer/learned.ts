@@ -1,12 +1,7 @@
-// SPDX-License-Identifier: Apache-2.0
-/**
- * What load sharing has learned, by the names of policies, regions and sites. Numbers of rows and
- * sites belong to one configuration; in this form it survives a reload and a restart, and goes to
- * the other servers of a cluster.
- */
-import { groupTwins } from "../resource/twins.ts";
+import { remembered } from "../base/remembered.ts";
 import { type Demand, TRUSTED, type Trust } from "./demand.ts";
 import type { PolicyStructure } from "./lines.ts";
+import { findBalancedId } from "./merged-lines.ts";
 import type { BalanceInput, Rows } from "./rows.ts";
 import type { Share } from "./spill.ts";
 
@@ -99,18 +94,23 @@ export function learnedOf(balance: Learner<readonly (readonly Share[])[]>): Lear
   };
 }
 
-/** When twins part, as in a staged rollout, each takes an equal part of their demand along. */
+/** When merged lines part, each takes an equal part of their demand along. */
 export function passToHeirs(
   learned: LearnedBalance,
-  before: Rows,
-  { twins }: Rows,
+  { merging: before }: Rows,
+  { merging }: Rows,
 ): LearnedBalance {
+  if (before === null) return learned;
+
   const heirs = new Map<string, { policy: string; part: number }[]>();
-  for (const [owner, members] of groupTwins(before.twins)) {
-    const byOwner = [...Map.groupBy(members, (id) => twins.get(id) ?? id)];
+  for (const [id, { members }] of before.lines) {
+    const byHeir = Map.groupBy(members, ({ source, line }) =>
+      findBalancedId(merging, before.sources[source]!.policy.id, line),
+    );
+    if (byHeir.size === 1 && byHeir.has(id)) continue;
     heirs.set(
-      owner,
-      byOwner.map(([policy, own]) => ({ policy, part: own.length / members.length })),
+      id,
+      [...byHeir].map(([policy, own]) => ({ policy, part: own.length / members.length })),
     );
   }
 
@@ -144,13 +144,13 @@ export function takeLearned(balance: Learner<(readonly Share[])[]>, learned: Lea
       const site = siteOf[group];
       return site === undefined ? [] : [{ group: site, part }];
     });
-  const byPolicy = Map.groupBy(learned.rows, ({ policy }) => rows.twins.get(policy) ?? policy);
+  const byPolicy = Map.groupBy(learned.rows, createIdFinder(rows));
   structures.forEach(({ policy, regions }, i) => {
     const own = byPolicy.get(policy.id);
     if (own === undefined) return;
     const byRegion = Map.groupBy(own, ({ region }) => region);
     regions.forEach(({ name }, region) => {
-      // What was learned before policies became twins has a row for each. The busiest gives the shares.
+      // What was learned before lines were merged has a row for each. The busiest gives the shares.
       const all = byRegion.get(name) ?? [];
       const [old] = all.sort((a, b) => b.asked - a.asked);
       if (old === undefined) return;
@@ -165,4 +165,18 @@ export function takeLearned(balance: Learner<(readonly Share[])[]>, learned: Lea
       demand.present[row] = old.present === undefined ? carried : carry(old.present);
     });
   });
+}
+
+const numberRegions = remembered(
+  (regions: PolicyStructure["regions"]) => new Map(regions.map(({ name }, i) => [name, i])),
+);
+
+/** Finds the policy or stand-in that a learned row belongs to now. */
+function createIdFinder({ merging }: Rows): (row: LearnedRow) => string {
+  const sources = new Map(merging?.sources.map((source) => [source.policy.id, source]));
+  return ({ policy, region }) => {
+    const source = sources.get(policy);
+    const line = source?.lineOf[numberRegions(source.regions).get(region) ?? -1];
+    return line === undefined ? policy : findBalancedId(merging, policy, line);
+  };
 }

@@ -19,7 +19,7 @@ import { assert } from "../base/assert.ts";
 import { matchLocation } from "../geo/location.ts";
 import type { Region } from "../geo/types.ts";
 import { sharedPools } from "../resource/chain.ts";
-import type { WeightedEntry } from "../resource/shares.ts";
+import { policyOfBranch, type WeightedEntry } from "../resource/shares.ts";
 import type { Policy } from "../resource/types.ts";
 import { type Group, type GroupTable, type Section, sectionOf } from "./groups.ts";
 import { type NearestPops, nearestPops, popAt } from "./nearest.ts";
@@ -123,6 +123,12 @@ export function structureOf(
   const lineOf = matchRegions(policy, regions);
   const nearest = nearestPops(regions, table.index.pops);
   return { policy, regions, lines, lineOf, nearest, groups: table.groups };
+}
+
+/** Its plans follow from its options and from one line, and not from its name or from other policies. */
+export function isSelfContained({ policy, named = [] }: PolicyStructure): boolean {
+  if (policy.skip || policy.strategy !== undefined) return false;
+  return named.every(({ id }) => id === policyOfBranch(policy.id));
 }
 
 /** The picker `all` knows no weights, so nothing can start slowly. */

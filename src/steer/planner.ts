@@ -11,11 +11,11 @@
 
 import { getOrCompute } from "../base/remembered.ts";
 import { SPREAD_MAX } from "../layout/limits.ts";
-import { describeOptions } from "../resource/twins.ts";
+import { describeOptions } from "../resource/equal-policies.ts";
 import { isDivided, planWithout } from "./absent.ts";
 import { createForkPlanner } from "./forks.ts";
 import type { Section } from "./groups.ts";
-import { type Line, newWalk, nextRank, type PolicyStructure } from "./lines.ts";
+import { isSelfContained, type Line, newWalk, nextRank, type PolicyStructure } from "./lines.ts";
 import { planRegion } from "./plans.ts";
 import type { RegionPlan } from "./region-plan.ts";
 import { type Strength, ways } from "./strength.ts";
@@ -34,12 +34,15 @@ export function createPlanners(
   now: number,
   overloadedSince: number | null = null,
 ): (structure: PolicyStructure) => Planner {
-  const byOptions = new Map<string, Map<string, LinePlans>>();
+  // By options and line.
+  const plainPlans = new Map<string, Map<string, LinePlans>>();
+  const branchPlans: typeof plainPlans = new Map();
 
   const findLinePlans = (structure: PolicyStructure, line: number): LinePlans => {
     const { policy, named, lines, regions } = structure;
-    // Such plans name their policies, or depend on the POPs of all pools.
-    const isOwn = named !== undefined || Boolean(policy.skip);
+    const isOwn = !isSelfContained(structure);
+    // Plans of branches have a policy in `by`. Any one with the same options does.
+    const byOptions = named === undefined ? plainPlans : branchPlans;
     const byLine = getOrCompute(
       byOptions,
       isOwn ? policy.id : describeOptions(policy),
@@ -105,15 +108,18 @@ export function createPlanner(
 }
 
 /** The part of a line that its plans can reach with these strengths. */
-function describeLine({ own, others, families }: Line, strengths: readonly Strength[]): string {
+function describeLine(
+  { own, others, families, beside = [] }: Line,
+  strengths: readonly Strength[],
+): string {
   const isEnough = ({ whole }: Section): boolean => {
     const { serves, thin, leaving } = strengths[whole]!;
     const served = serves[ways.up]! | serves[ways.unknown]!;
     // Clients that are leaving a POP may be shared with the next pool.
     return families !== 0 && (served & families) === families && !thin && !leaving;
   };
-  if (own[0] !== undefined && isEnough(own[0])) return `${families} ${own[0].whole}`;
+  if (own[0] !== undefined && isEnough(own[0])) return `${families} ${own[0].whole} ${beside}`;
 
   const list = (sections: readonly Section[]): string => sections.map(({ whole }) => whole).join();
-  return `${list(own)};${list(others)}`;
+  return `${list(own)};${list(others)};${beside}`;
 }

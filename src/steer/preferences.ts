@@ -33,7 +33,11 @@ export function isBalanced(policy: Policy): boolean {
 }
 
 /** By policy: whether load or scores concern it. The others are not modelled, and affect nobody. */
-export function concernedOf({ policies, index, loads }: BalanceInput): readonly boolean[] {
+export function concernedOf({
+  policies,
+  index,
+  loads,
+}: Pick<BalanceInput, "policies" | "index" | "loads">): readonly boolean[] {
   const reporting = new Set(index.endpoints.flatMap(({ id, pool }) => (loads.has(id) ? pool : [])));
   return policies.map(
     ({ structure: { policy, named = [], lines } }) =>

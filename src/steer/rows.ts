@@ -7,26 +7,19 @@
 
 import type { Region } from "../geo/types.ts";
 import type { LoadTrend } from "../health/load.ts";
-import { NO_TWINS, type Twins } from "../resource/twins.ts";
 import type { Policy } from "../resource/types.ts";
 import { absentAt, seenStrengths } from "./absent.ts";
 import type { EndpointIndex } from "./endpoints.ts";
 import type { Group } from "./groups.ts";
 import { type PolicyStructure, ranksOf } from "./lines.ts";
-import type { RegionPlan } from "./region-plan.ts";
+import { type BalancedPolicy, type Merging } from "./merged-lines.ts";
 import { type EndpointLoad, kmTo, loadsOf, type SiteLoads, type Sites, sitesOf } from "./sites.ts";
 import { type Strength, ways } from "./strength.ts";
 
-/** A policy with the plans that its regions have while there is room everywhere. */
-export interface BalancedPolicy {
-  readonly structure: PolicyStructure;
-  readonly plans: readonly RegionPlan[];
-}
-
 export interface BalanceInput {
   readonly policies: readonly BalancedPolicy[];
-  /** They are not among `policies`: their clients count for their owners. */
-  readonly twins?: Twins;
+  /** If some of `policies` are stand-ins. */
+  readonly merging?: Merging | null;
   readonly index: EndpointIndex;
   readonly groups: readonly Group[];
   readonly strengths: readonly Strength[];
@@ -54,7 +47,7 @@ export interface BalanceInput {
 }
 
 export interface Rows {
-  readonly twins: Twins;
+  readonly merging: Merging | null;
   readonly sites: Sites;
   readonly groups: readonly Group[];
   /** By policy, in their order: its first row; then the number of rows. */
@@ -67,7 +60,7 @@ export interface Rows {
   readonly harm: Float64Array;
 }
 
-export function rowsOf({ policies, groups, index, twins = NO_TWINS }: BalanceInput): Rows {
+export function rowsOf({ policies, groups, index, merging = null }: BalanceInput): Rows {
   const sites = sitesOf(groups, index);
   const first = new Uint32Array(policies.length + 1);
   policies.forEach(({ plans }, i) => {
@@ -87,7 +80,7 @@ export function rowsOf({ policies, groups, index, twins = NO_TWINS }: BalanceInp
     return own;
   });
   const harm = new Float64Array(policyOf.length).fill(Number.NaN);
-  return { twins, sites, groups, first, policyOf, groupAt, harm };
+  return { merging, sites, groups, first, policyOf, groupAt, harm };
 }
 
 export function siteLoads(input: BalanceInput, { sites }: Rows): SiteLoads {

@@ -34,8 +34,8 @@ import {
 } from "../layout/gen/enums.ts";
 import * as layout from "../layout/gen/table.ts";
 import { ENDPOINTS_MAX, POLICY_REGIONS_MAX } from "../layout/limits.ts";
+import { countPlanRows } from "../resource/equal-policies.ts";
 import { withBranches } from "../resource/shares.ts";
-import { countPlanRows } from "../resource/twins.ts";
 import type { DesiredState, Endpoint, Policy, Pop } from "../resource/types.ts";
 import { bundledFamilies } from "../steer/bundles.ts";
 import { microdegrees } from "./build-map.ts";

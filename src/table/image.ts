@@ -31,6 +31,7 @@ import { SEGMENT_ALIGN, TABLE_SIZE_MAX } from "../layout/limits.ts";
 import { DIGEST_SIZE, type Digest, equalDigests } from "./digest.ts";
 import { PLAN_ROW_SIZE, PLAN_ROW_WORDS, type RowRun } from "./plans.ts";
 import type { TableViews } from "./reader.ts";
+import { isIndex } from "./shared-rows.ts";
 import { liveEnd, type TableImage } from "./table-image.ts";
 
 /** Octets of the header: ten words, and the digest. */
@@ -38,7 +39,7 @@ export const IMAGE_HEADER_SIZE = 56;
 /** Changes when the header does; the layout of what follows has its fingerprint. */
 const IMAGE_VERSION = 1;
 /** The same header. Releases before 0.5.0 cannot manage rows of several policies, and refuse this version. */
-const TWINS_VERSION = 2;
+const SHARED_ROWS_VERSION = 2;
 /** `AZTB` and `IMG\n`: a transfer in text mode breaks the line end, as PNG taught. */
 const MAGIC = [0x42545a41, 0x0a474d49] as const;
 
@@ -58,7 +59,7 @@ export interface ImageHeader {
   readonly used: number;
   /** Rows of plan memory that follow those. */
   readonly planRows: number;
-  readonly hasTwins?: true;
+  readonly sharesRows?: true;
   /** UNIX time of saving, in seconds: the data is at least that old. */
   readonly savedAtSecs: number;
   /** TABLE_FINGERPRINT, or one that migrate.ts knows. */
@@ -83,7 +84,7 @@ export interface ImageOutline {
   readonly used: number;
   /** Rows of plan memory from its start. */
   readonly planRows: number;
-  readonly hasTwins?: true;
+  readonly sharesRows?: true;
 }
 
 /**
@@ -97,13 +98,13 @@ export function outlineImage(image: TableImage, runs: readonly RowRun[]): ImageO
     root: image.directory.ref,
     used: liveEnd(image),
     planRows,
-    ...(hasTwins(image) && { hasTwins: true }),
+    ...(sharesRows(image) && { sharesRows: true }),
   };
 }
 
 /** Several policies have the same rows. */
-export function hasTwins({ planRows }: Pick<TableImage, "planRows">): boolean {
-  return new Set(planRows).size < planRows.length;
+export function sharesRows({ planRows }: Pick<TableImage, "planRows">): boolean {
+  return planRows.some(isIndex);
 }
 
 /**
@@ -132,7 +133,7 @@ function headerWords(
   const view = new DataView(header.buffer);
   const { root, used, planRows } = outline;
   const time = [savedAtSecs >>> 0, Math.floor(savedAtSecs / 2 ** 32)];
-  const version = outline.hasTwins ? TWINS_VERSION : IMAGE_VERSION;
+  const version = outline.sharesRows ? SHARED_ROWS_VERSION : IMAGE_VERSION;
   [...MAGIC, version, layout, root, used, planRows, ...time].forEach((word, i) => {
     view.setUint32(i * 4, word, true);
   });
@@ -154,7 +155,7 @@ export function readImageHeader(
   const word = (at: number): number => view.getUint32(at, true);
   if (word(0) !== MAGIC[0] || word(4) !== MAGIC[1])
     return refuse("it does not begin like a saved table");
-  if (![IMAGE_VERSION, TWINS_VERSION].includes(word(VERSION)) || word(SPARE) !== 0)
+  if (![IMAGE_VERSION, SHARED_ROWS_VERSION].includes(word(VERSION)) || word(SPARE) !== 0)
     return refuse("it has another version");
   if (word(LAYOUT) !== TABLE_FINGERPRINT && !earlier.includes(word(LAYOUT))) {
     return bad([imageFault("TABLE_FINGERPRINT", `its layout is ${word(LAYOUT).toString(16)}`)]);
@@ -173,7 +174,7 @@ export function readImageHeader(
     planRows,
     savedAtSecs: word(TIME_LOW) + word(TIME_HIGH) * 2 ** 32,
     layout: word(LAYOUT),
-    ...(word(VERSION) === TWINS_VERSION && { hasTwins: true }),
+    ...(word(VERSION) === SHARED_ROWS_VERSION && { sharesRows: true }),
     digest: octets.slice(DIGEST, DIGEST + DIGEST_SIZE),
   });
 }

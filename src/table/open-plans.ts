@@ -24,6 +24,7 @@ import { BRANCH_POLICY_SHIFT } from "../layout/plan.ts";
 import { groupSize } from "./groups.ts";
 import { hasBranches, PLAN_ROW_WORDS } from "./plans.ts";
 import type { TableViews } from "./reader.ts";
+import { findRow } from "./shared-rows.ts";
 
 /** What rows and groups are compared with. */
 interface Known {
@@ -53,14 +54,16 @@ export function openPlans(views: TableViews, root: number, words: Int32Array): F
     word(policies + policy * layout.POLICY_SIZE + layout.POLICY_REGION_COUNT),
   );
   const known: Known = { words, endpoints, groups: new Set(), regions };
-  const checked = new Map<number, number>();
+  /** By row: the number of regions that it was checked for. */
+  const checked = new Uint32Array(Math.floor(words.length / PLAN_ROW_WORDS));
   for (let policy = 0; policy < policyCount; policy += 1) {
     const start = word(root + word(head + layout.DIRECTORY_PLAN_ROWS) + policy * 4);
     const rows = regions[policy]!;
-    // Twins have the same rows.
-    if (checked.get(start) === rows) continue;
-    checked.set(start, rows);
-    for (let row = start; row < start + rows; row += 1) {
+    for (let region = 0; region < rows; region += 1) {
+      const row = findRow(words, start, region) >>> 0;
+      if (checked[row] === rows) continue;
+      checked[row] = rows;
+
       const wrong = rowError(known, row * PLAN_ROW_WORDS, rows);
       if (wrong !== null) {
         const detail = `plan row ${row} of policy ${policy}: ${wrong}`;

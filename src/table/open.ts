@@ -42,6 +42,7 @@ import {
 } from "./open-zone.ts";
 import { field, found, half, holds, octet, type Part, word } from "./part.ts";
 import { type TableViews, textBefore } from "./reader.ts";
+import { findEnd } from "./shared-rows.ts";
 import { shardOf } from "./slots.ts";
 import { apexKey } from "./table-image.ts";
 import { bitsFor } from "./writer.ts";
@@ -216,7 +217,7 @@ function rowsFit(walk: Walk, part: Part, steering: Part): boolean {
   for (let i = 0; i < walk.policyCount; i += 1) {
     const row = word(part, field(part, layout.DIRECTORY_PLAN_ROWS) + i * 4);
     const at = policies + i * layout.POLICY_SIZE + layout.POLICY_REGION_COUNT;
-    if (row + word(steering, at) > planRowCount) return false;
+    if (findEnd({ row, count: word(steering, at) }) > planRowCount) return false;
   }
   return true;
 }

@@ -2,7 +2,8 @@
 /**
  * Plan memory: steering decisions are written here while workers read them.
  *
- * A policy owns a run of rows, one per region of its map. Each row names the groups that serve its
+ * A policy owns a run of rows, one per region of its map, or shares them (shared-rows.ts).
+ * Each row names the groups that serve its
  * region (groups.ts). The groups of one configuration are in a run of their own. There is no
  * sequence lock: it would make readers retry, and nothing needs it.
  *
@@ -131,7 +132,11 @@ export function createPlans(words: Int32Array, live: readonly RowRun[] = []): Pl
 export function allocateRows(plans: Plans, count: number): number | null {
   const row = takeRun(plans.space, count);
   if (row < 0) return null;
-  plans.words.fill(0, row * PLAN_ROW_WORDS, (row + count) * PLAN_ROW_WORDS);
+
+  // Pages that were never written stay so, and take no memory.
+  const { words } = plans;
+  for (let i = row * PLAN_ROW_WORDS; i < (row + count) * PLAN_ROW_WORDS; i += 1)
+    if (words[i] !== 0) words[i] = 0;
   return row;
 }
 

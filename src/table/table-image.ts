@@ -34,6 +34,7 @@ import {
 } from "./find-zone.ts";
 import { groupRuns, type RowRun } from "./plans.ts";
 import { readText, segmentDigestAt, segmentLength, type TableViews, viewsOf } from "./reader.ts";
+import { findRowsInUse, findSharedRows, isIndex } from "./shared-rows.ts";
 import { decodeFacts, type SignedFacts } from "./signed-facts.ts";
 
 /** A zone as it was found in the table. */
@@ -351,9 +352,10 @@ export function liveRows(image: TableImage, plans: Int32Array): RowRun[] {
   const runs = image.planRows
     .map((row, i) => ({ row, count: counts[i] ?? 0 }))
     .filter((run) => run.count > 0);
-  // Twins have the same rows.
-  const rows = [...new Map(runs.map((run) => [run.row, run])).values()];
-  return [...rows, ...groupRuns(plans, rows)];
+  const own = runs.filter(({ row }) => !isIndex(row));
+  const shared = findSharedRows(plans, runs);
+  if (shared === null) return [...own, ...groupRuns(plans, own)];
+  return [...own, shared, ...groupRuns(plans, [...own, findRowsInUse(plans, shared)])];
 }
 
 function mapAt(views: TableViews, ref: number): MapEntry {

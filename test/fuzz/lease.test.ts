@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { shareRows } from "../../src/control/balance.ts";
+import { createRowSharer } from "../../src/control/balanced-rows.ts";
 import type { PlannedWith } from "../../src/control/state.ts";
 import type { Policy } from "../../src/resource/types.ts";
 import { type Balance, balanceClients } from "../../src/steer/balance.ts";
@@ -44,7 +44,7 @@ function createServer(count: number, fields: Partial<Policy>) {
     if (!isNew) balance = next;
     const record = { structure, plans, rows: plans, moved: null, nextChangeAt: Infinity };
     const planned = { balance: next, strengths, overloadedSince: null } as unknown as PlannedWith;
-    return shareRows(record, planned, now).rows;
+    return createRowSharer(planned, now)(record).rows;
   };
 }
 

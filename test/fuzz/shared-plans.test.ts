@@ -3,16 +3,25 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { sameValue } from "../../src/base/same-value.ts";
-import { sumByOwner } from "../../src/control/answers.ts";
+import { createQueryCounts } from "../../src/control/answers.ts";
 import { estimateOf } from "../../src/control/estimate.ts";
-import { planRuns, reclaimAll, releaseHold, takeHold } from "../../src/dataplane/publisher.ts";
-import { answersByPart, tallyRunFor } from "../../src/dataplane/tallies.ts";
+import { plansOf } from "../../src/control/plan-contents.ts";
+import {
+  lacksSpareRows,
+  planRuns,
+  reclaimAll,
+  releaseHold,
+  renewSharedRows,
+  takeHold,
+} from "../../src/dataplane/publisher.ts";
 import { composeQuery } from "../../src/dns/compose.ts";
 import { compileAll } from "../../src/offline/compiled.ts";
+import { describeOptions } from "../../src/resource/equal-policies.ts";
 import { createPlanners } from "../../src/steer/planner.ts";
 import { planRegion } from "../../src/steer/plans.ts";
 import { strengthOf } from "../../src/steer/strength.ts";
 import { tableViews } from "../../src/table/reader.ts";
+import { appendRow, findRowsInUse, isIndex } from "../../src/table/shared-rows.ts";
 import { createFolder, desiredState } from "../support/control.ts";
 import { rounds } from "../support/long.ts";
 import { createSections, drawPolicy, POPS, range } from "../support/many-policies.ts";
@@ -89,7 +98,7 @@ for (const [policies, regions, steps] of [
     const sections = createSections(policies, regions);
     for (let i = 4; i < 10; i += 1) sections.policies[`n${i}`] = drawPolicy(random);
     const server = start(t, sections);
-    assert.equal(server.core.planned.twins.size > 0, policies > 12);
+    assert.equal(server.publisher.layout.shared !== null, policies > 12);
 
     for (let step = 0; step < steps; step += 1) {
       changeSomething(random, sections);
@@ -133,7 +142,12 @@ test("in drawn states of health, a shared plan is that of its region alone", (t)
       const plan = createPlanner(structure);
       for (const region of structure.regions.keys()) {
         const alone = planRegion(structure, region, strengths, 3000);
-        if (!sameValue(plan(region), alone))
+        // A branch may have the plan of another policy with the same options.
+        const withOptions = ({ by, asked, ...rest }) => [
+          rest,
+          by && [by, ...asked].map(describeOptions),
+        ];
+        if (!sameValue(withOptions(plan(region)), withOptions(alone)))
           assert.deepEqual(plan(region), alone, `round ${round}`);
       }
     }
@@ -155,8 +169,9 @@ test("policies that begin with the same pool have few plans, and a new weight ke
   assert.ok(made.size > 0 && made.size <= 4, `${made.size} new plans`);
 });
 
-test("twins have one run of rows and one estimate, which stays with them when their owner leaves", (t) => {
+test("equal lines have one estimate, which stays with them when a policy leaves", (t) => {
   const sections = createSections(270, 250);
+  for (const i of range(270)) sections.policies[`n${i}`].ttlSecs = 30 + i;
   const server = start(t, sections);
   const { core, publisher } = server;
   assert.equal(planRuns(publisher).length, 2);
@@ -171,7 +186,7 @@ test("twins have one run of rows and one estimate, which stays with them when th
   assert.notDeepEqual(
     listAnswers(server).slice(-24),
     calm.slice(-24),
-    "clients of a twin have moved",
+    "clients of the last policy have moved",
   );
 
   const { rows } = core.policies.get("n11");
@@ -181,7 +196,7 @@ test("twins have one run of rows and one estimate, which stays with them when th
   assert.deepEqual(pops(core.policies.get("n11").rows), pops(rows));
 });
 
-test("policies that are twins no longer keep their part of the demand", (t) => {
+test("lines that are merged no longer keep their part of the demand", (t) => {
   const sections = createSections(270, 250);
   const { core, wait, reload } = start(t, sections);
   core.loads = new Map(
@@ -194,31 +209,65 @@ test("policies that are twins no longer keep their part of the demand", (t) => {
   };
   const whole = sumDemand(0);
 
-  for (const i of range(90)) sections.policies[`n${i}`].ttlSecs = 77;
+  for (const i of range(90)) sections.policies[`n${i}`].answers = 2;
   reload();
   assert.deepEqual(
-    [0, 1].map((policy) => Math.round((270 * sumDemand(policy)) / whole)),
+    [0, 1].map((policy) => Math.round((270 * sumDemand(policy)) / whole)).sort((a, b) => a - b),
     [90, 180],
   );
 });
 
-test("a policy that joins other twins does not bring its past answers as a surge", (t) => {
+test("a merged line counts the queries of its policies, and moves only their regions", (t) => {
   const sections = createSections(270, 250);
-  sections.policies.n100 = sections.policies.n101 = { pool: "pool1" };
+  sections.policies.n1 = { match: { "net/r1": "pool1", default: "pool0" } };
+  const { core, wait, feed } = start(t, sections);
+  const answers = new Map([
+    ["n1", Float64Array.of(100)],
+    ["n2", Float64Array.of(50)],
+  ]);
+  feed({ kind: "answers-counted", now: 0, answers });
+  core.loads = new Map(
+    range(10).map((i) => [`pool0/e${i}`, { load: i < 2 ? 400 : 5, capacity: 0 }]),
+  );
+  wait(5000);
+
+  const { merging } = core.planned.balance.rows;
+  const { asked } = createQueryCounts(core, merging);
+  const [own, usual] = ["n1", "n2"].map((id) => core.policies.get(id));
+  const region = own.structure.regions.findIndex(({ name }) => name === "net/r1");
+  const [first, second] = [...merging.lines.keys()].map((id) => asked(id, region));
+  assert.equal(second / first, 2);
+  assert.notEqual(usual.rows[region], usual.plans[region]);
+  assert.equal(own.rows[region], own.plans[region]);
+});
+
+test("policies that all differ share few rows, and get new ones when the spare rows run out", (t) => {
+  const sections = createSections(270, 250);
+  for (const i of range(250))
+    sections.policies[`n${i}`] = { match: { [`net/r${i}`]: "pool1", default: "pool0" } };
+  sections.policies.n269 = { pool: "pool0", picker: "wrr" };
   const server = start(t, sections);
-  const countAnswers = (owner) =>
-    sumByOwner(answersByPart(server.publisher.tallies, 1), server.core.planned.twins)
-      .get(owner)
-      .reduce((a, b) => a + b);
-  listAnswers(server);
-  assert.ok(countAnswers("n0") > 0);
+  const { core, publisher } = server;
+  const {
+    plans: { words },
+    layout: { shared, policies },
+  } = publisher;
+  assert.ok(findRowsInUse(words, shared).count < 1000);
+  assert.ok(!isIndex(policies.get("n269").row), "its turns are its own");
+  assert.ok(!lacksSpareRows(publisher));
 
-  sections.policies.n5 = { pool: "pool1" };
+  const before = listAnswers(server);
+  while (appendRow(words, shared, [0, 0, 0, 0, 0, 0, 0], 0) !== null);
+  sections.policies.n3.ttlSecs = 77;
   server.reload();
-  assert.equal(countAnswers("n100"), 0);
+  assert.deepEqual(listAnswers(server), before);
+  assert.ok(lacksSpareRows(publisher));
 
-  const twin = { id: "a", regions: 1, number: 0, owner: "a" };
-  assert.equal(tallyRunFor(server.publisher.tallies, [twin], []), null, "without any POP");
+  const { digest } = publisher.image.directory;
+  assert.deepEqual(renewSharedRows(publisher, { plans: plansOf(core) }).digest, digest);
+  assert.deepEqual(listAnswers(server), listAnswers(start(t, sections)));
+  assert.notDeepEqual(listAnswers(server), before);
+  assert.ok(!lacksSpareRows(publisher));
 });
 
 test("a slow save keeps its own plans, and not those of each later change", (t) => {

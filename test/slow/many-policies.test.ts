@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A server whose equal policies share their rows: from 0.4.0, through changes and a restart, and back. */
+/** A server whose policies share their rows: from 0.4.0, through changes and a restart, and back. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";
@@ -22,7 +22,7 @@ import { runVerb } from "../support/verbs.ts";
 
 const RELEASE = RELEASES["0.4.0"];
 
-test("twins answer as in 0.4.0, and are counted and explained apart", {
+test("many policies answer as in 0.4.0, and are counted and explained apart", {
   skip: lacksCommit(RELEASE),
 }, async (t) => {
   const web = createServer((_, response) => response.end()).listen(0, "127.0.0.1");

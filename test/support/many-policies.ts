@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A small CDN with enough policies and regions to have twins. */
+/** A small CDN with enough policies and regions to share rows. */
 import { nextRandom, type Prng } from "./prng.ts";
 
 export const range = (length: number): number[] => Array.from({ length }, (_, i) => i);

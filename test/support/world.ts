@@ -32,7 +32,6 @@ import { SETTINGS_SIZE } from "../../src/layout/gen/settings.ts";
 import * as slot from "../../src/layout/gen/slab.ts";
 import { TCP_SIZE_MAX, UDP_SIZE_MAX } from "../../src/layout/limits.ts";
 import { transports } from "../../src/layout/slab.ts";
-import { findTwins } from "../../src/resource/twins.ts";
 import type { Endpoint, GeoMap, Policy, Pool, Pop } from "../../src/resource/types.ts";
 import { withItsBranches } from "../../src/steer/branches.ts";
 import { structuresOf } from "../../src/steer/compose.ts";
@@ -273,18 +272,11 @@ export function plansOf({ groups, structures }: Planner, facts: Facts = {}, now 
     relief: null,
     balance: null,
     overloadedSince: null,
-    twins: twinsOf(structures),
   };
   return {
     groups: groupContents(planned),
     policies: policyPlans(new Map(policies)),
-    twins: planned.twins,
   };
-}
-
-function twinsOf(structures: Planner["structures"]) {
-  const regions = new Map(structures.map(({ policy, regions }) => [policy, regions.length]));
-  return findTwins([...regions.keys()], (policy) => regions.get(policy)!);
 }
 
 /** Changes all plans of a world to what these facts make of them. */

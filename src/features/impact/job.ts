@@ -5,6 +5,7 @@
  */
 
 import { isHidden } from "../../base/alias-id.ts";
+import { getOrCompute } from "../../base/remembered.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { type Delays, delayVerdicts } from "../../control/delays.ts";
 import type { Impact } from "../../control/documents.ts";
@@ -18,7 +19,6 @@ import type { CoreView } from "../../reconcile/state.ts";
 import { innerPolicies } from "../../resource/chain.ts";
 import { applyPeriods } from "../../resource/periods.ts";
 import { sampleNames } from "../../resource/steered-names.ts";
-import { groupTwins } from "../../resource/twins.ts";
 import type { DesiredState } from "../../resource/types.ts";
 import { runOnce } from "../../threads/run-once.ts";
 
@@ -209,28 +209,32 @@ function mapsInForce({ policies, maps }: CoreView): ImpactJob["maps"] {
 }
 
 /** The copies that ALIAS records use count for their policy, as they do in the traffic. */
-function askedOf(
-  { planned: { balance, twins }, policies }: CoreView,
-  traffic: Traffic,
-): ImpactJob["asked"] {
+function askedOf({ planned: { balance } }: CoreView, traffic: Traffic): ImpactJob["asked"] {
   const found = new Map<string, Float64Array>();
   balance?.structures.forEach(({ policy: owner }, i) => {
     const all = balance.demand.asked.subarray(balance.rows.first[i], balance.rows.first[i + 1]);
     if (all.every((one) => one === 0)) return;
 
-    // Twins have one estimate, which is divided by their queries, or equally without any.
-    const members = groupTwins(twins).get(owner.id) ?? [owner.id];
-    const rates = members.map((id) => traffic.ofPolicy(id) || Number.EPSILON);
-    const total = rates.reduce((sum, rate) => sum + rate, 0);
-    members.forEach((id, member) => {
-      const policy = policies.get(id)?.structure.policy.copyOf ?? id;
-      const [others, part] = [found.get(policy), rates[member]! / total];
-      if (!isHidden(policy))
-        found.set(
-          policy,
-          all.map((load, region) => load * part + (others?.[region] ?? 0)),
-        );
-    });
+    // Merged lines have one estimate, which is divided by their queries, or equally without any.
+    const { merging } = balance.rows;
+    const members = merging?.lines.get(owner.id)?.members.map(({ source, line }) => {
+      const { policy, lineOf } = merging.sources[source]!;
+      const rate = traffic.ofPolicy(policy.id) || Number.EPSILON;
+      return { policy, weigh: (region: number) => (lineOf[region] === line ? rate : 0) };
+    }) ?? [{ policy: owner, weigh: () => 1 }];
+    const totals = all.map((_, region) =>
+      members.reduce((sum, { weigh }) => sum + weigh(region), 0),
+    );
+
+    for (const {
+      policy: { id, copyOf = id },
+      weigh,
+    } of members) {
+      if (isHidden(copyOf)) continue;
+      const sums = getOrCompute(found, copyOf, () => new Float64Array(all.length));
+      for (let region = 0; region < all.length; region += 1)
+        sums[region]! += all[region]! * (weigh(region) / (totals[region] || 1));
+    }
   });
   return found;
 }

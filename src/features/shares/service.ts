@@ -5,7 +5,6 @@
  * overload.
  */
 
-import { sumByOwner } from "../../control/answers.ts";
 import {
   fadeShares,
   type PopShare,
@@ -88,7 +87,7 @@ export function createAnswerCounter(
       feed({
         kind: "answers-counted",
         now,
-        answers: sumByOwner(answersByPart(tallies, end), core.planned.twins),
+        answers: answersByPart(tallies, end),
       });
     },
     differences: () => popShares(core, caughtUp()).filter(({ differs }) => differs),

@@ -9,7 +9,7 @@ export const PLAN_TTL = 0;
 export const PLAN_SETTINGS = 4;
 /** u32. Why it is as it is: planStates. ALL_DOWN has its rule applied. | share << 8 | policy << 16: so many 256ths of the clients are answered by that policy instead. */
 export const PLAN_STATE = 8;
-/** u32. Counter word of the first POP, for answers by policy and POP (src/dataplane/tallies.ts); 0 counts nothing. | stride << TALLY_WORD_BITS: in a row of twins, each policy counts its number times so many words further on. */
+/** u32. Counter word of the first POP, for answers by policy and POP (src/dataplane/tallies.ts); 0 counts nothing. | stride << TALLY_WORD_BITS: in a shared row, each policy counts its number times so many words further on. */
 export const PLAN_TALLY = 12;
 
 /** A group that serves the region. */

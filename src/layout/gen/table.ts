@@ -40,7 +40,7 @@ export const DIRECTORY_MAPS = 44;
 export const DIRECTORY_STEERING = 48;
 /** u32. Policies. */
 export const DIRECTORY_POLICY_COUNT = 52;
-/** ref. List of policyCount first rows in plan memory; process-local, outside the digest. */
+/** ref. List of policyCount first rows in plan memory, or indices (PLAN_INDEX_BASE); process-local, outside the digest. */
 export const DIRECTORY_PLAN_ROWS = 56;
 
 /** Some of the zones, by the hash of their apex. Follows a Segment; slots follow. */

@@ -17,7 +17,7 @@ import {
   DIRECTORY_POLICY_COUNT,
   SEGMENT_SIZE,
 } from "../../layout/gen/table.ts";
-import { hasTwins } from "../../table/image.ts";
+import { sharesRows } from "../../table/image.ts";
 import { currentRoot } from "../../table/publish.ts";
 import { ABILITIES, type Ability } from "../../threads/abilities.ts";
 import type { Prepared } from "./handover.ts";
@@ -33,8 +33,11 @@ export function missingAbilities({ abilities, canSign }: Prepared): readonly Abi
   return ABILITIES.filter((one) => !has.includes(one));
 }
 
-export function readsTable({ layouts, canSign, readsTwins }: Prepared, memory: Memory): boolean {
-  if (!readsTwins && hasTwins({ planRows: readFirstRows(memory) })) return false;
+export function readsTable(
+  { layouts, canSign, readsSharedRows }: Prepared,
+  memory: Memory,
+): boolean {
+  if (!readsSharedRows && sharesRows({ planRows: readFirstRows(memory) })) return false;
   return (layouts ?? (canSign ? RELEASE_0_3.layouts : [])).includes(TABLE_FINGERPRINT);
 }
 

@@ -60,7 +60,7 @@ export interface Prepared {
   /** Fingerprints of the saved tables that it reads. Not given up to release 0.3.0. */
   readonly layouts?: readonly number[];
   /** It reads a table in which several policies have the same rows. Not given up to release 0.4.0. */
-  readonly readsTwins?: true;
+  readonly readsSharedRows?: true;
 }
 
 export type ToPredecessor =
@@ -158,7 +158,7 @@ export async function meetPredecessor(env: NodeJS.ProcessEnv): Promise<Predecess
         canSign: true,
         abilities: ABILITIES,
         layouts,
-        readsTwins: true,
+        readsSharedRows: true,
       });
       return (await link.next("yours"))?.counts ?? {};
     },

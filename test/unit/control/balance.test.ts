@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { balanceOf, reliefOf, shareRows } from "../../../src/control/balance.ts";
+import { balanceOf, reliefOf } from "../../../src/control/balance.ts";
+import { createRowSharer } from "../../../src/control/balanced-rows.ts";
 import { estimateOf } from "../../../src/control/estimate.ts";
 import { sharedEstimateSchema } from "../../../src/control/estimate-check.ts";
 import { replan } from "../../../src/control/plan.ts";
@@ -21,7 +22,7 @@ test("without load reports there is neither relief nor balance, and a policy sta
     ...{ structure: { policy: { id: "p" } }, plans: [], rows: [], moved: null },
     nextChangeAt: Number.POSITIVE_INFINITY,
   } as never;
-  assert.equal(shareRows(record, core.planned, 0, record), record);
+  assert.equal(createRowSharer(core.planned, 0)(record, record), record);
 });
 
 test("a full POP gives clients to the next one, in the plans that are written", (t) => {

@@ -75,7 +75,10 @@ test("plans: fields of the row hold what the limits allow", () => {
   assert.equal(l.PLAN_ROWS_MAX, 2 ** l.PLAN_ROW_BITS);
   assert.equal(l.PLAN_PART_ALL, 2 ** (32 - l.PLAN_ROW_BITS - l.PLAN_FAMILIES) - 1);
   assert.ok(l.PLAN_ROWS_MAX * PLAN_ROW_SIZE < 2 ** 31);
-  assert.ok(3 * l.POLICY_REGIONS_MAX < l.PLAN_ROWS_MAX, "three configurations, and their groups");
+  assert.ok(
+    (3 * l.POLICY_REGIONS_MAX) / (4 + l.PLAN_ENTRIES_MAX) < l.PLAN_ROWS_MAX,
+    "three configurations, and their groups",
+  );
   assert.ok(l.SPREAD_MAX + l.PLAN_FAMILIES <= l.PLAN_ENTRIES_MAX);
   assert.ok(2 * l.ENDPOINTS_MAX <= 2 ** l.GROUP_SLOT_BITS_MAX);
   // 15 bits behind those that name a slot say where in it a draw lies.

@@ -29,7 +29,7 @@ test("unsteered-goes-on: steering that is refused, or has too many plans, leaves
 
   const many = createCore();
   step(many, configured(desiredState(folder)));
-  const regions = Array.from({ length: POLICY_REGIONS_MAX + 1 }, () => null as never);
+  const regions = new Array(POLICY_REGIONS_MAX + 1);
   const [plain] = [...many.zones.values()].filter(({ zone }) => zone.apex === "plain.example.");
   const map = { kind: "map-compiled", now: 1, id: "world", built: {} as never, regions } as const;
   step(many, { ...map, faults: [] });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { shareRows } from "../../../src/control/balance.ts";
+import { createRowSharer } from "../../../src/control/balanced-rows.ts";
 import type { Policy } from "../../../src/resource/types.ts";
 import { type Balance, balanceClients } from "../../../src/steer/balance.ts";
 import { structuresOf } from "../../../src/steer/compose.ts";
@@ -48,7 +48,7 @@ function answers(policies: readonly Partial<Policy>[], moments: readonly Moment[
     balance = balanceClients(input, balance, now);
     const planned = { endpoints: index, verdicts: [], groups: table.groups, strengths };
     const rest = { relief: null, balance, overloadedSince: null };
-    const { rows } = shareRows(records.at(-1)!, { ...planned, ...rest }, now);
+    const { rows } = createRowSharer({ ...planned, ...rest }, now)(records.at(-1)!);
     return rows[0]!.entries.map(({ group }) => table.groups[group]!.pop!.id);
   });
 }
@@ -193,7 +193,7 @@ function scoredAnswers(
   const balance = balanceClients({ ...input, latency }, null, 0);
   const planned = { endpoints: index, verdicts: [], groups: table.groups, strengths };
   const rest = { relief: null, balance, overloadedSince: null };
-  const { rows } = shareRows(record, { ...planned, ...rest }, 0);
+  const { rows } = createRowSharer({ ...planned, ...rest }, 0)(record);
   return rows[0]!.entries.map(({ group, families }) => [table.groups[group]!.pop!.id, families]);
 }
 

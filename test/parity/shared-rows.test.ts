@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { answersByPop } from "../../src/dataplane/tallies.ts";
 import { composeQuery } from "../../src/dns/compose.ts";
 import { POLICY_TALLIES_AT } from "../../src/layout/gen/counters.ts";
+import { sharesRows } from "../../src/table/image.ts";
 import { range } from "../support/many-policies.ts";
 import { nativeForTests } from "../support/native.ts";
 import { askOctets, createWorld } from "../support/world.ts";
@@ -18,6 +19,7 @@ function askScript(memory?) {
   const networks = range(250).map((i) => ({ name: `r${i}`, prefixes: [`10.${i}.0.0/16`] }));
   const world = createWorld({
     memory,
+    planRows: 32_768,
     zones: { "t.": "@ 300 SOA ns1 h 1 7200 1800 259200 120\n@ NS ns1\nns1 A 192.0.2.53\n" },
     pops: [{ id: "ams" }, { id: "fra" }],
     maps: [{ id: "world", networks }],
@@ -29,14 +31,14 @@ function askScript(memory?) {
   return world;
 }
 
-test("each twin has its own count of answers", () => {
+test("each policy with shared rows has its own count of answers", () => {
   const { tallies, image } = askScript().publisher;
-  assert.equal(new Set(image.planRows).size, 1);
+  assert.ok(sharesRows(image));
   const counts = answersByPop(tallies, 1).map((count) => Object.values(count).join(" "));
   assert.deepEqual(counts, ["n0 fra 1", "n7 fra 2", "n269 fra 1"]);
 });
 
-test("C++ and XDP count twins in the same words", { skip: xdpReason(addon, reason) }, (t) => {
+test("C++ and XDP count shared rows in the same words", { skip: xdpReason(addon, reason) }, (t) => {
   let counters: Float64Array;
   const xdp = openXdpWorld(addon, (memory) => {
     counters = askScript(memory).kernel.counters;
