@@ -25,23 +25,24 @@ export function createRowSharer(
   const bySharing = new Map<Sharing, Map<RegionPlan, RegionPlan>>();
   const byRules = new Map<string, Pick<PolicyRecord, "rows" | "nextChangeAt">>();
 
-  const sharePlan = ({ structure, plans }: PolicyRecord, region: number, sharing: Sharing) =>
-    getOrCompute(
-      getOrCompute(bySharing, sharing, () => new Map()),
-      plans[region]!,
-      (plan) => {
-        if (plan.state === planStates.ALL_DOWN) return plan;
+  const sharePlan = ({ structure, plans }: PolicyRecord, region: number, sharing: Sharing) => {
+    const plan = plans[region]!;
+    if (plan.state === planStates.ALL_DOWN) return plan;
 
-        const { policy, regions } = structure;
-        const seen = seenStrengths(strengths, absentAt(regions[region]!, strengths, plan.despite));
-        const row = shareRow(plan, sharing, seen);
-        const next = {
-          ...row,
-          ...leaseOfPlan(plan.asked ?? [policy], row, seen, now, overloadedSince),
-        };
-        return plan.despite === undefined ? next : inTrouble(policy, next);
-      },
-    );
+    const { policy, regions } = structure;
+    const seen = seenStrengths(strengths, absentAt(regions[region]!, strengths, plan.despite));
+    // A region for which some groups are down has a row of its own.
+    const byPlan =
+      seen === strengths ? getOrCompute(bySharing, sharing, () => new Map()) : new Map();
+    return getOrCompute<RegionPlan, RegionPlan>(byPlan, plan, () => {
+      const row = shareRow(plan, sharing, seen);
+      const next = {
+        ...row,
+        ...leaseOfPlan(plan.asked ?? [policy], row, seen, now, overloadedSince),
+      };
+      return plan.despite === undefined ? next : inTrouble(policy, next);
+    });
+  };
 
   const sharePlans = (record: PolicyRecord, moved: NonNullable<PolicyRecord["moved"]>) => {
     let { nextChangeAt } = record;

@@ -3,9 +3,10 @@
 import { getOrCompute, remembered } from "../base/remembered.ts";
 import { planStates } from "../layout/plan.ts";
 import { isBranch } from "../resource/shares.ts";
-import type { RegionBranch, RegionPlan } from "../steer/region-plan.ts";
+import type { RegionPlan } from "../steer/region-plan.ts";
 import { createRowSharer } from "./balanced-rows.ts";
 import type { RowChange, TransitionNote } from "./effect.ts";
+import { isSameRow } from "./plan-contents.ts";
 import type { PolicyRecord, SteeringCore } from "./state.ts";
 
 type Rows = PolicyRecord["rows"];
@@ -50,7 +51,7 @@ function createRowComparer(core: SteeringCore) {
       let hasTurned = false;
       after.forEach((plan, region) => {
         const old = before[region]!;
-        if (old === plan || sameRow(old, plan)) return;
+        if (isSameRow(old, plan)) return;
         regions.push(region);
         hasTurned ||= old.state !== plan.state;
       });
@@ -105,16 +106,4 @@ function explainPlan({ planned }: SteeringCore, { considered }: RegionPlan): str
 function stateText(state: number): string {
   const found = Object.entries(planStates).find(([, value]) => value === state);
   return (found?.[0] ?? "?").toLowerCase().replaceAll("_", "-");
-}
-
-function sameRow(a: RegionPlan, b: RegionPlan): boolean {
-  if (a.ttlSecs !== b.ttlSecs || a.state !== b.state || a.by !== b.by) return false;
-  if (a.entries.length !== b.entries.length) return false;
-  const isSame = ({ weight, families }: RegionBranch, i: number): boolean =>
-    weight === b.branches?.[i]?.weight && families === b.branches[i].families;
-  if (a.branches?.every(isSame) === false) return false;
-  return a.entries.every(({ group, families, part }, i) => {
-    const other = b.entries[i]!;
-    return group === other.group && families === other.families && part === other.part;
-  });
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Groups and plans in the form that the publisher writes into plan memory. */
 import { hashText, mixHash } from "../base/hash.ts";
+import { sameValue } from "../base/same-value.ts";
 import { plainId } from "../base/staged-id.ts";
 import { allDownRules, MACHINES_SHIFT, pickers } from "../layout/plan.ts";
 import { MACHINES_DEFAULT } from "../resource/shares.ts";
@@ -9,7 +10,7 @@ import { bundleRings } from "../steer/bundles.ts";
 import { familiesOf } from "../steer/endpoints.ts";
 import type { Group } from "../steer/groups.ts";
 import type { PlanRule } from "../table/plans.ts";
-import type { GroupContent, PlansChange, PolicyPlans } from "./effect.ts";
+import type { GroupContent, PlansChange, PolicyPlans, RowContent } from "./effect.ts";
 import type { PlannedWith, PlanSet, PolicyRecord } from "./state.ts";
 
 export function plansOf({ planned, policies }: PlanSet): PlansChange {
@@ -70,5 +71,27 @@ export function policyPlans(policies: ReadonlyMap<string, PolicyRecord>): readon
       ({ picker }) => picker === "wrr",
     );
     return { policy, rule, rows, ...(copyOf && { copyOf }), ...(hasTurns && { hasTurns }) };
+  });
+}
+
+/** Whether both have the same words in plan memory. */
+export function isSameRow(a: RowContent, b: RowContent): boolean {
+  if (a === b) return true;
+  if (a.ttlSecs !== b.ttlSecs || a.state !== b.state) return false;
+  if (a.by !== b.by && !(a.by && b.by && sameValue(answerRule(a.by), answerRule(b.by))))
+    return false;
+
+  if (a.branches?.length !== b.branches?.length) return false;
+  if (a.branches !== undefined) {
+    return a.branches.every(({ id, weight, families }, i) => {
+      const other = b.branches![i]!;
+      return weight === other.weight && families === other.families && id === other.id;
+    });
+  }
+
+  if (a.entries.length !== b.entries.length) return false;
+  return a.entries.every(({ group, families, part }, i) => {
+    const other = b.entries[i]!;
+    return group === other.group && families === other.families && part === other.part;
   });
 }

@@ -4,7 +4,7 @@
  * has changed, or its own time has come. That holds for a change of health and of the configuration alike.
  */
 
-import { getOrCompute } from "../base/remembered.ts";
+import { getOrCompute, remembered } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
 import { describeRules } from "../resource/equal-policies.ts";
 import type { Group } from "../steer/groups.ts";
@@ -59,7 +59,18 @@ export function createRecordUpdater(
 ): (structure: PolicyStructure, before?: PolicyRecord) => PolicyRecord {
   const createPlanner = createPlanners(strengths, now, overloadedSince);
   const byRules = new Map<string, Omit<PolicyRecord, "structure">>();
-  const isUnchanged = changed?.every((change) => change === 0);
+
+  const isCalm = remembered((groups: readonly number[]) =>
+    groups.every((group) => changed![group] === 0),
+  );
+  /** None of its pools has changed, so its plans need no visit. */
+  const isUntouched = ({ lines }: PolicyStructure): boolean =>
+    changed !== null &&
+    lines.every(
+      ({ own, others, beside = [] }) =>
+        beside.every((group) => changed[group] === 0) &&
+        [...own, ...others].every(({ groups }) => isCalm(groups)),
+    );
 
   const isDue = ({ considered, gates, nextChangeAt }: RegionPlan): boolean => {
     for (const group of considered) if (changed![group] !== 0) return true;
@@ -75,7 +86,8 @@ export function createRecordUpdater(
   };
 
   return (structure, before) => {
-    if (isUnchanged && before?.structure === structure && before.nextChangeAt > now) return before;
+    if (before !== undefined && before.nextChangeAt > now && isUntouched(structure))
+      return before.structure === structure ? before : { ...before, structure };
 
     const shared = getOrCompute(byRules, describeRules(structure.policy), () => {
       const plans = updatePlans(structure, before?.plans);

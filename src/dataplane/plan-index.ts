@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds the shared row (src/table/shared-rows.ts) for each region of a policy. Equal plans get the same one. */
+
+import { hashText, mixHash } from "../base/hash.ts";
 import { getOrCompute, remembered } from "../base/remembered.ts";
 import type { RowContent } from "../control/effect.ts";
-import { answerRule } from "../control/plan-contents.ts";
+import { isSameRow } from "../control/plan-contents.ts";
 import type { PlanRule } from "../table/plans.ts";
 import { regionTally, type TallyRun } from "./tallies.ts";
 
@@ -11,19 +13,37 @@ interface Ruled {
   readonly tallies: TallyRun | null;
 }
 
-/** Numbers of rows by rule, tally and content. */
-export type KnownRows = Map<string, Map<number, Map<string, number>>>;
+/** By the hash of the content. After a collision the next hash is tried. */
+type ByContent = Map<number, { readonly content: RowContent; readonly row: number }>;
+
+/** By rule and tally. */
+export type KnownRows = Map<string, Map<number, ByContent>>;
 
 /** Gives a new row; null if there is none. */
 type Append = (content: RowContent, tally: number) => number | null;
 
-const describeContent = remembered(({ ttlSecs, state, entries, by, branches }: RowContent) => {
-  const { picker, answers } = by ? answerRule(by, branches !== undefined) : {};
-  const parts: unknown[] = [ttlSecs, state, picker, answers];
-  if (branches) for (const { id, families, weight } of branches) parts.push(id, families, weight);
-  else for (const { group, families, part } of entries) parts.push(group, families, part);
-  return parts.join();
-});
+function hashContent({ ttlSecs, entries, branches }: RowContent): number {
+  let hash = ttlSecs;
+  if (branches) for (const { id, weight } of branches) hash = hashText(hash ^ weight, id);
+  else
+    for (const { group, part } of entries) hash = Math.imul(hash, 0x01000193) ^ (group << 7) ^ part;
+  return mixHash(hash) >> 2;
+}
+
+function findOrAppend(
+  rows: ByContent,
+  content: RowContent,
+  tally: number,
+  append: Append,
+): number | null {
+  let hash = hashContent(content);
+  for (let found = rows.get(hash); found !== undefined; found = rows.get(++hash))
+    if (isSameRow(found.content, content)) return found.row;
+
+  const row = append(content, tally);
+  if (row !== null) rows.set(hash, { content, row });
+  return row;
+}
 
 /** The finder gives null for a plan that has found no row. */
 export function createRowFinder(
@@ -34,25 +54,20 @@ export function createRowFinder(
 ): (region: number) => number | null {
   const byTally = getOrCompute(known, JSON.stringify(rule), () => new Map());
   let lastTally = -1;
-  let byContent: Map<string, number>;
-  let lastContent: RowContent | null = null;
+  let byContent: ByContent;
+  let lastContent: RowContent;
   let row: number | null = null;
 
   return (region) => {
     const tally = regionTally(tallies, rule.tally, region, contents.length);
     const content = contents[region]!;
     // Neighbours often have the same plan.
-    if (tally === lastTally && content === lastContent) return row;
+    if (tally === lastTally && isSameRow(content, lastContent)) return row;
     if (tally !== lastTally) byContent = getOrCompute(byTally, tally, () => new Map());
     lastTally = tally;
     lastContent = content;
 
-    const key = describeContent(content);
-    row = byContent.get(key) ?? null;
-    if (row !== null) return row;
-
-    row = append(content, tally);
-    if (row !== null) byContent.set(key, row);
+    row = findOrAppend(byContent, content, tally, append);
     return row;
   };
 }

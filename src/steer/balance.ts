@@ -20,6 +20,7 @@
  *       as after a failure that the other has not seen yet.
  */
 
+import { getOrCompute } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
 import { PLAN_PART_ALL } from "../layout/limits.ts";
 import { absentAt } from "./absent.ts";
@@ -357,6 +358,10 @@ function movedOf(
 ): Balance["moved"] {
   const moved = new Map<string, Map<number, Sharing>>();
   const missedBy = createMissed(input, rows);
+  // Equal ones are one object, so that their plans are made once.
+  const known = new Map<string, Sharing>();
+  const intern = (sharing: Sharing) => getOrCompute(known, JSON.stringify(sharing), () => sharing);
+
   shares.forEach((own, row) => {
     if (own.length === 0) return;
     const at = rowAt(input, rows, row);
@@ -386,7 +391,7 @@ function movedOf(
     const isUnchanged = isSame && sameValue([before.left, before.instead], [left, instead]);
     regions.set(
       region,
-      isUnchanged ? before : { shares: byGroup(), missed, left, instead, scored },
+      isUnchanged ? before : intern({ shares: byGroup(), missed, left, instead, scored }),
     );
   });
   return new Map(

@@ -76,9 +76,9 @@ function compose(plain: PolicyStructure, parts: Parts, table: GroupTable): Polic
   const named = [...parts.values()];
   const lines: Line[] = [];
   /** Regions with the same rows here and in all that is named have the same line. */
-  const known = new Map<string, number>();
+  const known = new Map<string | number, number>();
   const lineOf = rows.map((row, region) => {
-    let key = `${row}`;
+    let key: string | number = row;
     for (const part of named) key += ` ${part.lineOf[region]}`;
     const before = known.get(key);
     if (before !== undefined) return before;

@@ -13,12 +13,14 @@
  *   F3  A branch that has just come back, or is being drained, takes as much of its part as its
  *       endpoints take of their weight.
  */
+
+import { remembered } from "../base/remembered.ts";
 import { PLAN_FAMILIES } from "../layout/limits.ts";
 import { BRANCH_WEIGHT_MAX, planStates } from "../layout/plan.ts";
 import { endpointFlags } from "../layout/table.ts";
 import { branchId } from "../resource/shares.ts";
 import type { Section } from "./groups.ts";
-import { isFork, type Line, type PolicyStructure, sectionsIn } from "./lines.ts";
+import { type Fork, isFork, type Line, type PolicyStructure, sectionsIn } from "./lines.ts";
 import type { RegionBranch, RegionPlan } from "./region-plan.ts";
 import { type Strength, ways } from "./strength.ts";
 
@@ -54,12 +56,17 @@ export function createForkPlanner(
   const numberOf = (plan: RegionPlan): number =>
     numbers.get(plan) ?? numbers.set(plan, numbers.size).size - 1;
   const known = new Map<string, RegionPlan>();
+  const findIds = remembered(({ branches }: Fork) =>
+    branches.map(
+      ({ entry }) => structure.branches!.get(branchId(structure.policy.id, entry))!.policy.id,
+    ),
+  );
   return (region) => {
     const line = structure.lines[structure.lineOf[region]!]!;
     const { steps = [] } = line;
     const fork = steps.find(isFork);
     if (fork === undefined) return plain(region);
-    const ids = fork.branches.map(({ entry }) => branchId(structure.policy.id, entry));
+    const ids = findIds(fork);
     const plans = ids.map((id) => planners.get(id)!(region));
     const key = `${structure.lineOf[region]} ${plans.map(numberOf).join()}`;
     const found = known.get(key);

@@ -237,7 +237,8 @@ test("a merged line counts the queries of its policies, and moves only their reg
   const region = own.structure.regions.findIndex(({ name }) => name === "net/r1");
   const [first, second] = [...merging.lines.keys()].map((id) => asked(id, region));
   assert.equal(second / first, 2);
-  assert.notEqual(usual.rows[region], usual.plans[region]);
+  assert.equal(own.rows.filter((row, i) => row !== usual.rows[i]).length, 1);
+  assert.notDeepEqual(own.rows, own.plans);
   assert.equal(own.rows[region], own.plans[region]);
 });
 
