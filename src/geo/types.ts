@@ -22,6 +22,8 @@ export interface Region {
   readonly addresses?: number;
   /** Its distances follow the cables (routes.ts). Not given: the great circle. */
   readonly isRouted?: true;
+  /** Of the networks of one large provider: the name of the region that they were taken from. */
+  readonly parent?: string;
 }
 
 /**

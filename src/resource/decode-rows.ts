@@ -265,9 +265,11 @@ export function decodePolicy(id: string, fields: PolicyFields, context: RowConte
     context.faults.push(fault("CONFIG_KEY_MISSING", context.placeOf(path, "key"), detail));
   }
   const { map: _map, match: _match, pool: _pool, pools: _pools, sticky, ...rest } = fields;
-  const { preset, shares: _shares, overflow: _overflow, ...plain } = rest;
+  const { preset, learn = "off", shares: _shares, overflow: _overflow, ...plain } = rest;
   return {
     id,
+    ...(learn === "on" && PRESETS.fastest),
+    ...(learn !== "off" && { learn }),
     ...(preset === undefined ? {} : PRESETS[preset]),
     ...plain,
     map: fields.map ?? context.soleMap,

@@ -415,6 +415,10 @@ export const policyFields = z
         "Never send the clients of one `match` rule to the pools of another rule, even if all their own endpoints are down.",
       "x-type": "true or false",
     }),
+    learn: oneOf(
+      ["on", "preview", "off"],
+      "`on`: find the fastest POP of each region, and use it. Where agents report latencies, up to 1.6 % of a region's networks try other POPs. `preview`: try and measure, but move no region. `off` if not given.",
+    ).optional(),
     moveMaxRatio: decimal({
       min: 0.001,
       max: 1,

@@ -309,6 +309,8 @@ export interface Policy {
   readonly skip?: number;
   /** Part of a region's clients that may move in a minute; not given: all. */
   readonly moveMaxRatio?: number;
+  /** Some networks try other POPs (trials.ts of src/steer); not given: none do. */
+  readonly learn?: "on" | "preview";
   /** POPs that commands may take out of service at a time; not given: any number. */
   readonly popsOutMax?: number;
   /** `apart`: each address family by its own health; `together`: A and AAAA name one site. */
