@@ -346,7 +346,7 @@ struct Text {
 static_assert(sizeof(Text) == 4);
 static_assert(offsetof(Text, length) == 0);
 
-// PLAN_ENTRIES_MAX PlanEntries follow: the first serves IPv4, the second IPv6, the third all other types; the others share with them.
+// PLAN_ENTRIES_MAX PlanEntries follow: the first serves IPv4, the second IPv6, the third all other types; the others share with them. Trials follow those in use, with a bucket of clients in the place of the share.
 struct Plan {
   uint32_t ttl;  // TTL in wire order: stored so that its octets in memory are those on the wire.
   uint32_t settings;  // picker | answers << 8 | allDown << 16 | entries in use << 24.
@@ -816,7 +816,7 @@ enum class ForwardFlag : uint32_t {
   Rules = 4u,
 };
 
-constexpr uint32_t layout_fingerprint = 0xe81e7587u;
+constexpr uint32_t layout_fingerprint = 0x144d7e59u;
 constexpr uint32_t table_fingerprint = 0xffdb3e38u;
 
 }  // namespace azimuth

@@ -97,6 +97,10 @@ constexpr uint32_t weight_max = 65535u;
 constexpr uint32_t ramp_steps = 16u;
 // Part of an entry that stands for all of a group's weight.
 constexpr uint32_t plan_part_all = 127u;
+// Equal parts of the client networks, of which a trial takes one.
+constexpr uint32_t trial_buckets = 127u;
+// Such parts of a region that try another POP at a time.
+constexpr uint32_t trials_max = 2u;
 // Bits of a row's number in an entry of a plan.
 constexpr uint32_t plan_row_bits = 22u;
 // Rows of plan memory: the plans and groups of three configurations: the one in force, the next one, and one that is being saved.

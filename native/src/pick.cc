@@ -177,6 +177,23 @@ uint32_t find_groups(Kernel& k, uint32_t count) noexcept {
   return picked.groups;
 }
 
+constexpr uint32_t trial_salt = 0x74726961;
+constexpr uint32_t bucket_shift = plan_row_bits + plan_families;
+
+// pick.ts D7: `first` is the entry behind those in use.
+void take_trial(Kernel& k, uint32_t first, uint32_t bits, bool tailored) noexcept {
+  Picked& picked = k.picked;
+  for (uint32_t i = first; i < std::min(first + trials_max, plan_entries_max); i += 1) {
+    const uint32_t entry = k.plans.word(picked.plan_at + sizeof(Plan) / 4 + i);
+    if ((entry >> (plan_row_bits + picked.kind) & 1) == 0) return;
+
+    if (tailored) picked.scope = std::max(picked.scope, bits + k.client.scope_base);
+    if (1 + (client_key(k.client, bits, trial_salt) >> 8) % trial_buckets != entry >> bucket_shift) continue;
+    k.groups[0] = entry | plan_part_all << bucket_shift;
+    picked.groups = 1;
+  }
+}
+
 // Leaves those of the picked endpoints that have the type, which is not an address; false if none has.
 bool keep_answering(Kernel& k, Ref steering, uint32_t type) noexcept {
   Picked& picked = k.picked;
@@ -265,6 +282,7 @@ Pick pick(Kernel& k, uint32_t local, uint32_t type) noexcept {
   const bool by_name = picker == static_cast<uint32_t>(Picker::Name);
   const bool sticks = by_name || picker == static_cast<uint32_t>(Picker::Rendezvous);
   const uint32_t sticky = sticky_bits(policy, k.client.family);
+  take_trial(k, std::max(settings >> 24, plan_families), sticky, way.tailored);
   const uint32_t key = sticks ? client_key(k.client, sticky, policy.hash_seed) : k.slot->random;
   const uint32_t answers = settings >> 8 & 0xff;
   const Ref endpoints = steering + head.endpoints;

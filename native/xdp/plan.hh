@@ -11,6 +11,8 @@ namespace azimuth::xdp {
 // As src/pick.cc has them.
 constexpr uint32_t stage_salt = 0x57a6ed00;
 constexpr uint32_t branch_salt = 0x6272616e;
+constexpr uint32_t trial_salt = 0x74726961;
+constexpr uint32_t bucket_shift = plan_row_bits + plan_families;
 constexpr uint32_t branch_families_shift = 13;
 constexpr uint32_t branch_policy_shift = 16;
 constexpr uint32_t branch_weight_max = (1u << branch_families_shift) - 1;
@@ -127,6 +129,24 @@ AZIMUTH_STEP take_branch(Lane* lane) {
   return go_on;
 }
 
+// D7: the clients of one bucket get the group of a trial.
+AZIMUTH_STEP take_trial(Lane* lane) {
+  if (lane == nullptr) return 0;
+  const uint32_t used = lane->settings >> 24;
+  const uint32_t first = used < plan_families ? plan_families : used;
+  for (uint32_t i = 0; i < trials_max; i += 1) {
+    if (first + i >= plan_entries_max) break;
+    const uint32_t entry = row_word(lane, sizeof(Plan) + (first + i) * 4);
+    if ((entry >> ((plan_row_bits + lane->kind) & 31) & 1) == 0) break;
+
+    narrow_scope(lane, keyed_scope(lane));
+    if (1 + (client_key(lane, sticky_bits(lane), trial_salt) >> 8) % trial_buckets != entry >> bucket_shift) continue;
+    lane->groups[0] = entry | plan_part_all << bucket_shift;
+    lane->group_count = 1;
+  }
+  return 0;
+}
+
 // Notes the groups of the row; there are none if it has nothing for this client.
 AZIMUTH_INLINE Reason read_groups(Lane* lane) {
   lane->group_count = 0;
@@ -152,6 +172,7 @@ AZIMUTH_INLINE Reason read_groups(Lane* lane) {
     lane->groups[below<plan_entries_max>(count)] = entry;
     lane->group_count = count + (entry >> ((plan_row_bits + kind) & 31) & 1);
   }
+  take_trial(lane);
   return go_on;
 }
 

@@ -22,6 +22,8 @@
  *   D6  A row with shares names branches: policies of which one is picked by a weighted rendezvous, and
  *       whose row for the same region is followed. Key, bundles and negative TTL stay those of the
  *       name's policy, so a client has the same endpoint of a pool in whatever branch.
+ *   D7  Entries behind those in use are trials: the clients of one bucket get that group alone. The bucket
+ *       is a hash of the truncated client, the same in all policies. The scope covers that hash.
  *
  * Twin: native/src/pick.cc. The pickers are in src/answer/choose.ts.
  */
@@ -67,9 +69,12 @@ import {
 import {
   PLAN_ENTRIES_MAX,
   PLAN_FAMILIES,
+  PLAN_PART_ALL,
   PLAN_ROW_BITS,
   SHARES_DEPTH_MAX,
   TALLY_WORD_BITS,
+  TRIAL_BUCKETS,
+  TRIALS_MAX,
 } from "../layout/limits.ts";
 import { BRANCH_FAMILIES_SHIFT, BRANCH_POLICY_SHIFT, BRANCH_WEIGHT_MAX } from "../layout/plan.ts";
 import { PLAN_ROW_WORDS } from "../table/plans.ts";
@@ -79,15 +84,17 @@ import { chooseByName } from "./affinity.ts";
 import { choose, chooseBundled, clientKey } from "./choose.ts";
 import { TYPE_A, TYPE_AAAA, TYPE_CNAME } from "./codes.ts";
 import { locate, setClient } from "./locate.ts";
-import { costOf } from "./members.ts";
+import { costOf, PART_SHIFT } from "./members.ts";
 import { findRecords } from "./records.ts";
-import type { Kernel } from "./scratch.ts";
+import type { Client, Kernel } from "./scratch.ts";
 
 const FIRST_ENTRY = PLAN_SIZE >> 2;
 /** So that the share of clients has nothing to do with the endpoints that they pick. */
 const STAGE_SALT = 0x57a6ed00;
 /** Likewise for branches. */
 const BRANCH_SALT = 0x6272616e;
+/** Likewise for trials. */
+const TRIAL_SALT = 0x74726961;
 /** `Picked.kind` of all types but A and AAAA. */
 const KIND_OTHER = 2;
 
@@ -121,6 +128,7 @@ export function pick(
   const policy = policyAt(table, steering, picked.policy);
   picked.kind = type === TYPE_A ? 0 : type === TYPE_AAAA ? 1 : KIND_OTHER;
   picked.allDown = 0;
+  picked.isTrial = 0;
   let settings = k.plans[picked.planAt + (PLAN_SETTINGS >> 2)]!;
   for (let depth = 0; (settings & 0xff) >= PICKER_SHARES; depth += 1) {
     if (depth === SHARES_DEPTH_MAX) return PICK_SERVFAIL;
@@ -144,6 +152,7 @@ export function pick(
   }
   const picker = settings & 0xff;
   const sticky = stickyBits(table, policy, k.client.family);
+  takeTrial(k, Math.max(settings >>> 24, PLAN_FAMILIES), sticky, tailored);
   const endpoints = steering + table.u32[(steering + SEGMENT_SIZE + STEERING_ENDPOINTS) >> 2]!;
   const seed = table.i32[(policy + POLICY_HASH_SEED) >> 2]!;
   const sticks = picker === PICKER_RENDEZVOUS || picker === PICKER_NAME;
@@ -273,6 +282,25 @@ function takeBranch(
     picked.scope = Math.max(picked.scope, bits + client.scopeBase);
   enterRow(k, best >>> BRANCH_POLICY_SHIFT);
   return true;
+}
+
+/** D7: `first` is the entry behind those in use. */
+function takeTrial(k: Kernel, first: number, bits: number, tailored: boolean): void {
+  const { plans, picked, client } = k;
+  for (let i = first; i < Math.min(first + TRIALS_MAX, PLAN_ENTRIES_MAX); i += 1) {
+    const entry = plans[picked.planAt + FIRST_ENTRY + i]!;
+    if (((entry >>> (PLAN_ROW_BITS + picked.kind)) & 1) === 0) return;
+
+    if (tailored) picked.scope = Math.max(picked.scope, bits + client.scopeBase);
+    if (findBucket(client, bits) !== entry >>> PART_SHIFT) continue;
+    k.groups[0] = entry | (PLAN_PART_ALL << PART_SHIFT);
+    picked.groups = 1;
+    picked.isTrial = 1;
+  }
+}
+
+export function findBucket(client: Client, bits: number): number {
+  return 1 + ((clientKey(client, bits, TRIAL_SALT) >>> 8) % TRIAL_BUCKETS);
 }
 
 function servesAny(entry: number): boolean {

@@ -212,6 +212,8 @@ export interface Picked {
   planAt: number;
   /** The policy whose row that is: `policy`, or a branch of it. */
   branch: number;
+  /** 1 if the client tries another POP. For explanations. */
+  isTrial: number;
   /** What is asked for: 0 IPv4, 1 IPv6, 2 any other type. */
   kind: number;
   /** Groups that serve, in `Kernel.groups`. */
@@ -429,6 +431,7 @@ export function createKernel(memory: KernelMemory, options: KernelOptions): Kern
       row: 0,
       planAt: 0,
       branch: 0,
+      isTrial: 0,
       kind: 0,
       groups: 0,
       choices: 0,

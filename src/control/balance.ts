@@ -13,7 +13,7 @@ import { latenciesOf } from "../steer/score.ts";
 import type { EndpointLoad } from "../steer/sites.ts";
 import { ways } from "../steer/strength.ts";
 import { createQueryCounts } from "./answers.ts";
-import { clientLatency } from "./latencies.ts";
+import { clientLatency } from "./client-latency.ts";
 import { earlierBalanceOf } from "./learned.ts";
 import { allProbeLatencies, probedMs } from "./probe-latencies.ts";
 import type { PlannedWith, PolicyRecord, SteeringCore } from "./state.ts";
@@ -89,14 +89,25 @@ export function inputOf(
   const policies = merging === null ? records : listBalanced(merging, records);
   const { loads } = core;
   const { lastFacts: lastLoads, trends } = core.loadTable;
-  const latency = (map: string, region: string, pop: string): number | null =>
-    clientLatency(core, map, region, pop)?.ms ?? null;
+  const latency: BalanceInput["latency"] = (...names) => clientLatency(core, ...names)?.ms ?? null;
+  const { trials } = core.measured;
   const servers = allProbeLatencies(core);
   const probed: BalanceInput["probed"] = ({ location }, pop) =>
     servers.length === 0 ? null : probedMs(servers, location, pop);
   const scores: BalanceInput["scores"] = (...names) => core.scores.get(scoreKey(...names));
   const demand = { loads, lastLoads, trends, ...createQueryCounts(core, merging) };
-  return { policies, merging, index, groups, strengths, latency, probed, scores, ...demand };
+  return {
+    policies,
+    merging,
+    index,
+    groups,
+    strengths,
+    latency,
+    trials,
+    probed,
+    scores,
+    ...demand,
+  };
 }
 
 /** Scorers that compare latencies. */
@@ -121,12 +132,13 @@ export function comparedLatencies(
   if (place < 0) return new Map();
   const all = candidatesOf(input, rows, loads, rowAt(input, rows, rows.first[place]! + region));
   const latencies = latenciesOf(all);
-  const { name } = record.structure.regions[region]!;
+  const { name, parent } = record.structure.regions[region]!;
   return new Map(
     all.map(({ site, probedMs: byProbes = null }, i) => {
       const { id } = rows.sites.sites[site]!.pop;
       const estimate = byProbes === null ? "distance" : "probes";
-      const latencyBy = clientLatency(core, record.structure.policy.map, name, id)?.by ?? estimate;
+      const latencyBy =
+        clientLatency(core, record.structure.policy.map, name, id, parent)?.by ?? estimate;
       return [id, { latencyMs: Math.round(10 * latencies[i]!) / 10, latencyBy }];
     }),
   );

@@ -8,7 +8,7 @@ import type { Balance } from "../steer/balance.ts";
 import { leaseOfPlan } from "../steer/lease.ts";
 import type { PolicyStructure } from "../steer/lines.ts";
 import { findBalancedId } from "../steer/merged-lines.ts";
-import { overlayShares, replaceLeft, type Sharing } from "../steer/overlay.ts";
+import { overlayShares, overlayTrials, replaceLeft, type Sharing } from "../steer/overlay.ts";
 import type { RegionPlan } from "../steer/region-plan.ts";
 import { type Strength, ways } from "../steer/strength.ts";
 import type { PlannedWith, PolicyRecord } from "./state.ts";
@@ -35,7 +35,7 @@ export function createRowSharer(
     const byPlan =
       seen === strengths ? getOrCompute(bySharing, sharing, () => new Map()) : new Map();
     return getOrCompute<RegionPlan, RegionPlan>(byPlan, plan, () => {
-      const row = shareRow(plan, sharing, seen);
+      const row = overlayTrials(shareRow(plan, sharing, seen), sharing, seen);
       const next = {
         ...row,
         ...leaseOfPlan(plan.asked ?? [policy], row, seen, now, overloadedSince),

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Latencies between regions and POPs, as browsers of users measure them, and agents on the edges.
+ * These figures say how slow a region is. Which POP is faster is decided by src/learn, from the same networks.
  *
  * Anybody can send any number, so no single report is trusted. The figure of a network is about the
  * 95th percentile of its measurements, since a mean hides users with high latency. The figure of a
@@ -18,12 +19,11 @@
  *       others.
  *   Y3  What an agent says of a network counts at most as JUMP times its last figure, and at least as
  *       that part of it.
- *   Y4  The figure of agents is no less than light needs. An agent speaks for a whole POP, so a wrong one
- *       attracts only clients that are not far away.
- *   Y5  A report of a browser is refused whole if one of its figures is far less than light needs: it is
- *       false, or its user is not where the map says.
+ *   Y5  A report is refused whole if one of its figures is far less than light needs: it is false, or its
+ *       user is not where the map says.
  */
 
+import { getOrCompute, remembered } from "../base/remembered.ts";
 import { distanceKm } from "../geo/distance.ts";
 import type { clientSources } from "../geo/latency.ts";
 import type { Region } from "../geo/types.ts";
@@ -46,7 +46,7 @@ const FALL = 0.02;
 /** Y3 */
 const JUMP = 3;
 /** λ: the part of the old figure of a region that is left after SMOOTHING_MS. */
-const SMOOTHING = 0.85;
+export const SMOOTHING = 0.85;
 const SMOOTHING_MS = 60_000;
 
 /** Y5. Users may be this much further from the centre of their region than leastMs allows: Russia. */
@@ -121,23 +121,28 @@ function pairOf({ pairs }: LatencyTable, { map, region, pop, source }: LatencyPa
   return pair;
 }
 
+const indexRegions = remembered(
+  (regions: readonly Region[]) => new Map(regions.map((region) => [region.name, region])),
+);
+
 /** Y5 */
 export function isImpossible(
   { maps, desired }: CompiledMaps,
   { map, region }: Pick<LatencyPair, "map" | "region">,
   report: readonly { readonly pop: string; readonly ms: number }[],
+  isOfAgent = false,
 ): boolean {
   // Clients that the map does not know can be anywhere.
   if (region === "default") return false;
-  const place = maps.get(map)?.regions.find(({ name }) => name === region);
+  const place = indexRegions(maps.get(map)?.regions ?? []).get(region);
   const { latitude = null, longitude = null } = place ?? {};
   if (latitude === null || longitude === null) return false;
+  // An agent speaks for many networks, so it gets no such allowance in a state or a city.
+  const wideKm = isOfAgent && place!.location.split("/").length > 2 ? 0 : WIDE_REGION_KM;
   return report.some(({ pop, ms }) => {
     const at = desired.pops.find(({ id }) => id === pop);
     if (at === undefined) return false;
-    return (
-      ms < leastMs(distanceKm(latitude, longitude, at.latitude, at.longitude) - WIDE_REGION_KM)
-    );
+    return ms < leastMs(distanceKm(latitude, longitude, at.latitude, at.longitude) - wideKm);
   });
 }
 
@@ -210,56 +215,24 @@ export function knownLatencies({ pairs }: LatencyTable): readonly MeasuredLatenc
   );
 }
 
-/** Where the latency between a region and a POP is looked up, the first one first. */
-const lookups = {
-  browsers: ({ measured }, map, key) => measured.browsers.get(map)?.get(key),
-  list: ({ mapFacts }, map, key) => mapFacts.get(map)?.latencies.get(key),
-  agents: ({ measured }, map, key) => measured.agents.get(map)?.get(key),
-} satisfies Record<string, (core: SteeringCore, map: string, key: string) => number | undefined>;
-
-/** As clients have measured it; null if none has. */
-export function clientLatency(
-  core: SteeringCore,
-  map: string,
-  region: string,
-  pop: string,
-): { readonly by: keyof typeof lookups; readonly ms: number } | null {
-  const key = `${region} ${pop}`;
-  for (const by of LOOKUPS) {
-    const ms = lookups[by](core, map, key);
-    if (ms !== undefined) return { by, ms };
-  }
-  return null;
+/** The figure of one pair; null while it has none. */
+export function findLevel(
+  { pairs }: LatencyTable,
+  { map, region, pop, source }: LatencyPair,
+): number | null {
+  return pairs.get(JSON.stringify([map, region, pop, source]))?.ms ?? null;
 }
 
-const LOOKUPS = Object.keys(lookups) as readonly (keyof typeof lookups)[];
-
-/** The same for steering. */
+/** Figures in the form that steering reads. */
 export function latencyMatrices(
-  table: LatencyTable,
-  { maps, desired }: CompiledMaps,
-): Omit<MeasuredLatencies, "probes"> {
+  figures: readonly MeasuredLatency[],
+): Pick<MeasuredLatencies, "browsers" | "agents"> {
   const matrices = {
     browsers: new Map<string, Map<string, number>>(),
     agents: new Map<string, Map<string, number>>(),
   };
-  const pops = new Map(desired.pops.map((pop) => [pop.id, pop]));
-  const regions = new Map<string, ReadonlyMap<string, Region>>();
-  const leastOf = ({ map, region, pop }: LatencyPair): number => {
-    const ofMap = regions.get(map) ?? new Map(maps.get(map)?.regions.map((one) => [one.name, one]));
-    regions.set(map, ofMap);
-    const { latitude = null, longitude = null } = ofMap.get(region) ?? {};
-    const at = pops.get(pop);
-    if (at === undefined || latitude === null || longitude === null) return 0;
-    // Y4
-    return leastMs(distanceKm(latitude, longitude, at.latitude, at.longitude));
-  };
-  for (const { ms, at: _, ...pair } of knownLatencies(table)) {
-    const { map, region, pop, source } = pair;
-    const ofMap = matrices[source].get(map) ?? new Map<string, number>();
-    const counted = source === "agents" ? Math.max(ms, leastOf(pair)) : ms;
-    matrices[source].set(map, ofMap.set(`${region} ${pop}`, counted));
-  }
+  for (const { map, region, pop, source, ms } of figures)
+    getOrCompute(matrices[source], map, () => new Map()).set(`${region} ${pop}`, ms);
   return matrices;
 }
 

@@ -89,7 +89,7 @@ export function isSameRow(a: RowContent, b: RowContent): boolean {
     });
   }
 
-  if (a.entries.length !== b.entries.length) return false;
+  if (a.entries.length !== b.entries.length || !sameValue(a.trials, b.trials)) return false;
   return a.entries.every(({ group, families, part }, i) => {
     const other = b.entries[i]!;
     return group === other.group && families === other.families && part === other.part;

@@ -20,6 +20,7 @@ import type { LearnedBalance } from "../steer/learned.ts";
 import type { PolicyStructure } from "../steer/lines.ts";
 import type { Sharing } from "../steer/overlay.ts";
 import type { RegionPlan } from "../steer/region-plan.ts";
+import { type BalanceInput } from "../steer/rows.ts";
 import type { Strength } from "../steer/strength.ts";
 import type { LoadTable } from "./loads.ts";
 import type { Unreached } from "./unreached.ts";
@@ -236,6 +237,7 @@ export type LatencyMatrix = ReadonlyMap<string, ReadonlyMap<string, number>>;
 export interface MeasuredLatencies {
   readonly browsers: LatencyMatrix;
   readonly agents: LatencyMatrix;
+  readonly trials?: BalanceInput["trials"];
   /** Those of this server; null if it has no location. */
   readonly probes?: PlacedLatencies | null;
 }

@@ -20,6 +20,7 @@ import {
   encodePlan,
   PLAN_ROW_WORDS,
   type PlanContent,
+  type PlanEntry,
   type Plans,
   storePlan,
 } from "../table/plans.ts";
@@ -163,6 +164,11 @@ function inMemory(
   const { ttlSecs, state } = content;
   const branches = content.branches?.map((one) => ({ ...one, policy: numbers!.get(one.id)! }));
   if (branches !== undefined) return { ttlSecs, state, entries: [], branches };
-  const entries = content.entries.map((entry) => ({ ...entry, group: rows[entry.group]! }));
-  return { ttlSecs, state, entries };
+  const place = (entry: PlanEntry): PlanEntry => ({ ...entry, group: rows[entry.group]! });
+  return {
+    ttlSecs,
+    state,
+    entries: content.entries.map(place),
+    trials: content.trials?.map(place) ?? [],
+  };
 }

@@ -144,6 +144,11 @@ export const limits = {
   WEIGHT_MAX: { value: 65535, doc: "Weight of an endpoint." },
   RAMP_STEPS: { value: 16, doc: "Steps of a slow start: the first is 1/16 of the weight." },
   PLAN_PART_ALL: { value: 127, doc: "Part of an entry that stands for all of a group's weight." },
+  TRIAL_BUCKETS: {
+    value: 127,
+    doc: "Equal parts of the client networks, of which a trial takes one.",
+  },
+  TRIALS_MAX: { value: 2, doc: "Such parts of a region that try another POP at a time." },
   PLAN_ROW_BITS: { value: 22, doc: "Bits of a row's number in an entry of a plan." },
   PLAN_ROWS_MAX: {
     value: 4194304,
@@ -274,6 +279,8 @@ export const GROUP_SLOT_BITS_MAX = limits.GROUP_SLOT_BITS_MAX.value;
 export const WEIGHT_MAX = limits.WEIGHT_MAX.value;
 export const RAMP_STEPS = limits.RAMP_STEPS.value;
 export const PLAN_PART_ALL = limits.PLAN_PART_ALL.value;
+export const TRIAL_BUCKETS = limits.TRIAL_BUCKETS.value;
+export const TRIALS_MAX = limits.TRIALS_MAX.value;
 export const PLAN_ROW_BITS = limits.PLAN_ROW_BITS.value;
 export const PLAN_ROWS_MAX = limits.PLAN_ROWS_MAX.value;
 export const PLAN_INDEX_BASE = limits.PLAN_INDEX_BASE.value;

@@ -56,7 +56,7 @@ export const allDownRules = {
 
 export const plan = struct({
   name: "Plan",
-  doc: "PLAN_ENTRIES_MAX PlanEntries follow: the first serves IPv4, the second IPv6, the third all other types; the others share with them.",
+  doc: "PLAN_ENTRIES_MAX PlanEntries follow: the first serves IPv4, the second IPv6, the third all other types; the others share with them. Trials follow those in use, with a bucket of clients in the place of the share.",
   fields: [
     u32("ttl", "TTL in wire order: stored so that its octets in memory are those on the wire."),
     u32("settings", "picker | answers << 8 | allDown << 16 | entries in use << 24."),

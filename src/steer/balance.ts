@@ -63,6 +63,7 @@ import { leaveOutPops } from "./skips.ts";
 import { fillGroups, type Share } from "./spill.ts";
 import { type Strength, ways } from "./strength.ts";
 import { withAnticipated } from "./surge.ts";
+import { chooseTrials } from "./trials.ts";
 
 /** From one look at the reports to the next. Milliseconds. */
 export const BALANCE_STEP_MS = 5000;
@@ -370,7 +371,9 @@ function movedOf(
     const planned = entries.filter(({ families }) => families === entries[0]!.families);
     const site = rows.sites.ofGroup[planned[0]!.group];
     const scored = isScored(by);
-    const isPlanned = own.length === 1 && planned.length === 1 && own[0]!.group === site;
+    const trials = chooseTrials(input, rows, loads, at, own);
+    const isPlanned =
+      trials.length === 0 && own.length === 1 && planned.length === 1 && own[0]!.group === site;
     if (isPlanned && !scored) return;
     const groupOf = (site: number): number => rows.groupAt[policy]![site]!;
     const missed = missedBy(row, own).map(groupOf);
@@ -388,10 +391,21 @@ function movedOf(
       return site >= 0 && isLeftOut(site) ? [group] : [];
     });
     const instead = scored ? insteadOf(input, rows, loads, at, own) : [];
-    const isUnchanged = isSame && sameValue([before.left, before.instead], [left, instead]);
+    const isUnchanged =
+      isSame &&
+      sameValue([before.left, before.instead, before.trials ?? []], [left, instead, trials]);
     regions.set(
       region,
-      isUnchanged ? before : intern({ shares: byGroup(), missed, left, instead, scored }),
+      isUnchanged
+        ? before
+        : intern({
+            shares: byGroup(),
+            missed,
+            left,
+            instead,
+            scored,
+            ...(trials.length > 0 && { trials }),
+          }),
     );
   });
   return new Map(

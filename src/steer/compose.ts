@@ -79,7 +79,7 @@ function compose(plain: PolicyStructure, parts: Parts, table: GroupTable): Polic
   const known = new Map<string | number, number>();
   const lineOf = rows.map((row, region) => {
     let key: string | number = row;
-    for (const part of named) key += ` ${part.lineOf[region]}`;
+    for (const part of named) key = `${key} ${part.lineOf[region]}`;
     const before = known.get(key);
     if (before !== undefined) return before;
     known.set(key, lines.length);

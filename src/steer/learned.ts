@@ -1,3 +1,9 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What load sharing has learned, by the names of policies, regions and sites. Numbers of rows and
+ * sites belong to one configuration; in this form it survives a reload and a restart, and goes to
+ * the other servers of a cluster.
+ */
 import { remembered } from "../base/remembered.ts";
 import { type Demand, TRUSTED, type Trust } from "./demand.ts";
 import type { PolicyStructure } from "./lines.ts";

@@ -53,6 +53,7 @@ interface Concerned {
   readonly considered: readonly number[];
   /** They serve: their planned end counts. */
   readonly entries: readonly { readonly group: number }[];
+  readonly trials?: Concerned["entries"];
 }
 
 /**
@@ -61,7 +62,7 @@ interface Concerned {
  */
 export function leaseOfPlan(
   policies: readonly Policy[],
-  { considered, entries }: Concerned,
+  { considered, entries, trials }: Concerned,
   strengths: readonly Strength[],
   now: number,
   overloadedSince: number | null,
@@ -78,7 +79,7 @@ export function leaseOfPlan(
   let steadySince = Number.NEGATIVE_INFINITY;
   let endsAt = NEVER;
   let hostTtlSecs = Number.POSITIVE_INFINITY;
-  for (const { group } of entries) {
+  for (const { group } of trials ? [...entries, ...trials] : entries) {
     hostTtlSecs = Math.min(hostTtlSecs, strengths[group]!.ttlSecs ?? hostTtlSecs);
     steadySince = Math.max(steadySince, strengths[group]!.steadySince);
     endsAt = Math.min(endsAt, strengths[group]!.endsAt);

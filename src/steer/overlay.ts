@@ -23,6 +23,29 @@ export interface Sharing {
   readonly instead: readonly RegionEntry[];
   /** By scores: where the plan would send clients is of no importance. */
   readonly scored: boolean;
+  readonly trials?: readonly Trial[];
+}
+
+/** The clients of one bucket get this group (trials.ts). */
+export interface Trial {
+  readonly group: number;
+  /** 1..TRIAL_BUCKETS. */
+  readonly bucket: number;
+}
+
+/** A trial ends at once when its POP is in any trouble. It must have all families, to keep them together. */
+export function overlayTrials(
+  plan: RegionPlan,
+  { trials = [] }: Sharing,
+  strengths: readonly Strength[],
+): RegionPlan {
+  const families = familiesOf(plan.entries);
+  const entries = trials.flatMap(({ group, bucket }) => {
+    const { steady, serves, troubled } = strengths[group]!;
+    const isAble = (steady & serves[ways.up]! & families) === families;
+    return isAble && !troubled ? { group, families, part: bucket } : [];
+  });
+  return entries.length === 0 ? plan : { ...plan, trials: entries };
 }
 
 /** Those for which a plan has room. */

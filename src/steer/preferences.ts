@@ -7,9 +7,10 @@ import { planStates } from "../layout/plan.ts";
 import type { Policy } from "../resource/types.ts";
 import { allocators, type Scored } from "./allocate.ts";
 import type { RegionPlan } from "./region-plan.ts";
-import { type BalanceInput, kmFrom, type Row, type Rows, rowAt, siteRanks } from "./rows.ts";
+import { type BalanceInput, type Row, type Rows, rowAt, siteRanks } from "./rows.ts";
 import { type Candidate, scorers } from "./score.ts";
 import type { SiteLoads } from "./sites.ts";
+import { measureWay } from "./sites.ts";
 import type { Share } from "./spill.ts";
 import { type Strength, ways } from "./strength.ts";
 
@@ -29,7 +30,7 @@ export function isScored({ scorer, allocator, strategy }: Policy): boolean {
 
 /** Its plans may be overridden, with or without load reports. */
 export function isBalanced(policy: Policy): boolean {
-  return isScored(policy) || policy.moveMaxRatio !== undefined;
+  return isScored(policy) || policy.moveMaxRatio !== undefined || policy.learn !== undefined;
 }
 
 /** By policy: whether load or scores concern it. The others are not modelled, and affect nobody. */
@@ -209,8 +210,14 @@ export function candidatesOf(
     const known = load[site]! / capacity[site]!;
     candidates.push({
       site,
-      km: kmFrom(rows, row, site),
-      rttMs: input.latency?.(policy.map, regions[row.region]!.name, pop.id) ?? null,
+      ...measureWay(regions[row.region]!, pop),
+      rttMs:
+        input.latency?.(
+          policy.map,
+          regions[row.region]!.name,
+          pop.id,
+          regions[row.region]!.parent,
+        ) ?? null,
       probedMs: input.probed?.(regions[row.region]!, pop.id) ?? null,
       health: living / shares.length,
       utilisation:

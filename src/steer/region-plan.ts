@@ -35,6 +35,8 @@ export interface RegionPlan {
   readonly state: number;
   /** The preferred first. */
   readonly entries: readonly RegionEntry[];
+  /** Groups that a few clients try. `part` is their bucket (trials.ts). */
+  readonly trials?: readonly RegionEntry[];
   /** Groups that serve, or would if they could. */
   readonly considered: readonly number[];
   /** Groups of all POPs of a pool, of which something was missing. */

@@ -7,13 +7,14 @@
 
 import type { Region } from "../geo/types.ts";
 import type { LoadTrend } from "../health/load.ts";
+import { type WantedTrials } from "../learn/comparisons.ts";
 import type { Policy } from "../resource/types.ts";
 import { absentAt, seenStrengths } from "./absent.ts";
 import type { EndpointIndex } from "./endpoints.ts";
 import type { Group } from "./groups.ts";
 import { type PolicyStructure, ranksOf } from "./lines.ts";
 import { type BalancedPolicy, type Merging } from "./merged-lines.ts";
-import { type EndpointLoad, kmTo, loadsOf, type SiteLoads, type Sites, sitesOf } from "./sites.ts";
+import { type EndpointLoad, loadsOf, type SiteLoads, type Sites, sitesOf } from "./sites.ts";
 import { type Strength, ways } from "./strength.ts";
 
 export interface BalanceInput {
@@ -30,7 +31,9 @@ export interface BalanceInput {
   /** The same for the latest reports, not smoothed. Without them the smoothed load counts. */
   readonly trends?: ReadonlyMap<string, LoadTrend>;
   /** Measured between a region of a map and a POP, in milliseconds; null if it is not. */
-  readonly latency?: (map: string, region: string, pop: string) => number | null;
+  readonly latency?: (map: string, region: string, pop: string, parent?: string) => number | null;
+  /** `round` counts the rounds of trials.ts since 1970. */
+  readonly trials?: (WantedTrials & { readonly round: number }) | undefined;
   /** The same between a name server in the region and the POP. */
   readonly probed?: (region: Region, pop: string) => number | null;
   /** How much a region has asked of late, in any unit; null if the policy was not asked. */
@@ -144,9 +147,4 @@ export function* siteRanks(
       if (own.length > 0) yield own;
     }
   }
-}
-
-/** From the region of a row to a site. */
-export function kmFrom({ sites }: Rows, { structure, region }: Row, site: number): number {
-  return kmTo(structure.regions[region]!, sites.sites[site]!.pop);
 }

@@ -9,12 +9,19 @@
  * also has what the region's own networks add to each of them. Otherwise every unknown POP would
  * seem faster than the known ones.
  */
+
+import { CLEAR_GAIN_MS } from "../learn/region-figures.ts";
 import type { ScorerName } from "../resource/types.ts";
 
 /** A site as a region sees it. */
 export interface Candidate {
   readonly site: number;
+  /** With the bias and the cost of the POP. */
   readonly km: number;
+  /** The part of `km` that these two make. */
+  readonly costKm?: number;
+  /** On the great circle. */
+  readonly directKm?: number;
   /** Measured; null if it is not. */
   readonly rttMs: number | null;
   /** Measured by a name server in the region; null or not given if there is none. */
@@ -35,16 +42,18 @@ export interface ScoreWeights {
   readonly raw?: boolean;
 }
 
+/** They get the nearest site first. */
 export const scorers = {
   distance: (all) => all.map(({ km }) => -km),
-  rtt: (all) => latenciesOf(all).map((ms) => -ms),
+  rtt: (all) =>
+    listCosts(all).map((ms, i) => (i === 0 && all[0]!.rttMs !== null ? CLEAR_GAIN_MS - ms : -ms)),
   static: (all) => all.map(({ weight }) => weight),
   "health-latency": (all) => {
-    const ms = latenciesOf(all);
+    const ms = listCosts(all);
     return all.map(({ health }, i) => 0.7 * health + 0.3 * Math.max(0.1, 1 - ms[i]! / 500));
   },
   "geo-latency-inverse": (all, { distance, latency, raw = false }) => {
-    const ms = latenciesOf(all);
+    const ms = listCosts(all);
     if (raw) return all.map(({ km }, i) => distance / (km + TINY) + latency / (ms[i]! + TINY));
     // Against the best of each: the sum must not depend on kilometres and milliseconds.
     const nearest = Math.min(...all.map(({ km }) => km)) + NEAR_KM;
@@ -79,15 +88,37 @@ export function leastMs(km: number): number {
   return (km - REGION_KM) / KM_PER_MS;
 }
 
+const CABLE_FACTOR = 1.5;
+
+/** Bias and cost of a POP, as the time that so many kilometres take. */
+export function findCostMs({ costKm = 0 }: Candidate): number {
+  return (costKm * CABLE_FACTOR) / KM_PER_MS;
+}
+
+function listCosts(all: readonly Candidate[]): readonly number[] {
+  return latenciesOf(all, true).map((ms) => Math.max(TINY, ms));
+}
+
 /** In milliseconds, in the order of the sites. */
-export function latenciesOf(all: readonly Candidate[]): readonly number[] {
-  const estimates = all.map(({ km, probedMs = null }) => {
-    const wayMs = probedMs === null ? (km * 1.5) / KM_PER_MS : Math.max(probedMs, leastMs(km));
-    return NEAR_MS + wayMs;
+export function latenciesOf(all: readonly Candidate[], withCosts = false): readonly number[] {
+  const sites = all.map((site) => {
+    const { km, costKm = 0, probedMs = null, rttMs } = site;
+    const costMs = withCosts ? findCostMs(site) : 0;
+    const byDistance = ((withCosts ? km : km - costKm) * CABLE_FACTOR) / KM_PER_MS;
+    const wayMs =
+      probedMs === null ? byDistance : Math.max(probedMs, leastMs(km - costKm)) + costMs;
+    return { guess: NEAR_MS + wayMs, ms: rttMs === null ? null : rttMs + costMs };
   });
-  const added = all.flatMap(({ rttMs }, i) =>
-    rttMs === null ? [] : [Math.max(0, rttMs - estimates[i]!)],
-  );
-  const own = added.length === 0 ? 0 : Math.min(...added);
-  return all.map(({ rttMs }, i) => rttMs ?? estimates[i]! + own);
+  const measured = sites
+    .flatMap(({ guess, ms }) => (ms === null ? [] : { guess, ms }))
+    .sort((a, b) => a.ms - b.ms);
+  const leastExcess = Math.min(...measured.map(({ guess, ms }) => Math.max(0, ms - guess)));
+
+  return sites.map(({ guess, ms }) => {
+    if (ms !== null || measured.length === 0) return ms ?? guess;
+
+    // A guess never passes a measured POP that should be faster by the same kind of guess.
+    const nearer = measured.find((other) => other.guess <= guess);
+    return guess + (nearer ? Math.max(0, nearer.ms - nearer.guess) : leastExcess);
+  });
 }

@@ -9,13 +9,15 @@
  * agent stalls. The capacities of endpoints count only if every endpoint in service has one.
  * Otherwise the capacity of the POP counts, and its pools share it in proportion to their use.
  */
+
+import { distanceKm } from "../geo/distance.ts";
 import type { Region } from "../geo/types.ts";
 import type { LoadFact, LoadTrend } from "../health/load.ts";
 import type { Pop } from "../resource/types.ts";
 import type { EndpointIndex } from "./endpoints.ts";
 import type { Group } from "./groups.ts";
 import { servedFlags } from "./members.ts";
-import { reachKm } from "./reach.ts";
+import { reachKm, wayKm } from "./reach.ts";
 import { limitsBy } from "./resources.ts";
 import { type Strength, ways } from "./strength.ts";
 
@@ -196,4 +198,14 @@ function totalRoom(members: readonly Member[]): number {
 /** How far a POP counts for a region (reach.ts); 0 for a region without coordinates. */
 export function kmTo(region: Region, pop: Pop): number {
   return region.latitude === null || region.longitude === null ? 0 : reachKm(region, pop);
+}
+
+/** The distances of a `Candidate`. */
+export function measureWay(region: Region, pop: Pop) {
+  const { latitude, longitude } = region;
+  if (latitude === null || longitude === null) return { km: 0 };
+
+  const km = reachKm(region, pop);
+  const costKm = pop.bias || pop.costKm ? km - wayKm(region, pop) : 0;
+  return { km, costKm, directKm: distanceKm(latitude, longitude, pop.latitude, pop.longitude) };
 }

@@ -116,6 +116,8 @@ export interface PlanContent {
   readonly state: number;
   /** The preferred first. */
   readonly entries: readonly PlanEntry[];
+  /** `part` is the bucket of clients that gets the group. */
+  readonly trials?: readonly PlanEntry[];
   /** Of a row with shares, instead of entries. Each keeps its place, so that a change is one store. */
   readonly branches?: readonly PlanBranch[];
 }
@@ -181,7 +183,10 @@ export function encodePlan(rule: Omit<PlanRule, "tally">, content: PlanContent):
   words[TTL] = wireWord(content.ttlSecs);
   words[STATE] = content.state | stageBits(rule.stage);
   words[SETTINGS] = rule.picker | (rule.answers << 8) | (allDown << 16) | (count << 24);
-  return words.concat(own, shared);
+  const trials = (content.trials ?? []).map(
+    ({ group, families, part }) => group | (families << PLAN_ROW_BITS) | (part << PART_SHIFT),
+  );
+  return words.concat(own, shared, trials).slice(0, PLAN_ROW_WORDS);
 }
 
 /** An entry is stored before the settings count it, and cleared only afterwards (O1). */

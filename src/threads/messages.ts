@@ -320,6 +320,9 @@ export interface PushedLoad {
 export interface LocatedReport {
   /** It is what an agent has pushed about one network. */
   readonly isOfAgent?: true;
+  /** With it, from release 0.5.0 on: checksums of the agent and of the network. */
+  readonly agent?: number;
+  readonly checksum?: number;
   readonly tag: number;
   readonly regions: readonly { readonly map: string; readonly region: string }[];
   readonly latencies: readonly { readonly pop: string; readonly ms: number }[];

@@ -4,6 +4,7 @@
  * regions and POPs, and no data about the clients that measured.
  */
 
+import { isHidden } from "../../base/alias-id.ts";
 import type { MeasuredLatency } from "../../control/latencies.ts";
 import { clientSources } from "../../geo/latency.ts";
 import { parseRows, type ReadStatus, stateFile } from "../../state/state-file.ts";
@@ -12,23 +13,28 @@ export const LATENCIES_FILE_NAME = "latencies.json";
 const VERSION = 1;
 const SIZE_MAX = 64 * 1024 * 1024;
 
-const file = stateFile(LATENCIES_FILE_NAME, {
-  sizeMax: SIZE_MAX,
-  indent: 1,
-  parse: (document) => parseRows(document, "latencies", parseRow),
-});
+export interface SavedLatencies {
+  readonly latencies: readonly MeasuredLatency[];
+  /** What steering compares (src/learn). Releases before 0.5.0 compared `latencies`, and ignore this list. */
+  readonly compared: readonly MeasuredLatency[];
+}
+
+const openList = (key: keyof SavedLatencies) =>
+  stateFile(LATENCIES_FILE_NAME, {
+    sizeMax: SIZE_MAX,
+    indent: 1,
+    parse: (document) => parseRows(document, key in Object(document) ? key : "latencies", parseRow),
+  });
 
 /** `offsetMs` leads from their clock to UNIX time. Throws errors of the file system. */
-export function writeLatencies(
-  stateFolder: string,
-  all: readonly MeasuredLatency[],
-  offsetMs: number,
-): void {
-  const latencies = all.map(({ at, ...one }) => ({
-    ...one,
-    at: new Date(Math.round(at + offsetMs)).toISOString(),
-  }));
-  file.write(stateFolder, { version: VERSION, latencies });
+export function writeLatencies(stateFolder: string, saved: SavedLatencies, offsetMs: number): void {
+  const [latencies, compared] = [saved.latencies, saved.compared].map((list) =>
+    list.map(({ at, ...row }) => ({
+      ...row,
+      at: new Date(Math.round(at + offsetMs)).toISOString(),
+    })),
+  );
+  openList("latencies").write(stateFolder, { version: VERSION, latencies, compared });
 }
 
 /** If the system clock was set back, nothing was measured after `now`. */
@@ -36,10 +42,15 @@ export function readLatencies(
   stateFolder: string,
   offsetMs: number,
   now: number,
-): ReadStatus & { readonly latencies: readonly MeasuredLatency[] } {
-  const { value, ...status } = file.read(stateFolder);
-  const latencies = (value ?? []).map((one) => ({ ...one, at: Math.min(one.at - offsetMs, now) }));
-  return { latencies, ...status };
+): ReadStatus & SavedLatencies {
+  const convert = (rows: readonly MeasuredLatency[] | null) =>
+    (rows ?? []).flatMap((row) =>
+      isHidden(row.map) ? [] : { ...row, at: Math.min(row.at - offsetMs, now) },
+    );
+
+  const { value, ...status } = openList("latencies").read(stateFolder);
+  const compared = value && openList("compared").read(stateFolder).value;
+  return { latencies: convert(value), compared: convert(compared), ...status };
 }
 
 /** `at` is in UNIX time. */

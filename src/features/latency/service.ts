@@ -5,21 +5,12 @@
  * region is known.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { addressText } from "../../base/address.ts";
-import { isHidden } from "../../base/alias-id.ts";
+import { hashText } from "../../base/hash.ts";
 import { serverPlace } from "../../config/site.ts";
 import type { LatencyDocument } from "../../control/documents.ts";
-import {
-  createLatencies,
-  isImpossible,
-  knownLatencies,
-  type LatencyTable,
-  latencyMatrices,
-  measuredPairs,
-  measureLatency,
-  type ReportOutcome,
-  settleLatencies,
-} from "../../control/latencies.ts";
+import { knownLatencies, measuredPairs, type ReportOutcome } from "../../control/latencies.ts";
 import { probeDocuments, probeLatencies } from "../../control/probe-latencies.ts";
 import { warned } from "../../control/symptom.ts";
 import { healthRole } from "../../failover/cluster-health.ts";
@@ -31,15 +22,17 @@ import type { Loop } from "../../loop/loop.ts";
 import type { DesiredState } from "../../resource/types.ts";
 import { logProblem } from "../../state/state-file.ts";
 import { scheduleWrites } from "../../state/write-schedule.ts";
+import { TRIAL_ROUND_MS } from "../../steer/trials.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { LocatedReport } from "../../threads/messages.ts";
 import { service as clusterService } from "../cluster/service.ts";
+import { createEstimator, type Estimator } from "./estimator.ts";
 import { LATENCIES_FILE_NAME, readLatencies, writeLatencies } from "./file.ts";
 import { checkedReport, createOutbox } from "./passing.ts";
 import { createReachability } from "./reachability.ts";
 import { createResolverService } from "./resolvers.ts";
 import { createSharedLatencies, type SharedLatencies } from "./shared.ts";
-import { createUserLocator, type User, type UserLocator } from "./users.ts";
+import { createUserLocator, type UserLocator } from "./users.ts";
 
 /** Between two checks for new measurements. Milliseconds. */
 const SETTLE_MS = 5000;
@@ -70,7 +63,7 @@ export interface LatencyService {
   /** `client` is a valid address. */
   measured(client: string, list: readonly Measurement[]): ReportOutcome;
   /** The same for a user that is located already. */
-  measuredBy(user: User, list: readonly Measurement[], isOfAgent?: boolean): ReportOutcome;
+  readonly measuredBy: Estimator["take"];
   /** Passes the figures on to the plans. */
   publish(): void;
   /** Agents have sent their load, and what they know of clients. */
@@ -113,7 +106,7 @@ export const service = defineService("latency", (host) => {
   const reachability = createReachability({ ...leaseHost(host), loop: host.loop });
   const take = ({ latencies: list, failed, ...located }: LocatedReport): ReportOutcome => {
     const user = userAt.of(located);
-    const outcome = latencies.measuredBy(user, list, located.isOfAgent);
+    const outcome = latencies.measuredBy(user, list, located.isOfAgent && (located.agent ?? 0));
     // A report without `failed` has successes only, whatever has happened.
     if (outcome === "impossible" || failed === undefined) return outcome;
     const reached = list.map(({ pop }) => pop);
@@ -182,14 +175,22 @@ export function createLatencyService({
   const offsetMs = (): number => Date.now() - now();
   const saved = readLatencies(stateFolder, offsetMs(), now());
   logProblem(log, LATENCIES_FILE_NAME, saved);
-  const table = createLatencies(saved.latencies.filter(({ map }) => !isHidden(map)));
+  const estimator = createEstimator(loop, saved, now);
+  const { table, comparisons } = estimator;
   let settledAt = now();
   let unwritten = false;
   const probes = createOwnProbes(loop, now());
 
   const publish = (): void => {
-    const own = latencyMatrices(table, loop.core);
-    const latencies = { ...(cluster?.shared.over(own) ?? own), probes: probes.last() };
+    const own = estimator.summarize();
+    const { trials, ...figures } = cluster?.shared.over(own) ?? own;
+    const round = Math.floor(Date.now() / TRIAL_ROUND_MS);
+    const latencies = {
+      ...figures,
+      ...(trials && { trials: { ...trials, round } }),
+      probes: probes.last(),
+    };
+    if (isDeepStrictEqual(latencies, { probes: null, ...loop.core.measured })) return;
     loop.feed({ kind: "latencies-measured", now: now(), latencies });
   };
   const writes = scheduleWrites({
@@ -200,42 +201,45 @@ export function createLatencyService({
     delaysFirst: true,
     isNeeded: () => unwritten,
     write() {
-      writeLatencies(stateFolder, knownLatencies(table), offsetMs());
+      writeLatencies(
+        stateFolder,
+        { latencies: knownLatencies(table), compared: comparisons.list() },
+        offsetMs(),
+      );
       unwritten = false;
     },
   });
   const settle = (): void => {
     settledAt = now();
-    const smoothing = new Map(
-      loop.core.desired.maps.map(({ id, latencySmoothing }) => [id, latencySmoothing]),
-    );
-    const isOther = settleLatencies(table, settledAt, (map) => smoothing.get(map));
-    unwritten ||= isOther;
-    if (probes.check(settledAt) || isOther) publish();
+    unwritten ||= table.changed.size > 0;
+    estimator.settle();
+    probes.check(settledAt);
+    publish();
   };
   const listed = () => {
     const own = measuredPairs(table, now());
     return cluster?.shared.listed(own) ?? own;
   };
   if (listed().length > 0) publish();
-  const measuredBy = createIntake(table, loop, now);
+  const measuredBy = estimator.take;
   return {
     publish,
     measuredBy,
     measured: (address, list) => measuredBy(userAt(address), list),
-    reported: takeReports(loop, (address, one, isPushed) => {
+    reported: takeReports(loop, (address, one, agent, isPushed) => {
       const user = userAt(address);
-      measuredBy(user, [one], true);
+      measuredBy(user, [one], agent);
       // The other servers ask the other agents themselves.
       if (!isPushed) return;
-      cluster?.passOn({ isOfAgent: true, tag: user.tag, regions: user.regions, latencies: [one] });
+      const { tag, checksum, regions } = user;
+      cluster?.passOn({ isOfAgent: true, agent, tag, checksum, regions, latencies: [one] });
     }),
     configured: probes.configured,
     latencies: () => [...listed(), ...probeDocuments(loop.core)],
     tick() {
       if (now() >= settledAt + SETTLE_MS) {
         settle();
-        if (cluster?.isLeader()) void cluster.shared.write(latencyMatrices(table, loop.core));
+        if (cluster?.isLeader()) void cluster.shared.write(estimator.summarize());
       }
       writes.tick();
     },
@@ -243,26 +247,6 @@ export function createLatencyService({
       settle();
       void writes.close();
     },
-  };
-}
-
-/** Puts measurements into the table. */
-function createIntake(
-  table: LatencyTable,
-  { core }: Pick<Loop, "core">,
-  now: () => number,
-): LatencyService["measuredBy"] {
-  return ({ network, regions }, list, isOfAgent = false) => {
-    const known = list.filter(({ pop }) => core.desired.pops.some(({ id }) => id === pop));
-    if (known.length === 0) return "unknown";
-    if (!isOfAgent && regions.some((place) => isImpossible(core, place, known)))
-      return "impossible";
-    const source = isOfAgent ? "agents" : "browsers";
-    for (const place of regions) {
-      for (const { pop, ms } of known)
-        measureLatency(table, { ...place, pop, source }, network || 1, ms, now());
-    }
-    return "taken";
   };
 }
 
@@ -281,13 +265,10 @@ function createOwnProbes({ core }: Pick<Loop, "core">, startedAt: number) {
       const found = location === null ? "" : serverPlace(location, pops);
       place = typeof found === "string" ? "" : found.location;
     },
-    /** True if they have measured something else. */
-    check(now: number): boolean {
-      if (now < checkedAt + PROBES_MS) return false;
+    check(now: number): void {
+      if (now < checkedAt + PROBES_MS) return;
       checkedAt = now;
-      const before = JSON.stringify(latest());
       last = place === "" ? null : probeLatencies(core, place);
-      return JSON.stringify(last) !== before;
     },
   };
 }
@@ -295,7 +276,7 @@ function createOwnProbes({ core }: Pick<Loop, "core">, startedAt: number) {
 /** Passes on each list of an agent once. */
 function takeReports(
   loop: Pick<Loop, "core" | "publisher">,
-  note: (address: string, one: Measurement, isPushed: boolean) => void,
+  note: (address: string, one: Measurement, agent: number, isPushed: boolean) => void,
 ): LatencyService["reported"] {
   const popOf = createPopFinder(loop);
   /** When the last list of each was made. */
@@ -309,10 +290,12 @@ function takeReports(
       const pop = popOf(key);
       if (pop === null) continue;
       seen.set(key, at);
+      const agent = hashText(0, key) >> 2;
       const isPushed = loop.core.loadTable.plan.targets.get(key)?.load?.format === "push";
       for (const [text, ms] of networks.slice(0, NETWORKS_MAX)) {
         const prefix = parsePrefix(text);
-        if (typeof prefix !== "string") note(addressText(prefix.octets), { pop, ms }, isPushed);
+        if (typeof prefix !== "string")
+          note(addressText(prefix.octets), { pop, ms }, agent, isPushed);
       }
     }
   };

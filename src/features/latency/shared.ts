@@ -7,20 +7,25 @@
  *   S1  As soon as there is a row of a source, the own figures of that source count for nothing.
  *   S2  Rows are leases, so a server that is cut off for long goes by what it measures itself, and a new
  *       leader that has measured less takes nothing away at once.
- *   S3  Figures never rest, so a row is written only for a change of more than TOLERANCE.
+ *   S3  A row is written only when it changes, or half of its lease has passed. The figures of src/learn rest.
  */
+
+import { sameValue } from "../../base/same-value.ts";
 import type { LatencyDocument } from "../../control/documents.ts";
 import type { MeasuredLatencies } from "../../control/state.ts";
 import { clientSources } from "../../geo/latency.ts";
 import { createLeases, type LeaseHost } from "../../host/leases.ts";
 import type { Service } from "../../host/service.ts";
+import { type WantedTrials } from "../../learn/comparisons.ts";
 
 const SCOPE = "latencies";
 export const LEASE_MS = 3_600_000;
-/** Part of a figure, and milliseconds beside it. */
-const TOLERANCE = { ratio: 0.03, ms: 0.5 } as const;
+/** The key of the row with the wanted trials. Releases before 0.5.0 ignore it. */
+const TRIALS = "trials";
 
-export type Matrices = Omit<MeasuredLatencies, "probes">;
+export type Matrices = Pick<MeasuredLatencies, Source> & {
+  readonly trials?: WantedTrials | undefined;
+};
 type Source = (typeof clientSources)[number];
 /** Milliseconds by region. */
 type Row = Readonly<Record<string, number>>;
@@ -35,11 +40,15 @@ export interface SharedLatencies extends Required<Pick<Service, "onStore" | "onC
 }
 
 export function createSharedLatencies(host: LeaseHost, onChange: () => void): SharedLatencies {
-  const leases = createLeases(host, { scope: SCOPE, isValue: isRow, onChange });
+  const leases = createLeases(host, {
+    scope: SCOPE,
+    isValue: (value) => isRow(value) || isTrials(value),
+    onChange,
+  });
   const figures = () =>
     [...leases.entries()].flatMap(([key, { value }]) => {
       const [source, map, pop] = key.split(" ") as [Source, string, string];
-      if (!clientSources.includes(source)) return [];
+      if (!clientSources.includes(source) || isTrials(value)) return [];
       return Object.entries(value).map(([region, ms]) => ({ map, region, pop, source, ms }));
     });
   let isWriting = false;
@@ -54,16 +63,14 @@ export function createSharedLatencies(host: LeaseHost, onChange: () => void): Sh
         const maps = found[source];
         maps.set(map, (maps.get(map) ?? new Map()).set(`${region} ${pop}`, ms));
       }
-      return { ...own, ...found };
+      const trials = leases.get(TRIALS)?.value;
+      return { ...own, ...found, ...(isTrials(trials) && { trials }) };
     },
     listed(own) {
       const keyOf = ({ source, map, pop, region }: Omit<LatencyDocument, "networks">): string =>
         `${source} ${map} ${pop} ${region}`;
       const shared = figures();
-      const sources = new Set<string>(shared.map(({ source }) => source));
-      const all = new Map(
-        own.map((one) => [keyOf(one), sources.has(one.source) ? { ...one, ms: null } : one]),
-      );
+      const all = new Map(own.map((one) => [keyOf(one), one]));
       for (const one of shared) {
         all.set(keyOf(one), { ...one, networks: all.get(keyOf(one))?.networks ?? 0 });
       }
@@ -72,9 +79,12 @@ export function createSharedLatencies(host: LeaseHost, onChange: () => void): Sh
     async write(own) {
       if (isWriting) return;
       const now = host.now();
-      const writes = [...rowsOf(own)].flatMap(([key, value]) => {
+      const rows = new Map<string, Row | WantedTrials>(rowsOf(own));
+      if (own.trials !== undefined) rows.set(TRIALS, own.trials);
+      const writes = [...rows].flatMap(([key, value]) => {
         const stored = leases.get(key);
-        const stays = stored && stored.endsAt > now + LEASE_MS / 2 && isAlike(stored.value, value);
+        const stays =
+          stored && stored.endsAt > now + LEASE_MS / 2 && sameValue(stored.value, value);
         return stays ? [] : leases.put(key, { value, forMs: LEASE_MS, endsAt: now + LEASE_MS });
       });
       if (writes.length === 0) return;
@@ -109,10 +119,7 @@ function rowsOf(matrices: Matrices): ReadonlyMap<string, Row> {
   return rows;
 }
 
-/** S3. */
-function isAlike(stored: Row, next: Row): boolean {
-  const isNear = ([region, ms]: [string, number]): boolean =>
-    Math.abs(ms - (stored[region] ?? Number.NaN)) <= TOLERANCE.ms + TOLERANCE.ratio * ms;
-  const entries = Object.entries(next);
-  return entries.length === Object.keys(stored).length && entries.every(isNear);
+function isTrials(value: unknown): value is WantedTrials {
+  const { pops, settled } = Object(value);
+  return Array.isArray(pops) && Boolean(settled) && Object.values(settled).every(Array.isArray);
 }

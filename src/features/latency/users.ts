@@ -4,6 +4,7 @@
  * only the region of the user in each map, and a checksum of the network.
  */
 import { randomInt } from "node:crypto";
+import { clientKey } from "../../answer/choose.ts";
 import { locate, setClient } from "../../answer/locate.ts";
 import { addressFromText } from "../../base/address.ts";
 import { isHidden } from "../../base/alias-id.ts";
@@ -18,6 +19,8 @@ export const TAGS = 4096;
 export interface User {
   readonly network: number;
   readonly tag: number;
+  /** Of the /24 or /48, the same on all servers. It is used only for what agents report. */
+  readonly checksum: number;
   /** Of the network, the same on all servers. It is too short to identify one. */
   readonly slot: number;
   readonly regions: readonly { readonly map: string; readonly region: string }[];
@@ -27,15 +30,15 @@ export interface UserLocator {
   /** It gets a valid address. */
   (address: string): User;
   /** A user that another server has located. */
-  of(located: Pick<User, "tag" | "regions">): User;
+  of(located: Pick<User, "tag" | "regions"> & { readonly checksum?: number }): User;
 }
 
 export function createUserLocator(publisher: Pick<Publisher, "image">): UserLocator {
   /** Of this process alone, so that nobody can choose the slot of a network. */
   const key = randomInt(2 ** 32);
   const client = { family: 0, high: 0, low: 0, scopeBase: 0 };
-  const of: UserLocator["of"] = ({ tag, regions }) => {
-    return { network: mixHash(tag ^ key), tag, slot: tag % SLOTS, regions };
+  const of: UserLocator["of"] = ({ tag, checksum = tag, regions }) => {
+    return { network: mixHash(tag ^ key), tag, checksum, slot: tag % SLOTS, regions };
   };
   const at = (address: string): User => {
     const { maps, views } = publisher.image;
@@ -48,7 +51,8 @@ export function createUserLocator(publisher: Pick<Publisher, "image">): UserLoca
       .map(({ id, ref }) => {
         return { map: id, region: regionName(views, ref, locate(views, ref, client) & 0xffff) };
       });
-    return of({ tag: (mixHash(network) >>> 0) % TAGS, regions });
+    const checksum = clientKey(client, client.family === 4 ? 24 : 48, 0) >> 2;
+    return of({ tag: (mixHash(network) >>> 0) % TAGS, checksum, regions });
   };
   return Object.assign(at, { of });
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Generated from src/layout by scripts/gen.ts. Not edited.
 
-/** PLAN_ENTRIES_MAX PlanEntries follow: the first serves IPv4, the second IPv6, the third all other types; the others share with them. */
+/** PLAN_ENTRIES_MAX PlanEntries follow: the first serves IPv4, the second IPv6, the third all other types; the others share with them. Trials follow those in use, with a bucket of clients in the place of the share. */
 export const PLAN_SIZE = 16;
 /** u32. TTL in wire order: stored so that its octets in memory are those on the wire. */
 export const PLAN_TTL = 0;

@@ -6,7 +6,6 @@ import {
   knownLatencies,
   LATENCY_MAX_AGE_MS,
   type LatencyTable,
-  latencyMatrices,
   measuredPairs,
   measureLatency,
   PAIRS_MAX,
@@ -97,19 +96,6 @@ test("a policy that wants the fastest POP follows what browsers have measured", 
   assert.equal(popOf(), "fra", "agents have measured it");
   learn("browsers", 100_000, 40, 90);
   assert.equal(popOf(), "iad", "browsers win over agents");
-  // The other side of an ocean cannot be a millisecond away.
-  const table = createLatencies();
-  for (const pop of ["fra", "iad"]) {
-    for (let n = 1; n <= 40; n += 1) {
-      measureLatency(table, { ...PAIR, pop, source: "agents" }, n, 1, 0);
-      measureLatency(table, { ...PAIR, pop }, n, 1, 0);
-    }
-  }
-  settleLatencies(table, 0);
-  const { agents, browsers } = latencyMatrices(table, core);
-  const [fra, iad] = ["fra", "iad"].map((pop) => agents.get("world")!.get(`NA/US ${pop}`)!);
-  assert.ok(fra! > 60 && iad! < 20, `${fra} ${iad}`);
-  assert.equal(browsers.get("world")!.get("NA/US fra"), 1, "half of the networks say so");
 });
 
 test("an agent cannot change a figure at once, and one bad minute hardly changes it", () => {

@@ -162,12 +162,13 @@ function readPushed(sent: unknown): readonly PushedLoad[] {
 
 /** Whether regions, POPs and figures can be right is decided by the receiver (src/features/latency). */
 function readReport(sent: unknown): readonly LocatedReport[] {
-  const { tag, regions, latencies, failed, isOfAgent } = fieldsOf(sent);
+  const { tag, regions, latencies, failed, isOfAgent, agent, checksum } = fieldsOf(sent);
   if (typeof tag !== "number") return [];
   const items = (list: unknown) => listOf(list).slice(0, ITEMS_MAX);
   const report: LocatedReport = {
     tag,
     ...(isOfAgent === true && { isOfAgent }),
+    ...(typeof agent === "number" && typeof checksum === "number" && { agent, checksum }),
     regions: items(regions)
       .map(fieldsOf)
       .flatMap(({ map, region }) => (isName(map) && isName(region) ? { map, region } : [])),

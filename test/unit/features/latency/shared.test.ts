@@ -16,7 +16,7 @@ test("all go by the figures of the leader, which writes only what has changed", 
   const own = { agents: matrix(5), browsers: matrix(7) };
   await leader.write(agents(100));
   assert.deepEqual(other.over(own), { ...own, agents: matrix(100) }, "S1");
-  await leader.write(agents(102));
+  await leader.write(agents(100));
   assert.equal(world.transactions, 1, "S3");
   await leader.write(agents(110));
   world.pass(LEASE_MS / 2);

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Turns measurements into what steering needs: latencies that may be compared, and the wanted trials. */
+import { findSource } from "../../control/client-latency.ts";
+import {
+  createLatencies,
+  findLevel,
+  isImpossible,
+  latencyMatrices,
+  measureLatency,
+  type ReportOutcome,
+  SMOOTHING,
+  settleLatencies,
+} from "../../control/latencies.ts";
+import { Comparisons, type WantedTrials } from "../../learn/comparisons.ts";
+import type { Loop } from "../../loop/loop.ts";
+import type { LocatedReport } from "../../threads/messages.ts";
+import type { SavedLatencies } from "./file.ts";
+import type { User } from "./users.ts";
+
+/** An agent that reports less has measured a proxy in front of its machine, or uses another unit. */
+const AGENT_MS_MIN = 0.3;
+
+export function createEstimator(
+  { core }: Pick<Loop, "core">,
+  saved: SavedLatencies,
+  now: () => number,
+) {
+  const table = createLatencies(saved.latencies);
+  const comparisons = new Comparisons(saved.compared, now());
+
+  /** `agent`: its checksum; not given for a browser. */
+  function take(user: User, list: LocatedReport["latencies"], agent?: number): ReportOutcome {
+    const known = list.filter(({ pop }) => core.desired.pops.some(({ id }) => id === pop));
+    if (known.length === 0) return "unknown";
+
+    const isOfAgent = agent !== undefined;
+    if (isOfAgent && known.some(({ ms }) => ms < AGENT_MS_MIN)) return "impossible";
+    if (user.regions.some((place) => isImpossible(core, place, known, isOfAgent)))
+      return "impossible";
+
+    const source = isOfAgent ? "agents" : "browsers";
+    // The POPs of one browser come in one report. Agents report apart, and must not confuse two networks.
+    const network = isOfAgent ? user.checksum : user.tag;
+    const at = now();
+    for (const { map, region } of user.regions) {
+      for (const { pop, ms } of known) {
+        measureLatency(table, { map, region, pop, source }, user.network || 1, ms, at);
+        comparisons.add({ map, region, source }, network, { pop, ms, at, agent: agent ?? 0 });
+      }
+    }
+    return "taken";
+  }
+
+  function settle(): void {
+    const findSmoothing = (map: string): number =>
+      core.desired.maps.find(({ id }) => id === map)?.latencySmoothing ?? SMOOTHING;
+    settleLatencies(table, now(), findSmoothing);
+    comparisons.settle(
+      { find: (place, pop) => findLevel(table, { ...place, pop }), findSmoothing },
+      now(),
+    );
+  }
+
+  /** Undefined if no policy learns. */
+  function listTrials(): WantedTrials | undefined {
+    if (!core.desired.policies.some(({ learn }) => learn)) return undefined;
+
+    // Where browsers or a file decide, what agents could learn would not count.
+    return comparisons.listWantedTrials(
+      ({ map, region }) => (findSource(core, map, region, 2) ?? "agents") === "agents",
+    );
+  }
+
+  const summarize = () => ({ ...latencyMatrices(comparisons.list()), trials: listTrials() });
+  return { table, comparisons, take, settle, summarize };
+}
+
+export type Estimator = ReturnType<typeof createEstimator>;

@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The figures of all regions, by browsers and by agents, and where clients should try other POPs. */
+import { getOrCompute } from "../base/remembered.ts";
+import type { clientSources } from "../geo/latency.ts";
+import { createFigure, RegionFigures } from "./region-figures.ts";
+import { DAY_MS, HOUR_MS, type Sample } from "./samples.ts";
+
+export interface MeasuredRegion {
+  readonly map: string;
+  readonly region: string;
+  readonly source: (typeof clientSources)[number];
+}
+
+export interface ComparedLatency extends MeasuredRegion {
+  readonly pop: string;
+  readonly ms: number;
+  readonly at: number;
+}
+
+/** Plain data: the servers of a cluster share it. */
+export interface WantedTrials {
+  /** POPs whose agents report latencies. */
+  readonly pops: readonly string[];
+  /** By `map region`, for those with enough traffic: the POPs that need no trial. */
+  readonly settled: Readonly<Record<string, readonly string[]>>;
+}
+
+export interface Levels {
+  /** The latency of all networks of a region; null while they are too few. */
+  find(region: MeasuredRegion, pop: string): number | null;
+  /** The part of an old figure that is left after a minute. */
+  findSmoothing(map: string): number;
+}
+
+/** Anybody can report for a browser, but not for an agent. */
+const NETWORKS_MIN = { agents: 8, browsers: 20 } as const;
+const REGIONS_MAX = 8192;
+const NETWORKS = { all: 131_072, regionMin: 48, regionMax: 2048 } as const;
+/** With fewer samples a trial would take more than two days, and cost more than it can find. */
+const BUSY_PER_HOUR = { start: 25, stop: 12 } as const;
+const AGENT_SILENCE_MAX_MS = HOUR_MS;
+
+interface Entry {
+  readonly place: MeasuredRegion;
+  readonly known: RegionFigures;
+  hasNews: boolean;
+  isBusy: boolean;
+}
+
+export class Comparisons {
+  readonly #regions = new Map<string, Entry>();
+  /** By POP and agent: when it has last reported. */
+  readonly #agents = new Map<string, Map<number, number>>();
+  #settledAt: number;
+
+  /** `kept`: what was known before a restart. */
+  constructor(kept: readonly ComparedLatency[], now: number) {
+    this.#settledAt = now;
+    for (const { pop, ms, at, ...place } of kept)
+      this.#hear(place, at)?.known.figures.set(pop, createFigure(ms, at));
+  }
+
+  add(place: MeasuredRegion, network: number, sample: Sample): void {
+    const { pop, agent, at } = sample;
+    if (place.source === "agents") getOrCompute(this.#agents, pop, () => new Map()).set(agent, at);
+
+    const share = NETWORKS.all / (this.#regions.size + 1);
+    const networksMax = Math.min(Math.max(share, NETWORKS.regionMin), NETWORKS.regionMax);
+    this.#hear(place, at)?.known.samples.add(network, sample, networksMax);
+  }
+
+  /** Brings the figures up to date. A region without any report for a day returns to the map. */
+  settle(levels: Levels, now: number): void {
+    const minutes = (now - this.#settledAt) / 60_000;
+    this.#settledAt = now;
+    for (const [pop, agents] of this.#agents) {
+      for (const [agent, at] of agents) if (at < now - AGENT_SILENCE_MAX_MS) agents.delete(agent);
+      if (agents.size === 0) this.#agents.delete(pop);
+    }
+
+    for (const [key, entry] of this.#regions) {
+      const { place, known } = entry;
+      if (known.heardAt <= now - DAY_MS) this.#regions.delete(key);
+
+      const hasWitnesses = (pop: string) =>
+        place.source === "agents" && (this.#agents.get(pop)?.size ?? 0) > 1;
+      const evidence = { networksMin: NETWORKS_MIN[place.source], hasWitnesses };
+      if (entry.hasNews) known.compare((pop) => levels.find(place, pop), evidence, now);
+      entry.hasNews = false;
+      known.follow(levels.findSmoothing(place.map) ** minutes);
+
+      const perHour = known.samples.countPerHour(known.samples.usualPop, now);
+      entry.isBusy = perHour >= (entry.isBusy ? BUSY_PER_HOUR.stop : BUSY_PER_HOUR.start);
+    }
+  }
+
+  list(): readonly ComparedLatency[] {
+    return [...this.#regions.values()].flatMap(({ place, known: { figures } }) => {
+      // The level lags behind a sudden change. The differences count, so all are raised alike.
+      const raiseMs = Math.max(0, ...figures.values().map(({ ms }) => 0.1 - ms));
+      return Array.from(figures, ([pop, { ms, comparedAt }]) => ({
+        ...place,
+        pop,
+        ms: Math.round(10 * (ms + raiseMs)) / 10,
+        at: comparedAt,
+      }));
+    });
+  }
+
+  listWantedTrials(isOpen: (place: MeasuredRegion) => boolean): WantedTrials {
+    const pops = [...this.#agents.keys()];
+
+    const settled: Record<string, readonly string[]> = {};
+    for (const { place, known, isBusy } of this.#regions.values()) {
+      if (place.source !== "agents" || !isBusy || !isOpen(place)) continue;
+      if (pops.includes(known.samples.usualPop))
+        settled[`${place.map} ${place.region}`] = known.settledPops;
+    }
+    return { pops: pops.sort(), settled };
+  }
+
+  /** Null if there is no room for one more region. */
+  #hear({ map, region, source }: MeasuredRegion, at: number): Entry | null {
+    const key = `${source} ${map} ${region}`;
+    if (this.#regions.size >= REGIONS_MAX && !this.#regions.has(key)) return null;
+
+    const entry = getOrCompute(this.#regions, key, () => ({
+      place: { map, region, source },
+      known: new RegionFigures(at, this.#settledAt),
+      hasNews: true,
+      isBusy: false,
+    }));
+    entry.hasNews = true;
+    entry.known.heardAt = Math.max(entry.known.heardAt, at);
+    return entry;
+  }
+}

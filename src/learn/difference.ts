@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * How much slower one POP is than another, for networks that were measured at both. Their last mile is the same
+ * at both POPs, so a few networks tell more than the means of thousands.
+ */
+import { DAY_MS, type Sample } from "./samples.ts";
+
+export interface Difference {
+  /** The median; 0 if it is not clear which POP is faster. */
+  readonly ms: number;
+  /** The median of all networks of the region is between these, with about 99 % confidence. */
+  readonly lowMs: number;
+  readonly highMs: number;
+  /** Enough of the networks were measured at both POPs since then. */
+  readonly at: number;
+}
+
+export interface Evidence {
+  readonly networksMin: number;
+  /** Whether a POP has several agents, so that none of them may decide alone. */
+  readonly hasWitnesses: (pop: string) => boolean;
+}
+
+type Samples = ReadonlyMap<number, Sample>;
+
+interface Pair {
+  readonly samples: readonly Sample[];
+  readonly ms: number;
+  readonly at: number;
+}
+
+export const PAIRS_MAX = 48;
+/** A network that is so much slower than its region is probably somewhere else. */
+const MISPLACED = { ratio: 1.5, ms: 15 } as const;
+const WITNESSED_PAIRS_MIN = 3;
+
+/** `other` minus `usual`. Null without enough networks. */
+export function measureDifference(
+  usual: Samples,
+  other: Samples,
+  evidence: Evidence,
+  now: number,
+): Difference | null {
+  const { networksMin } = evidence;
+  if (Math.min(usual.size, other.size) < networksMin) return null;
+
+  const all = listPairs(usual, other).sort((a, b) => b.at - a.at);
+  const pairs = all.filter(({ at }, i) => i < networksMin || (i < PAIRS_MAX && at > now - DAY_MS));
+  if (pairs.length < networksMin) return null;
+
+  // A sign test: the bounds hold however the networks are distributed, and whatever a few of them report.
+  const sorted = sortTimes(pairs);
+  const outside = Math.max(0, Math.floor((sorted.length - 1 - 2.5 * Math.sqrt(sorted.length)) / 2));
+  const witnessed = listWithoutEachAgent(pairs, evidence);
+  if (witnessed === null) return null;
+
+  const lowMs = Math.min(sorted[outside]!, ...witnessed);
+  const highMs = Math.max(sorted.at(-1 - outside)!, ...witnessed);
+  const ms = lowMs > 0 || highMs < 0 ? findMedian(pairs) : 0;
+  return { ms, lowMs, highMs, at: pairs[networksMin - 1]!.at };
+}
+
+function listPairs(usual: Samples, other: Samples): Pair[] {
+  const slowestMs = MISPLACED.ratio * findMedian([...usual.values()]) + MISPLACED.ms;
+  return [...other].flatMap(([network, there]) => {
+    const here = usual.get(network);
+    if (here === undefined || here.ms > slowestMs) return [];
+    return { samples: [here, there], ms: there.ms - here.ms, at: Math.min(here.at, there.at) };
+  });
+}
+
+/** The medians that remain if any one agent is ignored. Null if one has measured nearly all pairs. */
+function listWithoutEachAgent(pairs: readonly Pair[], { hasWitnesses }: Evidence): number[] | null {
+  const doubted = pairs.flatMap(({ samples }) => samples.filter(({ pop }) => hasWitnesses(pop)));
+  const medians: number[] = [];
+  for (const ignored of new Set(doubted.map(({ agent }) => agent))) {
+    const rest = pairs.filter(({ samples }) => samples.every(({ agent }) => agent !== ignored));
+    if (rest.length < WITNESSED_PAIRS_MIN) return null;
+    medians.push(findMedian(rest));
+  }
+  return medians;
+}
+
+function sortTimes(list: readonly { readonly ms: number }[]): Float64Array {
+  return new Float64Array(list.map(({ ms }) => ms)).sort();
+}
+
+function findMedian(list: readonly { readonly ms: number }[]): number {
+  return sortTimes(list)[list.length >> 1]!;
+}

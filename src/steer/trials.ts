@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Chooses the POPs that a few networks of a region try, so that the agents there can measure them.
+ *
+ * A hash puts each client network into one of TRIAL_BUCKETS. A trial sends one bucket to another POP, and each
+ * round takes other buckets. All other clients keep their endpoints.
+ */
+import { TRIAL_BUCKETS, TRIALS_MAX } from "../layout/limits.ts";
+import { CLEAR_GAIN_MS } from "../learn/region-figures.ts";
+import type { Trial } from "./overlay.ts";
+import { candidatesOf, nearSites } from "./preferences.ts";
+import type { BalanceInput, Row, Rows } from "./rows.ts";
+import { type Candidate, findCostMs, leastMs } from "./score.ts";
+import type { SiteLoads } from "./sites.ts";
+import type { Share } from "./spill.ts";
+
+/** Longer than the usual TTL, and than a few reports of an agent. */
+export const TRIAL_ROUND_MS = 600_000;
+
+/** The fastest POP is nearly always among so many nearest ones. */
+export const TRIED_POPS_MAX = 4;
+
+const NO_TRIALS: readonly Trial[] = [];
+
+/** `shares`: the sites that serve the row. Only their pool is tried, so no fence is crossed. */
+export function chooseTrials(
+  input: BalanceInput,
+  rows: Rows,
+  loads: SiteLoads,
+  row: Row,
+  shares: readonly Share[],
+): readonly Trial[] {
+  const { trials, index } = input;
+  const { policy, regions } = row.structure;
+  if (trials === undefined || row.by.learn === undefined || row.skip > 0) return NO_TRIALS;
+
+  const settled = trials.settled[`${policy.map} ${regions[row.region]!.name}`];
+  if (settled === undefined) return NO_TRIALS;
+
+  const candidates = candidatesOf(input, rows, loads, row, nearSites(input, rows, row));
+  const serving = candidates.filter(({ site }) => shares.some(({ group }) => group === site));
+  const measured = serving.flatMap((site) =>
+    site.rttMs === null ? [] : site.rttMs + findCostMs(site),
+  );
+  if (measured.length === 0) return NO_TRIALS;
+
+  const isWorthTrying = (candidate: Candidate): boolean => {
+    const { pop, pool } = rows.sites.sites[candidate.site]!;
+    if (serving.includes(candidate) || settled.includes(pop.id) || !trials.pops.includes(pop.id))
+      return false;
+    if ((candidate.utilisation ?? 0) >= index.pools.get(pool)!.targetRatio) return false;
+
+    const bestMs = leastMs(candidate.directKm ?? 0) + findCostMs(candidate);
+    return bestMs + CLEAR_GAIN_MS < Math.max(...measured);
+  };
+  // The nearest one gets the whole budget: it is the most likely to win, and may make the others hopeless.
+  const tried = candidates.slice(0, TRIED_POPS_MAX).find(isWorthTrying);
+  if (tried === undefined) return NO_TRIALS;
+
+  return Array.from({ length: TRIALS_MAX }, (_, i) => ({
+    group: rows.groupAt[row.policy]![tried.site]!,
+    bucket: 1 + ((trials.round * TRIALS_MAX + i) % TRIAL_BUCKETS),
+  }));
+}
