@@ -10,6 +10,7 @@
  * ten thousand endpoints would push everything else out of the list of transitions, so after the first
  * ones of a minute only their number is noted.
  */
+import { sameValue } from "../base/same-value.ts";
 import {
   byResource,
   expireLoad,
@@ -106,6 +107,12 @@ export function wantLoads(
   now: number,
 ): void {
   const plan = planLoads(configurations);
+  if (
+    sameEntries(plan.endpoints, table.plan.endpoints) &&
+    sameEntries(plan.targets, table.plan.targets)
+  )
+    return;
+
   const users = new Map<string, string[]>([...plan.targets.keys()].map((key) => [key, []]));
   for (const [id, { key }] of plan.endpoints) if (key !== null) users.get(key)!.push(id);
   table.plan = plan;
@@ -123,6 +130,11 @@ export function wantLoads(
     table.tracks.set(key, track);
     putFacts(table, key, track);
   }
+}
+
+/** In the same order too, since servers number endpoints by it. */
+function sameEntries<T>(a: ReadonlyMap<string, T>, b: ReadonlyMap<string, T>): boolean {
+  return a.size === b.size && sameValue([...a], [...b]);
 }
 
 /** A follower begins or ceases to ask by itself: earlier answers would expire as failures. */

@@ -8,7 +8,7 @@
 import { remembered } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
 import type { Region } from "../geo/types.ts";
-import { agreeOnTracks, speakersOf, targetList } from "../health/agree.ts";
+import { agreeOnTracks, listAgreedTracks, speakersOf, targetList } from "../health/agree.ts";
 import { alignReports, rememberList } from "../health/recent-lists.ts";
 import { expireTrack, periodOf, type Track } from "../health/track.ts";
 import type { HealthStatus } from "../health/types.ts";
@@ -137,7 +137,7 @@ export function believedTracks({
   tracks,
   vantages,
 }: Pick<SteeringCore, "agreed" | "tracks" | "vantages">): ReadonlyMap<string, Track> {
-  return vantages === null ? tracks : new Map([...agreed].map(([key, { track }]) => [key, track]));
+  return vantages === null ? tracks : listAgreedTracks(agreed);
 }
 
 /** The same for the endpoints of one configuration. */

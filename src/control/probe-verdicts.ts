@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The verdicts of the probes for all endpoints. A tick judges only those whose tracks have changed. */
+
 import { getOrCompute } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
 import type { EndpointTargets } from "../health/targets.ts";
 import type { Track } from "../health/track.ts";
+import { TrackChanges } from "../health/track-changes.ts";
 import { type EndpointVerdict, judgeEndpoint, VERDICT_UNPROBED } from "../health/verdict.ts";
 import type { Judged } from "./state.ts";
 
@@ -20,9 +22,7 @@ export function judgeByProbes(judged: Judged, tracks: Tracks): readonly Endpoint
 class ProbeJudge {
   readonly #targets: readonly (EndpointTargets | undefined)[];
   readonly #endpointsByKey = new Map<string, number[]>();
-  /** Of the last call, in the order of the map: a walk is much cheaper than a lookup for each key. */
-  #keys: string[] = [];
-  #tracks: Track[] = [];
+  readonly #changes = new TrackChanges();
   #verdicts: readonly EndpointVerdict[] = [];
 
   constructor({ endpoints, targets }: Judged) {
@@ -50,22 +50,8 @@ class ProbeJudge {
   }
 
   #listDueEndpoints(tracks: Tracks): Iterable<number> {
-    const due = new Set<number>();
-    let hasSameKeys = tracks.size === this.#keys.length && this.#verdicts.length > 0;
-    let i = 0;
-    tracks.forEach((track, key) => {
-      hasSameKeys &&= key === this.#keys[i];
-      // Most outcomes only confirm a track, and no verdict depends on their times.
-      if (hasSameKeys && !sameValue(track, this.#tracks[i], "seenAt", "rttMs")) {
-        for (const endpoint of this.#endpointsByKey.get(key) ?? []) due.add(endpoint);
-      }
-      this.#tracks[i] = track;
-      i += 1;
-    });
-    if (hasSameKeys) return due;
-
-    this.#keys = [...tracks.keys()];
-    this.#tracks = [...tracks.values()];
-    return this.#targets.keys();
+    const keys = this.#changes.take(tracks);
+    if (keys === null) return this.#targets.keys();
+    return new Set(keys.flatMap((key) => this.#endpointsByKey.get(key) ?? []));
   }
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Exchanges health with the thread of the cluster, so that no other work stands between the servers. */
+
 import { sameValue } from "../base/same-value.ts";
 import type { NodeConfig } from "../config/node.ts";
 import type { SteeringEvent } from "../control/event.ts";
@@ -8,6 +9,9 @@ import { allProbeLatencies } from "../control/probe-latencies.ts";
 import type { SteeringCore } from "../control/state.ts";
 import { reportOf, targetList } from "../health/agree.ts";
 import { packLatencies, packLoads, regionsOf, statusesOf } from "../health/beliefs.ts";
+import type { Track } from "../health/track.ts";
+import { TrackChanges } from "../health/track-changes.ts";
+import type { TargetList, VantageReport } from "../health/types.ts";
 import type { BeliefsReport, ClusterHealth, ClusterReport } from "../threads/messages.ts";
 
 export type Membership = Pick<NodeConfig, "name" | "cluster">;
@@ -44,16 +48,29 @@ export function createHealthReporter(
 ): () => void {
   if (!node.cluster) return () => {};
   const reportBeliefs = createBeliefReporter(core, post);
-  let last = "";
+  const describeOwn = describeWhenChanged(reportOf);
+  let last: VantageReport | null = null;
   return () => {
     reportBeliefs();
     if (healthRole(node) !== "votes") return;
     const { probes: latencies } = core.measured;
-    const own = reportOf(targetList(core.probed), core.tracks);
+    const own = describeOwn(targetList(core.probed), core.tracks);
     const report = { ...own, ...(latencies ? { latencies } : {}), ...speaking(node) };
-    const text = JSON.stringify(report);
-    if (text !== last) post({ kind: "vantage", report });
-    last = text;
+    if (!sameValue(report, last)) post({ kind: "vantage", report });
+    last = report;
+  };
+}
+
+type Describer<T> = (list: TargetList, tracks: ReadonlyMap<string, Track>) => T;
+
+/** Keeps the result while outcomes only confirm the tracks. */
+function describeWhenChanged<T>(describe: Describer<T>): Describer<T> {
+  const changes = new TrackChanges();
+  let last: { readonly list: TargetList; readonly result: T } | undefined;
+  return (list, tracks) => {
+    const isSame = changes.take(tracks)?.length === 0;
+    if (!isSame || last?.list !== list) last = { list, result: describe(list, tracks) };
+    return last.result;
   };
 }
 
@@ -64,10 +81,11 @@ export function createBeliefReporter(
 ): () => void {
   let last: BeliefsReport | null = null;
   let ticks = 0;
+  const describeBelieved = describeWhenChanged(statusesOf);
   return () => {
     const { probed, loadTable, vantages, agreed, following } = core;
     const list = targetList(probed);
-    const statuses = statusesOf(list, believedTracks(core));
+    const statuses = describeBelieved(list, believedTracks(core));
     const revision = following?.taken?.revision ?? 0;
     const doubted = following?.doubted.size ?? 0;
     const regions = vantages === null ? undefined : regionsOf(list, core.places, agreed);

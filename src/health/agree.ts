@@ -22,11 +22,13 @@
  *       no votes.
  */
 
+import { getOrCompute } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
 import { isPushed } from "./outside.ts";
 import { NOT_LISTED } from "./recent-lists.ts";
 import { listSpeakers, type PlaceStatuses, placeStatuses, type Speakers } from "./speakers.ts";
 import type { Track } from "./track.ts";
+import { TrackChanges } from "./track-changes.ts";
 import type { TargetList, VantageReport, Vantages } from "./types.ts";
 
 /** What all believe of a target. */
@@ -53,12 +55,17 @@ export function listTargets(keys: Iterable<string>): TargetList {
 }
 
 const lists = new WeakMap<object, TargetList>();
+/** Each change of the configuration makes a new map, mostly with the same keys. */
+let latestList = listTargets([]);
 
 /** The same for a map of targets that is a value: it is listed once. */
 export function targetList(targets: ReadonlyMap<string, unknown>): TargetList {
-  const list = lists.get(targets) ?? listTargets(targets.keys());
-  lists.set(targets, list);
-  return list;
+  return getOrCompute(lists, targets, () => {
+    const { keys } = latestList;
+    const isSame = keys.length === targets.size && keys.every((key) => targets.has(key));
+    if (!isSame) latestList = listTargets(targets.keys());
+    return latestList;
+  });
 }
 
 export function reportOf(
@@ -85,55 +92,139 @@ export function isCutOff({ servers, reports }: Vantages): boolean {
   return (reports.length + 1) * 2 <= servers;
 }
 
-/** The tracks of all targets as the servers together see them. */
+type Tracks = ReadonlyMap<string, Track>;
+type Agreed = ReadonlyMap<string, AgreedTrack>;
+
+/** By their results. A copy of a result, as in another thread, has none and is judged as a whole once. */
+const agreements = new WeakMap<Agreed, Agreement>();
+
+/** The tracks of all targets as the servers together see them. A result that is passed as `before` may be updated in place. */
 export function agreeOnTracks(
   list: TargetList,
-  tracks: ReadonlyMap<string, Track>,
+  tracks: Tracks,
   vantages: Vantages,
-  before: ReadonlyMap<string, AgreedTrack>,
+  before: Agreed,
   now: number,
-): ReadonlyMap<string, AgreedTrack> {
+): Agreed {
+  const known = agreements.get(before);
+  const agreement = known?.list === list ? known : new Agreement(list);
+  agreement.update(tracks, vantages, before, now);
+  agreements.set(agreement.agreed, agreement);
+  return agreement.agreed;
+}
+
+/** The `track` of each target. */
+export function listAgreedTracks(agreed: Agreed): Tracks {
+  return (
+    agreements.get(agreed)?.tracks ??
+    new Map(agreed.entries().map(([key, { track }]) => [key, track]))
+  );
+}
+
+/** Counts the votes only for targets with a new outcome or a new vote. */
+class Agreement {
+  readonly list: TargetList;
+  readonly agreed = new Map<string, AgreedTrack>();
+  readonly tracks = new Map<string, Track>();
+  readonly #numbers: ReadonlyMap<string, number>;
+  readonly #ownChanges = new TrackChanges();
+  #vantages: Vantages | null = null;
+  /** A result depends on the one before it, so a target is judged until two are the same. */
+  #unsettled: number[] = [];
+
+  constructor(list: TargetList) {
+    this.list = list;
+    this.#numbers = new Map(list.keys.map((key, i) => [key, i]));
+  }
+
+  update(tracks: Tracks, vantages: Vantages, before: Agreed, now: number): void {
+    const judge = createTargetJudge(this.list, vantages, now);
+    const due = this.#listDueTargets(tracks, vantages);
+    this.#vantages = vantages;
+    this.#unsettled = [];
+
+    for (const i of due) {
+      const key = this.list.keys[i]!;
+      const [own, last] = [tracks.get(key), before.get(key)];
+      if (own === undefined) {
+        this.agreed.delete(key);
+        this.tracks.delete(key);
+        continue;
+      }
+
+      const next = judge(i, own, last);
+      this.agreed.set(key, next);
+      this.tracks.set(key, next.track);
+      if (next !== last) this.#unsettled.push(i);
+    }
+  }
+
+  #listDueTargets(tracks: Tracks, vantages: Vantages): Iterable<number> {
+    const { keys } = this.list;
+    const changed = this.#ownChanges.take(tracks, Object.is);
+    const hasSameVoters = sameValue(this.#vantages, vantages, "statuses", "latencies");
+    if (changed === null || !hasSameVoters) return keys.keys();
+
+    const due = new Set([
+      ...this.#unsettled,
+      ...changed.flatMap((key) => this.#numbers.get(key) ?? []),
+    ]);
+    for (const [server, { statuses }] of vantages.reports.entries()) {
+      const old = this.#vantages!.reports[server]!.statuses;
+      if (old === statuses) continue;
+
+      for (let i = 0; i < keys.length; i += 1) if (old[i] !== statuses[i]) due.add(i);
+    }
+    return due;
+  }
+}
+
+/** Gives what all believe of target `i` of the list: `last` itself, if that still holds. */
+function createTargetJudge(list: TargetList, vantages: Vantages, now: number) {
   const { servers, reports, name = "this server" } = vantages;
   const names = [name, ...reports.map((one, i) => one.name ?? `server ${i + 2}`)];
   const speakers = speakersOf(list, vantages);
-  return new Map(
-    list.keys.flatMap((key, i): [string, AgreedTrack][] => {
-      const own = tracks.get(key);
-      if (own === undefined) return [];
-      // G5.
-      if (isPushed(key)) return [[key, { own, track: own, common: null }]];
-      // G3.
-      const others = reports.map((one) =>
-        one.digest === list.digest && one.statuses[i] !== NOT_LISTED ? one.statuses[i] : undefined,
-      );
-      const awaited = others.filter((one) => one === undefined).length;
-      const votes = [voteOf(own), ...others];
-      const up = votes.filter((one) => one === "u").length;
-      const down = votes.filter((one) => one === "d").length;
-      const last = before.get(key);
-      if (votes.filter((one) => one === "n").length * 2 > servers) {
-        return [[key, withoutVerdict(own, last, now)]];
-      }
-      const hasQuorum = (up + down) * 2 > servers;
-      const most = down > up ? "down" : "up";
-      const isOpen = down > up ? down <= up + awaited : up < down + awaited;
-      const common = hasQuorum && !isOpen ? most : (last?.common ?? (hasQuorum ? most : null));
-      // G2.
-      const isOut = own.status === "down" && !own.abstained && !hasQuorum && !isOverruled(last);
-      const status = isOut ? "down" : (common ?? own.status);
-      const places =
-        isOut || status === "unknown"
-          ? undefined
-          : speakers === null
-            ? last?.places
-            : placeStatuses(speakers, votes, names, status, last?.places);
-      const isSame = last?.own === own && last.track.status === status && last.common === common;
-      if (isSame && sameValue(last.places, places)) return [[key, last]];
-      const reason = `${down} of ${up + down} servers see it down`;
-      const track = turned(own, last, status, places, reason, now);
-      return [[key, { own, common, track, ...(places && { places }) }]];
-    }),
-  );
+
+  return (i: number, own: Track, last: AgreedTrack | undefined): AgreedTrack => {
+    // G5.
+    if (isPushed(list.keys[i]!))
+      return last?.own === own && last.track === own && !last.places
+        ? last
+        : { own, track: own, common: null };
+
+    // G3.
+    const others = reports.map((one) =>
+      one.digest === list.digest && one.statuses[i] !== NOT_LISTED ? one.statuses[i] : undefined,
+    );
+    const awaited = others.filter((one) => one === undefined).length;
+    const votes = [voteOf(own), ...others];
+    const up = votes.filter((one) => one === "u").length;
+    const down = votes.filter((one) => one === "d").length;
+    if (votes.filter((one) => one === "n").length * 2 > servers) {
+      return withoutVerdict(own, last, now);
+    }
+
+    const hasQuorum = (up + down) * 2 > servers;
+    const most = down > up ? "down" : "up";
+    const isOpen = down > up ? down <= up + awaited : up < down + awaited;
+    const common = hasQuorum && !isOpen ? most : (last?.common ?? (hasQuorum ? most : null));
+
+    // G2.
+    const isOut = own.status === "down" && !own.abstained && !hasQuorum && !isOverruled(last);
+    const status = isOut ? "down" : (common ?? own.status);
+    const places =
+      isOut || status === "unknown"
+        ? undefined
+        : speakers === null
+          ? last?.places
+          : placeStatuses(speakers, votes, names, status, last?.places);
+    const isSame = last?.own === own && last.track.status === status && last.common === common;
+    if (isSame && sameValue(last.places, places)) return last;
+
+    const reason = `${down} of ${up + down} servers see it down`;
+    const track = turned(own, last, status, places, reason, now);
+    return { own, common, track, ...(places && { places }) };
+  };
 }
 
 /** G5. */

@@ -68,7 +68,7 @@ export function regionsOf(
   places: readonly string[],
   agreed: ReadonlyMap<string, Pick<AgreedTrack, "places">>,
 ): RegionBeliefs | undefined {
-  if (places.length === 0) return undefined;
+  if (places.length === 0 || !agreed.values().some((target) => target.places)) return undefined;
   const divided = keys.flatMap((key, i) => {
     const found = agreed.get(key)?.places;
     return found === undefined ? [] : [[i, found] as const];

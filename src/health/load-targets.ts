@@ -10,6 +10,7 @@
  */
 
 import { addressFromText, addressText } from "../base/address.ts";
+import { remembered } from "../base/remembered.ts";
 import { plainId } from "../base/staged-id.ts";
 import { targetKey } from "./targets.ts";
 import type {
@@ -54,7 +55,8 @@ export function planLoads(configurations: readonly ProbedConfiguration[]): LoadP
         seen.add(id);
         // The load of a host endpoint is that of all its addresses.
         if (source === undefined || "endpoint" in (endpoint.from ?? {})) continue;
-        const target = source.format === "push" ? sentBy(source, id) : targetOf(source, endpoint);
+        const target =
+          source.format === "push" ? sentBy(source, id) : findTargets(source)(endpoint);
         if (target !== null) targets.set(target.key, target);
         const { capacity = 0, capacities } = endpoint;
         endpoints.set(id, {
@@ -75,6 +77,11 @@ function sentBy(source: LoadSettings, id: string): ProbeTarget {
   const key = JSON.stringify(["push", plainId(id), source.intervalMs]);
   return { key, probe: probeOf(source), address: "", port: 0, family: 4, load: query };
 }
+
+/** Endpoints that a change leaves alone stay the same objects, and keep their targets. */
+const findTargets = remembered((source: LoadSettings) =>
+  remembered((endpoint: ProbedEndpoint) => targetOf(source, endpoint)),
+);
 
 function targetOf(source: LoadSettings, endpoint: ProbedEndpoint): ProbeTarget | null {
   const octets = addressFromText(endpoint.probeAddress ?? endpoint.v4 ?? endpoint.v6 ?? "");

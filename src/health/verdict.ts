@@ -15,9 +15,11 @@
  * `degraded`. An unknown family does not count beside one that is up, since a name server without
  * IPv6 knows nothing of any IPv6 address. It is steered like the other one (src/control/families.ts).
  */
+
 import { endpointFlags } from "../layout/table.ts";
 import type { EndpointTargets } from "./targets.ts";
 import { isSuspect, type Track } from "./track.ts";
+import { areTracksAlike } from "./track-changes.ts";
 import type { HealthStatus } from "./types.ts";
 
 export type JudgedStatus = "unknown" | "up" | "down";
@@ -123,18 +125,25 @@ interface Judgement {
   readonly verdict: EndpointVerdict;
 }
 
-const lastJudgements = new WeakMap<EndpointTargets, Judgement>();
-
 /**
  * Judges one endpoint by the tracks of its targets. A missing track counts as unknown. The verdict stays
- * the same object while they do: all endpoints are judged at each tick, and few have a new outcome.
+ * the same object while outcomes only confirm them: a change of the configuration judges all endpoints.
  */
-export function judgeEndpoint(
+export const judgeEndpoint = createEndpointJudge();
+
+export function createEndpointJudge(): typeof judgeAnew {
+  const lastJudgements = new WeakMap<EndpointTargets, Judgement>();
+  return (targets, tracks) => judgeIfChanged(lastJudgements, targets, tracks);
+}
+
+function judgeIfChanged(
+  lastJudgements: WeakMap<EndpointTargets, Judgement>,
   targets: EndpointTargets,
   tracks: ReadonlyMap<string, Track>,
 ): EndpointVerdict {
   const last = lastJudgements.get(targets);
-  if (last?.keys.every((key, i) => tracks.get(key) === last.tracks[i])) return last.verdict;
+  if (last?.keys.every((key, i) => areTracksAlike(tracks.get(key), last.tracks[i])))
+    return last.verdict;
   const keys = last?.keys ?? [...(targets.v4 ?? []), ...(targets.v6 ?? []), ...targets.whole];
   const verdict = judgeAnew(targets, tracks);
   lastJudgements.set(targets, { keys, tracks: keys.map((key) => tracks.get(key)), verdict });
