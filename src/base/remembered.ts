@@ -21,3 +21,13 @@ export function remembered<K extends object, V>(make: (key: K) => V): (key: K) =
   const known = new WeakMap<K, V>();
   return (key) => getOrCompute(known, key, make);
 }
+
+const indices = new WeakMap<object, ReadonlyMap<string, unknown>>();
+
+/** The rows of a list that never changes, by their ids. */
+export function indexById<T extends { readonly id: string }>(
+  rows: readonly T[],
+): ReadonlyMap<string, T> {
+  const index = getOrCompute(indices, rows, () => new Map(rows.map((row) => [row.id, row])));
+  return index as ReadonlyMap<string, T>;
+}

@@ -36,7 +36,7 @@ interface Compiled extends Pick<ZoneResult, "files" | "recordCount"> {
 }
 
 /** A zone with fewer names is compiled as quickly. */
-const OWNERS_MIN = 5000;
+const OWNERS_MIN = 1000;
 const NO_RECORDS = { removed: [], added: [], fixed: new Set<string>() };
 
 export function createSteeringEditor(): SteeringEditor {

@@ -8,19 +8,19 @@
  * each location that a row names stands for all clients.
  */
 
-import { getOrCompute } from "../base/remembered.ts";
+import { getOrCompute, indexById } from "../base/remembered.ts";
 import { sameLargeValues } from "../base/same-value.ts";
 import { pointOfPath } from "../geo/regions.ts";
 import type { Region } from "../geo/types.ts";
 import { planTargets, type TargetPlan } from "../health/targets.ts";
-import { newTrack } from "../health/track.ts";
+import { newTrack, type Track } from "../health/track.ts";
 import type { ProbeTarget } from "../health/types.ts";
-import { type ForcedState, type JudgedStatus, judgeEndpoint } from "../health/verdict.ts";
+import { createEndpointJudge, type ForcedState, type JudgedStatus } from "../health/verdict.ts";
 import { endpointFlags } from "../layout/table.ts";
-import { reachOf } from "../resource/chain.ts";
+import { findChangedPolicies, reachOf } from "../resource/chain.ts";
 import { sampleNames } from "../resource/steered-names.ts";
 import { describeRules } from "../resource/twins.ts";
-import type { DesiredState, Policy, SteeredName } from "../resource/types.ts";
+import type { DesiredState, Policy, SteeredName, Steering } from "../resource/types.ts";
 import { structuresOf } from "../steer/compose.ts";
 import { indexEndpoints } from "../steer/endpoints.ts";
 import { createGroups } from "../steer/groups.ts";
@@ -80,7 +80,8 @@ export function lostAddresses(
   health: PresentHealth,
   others: Iterable<string> = [],
 ): readonly AddressLoss[] {
-  const { names, more } = sampleNames(before.state.zones, after.state.zones, LISTED_MAX);
+  const mayLose = createLossFilter(before.state, after.state);
+  const { names, more } = sampleNames(before.state.zones, after.state.zones, LISTED_MAX, mayLose);
   const [old, next] = [createJudge(before.state, health), createJudge(after.state, health)];
   const [was, is] = [steeredTypes(names[0]), steeredTypes(names[1])];
   const owners = new Set([...was.keys(), ...is.keys(), ...others]);
@@ -91,6 +92,21 @@ export function lostAddresses(
       next(...answerAt(after, is, owner!, type)),
     ],
   );
+}
+
+/** Gives whether a name that keeps its steering may get other answers. */
+function createLossFilter(
+  before: DesiredState,
+  after: DesiredState,
+): (steering: Steering) => boolean {
+  if (!sameLargeValues([before.pops, before.probes], [after.pops, after.probes])) return () => true;
+
+  const changed = findChangedPolicies(before, after);
+  // A family that is not steered comes from records, which may have changed.
+  const isWhole = ({ types }: Steering[number]): boolean =>
+    types.includes("CNAME") || (types.includes("A") && types.includes("AAAA"));
+  return (steering) =>
+    !steering.some(isWhole) || steering.some(({ policy }) => changed.has(policy));
 }
 
 /** Names that are answered alike: the first of them, and their number. */
@@ -153,7 +169,7 @@ function answerAt({ answerOf }: Version, steered: SteeredTypes, owner: string, t
 
 /** Names with a type of address that only one of the two steers: `answerOf` is asked for these. */
 export function unevenlySteered(before: DesiredState, after: DesiredState): readonly string[] {
-  const { names } = sampleNames(before.zones, after.zones, 1);
+  const { names } = sampleNames(before.zones, after.zones, 1, () => false);
   const [old, next] = [steeredTypes(names[0]), steeredTypes(names[1])];
   return [...new Set([...old.keys(), ...next.keys()])].filter((owner) =>
     ADDRESS_TYPES.some((type) => isSteered(old, owner, type) !== isSteered(next, owner, type)),
@@ -220,8 +236,8 @@ function regionAt(name: string): Region {
 }
 
 function createJudge(state: DesiredState, health: PresentHealth) {
-  const policies = new Map(state.policies.map((one) => [one.id, one]));
-  const pools = new Map(state.pools.map((one) => [one.id, one]));
+  const policies = indexById(state.policies);
+  const pools = indexById(state.pools);
   /** Equal policies are compared once, by the id of the first. */
   const firstIds = new Map<string, string>();
   const findLevels = createLevelFinder(state, health);
@@ -280,12 +296,16 @@ function createLevelFinder(state: DesiredState, health: PresentHealth) {
   };
 }
 
+/** Its own, so that these tracks without a history do not displace the verdicts in force. */
+const judgeEndpoint = createEndpointJudge();
+
 function judgeEndpoints(state: DesiredState, { statusOf, forced, targets }: PresentHealth) {
   const index = indexEndpoints(state);
   const plan = planTargets(state, targets);
-  const tracks = new Map(
-    plan.targets.map((target) => [target.key, { ...newTrack(0), status: statusOf(target) }]),
-  );
+  const byStatus = new Map<JudgedStatus, Track>();
+  const findTrack = (status: JudgedStatus) =>
+    getOrCompute(byStatus, status, () => ({ ...newTrack(0), status }));
+  const tracks = new Map(plan.targets.map((target) => [target.key, findTrack(statusOf(target))]));
   const judged = index.endpoints.map(({ id }) => judgeEndpoint(plan.endpoints.get(id)!, tracks));
   const verdicts = overlayForced(index, judged, forcedTable(state, forced), null);
   return { table: createGroups(index), verdicts };

@@ -7,7 +7,7 @@ import { reasonOf } from "../base/reason.ts";
 import type { NodeConfig } from "../config/node.ts";
 import { placeSite } from "../config/site.ts";
 import { apexOf, plainState } from "../resource/changes.ts";
-import { type CombineContext, withCombined } from "../resource/overlay/combine.ts";
+import { CombineCache, type CombineContext, withCombined } from "../resource/overlay/combine.ts";
 import { conflictLines, type Merged, merge } from "../resource/overlay/merge.ts";
 import { viewOfFiles } from "../resource/overlay/view.ts";
 import type { PlainState } from "../resource/types.ts";
@@ -33,7 +33,7 @@ export function combineContext(configFile: string, node: () => NodeConfig): Comb
       return node().stateFolder;
     },
     place: (decoded, placeOf, faults) => placeSite(decoded, node(), placeOf, faults),
-    cache: new Map(),
+    cache: new CombineCache(),
   };
 }
 

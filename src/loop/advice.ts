@@ -7,13 +7,17 @@
  * repeat known warnings. It does so some time after a publication, because neither the first answer
  * nor the verdicts of probes should wait for advice.
  */
+
 import { isHidden } from "../base/alias-id.ts";
-import type { Fault } from "../base/faults.ts";
+import type { Fault, Place } from "../base/faults.ts";
+import { getOrCompute, indexById } from "../base/remembered.ts";
+import { sameValue } from "../base/same-value.ts";
 import type { ControlCore, MapRecord } from "../reconcile/state.ts";
+import { findChangedPolicies, innerPolicies, reachOf } from "../resource/chain.ts";
 import { checkPlanRows } from "../resource/check.ts";
 import type { PlaceOf } from "../resource/place.ts";
-import type { DesiredState } from "../resource/types.ts";
-import { failoverFaults } from "../steer/failover.ts";
+import type { DesiredState, Policy } from "../resource/types.ts";
+import { type FailoverInput, failoverFaults } from "../steer/failover.ts";
 import { familyFaults } from "../steer/families.ts";
 import { unusedRowFaults } from "../steer/unused-rows.ts";
 
@@ -46,10 +50,56 @@ function findAdvice(whole: DesiredState, maps: Maps, placeOf: PlaceOf): readonly
   const counts = new Map([...regions].map(([id, list]) => [id, list.length]));
   return [
     ...checkPlanRows(state.policies, counts, placeOf),
-    ...failoverFaults({ state, regions, placeOf }),
+    ...adviseOnFailover({ state, regions, placeOf }),
     ...unusedRowFaults(state.policies, regions, placeOf),
     ...familyFaults(state, placeOf),
   ];
+}
+
+/** An edit moves the lines of warnings that stay, so they keep their path instead. */
+type UnresolvedPlace = Place & { readonly at: Parameters<PlaceOf> };
+
+interface Examined extends Pick<DesiredState, "pools" | "policies"> {
+  /** What the warnings of all policies depend on. */
+  readonly common: readonly unknown[];
+  readonly byPolicy: Map<string, Fault[]>;
+}
+
+let examined: Examined | null = null;
+
+/** Each policy is followed through all regions, so only those that have changed since the last call are examined. */
+function adviseOnFailover({ state, regions, placeOf }: FailoverInput): readonly Fault[] {
+  const { pops, pools, policies } = state;
+  const inner = innerPolicies(state);
+  const usedPops = new Set(pools.flatMap(({ endpoints }) => endpoints.map(({ pop }) => pop)));
+  const common = [pops, usedPops.size, [...regions], [...inner]];
+  const last = sameValue(examined?.common, common) ? examined : null;
+  const changed = findChangedPolicies(last ?? { pools: [], policies: [] }, state);
+
+  const byId = indexById(policies);
+  const reach = (policy: Policy) => [...reachOf(policy, byId).policies];
+  const due = new Set(
+    policies.filter(({ id }) => changed.has(id) && !inner.has(id)).flatMap(reach),
+  );
+  const found = failoverFaults({
+    state: { ...state, policies: [...due] },
+    regions,
+    placeOf: (...at): UnresolvedPlace => ({ file: "", line: 0, column: 0, at }),
+  });
+
+  const locate = ({ place }: Fault) => (place as UnresolvedPlace).at;
+  const byPolicy = last?.byPolicy ?? new Map<string, Fault[]>();
+  for (const id of changed) byPolicy.delete(id);
+  for (const warning of found) {
+    const [path] = locate(warning);
+    const id = String(path[1]);
+    if (changed.has(id)) getOrCompute(byPolicy, id, () => []).push(warning);
+  }
+  examined = { pools, policies, common, byPolicy };
+
+  return policies
+    .flatMap(({ id }) => byPolicy.get(id) ?? [])
+    .map((warning) => ({ ...warning, place: placeOf(...locate(warning)) }));
 }
 
 export interface Adviser {

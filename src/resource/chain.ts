@@ -3,7 +3,9 @@
  * Policies in the lists of other policies: `policy:eu` among pools stands for the answer that the
  * policy `eu` would give the same client.
  */
-import { remembered } from "../base/remembered.ts";
+
+import { indexById, remembered } from "../base/remembered.ts";
+import { sameValue } from "../base/same-value.ts";
 import { steeringIn } from "./steered-names.ts";
 import type { DesiredState, GeoMatch, Policy } from "./types.ts";
 
@@ -40,6 +42,42 @@ export function reachOf(policy: Policy, byId: ReadonlyMap<string, Policy>): Reac
     }
   }
   return { policies, pools };
+}
+
+type PoolsAndPolicies = Pick<DesiredState, "pools" | "policies">;
+
+/** Ids of the policies that have come, gone or changed, or that reach a pool or a policy that has. */
+export function findChangedPolicies(
+  before: PoolsAndPolicies,
+  after: PoolsAndPolicies,
+): ReadonlySet<string> {
+  const pools = findChangedRows(before.pools, after.pools);
+  const policies = findChangedRows(before.policies, after.policies);
+  if (pools.size + policies.size === 0) return policies;
+
+  for (const { id, match } of after.policies) {
+    if (match.some((row) => row.pools.some((pool) => pools.has(pool)))) policies.add(id);
+  }
+  for (const policy of after.policies) {
+    if (namedBy(policy).length === 0) continue;
+
+    const named = [...reachOf(policy, indexById(after.policies)).policies].flatMap(namedBy);
+    if (named.some((id) => policies.has(id))) policies.add(policy.id);
+  }
+  return policies;
+}
+
+function findChangedRows<T extends { readonly id: string }>(
+  before: readonly T[],
+  after: readonly T[],
+): Set<string> {
+  const changed = new Set<string>();
+  if (before === after) return changed;
+
+  const [old, next] = [indexById(before), indexById(after)];
+  for (const row of after) if (!sameValue(old.get(row.id), row)) changed.add(row.id);
+  for (const { id } of before) if (!next.has(id)) changed.add(id);
+  return changed;
 }
 
 /** Policies that answer no name themselves, only for other policies: clients are those of the others. */

@@ -6,7 +6,9 @@
  * The indices are built once, because checks that searched lists would take minutes for the ten
  * thousand policies of a large operator.
  */
+
 import { type Fault, type FaultKey, fault } from "../base/faults.ts";
+import { indexById, remembered } from "../base/remembered.ts";
 import type { Decoded } from "./decode.ts";
 import { type Path, type PlaceOf, pathText } from "./place.ts";
 import type { SectionName } from "./schema.ts";
@@ -52,17 +54,19 @@ export function createContext(decoded: Decoded, raw: unknown, placeOf: PlaceOf):
     raw,
     placeOf,
     ids,
-    pools: new Map(state.pools.map((pool) => [pool.id, pool])),
-    maps: new Map(state.maps.map((map) => [map.id, map])),
-    policies: new Map(state.policies.map((policy) => [policy.id, policy])),
+    pools: indexById(state.pools),
+    maps: indexById(state.maps),
+    policies: indexById(state.policies),
     endpoints: new Map(),
     rowsWithout: new Map(),
     faults: [],
   };
 }
 
-function idsOf(rows: readonly { id: string }[], broken: ReadonlySet<string>): Set<string> {
-  return new Set([...rows.map((row) => row.id), ...broken]);
+const listIds = remembered((rows: readonly { id: string }[]) => new Set(rows.map(({ id }) => id)));
+
+function idsOf(rows: readonly { id: string }[], broken: ReadonlySet<string>): ReadonlySet<string> {
+  return broken.size === 0 ? listIds(rows) : new Set([...listIds(rows), ...broken]);
 }
 
 /** Adds a finding at the value of `path`. */

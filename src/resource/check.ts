@@ -8,8 +8,9 @@
  */
 
 import { type Fault, fault, type Place } from "../base/faults.ts";
+import { getOrCompute } from "../base/remembered.ts";
 import { ENDPOINTS_MAX, POLICY_REGIONS_MAX } from "../layout/limits.ts";
-import { namedBy } from "./chain.ts";
+import { findChangedPolicies, namedBy } from "./chain.ts";
 import { checkChains, checkSkip } from "./check-chains.ts";
 import { add, addAtKey, type CheckContext, createContext, refer, WORDS } from "./check-context.ts";
 import { checkHosts } from "./check-hosts.ts";
@@ -20,7 +21,7 @@ import type { Decoded } from "./decode.ts";
 import { type Path, type PlaceOf, placeNowhere, valueAt } from "./place.ts";
 import type { SectionName } from "./schema.ts";
 import { countPlanRows } from "./twins.ts";
-import type { Period, Policy, Pool, Pop, Probe } from "./types.ts";
+import type { Period, PlainState, Policy, Pool, Pop, Probe } from "./types.ts";
 import type { DiscoverySource } from "./types-sources.ts";
 
 /** Indices of POPs and maps are 16 bits wide in the table (src/layout/table.ts). */
@@ -31,16 +32,37 @@ const NEAR_RATIO = 0.9;
 /** Everything that is wrong with a state whose shapes are right. Pure. */
 export function checkState(decoded: Decoded, raw: unknown, placeOf: PlaceOf): readonly Fault[] {
   const context = createContext(decoded, raw, placeOf);
-  checkResources(context, new Set());
+  checkResources(context, keepPassed(null, decoded.state));
   checkUse(context, checkAliases(context));
   checkCapacities(context);
   return context.faults;
 }
 
-/** The checks that have found nothing, by their resource or a text. Valid as long as no resource changes. */
-export type PassedChecks = Set<object | string>;
+/** The checks that have found nothing in a state. */
+export interface PassedChecks {
+  readonly state: PlainState;
+  /** By their resource or a text. */
+  readonly general: Set<object | string>;
+  /** By id: the check of the policy itself, and those of the ways in which names use it. */
+  readonly byPolicy: Map<string, Set<object | string>>;
+}
 
-/** The same without the search for unused resources, and without the checks that have `passed`. */
+/** Those that still hold for `state`. It uses up `last`. */
+export function keepPassed(last: PassedChecks | null, state: PlainState): PassedChecks {
+  const common = ["written", "loads", "sources", "pops", "probes", "maps"] as const;
+  if (last === null || common.some((part) => last.state[part] !== state[part]))
+    return { state, general: new Set(), byPolicy: new Map() };
+  if (last.state.pools === state.pools && last.state.policies === state.policies) return last;
+
+  const { general, byPolicy } = last;
+  for (const id of findChangedPolicies(last.state, state)) byPolicy.delete(id);
+  // An equal policy may be written differently, and the checks also read that.
+  for (const policy of state.policies)
+    if (!byPolicy.get(policy.id)?.has(policy)) byPolicy.delete(policy.id);
+  return { state, general: new Set(state.pools.filter((pool) => general.has(pool))), byPolicy };
+}
+
+/** `checkState` without the search for unused resources, and without the checks that have `passed`. */
 export function checkChanged(
   decoded: Decoded,
   raw: unknown,
@@ -58,11 +80,21 @@ function checkResources(context: CheckContext, passed: PassedChecks): void {
     subject: T,
     check: (subject: T, context: CheckContext) => void,
     key: object | string = subject,
+    keys = passed.general,
   ): void => {
-    if (passed.has(key)) return;
+    if (keys.has(key)) return;
     const before = context.faults.length;
     check(subject, context);
-    if (context.faults.length === before) passed.add(key);
+    if (context.faults.length === before) keys.add(key);
+  };
+  const checkPolicies = (): void => {
+    for (const policy of state.policies)
+      checkOnce(
+        policy,
+        checkPolicy,
+        policy,
+        getOrCompute(passed.byPolicy, policy.id, () => new Set()),
+      );
   };
 
   for (const pop of state.pops) {
@@ -75,13 +107,16 @@ function checkResources(context: CheckContext, passed: PassedChecks): void {
   for (const source of state.sources ?? []) checkSource(source, context);
   for (const pool of state.pools) checkOnce(pool, checkPool);
   for (const map of state.maps) checkOnce(map, checkMap);
-  for (const policy of state.policies) checkOnce(policy, checkPolicy);
-  checkChains(context);
+  checkOnce(context, checkPolicies, "policies");
+  // The findings of chains also depend on which policies have names.
+  if (state.policies.some((policy) => namedBy(policy).length > 0)) checkChains(context);
+  else checkOnce(context, checkChains, "chains");
   checkHosts(context);
   for (const policy of state.policies) checkSkip(policy, context);
   for (const steer of steers) {
     const { policy, types } = steer.steered;
-    checkOnce(steer, checkSteer, `${policy} ${types} ${steer.typesPath === null}`);
+    const use = steer.typesPath === null ? "default types" : types.join();
+    checkOnce(steer, checkSteer, use, passed.byPolicy.get(policy) ?? new Set());
   }
   for (const { id, key } of state.remotes) {
     if (key !== null) refer(context, "keys", key, ["remotes", id, "key"]);

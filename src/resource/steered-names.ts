@@ -151,8 +151,13 @@ export interface NameSample {
 
 type Zones = Iterable<{ readonly apex: string; readonly steered: SteeredNames }>;
 
-/** All owners that have changed, and of the others `alikeMax` for each way in which a zone steers them. */
-export function sampleNames(before: Zones, after: Zones, alikeMax: number): NameSample {
+/** All owners that have changed, and of the others `alikeMax` for each way in which a zone steers them, if that `isWanted`. */
+export function sampleNames(
+  before: Zones,
+  after: Zones,
+  alikeMax: number,
+  isWanted: (steering: Steering) => boolean = () => true,
+): NameSample {
   const [olds, news] = [before, after].map((zones) => {
     const steering = Iterator.from(zones).filter(({ steered }) => steered.length > 0);
     return new Map(steering.map(({ apex, steered }) => [apex, steered]));
@@ -163,11 +168,10 @@ export function sampleNames(before: Zones, after: Zones, alikeMax: number): Name
     const old = olds!.get(apex) ?? [];
     const taken = [...changedNames(old, news!.get(apex) ?? [])];
     const changed = new Set(taken.map(([owner]) => owner));
-    for (const { value: steering, keys: owners, count } of groupKeys(
-      packedNames(old),
-      alikeMax,
-      changed,
-    )) {
+    const pages = packedNames(old).filter(({ values }) => values.some(isWanted));
+    for (const { value: steering, keys: owners, count } of groupKeys(pages, alikeMax, changed)) {
+      if (!isWanted(steering)) continue;
+
       for (const owner of owners) taken.push([owner, steering, steering]);
       if (count > owners.length) more.set(owners[0]!, count - owners.length);
     }

@@ -3,7 +3,9 @@
  * What a policy offers to a signer: the data of the endpoints that may share an answer, and the highest
  * TTL. Kept as long as the configuration is, and shared by the policies that are equal in this.
  */
+
 import { mixHash } from "../base/hash.ts";
+import { sameValue } from "../base/same-value.ts";
 import { endpointFlags } from "../layout/table.ts";
 import { reachOf } from "../resource/chain.ts";
 import type { DesiredState, Endpoint, Policy, Pool } from "../resource/types.ts";
@@ -92,10 +94,28 @@ function offerOf({ index, byPolicy, shared }: Offers, policy: Policy): Offer {
   );
   const byTtl = shared.get(candidates) ?? new Map<number, Offer>();
   shared.set(candidates, byTtl);
-  const offer = byTtl.get(highestTtl) ?? makeOffer(candidates, highestTtl);
+  const offer = byTtl.get(highestTtl) ?? renewOffer(lastOffers.get(policy), candidates, highestTtl);
+  lastOffers.set(policy, { candidates, offer });
   byTtl.set(highestTtl, offer);
   byPolicy.set(policy, offer);
   return offer;
+}
+
+interface MadeOffer {
+  readonly candidates: Candidates;
+  readonly offer: Offer;
+}
+
+const lastOffers = new WeakMap<Policy, MadeOffer>();
+
+/** A change of other pools or policies leaves an offer as it is. */
+function renewOffer(
+  last: MadeOffer | undefined,
+  candidates: Candidates,
+  highestTtl: number,
+): Offer {
+  const isSame = last?.offer.highestTtl === highestTtl && sameValue(last.candidates, candidates);
+  return isSame ? last.offer : makeOffer(candidates, highestTtl);
 }
 
 function makeOffer(candidates: Candidates, highestTtl: number): Offer {

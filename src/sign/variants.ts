@@ -32,6 +32,8 @@ export function policyVersion(state: PoolsAndPolicies, policyId: string): string
 
 /** By offer, and by the type and all offers. Thousands of names may have one policy. */
 const listed = new WeakMap<Offer, Map<string, TypeVariants>>();
+/** For one offer, which may outlive many versions of its staged twin. */
+const LISTED_MAX = 32;
 
 /**
  * The variants of a policy in any of the states, staged twins included; none if no endpoint has the
@@ -48,6 +50,7 @@ export function variantsOf(
   listed.set(offers[0]!, known);
   const key = [type, ...offers.map(({ version }) => version)].join();
   const found = known.get(key) ?? listVariants(offers, type);
+  if (known.size > LISTED_MAX) known.clear();
   known.set(key, found);
   return found;
 }

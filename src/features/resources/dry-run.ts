@@ -4,10 +4,11 @@
  * thousands of clients, so it runs in a thread of its own, which gets only what the change concerns.
  */
 
+import { indexById } from "../../base/remembered.ts";
 import { sameLargeValues } from "../../base/same-value.ts";
 import type { NodeConfig } from "../../config/node.ts";
 import type { SigningZone } from "../../offline/to-be-signed.ts";
-import { reachOf } from "../../resource/chain.ts";
+import { findChangedPolicies, reachOf } from "../../resource/chain.ts";
 import { resourceOf } from "../../resource/changes.ts";
 import { dnssecOf } from "../../resource/signing.ts";
 import { sampleNames } from "../../resource/steered-names.ts";
@@ -42,7 +43,11 @@ export function trialJob(
   states: States,
 ): (TrialJob & { leftOut: number }) | null {
   const reaches = states.map(createReach);
-  const sample = sampleNames(states[0].zones, states[1].zones, ALIKE_MAX);
+  const [old, next] = states.map(({ pops, maps, loads = [] }) => [pops, maps, loads]);
+  const changed = sameLargeValues(old!, next!) ? findChangedPolicies(...states) : null;
+  const sample = sampleNames(states[0].zones, states[1].zones, ALIKE_MAX, (steering) =>
+    steering.some(({ policy }) => changed?.has(policy) ?? true),
+  );
   const byOwner = sample.names.map((names) => Map.groupBy(names, ({ owner }) => owner));
   const namesOf = (owner: string) => byOwner.map((names) => names.get(owner) ?? []);
   const owners = [...new Set(byOwner.flatMap((names) => [...names.keys()]))];
@@ -71,7 +76,7 @@ export function trialJob(
 
 /** Gives the part of a state that answers for some names. */
 function createReach(state: DesiredState): (names: readonly SteeredName[]) => DesiredState {
-  const byId = new Map(state.policies.map((policy) => [policy.id, policy]));
+  const byId = indexById(state.policies);
   const pick = <T extends { readonly id: string }>(list: readonly T[], ids: readonly string[]) =>
     [...new Set(ids)].sort().map((id) => resourceOf(list, id)!);
   return (names) => {

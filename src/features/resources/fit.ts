@@ -99,6 +99,8 @@ export function steeringErrors(
   before: DesiredState,
   { maps, pops, policies }: DesiredState,
 ): FieldError[] {
+  if (maps === before.maps && policies === before.policies) return [];
+
   const errors: FieldError[] = [];
   const report = (field: string, faults: readonly Fault[]): void => {
     for (const { detail } of faults.filter(isError)) errors.push({ field, detail });

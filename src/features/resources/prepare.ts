@@ -6,7 +6,12 @@ import type { Memory } from "../../dataplane/memory.ts";
 import { Type } from "../../dns/iana.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { withZones, zoneAbove, zoneAt } from "../../resource/changes.ts";
-import { type CombineContext, combine, withCombined } from "../../resource/overlay/combine.ts";
+import {
+  CombineCache,
+  type CombineContext,
+  combine,
+  withCombined,
+} from "../../resource/overlay/combine.ts";
 import {
   keyOf,
   keyText,
@@ -142,7 +147,10 @@ function lostToRollout(
   const keys = changes.filter((key) => isKnown(key) && !key.reset && valueIn(view, key) !== null);
   if (keys.length === 0) return [];
   const overrides = withRows(staged.overrides, writes);
-  const after = merge(staged.files, overrides, staged.revision, { ...context, cache: new Map() });
+  const after = merge(staged.files, overrides, staged.revision, {
+    ...context,
+    cache: new CombineCache(),
+  });
   return keys.flatMap((key) => {
     const what = `the ${resourceText(key)}`;
     if (valueIn(after.view, key) === null) return lostToRolloutText(`removes ${what}`);

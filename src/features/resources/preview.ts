@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What a revision would do to the steering resources that were changed by API. */
+
 import { listText } from "../../base/list-text.ts";
 import type { NextRevision, RevisionEffects } from "../../host/service.ts";
 import { isRollback, withZones, zoneAt } from "../../resource/changes.ts";
+import { CombineCache } from "../../resource/overlay/combine.ts";
 import {
   isChange,
   isRolledPast,
@@ -33,7 +35,7 @@ export function previewRevision(
   const state = withZones(files, put);
   const after = merge(viewOfFiles(state), overrides, state.revision ?? NEW_REVISION, {
     ...context,
-    cache: new Map(),
+    cache: new CombineCache(),
   });
   const known = new Set(conflictLines(merged));
   return {

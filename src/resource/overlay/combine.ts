@@ -6,18 +6,18 @@
 
 import { append } from "../../base/append.ts";
 import { type Fault, fault, hasError, type Place, severityOf } from "../../base/faults.ts";
-import { groupKeys, lookUp, mapValues } from "../../base/packed-map.ts";
-import { getOrCompute } from "../../base/remembered.ts";
+import { differences, groupKeys, lookUp, mapValues } from "../../base/packed-map.ts";
+import { indexById, remembered } from "../../base/remembered.ts";
 import { withChanges } from "../../base/sorted-list.ts";
 import { apexOf, resourceOf, zoneAt, zoneChanges } from "../changes.ts";
-import { checkChanged, type PassedChecks } from "../check.ts";
+import { checkChanged, keepPassed, type PassedChecks } from "../check.ts";
 import { type Decoded, type DecodeOptions, decodeState } from "../decode.ts";
 import { byCode } from "../decode-rows.ts";
 import type { WrittenSteer } from "../decode-zones.ts";
 import { type Path, type PlaceOf, pathText, valueAt } from "../place.ts";
 import { reusePool } from "../reuse-pool.ts";
 import { sections as allSections } from "../schema.ts";
-import { isPacked, rowsOf } from "../steered-names.ts";
+import { isPacked, packedNames, rowsOf } from "../steered-names.ts";
 import type {
   DesiredState,
   PlainState,
@@ -35,11 +35,28 @@ export interface CombineContext
   extends Pick<DecodeOptions, "resolvePath" | "defaultCountryFile" | "learnedFolder"> {
   /** Gives policies the place of this server (src/config/site.ts). */
   readonly place: (decoded: Decoded, placeOf: PlaceOf, faults: Fault[]) => PlainState;
-  /** What was decoded before, by resource. Only this file uses it. */
-  readonly cache: Map<string, DecodedRow>;
+  readonly cache: CombineCache;
 }
 
-export interface DecodedRow {
+/** What one call of `combine` leaves for the next. Only this file looks into it. */
+export class CombineCache {
+  /** By resource. */
+  readonly rows = new Map<string, DecodedRow>();
+  readonly lists = new Map<WrittenSection, readonly Row[]>();
+  /** By apex, of zones with names of the API. */
+  names: ReadonlyMap<string, ZoneNames> = new Map();
+  /** By apex, of zones with names of the files. */
+  steers: ReadonlyMap<string, FileSteers> = new Map();
+  passed: PassedChecks | null = null;
+}
+
+interface FileSteers {
+  readonly names: SteeredNames;
+  /** Those of them that come from the files and are checked. */
+  readonly steers: readonly WrittenSteer[];
+}
+
+interface DecodedRow {
   readonly text: string;
   readonly decoded: Decoded;
   readonly faults: readonly Fault[];
@@ -97,6 +114,7 @@ interface Checked {
 }
 
 function combineSome(files: View, view: View, context: CombineContext, checked: Checked): Combined {
+  const { cache } = context;
   const shapes: Fault[] = [];
   let used = 0;
   const decode = (key: string, raw: Written): Decoded => {
@@ -112,17 +130,13 @@ function combineSome(files: View, view: View, context: CombineContext, checked: 
   const parts = Object.fromEntries(entries) as Combined["parts"];
   const found: Fault[] = [];
   const { steers, names } = namesOf(view, context, checked, { shapes, found });
-  if (context.cache.size > used + SPARE_MAX) context.cache.clear();
+  if (cache.rows.size > used + SPARE_MAX) cache.rows.clear();
   let state: PlainState = { ...files.state, ...parts, zones: [] };
   if (!hasError(shapes)) {
     const decoded = { state, broken: NOTHING_BROKEN, steers };
-    const raw = writtenSections.map((name) => [name, Object.fromEntries(view.sections[name])]);
-    const faults = checkChanged(
-      decoded,
-      Object.fromEntries(raw),
-      placeOf,
-      findPassed(context, state),
-    );
+    const raw = writtenSections.map((name) => [name, toMapping(view.sections[name])]);
+    cache.passed = keepPassed(cache.passed, state);
+    const faults = checkChanged(decoded, Object.fromEntries(raw), placeOf, cache.passed);
     // Resources are made one by one, and are unused in between.
     for (const one of faults) if (one.key !== "CONFIG_UNUSED") found.push(one);
     state = context.place(decoded, placeOf, found);
@@ -139,27 +153,9 @@ function combineSome(files: View, view: View, context: CombineContext, checked: 
   return { view, parts: placed, names, errors: of("error"), warnings: of("warning") };
 }
 
-/** By the cache of a context. */
-const lastChecks = new WeakMap<
-  object,
-  { readonly lists: readonly unknown[]; readonly passed: PassedChecks }
->();
-
-/** What has passed stays valid while only steered names change. */
-function findPassed({ cache }: CombineContext, state: PlainState): PassedChecks {
-  const lists = [
-    state.written,
-    state.loads,
-    state.sources,
-    ...writtenSections.map((name) => state[name]),
-  ];
-  const last = lastChecks.get(cache);
-  if (last?.lists.every((list, i) => list === lists[i])) return last.passed;
-
-  const passed: PassedChecks = new Set();
-  lastChecks.set(cache, { lists, passed });
-  return passed;
-}
+const toMapping = remembered((section: ReadonlyMap<string, unknown>) =>
+  Object.fromEntries(section),
+);
 
 /** An earlier call of `withCombined`. */
 export interface Earlier {
@@ -206,7 +202,7 @@ function decodeCached(
 ): DecodedRow {
   const soleMap = maps.length === 1 ? maps[0]!.id : "";
   const text = JSON.stringify([soleMap, raw]);
-  const known = context.cache.get(key);
+  const known = context.cache.rows.get(key);
   if (known?.text === text) return known;
   const { resolvePath, learnedFolder } = context;
   const defaultCountryFile = "maps" in raw ? context.defaultCountryFile : "";
@@ -215,7 +211,7 @@ function decodeCached(
   const earlier = known?.decoded.state.pools ?? pools;
   const reused = decoded.state.pools.map((pool) => reusePool(pool, resourceOf(earlier, pool.id)));
   const row = { text, faults, decoded: { ...decoded, state: { ...decoded.state, pools: reused } } };
-  context.cache.set(key, row);
+  context.cache.rows.set(key, row);
   return row;
 }
 
@@ -223,12 +219,9 @@ interface Row {
   readonly id: string;
 }
 
-/** By the cache of a context. */
-const lastLists = new WeakMap<object, Map<WrittenSection, readonly Row[]>>();
-
 /** The list of the last call, if it has the same resources: its readers then see at once that nothing has changed. */
 function keepList({ cache }: CombineContext, name: WrittenSection, list: readonly Row[]) {
-  const lists = getOrCompute(lastLists, cache, () => new Map());
+  const { lists } = cache;
   const last = lists.get(name);
   if (last?.length === list.length && list.every((row, i) => row === last[i])) return last;
 
@@ -238,10 +231,11 @@ function keepList({ cache }: CombineContext, name: WrittenSection, list: readonl
 
 function listOf(name: WrittenSection, files: View, view: View, decode: Decode): readonly Row[] {
   const before: readonly Row[] = files.state[name];
-  const arePopsSame = areRecordsSame(files, view);
+  const arePopsSame = name !== "pools" || areRecordsSame(files, view);
+  const byId = indexById(before);
   const list = [...view.sections[name]].flatMap(([id, value]) => {
-    const isSame = value === files.sections[name].get(id) && (name !== "pools" || arePopsSame);
-    if (isSame) return resourceOf(before, id) ?? [];
+    const isSame = value === files.sections[name].get(id) && arePopsSame;
+    if (isSame) return byId.get(id) ?? [];
     const raw = name === "pools" ? rawPool(view, id, value) : { [name]: { [id]: value } };
     return decode(`${name} ${id}`, raw).state[name] as readonly Row[];
   });
@@ -312,9 +306,6 @@ function decodeValue(value: unknown): DecodedName {
   return name;
 }
 
-/** By the cache of a context: the last result for each zone. */
-const lastNames = new WeakMap<object, ReadonlyMap<string, ZoneNames>>();
-
 function namesOf(
   view: View,
   { cache }: CombineContext,
@@ -338,12 +329,17 @@ function namesOf(
     }
     if (zone === undefined || zone.forward !== undefined) continue;
     const api = mapValues(written, (value) => decodeValue(value).steering);
-    zones.set(parent, combineNames(zone.steered, api, lastNames.get(cache)?.get(parent)));
+    zones.set(parent, combineNames(zone.steered, api, cache.names.get(parent)));
   }
-  lastNames.set(cache, zones);
-  for (const { apex, steered } of view.steeredZones) {
-    append(steers, steersOfFiles(apex, zones.get(apex)?.steered ?? steered));
-  }
+
+  cache.names = zones;
+  cache.steers = new Map(
+    view.steeredZones.map(({ apex, steered }) => [
+      apex,
+      updateFileSteers(apex, zones.get(apex)?.steered ?? steered, cache.steers.get(apex)),
+    ]),
+  );
+  for (const ofZone of cache.steers.values()) append(steers, ofZone.steers);
   return { steers, names: new Map([...zones].map(([apex, { steered }]) => [apex, steered])) };
 }
 
@@ -362,6 +358,21 @@ function steersOf(key: ResourceKey, value: unknown, shapes: Fault[]): readonly W
     policyPath: moved(policyPath),
     typesPath: typesPath && moved(typesPath),
   }));
+}
+
+function updateFileSteers(
+  apex: string,
+  names: SteeredNames,
+  last: FileSteers | undefined,
+): FileSteers {
+  if (last?.names === names) return last;
+
+  const isKept =
+    last !== undefined &&
+    differences(packedNames(last.names), packedNames(names)).every(([, was = [], is = []]) =>
+      [...was, ...is].every(({ isFromApi }) => isFromApi),
+    );
+  return { names, steers: isKept ? last.steers : steersOfFiles(apex, names) };
 }
 
 function steersOfFiles(apex: string, names: SteeredNames): readonly WrittenSteer[] {

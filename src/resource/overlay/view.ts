@@ -86,7 +86,27 @@ export function withOverrides(
     const { kind, id } = keyOf(text);
     sections[kind as WrittenSection].set(id, value);
   }
-  return { ...files, sections, names };
+  return { ...files, sections: reuseSections(files.sections, sections), names };
+}
+
+/** By the sections of the files. */
+const lastSections = new WeakMap<Sections, Sections>();
+
+/** A section stays the same object while its resources do, so that what is derived from it is kept. */
+function reuseSections(files: Sections, sections: Sections): Sections {
+  const last = lastSections.get(files) ?? files;
+  const reused = { ...sections };
+  for (const name of writtenSections) {
+    const [old, next] = [last[name], sections[name]];
+    const [ids, values] = [old.keys(), old.values()];
+    let isSame = old.size === next.size;
+    next.forEach((value, id) => {
+      isSame &&= id === ids.next().value && value === values.next().value;
+    });
+    if (isSame) reused[name] = old;
+  }
+  lastSections.set(files, reused);
+  return reused;
 }
 
 const lastPools = new WeakMap<Written, { readonly inputs: unknown; readonly pool: Written }>();
