@@ -12,7 +12,7 @@
  */
 
 import { isHidden } from "../base/alias-id.ts";
-import { getOrCompute } from "../base/remembered.ts";
+import { getOrCompute, indexById } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
 import type { EndpointVerdict, ForcedState } from "../health/verdict.ts";
 import { planStates } from "../layout/plan.ts";
@@ -27,6 +27,7 @@ import type { RegionEntry, RegionPlan } from "../steer/region-plan.ts";
 import { type Strength, strengthOf, ways } from "../steer/strength.ts";
 import { type Delays, delayVerdicts } from "./delays.ts";
 import { type ForcedTable, forcedTable, overlayForced } from "./forced.ts";
+import { classifyChange } from "./plan-records.ts";
 import { type PlannedWith, type PolicyRecord, type SteeringCore, served } from "./state.ts";
 
 export interface Preview {
@@ -77,17 +78,20 @@ export function previewForced(
     return (one: number): boolean => ["down", "draining"].includes(verdicts[one]!.status);
   };
   const [outBefore, outAfter] = [isOut(core.forced), isOut(forced)];
-  const policies = new Map(desired.policies.map((policy) => [policy.id, policy]));
+  const policies = indexById(desired.policies);
   const inner = innerPolicies(desired);
   const sides = [before!, after!].map((strengths) =>
     createSide(core.planned.endpoints, strengths, now),
   );
+  const mayDiffer = createPlanFilter(core.planned.strengths, [before!, after!]);
   const byRules = new Map<string, ReturnType<typeof compare>>();
-  const changes = [...core.policies].flatMap(([policy, { structure }]) => {
+  const changes = [...core.policies].flatMap(([policy, record]) => {
     if (inner.has(policy) || isBranch(policy) || isHidden(policy)) return [];
     return {
       policy,
-      ...getOrCompute(byRules, describeRules(structure.policy), () => compare(structure, sides)),
+      ...getOrCompute(byRules, describeRules(record.structure.policy), () =>
+        compare(record, sides, mayDiffer),
+      ),
     };
   });
   const outByPools = new Map<string, (readonly string[])[]>();
@@ -107,6 +111,27 @@ export function previewForced(
         return [{ policy: policy.id, why, isRule: true } as const];
       }),
     ],
+  };
+}
+
+type PlanFilter = (plan: RegionPlan) => boolean;
+
+/** Gives whether a plan in force depends on a group that differs on either side. Only those regions are planned. */
+function createPlanFilter(
+  inForce: readonly Strength[],
+  sides: readonly (readonly Strength[])[],
+): PlanFilter {
+  const markGroups = (differs: (old: Strength, next: Strength) => boolean) =>
+    inForce.map((old, group) => sides.some((side) => differs(old, side[group]!)));
+  const isChanged = markGroups((old, next) => !sameValue(old, next));
+  const livesOtherwise = markGroups(
+    (old, next) => classifyChange(old, next) !== classifyChange(old, old),
+  );
+
+  return ({ considered, gates }) => {
+    for (const group of considered) if (isChanged[group]) return true;
+    for (const group of gates) if (livesOtherwise[group]) return true;
+    return false;
   };
 }
 
@@ -155,25 +180,35 @@ type Side = (structure: PolicyRecord["structure"]) => (region: number) => Served
 /** What clients get with these strengths. */
 function createSide(index: EndpointIndex, strengths: readonly Strength[], now: number): Side {
   const createPlanner = createPlanners(strengths, now);
-  /** A group may have thousands of endpoints, and is the same for thousands of plans. */
-  const byGroups = new Map<string, Served>();
-  const byPlan = new Map<RegionPlan, Served>();
+  const findServed = createServedFinder(index, strengths);
+  const byPlan = new WeakMap<RegionPlan, Served>();
 
   return (structure) => {
-    const planOf = createPlanner(structure);
-    const describe = (plan: RegionPlan): Served => {
-      const groups = answering(structure, plan).map(
-        ({ group, families }) => `${group}.${families}`,
-      );
-      const key = `${plan.state} ${plan.failed} ${plan.left === undefined} ${groups.join()}`;
-      return getOrCompute(byGroups, key, () => servedBy(structure, plan, strengths, index));
+    let planOf: ReturnType<typeof createPlanner> | undefined;
+    const describe = (plan: RegionPlan): Served => findServed(structure, plan);
+    return (region) => {
+      planOf ??= createPlanner(structure);
+      return getOrCompute(byPlan, planOf(region), describe);
     };
-    return (region) => getOrCompute(byPlan, planOf(region), describe);
+  };
+}
+
+/** A group may have thousands of endpoints, and is the same for thousands of plans. */
+export function createServedFinder(index: EndpointIndex, strengths: readonly Strength[]) {
+  const byGroups = new Map<string, Served>();
+  return (structure: PolicyRecord["structure"], plan: RegionPlan): Served => {
+    const groups = answering(structure, plan).map(({ group, families }) => `${group}.${families}`);
+    const key = `${plan.state} ${plan.failed} ${plan.left === undefined} ${groups.join()}`;
+    return getOrCompute(byGroups, key, () => servedBy(structure, plan, strengths, index));
   };
 }
 
 /** Moves of one policy's regions, and what is left for the clients who lose. */
-function compare(structure: PolicyRecord["structure"], sides: readonly Side[]) {
+function compare(
+  { structure, plans }: PolicyRecord,
+  sides: readonly Side[],
+  mayDiffer: PlanFilter,
+) {
   const moves = new Map<string, Omit<Preview["moves"][number], "policy"> & { regions: string[] }>();
   /** By what is left: regions that lose. */
   const left = new Map<string, number[]>();
@@ -189,6 +224,8 @@ function compare(structure: PolicyRecord["structure"], sides: readonly Side[]) {
     return move.regions;
   };
   structure.regions.forEach(({ name }, region) => {
+    if (!mayDiffer(plans[region]!)) return;
+
     const [old, next] = [servedBefore!(region), servedAfter!(region)];
     if (sameValue(old, next)) return;
     for (const words of lossesOf(old, next).map(leftWords)) {
@@ -222,7 +259,7 @@ export interface Served {
   readonly named: boolean;
 }
 
-export function servedBy(
+function servedBy(
   structure: PolicyRecord["structure"],
   plan: RegionPlan,
   strengths: readonly Strength[],

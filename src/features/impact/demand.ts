@@ -7,28 +7,15 @@
  * weight, divide the rest of what their sites report by their queries.
  */
 
+import { getOrCompute, remembered } from "../../base/remembered.ts";
 import type { Region } from "../../geo/types.ts";
 import { loadsOf } from "../../steer/sites.ts";
 import type { ImpactJob } from "./job.ts";
-import { add, type Outcome, type Scene, type Site, type Spread, siteOf } from "./scene.ts";
+import type { Scene } from "./scene.ts";
+import { type Amount, add, type Outlet, type Site, type Spread, siteOf } from "./spread.ts";
 
-/** The clients of one region of one policy. */
-export interface Clients {
-  readonly policy: string;
-  readonly region: Region;
-  readonly before: Outcome;
-  /** Queries per second. */
-  readonly rate: number;
-  /** The rate, and a trace of the size of the region for where there is none. Never 0. */
-  readonly weight: number;
-  /** In the unit of the reports; NaN if it is not known. */
-  load: number;
-}
-
-export interface Flow extends Readonly<Clients> {
-  /** Null: their name is not steered any more. */
-  readonly after: Outcome | null;
-}
+/** The clients of one policy, by region. No weight is 0. */
+export type Clients = Readonly<Record<keyof Amount, Float64Array>>;
 
 /** All addresses of IPv4 together weigh less than one query in half a minute. */
 const ADDRESS_WEIGHT = 1e-13;
@@ -40,23 +27,59 @@ export function costsOf({ trims }: ImpactJob): ReadonlyMap<Site, number> {
 
 /** `background`: the load of sites to which no client is steered. It stays where it is. */
 export function estimateLoads(job: ImpactJob, scene: Scene) {
-  const clients = new Map<string, readonly Clients[]>();
-  for (const [policy, { regions, outcome }] of scene.policies) {
-    const [rates, asked] = [job.rates, job.asked].map((lists) => {
-      const list = lists.get(policy);
-      return list?.length === regions.length ? list : undefined;
-    });
-    const own = regions.map((region, i): Clients => {
-      const rate = rates?.[i] ?? 0;
-      const weight = rate + ADDRESS_WEIGHT * (region.addresses || 1);
-      return { policy, region, before: outcome(i), rate, weight, load: asked?.[i] || Number.NaN };
-    });
-    clients.set(policy, own);
-  }
-  const asking = [...new Set(job.handovers.map(({ from }) => from))].map((id) => clients.get(id)!);
-  const background = divideRest(asking.flat(), reportedLoads(job, scene), costsOf(job));
-  for (const own of asking) guessUnreported(own);
-  return { clients, background };
+  const reported = reportedLoads(job, scene);
+  const costs = costsOf(job);
+  const asking = new Set(reported.size === 0 ? [] : job.handovers.map(({ from }) => from));
+  const { explained, openWeights } = sumBySite(job, scene, asking);
+
+  const findLoadPerWeight = remembered(({ sites }: Spread): number => {
+    let [sum, known] = [0, 0];
+    for (const [site, part] of sites) {
+      if (!reported.has(site)) continue;
+      const rest = reported.get(site)! / (costs.get(site) ?? 1) - explained.get(site)!;
+      sum += (part * Math.max(0, rest)) / openWeights.get(site)!;
+      known += part;
+    }
+    return sum / known;
+  });
+
+  const findClients = (policy: string): Clients => {
+    const counted = countClients(job, scene, policy);
+    if (reported.size === 0 && !job.asked.has(policy)) return counted;
+
+    const outcomes = scene.listOutcomes(policy);
+    const load = counted.load.map(
+      (known, i) => known || findLoadPerWeight(outcomes[i]!.spread) * counted.weight[i]!,
+    );
+    return guessUnreported({ ...counted, load });
+  };
+  return {
+    findClients,
+    background: new Map([...reported].filter(([site]) => !explained.has(site))),
+  };
+}
+
+const findSilentClients = remembered(
+  (regions: readonly Region[]): Clients => ({
+    rate: new Float64Array(regions.length),
+    weight: Float64Array.from(regions, ({ addresses }) => ADDRESS_WEIGHT * (addresses || 1)),
+    load: new Float64Array(regions.length).fill(Number.NaN),
+  }),
+);
+
+/** Only with the load that load sharing has estimated. */
+function countClients(job: ImpactJob, { policies }: Scene, policy: string): Clients {
+  const { regions } = policies.get(policy)!.structure;
+  const silent = findSilentClients(regions);
+  const [rates, asked] = [job.rates, job.asked].map((lists) => {
+    const list = lists.get(policy);
+    return list?.length === regions.length ? list : undefined;
+  });
+  return {
+    rate: rates ?? silent.rate,
+    weight: rates?.map((rate, i) => rate + silent.weight[i]!) ?? silent.weight,
+    load: asked ?? silent.load,
+  };
 }
 
 /** Of the sites that report. */
@@ -72,46 +95,41 @@ function reportedLoads(job: ImpactJob, { planned }: Scene): ReadonlyMap<Site, nu
   );
 }
 
-function sumBySite(all: readonly Clients[], of: (one: Clients) => number): Map<Site, number> {
-  const [bySpread, bySite] = [new Map<Spread, number>(), new Map<Site, number>()];
-  for (const one of all) add(bySpread, one.before.spread, of(one));
-  for (const [{ sites }, sum] of bySpread) {
-    for (const [site, part] of sites) add(bySite, site, part * sum);
+/** The load of clients with an estimate, and the weight of the others. */
+function sumBySite(job: ImpactJob, scene: Scene, policies: Iterable<string>) {
+  const createSum = () => ({ load: 0, weight: 0 });
+  const byOutlet = new Map<Outlet, ReturnType<typeof createSum>>();
+  for (const policy of policies) {
+    const { load, weight } = countClients(job, scene, policy);
+    scene.listOutcomes(policy).forEach(({ spread }, region) => {
+      for (const { outlet, part } of spread.outlets) {
+        const sum = getOrCompute(byOutlet, outlet, createSum);
+        if (load[region]) sum.load += part * load[region];
+        else sum.weight += part * weight[region]!;
+      }
+    });
   }
-  return bySite;
-}
 
-/** Sets the load of clients without an estimate. Gives the load that is nobody's. */
-function divideRest(
-  all: readonly Clients[],
-  reported: ReadonlyMap<Site, number>,
-  costs: ReadonlyMap<Site, number>,
-): ReadonlyMap<Site, number> {
-  const open = all.filter(({ load }) => Number.isNaN(load));
-  const explained = sumBySite(all, ({ load }) => load || 0);
-  const weights = sumBySite(open, ({ weight }) => weight);
-  const loadPerWeight = ({ sites }: Spread): number => {
-    let [sum, known] = [0, 0];
+  const [explained, openWeights] = [new Map<Site, number>(), new Map<Site, number>()];
+  for (const [{ sites }, { load, weight }] of byOutlet) {
     for (const [site, part] of sites) {
-      if (!reported.has(site)) continue;
-      const rest = reported.get(site)! / (costs.get(site) ?? 1) - explained.get(site)!;
-      sum += (part * Math.max(0, rest)) / weights.get(site)!;
-      known += part;
+      add(explained, site, part * load);
+      add(openWeights, site, part * weight);
     }
-    return sum / known;
-  };
-  for (const [spread, own] of Map.groupBy(open, ({ before }) => before.spread)) {
-    const each = loadPerWeight(spread);
-    for (const one of own) one.load = each * one.weight;
   }
-  return new Map([...reported].filter(([site]) => !explained.has(site)));
+  return { explained, openWeights };
 }
 
 /** At sites that do not report, a query costs what it costs at the other sites of its policy. */
-function guessUnreported(clients: readonly Clients[]): void {
-  const known = clients.filter(({ load }) => !Number.isNaN(load));
-  const load = known.reduce((sum, one) => sum + one.load, 0);
-  const rate = known.reduce((sum, one) => sum + one.rate, 0);
-  if (rate === 0) return;
-  for (const one of clients) if (Number.isNaN(one.load)) one.load = (one.rate * load) / rate;
+function guessUnreported(clients: Clients): Clients {
+  const { load, rate } = clients;
+  const sumKnown = (list: Float64Array): number =>
+    list.reduce((sum, value, i) => (Number.isNaN(load[i]) ? sum : sum + value), 0);
+  const [knownLoad, knownRate] = [sumKnown(load), sumKnown(rate)];
+  if (knownRate === 0) return clients;
+
+  return {
+    ...clients,
+    load: load.map((own, i) => (Number.isNaN(own) ? (rate[i]! * knownLoad) / knownRate : own)),
+  };
 }

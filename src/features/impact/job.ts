@@ -51,7 +51,7 @@ export interface ImpactJob {
   readonly facts: Pick<CoreView, "loads" | "scores" | "measured" | "vantages" | "following">;
   readonly lastLoads: CoreView["loadTable"]["lastFacts"];
   readonly drains: readonly string[];
-  /** By policy and region: queries per second. */
+  /** By policy and region: queries per second. Policies without queries are left out. */
   readonly rates: ReadonlyMap<string, Float64Array>;
   /** By policy or branch, and region: the load that load sharing attributes to it. */
   readonly asked: ReadonlyMap<string, Float64Array>;
@@ -73,7 +73,7 @@ export function jobOf(core: CoreView, change: Change, present: Present): ImpactJ
   const { loads, scores, measured, vantages, following } = core;
   const { balance, strengths } = core.planned;
   const rates = [...core.policies.keys()].flatMap((id) => {
-    const own = traffic.byRegion(id);
+    const own = traffic.ofPolicy(id) === 0 ? null : traffic.byRegion(id);
     return own === null || isHidden(id) ? [] : [[id, own] as const];
   });
   const isMoving = strengths.some(

@@ -3,8 +3,8 @@
 import { getOrCompute, remembered } from "../../base/remembered.ts";
 import type { Impact } from "../../control/documents.ts";
 import { lossesOf } from "../../control/preview.ts";
-import type { Flow } from "./demand.ts";
-import { NOWHERE, type Outcome, partsOfSite, type Spread } from "./scene.ts";
+import type { Outcome } from "./scene.ts";
+import { type Amount, NOWHERE, partsOfSite, type Spread } from "./spread.ts";
 
 type Move = Impact["moves"][number];
 
@@ -25,54 +25,104 @@ const BY_LOAD_MIN = 0.01;
 /** By `service` of src/control/preview.ts. */
 const LEFT = ["none", "down", "draining"] as const;
 
-export function movesOf(
-  flows: readonly Flow[],
-  shown: (rate: number) => number | null,
-): Pick<Impact, "moved" | "lost" | "moves" | "moreMoves"> {
-  const all = groupFlows(flows).map(({ way, own }) => {
-    const rate = own.reduce((sum, one) => sum + one.rate, 0);
-    const weight = own.reduce((sum, one) => sum + one.weight, 0);
-    const concerned = way.left === null ? way.part : 1;
-    return { way, own, rate, concerned, weight: concerned * weight };
-  });
-  const isLoss = ({ way }: (typeof all)[number]): boolean => way.left !== null;
-  all.sort((a, b) => Number(isLoss(b)) - Number(isLoss(a)) || b.weight - a.weight);
-  const sumOf = (some: typeof all, partOf = (one: (typeof all)[number]) => one.concerned) => ({
-    regions: some.reduce((sum, { own }) => sum + own.length, 0),
-    queriesPerSecond: shown(some.reduce((sum, one) => sum + partOf(one) * one.rate, 0)),
-  });
-  const moves = all
-    .slice(0, MOVES_MAX)
-    .map(({ way: { part: _, ...way }, own, rate, concerned }) => {
-      const first = own.toSorted((a, b) => b.weight - a.weight).slice(0, REGIONS_MAX);
-      const regions = first.map((one) => {
-        return { region: one.region.name, queriesPerSecond: shown(concerned * one.rate) };
-      });
-      const queriesPerSecond = shown(concerned * rate);
-      return { policy: own[0]!.policy, ...way, queriesPerSecond, count: own.length, regions };
-    });
-  const [moving, rest] = [all.filter(({ way }) => way.part > 0), all.slice(MOVES_MAX)];
-  return {
-    moved: sumOf(moving, ({ way }) => way.part),
-    lost: sumOf(all.filter(isLoss)),
-    moves,
-    moreMoves: { ...sumOf(rest), moves: rest.length },
-  };
+/** Regions, and the queries of those of their clients that are concerned. */
+interface Sum {
+  regions: number;
+  rate: number;
 }
 
-/** Thousands of regions have few different outcomes, and each pair of them is compared once. */
-function groupFlows(flows: readonly Flow[]) {
-  const found = new Map<string, { readonly way: Way; readonly own: Flow[] }>();
-  const waysFrom = remembered((_: Outcome) => new Map<Outcome | null, Way | null>());
-  const describe = remembered((way: Way) => JSON.stringify(way));
+/** The regions of a policy that go one way. */
+interface Movers extends Sum {
+  readonly policy: string;
+  readonly way: Way;
+  weight: number;
+  /** Up to REGIONS_MAX, the heaviest first. */
+  readonly first: { readonly region: string; readonly rate: number; readonly weight: number }[];
+}
 
-  for (const flow of flows) {
-    const { policy, before, after } = flow;
-    const way = getOrCompute(waysFrom(before), after, () => wayOf(before, after));
-    if (way !== null)
-      getOrCompute(found, policy + describe(way), () => ({ way, own: [] })).own.push(flow);
+/** Takes one policy after the other, and keeps only the largest moves: there may be millions. */
+export class Moves {
+  readonly #moved: Sum = { regions: 0, rate: 0 };
+  readonly #lost: Sum = { regions: 0, rate: 0 };
+  readonly #rest = { regions: 0, rate: 0, moves: 0 };
+  readonly #largest: Movers[] = [];
+  readonly #ofPolicy = new Map<string, Movers>();
+
+  add(policy: string, region: string, way: Way, clients: Readonly<Amount>): void {
+    const concerned = way.left === null ? way.part : 1;
+    const [rate, weight] = [concerned * clients.rate, concerned * clients.weight];
+    if (way.part > 0) addRegions(this.#moved, 1, way.part * clients.rate);
+    if (way.left !== null) addRegions(this.#lost, 1, rate);
+
+    const movers = getOrCompute(this.#ofPolicy, describeWay(way), () => {
+      return { policy, way, regions: 0, rate: 0, weight: 0, first: [] };
+    });
+    addRegions(movers, 1, rate);
+    movers.weight += weight;
+
+    const { first } = movers;
+    first.splice(first.findLastIndex((other) => other.weight >= weight) + 1, 0, {
+      region,
+      rate,
+      weight,
+    });
+    if (first.length > REGIONS_MAX) first.pop();
   }
-  return [...found.values()];
+
+  endPolicy(): void {
+    if (this.#ofPolicy.size === 0) return;
+
+    for (const movers of this.#ofPolicy.values()) this.#largest.push(movers);
+    this.#ofPolicy.clear();
+
+    const isLoss = ({ way }: Movers): number => Number(way.left !== null);
+    this.#largest.sort((a, b) => isLoss(b) - isLoss(a) || b.weight - a.weight);
+    for (const { regions, rate } of this.#largest.splice(MOVES_MAX)) {
+      addRegions(this.#rest, regions, rate);
+      this.#rest.moves += 1;
+    }
+  }
+
+  report(
+    shown: (rate: number) => number | null,
+  ): Pick<Impact, "moved" | "lost" | "moves" | "moreMoves"> {
+    const showSum = ({ regions, rate }: Sum) => ({ regions, queriesPerSecond: shown(rate) });
+    return {
+      moved: showSum(this.#moved),
+      lost: showSum(this.#lost),
+      moves: this.#largest.map(({ policy, way: { part: _, ...way }, rate, regions, first }) => ({
+        policy,
+        ...way,
+        queriesPerSecond: shown(rate),
+        count: regions,
+        regions: first.map((own) => ({ region: own.region, queriesPerSecond: shown(own.rate) })),
+      })),
+      moreMoves: { ...showSum(this.#rest), moves: this.#rest.moves },
+    };
+  }
+}
+
+function addRegions(sum: Sum, regions: number, rate: number): void {
+  sum.regions += regions;
+  sum.rate += rate;
+}
+
+const describeWay = remembered((way: Way) => JSON.stringify(way));
+
+/** Millions of regions have few different outcomes, and most of these have one successor. */
+const lastWays = new WeakMap<
+  Outcome,
+  { readonly after: Outcome | null; readonly way: Way | null }
+>();
+
+/** `after` is null if the name is not steered any more. */
+export function findWay(before: Outcome, after: Outcome | null): Way | null {
+  const last = lastWays.get(before);
+  if (last?.after === after) return last.way;
+
+  const way = wayOf(before, after);
+  lastWays.set(before, { after, way });
+  return way;
 }
 
 /** Null if nothing changes. */
@@ -104,9 +154,12 @@ function wayOf(before: Outcome, after: Outcome | null): Way | null {
 
 /** The sites that have more in `a` than in `b`, with the difference; the largest first. */
 function surplus(a: Spread, b: Spread): readonly (readonly [string, number])[] {
-  return Array.from(a.sites, ([site, part]) => [site, part - (b.sites.get(site) ?? 0)] as const)
-    .filter(([, part]) => part >= PART_MIN)
-    .sort((one, other) => other[1] - one[1]);
+  const found: [string, number][] = [];
+  for (const [site, part] of a.sites) {
+    const more = part - (b.sites.get(site) ?? 0);
+    if (more >= PART_MIN) found.push([site, more]);
+  }
+  return found.sort((one, other) => other[1] - one[1]);
 }
 
 const roundPart = (part: number): number => Number(part.toPrecision(3));

@@ -1,39 +1,55 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Follows the clients of each region from the steering before a change to that after it. */
+
+import { getOrCompute, remembered } from "../../base/remembered.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { compileMap } from "../../compile/map.ts";
 import type { Impact } from "../../control/documents.ts";
 import { roundRate } from "../../control/traffic.ts";
 import { distanceKm } from "../../geo/distance.ts";
 import type { Region } from "../../geo/types.ts";
-import { isBranch, policyOfBranch } from "../../resource/shares.ts";
+import { isBranch, policyOfBranch, withBranches } from "../../resource/shares.ts";
+import { findTwins } from "../../resource/twins.ts";
 import type { DesiredState } from "../../resource/types.ts";
 import type { LearnedBalance } from "../../steer/learned.ts";
 import { regionsOfPolicy } from "../../steer/site-region.ts";
-import { type Clients, estimateLoads, type Flow } from "./demand.ts";
+import { type Clients, estimateLoads } from "./demand.ts";
 import type { Handover, ImpactJob } from "./job.ts";
-import { movesOf } from "./moves.ts";
+import { findWay, Moves } from "./moves.ts";
 import { receiversOf } from "./receivers.ts";
-import { add, type Scene, sceneOf } from "./scene.ts";
+import { type Scene, sceneOf } from "./scene.ts";
+import { type Amount, addAmount, NOWHERE } from "./spread.ts";
 
 export function predict(job: ImpactJob): Impact {
   const { versions, server } = job;
   const oldMaps = mapsOf(job.maps, versions[0].state, versions[0].state);
   const newMaps = mapsOf(oldMaps, versions[0].state, versions[1].state);
-  const regions = [regionsOf(versions[0].state, oldMaps), regionsOf(versions[1].state, newMaps)];
-  const before = sceneOf(job, versions[0], oldMaps, learnedOf(job, [], regions[0]!, regions[0]!));
-  const learned = learnedOf(job, job.handovers, regions[0]!, regions[1]!);
-  const after = sceneOf(job, versions[1], newMaps, learned);
-  const { clients, background } = estimateLoads(job, before);
-  const flows = job.handovers.flatMap((one) => flowsOf(one, clients, before, after));
-  const all = flows.reduce((sum, { rate }) => sum + rate, 0);
+  const regions = regionsOf(versions[0].state, oldMaps);
+  const before = sceneOf(
+    job,
+    versions[0],
+    oldMaps,
+    learnedOf(job, [], regions, versions[0].state, oldMaps),
+  );
+  const learned = learnedOf(job, job.handovers, regions, versions[1].state, newMaps);
+  const after = sceneOf(job, versions[1], newMaps, learned, before);
+
+  const { findClients, background } = estimateLoads(job, before);
+  const followed: Followed = { moves: new Moves(), rate: 0, isByFamily: false };
+  for (const [policy, handovers] of Map.groupBy(job.handovers, ({ from }) => from)) {
+    const clients = findClients(policy);
+    for (const handover of handovers) followClients(followed, handover, clients, [before, after]);
+    followed.moves.endPolicy();
+  }
+
+  const all = followed.rate;
   const shown = (rate: number): number | null => (all === 0 ? null : roundRate(rate));
   return {
     server,
     queriesPerSecond: shown(all),
-    ...movesOf(flows, shown),
-    ...receiversOf({ job, scenes: [before, after], flows, background, shown }),
-    notes: [...job.notes, ...notesOn(job, flows)],
+    ...followed.moves.report(shown),
+    ...receiversOf({ job, scenes: [before, after], hasQueries: all > 0, background, shown }),
+    notes: [...job.notes, ...notesOn(job, followed)],
   };
 }
 
@@ -59,7 +75,10 @@ function mapsOf(known: ImpactJob["maps"], old: DesiredState, next: DesiredState)
 
 type PolicyRegions = ReadonlyMap<string, readonly Region[]>;
 
-function regionsOf({ policies }: DesiredState, maps: ImpactJob["maps"]): PolicyRegions {
+function regionsOf(
+  { policies }: Pick<DesiredState, "policies">,
+  maps: ImpactJob["maps"],
+): PolicyRegions {
   return new Map(policies.map((one) => [one.id, regionsOfPolicy(one, maps.get(one.map)!.regions)]));
 }
 
@@ -68,26 +87,36 @@ function learnedOf(
   job: ImpactJob,
   handovers: readonly Handover[],
   before: PolicyRegions,
-  after: PolicyRegions,
+  { policies }: DesiredState,
+  maps: ImpactJob["maps"],
 ): LearnedBalance {
+  const after = regionsOf({ policies }, maps);
+  const twins = findTwins(withBranches(policies), ({ map }) => maps.get(map)!.regions.length);
   const byPolicy = Map.groupBy(handovers, ({ from }) => from);
-  const sums = new Map<string, Map<string, number>>();
+  const sums = new Map<string, Float64Array>();
   for (const [id, asked] of job.asked) {
     const from = policyOfBranch(id);
     for (const { to, part } of byPolicy.get(from) ?? [{ to: from, part: 1 }]) {
       const [old, next] = [before.get(from), after.get(to ?? "")];
       if (next === undefined || old?.length !== asked.length) continue;
       const policy = isBranch(id) && to === from ? id : to!;
-      const own = sums.get(policy) ?? new Map<string, number>();
-      sums.set(policy, own);
-      const successor = createSuccessor(old, next);
-      asked.forEach((one, region) => {
-        if (one > 0) add(own, next[successor(region)]!.name, part * one);
+      const own = getOrCompute(
+        sums,
+        twins.get(policy) ?? policy,
+        () => new Float64Array(next.length),
+      );
+      findSuccessors(old)(next).forEach((successor, region) => {
+        own[successor]! += part * asked[region]!;
       });
     }
   }
+
   const rows = [...sums].flatMap(([policy, own]) =>
-    Array.from(own, ([region, asked]) => ({ policy, region, asked, shares: [] })),
+    after
+      .get(policyOfBranch(policy))!
+      .flatMap(({ name: region }, i) =>
+        own[i]! > 0 ? { policy, region, asked: own[i]!, shares: [] } : [],
+      ),
   );
   return { sites: job.trims, rows };
 }
@@ -108,26 +137,52 @@ function createSuccessor(old: readonly Region[], next: readonly Region[]) {
   return (region: number) => byName.get(old[region]!.name) ?? nearest(old[region]!);
 }
 
-function flowsOf(
-  { from, to, part }: Handover,
-  clients: ReadonlyMap<string, readonly Clients[]>,
-  before: Scene,
-  after: Scene,
-): readonly Flow[] {
-  const [old, next] = [before.policies.get(from)!, after.policies.get(to ?? "")];
-  const successor = createSuccessor(old.regions, next?.regions ?? old.regions);
-  return clients.get(from)!.map((own, region) => ({
-    policy: own.policy,
-    region: own.region,
-    before: own.before,
-    rate: part * own.rate,
-    weight: part * own.weight,
-    load: part * own.load,
-    after: next?.outcome(successor(region)) ?? null,
-  }));
+/** By old and new regions. Thousands of policies have the same. */
+const findSuccessors = remembered((old: readonly Region[]) =>
+  remembered((next: readonly Region[]) => Uint32Array.from(old.keys(), createSuccessor(old, next))),
+);
+
+/** Of all clients so far. */
+interface Followed {
+  readonly moves: Moves;
+  rate: number;
+  isByFamily: boolean;
 }
 
-function notesOn({ versions: [old, next] }: ImpactJob, flows: readonly Flow[]): readonly string[] {
+/** Adds them to the outlets of both scenes, and to the moves. A region that stays makes no object. */
+function followClients(
+  followed: Followed,
+  { from, to, part }: Handover,
+  clients: Clients,
+  [before, after]: readonly [Scene, Scene],
+): void {
+  const { regions } = before.policies.get(from)!.structure;
+  const heir = after.policies.get(to ?? "")?.structure;
+  const successors = findSuccessors(regions)(heir?.regions ?? regions);
+  const later = heir && after.listOutcomes(heir.policy.id);
+  const amount: Amount = { rate: 0, weight: 0, load: 0 };
+
+  before.listOutcomes(from).forEach((old, region) => {
+    const next = later?.[successors[region]!] ?? null;
+    const spread = next?.spread ?? NOWHERE;
+    amount.rate = part * clients.rate[region]!;
+    amount.weight = part * clients.weight[region]!;
+    amount.load = part * clients.load[region]!;
+
+    for (const own of old.spread.outlets) addAmount(own.outlet.received, amount, own.part);
+    for (const own of spread.outlets) addAmount(own.outlet.received, amount, own.part);
+    followed.rate += amount.rate;
+    followed.isByFamily ||= old.spread.isByFamily || spread.isByFamily;
+
+    const way = findWay(old, next);
+    if (way !== null) followed.moves.add(from, regions[region]!.name, way, amount);
+  });
+}
+
+function notesOn(
+  { versions: [old, next] }: ImpactJob,
+  { isByFamily }: Followed,
+): readonly string[] {
   const hasNew = next.state.pools.some(
     ({ id, probes, endpoints }) =>
       probes.length > 0 && endpoints.some((one) => !next.judged.has(`${id}/${one.id}`)),
@@ -140,9 +195,7 @@ function notesOn({ versions: [old, next] }: ImpactJob, flows: readonly Flow[]): 
     "New and changed endpoints count as healthy.": hasNew,
     "Networks that get another region are not followed.": hasOtherMap,
     "Strategies keep their present scores.": next.state.policies.some(({ strategy }) => strategy),
-    "IPv4 and IPv6 count as half of the queries each.": flows.some(
-      ({ before, after }) => before.spread.isByFamily || after?.spread.isByFamily,
-    ),
+    "IPv4 and IPv6 count as half of the queries each.": isByFamily,
   };
   return Object.entries(notes).flatMap(([note, applies]) => (applies ? [note] : []));
 }

@@ -1,23 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The queries and the load of POPs and endpoints, before a change and after it. */
+import { getOrCompute } from "../../base/remembered.ts";
 import type { Impact } from "../../control/documents.ts";
-import { costsOf, type Flow } from "./demand.ts";
+import { costsOf } from "./demand.ts";
 import type { ImpactJob } from "./job.ts";
-import { NOWHERE, partsOfSite, type Scene, type Site, type Spread, siteOf } from "./scene.ts";
+import type { Scene } from "./scene.ts";
+import { type Amount, addAmount, partsOfSite, type Site, siteOf } from "./spread.ts";
 
 export interface ReceiversInput {
   readonly job: ImpactJob;
   readonly scenes: readonly [before: Scene, after: Scene];
-  readonly flows: readonly Flow[];
+  readonly hasQueries: boolean;
   readonly background: ReadonlyMap<Site, number>;
   readonly shown: (rate: number) => number | null;
-}
-
-/** The fields are those of `Clients`. */
-interface Amount {
-  rate: number;
-  weight: number;
-  load: number;
 }
 
 const NOTHING: Readonly<Amount> = { rate: 0, weight: 0, load: 0 };
@@ -35,7 +30,7 @@ export function receiversOf(
   input: ReceiversInput,
 ): Pick<Impact, "pops" | "morePops" | "endpoints" | "moreEndpoints"> {
   const [old, next] = [sideOf(input, 0), sideOf(input, 1)];
-  const measure = input.flows.some(({ rate }) => rate > 0) ? "rate" : "weight";
+  const measure = input.hasQueries ? "rate" : "weight";
   const pops = [...new Set([...old.pops.keys(), ...next.pops.keys()])]
     .map((pop) => ({ pop, before: old.ofPop(pop), after: next.ofPop(pop) }))
     .filter(
@@ -79,21 +74,17 @@ function firstOf<T extends { readonly before: State; readonly after: State }>(
     });
 }
 
-function addPart<K>(sums: Map<K, Amount>, key: K, amount: Readonly<Amount>, part = 1): void {
-  const sum = sums.get(key) ?? { ...NOTHING };
-  sums.set(key, sum);
-  sum.rate += part * amount.rate;
-  sum.weight += part * amount.weight;
-  sum.load += part * amount.load;
+function addPart<K>(sums: Map<K, Amount>, key: K, amount: Readonly<Amount>, part: number): void {
+  addAmount(
+    getOrCompute(sums, key, () => ({ ...NOTHING })),
+    amount,
+    part,
+  );
 }
 
-function sumFlows(flows: readonly Flow[], side: 0 | 1) {
-  const bySpread = new Map<Spread, Amount>();
-  for (const one of flows) {
-    addPart(bySpread, (side === 0 ? one.before : one.after)?.spread ?? NOWHERE, one);
-  }
+function sumReceived({ outlets }: Scene) {
   const [bySite, byEndpoint] = [new Map<Site, Amount>(), new Map<string, Amount>()];
-  for (const [{ sites, endpoints }, amount] of bySpread) {
+  for (const { sites, endpoints, received: amount } of outlets.values()) {
     for (const [site, part] of sites) addPart(bySite, site, amount, part);
     for (const [id, part] of endpoints) addPart(byEndpoint, id, amount, part);
   }
@@ -101,9 +92,9 @@ function sumFlows(flows: readonly Flow[], side: 0 | 1) {
 }
 
 /** One version, as its POPs and endpoints see it. */
-function sideOf({ job, scenes, flows, background }: ReceiversInput, side: 0 | 1) {
+function sideOf({ job, scenes, background }: ReceiversInput, side: 0 | 1) {
   const { endpoints: index, balance } = scenes[side].planned;
-  const { bySite, byEndpoint } = sumFlows(flows, side);
+  const { bySite, byEndpoint } = sumReceived(scenes[side]);
   const costs = costsOf(job);
   const reports = new Map([...job.lastLoads, ...job.facts.loads]);
   const reporting = new Set(Array.from(reports.keys(), (id) => id.split("/")[0]));

@@ -16,6 +16,7 @@ import * as z from "zod";
 import { isHidden } from "../../base/alias-id.ts";
 import { hasError } from "../../base/faults.ts";
 import { reasonOf } from "../../base/reason.ts";
+import { indexById } from "../../base/remembered.ts";
 import { readConfig } from "../../config/read-text.ts";
 import { parseYaml } from "../../config/yaml.ts";
 import { lookupWarnings } from "../../desired/stored-lookups.ts";
@@ -164,9 +165,7 @@ const SITE_CLIENT = /^site(?:\/(.+))?$/;
 
 /** Whether the place of the server decides for some clients of a name. */
 export function asksSite({ compiled }: Trial, { policy }: SteeredName): boolean {
-  return compiled.core.desired.policies.some(
-    ({ id, client }) => id === policy && client === "site",
-  );
+  return indexById(compiled.core.desired.policies).get(policy)?.client === "site";
 }
 
 /** Clients of a network or region that are asked about. */

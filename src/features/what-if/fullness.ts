@@ -3,22 +3,34 @@
  * Computes the load that the clients of a trial cause at each endpoint, and the resulting
  * utilisation of the POPs.
  */
+
 import type { SteeredName } from "../../resource/types.ts";
 import { capacityOf } from "../../steer/sites.ts";
 import type { SampleClient } from "./samples.ts";
+import { createSampleAsker } from "./shared-samples.ts";
 import type { Trial } from "./trial.ts";
 
-/** By endpoint. `load` is that of all names together, of which each has an equal part. */
+/** By endpoint. `load` is that of all names together, of which each has an equal part. `isShared`: see shared-samples.ts. */
 export function loadsOf(
   trial: Trial,
   asking: readonly { readonly name: SteeredName; readonly clients: readonly SampleClient[] }[],
   load: number,
+  isShared = false,
 ): ReadonlyMap<string, number> {
-  const loads = new Map<string, number>();
+  const askShared = createSampleAsker<ReadonlyMap<string, number>>([trial]);
+  const uses = new Map<ReadonlyMap<string, number>, number>();
   for (const { name, clients } of asking) {
-    for (const [id, part] of trial.shares(name, clients)) {
-      loads.set(id, (loads.get(id) ?? 0) + (part * load) / asking.length);
-    }
+    const ask = (some: readonly SampleClient[]) => trial.shares(name, some);
+    const results = isShared
+      ? askShared({ names: [name], types: name.types, clients }, ask)
+      : [ask(clients)];
+    for (const shares of results) uses.set(shares, (uses.get(shares) ?? 0) + 1);
+  }
+
+  const loads = new Map<string, number>();
+  for (const [shares, count] of uses) {
+    for (const [id, part] of shares)
+      loads.set(id, (loads.get(id) ?? 0) + (count * part * load) / asking.length);
   }
   return loads;
 }

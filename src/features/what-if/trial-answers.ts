@@ -38,8 +38,11 @@ export function answersOf(
   const { endpoints, at } = trial.compiled.core.endpoints;
   const partsById = new Map<string, AnswerPart>();
   const partOf = (id: string): AnswerPart => {
+    const known = partsById.get(id);
+    if (known !== undefined) return known;
+
     const { pop, endpoint } = endpoints[at.get(id)!]!;
-    const part = partsById.get(id) ?? { endpoint: id, pop: pop.id, data: dataOf(endpoint, type) };
+    const part = { endpoint: id, pop: pop.id, data: dataOf(endpoint, type) };
     partsById.set(id, part);
     return part;
   };

@@ -9,7 +9,7 @@ import { explain } from "../../answer/explain.ts";
 import { createSelector, type Selection } from "../../answer/select.ts";
 import { isHidden } from "../../base/alias-id.ts";
 import type { Fault } from "../../base/faults.ts";
-import { getOrCompute } from "../../base/remembered.ts";
+import { getOrCompute, indexById } from "../../base/remembered.ts";
 import type { NodeConfig } from "../../config/node.ts";
 import { atSite, serverPlace } from "../../config/site.ts";
 import { configuredSubjects, findSubject } from "../../control/forced-order.ts";
@@ -52,6 +52,8 @@ export interface Trial {
   networks(policy: string): MapNetworks | null;
   /** Whether the answers of a policy depend on the name. */
   isByName(policy: string): boolean;
+  /** Whether a server would sign the answers for a name. */
+  isSigned(owner: string): boolean;
   /** Null for a resolver without client subnet. */
   select(name: AskedName, client: Uint8Array | null, type?: string): Selection | null;
   /**
@@ -137,9 +139,11 @@ function trialOf(compiled: Compiled, isStrict: boolean, homes?: readonly Signing
     return refused;
   };
   const select = createSelect(compiled, homes ?? loaded.state.zones);
+  const isToBeSigned = namesToBeSigned(homes ?? loaded.state.zones)!;
   return {
     compiled,
     select,
+    isSigned: (owner) => isToBeSigned(nameFromText(owner)!),
     isByName: createIsByName(core.desired.policies),
     records: createRecords(compiled),
     names: loaded.state.zones
@@ -190,7 +194,7 @@ function trialOf(compiled: Compiled, isStrict: boolean, homes?: readonly Signing
 function createNetworks({ core, memory, publisher }: Compiled): Trial["networks"] {
   const lists = new WeakMap<{ readonly ref: number }, MapNetworks>();
   return (policy) => {
-    const map = core.desired.policies.find(({ id }) => id === policy)?.map;
+    const map = indexById(core.desired.policies).get(policy)?.map;
     const entry = publisher.image.maps.find(({ id }) => id === map);
     if (entry === undefined) return null;
 
