@@ -111,8 +111,8 @@ function policyLabels(id: string): { policy: string; branch?: string } {
   return isBranch(id) ? { policy: policyOfBranch(id), branch: wayOfBranch(id) } : { policy: id };
 }
 
-/** A scrape of more series takes seconds, and their text tens of megabytes. */
-const POP_SERIES_MAX = 65_536;
+/** As many as release 0.4.0 could count. A scrape of them takes seconds, and their text 20 MB. */
+const POP_SERIES_MAX = 262_144;
 
 function popFamilies({ loop, data }: Host): Family[] {
   const { tallies } = loop.publisher;

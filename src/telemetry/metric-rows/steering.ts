@@ -9,7 +9,7 @@ export const steeringRows = {
   ),
   azimuth_steered_series_omitted: gauge(
     [],
-    "Series of answers by policy and POP that are left out. The 65,536 with the most answers are shown.",
+    "Series of answers by policy and POP that are left out. The 262,144 with the most answers are shown.",
   ),
   azimuth_steered_policies_combined: gauge(
     [],
