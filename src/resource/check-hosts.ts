@@ -3,13 +3,14 @@
  * Finds a `host` that is a steered name whose answers come from the same pool again. Such an endpoint
  * would copy the pool's own addresses, and keep them alive after they have left it.
  */
+import { remembered } from "../base/remembered.ts";
 import { reachOf } from "./chain.ts";
 import { add, type CheckContext } from "./check-context.ts";
 import type { Pool } from "./types.ts";
 
 export function checkHosts(context: CheckContext): void {
   const { state, steers } = context.decoded;
-  const named = state.pools.filter((pool) => pool.endpoints.some(({ host }) => host !== undefined));
+  const named = state.pools.filter(hasHosts);
   if (named.length === 0) return;
   const owners = Map.groupBy(steers, ({ steered }) => steered.owner.toLowerCase());
   const poolsBehind = (name: string): readonly Pool[] =>
@@ -35,3 +36,7 @@ export function checkHosts(context: CheckContext): void {
     }
   }
 }
+
+const hasHosts = remembered(({ endpoints }: Pool) =>
+  endpoints.some(({ host }) => host !== undefined),
+);

@@ -112,7 +112,7 @@ function checkResources(context: CheckContext, passed: PassedChecks): void {
   if (state.policies.some((policy) => namedBy(policy).length > 0)) checkChains(context);
   else checkOnce(context, checkChains, "chains");
   checkHosts(context);
-  for (const policy of state.policies) checkSkip(policy, context);
+  for (const policy of state.policies) if (policy.skip) checkSkip(policy, context);
   for (const steer of steers) {
     const { policy, types } = steer.steered;
     const use = steer.typesPath === null ? "default types" : types.join();

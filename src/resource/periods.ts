@@ -5,6 +5,7 @@
  * machines every evening. Outside of its time a POP, pool or endpoint counts as drained: clients
  * use it only if nothing else is left.
  */
+import { remembered } from "../base/remembered.ts";
 import type { DesiredState, Period } from "./types.ts";
 import { weeklyAt } from "./weekly.ts";
 
@@ -37,12 +38,18 @@ export function applyPeriods(
   };
   const pops = state.pops.map(applyPeriod);
   const pools = state.pools.map((pool) => {
+    if (!hasPeriods(pool.endpoints)) return applyPeriod(pool);
+
     const endpoints = pool.endpoints.map(applyPeriod);
     const isSame = endpoints.every((one, i) => one === pool.endpoints[i]);
     return applyPeriod(isSame ? pool : { ...pool, endpoints });
   });
   return { state: isOther ? { ...state, pops, pools } : state, nextAt };
 }
+
+const hasPeriods = remembered((rows: readonly Row[]) =>
+  rows.some(({ active }) => active !== undefined),
+);
 
 /**
  * When endpoints in service are out of it again, by `pool/endpoint`: by their own schedule, or that of

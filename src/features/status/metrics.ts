@@ -6,7 +6,7 @@ import { runStart } from "../../base/runs.ts";
 import { counterBlock, type Memory } from "../../dataplane/memory.ts";
 import { tableUse } from "../../dataplane/publisher.ts";
 import { countingReaders, readersEnd } from "../../dataplane/reader-counts.ts";
-import { answersByPart, answersByPop } from "../../dataplane/tallies.ts";
+import { answersByPart, answersByPop, type Tallies } from "../../dataplane/tallies.ts";
 import type { ThreadReport, XdpStatus } from "../../dataplane/threads.ts";
 import { answersByZone } from "../../dataplane/zone-tallies.ts";
 import { nameToText } from "../../dns/names.ts";
@@ -77,7 +77,7 @@ export function serverMetrics(host: Host, { threads, xdp, listen }: Reported): r
     single("azimuth_publications_total", loop.last.publications),
     single("azimuth_publications_refused_total", loop.last.refused),
     single("azimuth_plan_words_written_total", loop.last.wordsWritten),
-    ...popFamilies(host),
+    ...popFamilies(loop.publisher.tallies, readersEnd(data)),
     regionFamily(host),
     zoneFamily(host),
     dropFamily(listen),
@@ -114,9 +114,8 @@ function policyLabels(id: string): { policy: string; branch?: string } {
 /** As many as release 0.4.0 could count. A scrape of them takes seconds, and their text 20 MB. */
 const POP_SERIES_MAX = 262_144;
 
-function popFamilies({ loop, data }: Host): Family[] {
-  const { tallies } = loop.publisher;
-  const all = answersByPop(tallies, readersEnd(data));
+export function popFamilies(tallies: Tallies, readers: number): Family[] {
+  const all = answersByPop(tallies, readers);
   const shown =
     all.length <= POP_SERIES_MAX
       ? all

@@ -232,6 +232,8 @@ function keepList({ cache }: CombineContext, name: WrittenSection, list: readonl
 function listOf(name: WrittenSection, files: View, view: View, decode: Decode): readonly Row[] {
   const before: readonly Row[] = files.state[name];
   const arePopsSame = name !== "pools" || areRecordsSame(files, view);
+  if (view.sections[name] === files.sections[name] && arePopsSame) return before;
+
   const byId = indexById(before);
   const list = [...view.sections[name]].flatMap(([id, value]) => {
     const isSame = value === files.sections[name].get(id) && arePopsSame;

@@ -165,3 +165,14 @@ test("an endpoint that wants no new clients is drained, and a verb goes before t
   assert.deepEqual([...core.drains], ["web/fra1"]);
   assert.deepEqual(reportDraining(false, 6000), [idle, idle]);
 });
+
+test("a change that asks the same of all endpoints leaves their loads alone", (t) => {
+  const { core, configure } = configured(t);
+  report(core, 40, 1000);
+  const fact = core.loads.get("web/fra1");
+
+  configure(TEXT.replace("capacity: 500", "$&, weight: 7"), 2000);
+  assert.equal(core.loads.get("web/fra1"), fact);
+  configure(TEXT.replace("capacity: 500", "capacity: 600"), 3000);
+  assert.deepEqual(core.loads.get("web/fra1"), { load: 40, capacity: 600 });
+});

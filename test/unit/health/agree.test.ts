@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   type AgreedTrack,
   agreeOnTracks,
+  listAgreedTracks,
   listTargets,
   reportOf,
 } from "../../../src/health/agree.ts";
 import { newTrack, type Track } from "../../../src/health/track.ts";
 import type { VantageReport } from "../../../src/health/types.ts";
+import { createPrng, nextRandom } from "../../support/prng.ts";
 
 const list = listTargets(["b", "a"]);
 const track = (status: Track["status"], changes: Partial<Track> = {}): Track => {
@@ -87,4 +90,48 @@ test("a track stays the same value as long as nothing changes", () => {
   const own = track("up");
   const [first, second] = follow([own, reports("u-", "u-")], [own, reports("u-", "d-")]);
   assert.equal(first, second);
+});
+
+test("a tick judges only the targets with a new outcome or vote", (t) => {
+  const many = listTargets(Array.from({ length: 1000 }, (_, i) => `t${i}`));
+  const tracks = new Map(many.keys.map((key) => [key, track("up")]));
+  let agreed: ReadonlyMap<string, AgreedTrack> = new Map();
+  const tick = (first: string) => {
+    const report = { digest: many.digest, statuses: first.padEnd(1000, "u") };
+    agreed = agreeOnTracks(many, tracks, { servers: 3, reports: [report, report] }, agreed, 1);
+    return listAgreedTracks(agreed);
+  };
+  assert.equal(tick("u"), tick("u"));
+
+  const { mock } = t.mock.method(tracks, "get");
+  tracks.set("t7", track("down"));
+  assert.equal(tick("d").get("t0")!.status, "down");
+  assert.deepEqual(mock.calls.flatMap((call) => call.arguments).sort(), ["t0", "t7"]);
+});
+
+test("after any outcomes and votes the result is that of judging all targets", () => {
+  const random = createPrng(72);
+  const oneOf = (...choices) => choices[nextRandom(random) % choices.length];
+  const tracks = new Map();
+  const others = [];
+  let kept: ReadonlyMap<string, AgreedTrack> = new Map();
+
+  for (let now = 0; now < 3000; now += 1) {
+    const status = oneOf("up", "down", "unknown");
+    const statuses = oneOf(..."udn-") + oneOf(..."ud");
+    const report = { digest: oneOf(list.digest, list.digest, "other"), statuses };
+    oneOf(
+      () => tracks.set(oneOf("a", "b"), track(status, { fallen: status === "down" })),
+      () => others.splice(oneOf(0, 1, 2), 1, { ...report, speaksFor: [oneOf("EU", "NA")] }),
+      () => others.length > 0 && others.push({ ...others.pop(), statuses }),
+      () => oneOf(true, false) && others.pop(),
+      () => {},
+    )();
+
+    const vantages = { servers: 4, reports: [...others], speaksFor: ["EU"] };
+    const whole = agreeOnTracks(list, tracks, vantages, new Map(kept), now);
+    kept = agreeOnTracks(list, tracks, vantages, kept, now);
+    assert.deepEqual(kept, whole);
+    assert.deepEqual(listAgreedTracks(kept), listAgreedTracks(new Map(whole)));
+  }
 });

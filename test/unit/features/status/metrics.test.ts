@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { createMemory } from "../../../../src/dataplane/memory.ts";
+import { createTallies } from "../../../../src/dataplane/tallies.ts";
+import { popFamilies } from "../../../../src/features/status/metrics.ts";
 import { createSite, startTestDaemon, zoneText } from "../../../support/daemon.ts";
 import { ask, askUdp, frame, openStream } from "../../../support/daemon-client.ts";
 
@@ -53,4 +57,15 @@ test("steered answers by the region of the client", async (t) => {
     [series("net/lab"), 2],
     [series("net/office"), 1],
   ]);
+});
+
+test("as many series of answers are shown as release 0.4.0 could count, and the busiest", () => {
+  const tallies = createTallies(createMemory(16).shared);
+  const byPop = new Map(Array.from({ length: 512 }, (_, i) => [`pop${i}`, 2]));
+  tallies.past.set("quiet", new Map([["pop0", 1]]));
+  for (let i = 0; i < 512; i += 1) tallies.past.set(`n${i}`, byPop);
+
+  const [answers, omitted] = popFamilies(tallies, 1);
+  assert.equal(answers.samples.filter(({ value }) => value === 2).length, 262_144);
+  assert.equal(omitted.samples[0].value, 1);
 });

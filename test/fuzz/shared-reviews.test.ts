@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Checks, advice and dry runs skip what a change does not reach, and still give the results of looking at all. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { decideForced } from "../../src/control/forced-order.ts";
+import { previewForced } from "../../src/control/preview.ts";
+import { jobOf } from "../../src/features/impact/job.ts";
+import { predict } from "../../src/features/impact/predict.ts";
+import { createComparer } from "../../src/features/what-if/compare.ts";
+import { tryConfig } from "../../src/features/what-if/trial.ts";
+import { adviceOn } from "../../src/loop/advice.ts";
+import { CombineCache } from "../../src/resource/overlay/combine.ts";
+import { offersOf } from "../../src/sign/offers.ts";
+import { failoverFaults } from "../../src/steer/failover.ts";
+import { createFolder } from "../support/control.ts";
+import { zoneText } from "../support/daemon.ts";
+import { createSections, drawPolicy, mapping, POPS, range } from "../support/many-policies.ts";
+import { createPrng, nextRandom } from "../support/prng.ts";
+import { createWorld } from "../unit/resource/overlay/support.ts";
+
+const SEED = Number(process.env["SEED"] ?? 72);
+const REGIONS = 12;
+
+function drawSections(policies: number) {
+  const random = createPrng(SEED);
+  const sections = createSections(policies, REGIONS);
+  sections.policies = mapping("n", policies, (i) => drawPolicy(random, i > 0));
+  return { sections, random, oneOf: (...list) => list[nextRandom(random) % list.length] };
+}
+
+function start(t, sections) {
+  const { write } = createFolder(t);
+  write("a.zone", zoneText(1));
+  const node = { state: "state", limits: { tableMiB: 16 } };
+  return tryConfig(write("azimuth.yaml", JSON.stringify({ node, ...sections }))).trial!;
+}
+
+const force = ({ desired, forced }, action, subject) =>
+  decideForced(desired, forced, { action, subject, forMs: null, reason: "", author: "" }, 0).states;
+
+test("one more name reads no rule of other policies", () => {
+  const world = createWorld(createSections(50, REGIONS));
+  let reads = 0;
+  for (const policy of world.files.state.policies.filter(({ id }) => id !== "n1")) {
+    const { match } = policy;
+    Object.defineProperty(policy, "match", { get: () => ++reads && match });
+  }
+  const name = { kind: "names", parent: "a.test.", value: { policy: "n1" } };
+
+  world.change({ ...name, id: "first.a.test." });
+  reads = 0;
+  assert.equal(world.prepare([{ ...name, id: "second.a.test." }]).keys.length, 1);
+  assert.equal(reads, 0);
+});
+
+test("after any changes, checks, advice and offers equal those that are made from nothing", (t) => {
+  const { sections, random, oneOf } = drawSections(20);
+  const { maps } = start(t, sections).compiled.core;
+  const regions = new Map([["world", maps.get("world").regions]]);
+  const world = createWorld(sections);
+  const drawId = () => `n${oneOf(...range(22))}`;
+  let refusals = 0;
+
+  for (const line of range(120)) {
+    const pop = `pop${oneOf(...range(POPS))}`;
+    const endpoint = oneOf({ pop, v4: `192.0.2.${line}` }, { pop, target: "cdn.test." }, null);
+    const change = oneOf(
+      {
+        kind: "policies",
+        parent: "",
+        id: drawId(),
+        value: oneOf(drawPolicy(random), { pool: "spare" }, null),
+      },
+      {
+        kind: "endpoints",
+        parent: oneOf("pool0", "spare"),
+        id: oneOf("e0", "e1"),
+        value: endpoint,
+      },
+      {
+        kind: "names",
+        parent: "a.test.",
+        id: `${drawId()}.a.test.`,
+        value: oneOf({ policy: drawId() }, null),
+      },
+    );
+    const kept = world.prepare([change]);
+    const { cache } = world.context;
+    Object.defineProperty(world.context, "cache", { get: () => new CombineCache() });
+    const fresh = world.prepare([change]);
+    Object.defineProperty(world.context, "cache", { value: cache });
+    assert.deepEqual({ ...kept, states: null }, { ...fresh, states: null });
+    if ("refusal" in kept) {
+      refusals += 1;
+      continue;
+    }
+
+    const [, state] = world.change(change).states;
+    const placeOf = (path) => ({ file: path.join(), line, column: 1 });
+    const advice = adviceOn(state, maps, placeOf).filter(({ key }) =>
+      /ONE_POP|POP_PASSED/.test(key),
+    );
+    assert.deepEqual(advice, failoverFaults({ state, regions, placeOf }));
+    const [offer, anew] = [state, structuredClone(state)].map((of) => offersOf([of], "n0")[0]);
+    assert.equal(offer?.version, anew?.version);
+  }
+  assert.ok(refusals > 10 && refusals < 100, `${refusals} refusals`);
+});
+
+test("the preview of a forced state equals one that plans all regions", (t) => {
+  const { sections, oneOf } = drawSections(30);
+  const { core, feed } = start(t, sections).compiled;
+
+  for (const now of range(40).map((i) => 5000 * i)) {
+    const subject = oneOf(
+      `pop${oneOf(...range(POPS))}`,
+      oneOf("pool0", "pool1", "pool2"),
+      "pool0/e0",
+    );
+    const states = force(core, oneOf("drain", "down", "auto", "auto"), subject) ?? [];
+    const considered = [...core.planned.groups.keys()];
+    const policies = new Map(
+      core.policies
+        .entries()
+        .map(([id, record]) => [
+          id,
+          { ...record, plans: record.plans.map((plan) => ({ ...plan, considered })) },
+        ]),
+    );
+    assert.deepEqual(
+      previewForced(core, states, now),
+      previewForced({ ...core, policies }, states, now),
+    );
+    feed({ kind: "forced", now, unixMs: now, states, why: null });
+  }
+});
+
+test("the impact on many policies lists the largest moves, and sums up the others", (t) => {
+  const [single, many] = [1, 100].map((count) => {
+    const { core } = start(t, createSections(count, REGIONS)).compiled;
+    const { regions } = core.policies.get("n0").structure;
+    const byRegion = (id) => Float64Array.from(regions, () => 1 + Number(id.slice(1)));
+    const change = { forced: force(core, "drain", "pop2"), delays: core.delays };
+    return predict(
+      jobOf(core, change, { server: "", now: 0, traffic: { byRegion, ofPolicy: () => 1 } }),
+    );
+  });
+
+  const { regions, queriesPerSecond } = single.moved;
+  assert.deepEqual(many.moved, {
+    regions: 100 * regions,
+    queriesPerSecond: 5050 * queriesPerSecond,
+  });
+  assert.equal(many.moves[0].policy, "n99");
+  assert.equal(many.moreMoves.moves, 100 * single.moves.length - 40);
+});
+
+test("what-if asks the clients of a region once for each plan, and finds the same parts", (t) => {
+  const sections = createSections(24, REGIONS);
+  sections.policies = mapping("n", 24, (i) => ({
+    ttlSecs: 30 + i,
+    match: {
+      [`net/r${i % REGIONS}`]: "pool1",
+      default: i === 5 ? [{ pool0: 1, pool1: 1 }] : "pool0",
+    },
+  }));
+  const before = start(t, sections);
+  sections.pools.pool0.endpoints.e2.weight = 0;
+  sections.policies.n7 = { pool: "pool1" };
+  const after = start(t, sections);
+
+  let queries = 0;
+  const counted = { ...after, select: (...args) => ++queries && after.select(...args) };
+  const clients = range(1200).map((i) => ({
+    address: Uint8Array.of(10, i % REGIONS, i / REGIONS, 1),
+    part: 1 / 1200,
+  }));
+  const common = { types: ["A"], maps: [before.networks("n0")], clients };
+  const [alone, shared] = [false, true].map((isShared) => {
+    queries = 0;
+    const compare = createComparer([before, counted], new Map(), isShared);
+    return before.names.map((name) =>
+      compare({ ...common, names: [name, name], owners: [name.owner] }),
+    );
+  });
+
+  assert.ok(queries < 6 * clients.length, `${queries} queries`);
+  const listParts = ({ moved, pops }) => [moved, ...pops.flatMap((pop) => [pop.before, pop.after])];
+  const [expected, found] = [alone, shared].map((cases) => cases.flatMap(listParts));
+  assert.equal(found.length, expected.length);
+  // Other seeds give a hundred clients of a region other endpoints.
+  for (const [i, part] of expected.entries()) assert.ok(Math.abs(part - found[i]) < 0.04);
+});
