@@ -4,8 +4,11 @@
  *
  *   --forms equal,varied  --sizes tenth,full,tenfold  --rounds 3  --changes 5
  *   --sides azimuth,gdnsd,base  --base FOLDER   `base` is another checkout
- *   --loads  machines report their load      --only PATTERN  of the requests
+ *   --loads  machines report their load      --only PATTERN  of the requests, `failover` and `dry run`
+ *   --follower  a voter takes the requests, and its follower the queries. Processor time and memory are the voter's
  *   --profile FOLDER  for V8's profiles      --print  saves no results
+ *
+ * A figure that fails in any round is a dash. The log has the reason.
  */
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
@@ -34,6 +37,7 @@ const { values } = parseArgs({
     changes: { type: "string", default: "5" },
     only: { type: "string", default: "" },
     loads: { type: "boolean", default: false },
+    follower: { type: "boolean", default: false },
     profile: { type: "string" },
     print: { type: "boolean", default: false },
   },
@@ -46,8 +50,8 @@ async function compareSides(
 ) {
   const sides: Record<string, () => Promise<Figures>> = {};
   for (const [side, program] of programs) {
-    // gdnsd does not sign.
-    if (program === null && options.form === "varied") continue;
+    // gdnsd does not sign, and has no followers.
+    if (program === null && (options.form === "varied" || options.hasFollower)) continue;
     sides[side] = () => {
       logLine(`${title}: ${side}`);
       return measureRound(program, options);
@@ -59,7 +63,9 @@ async function compareSides(
   const rows = [...new Set(columns.flat().flatMap(Object.keys))].map((label) => [
     label,
     ...columns.map((rounds) =>
-      label in rounds[0]! ? round(median(rounds.map((figures) => figures[label]!)), 1) : "–",
+      rounds.every((figures) => label in figures)
+        ? round(median(rounds.map((figures) => figures[label]!)), 1)
+        : "–",
     ),
   ]);
   const table: Table = { title, head: ["", ...Object.keys(results)], rows };
@@ -78,11 +84,12 @@ await inFolder(async (folder) => {
   const cases: Awaited<ReturnType<typeof compareSides>>[] = [];
   for (const form of values.forms.split(",") as Options["form"][]) {
     for (const size of values.sizes.split(",") as (keyof typeof SIZES)[]) {
-      const title = `${SIZES[size].policies} ${form} policies`;
+      const title = `${SIZES[size].policies} ${form} policies${values.follower ? ", with a follower" : ""}`;
       const measured = await compareSides(programs, title, {
         form,
         ...SIZES[size],
         hasLoads: values.loads,
+        hasFollower: values.follower,
         changes: Number(values.changes),
         only: new RegExp(values.only),
         nodeFlags: values.profile

@@ -25,6 +25,8 @@ export interface Site {
 
 export const MACHINES = 20;
 export const PROBE_SECS = 5;
+/** They take a machine out: one round with its retries in Azimuth, and three rounds in gdnsd. */
+export const FAILED_REQUESTS = 3;
 const POOLS = 20;
 const TTLS = [10, 20, 30, 45, 60, 120, 300];
 const LOCATIONS = ["EU", "NA", "AS", "SA", "AF", "OC", "EU/DE", "EU/FR", "AS/JP", "AS/IN", "NA/US"];
@@ -137,10 +139,10 @@ export function writeGdnsdSite(site: Site, folder: string, port: number): readon
   run_dir => "${folder}/run", state_dir => "${folder}/state"
 }
 service_types => {
-  web => { plugin => http_status, port => ${site.probePort}, interval => ${PROBE_SECS}, timeout => 2, down_thresh => 3 }
+  web => { plugin => http_status, port => ${site.probePort}, interval => ${PROBE_SECS}, timeout => 2, down_thresh => ${FAILED_REQUESTS} }
 }
 plugins => {
-  weighted => { service_types => web
+  weighted => { service_types => web, up_thresh => 0.01
 ${pops.map((pop) => `    p${pop} => { ${machinesAt(pop)} }`).join("\n")}
   }
   metafo => { resources => {

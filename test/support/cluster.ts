@@ -20,6 +20,7 @@ export interface ClusterOptions {
   readonly folder: string;
   readonly names: readonly string[];
   readonly profile?: "lan" | "wan";
+  readonly logLevel?: "error";
   /** The URL of an etcd by which they agree. */
   readonly etcd?: string;
   /** Launcher of another program than the compiled sources. */
@@ -94,7 +95,7 @@ export async function createCluster(
       ...[`name: ${name}`, `listen: ["${host(name)}:${ports.get(name)!.dns}"]`, "workers: 1"],
       ...[
         `api: "${options.api?.(name) ?? "off"}"`,
-        "log: { level: warn }",
+        `log: { level: ${options.logLevel ?? "warn"} }`,
         `state: ${stateOf(name)}`,
         "cluster:",
       ],
