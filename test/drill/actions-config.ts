@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Actions that change the configuration, or the cluster that shares it. */
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { apply, checkout, edit, nextConfig, propose, reload } from "./change.ts";
+import { CUSTOMERS } from "./customers.ts";
 import type { Dice } from "./dice.ts";
 import { joinByToken } from "./identities.ts";
 import { ADDRESSINGS, type Config, hasGoodEndpoint, latest, ROLE_ZONES } from "./model.ts";
@@ -50,6 +52,21 @@ export const configActions: readonly Row[] = [
     run: (world, dice) => change(world, dice, { isLarge: !latest(world.model).isLarge }),
   },
   { name: "edit a TTL", run: (world, dice) => change(world, dice, { ttl: dice.pick(TTLS) }) },
+  {
+    name: "gain or lose many customers",
+    run(world, dice) {
+      const { few, many } = CUSTOMERS;
+      const count = latest(world.model).customers?.count === many ? few : many;
+      return change(world, dice, { customers: { count, shift: dice.below(6) } });
+    },
+  },
+  {
+    name: "edit the policies of many customers",
+    run(world, dice) {
+      const shift = (latest(world.model).customers?.shift ?? 0) + 1;
+      return change(world, dice, { customers: { count: CUSTOMERS.many, shift } });
+    },
+  },
   {
     name: "edit several times",
     async run(world, dice) {

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The files that an operator writes for a world. Timers are short by configuration. */
+
 import { join } from "node:path";
 import { stringify } from "yaml";
+import { writeCustomers } from "./customers.ts";
 import { CALM, CALM_V6, MANAGED, VIDEO } from "./endpoints.ts";
 import {
   addressOf,
@@ -65,6 +67,7 @@ export function sharedSections(world: World, config: Config): string {
   const network = (client: string, location: string) => ({ prefixes: [`${client}/16`], location });
   const remotes = Object.entries(PEERS).map(([id, address]) => [id, { addresses: [address] }]);
   const agent = { format: "json", port: 80, load: "load", capacity: "capacity", intervalMs: 1000 };
+  const customers = writeCustomers(config);
   const sections = {
     pops: {
       fra: place(50.1, 8.7),
@@ -82,12 +85,13 @@ export function sharedSections(world: World, config: Config): string {
           europe: network(CLIENTS.fra, "fra"),
           america: network(CLIENTS.iad, "iad"),
           viewers: network("10.3.0.0", "lhr"),
+          ...customers.networks,
         },
         default: "EU",
       },
     },
     pools: pools(world, config),
-    policies: policies(world, config),
+    policies: { ...policies(world, config), ...customers.policies },
     keys: { update: { secret: TSIG_SECRET } },
     remotes: Object.fromEntries(remotes),
     signing: world.shape.isSigned
@@ -198,6 +202,7 @@ function zones(world: World, config: Config): object {
     "www",
     ...(shape.load ? ["video"] : []),
     ...(shape.hasStrategies ? ["cheap", "fragile"] : []),
+    ...Object.keys(writeCustomers(config).policies),
   ];
   const roleRows = ROLE_ZONES.map((zone) => {
     const rows = {

@@ -10,6 +10,7 @@ import { secondariesAreServed } from "./actions-secondaries.ts";
 import { steeringIsServed } from "./actions-steering.ts";
 import { revokedTokensStayRevoked } from "./actions-tokens.ts";
 import { apply, edit, nextConfig, reload } from "./change.ts";
+import { servesCustomers } from "./customers.ts";
 import { deadInAnswers } from "./decisions.ts";
 import { ask, askText, show, transfer } from "./dns.ts";
 import { CALM, LHR_CAPACITY, lhrLoad } from "./endpoints.ts";
@@ -197,6 +198,7 @@ async function serves({ model, shape }: World, server: Server, config: Config): 
     (shape.hasManyZones
       ? await expectText(server, "version.hosted99.example", String(config.version))
       : null) ??
+    (await servesCustomers(model, config, server.host.v4)) ??
     (await forAll(questions, async ({ family, pop }) => {
       const answer = await ask(server.host.v4, "www.example.org", family, CLIENTS[pop]);
       const allowed = allowedAnswers(model, config, pop, family);
