@@ -2,6 +2,7 @@
 /** The reports of `what-if` and `test` as text for people. */
 
 import { policyText } from "../../base/alias-id.ts";
+import { getOrCompute } from "../../base/remembered.ts";
 import type { WhatIfCase, WhatIfReport } from "../../control/databases.ts";
 import { type Cell, cell, paint, printable, tableText } from "../../terminal/table.ts";
 import type { TestReport } from "./expectations.ts";
@@ -17,16 +18,23 @@ export function whatIfText(report: WhatIfReport, colour: boolean): string {
     ...(report.added.length === 0 ? [] : [`Newly steered: ${someOf(report.added, NAMES_MAX)}`]),
     ...(report.gone.length === 0 ? [] : [`No longer steered: ${someOf(report.gone, NAMES_MAX)}`]),
   ].map((line) => `${printable(line)}\n`);
-  const tables: string[] = [];
+  /** Cases with shared samples may have the same results, and then one table. */
+  const byResult = new Map<WhatIfCase["pops"], WhatIfCase[]>();
   const lines: string[] = [];
   const shown = new Set<string>();
   for (const one of report.cases.toSorted((a, b) => Number(b.moved > 0) - Number(a.moved > 0))) {
     // How full a POP gets is worth a table even if no client moves, but only once.
     const isNew = one.pops.some(({ pop, filled }) => filled !== null && !shown.has(pop));
     for (const { pop } of one.pops) shown.add(pop);
-    if (one.moved > 0 || isNew) tables.push(`${headText(one, colour)}${caseText(one, colour)}`);
+    if (one.moved > 0 || isNew) getOrCompute(byResult, one.pops, () => []).push(one);
     else lines.push(headText(one, colour));
   }
+
+  const tables = byResult
+    .values()
+    .map(
+      (cases) => cases.map((own) => headText(own, colour)).join("") + caseText(cases[0]!, colour),
+    );
   const parts = [notes.join(""), ...tables, lines.join("")];
   return parts.filter((part) => part !== "").join("\n");
 }

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { whatIfText } from "../../../../src/features/what-if/text.ts";
 import type { WhatIfRequest } from "../../../../src/features/what-if/what-if.ts";
 import { whatIf } from "../../../../src/features/what-if/what-if.ts";
 import { explainConfig } from "../../../../src/offline/offline.ts";
@@ -170,4 +172,29 @@ test("load that is not reported is not shared, and a POP may be in one configura
     down: ["web/lhr1"],
   });
   assert.equal(gone.cases[0]!.moved, 0);
+});
+
+test("many policies with the same plans have one table, and the load of one policy", async (t) => {
+  const { write } = trialFolder(t);
+  const ids = Array.from({ length: 20 }, (_, i) => `n${i}`);
+  const many = TRIAL_CONFIG.replace(
+    "  nearest: { pool: web }\n",
+    ids.map((id) => `  ${id}: { pool: web }\n`).join(""),
+  ).replace("www: nearest, api: nearest", ids.map((id) => `${id}: ${id}`).join(", "));
+  const compare = (text: string) => {
+    const after = write("new.yaml", text.replace("iad1:", "#"));
+    return whatIf({
+      before: write("old.yaml", text),
+      after,
+      queries: null,
+      load: 1000,
+      down: [],
+      atMs: null,
+    });
+  };
+
+  const [single, all] = [await compare(TRIAL_CONFIG), await compare(many)].map((report) =>
+    whatIfText(report, false).split("\n"),
+  );
+  assert.deepEqual(all.slice(ids.length), single.slice(1));
 });
