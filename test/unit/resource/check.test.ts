@@ -104,9 +104,9 @@ test("nothing is called unused while a broken resource might use it", () => {
   );
 });
 
-test("plan rows are different policies times regions; a limit has its number, exceeded or near", () => {
+test("plan rows are policies times regions; a limit has its number, exceeded or near", () => {
   const www = desiredState("/", CONFIG).policies[0]!;
-  const policies = Array.from({ length: 200 }, (_, i) => ({
+  const policies = Array.from({ length: 1600 }, (_, i) => ({
     ...www,
     id: `p${i}`,
     ttlSecs: i >> 1,
@@ -117,8 +117,8 @@ test("plan rows are different policies times regions; a limit has its number, ex
   assert.deepEqual(
     [...at(12_000), ...at(14_000)].map(({ key, detail }) => `${key} ${detail}`),
     [
-      "CONFIG_LIMIT_NEAR 1200000 plan rows (policies times regions of their maps) of at most 1310720",
-      "CONFIG_LIMIT 1400000 plan rows (policies times regions of their maps) exceed the maximum of 1310720",
+      "CONFIG_LIMIT_NEAR 19200000 plan rows (policies times regions of their maps) of at most 20971520",
+      "CONFIG_LIMIT 22400000 plan rows (policies times regions of their maps) exceed the maximum of 20971520",
     ],
   );
 });
