@@ -7,6 +7,9 @@
  * small files, which cost a thread more time than its own work until the first answer: what is made
  * here are few files, with the packages in them. THIRD-PARTY-NOTICES.txt has their licences.
  *
+ * A module of which a thread uses no export is left out of its program, unless `sideEffects` in package.json
+ * lists it. Otherwise one imported constant could make a thread build all schemas of the configuration.
+ *
  * Plain JavaScript, because `npm install` may run it with a Node that cannot read types.
  */
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
