@@ -18,7 +18,7 @@ import { createRequire } from "node:module";
 import { availableParallelism } from "node:os";
 import type { Piscina } from "piscina";
 import { FINGERPRINT } from "../layout/gen/enums.ts";
-import { sizeHeap } from "../system/heap.ts";
+import { isMemoryTight, sizeHeap } from "../system/heap.ts";
 import type { WorkLink } from "./shared-work.ts";
 
 /** A pool of more threads than this would only compete with the data plane. */
@@ -26,8 +26,8 @@ const THREADS_MAX = 4;
 /** MiB of JavaScript objects of one thread; segments and texts do not count. */
 const HEAP_MIB_MAX = 2048;
 
-/** An edit mostly comes with others. Milliseconds. */
-const IDLE_MS = 30_000;
+/** An edit mostly comes with others. But an idle thread takes 20 MiB, which a dry run may need. Milliseconds. */
+const IDLE_MS = isMemoryTight() ? 500 : 30_000;
 
 /** While others wait, a thread that gives no result for so long gets help. Milliseconds. */
 const GROW_AFTER_MS = 1000;

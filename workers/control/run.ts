@@ -7,6 +7,7 @@
  * compiles the configuration again, and equal segments keep their places.
  */
 
+import { flushCompileCache } from "node:module";
 import { setTimeout as pause } from "node:timers/promises";
 import type { MessagePort } from "node:worker_threads";
 import { service as apiService, viewOf } from "../../src/api/service.ts";
@@ -80,8 +81,8 @@ export async function runControl(
   });
   post({ kind: "ready", api: api.addresses, task: ownTask() });
   // The start leaves some 50 MiB here. Once queries keep the process busy, they would stay.
-  void host.firstTable.then(() => collectWhenCalm(trimMemory));
-  collectAfterBursts(trimMemory);
+  void host.firstTable.then(() => collectWhenCalm(releaseMemory));
+  collectAfterBursts(releaseMemory);
 
   await new Promise<void>((stop) => {
     takeCommands((command) => {
@@ -96,6 +97,12 @@ export async function runControl(
   ticks.stop();
   await close(host, api);
   post({ kind: "stopped", unsaved: host.unsaved() });
+}
+
+function releaseMemory(): void {
+  // Node.js keeps the cached code of each module until it is flushed.
+  flushCompileCache();
+  trimMemory();
 }
 
 function beginCompiling({ data, files, configuration, saver }: ControlHost): void {

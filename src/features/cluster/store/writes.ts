@@ -9,7 +9,7 @@ import { Worker } from "node:worker_threads";
 import { openForReading } from "../../../store/database.ts";
 import type { Head, Result, Row, Transaction } from "../../../store/transaction.ts";
 import { type Copy, openStoreWriter } from "../../../store/writer.ts";
-import { sizeHeap } from "../../../system/heap.ts";
+import { isMemoryTight, sizeHeap } from "../../../system/heap.ts";
 import { type Batch, decodeBatch } from "./batch.ts";
 
 export type Writes = ReturnType<typeof createWrites>;
@@ -82,22 +82,49 @@ export function answerWrite(writes: Writes, { method, values }: WriteCall): Writ
   }
 }
 
-/** `entry`: of the thread, which starts with the first call and ends with `close`. Without it none is used. */
+/** An idle thread takes 8 MiB, and a new one delays a change by a tenth of a second. Milliseconds. */
+const TIGHT_IDLE_MS = 10_000;
+
+/** `entry`: of the thread. Without it none is used. */
 export function openWrites(stateFolder: string, entry: string | undefined): CallWrites {
-  const writes = entry === undefined ? createWrites(stateFolder) : null;
-  let thread: ReturnType<typeof startThread> | null = null;
-  const send = async (call: WriteCall): Promise<WriteReply> => {
-    if (writes !== null) return answerWrite(writes, call);
-    if (!thread?.isOpen()) {
-      if (call.method === "close") return { value: undefined };
-      thread = startThread(stateFolder, new URL(entry!));
-    }
-    return thread.send(call);
-  };
+  const send =
+    entry === undefined
+      ? answerWrite.bind(null, createWrites(stateFolder))
+      : openThread(stateFolder, new URL(entry));
+
   return async (method, ...values) => {
     const reply = await send({ method, values });
     if ("error" in reply) throw Object.assign(new Error(), reply.error);
     return reply.value as never;
+  };
+}
+
+/** The thread starts with the first call. It ends with `close`, or when it is idle and memory is tight. */
+function openThread(stateFolder: string, entry: URL): (call: WriteCall) => Promise<WriteReply> {
+  let thread: ReturnType<typeof startThread> | null = null;
+  let idleTimer: NodeJS.Timeout | undefined;
+  let closed: Promise<WriteReply> | undefined;
+  /** A copy lives in the thread, however long its next rows take. */
+  let isCopying = false;
+  const endsWhenIdle = isMemoryTight();
+
+  const closeIdle = (): void => {
+    if (thread?.isOpen()) closed = thread.send({ method: "close", values: [] });
+  };
+
+  return async (call) => {
+    if (call.method === "beginCopy") isCopying = true;
+    if (call.method === "finishCopy" || call.method === "close") isCopying = false;
+    clearTimeout(idleTimer);
+    if (endsWhenIdle && !isCopying) idleTimer = setTimeout(closeIdle, TIGHT_IDLE_MS).unref();
+
+    // The last thread first finishes its calls, so that the order holds.
+    await closed;
+    if (!thread?.isOpen()) {
+      if (call.method === "close") return { value: undefined };
+      thread = startThread(stateFolder, entry);
+    }
+    return thread.send(call);
   };
 }
 
