@@ -420,7 +420,9 @@ function estimateDirectives(
   files: FileStamp[],
 ): { readonly records: number; readonly octets: number } | Fault {
   const sizes = new Map<string, number>();
-  const { records, octets } = lookAhead(text, (path) => {
+  // A Buffer is searched by memchr, a plain array octet by octet.
+  const searched = Buffer.from(text.buffer, text.byteOffset, text.length);
+  const { records, octets } = lookAhead(searched, (path) => {
     const file = resolve(dirname(job.file), path);
     const size = sizes.get(file) ?? sizeOf(copyOf(job, file));
     sizes.set(file, size);
