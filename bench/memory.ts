@@ -2,10 +2,12 @@
 /**
  * Memory of the server of the tutorial: a voter with a signed zone, and a probed name on the built-in map.
  *
- *   node bench/memory.ts [--changes 100000] [--limit 256] [--rest SECONDS] [--single] [--tree CHECKOUT] [--store]
+ *   node bench/memory.ts [--changes 100000] [--limit 256] [--rounds 3] [--rest SECONDS] [--single]
+ *                        [--tree CHECKOUT] [--store]
  *
- * `--changes` goes on with mixed changes. `--limit` shows the server a cgroup of so many MiB, in a mount
- * namespace. Nothing enforces it: compare it with the peak of private memory, which the system cannot reclaim.
+ * `--changes` goes on with mixed changes; a round of 100,000 takes a quarter of an hour. `--limit` adds a second
+ * server, which sees a cgroup of so many MiB in a mount namespace. Nothing enforces that limit: compare it with
+ * the peak of private memory, which the system cannot reclaim.
  */
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -17,7 +19,7 @@ import { parseArgs, promisify } from "node:util";
 import { until } from "../test/support/daemon.ts";
 import { freePort } from "../test/support/ports.ts";
 import { spentMs } from "./idle.ts";
-import { inFolder, logLine, round, storeResults, tableText } from "./kit.ts";
+import { inFolder, logLine, median, round, storeResults, tableText } from "./kit.ts";
 import { makeMixedChanges } from "./mixed-changes.ts";
 import { compileProgram } from "./server.ts";
 import { clientOf } from "./writers.ts";
@@ -25,6 +27,7 @@ import { clientOf } from "./writers.ts";
 const { values } = parseArgs({
   options: {
     changes: { type: "string", default: "0" },
+    rounds: { type: "string", default: "3" },
     rest: { type: "string", default: "50" },
     limit: { type: "string" },
     single: { type: "boolean" },
@@ -62,21 +65,21 @@ async function measureStep(pid: number, name: string, work: () => Promise<unknow
   clearInterval(sampler);
 
   const cpuMs = spentMs(pid) - before;
-  const row = [name, readMiB(pid, "VmRSS"), peak, readMiB(pid, "RssAnon"), privatePeak, cpuMs];
-  logLine(row.join("  "));
-  return row;
+  const figures = [readMiB(pid, "VmRSS"), peak, readMiB(pid, "RssAnon"), privatePeak, cpuMs];
+  logLine([name, ...figures].join("  "));
+  return { name, figures };
 }
 
-function spawnServer(program: string, config: string) {
-  const limited = values.limit ? ["unshare", "-rmC", "sh", "-ec", SHOW_LIMIT, values.limit] : [];
+function spawnServer(program: string, config: string, limit?: string) {
+  const limited = limit ? ["unshare", "-rmC", "sh", "-ec", SHOW_LIMIT, limit] : [];
   const [file, ...args] = [...limited, process.execPath, program, "serve", config];
   const server = spawn(file!, args, { stdio: "ignore" });
   process.once("exit", () => server.kill("SIGKILL"));
   return server;
 }
 
-async function measureServer(folder: string) {
-  const program = compileProgram(join(folder, "program"), values.tree);
+async function measureServer(program: string, folder: string, limit?: string) {
+  const suffix = limit ? `, limit ${limit}` : "";
   const config = join(folder, "azimuth.yaml");
   const run = (line: string) =>
     promisify(execFile)(process.execPath, [program, ...line.split(" "), "--config", config]);
@@ -96,10 +99,10 @@ async function measureServer(folder: string) {
   const resolver = `node:\n  resolvers: ["${await findAddress()}"]\n`;
   writeFileSync(config, readFileSync(config, "utf8").replace(/^node:\n/m, resolver));
 
-  const server = spawnServer(program, config);
+  const server = spawnServer(program, config, limit);
   const send = clientOf({ socketPath: join(folder, "state/control.sock") });
   const rows = [
-    await measureStep(server.pid!, "the tutorial", async () => {
+    await measureStep(server.pid!, `the tutorial${suffix}`, async () => {
       await until("the server is ready", async () => (await send("GET", "/readyz")) === 200);
       await until("a leader takes the zone", () =>
         run("zone add example.org --nameservers ns1.example.net --dnssec on"),
@@ -112,7 +115,7 @@ async function measureServer(folder: string) {
   let done = 0;
   for (const count of Number(values.changes) > 0 ? [1000, Number(values.changes)] : []) {
     const change = () => makeMixedChanges(send, done, count);
-    rows.push(await measureStep(server.pid!, `${count} changes`, change));
+    rows.push(await measureStep(server.pid!, `${count} changes${suffix}`, change));
     done = count;
   }
 
@@ -121,13 +124,31 @@ async function measureServer(folder: string) {
   return rows;
 }
 
+async function measureMedians(programFolder: string) {
+  const program = compileProgram(programFolder, values.tree);
+  const limits = values.limit ? [undefined, values.limit] : [undefined];
+
+  const steps = [];
+  for (let i = 0; i < Number(values.rounds); i += 1) {
+    // Side by side, since most of a round is waiting.
+    const runs = limits.map((limit) => inFolder((folder) => measureServer(program, folder, limit)));
+    steps.push(...(await Promise.all(runs)).flat());
+  }
+
+  return [...Map.groupBy(steps, ({ name }) => name)].map(([name, rounds]) => [
+    name,
+    ...rounds[0]!.figures.map((_, column) => median(rounds.map(({ figures }) => figures[column]!))),
+  ]);
+}
+
 const table = {
   title: "MiB after",
   head: ["", "at rest", "peak", "private at rest", "private peak", "CPU ms"],
-  rows: await inFolder(measureServer),
+  rows: await inFolder(measureMedians),
 };
 process.stdout.write(tableText(table));
 if (values.store)
   storeResults("memory", `node bench/memory.ts ${process.argv.slice(2).join(" ")}`, {
+    rounds: Number(values.rounds),
     tables: [table],
   });

@@ -107,9 +107,9 @@ export const PARTS = {
   store: { command: "changes.ts single cluster --store", full: "", smoke: "--smoke", seconds: 90 },
   memory: {
     command: "memory.ts --store",
-    full: "--changes 100000",
-    smoke: "--rest 0",
-    seconds: 900,
+    full: "--limit 256",
+    smoke: "--rest 0 --rounds 1",
+    seconds: 210,
   },
   "large-cdn": {
     command: "large-cdn/run.ts --forms equal",
