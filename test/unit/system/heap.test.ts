@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { sizeHeap } from "../../../src/system/heap.ts";
+import { COMPILED } from "../../support/program.ts";
 import { read, sources } from "../../tidy/tree.ts";
 
 test("a cgroup's limit makes heaps smaller, and never bounds live data", (t) => {
@@ -23,6 +25,12 @@ test("every thread gets a size for its heap", () => {
   const program = sources().filter((path) => /^(src|workers)\//.test(path));
   const unsized = program.filter((path) => count(path, "new Worker(") > count(path, "sizeHeap("));
   assert.deepEqual(unsized, []);
+});
+
+test("threads that read no configuration do not build its schemas", () => {
+  const hasSchemas = (name: string): boolean =>
+    readFileSync(`${COMPILED}/workers/${name}.js`, "utf8").includes("ZodObject");
+  assert.deepEqual(["transfer/index", "impact"].filter(hasSchemas), []);
 });
 
 test("garbage stays in proportion to live data", () => {
