@@ -8,6 +8,7 @@
  * and avg, as WonderNetwork publishes them. Each city is a client in its own region, so errors of a database come on
  * top. Only the clients of `rules` were used to choose the rules of src/geo/routes.ts; `held-out` is the other half.
  */
+
 import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { continentOf, countries } from "../src/base/countries.ts";
@@ -16,10 +17,17 @@ import { loadConfigText } from "../src/config/load.ts";
 import { distanceKm } from "../src/geo/distance.ts";
 import { stateCode } from "../src/geo/states.ts";
 import type { Region } from "../src/geo/types.ts";
+import { policyFields } from "../src/resource/schema.ts";
 import { indexEndpoints } from "../src/steer/endpoints.ts";
 import { createGroups } from "../src/steer/groups.ts";
-import { newWalk, nextRank, structureOf } from "../src/steer/lines.ts";
+import { structureOf } from "../src/steer/lines.ts";
+import { ALL_FAMILIES, shareEntries } from "../src/steer/overlay.ts";
+import { createPlanner } from "../src/steer/planner.ts";
+import { preferencesOf } from "../src/steer/preferences.ts";
+import { rowsOf as rowsOfPolicies, siteLoads } from "../src/steer/rows.ts";
+import { strengthOf } from "../src/steer/strength.ts";
 import { defaultCountryFile } from "../src/system/default-country.ts";
+import { UP } from "../test/unit/steer/world.ts";
 import { percentile, tableText } from "./kit.ts";
 
 const [PLACES, TRIPS, CLIENTS = "held-out"] = process.argv.slice(2);
@@ -92,7 +100,7 @@ const places = listed.filter((one) => !isMisplaced(one));
 const halfOf = ({ name }: Place) => (hash("sha256", name, "buffer")[0]! & 1 ? "held-out" : "rules");
 const clients = places.filter((one) => CLIENTS === "all" || halfOf(one) === CLIENTS);
 
-function stateOf(map: object, pops: readonly Place[]) {
+function stateOf(map: object, pops: readonly Place[], preset = "nearest") {
   const config = {
     pops: Object.fromEntries(
       pops.map(({ id, latitude, longitude, country }) => [
@@ -108,7 +116,7 @@ function stateOf(map: object, pops: readonly Place[]) {
       },
     },
     maps: { world: map },
-    policies: { web: { pool: "web" } },
+    policies: { web: { pool: "web", preset } },
     zones: {},
   };
   const options = { defaultCountryFile: defaultCountryFile() };
@@ -121,29 +129,59 @@ function stateOf(map: object, pops: readonly Place[]) {
   return value.state;
 }
 
+/** For each of the regions, the weights of its POPs in the plan of a server that has no reports. */
+function planWeights(state: ReturnType<typeof stateOf>, regions: readonly Region[]) {
+  const table = createGroups(indexEndpoints(state));
+  const structure = structureOf(state.policies[0]!, regions, table);
+  const { index, groups } = table;
+  const facts = index.endpoints.map(() => UP);
+  const strengths = groups.map((group) => strengthOf(group, index, facts, 0));
+  const planner = createPlanner(structure, strengths, 0);
+  const plans = regions.map((_, region) => planner(region));
+
+  const input = { policies: [{ structure, plans }], index, groups, strengths, loads: new Map() };
+  const rows = rowsOfPolicies(input);
+  const preferred = preferencesOf(input, rows, siteLoads(input, rows));
+  return plans.map((plan, region) => {
+    const shares = preferred[region]!.map(({ group: site, part }) => ({
+      group: rows.groupAt[0]![site]!,
+      part,
+    }));
+    const entries =
+      shares.length > 0 ? shareEntries(shares, ALL_FAMILIES, strengths) : plan.entries;
+    return entries.map(({ group, part }) => ({ pop: groups[group]!.pop!.id, weight: part }));
+  });
+}
+
 /** By client; without those that have not measured all POPs. */
 function lossesOf(
   map: object,
   regions: readonly Region[],
   pops: readonly Place[],
+  preset?: string,
 ): [Place, number][] {
-  const state = stateOf(map, pops);
-  const structure = structureOf(state.policies[0]!, regions, createGroups(indexEndpoints(state)));
-  return clients.flatMap((client): [Place, number][] => {
+  const weights = planWeights(stateOf(map, pops, preset), regions);
+  return clients.flatMap((client, i): [Place, number][] => {
     const ms = new Map(pops.map((pop) => [`p${pop.id}`, msOf(client, pop) ?? Number.NaN]));
-    const region = [client.location, client.home]
-      .map((path) => regions.findIndex(({ name }) => name === path))
-      .find((i) => i >= 0)!;
-    const groups = nextRank(structure, region, structure.lines[0]!.own[0]!, newWalk())!;
+    const weighted = mean(weights[i]!.map(({ pop, weight }) => weight * ms.get(pop)!));
     const loss =
-      mean(groups.map((group) => ms.get(structure.groups[group]!.pop!.id)!)) -
-      Math.min(...ms.values());
+      weighted / mean(weights[i]!.map(({ weight }) => weight)) - Math.min(...ms.values());
     return Number.isNaN(loss) ? [] : [[client, loss]];
   });
 }
 
 const mean = (values: readonly number[]): number =>
   values.reduce((sum, one) => sum + one, 0) / values.length;
+
+/** The region of each client. */
+function locateClients(map: object): Region[] {
+  const { regions } = compileMap({ map: stateOf(map, places.slice(0, 1)).maps[0]!, pops: [] });
+  const byName = new Map(regions.map((region) => [region.name, region]));
+  return clients.map(({ location, home }) => byName.get(location) ?? byName.get(home)!);
+}
+
+const lossText = (ms: number[]): string =>
+  `${mean(ms).toFixed(1)} (${Math.round(percentile(ms, 0.95))})`;
 
 function drawn(seed: number): Place[] {
   const order = places.map((one) => [hash("sha256", `${seed} ${one.name}`), one] as const);
@@ -161,13 +199,13 @@ const sets = [
   Array.from({ length: DRAWS }, (_, seed) => drawn(seed)),
 ];
 const rows = Object.entries(MAPS).flatMap(([label, map]) => {
-  const { regions } = compileMap({ map: stateOf(map, places.slice(0, 1)).maps[0]!, pops: [] });
+  const regions = locateClients(map);
   const all = sets.map((draws) => draws.flatMap((pops) => lossesOf(map, regions, pops)));
   const row = (title: string, counts: (client: Place) => boolean) => [
     title,
     ...all.map((losses) => {
       const ms = losses.flatMap(([client, loss]) => (counts(client) ? loss : []));
-      return `${mean(ms).toFixed(1)} (${percentile(ms, 0.95).toFixed(0)})`;
+      return lossText(ms);
     }),
   ];
   return [
@@ -184,3 +222,21 @@ console.log(
   `${clients.length} clients of ${places.length} cities; ${listed.length - places.length} are misplaced`,
 );
 console.log(tableText({ title: "Loss in ms: mean (95th percentile)", head, rows }));
+
+const builtin = MAPS["`database: builtin`"];
+const located = locateClients(builtin);
+const presetRows = policyFields.shape.preset
+  .unwrap()
+  .options.map((preset) => [
+    preset,
+    ...Object.values(SETS).map((names) =>
+      lossText(lossesOf(builtin, located, named(names), preset).map(([, loss]) => loss)),
+    ),
+  ]);
+console.log(
+  tableText({
+    title: "The same by preset, without reports of load or latency",
+    head: ["preset", ...head.slice(1, -1)],
+    rows: presetRows,
+  }),
+);

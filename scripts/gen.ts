@@ -21,6 +21,7 @@ const generators = [
   "config",
   "faults",
   "log2",
+  "landmarks",
   "cli",
   "agent",
   "metrics",

@@ -6,8 +6,10 @@
  * A country that no area names is an area by itself, with the gateways of its continent.
  * bench/location.ts measures these rules.
  */
-import { continentOf, countries } from "../base/countries.ts";
+
+import { continentOf } from "../base/countries.ts";
 import { distanceKm } from "./distance.ts";
+import { guessCountry } from "./landmarks.ts";
 import type { Point } from "./regions.ts";
 
 const HUBS = {
@@ -29,7 +31,7 @@ const HUBS = {
   mumbai: ["IN", 19.1, 72.9],
   chennai: ["IN", 13.1, 80.3],
   sydney: ["AU", -33.9, 151.2],
-  perth: ["AU/WA", -32, 115.9],
+  perth: ["AU/west", -32, 115.9],
   johannesburg: ["ZA", -26.2, 28],
 } as const;
 type Hub = keyof typeof HUBS;
@@ -59,7 +61,7 @@ const KM_PER_MS = 60;
 /** The few links that leave China add about so much. */
 const CHINA_KM = 4000;
 
-/** By countries and states: their gateways. `EU/` stands for the rest of Europe. */
+/** By countries and their parts: their gateways. `EU/` stands for the rest of Europe. */
 const AREAS: Readonly<Record<string, readonly Hub[]>> = {
   "EU/ TR GE AM AZ": ["london", "frankfurt", "marseille"],
   "US CA": ["newYork", "miami", "losAngeles", "seattle"],
@@ -76,13 +78,13 @@ const AREAS: Readonly<Record<string, readonly Hub[]>> = {
   "TH MM": ["singapore"],
   "ID BN": ["singapore"],
   MN: ["hongKong", "moscow"],
-  "RU/PRI RU/KHA RU/SAK RU/KAM RU/AMU RU/YEV": ["tokyo", "moscow"],
+  "RU/east": ["tokyo", "moscow"],
   "IN NP BT": ["mumbai", "chennai"],
   "BD LK MV": ["chennai", "singapore"],
   "AE OM QA BH KW SA": ["marseille"],
   "KZ UZ KG TJ TM": ["moscow"],
   "AU NZ": ["sydney"],
-  "AU/WA": ["perth"],
+  "AU/west": ["perth"],
   "GU MP": ["tokyo"],
   "ZA NA BW ZW MZ LS SZ ZM": ["johannesburg"],
   "KE TZ UG RW": ["marseille", "johannesburg"],
@@ -111,7 +113,7 @@ const AREA_OF = new Map(
   Object.keys(AREAS).flatMap((all) => all.split(" ").map((one) => [one, all])),
 );
 
-/** `place`: a country, or one with its state, as in AU/WA. */
+/** `place`: a country, or a part of one, as in AU/west. */
 function areaOf(place: string): string {
   const country = place.slice(0, 2);
   const keys = [place, country, `${continentOf(country)}/`];
@@ -139,20 +141,17 @@ function shortestWays(): Float64Array[] {
   return ways;
 }
 
-/** Large countries have only one point, so their hubs count too. */
-function countryAt({ latitude, longitude }: Point): string {
-  const points = [...countries].map(([code, row]) => [code, row.latitude, row.longitude] as const);
-  const km = (one: readonly [string, number, number]) =>
-    distanceKm(latitude, longitude, one[1], one[2]);
-  return [...Object.values(HUBS), ...points].reduce((best, one) =>
-    km(one) < km(best) ? one : best,
-  )[0];
+/** Western Australia and the Pacific south of Russia have their own cables. POPs name no state, so coordinates decide. */
+export function findArea(country: string, { latitude, longitude }: Point): string {
+  if (country === "AU" && longitude < 129) return "AU/west";
+  if (country === "RU" && longitude > 125 && latitude < 58) return "RU/east";
+  return areaOf(country);
 }
 
-/** Without a known country the nearest one is taken. */
-export function route(point: Point, given = "", state = ""): Routed {
-  const place = continentOf(given) === null ? countryAt(point) : `${given}/${state}`;
-  const [country, area] = [place.slice(0, 2), areaOf(place)];
+/** Without a known country, the place is in the area of the cities around it. */
+export function route(point: Point, given = ""): Routed {
+  const country = continentOf(given) === null ? guessCountry(point) : given;
+  const area = findArea(country, point);
   const borderKm = country === "CN" ? CHINA_KM : 0;
   const gateways = (AREAS[area] ?? GATEWAYS[continentOf(country)!]!).map((hub) =>
     NAMES.indexOf(hub),

@@ -37,8 +37,8 @@ const routes = new WeakMap<Region | Pop, Routed>();
 function routeOf(place: Region | Pop): Routed {
   let found = routes.get(place);
   if (found === undefined) {
-    const [country, state] = "id" in place ? [place.country] : place.location.split("/").slice(1);
-    found = route({ latitude: place.latitude!, longitude: place.longitude! }, country, state);
+    const country = "id" in place ? place.country : place.location.split("/")[1];
+    found = route({ latitude: place.latitude!, longitude: place.longitude! }, country);
     routes.set(place, found);
   }
   return found;
