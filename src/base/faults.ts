@@ -973,6 +973,11 @@ export const faults = {
     text: "the list of resolvers should have a network and the location of its users in each line, or the addresses of a resolver and a user; other lines are left out",
     see: "docs/maps.md",
   },
+  MAP_RESOLVERS_SIGNED: {
+    severity: "warning",
+    text: "`resolvers: learned` needs an unsigned zone, because validating resolvers answer names below a signed wildcard from their cache",
+    see: "docs/maps.md",
+  },
   MAP_LIST_REFUSED: {
     severity: "error",
     text: "a geofeed, or a list of resolvers or latencies, must be a file with usable entries; its last good version stays in use",
@@ -1000,8 +1005,8 @@ export const faults = {
   },
   STEER_POP_PASSED: {
     severity: "warning",
-    text: "clients near a POP should be sent to it; if their region is too large, use `database: builtin` or networks with a location",
-    see: "docs/steer.md",
+    text: "clients near a POP should be sent to it; if their region is too large, use a finer map, or networks with a location",
+    see: "docs/failover.md",
   },
   // tables
   TABLE_FULL: {

@@ -27,8 +27,10 @@ import { reasonOf } from "../base/reason.ts";
 import { bad, good, type Result } from "../base/result.ts";
 import { checkState } from "../resource/check.ts";
 import { decodeState } from "../resource/decode.ts";
+import { canonicalName } from "../resource/decode-rows.ts";
 import { describe, keysOf } from "../resource/issues.ts";
 import type { PlaceOf } from "../resource/place.ts";
+import { isToBeSigned } from "../resource/signing.ts";
 import { suggestionText } from "../resource/suggest.ts";
 import type { GeoMap, PlainState } from "../resource/types.ts";
 import { withDefaultMap, writtenRows } from "../resource/written.ts";
@@ -158,7 +160,7 @@ export function loadConfigText(
       ? decoded.state
       : placeSite(decoded, node.node, placeOf, faults);
   const found = checkState(decoded, raw, placeOf);
-  if (node.node?.edns.reportAgent === "") append(faults, learnFaults(decoded.state, placeOf));
+  if (node.node) append(faults, learnFaults(decoded.state, node.node.edns.reportAgent, placeOf));
   append(faults, withoutFalseUnused(found, faults));
   faults.sort(byPlace);
   if (node.node === null || hasError(faults)) return bad(firstOf(faults));
@@ -184,12 +186,26 @@ function withoutFalseUnused(found: readonly Fault[], others: readonly Fault[]): 
   return found.filter(({ key }) => isWhole || key !== "CONFIG_UNUSED");
 }
 
-/** Browsers can only ask for names below the agent domain. */
-function learnFaults({ maps }: PlainState, placeOf: PlaceOf): Fault[] {
+/** Browsers can only ask for names below the agent domain, and each query must reach the server (RFC 8198 §5.3). */
+function learnFaults({ maps, zones }: PlainState, agent: string, placeOf: PlaceOf): Fault[] {
   return maps.flatMap(({ id, learnsResolvers }) => {
     if (!learnsResolvers) return [];
-    const detail = `map ${id}: resolvers: learned needs node.reportAgent`;
-    return [fault("CONFIG_KEY_MISSING", placeOf(["maps", id, "resolvers"]), detail)];
+    const place = placeOf(["maps", id, "resolvers"]);
+    if (agent === "")
+      return fault(
+        "CONFIG_KEY_MISSING",
+        place,
+        `map ${id}: resolvers: learned needs node.reportAgent`,
+      );
+
+    const name = canonicalName(agent);
+    const [zone] = zones
+      .filter(({ apex }) => apex === "." || `.${name}`.endsWith(`.${apex}`))
+      .sort((a, b) => b.apex.length - a.apex.length);
+    if (zone === undefined || !isToBeSigned(zone)) return [];
+
+    const detail = `map ${id}: node.reportAgent is in the signed zone ${zone.apex}; serve ${name} as a zone of its own with dnssec: off`;
+    return fault("MAP_RESOLVERS_SIGNED", place, detail);
   });
 }
 

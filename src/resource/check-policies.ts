@@ -10,6 +10,7 @@
 
 import { namedPolicy, reachOf } from "./chain.ts";
 import { add, addAtKey, type CheckContext, refer } from "./check-context.ts";
+import { checkOptions } from "./check-options.ts";
 import type { WrittenSteer } from "./decode-zones.ts";
 import { isAtOrBelow, type Location, locationRefusal, parseLocation } from "./location.ts";
 import { type Path, valueAt } from "./place.ts";
@@ -55,6 +56,7 @@ export function checkPolicy(policy: Policy, context: CheckContext): void {
     add(context, "CONFIG_VALUE", [...path, key!], detail);
   }
   checkPicker(policy, context);
+  checkOptions(policy, context);
   for (const row of policy.match) {
     const [at] = pathOf(policy, row, context);
     const alone = new Set<string>();

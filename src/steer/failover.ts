@@ -206,14 +206,23 @@ function passedFaults(
   input: FailoverInput,
   all: readonly Pop[],
 ): Fault[] {
-  if (policy.order === "weight") return [];
-  const names = listPassedPops(record).map((pop) => all[pop]!.id);
+  const { order, strategy, scorer = "distance", allocator = "water-fill" } = policy;
+  if (order === "weight" || strategy !== undefined || scorer === "static") return [];
+  // The other allocators give clients to farther POPs too.
+  if (allocator !== "water-fill" && allocator !== "top1") return [];
+
+  // A cost or a negative bias is meant to send clients elsewhere.
+  const names = listPassedPops(record)
+    .map((pop) => all[pop]!)
+    .filter(({ costKm = 0, bias = 0 }) => costKm === 0 && bias >= 0)
+    .map(({ id }) => id);
   if (names.length === 0) return [];
   const more = names.length - POPS_NAMED_MAX;
   const named = names.slice(0, POPS_NAMED_MAX).join(", ") + (more > 0 ? ` and ${more} more` : "");
   const detail =
     `policy ${policy.id}: the clients around ${named} go to other POPs, ` +
-    `which are nearer to the centre of their regions in map ${policy.map}`;
+    `which are nearer to the centre of their regions in map ${policy.map}` +
+    (scorer === "distance" ? "" : ", until measured latencies decide");
   return [fault("STEER_POP_PASSED", input.placeOf(["policies", policy.id], "key"), detail)];
 }
 

@@ -164,3 +164,19 @@ test("a policy that only others name is judged in these, since its clients go on
     /^STEER_ONE_POP .*policy policy, rule default/,
   );
 });
+
+test("a POP is not reported if it is avoided on purpose, or gets clients by another rule", () => {
+  const find = (far: object, options: object = {}) => {
+    const pops = [pop("near", 0, 0), { ...pop("far", 0, 50), ...far }];
+    const state = { pops, pools: [at("p", "near", "far")], policies: [policy(options)], zones: [] };
+    const regions = new Map([["world", [region("AF", 0, 1)]]]);
+    return failoverFaults({ state, regions, placeOf })
+      .map(({ detail }) => detail)
+      .join();
+  };
+  assert.match(find({}, { scorer: "rtt" }), /around far go.*until measured latencies decide/);
+  assert.deepEqual(
+    [find({ costKm: 10_000 }), find({ bias: -50 }), find({}, { allocator: "wrr" })],
+    ["", "", ""],
+  );
+});
