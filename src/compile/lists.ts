@@ -84,7 +84,8 @@ export function readList<T extends Skipped>(
     }
   } else {
     const before = saved.file === "" ? "" : readRegular(saved.file, kind.sizeMax);
-    if (typeof before !== "string") {
+    // An earlier release may have accepted this very list, and then its copy is no better.
+    if (typeof before !== "string" && textOf(before) !== text) {
       const day = statSync(saved.file).mtime.toISOString().slice(0, 10);
       faults.push(fault("MAP_LIST_REFUSED", place, `${problem}; the version of ${day} is used`));
       return kind.read(textOf(before));

@@ -15,16 +15,27 @@
  *   B2  The result depends on the contents of the input, not on the order of rules or records.
  *   B3  Regions are `default` and those in which some network lies.
  */
+
 import type { Place } from "../base/faults.ts";
 import { hasError } from "../base/faults.ts";
+import { nameProviderRegion } from "../base/provider-region.ts";
 import { bad, good, type Result } from "../base/result.ts";
 import { findLack, findLacks } from "./fields.ts";
 import { type Geofeed, pathInMap } from "./geofeed.ts";
 import { type GeoLayer, geoLayers, leafValue, REGION_COUNT_MAX } from "./layers.ts";
-import { type Cover, coverOf, NONE, overlay, type Steps, stepsOf } from "./partition.ts";
+import {
+  type Cover,
+  combineSteps,
+  coverOf,
+  NONE,
+  overlay,
+  type Steps,
+  stepsOf,
+} from "./partition.ts";
 import { type Placement, placeRules } from "./places.ts";
 import { type Prefix, parsePrefix } from "./prefix.ts";
 import { privatePrefixes } from "./private.ts";
+import { chooseProviders } from "./providers.ts";
 import {
   aliasesOf,
   layerOfPath,
@@ -66,6 +77,7 @@ export interface FoldInput {
 interface Slot {
   readonly name: string;
   readonly layer: GeoLayer;
+  readonly parent?: string;
 }
 
 const DEFAULT_SLOT = 0;
@@ -109,7 +121,9 @@ export function foldMap(input: FoldInput): Result<FoldedMap> {
   const placed = placeRules({ map, pops: input.pops, means, v4, v6, slotPaths, findings });
   if (hasError(findings.faults)) return bad(findings.faults);
 
-  const names = usedNames(slots, [v4.folded, v6.folded]);
+  const [stepsV4, stepsV6] = splitProviders(input, slots, v4.folded, v6.folded);
+  const parents = new Map(slots.map(({ name, parent }) => [name, parent]));
+  const names = usedNames(slots, [stepsV4, stepsV6]);
   if (names.length > REGION_COUNT_MAX) {
     const detail = `the map has ${names.length} regions: choose a coarser granularity than ${map.granularity}`;
     find(findings, "MAP_REGIONS_TOO_MANY", detail);
@@ -117,9 +131,12 @@ export function foldMap(input: FoldInput): Result<FoldedMap> {
   }
   const indexes = new Map(names.map((name, i) => [name, i]));
   const words = slots.map((s) => leafValue(indexes.get(s.name) ?? 0, s.layer));
-  const coverV4 = coverOf(v4.folded, 32);
-  const coverV6 = coverOf(v6.folded, 64);
+  const coverV4 = coverOf(stepsV4, 32);
+  const coverV6 = coverOf(stepsV6, 64);
   const regionOf = (name: string): Region => {
+    const parent = parents.get(name);
+    if (parent !== undefined) return { ...regionOf(parent), name, parent };
+
     const alias = aliases.get(name);
     const region = placed.get(name) ?? regionOfPath(name, pointOfPath(name, means));
     return alias === undefined ? region : { ...region, alias };
@@ -253,6 +270,33 @@ function foldFamily(
   folded = overlay(folded, stepsOfPrefixes(privateList, family));
   folded = overlay(folded, stepsOfPrefixes(nets, family));
   return { geo, folded };
+}
+
+/** Gives large providers slots of their own. Rules, listed resolvers and unknown clients keep theirs. */
+function splitProviders(
+  { map, asn }: FoldInput,
+  slots: Slot[],
+  v4: Steps,
+  v6: Steps,
+): [Steps, Steps] {
+  if (!map.splitsProviders || asn === null) return [v4, v6];
+
+  const numbers = Uint32Array.from(asn.records, (record) => record.asn || NONE);
+  const asnsV4 = stepsOfDatabase(asn, 4, numbers, NONE);
+  const asnsV6 = stepsOfDatabase(asn, 6, numbers, NONE);
+  const places = slots.map(({ name, layer }) =>
+    layer >= geoLayers.CONTINENT && layer <= geoLayers.CITY ? name : "",
+  );
+  const room = Math.max(0, REGION_COUNT_MAX - slots.length);
+
+  const bySlot: Map<number, number>[] = [];
+  for (const { slot, parent, asn: number } of chooseProviders(v4, asnsV4, places).slice(0, room)) {
+    (bySlot[slot] ??= new Map()).set(number, slots.length);
+    slots.push({ name: nameProviderRegion(parent, number), layer: slots[slot]!.layer, parent });
+  }
+
+  const findSlot = (slot: number, number: number): number => bySlot[slot]?.get(number) ?? slot;
+  return [combineSteps(v4, asnsV4, findSlot), combineSteps(v6, asnsV6, findSlot)];
 }
 
 /** `otherwise` applies where the database or `slots` has no value. */

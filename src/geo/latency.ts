@@ -7,14 +7,13 @@
  * is taken for each network, and their median counts: the far end of a large region then does not decide for all. A
  * pair with fewer than SAMPLES_MIN measurements has no figure, and distance is used instead.
  */
-import { keyHigh, parseLogged, parsePrefix } from "./prefix.ts";
+import { type Header, NO_ADDRESS, readHeader, readLine } from "./latency-lines.ts";
+import { keyHigh } from "./prefix.ts";
 import type { FoldedMap } from "./types.ts";
 
 /** Below it a percentile is the luck of one client. */
 export const SAMPLES_MIN = 20;
 const PERCENTILE = 0.95;
-/** What takes longer was no measurement of a network. */
-const MS_MAX = 10_000;
 
 export interface Latency {
   /** Index of the region. */
@@ -42,15 +41,23 @@ export function readMeasurements(
     skipped: 0,
     firstSkipped: 0,
   };
+  let header: Header | null = null;
   for (const [i, line] of text.split(/\r\n|\r|\n/).entries()) {
-    const found = readLine(line, pops);
-    if (typeof found !== "string") take(found.address, found.pop, found.ms);
-    // The first line may be a title.
-    else if (line.trim() !== "" && i > 0) {
-      if (seen.skipped === 0) seen.firstSkipped = i + 1;
-      seen.why ??= found;
-      seen.skipped += 1;
+    const found = readLine(line, pops, header);
+    if (typeof found !== "string") {
+      take(found.address, found.pop, found.ms);
+      continue;
     }
+
+    // Files that were joined have several headers.
+    const next = readHeader(line);
+    header = next ?? header;
+    const isTitle = next !== null || (i === 0 && found === NO_ADDRESS);
+    if (isTitle || /^[\s,;"]*$/.test(line)) continue;
+
+    if (seen.skipped === 0) seen.firstSkipped = i + 1;
+    seen.why ??= found;
+    seen.skipped += 1;
   }
   return seen;
 }
@@ -67,69 +74,56 @@ const networkKey = (octets: Uint8Array): number =>
 export function readLatencies(
   text: string,
   pops: ReadonlySet<string>,
-  map: Pick<FoldedMap, "v4Starts" | "v4Leaves" | "v6High" | "v6Low" | "v6Leaves">,
+  map: FoldedMap,
   isByNetwork = false,
 ): Latencies {
   const cells = new Map<string, { region: number; pop: string; all: Map<number, number[]> }>();
-  const seen = readMeasurements(text, pops, (address, pop, ms) => {
-    const region = regionAt(map, address);
+  const count = (region: number, address: Uint8Array, pop: string, ms: number): void => {
     const key = `${region} ${pop}`;
     const cell = cells.get(key) ?? { region, pop, all: new Map<number, number[]>() };
     cells.set(key, cell);
     const network = isByNetwork ? networkKey(address) : 0;
     if (!cell.all.get(network)?.push(ms)) cell.all.set(network, [ms]);
+  };
+
+  const parents = indexParents(map.regions);
+  const seen = readMeasurements(text, pops, (address, pop, ms) => {
+    const region = regionAt(map, address);
+    count(region, address, pop, ms);
+    if (parents.has(region)) count(parents.get(region)!, address, pop, ms);
   });
+
   const rows = [...cells.values()].flatMap(({ region, pop, all }) => {
     const networks = [...all.values()];
     if (networks.reduce((sum, { length }) => sum + length, 0) < SAMPLES_MIN) return [];
     const figures = networks.map((one) => percentileOf(one, PERCENTILE));
     return [{ region, pop, ms: percentileOf(figures, 0.5) }];
   });
-  return { rows, ...seen };
+  return { rows: completeProviders(rows, parents), ...seen };
 }
 
-/** A field in quotes or after a tab, as spreadsheets write numbers with a comma. */
-const COMMA_NUMBER = /(?<=["\t])\d+,\d+(?:\.\d+)?(?=["\t]|\s*$)/g;
-
-/** `1,250.5` or `12,5` with a point alone. `1,250` could be either, and becomes no number. */
-function withoutComma(number: string): string {
-  if (/,\d{3}\./.test(number)) return number.replace(",", "");
-  return /^[1-9]\d{0,2},\d{3}$/.test(number) ? "" : number.replace(",", ".");
-}
-
-/** Fields in any order, as each has its own form; a semicolon allows decimal commas. A string is an error. */
-function readLine(text: string, pops: ReadonlySet<string>) {
-  const isDecimalComma = text.includes(";");
-  const line = isDecimalComma ? text : text.replace(COMMA_NUMBER, withoutComma);
-  const words = line.split(isDecimalComma ? /[;\t"]+/ : /[\s,"]+/).map((word) => word.trim());
-  let address: Uint8Array | null = null;
-  let pop = "";
-  let ms = Number.NaN;
-  for (const word of words) {
-    const number = Number(isDecimalComma ? word.replace(",", ".") : word);
-    if (word === "") continue;
-    if (pops.has(word) && pop === "") pop = word;
-    else if (Number.isFinite(number)) ms = number;
-    else address ??= octetsOf(word);
+/** A provider that lacks a POP gets all figures of its parent, since figures of different clients cannot be compared. */
+function completeProviders(
+  rows: readonly Latency[],
+  parents: ReadonlyMap<number, number>,
+): Latency[] {
+  const byRegion = Map.groupBy(rows, ({ region }) => region);
+  for (const [region, parent] of parents) {
+    const inherited = (byRegion.get(parent) ?? []).map((row) => ({ ...row, region }));
+    if (byRegion.get(region)?.length !== inherited.length) byRegion.set(region, inherited);
   }
-  if (address === null) return "it has no address or network of clients";
-  if (pop === "") return "it has no id of a POP";
-  if (Number.isNaN(ms) && line !== text)
-    return "its comma may mark thousands or decimals: write milliseconds as 1250 or 1.25";
-  if (!(ms > 0 && ms <= MS_MAX)) return `it has no milliseconds above 0 and up to ${MS_MAX}`;
-  return { address, pop, ms };
+  return [...byRegion.values()].flat();
 }
 
-function octetsOf(word: string): Uint8Array | null {
-  const address = parseLogged(word);
-  if (address !== null) return address.octets;
-  const prefix = word.includes("/") ? parsePrefix(word) : "";
-  return typeof prefix === "string" ? null : prefix.octets;
+/** By the index of a provider's region: that of its parent. */
+function indexParents(regions: FoldedMap["regions"]): Map<number, number> {
+  const indexes = new Map(regions.map(({ name }, i) => [name, i]));
+  return new Map(regions.flatMap(({ parent }, i) => (parent ? [[i, indexes.get(parent)!]] : [])));
 }
 
 /** The last network that does not begin behind the address. */
 function regionAt(
-  { v4Starts, v4Leaves, v6High, v6Low, v6Leaves }: Parameters<typeof readLatencies>[2],
+  { v4Starts, v4Leaves, v6High, v6Low, v6Leaves }: FoldedMap,
   octets: Uint8Array,
 ): number {
   const view = new DataView(octets.buffer, octets.byteOffset);

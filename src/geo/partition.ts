@@ -96,6 +96,17 @@ export function overlay(under: Steps, over: Steps): Steps {
   return out;
 }
 
+/** The value of each address follows from its values in `a` and `b`. */
+export function combineSteps(
+  a: Steps,
+  b: Steps,
+  combine: (valueA: number, valueB: number) => number,
+): Steps {
+  const out = createSteps(a.values.size);
+  sweep(a, b, (high, low, valueA, valueB) => append(out, high, low, combine(valueA, valueB)));
+  return out;
+}
+
 /** Visits the pieces of the common refinement of `a` and `b` in order, each by its start. */
 export function sweep(
   a: Steps,

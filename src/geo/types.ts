@@ -113,4 +113,5 @@ export interface MapRules {
   readonly networks: readonly (PlacedRule & { readonly prefixes: readonly string[] })[];
   readonly asns: readonly (PlacedRule & { readonly asns: readonly number[] })[];
   readonly defaultLocation: string;
+  readonly splitsProviders?: true;
 }

@@ -11,6 +11,7 @@ import { createKernel, type Kernel } from "../answer/scratch.ts";
 import { createSelector } from "../answer/select.ts";
 import { addressFromText } from "../base/address.ts";
 import { isHidden, policyText } from "../base/alias-id.ts";
+import { stripProvider } from "../base/provider-region.ts";
 import { comparedLatencies, createFullness } from "../control/balance.ts";
 import { BRANCH_WORDS, destinationAt, sharedBy } from "../control/destinations.ts";
 import type {
@@ -270,7 +271,9 @@ function thoughts(core: CoreView | null, steering: Steering) {
       serves: groups[group]!.endpoints.some((one) => isCandidate.has(endpoints.endpoints[one]!.id)),
       ...(left?.has(group) ? { leftOut: true } : {}),
       ...(absent?.has(group) ? { downHere: true } : {}),
-      ...(strengths[group]!.absent?.[browsersPlace(steering.region)] ? { unreached: true } : {}),
+      ...(strengths[group]!.absent?.[browsersPlace(stripProvider(steering.region))]
+        ? { unreached: true }
+        : {}),
     })),
     dropped: dropped
       .sort(([, a], [, b]) => a.rank - b.rank)

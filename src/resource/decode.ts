@@ -37,6 +37,7 @@ import {
 } from "./decode-transfer.ts";
 import { decodeZones, type FoundZone, type WrittenSteer } from "./decode-zones.ts";
 import { check, describe, salvage } from "./issues.ts";
+import { markLearningMaps } from "./learning-maps.ts";
 import { type PlaceOf, pathText } from "./place.ts";
 import { decodeRecords } from "./records.ts";
 import {
@@ -142,8 +143,7 @@ export function decodeState(
     loads: rowsOf(loads.rows, (id, fields) => decodeLoad(id, fields, context)),
     ...sources.parts,
     pools: rowsOf(pools.rows, (id, fields) => decodePool(id, fields, popRecords, context)),
-    maps: rowsOf(maps.rows, (id, fields) => decodeMap(id, fields, context)),
-    policies: rowsOf(policies.rows, (id, fields) => decodePolicy(id, fields, context)),
+    ...decodeMapsAndPolicies(maps, policies, context),
     keys: keyRows,
     remotes: remoteRows,
     ...(signingRows.length > 0 && { signing: signingRows }),
@@ -155,6 +155,16 @@ export function decodeState(
   const read = { pops, probes, loads, pools, maps, policies, keys, remotes, signing, zones };
   const broken = brokenIn({ ...read, sources, catalogs: produced });
   return { decoded: { state, broken, steers: zonesDecoded.steers }, faults };
+}
+
+function decodeMapsAndPolicies(
+  mapSection: Section<MapFields>,
+  policySection: Section<PolicyFields>,
+  context: RowContext,
+): Pick<PlainState, "maps" | "policies"> {
+  const maps = rowsOf(mapSection.rows, (id, fields) => decodeMap(id, fields, context));
+  const policies = rowsOf(policySection.rows, (id, fields) => decodePolicy(id, fields, context));
+  return { maps: markLearningMaps(maps, policies), policies };
 }
 
 function readSources(context: RowContext) {

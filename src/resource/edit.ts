@@ -36,8 +36,8 @@ export interface ZonesEdit {
   };
 }
 
-/** Keys of a policy that the checks of other rows look at. */
-const SHARED_KEYS = ["map", "match", "pool", "pools", ...OF_NAMES];
+/** Keys of a policy on which other rows or their checks depend. */
+const SHARED_KEYS = ["map", "match", "pool", "pools", "learn", ...OF_NAMES];
 
 const NOWHERE = placeNowhere("");
 

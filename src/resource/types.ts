@@ -221,6 +221,8 @@ export interface GeoMap {
   readonly isBuiltin?: true;
   /** It was written with `database`: distances follow cables, and a region's latency is that of most networks. */
   readonly isRouted?: true;
+  /** Large providers get regions of their own (learning-maps.ts). */
+  readonly splitsProviders?: true;
   /** Geofeeds, the strongest last: absolute paths. */
   readonly feedFiles?: readonly string[];
   /** Measured latencies: an absolute path; not given: none. */

@@ -7,7 +7,7 @@
  *
  * Invariants
  *   A1  A region goes by the most specific place that contains it. All groups name the same places.
- *       What its browsers cannot reach is added, and counts for that region alone.
+ *       What its browsers cannot reach is added, and counts only for that region and its providers.
  *   A2  A region keeps every address family that it would have without this: where nothing else
  *       serves, what is down for it is better than nothing.
  *   A3  Of a pool that is shared by weight alone, the endpoints at the other POPs serve.
@@ -96,7 +96,7 @@ export function absentAt(
   if (groups.length === 0) return undefined;
   let own = placesOf.get(region);
   if (own === undefined) {
-    const lists = [matchNames(region), [browsersPlace(region.name)]];
+    const lists = [matchNames(region), [browsersPlace(region.parent ?? region.name)]];
     own = lists.flatMap((names) => names.find((name) => places.has(name)) ?? []);
     placesOf.set(region, own);
   }

@@ -20,8 +20,8 @@ function remedyFor(location: string, known: readonly string[], regions: readonly
     return `; its database has no states in ${country}: write ${continent}/${country}, or use a database of cities`;
   }
   const states = known.map((one) => one.split("/")[2]!);
-  const uncoded = regions.flatMap(({ name, alias }) => {
-    const [, inCountry, own = ""] = name.split("/");
+  const uncoded = regions.flatMap(({ name, alias, parent }) => {
+    const [, inCountry, own = ""] = (parent ?? name).split("/");
     return inCountry === country && alias === undefined && /[a-z]/.test(own) ? own : [];
   });
   const names = [...new Set(uncoded)];

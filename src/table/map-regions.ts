@@ -3,6 +3,7 @@
  * Reads the regions of a map from the table, in the form in which plans need them (build-map.ts
  * M3).
  */
+import { stripProvider } from "../base/provider-region.ts";
 import { withSizes } from "../geo/sizes.ts";
 import type { Region } from "../geo/types.ts";
 import * as layout from "../layout/gen/table.ts";
@@ -32,8 +33,9 @@ export function regionsOf(table: TableViews, map: number): readonly Region[] | n
     const location = places.get(name) ?? name;
     const latitude = degreesOf(u32[(row + layout.REGION_ROW_LATITUDE) >> 2]!);
     const longitude = degreesOf(u32[(row + layout.REGION_ROW_LONGITUDE) >> 2]!);
-    const region = { name, location, latitude, longitude };
-    const parts = name.split("/");
+    const isProvider = name !== location && stripProvider(name) === location;
+    const region = { name, location, latitude, longitude, ...(isProvider && { parent: location }) };
+    const parts = (region.parent ?? name).split("/");
     const subdivision = names.get(parts.slice(0, SUBDIVISION_DEPTH).join("/"));
     if (subdivision === undefined) return region;
     return { ...region, alias: parts.with(SUBDIVISION_DEPTH - 1, subdivision).join("/") };

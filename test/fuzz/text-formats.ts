@@ -37,6 +37,7 @@ const importing = (importer: (file: string, read: ReadText) => unknown): FuzzCas
 const LIST_PIECES = [" ", "\t", '"', ",", ";", "1", "1.", ":", "a"];
 const SELECTOR = parseSelector('load{pop="fra"}')!;
 const ONE_REGION = {
+  regions: [],
   v4Starts: new Uint32Array(1),
   v4Leaves: new Uint32Array(1),
   v6High: new Uint32Array(1),

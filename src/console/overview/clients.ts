@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The destinations of a policy as one list of regions, in the order in which an operator wants them. */
+import { stripProvider } from "../../base/provider-region.ts";
 import type { Destination } from "../../control/documents.ts";
 import type { Trouble } from "../../features/troubles/schemas.ts";
 import { percentText, regionText, type Tone } from "../parts/words.ts";
@@ -82,14 +83,14 @@ export function findClients(all: readonly Clients[], text: string): readonly Cli
   return all.filter(
     ({ name, region, to }) =>
       fold(name).includes(wanted) ||
-      `/${fold(region)}/`.includes(`/${wanted}/`) ||
+      `/${fold(stripProvider(region))}/`.includes(`/${wanted}/`) ||
       to.pops.some(({ pop }) => fold(pop) === wanted),
   );
 }
 
 /** `BR` of `SA/BR/SP`; "" for other regions. */
 export const countryOf = (region: string): string =>
-  /^[A-Z]{2}\/([A-Z]{2})(\/|$)/.exec(region)?.[1] ?? "";
+  /^[A-Z]{2}\/([A-Z]{2})(\/|$)/.exec(stripProvider(region))?.[1] ?? "";
 
 /** One town that has moved must not colour its whole country. */
 const SHADED_PART = 1 / 3;

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Formats numbers, names of regions and states. */
+import { stripProvider } from "../../base/provider-region.ts";
 import { isStagedId, plainId } from "../../base/staged-id.ts";
 import type { Destination, EndpointCounts, ExplainDocument } from "../../control/documents.ts";
 
@@ -128,6 +129,9 @@ const countries = new Intl.DisplayNames("en", { type: "region", fallback: "code"
 
 /** `EU/DE/BE` as `Germany, BE`. */
 export function regionText(region: string): string {
+  const place = stripProvider(region);
+  if (place !== region) return `${regionText(place)},${region.slice(place.length)}`;
+
   const [first = "", second, ...rest] = region.split("/");
   if (first === "default") return "all others";
   if (first === "site") return "resolvers near this server";

@@ -7,7 +7,9 @@
  * follows from the summaries of all servers. All servers and followers steer by that one row. Without
  * failures nothing is written. Both rows are leases, so all destinations return if nobody can write.
  */
+
 import { randomUUID } from "node:crypto";
+import { stripProvider } from "../../base/provider-region.ts";
 import { sameValue } from "../../base/same-value.ts";
 import {
   countSample,
@@ -113,7 +115,9 @@ export function createReachability(host: ReachabilityHost): ReachabilityService 
       const all = [...new Set([...reached, ...failed])].filter((one) => known.has(one));
       // Without a success the fault may be the browser's. With one destination a failure is never sent.
       if (all.length < 2 || all.every((one) => failed.includes(one))) return false;
-      for (const { map, region } of isPassedOn ? [] : regions) {
+      for (const { map, region: located } of isPassedOn ? [] : regions) {
+        // Counted apart, a region and its providers might each have too few reports.
+        const region = stripProvider(located);
         const windowMs = windowMsOf(state, map);
         // Clients that the map does not know can be anywhere.
         if (windowMs === 0 || region === "default") continue;

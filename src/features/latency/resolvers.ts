@@ -5,7 +5,9 @@
  *
  * The lists survive a restart. An entry is removed RETENTION_DAYS after it was last confirmed.
  */
+
 import { existsSync } from "node:fs";
+import { stripProvider } from "../../base/provider-region.ts";
 import { reasonOf } from "../../base/reason.ts";
 import {
   createResolvers,
@@ -79,9 +81,9 @@ export function createResolverService(options: ResolverServiceOptions): Resolver
     },
     reported(name, address) {
       const { network, regions } = userAt(address);
-      const places = regions.flatMap(({ map, region: path }) =>
-        parseLocation(path) === null ? [] : [{ map, path }],
-      );
+      const places = regions
+        .map(({ map, region }) => ({ map, path: stripProvider(region) }))
+        .filter(({ path }) => parseLocation(path) !== null);
       noteUser(table, name, network, places, now());
     },
     tick() {

@@ -10,6 +10,7 @@ import { readZone } from "../../compile/zone.ts";
 import type { Memory } from "../../dataplane/memory.ts";
 import { Type, typeNumber } from "../../dns/iana.ts";
 import { nameFromText } from "../../dns/names.ts";
+import { PROVIDERS_MAX } from "../../geo/providers.ts";
 import type { FieldError } from "../../http/problem.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { resourceOf, zoneAt } from "../../resource/changes.ts";
@@ -113,7 +114,8 @@ export function steeringErrors(
     const bare: GeoMap = { id, ...files, granularity, networks, asns: [], defaultLocation };
     const { faults, regions } = compileMap({ map: bare, pops, place: placeNowhere("")([]) });
     report(pathText(["maps", id]), faults);
-    counts.set(id, regions.length + map.asns.length + regionsOfDatabase(core, map));
+    const providers = map.splitsProviders ? PROVIDERS_MAX : 0;
+    counts.set(id, regions.length + map.asns.length + providers + regionsOfDatabase(core, map));
   }
   report("policies", checkPlanRows(policies, counts, placeNowhere("")));
   return errors;

@@ -27,7 +27,9 @@ export function showPolicy(core: SteeringCore, policy: string): ShownPolicy | nu
 /** Regions count by their addresses. Parts that round to nothing are left out. */
 function partsIn({ regions, groups }: RegionGroups, continent: string): ContinentRow["pops"] {
   const sized = groups.map(({ of, pops }) => {
-    const own = of.map((i) => regions[i]!).filter(({ name }) => name.split("/")[0] === continent);
+    const own = of
+      .map((i) => regions[i]!)
+      .filter(({ name, parent }) => (parent ?? name).split("/")[0] === continent);
     return { pops, size: own.reduce((sum, { addresses = 1 }) => sum + addresses, 0) };
   });
   const total = sized.reduce((sum, { size }) => sum + size, 0);

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The traffic of POPs before a failure: the rates of regions, divided by the plans of some seconds ago. */
+
 import { isHidden } from "../../base/alias-id.ts";
+import { stripProvider } from "../../base/provider-region.ts";
 import { rowsInForce } from "../../control/destinations.ts";
 import type { Traffic } from "../../control/traffic.ts";
 import type { CoreView } from "../../reconcile/state.ts";
@@ -24,7 +26,7 @@ const AGE_MS = 10_000;
 const COUNTRIES_MAX = 50;
 
 /** `EU/DE` of `EU/DE/BE`. */
-export const countryOf = (region: string): string => region.split("/", 2).join("/");
+export const countryOf = (region: string): string => stripProvider(region).split("/", 2).join("/");
 
 export function createEarlierTraffic(core: CoreView, traffic: () => Traffic): EarlierTraffic {
   /** The oldest first. */

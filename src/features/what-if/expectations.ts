@@ -15,6 +15,7 @@ import { resolve } from "node:path";
 import * as z from "zod";
 import { isHidden } from "../../base/alias-id.ts";
 import { hasError } from "../../base/faults.ts";
+import { stripProvider } from "../../base/provider-region.ts";
 import { reasonOf } from "../../base/reason.ts";
 import { readConfig } from "../../config/read-text.ts";
 import { parseYaml } from "../../config/yaml.ts";
@@ -192,7 +193,10 @@ function addressesOf(trial: Trial, { policy }: SteeredName, client: string): rea
   const { policies, maps } = trial.compiled.core.desired;
   const isRouted = resourceOf(maps, resourceOf(policies, policy)?.map ?? "")?.isRouted;
   const isMeant = networks.regions.map(
-    (one, i) => i === region || (isRouted && one.toLowerCase().startsWith(`${lower}/`)),
+    (one, i) =>
+      i === region ||
+      stripProvider(one) === networks.regions[region] ||
+      (isRouted && one.toLowerCase().startsWith(`${lower}/`)),
   );
   const own: [number, number][] = [];
   networks.leaves.forEach((leaf, i) => {

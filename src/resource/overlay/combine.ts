@@ -14,6 +14,7 @@ import { checkChanged, type PassedChecks } from "../check.ts";
 import { type Decoded, type DecodeOptions, decodeState } from "../decode.ts";
 import { byCode } from "../decode-rows.ts";
 import type { WrittenSteer } from "../decode-zones.ts";
+import { markLearningMaps } from "../learning-maps.ts";
 import { type Path, type PlaceOf, pathText, valueAt } from "../place.ts";
 import { reusePool } from "../reuse-pool.ts";
 import { sections as allSections } from "../schema.ts";
@@ -105,11 +106,7 @@ function combineSome(files: View, view: View, context: CombineContext, checked: 
     used += 1;
     return row.decoded;
   };
-  const entries = writtenSections.map((name) => [
-    name,
-    keepList(context, name, listOf(name, files, view, decode)),
-  ]);
-  const parts = Object.fromEntries(entries) as Combined["parts"];
+  const parts = listSections(files, view, decode, context);
   const found: Fault[] = [];
   const { steers, names } = namesOf(view, context, checked, { shapes, found });
   if (context.cache.size > used + SPARE_MAX) context.cache.clear();
@@ -234,6 +231,20 @@ function keepList({ cache }: CombineContext, name: WrittenSection, list: readonl
 
   lists.set(name, list);
   return list;
+}
+
+function listSections(
+  files: View,
+  view: View,
+  decode: Decode,
+  context: CombineContext,
+): Combined["parts"] {
+  const entries = writtenSections.map((name) => [name, listOf(name, files, view, decode)]);
+  const lists: Combined["parts"] = Object.fromEntries(entries);
+  const marked = { ...lists, maps: markLearningMaps(lists.maps, lists.policies) };
+
+  const kept = writtenSections.map((name) => [name, keepList(context, name, marked[name])]);
+  return Object.fromEntries(kept);
 }
 
 function listOf(name: WrittenSection, files: View, view: View, decode: Decode): readonly Row[] {

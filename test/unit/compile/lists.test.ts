@@ -71,3 +71,16 @@ test("latencies are kept as well", (t) => {
   const { latencies, faults } = compile();
   assert.deepEqual([latencies[0]!.ms, faults[0]!.key], [9, "MAP_LIST_REFUSED"]);
 });
+
+test("a list that only an earlier release could use is a warning", (t) => {
+  const { folder, write } = createFolder(t);
+  const { maps, pops } = desiredState(
+    folder,
+    CONFIG.replace("world: {", "world: { latency: rum.csv,"),
+  );
+  for (const file of ["rum.csv", "latency-world.last"])
+    write(file, "44.1.2.3,iad,9,40\n".repeat(30));
+
+  const { faults } = compileMap({ map: { ...maps[0]!, listFolder: folder }, pops });
+  assert.deepEqual(new Set(faults.map(({ key }) => key)), new Set(["MAP_LATENCY"]));
+});

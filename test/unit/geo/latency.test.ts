@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { readLatencies, SAMPLES_MIN } from "../../../src/geo/latency.ts";
 
 const map = {
+  regions: [],
   v4Starts: Uint32Array.of(0, 10 * 2 ** 24, 11 * 2 ** 24),
   v4Leaves: Uint32Array.of(0, 1, 2),
   v6High: Uint32Array.of(0, 0x20010db8, 0x20010db8),
@@ -68,11 +69,38 @@ test("a list without a column is reported with the missing column", () => {
 });
 
 test("by network, the far end of a region does not decide for all", () => {
-  const map = { v4Starts: Uint32Array.of(0), v4Leaves: Uint32Array.of(0) };
+  const map = { regions: [], v4Starts: Uint32Array.of(0), v4Leaves: Uint32Array.of(0) };
   const text = Array.from({ length: 30 }, (_, i) => `10.0.${i}.1,fra,${i < 20 ? 10 : 80}`).join(
     "\n",
   );
   const msOf = (isByNetwork: boolean) =>
     readLatencies(text, new Set(["fra"]), map, isByNetwork).rows[0].ms;
   assert.deepEqual([msOf(false), msOf(true)], [80, 10]);
+});
+
+test("the header decides which column is which", () => {
+  for (const [header, line] of [
+    ["client,pop,ms,samples", "10.1.2.3,fra,12.5,900"],
+    ["client,pop,ms,samples", "10.1.2.3,fra,12.5"],
+    ["Latency by POP\n\nsamples;RTT (ms);POP;Network", "2;12,5;fra;10.1.2.0/24"],
+    ["# client pop latency count", "10.1.2.3  fra  12.5  900"],
+    ["ip\tnote\tsite\trttMs\tjitterMs", "10.1.2.3\t\tfra\t12,5\t3"],
+    ["server,city,client_ip,pop,ms,asn", '11.0.0.1,"Bonn, DE",10.1.2.3,fra,12.5,3320'],
+    ["client,pop,rtt_us", "10.1.2.3,fra,12500"],
+    ["client,pop,latency_seconds", "10.1.2.3,fra,0.0125"],
+    ["Latency by POP", "10.1.2.3 fra 12.5"],
+    ["", "1700000000,10.1.2.3,fra,12.5"],
+  ]) {
+    const wanted = { rows: [{ region: 1, pop: "fra", ms: 12.5 }], skipped: 0, firstSkipped: 0 };
+    assert.deepEqual(read([header, ...many(line)]), wanted, header);
+  }
+});
+
+test("a line whose milliseconds are unclear is named and left out", () => {
+  for (const header of [[], ["client,pop,ms"], ["client,pop,min_ms,max_ms"]]) {
+    const { rows, firstSkipped, why } = read([...header, ...many("10.1.2.3,fra,12,900")]);
+    assert.deepEqual([rows, firstSkipped], [[], header.length + 1]);
+    assert.match(why!, /several numbers \(12, 900\)/);
+  }
+  assert.match(read(["client,pop,ms,samples", "10.1.2.3,fra,,900"]).why!, /no milliseconds/);
 });

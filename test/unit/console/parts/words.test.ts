@@ -57,3 +57,7 @@ test("an explanation says why a POP does not serve", () => {
   assert.equal(siteHealthText({ living: 0, endpoints: 3, status: null }), "0 of 3 up");
   assert.equal(siteNoteText({ downHere: true, standby: false }), "down for this region");
 });
+
+test("a provider is named after its region", () => {
+  assert.equal(regionText("EU/DE AS3320"), "Germany, AS3320");
+});
