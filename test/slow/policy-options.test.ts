@@ -3,15 +3,15 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { explain } from "../../../src/answer/explain.ts";
-import { getOrCompute } from "../../../src/base/remembered.ts";
-import { loadConfigText } from "../../../src/config/load.ts";
-import { scoreKey } from "../../../src/control/balance.ts";
-import { composeQuery } from "../../../src/dns/compose.ts";
-import { kernelOver } from "../../../src/host/explainer.ts";
-import { type Compiled, compileLoaded } from "../../../src/offline/compiled.ts";
-import { policyFields } from "../../../src/resource/schema.ts";
-import { currentRoot } from "../../../src/table/publish.ts";
+import { explain } from "../../src/answer/explain.ts";
+import { getOrCompute } from "../../src/base/remembered.ts";
+import { loadConfigText } from "../../src/config/load.ts";
+import { scoreKey } from "../../src/control/balance.ts";
+import { composeQuery } from "../../src/dns/compose.ts";
+import { kernelOver } from "../../src/host/explainer.ts";
+import { type Compiled, compileLoaded } from "../../src/offline/compiled.ts";
+import { policyFields } from "../../src/resource/schema.ts";
+import { currentRoot } from "../../src/table/publish.ts";
 
 const POPS = ["a", "b", "c", "d", "e"];
 const START_MS = Date.parse("2030-01-01T00:00:00Z");
@@ -58,7 +58,7 @@ function load(options: object, sections: object = {}) {
     value,
     warnings: faults
       .filter(({ key }) => key !== "CONFIG_UNUSED")
-      .map(({ detail }) => detail)
+      .map(({ key, detail }) => `${key} ${detail}`)
       .join("\n"),
   };
 }
@@ -196,7 +196,10 @@ test("learning resolvers in a signed zone has a warning, which an unsigned child
   const node = { reportAgent: "Who.example.org" };
   const maps = { world: { default: "EU", resolvers: "learned" } };
   const zones = { "example.org": { file: "zone", dnssec: "on" } };
-  assert.match(load({}, { node, maps, zones }).warnings, /signed zone example\.org/);
+  assert.match(
+    load({}, { node, maps, zones }).warnings,
+    /MAP_RESOLVERS_SIGNED .*signed zone example\.org/,
+  );
 
   const child = { "who.example.org": { file: "who", dnssec: "off" } };
   assert.equal(load({}, { node, maps, zones: { ...zones, ...child } }).warnings, "");
