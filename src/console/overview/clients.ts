@@ -83,6 +83,7 @@ export function findClients(all: readonly Clients[], text: string): readonly Cli
   return all.filter(
     ({ name, region, to }) =>
       fold(name).includes(wanted) ||
+      fold(region) === wanted ||
       `/${fold(stripProvider(region))}/`.includes(`/${wanted}/`) ||
       to.pops.some(({ pop }) => fold(pop) === wanted),
   );
