@@ -10,12 +10,8 @@
  */
 
 import { hash } from "node:crypto";
-import { readFileSync } from "node:fs";
-import { continentOf, countries } from "../src/base/countries.ts";
 import { compileMap } from "../src/compile/map.ts";
 import { loadConfigText } from "../src/config/load.ts";
-import { distanceKm } from "../src/geo/distance.ts";
-import { stateCode } from "../src/geo/states.ts";
 import type { Region } from "../src/geo/types.ts";
 import { policyFields } from "../src/resource/schema.ts";
 import { indexEndpoints } from "../src/steer/endpoints.ts";
@@ -29,74 +25,20 @@ import { strengthOf } from "../src/steer/strength.ts";
 import { defaultCountryFile } from "../src/system/default-country.ts";
 import { UP } from "../test/unit/steer/world.ts";
 import { percentile, tableText } from "./kit.ts";
+import { type Place, readRoundTrips, SETS } from "./round-trips.ts";
 
 const [PLACES, TRIPS, CLIENTS = "held-out"] = process.argv.slice(2);
 if (PLACES === undefined || TRIPS === undefined) throw new Error("name places.csv and trips.csv");
 
 const DRAWS = 500;
 const [POPS_MIN, POPS_MAX] = [3, 30];
-const THREE = "Washington Frankfurt Singapore";
-const SETS = {
-  3: THREE,
-  5: `${THREE} SanJose Tokyo`,
-  7: "Washington Dallas SanFrancisco Amsterdam Lyon Singapore SaoPaulo",
-  16: `${THREE} Seattle SanJose LosAngeles Dallas Chicago London Stockholm SaoPaulo Johannesburg Pune Tokyo Sydney HongKong`,
-};
 const WEST = /^NA\/US\/(CA|OR|WA|NV|AZ|UT)$/;
 const MAPS = {
   "`country: default`": { country: "default", default: "EU" },
   "`database: builtin`": { database: "builtin" },
 };
 
-function rowsOf(file: string): Record<string, string>[] {
-  const lines = readFileSync(file, "utf8").trim().split(/\r?\n/);
-  const [head, ...rows] = lines.map((line) => line.replaceAll('"', "").split(","));
-  return rows.map((row) => Object.fromEntries(head!.map((name, i) => [name, row[i] ?? ""])));
-}
-
-const english = new Intl.DisplayNames("en", { type: "region" });
-const codes = new Map([
-  ["Czech Republic", "CZ"],
-  ["Turkey", "TR"],
-  ...[...countries].flatMap(([code, { name }]) =>
-    [
-      code,
-      name,
-      english.of(code)!,
-      new Intl.DisplayNames("en", { type: "region", style: "short" }).of(code)!,
-    ].map((one) => [one, code] as const),
-  ),
-]);
-const trips = new Map(
-  rowsOf(TRIPS).map((row) => [`${row["source"]} ${row["destination"]}`, Number(row["avg"])]),
-);
-const listed = rowsOf(PLACES).map((row) => {
-  const country = codes.get(row["country"]!);
-  if (country === undefined) throw new Error(`${row["country"]} is no known country`);
-  const home = `${continentOf(country)}/${country}`;
-  const state = stateCode(country, row["state_abbv"]!);
-  const [latitude, longitude] = [Number(row["latitude"]), Number(row["longitude"])];
-  return {
-    id: row["id"]!,
-    name: row["name"]!,
-    country,
-    home,
-    location: state ? `${home}/${state}` : home,
-    latitude,
-    longitude,
-  };
-});
-type Place = (typeof listed)[number];
-
-const msOf = (a: Place, b: Place) => trips.get(`${a.id} ${b.id}`) ?? trips.get(`${b.id} ${a.id}`);
-/** A machine that others reach faster than light is not where it is listed. */
-const isMisplaced = (a: Place): boolean =>
-  listed.filter(
-    (b) =>
-      100 * (msOf(a, b) ?? Infinity) <
-      distanceKm(a.latitude, a.longitude, b.latitude, b.longitude) - 300,
-  ).length > 10;
-const places = listed.filter((one) => !isMisplaced(one));
+const { listed, places, msOf } = readRoundTrips(PLACES, TRIPS);
 const halfOf = ({ name }: Place) => (hash("sha256", name, "buffer")[0]! & 1 ? "held-out" : "rules");
 const clients = places.filter((one) => CLIENTS === "all" || halfOf(one) === CLIENTS);
 

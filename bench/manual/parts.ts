@@ -112,9 +112,9 @@ export const PARTS = {
     seconds: 210,
   },
   "large-cdn": {
-    command: "large-cdn/run.ts --forms equal",
-    full: "--sizes full",
-    smoke: "--sizes tenth --rounds 1 --changes 1 --sides azimuth",
+    command: "large-cdn/run.ts",
+    full: "--sizes full --changes 3",
+    smoke: "--forms equal --sizes tenth --rounds 1 --changes 1 --sides azimuth",
     seconds: 600,
   },
   "transfer-out": {

@@ -134,7 +134,9 @@ export function findSteering(
     for (const { id, ref } of maps) {
       const list = regionsOf(views, ref);
       if (list === null) return null;
-      regions.set(id, list);
+      // The table does not say how distances are measured.
+      const isRouted = state.maps.find((map) => map.id === id)?.isRouted;
+      regions.set(id, isRouted ? list.map((region) => ({ ...region, isRouted })) : list);
     }
     return { state, regions, built };
   }

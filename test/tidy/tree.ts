@@ -9,7 +9,7 @@ export const ROOT = join(import.meta.dirname, "../..");
 export const LAYERS: readonly (readonly string[])[] = [
   ["base"],
   ["dns", "geo", "layout", "raft"],
-  ["zone", "resource", "health", "revision"],
+  ["zone", "resource", "health", "learn", "revision"],
   ["steer", "discovery"],
   ["table"],
   ["answer", "transfer", "forward", "sign"],

@@ -20,6 +20,8 @@ const AFTER_MS = 1000;
 
 const {
   pops = "",
+  url: template = "",
+  targets = "/azimuth/targets",
   send = "/azimuth/latencies",
   share = "1",
   resolver = "",
@@ -72,6 +74,18 @@ function watchPage(): () => boolean {
   };
 }
 
+/** The POPs that the server wants this browser to measure, with their URLs. */
+async function askTargets(): Promise<[string, string][]> {
+  if (template === "") return [];
+  const reply = await fetch(targets, {
+    cache: "no-store",
+    credentials: "omit",
+    signal: AbortSignal.timeout(WAIT_MS),
+  });
+  const wanted: { pops: string[] } = await reply.json();
+  return wanted.pops.map((pop) => [pop, template.split("{pop}").join(pop)]);
+}
+
 async function run(): Promise<void> {
   const wasCalm = failures === undefined || failures === "false" ? () => false : watchPage();
   const asked = askName();
@@ -79,6 +93,7 @@ async function run(): Promise<void> {
     .split(/\s+/)
     .filter((one) => one !== "")
     .map((one) => one.split(/=(.*)/s) as [string, string]);
+  all.push(...(await askTargets().catch(() => [])));
   const some = all.sort(() => Math.random() - 0.5).slice(0, POPS_MAX);
   const latencies: { pop: string; ms: number }[] = [];
   const failed: string[] = [];

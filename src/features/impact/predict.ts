@@ -8,8 +8,8 @@ import type { Impact } from "../../control/documents.ts";
 import { roundRate } from "../../control/traffic.ts";
 import { distanceKm } from "../../geo/distance.ts";
 import type { Region } from "../../geo/types.ts";
-import { isBranch, policyOfBranch, withBranches } from "../../resource/shares.ts";
 import { describeRules, isLarge } from "../../resource/equal-policies.ts";
+import { isBranch, policyOfBranch } from "../../resource/shares.ts";
 import type { DesiredState } from "../../resource/types.ts";
 import type { LearnedBalance } from "../../steer/learned.ts";
 import { regionsOfPolicy } from "../../steer/site-region.ts";
@@ -84,8 +84,13 @@ function regionsOf(
 
 /** Load sharing merges the lines of many equal policies, so the first of them can carry the demand of all. */
 function findFirstEqual(policies: DesiredState["policies"]): ReadonlyMap<string, string> {
-  const groups = Map.groupBy(policies.filter(({ skip, strategy }) => !skip && !strategy), describeRules);
-  return new Map(groups.values().flatMap((equal) => equal.map(({ id }) => [id, equal[0]!.id] as const)));
+  const groups = Map.groupBy(
+    policies.filter(({ skip, strategy }) => !skip && !strategy),
+    describeRules,
+  );
+  return new Map(
+    groups.values().flatMap((equal) => equal.map(({ id }) => [id, equal[0]!.id] as const)),
+  );
 }
 
 /** The demand goes with the clients. It has no shares, so that `moveMaxRatio` holds nobody back. */
@@ -97,7 +102,9 @@ function learnedOf(
   maps: ImpactJob["maps"],
 ): LearnedBalance {
   const after = regionsOf({ policies }, maps);
-  const firstEqual = findFirstEqual(isLarge([...job.asked.values()], ({ length }) => length) ? policies : []);
+  const firstEqual = findFirstEqual(
+    isLarge([...job.asked.values()], ({ length }) => length) ? policies : [],
+  );
   const byPolicy = Map.groupBy(handovers, ({ from }) => from);
   const sums = new Map<string, Float64Array>();
   for (const [id, asked] of job.asked) {

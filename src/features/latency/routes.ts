@@ -71,7 +71,61 @@ const reachabilityDocument = {
   }),
 };
 
+const policyQuery = z.strictObject({
+  policy: z.string().describe("Id of the policy, or of a branch such as `www/own`."),
+});
+
+const targetsDocument = {
+  name: "LatencyTargets",
+  shape: z.looseObject({ pops: z.array(z.string()).describe("Ids of at most three POPs.") }),
+};
+
+const learningDocument = {
+  name: "Learning",
+  shape: z.looseObject({
+    regions: z.array(
+      z.looseObject({
+        region: z.string(),
+        mapPop: z.string().describe("The nearest working POP."),
+        bestPop: z.string().describe("The POP that `learn: on` uses while it has room."),
+        bestMs: z.number(),
+        gainMs: z.number().nullable().describe("Null unless both POPs were measured."),
+        triedPop: z.string().nullable().describe("The POP that some networks try now."),
+        trialCostMs: z.number().describe("Estimated mean over all clients of the region."),
+      }),
+    ),
+  }),
+};
+
+const NO_POLICY = "There is no such policy.";
+
 export const routes: readonly RouteRow[] = [
+  route({
+    id: "getLearning",
+    method: "GET",
+    role: "read",
+    path: "/api/v1/learning",
+    doc: "For each measured region of a policy that learns: its fastest POP, the gain against the map, and the cost of trying.",
+    query: policyQuery,
+    replies: [one(learningDocument, "The regions."), one("Problem", NO_POLICY, 404)],
+    handle(latency, { policy }) {
+      const regions = latency.learned(policy);
+      return regions === null ? problemReply(404, NO_POLICY) : jsonReply({ regions });
+    },
+  }),
+  route({
+    id: "getLatencyTargets",
+    method: "GET",
+    role: "report",
+    path: `${PATH}/targets`,
+    doc: "The POPs that a browser should measure.",
+    query: policyQuery.extend(measuredQuery.shape),
+    replies: [one(targetsDocument, "The POPs."), one("Problem", NO_POLICY, 404)],
+    handle(latency, { client, policy }) {
+      const pops = latency.targets(client, policy);
+      return pops === null ? problemReply(404, NO_POLICY) : jsonReply({ pops });
+    },
+  }),
   route({
     id: "listLatencies",
     method: "GET",

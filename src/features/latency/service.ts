@@ -11,6 +11,7 @@ import { hashText } from "../../base/hash.ts";
 import { serverPlace } from "../../config/site.ts";
 import type { LatencyDocument } from "../../control/documents.ts";
 import { knownLatencies, measuredPairs, type ReportOutcome } from "../../control/latencies.ts";
+import { chooseBrowserTargets, listLearnedRegions } from "../../control/learning.ts";
 import { probeDocuments, probeLatencies } from "../../control/probe-latencies.ts";
 import { warned } from "../../control/symptom.ts";
 import { healthRole } from "../../failover/cluster-health.ts";
@@ -151,6 +152,19 @@ export const service = defineService("latency", (host) => {
     ...hooks,
     latencies: latencies.latencies,
     reachability: reachability.list,
+    /** Null if there is no such policy. */
+    learned: (policy: string) =>
+      host.loop.core.policies.has(policy) ? listLearnedRegions(host.loop.core, policy) : null,
+    /** The same. */
+    targets(client: string, policy: string): readonly string[] | null {
+      const { core } = host.loop;
+      const structure = core.policies.get(policy)?.structure;
+      if (structure === undefined) return null;
+
+      const place = userAt(client).regions.find(({ map }) => map === structure.policy.map);
+      const region = structure.regions.findIndex(({ name }) => name === place?.region);
+      return region < 0 ? [] : chooseBrowserTargets(core, policy, region, Math.random());
+    },
     /** The report of the browser with this address. */
     measured(client: string, { latencies: list, name, failed }: BrowserReport): ReportOutcome {
       if (name !== undefined) resolvers.reported(name, client);

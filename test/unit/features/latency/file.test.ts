@@ -10,7 +10,12 @@ import { createFolder } from "../../../support/control.ts";
 
 test("latencies are read as written; invalid rows are left out and reported", (t) => {
   const { folder, write } = createFolder(t);
-  assert.deepEqual(readLatencies(folder, 0, 9), { latencies: [], problem: null, isDamaged: false });
+  assert.deepEqual(readLatencies(folder, 0, 9), {
+    latencies: [],
+    compared: [],
+    problem: null,
+    isDamaged: false,
+  });
   const row = {
     map: "world",
     region: "EU/DE",
@@ -19,7 +24,7 @@ test("latencies are read as written; invalid rows are left out and reported", (t
     ms: 12.5,
     at: 100,
   } as const;
-  writeLatencies(folder, [row], 1_800_000_000_000);
+  writeLatencies(folder, { latencies: [row], compared: [] }, 1_800_000_000_000);
   assert.deepEqual(readLatencies(folder, 1_800_000_000_000, 200).latencies, [row]);
   // The clock was set back: nothing was measured in the future.
   assert.equal(readLatencies(folder, 1_800_000_000_000, 50).latencies[0]!.at, 50);
