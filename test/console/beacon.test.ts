@@ -8,7 +8,7 @@ import type { LatencyDocument } from "../../src/control/documents.ts";
 import { openBrowser, skipBrowser } from "../support/browser.ts";
 import { until } from "../support/daemon.ts";
 import { skipWithout, startNginx } from "../support/load-sources.ts";
-import { blockOf } from "../support/page.ts";
+import { blockOf, readPage } from "../support/page.ts";
 import { startCdn } from "./cdn.ts";
 
 const skip = skipBrowser || skipWithout("nginx");
@@ -43,4 +43,20 @@ test("a page of the operator measures POPs", { skip }, async (t) => {
       { ...row, pop: "iad" },
     ],
   );
+});
+
+test("a page that lists no POP measures those that the server names", { skip }, async (t) => {
+  const { site, url, api } = await startCdn(t);
+  const browser = await openBrowser(site);
+  const locations = readPage("docs/latency.md")
+    .match(/^location [^}]*}/gm)
+    .join("\n");
+  const web = await startNginx(t, locations.replaceAll("http://127.0.0.1:8443", url));
+  writeFileSync(
+    join(web.folder, "index.html"),
+    '<script defer src="/azimuth/beacon.js" data-url="/ping?{pop}"></script>',
+  );
+  writeFileSync(join(web.folder, "ping"), "");
+  await browser.goto(`http://127.0.0.1:${web.port}`);
+  await until("POPs are measured", async () => (await api("/api/v1/latencies")).body.length >= 2);
 });

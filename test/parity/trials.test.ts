@@ -37,7 +37,8 @@ test("two buckets of networks get the group of a trial", {
   const tried = range(2000).filter((i) => {
     const client = Uint8Array.of(11, i >> 8, i & 255, 1);
     const reply = hex(askOctets(world, query, { client: client.join(".") }));
-    assert.equal(hex(askXdp(xdp, client, query, 1)), reply);
+    assert.ok(askXdp(xdp, client, query, 1));
+    assert.equal(hex(xdp.lastAnswer), reply);
     return reply.replaceAll(" ", "").includes("c0000202");
   });
   assert.ok(tried.length > 15 && tried.length < 50, `${tried.length} of 2,000`);

@@ -46,6 +46,8 @@ test("what a route sends has the shape that it promises", async () => {
     select: { name: "www.example.org", client: "192.0.2.1" },
     reportLoad: { endpoint: "web/fra1", load: "812" },
     putDatabase: { sha256: "0".repeat(64) },
+    getLearning: { policy: "www" },
+    getLatencyTargets: { policy: "www", client: "192.0.2.1" },
     reportLatencies: { client: "192.0.2.1" },
   } as Record<string, object>;
   const { name, type, ...data } = records;

@@ -225,7 +225,10 @@ export type SampleView = ControlView &
   Pick<ExplainService, "explain" | "steeredNames"> &
   Pick<SelectService, "select"> &
   Omit<Overview, "sample"> &
-  Pick<ReturnType<typeof latencyService.create>, "latencies" | "measured" | "reachability"> & {
+  Pick<
+    ReturnType<typeof latencyService.create>,
+    "latencies" | "measured" | "reachability" | "learned" | "targets"
+  > & {
     readonly metrics: StatusService["metricsText"];
     readonly challenges: ChallengeService["list"];
     readonly addChallenge: ChallengeService["add"];
@@ -489,6 +492,8 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
       forced: null,
       ask: "example.org.",
     }),
+    learned: () => [],
+    targets: () => ["fra"],
     measured: (_, { latencies }) =>
       latencies.some(({ pop }) => pop === "fra") ? "taken" : "unknown",
     reachability() {

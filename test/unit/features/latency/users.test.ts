@@ -14,7 +14,10 @@ test("a user has a region in each map, and shares a number with neighbours alone
   assert.equal(userAt("44.0.1.200").network, user.network);
   assert.notEqual(userAt("44.0.2.1").network, user.network);
   assert.notEqual(createUserLocator(publisher)("44.0.1.1").network, user.network, "other keys");
-  assert.deepEqual(userAt.of({ tag: user.tag, regions: user.regions }), user);
+  assert.deepEqual(
+    userAt.of({ tag: user.tag, checksum: user.checksum, regions: user.regions }),
+    user,
+  );
   assert.equal(userAt("2001:db8:1::1").network, userAt("2001:db8:2::1").network);
 });
 
