@@ -78,8 +78,7 @@ export function policyPlans(policies: ReadonlyMap<string, PolicyRecord>): readon
 export function isSameRow(a: RowContent, b: RowContent): boolean {
   if (a === b) return true;
   if (a.ttlSecs !== b.ttlSecs || a.state !== b.state) return false;
-  if (a.by !== b.by && !(a.by && b.by && sameValue(answerRule(a.by), answerRule(b.by))))
-    return false;
+  if (a.by !== b.by && !picksAlike(a.by, b.by)) return false;
 
   if (a.branches?.length !== b.branches?.length) return false;
   if (a.branches !== undefined) {
@@ -94,4 +93,8 @@ export function isSameRow(a: RowContent, b: RowContent): boolean {
     const other = b.entries[i]!;
     return group === other.group && families === other.families && part === other.part;
   });
+}
+
+function picksAlike(a: Policy | undefined, b: Policy | undefined): boolean {
+  return a?.picker === b?.picker && a?.answers === b?.answers && a?.machines === b?.machines;
 }

@@ -347,12 +347,20 @@ function visitCounts(
   const blocks = listBlocks(tallies, readers);
   // Plain loops: it runs every few seconds, and most policies have nothing to report.
   for (const { id, copyOf = id, at, size } of policies.values()) {
+    if (blocks.every((words) => isZero(words, first + at, size))) continue;
+
     for (let pop = 0; pop < pops.length; pop += 1) {
       let answers = 0;
-      for (const words of blocks) {
+      for (let reader = 0; reader < blocks.length; reader += 1) {
+        const words = blocks[reader]!;
         for (let i = pop; i < size; i += pops.length) answers += words[first + at + i]!;
       }
       if (answers !== 0) visit(copyOf, pops[pop]!, answers);
     }
   }
+}
+
+function isZero(words: Float64Array, first: number, size: number): boolean {
+  for (let i = first; i < first + size; i += 1) if (words[i] !== 0) return false;
+  return true;
 }

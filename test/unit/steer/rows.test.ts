@@ -5,7 +5,8 @@ import { indexEndpoints } from "../../../src/steer/endpoints.ts";
 import { createGroups } from "../../../src/steer/groups.ts";
 import { structureOf } from "../../../src/steer/lines.ts";
 import { createPlanner } from "../../../src/steer/planner.ts";
-import { kmFrom, rowAt, rowsOf, siteRanks } from "../../../src/steer/rows.ts";
+import { rowAt, rowsOf, siteRanks } from "../../../src/steer/rows.ts";
+import { measureWay } from "../../../src/steer/sites.ts";
 import { strengthOf } from "../../../src/steer/strength.ts";
 import { DOWN, endpoint, policy, pool, pop, region, UP } from "./world.ts";
 
@@ -52,7 +53,10 @@ test("rows of all policies follow each other, and each knows the sites that can 
   assert.deepEqual(namesOf(0), ["p@a", "p@b"]);
   assert.deepEqual(namesOf(2), ["p@a", "p@b", "q@c"]);
   assert.equal(rowAt(input, rows, 3).region, 1);
-  assert.equal(Math.round(kmFrom(rows, rowAt(input, rows, 0), 0)), 111);
+  assert.equal(
+    Math.round(measureWay(input.policies[0].structure.regions[0], rows.sites.sites[0].pop).km),
+    111,
+  );
 });
 
 test("a pool of which too little is up is passed over, as by the plan", () => {
