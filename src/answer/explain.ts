@@ -19,6 +19,7 @@ import { PLAN_ROW_WORDS, readPlan } from "../table/plans.ts";
 import { readText, tableViews } from "../table/reader.ts";
 import { answer } from "./answer.ts";
 import { TYPE_A } from "./codes.ts";
+import { ROW_MASK } from "./members.ts";
 import { PICK_OK } from "./pick.ts";
 import type { Kernel } from "./scratch.ts";
 
@@ -135,6 +136,9 @@ function explainSteering(k: Kernel): ExplainedSteering {
   // Behind the regions of the map is that of this server (pick.ts D4).
   const isSite = picked.region >= u32[(map + t.SEGMENT_SIZE + t.MAP_REGION_COUNT) >> 2]!;
   const row = readPlan(k.plans, picked.row);
+  const serving = row.entries.filter(({ families }) => ((families >> picked.kind) & 1) !== 0);
+  const groups =
+    picked.isTrial === 0 ? serving.map(({ group }) => group) : [k.groups[0]! & ROW_MASK];
   return {
     policy: readText(table, steering + u32[(policy + t.POLICY_NAME) >> 2]!),
     map: readText(table, map + u32[(map + t.SEGMENT_SIZE + t.MAP_NAME) >> 2]!),
@@ -150,9 +154,8 @@ function explainSteering(k: Kernel): ExplainedSteering {
     ...(picked.bundled !== 0 && { bundled: true }),
     ttlSecs: row.ttlSecs,
     allDownRule: picked.allDown !== 0,
-    candidates: row.entries
-      .filter(({ families }) => ((families >> picked.kind) & 1) !== 0)
-      .flatMap(({ group }) => readGroup(k.plans, group * PLAN_ROW_WORDS).members)
+    candidates: groups
+      .flatMap((group) => readGroup(k.plans, group * PLAN_ROW_WORDS).members)
       .map((member) => explainCandidate(k, steering, member)),
   };
 }

@@ -2,6 +2,7 @@
 /** From the reports of agents to the answers of the kernel, with a clock that the test sets. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { explain } from "../../src/answer/explain.ts";
 import { chooseBrowserTargets, listLearnedRegions } from "../../src/control/learning.ts";
 import { composeQuery } from "../../src/dns/compose.ts";
 import { createLatencyService } from "../../src/features/latency/service.ts";
@@ -80,7 +81,8 @@ function start(t, policy, london = {}) {
     service = open();
   };
   const learned = () => listLearnedRegions(loop.core, "www")[0];
-  return { core: loop.core, clientsOf, wait, report, live, restart, learned };
+  const explainTo = (i) => explain(world.kernel, query, Uint8Array.of(10, 0, i, 1), "udp").steering;
+  return { explainTo, core: loop.core, clientsOf, wait, report, live, restart, learned };
 }
 
 test("a region finds the faster POP, keeps it over a restart, and leaves it when it is slow", (t) => {
@@ -149,4 +151,13 @@ test("browsers measure the POP that serves them, and the next ones", (t) => {
     .get("www")
     .structure.regions.findIndex(({ name }) => name === "net/de");
   assert.deepEqual(chooseBrowserTargets(core, "www", region, 0.99), POPS);
+});
+
+test("a client that tries a POP has its endpoints in the explanation", (t) => {
+  const { live, explainTo } = start(t, { learn: "on" });
+  const [[client]] = live(1, { fra: 90, lhr: 20 });
+  assert.deepEqual(
+    explainTo(client).candidates.map(({ pop }) => pop),
+    ["lhr"],
+  );
 });

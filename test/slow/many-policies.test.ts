@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { test } from "node:test";
 import { promisify } from "node:util";
@@ -17,6 +18,7 @@ import {
 import { ask } from "../support/daemon-client.ts";
 import { earlierProgram, lacksCommit, RELEASES, startEarlier } from "../support/earlier-version.ts";
 import { createSections, drawPolicy, range } from "../support/many-policies.ts";
+import { freePort } from "../support/ports.ts";
 import { createPrng } from "../support/prng.ts";
 import { runVerb } from "../support/verbs.ts";
 
@@ -107,4 +109,42 @@ test("many policies answer as in 0.4.0, and are counted and explained apart", {
   await rollBack();
   assert.equal((await get("/api/v1/status")).body.version, "0.4.0");
   await untilAnswers(changed);
+});
+
+test("a server whose spare rows run out takes new ones, and keeps them over a restart", async (t) => {
+  const sections = createSections(270, 250);
+  for (const policy of Object.values(sections.policies)) policy.ttlSecs = 4321;
+  Object.assign(sections.pools.pool1.endpoints.e9, { probes: ["web"], probeAddress: "127.0.0.1" });
+  const site = createSite(t, {
+    ...sections,
+    probes: { web: { kind: "tcp", port: await freePort() } },
+  });
+  site.write("a.zone", zoneText(1));
+
+  // The last policy is written last.
+  const path = "/api/v1/explain?name=n99.a.test&client=10.7.0.1";
+  const untilTtl = (ttlSecs: number) =>
+    untilPasses(`the TTL is ${ttlSecs}`, async () => {
+      const { body } = await httpRequest(`http://localhost${path}`, "GET", site.socket);
+      assert.equal(body.steering.ttlSecs, ttlSecs);
+    });
+  runAzimuth(site, ["serve", site.configFile]);
+  await untilTtl(4321);
+
+  // Other TTLs need no publication, and each one takes about a hundred rows.
+  const text = readFileSync(site.configFile, "utf8");
+  for (const first of [1000, 2000]) {
+    let next = first;
+    writeFileSync(
+      site.configFile,
+      text.replace(/(?<=ttlSecs"?: ?)4321/g, () => String(next++)),
+    );
+    assert.equal((await runVerb(site, "reload")).code, 0);
+    await untilTtl(first + 99);
+  }
+
+  await runVerb(site, "stop");
+  const restarted = runAzimuth(site, ["serve", site.configFile]);
+  await untilTtl(2099);
+  assert.doesNotMatch(restarted.stderr(), /TABLE_/);
 });
