@@ -72,6 +72,22 @@ export function createRowFinder(
   };
 }
 
+/** Most policies keep their list of plans over a change, so it is searched once. */
+const findFirstRegions = remembered((contents: readonly RowContent[]): Uint16Array => {
+  const firstRegions = new Map<RowContent, number>();
+  const list = new Uint16Array(contents.length);
+  contents.forEach((content, region) => {
+    if (!firstRegions.has(content)) firstRegions.set(content, region);
+    list[region] = firstRegions.get(content)!;
+  });
+  return list;
+});
+
+/** By region: the first region that has the same row. Null if regions are counted apart, and so have their own rows. */
+export function findTwinRegions({ tallies }: Ruled, contents: readonly RowContent[]) {
+  return (tallies?.parts ?? 1) > 1 ? null : findFirstRegions(contents);
+}
+
 /** Equal policies have one list of plans. Gives the first policy that was seen with this list and rule. */
 export function createFirstEqual<Policy extends Ruled>() {
   const findRules = remembered((_: readonly RowContent[]) => new Map<string, Policy>());
@@ -87,7 +103,9 @@ export function countSharedRows(policies: readonly [Ruled, readonly RowContent[]
     if (findFirstEqual(policy, contents) !== policy) continue;
 
     const findRow = createRowFinder(known, policy, contents, () => count++);
-    for (let region = 0; region < contents.length; region += 1) findRow(region);
+    const twins = findTwinRegions(policy, contents);
+    for (let region = 0; region < contents.length; region += 1)
+      if (twins === null || twins[region] === region) findRow(region);
   }
   return count;
 }

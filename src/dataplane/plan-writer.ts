@@ -25,7 +25,12 @@ import {
   storePlan,
 } from "../table/plans.ts";
 import { appendRow, isIndex, type SharedRows } from "../table/shared-rows.ts";
-import { createFirstEqual, createRowFinder, type KnownRows } from "./plan-index.ts";
+import {
+  createFirstEqual,
+  createRowFinder,
+  findTwinRegions,
+  type KnownRows,
+} from "./plan-index.ts";
 import { type PlanLayout, type PolicyRows, rowsOfGroup } from "./plan-layout.ts";
 import { noteRows, type Unsaved } from "./saved/unsaved.ts";
 import { regionTally } from "./tallies.ts";
@@ -133,12 +138,21 @@ function createIndexWriter({ plans: { words }, layout, unsaved }: PlanWriter): R
     const index = run.row - PLAN_INDEX_BASE;
     const equal = findFirstEqual(run, rows).row - PLAN_INDEX_BASE;
 
+    const twins = regions === undefined && equal === index ? findTwinRegions(run, rows) : null;
+    let isFull = false;
+    const findRow = (region: number): number | null => {
+      if (equal !== index) return words[equal + region]!;
+      const twin = twins?.[region] ?? region;
+      return twin < region && !isFull ? words[index + twin]! : findSharedRow(region);
+    };
+
     let changed = 0;
     for (let i = 0; i < (regions ?? rows).length; i += 1) {
       const region = regions?.[i] ?? i;
       if (region >= run.count) continue;
 
-      const row = equal === index ? findSharedRow(region) : words[equal + region]!;
+      const row = findRow(region);
+      isFull ||= row === null;
       // Without a spare row the earlier plan stays, until the publisher renews the run.
       if (row === null || row === words[index + region]) continue;
       words[index + region] = row;
@@ -161,13 +175,14 @@ function inMemory(
   numbers: PolicyRows["numbers"],
   content: RowContent,
 ): PlanContent {
-  const { ttlSecs, state } = content;
+  const { ttlSecs, state, withheld = 0 } = content;
   const branches = content.branches?.map((one) => ({ ...one, policy: numbers!.get(one.id)! }));
-  if (branches !== undefined) return { ttlSecs, state, entries: [], branches };
+  if (branches !== undefined) return { ttlSecs, state, withheld, entries: [], branches };
   const place = (entry: PlanEntry): PlanEntry => ({ ...entry, group: rows[entry.group]! });
   return {
     ttlSecs,
     state,
+    withheld,
     entries: content.entries.map(place),
     trials: content.trials?.map(place) ?? [],
   };
