@@ -349,7 +349,7 @@ static_assert(offsetof(Text, length) == 0);
 // PLAN_ENTRIES_MAX PlanEntries follow: the first serves IPv4, the second IPv6, the third all other types; the others share with them. Trials follow those in use, with a bucket of clients in the place of the share.
 struct Plan {
   uint32_t ttl;  // TTL in wire order: stored so that its octets in memory are those on the wire.
-  uint32_t settings;  // picker | answers << 8 | allDown << 16 | entries in use << 24.
+  uint32_t settings;  // picker | answers << 8 | allDown << 16 | withheld << PLAN_WITHHELD_SHIFT | entries in use << 24. Withheld are the families (endpointFlags) that clients of this row may be denied while other clients of the policy get them.
   uint32_t state;  // Why it is as it is: planStates. ALL_DOWN has its rule applied. | share << 8 | policy << 16: so many 256ths of the clients are answered by that policy instead.
   uint32_t tally;  // Counter word of the first POP, for answers by policy and POP (src/dataplane/tallies.ts); 0 counts nothing. | stride << TALLY_WORD_BITS: in a shared row, each policy counts its number times so many words further on.
 };
@@ -816,7 +816,7 @@ enum class ForwardFlag : uint32_t {
   Rules = 4u,
 };
 
-constexpr uint32_t layout_fingerprint = 0x144d7e59u;
+constexpr uint32_t layout_fingerprint = 0x85b8b21du;
 constexpr uint32_t table_fingerprint = 0xffdb3e38u;
 
 }  // namespace azimuth

@@ -101,6 +101,10 @@ constexpr uint32_t plan_part_all = 127u;
 constexpr uint32_t trial_buckets = 127u;
 // Such parts of a region that try another POP at a time.
 constexpr uint32_t trials_max = 2u;
+// Stands for more endpoints to choose from than any answer has.
+constexpr uint32_t choices_many = 255u;
+// Bit of a plan's settings at which the withheld families begin.
+constexpr uint32_t plan_withheld_shift = 20u;
 // Bits of a row's number in an entry of a plan.
 constexpr uint32_t plan_row_bits = 22u;
 // Rows of plan memory: the plans and groups of three configurations: the one in force, the next one, and one that is being saved.

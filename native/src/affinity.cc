@@ -96,7 +96,7 @@ void take_places(Kernel& k, uint32_t machines, uint32_t answers, Ref endpoints,
     members[taken] = 0;
     if (ramp == ramp_steps) continue;
     members[taken] = find_member(k, endpoints, place_key(name, place), taken, answers_shift);
-    if (ramp != 0) picked.choices = 2;
+    if (ramp != 0) picked.choices = choices_many;
   }
   const uint32_t client = mix_hash(key ^ name);
   const uint32_t first = (client >> 16) * machines >> 16;
@@ -131,12 +131,14 @@ void choose_by_name(Kernel& k, uint32_t setting, Ref endpoints, uint32_t key, ui
   }
   picked.count = 0;
   const GroupView group = group_at(k, k.groups[0]);
+  bool is_keyed = has_groups;
   if ((group.slots - group.first) / member_words > machines) {
     take_places(k, machines, answers, endpoints, key, mix_hash(hash));
+    is_keyed |= picked.choices == choices_many;
   }
   // The name has all machines that work.
   if (picked.count == 0) choose(k, by_client, answers, endpoints, key);
-  if (has_groups) picked.choices = 2;
+  if (is_keyed) picked.choices = choices_many;
 }
 
 }  // namespace azimuth

@@ -168,18 +168,18 @@ inline Variant sign_tailored(Kernel& k, uint32_t from) noexcept {
   return outcome;
 }
 
-// Picks for the steered RRset found; whatever is not an answer has scope 0 (RFC 7871 §7.4).
+// Picks for the steered RRset found. A denial has scope 0, unless it depends on the client (pick.ts D8).
 Pick steer(Kernel& k, uint32_t type) noexcept {
   k.count(offsetof(Counters, steered));
-  const Pick outcome = pick(k, k.table.at<RRsetRef>(k.found.rrset).data, type);
+  const Pick outcome = pick(k, k.table.at<RRsetRef>(k.found.rrset).data, type, false);
   mark_stage(k, Stage::picked);
   if (k.picked.all_down != 0) k.count(offsetof(Counters, steered_all_down));
   if (outcome == Pick::ok) {
     count_pop(k);
     return outcome;
   }
-  k.picked.scope = 0;
   if (outcome == Pick::servfail) fail(k);
+  else if (!k.picked.is_withheld) k.picked.scope = 0;
   return outcome;
 }
 

@@ -91,9 +91,10 @@ void choose(Kernel& k, uint32_t number, uint32_t answers, Ref endpoints, uint32_
   const bool all = picker == Picker::All || picker == Picker::Independent;
   const uint32_t wanted = all ? answers_max : std::min(answers, answers_max);
   picked.count = 0;
-  if (is_drawn(k, picker)) {
+  const bool is_large = is_drawn(k, picker);
+  if (is_large) {
     // As good as certain: the scope must not depend on who of thousands lives.
-    picked.choices = 2;
+    picked.choices = choices_many;
     if (picked.groups > 1) pick_group(k, key);
     if (is_drawn(k, picker)) {
       draw(k, picker, wanted, endpoints, key, false);
@@ -105,7 +106,7 @@ void choose(Kernel& k, uint32_t number, uint32_t answers, Ref endpoints, uint32_
   // it answers as it did a moment before.
   uint32_t count = gather(k, false);
   if (count == 0) count = gather(k, true);
-  picked.choices = count;
+  if (!is_large) picked.choices = count;
   if (count == 1) return take(k, endpoints, k.members[0]);
   if (picker == Picker::Rendezvous) return rendezvous(k, wanted, count, endpoints, key);
   if (picker == Picker::Wrr) return by_share(k, wanted, count, endpoints, next_step(k) * golden);

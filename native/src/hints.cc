@@ -74,7 +74,7 @@ bool put_static(Kernel& k, Ref ref, uint32_t key) noexcept {
 Pick pick_for(Kernel& k, Ref ref, uint32_t type) noexcept {
   Hints& hints = k.hints;
   const Picked& picked = k.picked;
-  const Pick outcome = pick(k, k.table.at<RRsetRef>(ref).data, type);
+  const Pick outcome = pick(k, k.table.at<RRsetRef>(ref).data, type, has_variants(k));
   hints.picks += 1;
   hints.scope = std::max(hints.scope, picked.scope);
   if (picked.all_down != 0) hints.all_down = true;

@@ -138,7 +138,7 @@ bool is_row(const Known& known, uint64_t base, uint64_t regions) noexcept {
   if (base + Plans::row_words > known.words.size()) return false;
   const uint32_t settings = known.word(base + offsetof(Plan, settings) / 4);
   if ((settings & 0xff) > static_cast<uint32_t>(Picker::SharesRandom)) return false;
-  if ((settings >> 16 & 0xff) > static_cast<uint32_t>(AllDown::Servfail)) return false;
+  if ((settings >> 16 & 0xf) > static_cast<uint32_t>(AllDown::Servfail)) return false;
   if (settings >> 24 > plan_entries_max) return false;
   const uint32_t state = known.word(base + offsetof(Plan, state) / 4);
   if ((state & 0xff) > static_cast<uint32_t>(PlanState::Recovering)) return false;

@@ -201,9 +201,10 @@ struct Picked {
   size_t plan_at;  // Of the plan row, in words.
   uint32_t kind;     // What is asked for: 0 IPv4, 1 IPv6, 2 CNAME.
   uint32_t groups;   // Groups that serve, in Kernel::groups.
-  uint32_t choices;  // Endpoints to choose from; 2 for many.
+  uint32_t choices;  // Endpoints to choose from, or choices_many.
   uint32_t endpoint_count;
   uint32_t scope;
+  bool is_withheld;  // A denial would depend on the client.
   uint32_t ttl;  // In wire order.
   uint32_t count;
   // In the order of the answer; one more than it has, for comparing the next one.
@@ -484,7 +485,7 @@ uint32_t locate(const Table& table, Ref map, const Client& client) noexcept;
 
 // pick.cc
 enum class Pick : uint32_t { ok, none, servfail };
-Pick pick(Kernel& k, uint32_t local, uint32_t type) noexcept;
+Pick pick(Kernel& k, uint32_t local, uint32_t type, bool is_single) noexcept;
 void count_pop(Kernel& k) noexcept;
 
 // members.cc

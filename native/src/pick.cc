@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/pick.ts: client → region → plan → groups → pick. Its invariants D1 to D6 hold
+// Twin of src/answer/pick.ts: client → region → plan → groups → pick. Its invariants D1 to D8 hold
 // here too. That the row lies in plan memory is checked here, where a read beside it is a crash.
 #include <algorithm>
 
@@ -241,8 +241,9 @@ void count_pop(Kernel& k) noexcept {
   if (word >= policy_tallies_at && at < k.counters.size()) k.counters[at] += 1;
 }
 
-// Fills `k.picked` for the steered RRset with zone-local policy number `local`.
-Pick pick(Kernel& k, uint32_t local, uint32_t type) noexcept {
+// Fills `k.picked` for the steered RRset with zone-local policy number `local`. `is_single`: the answer
+// will have only one of the endpoints.
+Pick pick(Kernel& k, uint32_t local, uint32_t type, bool is_single) noexcept {
   const Table& table = k.table;
   Picked& picked = k.picked;
   const auto& directory = table.segment<Directory>(k.root);
@@ -258,6 +259,7 @@ Pick pick(Kernel& k, uint32_t local, uint32_t type) noexcept {
   if (!way.is_row) return Pick::servfail;
   picked.kind = type == type_a ? 0 : type == type_aaaa ? 1 : kind_other;
   uint32_t settings = settings_of(k);
+  picked.is_withheld = stage != 0 || (settings >> (plan_withheld_shift + picked.kind) & 1) != 0;
   for (uint32_t depth = 0; (settings & 0xff) >= static_cast<uint32_t>(Picker::Shares); depth += 1) {
     if (depth == shares_depth_max) return Pick::servfail;
     if (!take_branch(k, steering, settings, way.tailored)) return Pick::servfail;
@@ -267,7 +269,7 @@ Pick pick(Kernel& k, uint32_t local, uint32_t type) noexcept {
   picked.ttl = k.plans.word(picked.plan_at + offsetof(Plan, ttl) / 4);
   picked.endpoint_count = head.endpoint_count;
   const bool is_all_down = (state_of(k) & 0xff) == static_cast<uint32_t>(PlanState::AllDown);
-  const auto rule = static_cast<AllDown>(settings >> 16 & 0xff);
+  const auto rule = static_cast<AllDown>(settings >> 16 & 0xf);
   if (find_groups(k, settings >> 24) == 0) {
     // Without any endpoint for any type all are forced down: then the rule speaks, too.
     if (!is_all_down || rule != AllDown::Servfail || !is_empty(k)) return Pick::none;
@@ -290,7 +292,8 @@ Pick pick(Kernel& k, uint32_t local, uint32_t type) noexcept {
   if (by_name) choose_by_name(k, answers, endpoints, key, name_of(k, steering, asked), bundled);
   else if (bundled) choose_bundled(k, picker, answers, endpoints, key);
   else choose(k, picker, answers, endpoints, key);
-  if (way.tailored && sticks && picked.choices > 1) {
+  const uint32_t used = is_single || picked.kind == kind_other ? 1 : picked.count;
+  if (way.tailored && sticks && picked.choices > used) {
     // Never wider than the key that decided, nor than the leaf (pick.ts D2).
     picked.scope = std::max(picked.scope, sticky + k.client.scope_base);
   }

@@ -285,6 +285,8 @@ struct Lane {
   uint32_t tally;      // Word of the tallies and 1; 0 for none.
   uint32_t tally_end;  // The greatest of those that were counted: nobody has to look beyond it.
   uint32_t choices;
+  uint32_t is_keyed;  // 1 where the other kernels have choices_many.
+  uint32_t withheld;  // Families whose denial depends on the client.
   uint32_t picked_count;
   uint32_t picked[16];
   uint32_t picked_members[16];

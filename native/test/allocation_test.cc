@@ -77,7 +77,7 @@ static_assert(noexcept(find_rrset(one<Table>(), 0, 0)));
 static_assert(noexcept(fetch_shard(one<Table>(), 0, one<Lane>())));
 static_assert(noexcept(set_client(one<Client>(), one<std::span<const uint8_t, 16>>(), 0, 0)));
 static_assert(noexcept(locate(one<Table>(), 0, one<Client>())));
-static_assert(noexcept(pick(one<Kernel>(), 0, 0)));
+static_assert(noexcept(pick(one<Kernel>(), 0, 0, false)));
 static_assert(noexcept(choose(one<Kernel>(), 0, 0, 0, 0)));
 static_assert(noexcept(answer_static(one<Kernel>())) && noexcept(answer_steered(one<Kernel>(), 0)));
 static_assert(noexcept(copy_rrset(one<Writer>(), one<Table>(), 0, 0, 0)));

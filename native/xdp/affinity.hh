@@ -74,7 +74,7 @@ AZIMUTH_STEP find_substitute(Lane* lane, uint32_t name, uint32_t place, uint32_t
   const uint32_t ramp = ramp_of(lane, home_at(lane, place));
   home_at(lane, machines + place) = 0;
   if (ramp == ramp_steps) return 0;
-  if (ramp != 0) lane->choices = 2;
+  if (ramp != 0) lane->is_keyed = 1;
   return find_home(lane, place_key(name, place), machines + place, answers_shift);
 }
 
@@ -133,7 +133,7 @@ AZIMUTH_INLINE Reason choose_by_name(Lane* lane, uint32_t key, uint32_t hash, bo
   if (members > machines) take_places(lane, machines, answers, key, mix_hash(hash));
   // The name has all machines that work.
   if (lane->picked_count == 0 && choose(lane, by_client, answers, key) != go_on) return passed_steering;
-  if (has_groups) lane->choices = 2;
+  if (has_groups) lane->is_keyed = 1;
   return go_on;
 }
 

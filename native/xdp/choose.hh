@@ -188,7 +188,7 @@ AZIMUTH_INLINE bool takes_all(Picker picker) {
   return picker == Picker::All || picker == Picker::Independent;
 }
 
-// Picks endpoints, and says in `choices` how many there were to choose from; 2 for many.
+// Picks endpoints, and says in `choices` how many there were to choose from. Sets `is_keyed` for many.
 AZIMUTH_STEP choose(Lane* lane, uint32_t number, uint32_t answers, uint32_t key) {
   if (lane == nullptr) return passed_answer;
   const auto picker = static_cast<Picker>(number);
@@ -198,6 +198,7 @@ AZIMUTH_STEP choose(Lane* lane, uint32_t number, uint32_t answers, uint32_t key)
   if (is_large != 0) {
     const bool is_rendezvous = picker == Picker::Rendezvous;
     const bool is_compared = is_rendezvous && count_members(lane) <= compared_max;
+    if (!is_compared) lane->is_keyed = 1;
     if (!is_compared && lane->group_count > 1) pick_group(lane, key);
     if (is_compared || slot_bits_of(lane->groups[0]) != 0) {
       if (is_rendezvous && count_members(lane) <= compared_max) {

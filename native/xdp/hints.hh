@@ -232,7 +232,7 @@ AZIMUTH_INLINE Reason answer_hinted(Lane* lane) {
   for (uint32_t i = 0; i <= hint_picks_max; i += 1) {
     Reason reason = put_pieces(lane);
     if (reason != wants_pick) return reason == is_written ? end_hints(lane, from) : reason;
-    reason = pick(lane, lane->hints.policy, lane->hints.name);
+    reason = pick(lane, lane->hints.policy, lane->hints.name, has_variants(lane));
     if (reason == go_on) reason = put_picked_hint(lane);
     if (reason != go_on) return reason;
   }

@@ -155,7 +155,7 @@ AZIMUTH_INLINE Reason read_groups(Lane* lane) {
   const uint32_t first = row_word(lane, sizeof(Plan) + kind * 4);
   const uint32_t state = row_word(lane, offsetof(Plan, state)) & 0xff;
   const bool is_all_down = state == static_cast<uint32_t>(PlanState::AllDown);
-  const auto rule = static_cast<AllDown>(lane->settings >> 16 & 0xff);
+  const auto rule = static_cast<AllDown>(lane->settings >> 16 & 0xf);
   if (is_all_down && rule == AllDown::Servfail) return passed_steering;
   if (first == 0) return go_on;
   if (is_all_down) {
@@ -182,6 +182,7 @@ AZIMUTH_INLINE Reason find_plan(Lane* lane, uint32_t number) {
   const uint32_t stage = row_word(lane, offsetof(Plan, state)) >> 8;
   if (stage != 0) take_stage(lane, stage);
   lane->settings = row_word(lane, offsetof(Plan, settings));
+  lane->withheld = stage != 0 ? ~0u : lane->settings >> plan_withheld_shift;
   AZIMUTH_ROLLED
   for (uint32_t depth = 0; (lane->settings & 0xff) >= static_cast<uint32_t>(Picker::Shares); depth += 1) {
     if (depth == shares_depth_max || take_branch(lane) != go_on) return passed_steering;

@@ -155,12 +155,13 @@ AZIMUTH_INLINE Reason choose_by_client(Lane* lane, uint32_t picker, uint32_t key
 }
 
 // Picks endpoints of `lane->kind` by the zone's policy number `local`, for the name with this hash; none if
-// the policy has nothing for this client.
-AZIMUTH_INLINE uint32_t pick_inline(Lane* lane, uint32_t local, uint32_t hash) {
+// the policy has nothing for this client. `is_single`: the answer will have only one of them.
+AZIMUTH_INLINE uint32_t pick_inline(Lane* lane, uint32_t local, uint32_t hash, bool is_single) {
   const uint32_t steering = segment_at<Directory>(lane->root).steering;
   const uint32_t number = table_word(lane->zone + segment_at<Zone>(lane->zone).policies, local);
   lane->endpoints = steering + segment_at<Steering>(steering).endpoints;
   lane->picked_count = 0;
+  lane->is_keyed = 0;
   const Reason planned = find_plan(lane, number);
   if (planned != go_on || lane->group_count == 0) return planned;
   const auto picker = static_cast<Picker>(lane->settings & 0xff);
@@ -172,12 +173,13 @@ AZIMUTH_INLINE uint32_t pick_inline(Lane* lane, uint32_t local, uint32_t hash) {
   const Reason chosen = picker == Picker::Name
                             ? choose_by_name(lane, key, name_of(lane, number, hash), bundled)
                             : choose_by_client(lane, static_cast<uint32_t>(picker), key, bundled);
-  if (sticks && lane->choices > 1) narrow_scope(lane, keyed_scope(lane));
+  const uint32_t used = is_single ? 1 : lane->picked_count;
+  if (sticks && (lane->is_keyed != 0 || lane->choices > used)) narrow_scope(lane, keyed_scope(lane));
   return chosen;
 }
 
-AZIMUTH_STEP pick(Lane* lane, uint32_t local, uint32_t hash) {
-  return lane == nullptr ? passed_steering : pick_inline(lane, local, hash);
+AZIMUTH_STEP pick(Lane* lane, uint32_t local, uint32_t hash, uint32_t is_single) {
+  return lane == nullptr ? passed_steering : pick_inline(lane, local, hash, is_single != 0);
 }
 
 // Answers from the zone's policy number `local`. One policy for an answer: what the lane keeps of it is
@@ -189,10 +191,10 @@ AZIMUTH_INLINE Reason steer(Lane* lane, uint32_t local) {
   if (type != type_a && type != type_aaaa && type != type_cname) return passed_steering;
   lane->kind = type == type_a ? 0 : type == type_aaaa ? 1 : kind_cname;
   lane->steered = 1;
-  const Reason picked = pick_inline(lane, local, lane->hash[0]);
+  const Reason picked = pick_inline(lane, local, lane->hash[0], lane->kind == kind_cname);
   if (picked != go_on) return picked;
   if (lane->picked_count == 0) {
-    lane->scope = 0;
+    if ((lane->withheld >> (lane->kind & 31) & 1) == 0) lane->scope = 0;
     lane->result = offsetof(Counters, nodata);
     lane->has_cap = 1;
     return go_on;

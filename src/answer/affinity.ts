@@ -21,7 +21,7 @@
 import { mixHash } from "../base/hash.ts";
 import { PICKER_RENDEZVOUS } from "../layout/gen/enums.ts";
 import { ENDPOINT_SIZE, ENDPOINT_WEIGHT } from "../layout/gen/table.ts";
-import { ANSWERS_MAX, GROUP_DRAWS_MAX, RAMP_STEPS } from "../layout/limits.ts";
+import { ANSWERS_MAX, CHOICES_MANY, GROUP_DRAWS_MAX, RAMP_STEPS } from "../layout/limits.ts";
 import { MACHINES_SHIFT } from "../layout/plan.ts";
 import { PLAN_ROW_WORDS } from "../table/plans.ts";
 import { choose } from "./choose.ts";
@@ -65,9 +65,10 @@ export function chooseByName(
   picked.count = 0;
   const size = plans[(k.groups[0]! & ROW_MASK) * PLAN_ROW_WORDS]! & 0xffff;
   if (size > machines) takePlaces(k, machines, answers, endpoints, key, mixHash(hash) | 0);
+  const isKeyed = hasGroups || (size > machines && picked.choices === CHOICES_MANY);
   // The name has all machines that work.
   if (picked.count === 0) choose(k, PICKER_RENDEZVOUS, answers, endpoints, key);
-  if (hasGroups) picked.choices = 2;
+  if (isKeyed) picked.choices = CHOICES_MANY;
 }
 
 /** Takes the client's place and those behind it; nothing if that place has no machine. */
@@ -91,7 +92,7 @@ function takePlaces(
     members[taken] = 0;
     if (ramp === RAMP_STEPS) continue;
     members[taken] = findMember(k, endpoints, placeKey(name, place), taken, ANSWERS_SHIFT);
-    if (ramp !== 0) picked.choices = 2;
+    if (ramp !== 0) picked.choices = CHOICES_MANY;
   }
   const client = mixHash(key ^ name) | 0;
   const first = ((client >>> 16) * machines) >>> 16;

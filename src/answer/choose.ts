@@ -34,7 +34,7 @@ import {
   PICKER_RENDEZVOUS,
   PICKER_WRR,
 } from "../layout/gen/enums.ts";
-import { ANSWERS_MAX } from "../layout/limits.ts";
+import { ANSWERS_MAX, CHOICES_MANY } from "../layout/limits.ts";
 import { draw, isDrawn, pickGroup } from "./draw.ts";
 import { costAt, GOLDEN, gather, gatherBundle, nextStep, take } from "./members.ts";
 import type { Client, Kernel } from "./scratch.ts";
@@ -67,9 +67,10 @@ export function choose(
   const all = picker === PICKER_ALL || picker === PICKER_INDEPENDENT;
   const wanted = all ? ANSWERS_MAX : Math.min(answers, ANSWERS_MAX);
   picked.count = 0;
-  if (isDrawn(k, picker)) {
+  const isLarge = isDrawn(k, picker);
+  if (isLarge) {
     // As good as certain: the scope must not depend on who of thousands lives.
-    picked.choices = 2;
+    picked.choices = CHOICES_MANY;
     if (picked.groups > 1) pickGroup(k, key);
     if (isDrawn(k, picker)) {
       draw(k, picker, wanted, endpoints, key, 0);
@@ -81,7 +82,7 @@ export function choose(
   // it answers as it did a moment before.
   let count = gather(k, 0);
   if (count === 0) count = gather(k, 1);
-  picked.choices = count;
+  if (!isLarge) picked.choices = count;
   if (count === 1) take(k, endpoints, k.members[0]!);
   else if (picker === PICKER_RENDEZVOUS) rendezvous(k, wanted, count, endpoints, key);
   else if (picker === PICKER_WRR) {

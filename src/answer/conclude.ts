@@ -189,14 +189,14 @@ function fail(k: Kernel): void {
   k.picked.scope = 0;
 }
 
-/** Picks for the steered RRset found; whatever is not an answer has scope 0 (RFC 7871 §7.4). */
+/** Picks for the steered RRset found. A denial has scope 0, unless it depends on the client (pick.ts D8). */
 export function steer(k: Kernel, slab: TableViews, slot: number, type: number): number {
   const c = k.counters;
   c[COUNTER_STEERED] = c[COUNTER_STEERED]! + 1;
   const family = slab.u8[slot + PACKET_SLOT_FAMILY]!;
   const random = slab.i32[(slot + PACKET_SLOT_RANDOM) >> 2]!;
   const local = dataOf(k, k.found.rrset);
-  const outcome = pick(k, local, type, slab.u8, slot + PACKET_SLOT_CLIENT, family, random);
+  const outcome = pick(k, local, type, slab.u8, slot + PACKET_SLOT_CLIENT, family, random, false);
   if (k.mark !== null) k.mark(STAGE_PICKED);
   if (k.picked.allDown !== 0) {
     c[COUNTER_STEERED_ALL_DOWN] = c[COUNTER_STEERED_ALL_DOWN]! + 1;
@@ -205,8 +205,8 @@ export function steer(k: Kernel, slab: TableViews, slot: number, type: number): 
     countPop(k);
     return outcome;
   }
-  k.picked.scope = 0;
   if (outcome === PICK_SERVFAIL) fail(k);
+  else if (k.picked.isWithheld === 0) k.picked.scope = 0;
   return outcome;
 }
 

@@ -20,7 +20,7 @@ import { readText, tableViews } from "../table/reader.ts";
 import { answer } from "./answer.ts";
 import { TYPE_A } from "./codes.ts";
 import { ROW_MASK } from "./members.ts";
-import { PICK_OK } from "./pick.ts";
+import { PICK_OK, scopeCauses } from "./pick.ts";
 import type { Kernel } from "./scratch.ts";
 
 /** One endpoint of the groups that the plan names for the type asked for. */
@@ -46,6 +46,8 @@ export interface ExplainedSteering {
   /** Length of the network's prefix in the map. */
   readonly networkBits: number;
   readonly scope: number;
+  /** What has narrowed it: map, stage, shares, trial or endpoints. Not given for scope 0. */
+  readonly scopeCause?: string;
   readonly planRow: number;
   readonly planState: string;
   readonly picker: string;
@@ -146,6 +148,7 @@ function explainSteering(k: Kernel): ExplainedSteering {
     region: isSite ? SITE_REGION : regionName(table, map, picked.region),
     networkBits: (picked.leaf >> 16) & 0xff,
     scope: picked.scope,
+    ...(picked.scope > 0 && { scopeCause: keyOf(scopeCauses, picked.scopeCause) }),
     planRow: picked.row,
     planState: keyOf(planStates, row.state),
     picker: keyOf(pickers, row.picker),

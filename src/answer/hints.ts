@@ -204,7 +204,8 @@ function pickFor(k: Kernel, slab: TableViews, slot: number, ref: number, type: n
   const family = slab.u8[slot + PACKET_SLOT_FAMILY]!;
   const random = slab.i32[(slot + PACKET_SLOT_RANDOM) >> 2]!;
   const local = dataOf(k, ref);
-  const outcome = pick(k, local, type, slab.u8, slot + PACKET_SLOT_CLIENT, family, random);
+  const client = slot + PACKET_SLOT_CLIENT;
+  const outcome = pick(k, local, type, slab.u8, client, family, random, hasVariants(k));
   hints.picks += 1;
   if (picked.scope > hints.scope) hints.scope = picked.scope;
   if (picked.allDown !== 0) hints.allDown = 1;

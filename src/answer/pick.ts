@@ -10,7 +10,8 @@
  *   D1  The decision is a function of (table, plans, client, chance, cursor); with picker
  *       `rendezvous` of (table, plans, client) alone.
  *   D2  The scope is the leaf's prefix length; longer, if a hash of the truncated client decided
- *       among several. It is 0 if the client subnet was not used (RFC 7871 §7.2.1).
+ *       which endpoints are in the answer. Their order does not count, since resolvers change it.
+ *       The scope is 0 if the client subnet was not used (RFC 7871 §7.2.1).
  *   D3  A private or unroutable client subnet is ignored and the resolver's address is used. The
  *       scope covers the private block, so that its clients share one cache entry.
  *   D4  With `client: site`, a resolver that only a geographic database places, or nothing, is in the
@@ -24,6 +25,8 @@
  *       name's policy, so a client has the same endpoint of a pool in whatever branch.
  *   D7  Entries behind those in use are trials: the clients of one bucket get that group alone. The bucket
  *       is a hash of the truncated client, the same in all policies. The scope covers that hash.
+ *   D8  A denial keeps the client's scope if other clients may get an answer: the first row says so
+ *       (src/steer/denials.ts). While a change is staged that is assumed, since two policies answer.
  *
  * Twin: native/src/pick.cc. The pickers are in src/answer/choose.ts.
  */
@@ -71,6 +74,7 @@ import {
   PLAN_FAMILIES,
   PLAN_PART_ALL,
   PLAN_ROW_BITS,
+  PLAN_WITHHELD_SHIFT,
   SHARES_DEPTH_MAX,
   TALLY_WORD_BITS,
   TRIAL_BUCKETS,
@@ -98,6 +102,9 @@ const TRIAL_SALT = 0x74726961;
 /** `Picked.kind` of all types but A and AAAA. */
 const KIND_OTHER = 2;
 
+/** What has narrowed the scope most. */
+export const scopeCauses = { MAP: 0, STAGE: 1, SHARES: 2, TRIAL: 3, ENDPOINTS: 4 } as const;
+
 export const PICK_OK = 0;
 /** Nothing that lives can answer this type: NODATA. */
 export const PICK_NONE = 1;
@@ -106,6 +113,7 @@ export const PICK_SERVFAIL = 2;
 /**
  * Fills `k.picked` for the steered RRset with zone-local policy number `local`.
  * `client` of `family` (4, 6) at `addressAt` of `address` is the resolver.
+ * `isSingle`: the answer will have only one of the endpoints.
  */
 export function pick(
   k: Kernel,
@@ -115,6 +123,7 @@ export function pick(
   addressAt: number,
   family: number,
   random: number,
+  isSingle: boolean,
 ): number {
   const { table, picked } = k;
   const zone = k.found.zone;
@@ -130,6 +139,7 @@ export function pick(
   picked.allDown = 0;
   picked.isTrial = 0;
   let settings = k.plans[picked.planAt + (PLAN_SETTINGS >> 2)]!;
+  picked.isWithheld = stage !== 0 ? 1 : (settings >> (PLAN_WITHHELD_SHIFT + picked.kind)) & 1;
   for (let depth = 0; (settings & 0xff) >= PICKER_SHARES; depth += 1) {
     if (depth === SHARES_DEPTH_MAX) return PICK_SERVFAIL;
     if (!takeBranch(k, steering, settings, tailored, random)) return PICK_SERVFAIL;
@@ -139,7 +149,7 @@ export function pick(
   picked.ttl = k.plans[plan + (PLAN_TTL >> 2)]!;
   picked.bundled = isBundled(k, policy, type) ? 1 : 0;
   const isAllDown = (k.plans[plan + (PLAN_STATE >> 2)]! & 0xff) === PLAN_STATE_ALL_DOWN;
-  const rule = (settings >> 16) & 0xff;
+  const rule = (settings >> 16) & 0xf;
   if (findGroups(k, plan, settings >>> 24) === 0) {
     // Without any endpoint for any type all are forced down: then the rule speaks, too.
     if (!isAllDown || rule !== ALL_DOWN_SERVFAIL || !isEmpty(k, plan)) return PICK_NONE;
@@ -161,12 +171,16 @@ export function pick(
   if (picker === PICKER_NAME) chooseByName(k, answers, endpoints, key, nameOf(k, steering, asked));
   else if (picked.bundled !== 0) chooseBundled(k, picker, answers, endpoints, key);
   else choose(k, picker, answers, endpoints, key);
-  if (tailored && sticks && picked.choices > 1) {
-    // Never wider than the key that decided, nor than the leaf (D2).
-    const keyed = sticky + k.client.scopeBase;
-    if (keyed > picked.scope) picked.scope = keyed;
-  }
+  const used = isSingle || picked.kind === KIND_OTHER ? 1 : picked.count;
+  if (tailored && sticks && picked.choices > used)
+    narrowScope(k, sticky + k.client.scopeBase, scopeCauses.ENDPOINTS);
   return picked.kind < KIND_OTHER || keepAnswering(k, steering, type) ? PICK_OK : PICK_NONE;
+}
+
+function narrowScope({ picked }: Kernel, bits: number, cause: number): void {
+  if (bits <= picked.scope) return;
+  picked.scope = bits;
+  picked.scopeCause = cause;
 }
 
 /** The hash of the name whose machines answer (affinity.ts N4). */
@@ -240,7 +254,7 @@ function takeStage(
     picked.policy = stage >>> 8;
     isTailored = findPlan(k, steering, address, addressAt, family);
   }
-  if (keyed > picked.scope) picked.scope = keyed;
+  narrowScope(k, keyed, scopeCauses.STAGE);
   return isTailored;
 }
 
@@ -279,7 +293,7 @@ function takeBranch(
   }
   if (best === 0) return false;
   if (tailored && sticks && choices > 1)
-    picked.scope = Math.max(picked.scope, bits + client.scopeBase);
+    narrowScope(k, bits + client.scopeBase, scopeCauses.SHARES);
   enterRow(k, best >>> BRANCH_POLICY_SHIFT);
   return true;
 }
@@ -291,7 +305,7 @@ function takeTrial(k: Kernel, first: number, bits: number, tailored: boolean): v
     const entry = plans[picked.planAt + FIRST_ENTRY + i]!;
     if (((entry >>> (PLAN_ROW_BITS + picked.kind)) & 1) === 0) return;
 
-    if (tailored) picked.scope = Math.max(picked.scope, bits + client.scopeBase);
+    if (tailored) narrowScope(k, bits + client.scopeBase, scopeCauses.TRIAL);
     if (findBucket(client, bits) !== entry >>> PART_SHIFT) continue;
     k.groups[0] = entry | (PLAN_PART_ALL << PART_SHIFT);
     picked.groups = 1;
@@ -376,6 +390,7 @@ function findRegion(
   const map = table.u32[(maps + table.u16[(policy + POLICY_MAP) >> 1]! * 4) >> 2]!;
   const flags = table.u16[(policy + POLICY_FLAGS) >> 1]!;
   picked.scope = 0;
+  picked.scopeCause = scopeCauses.MAP;
   if (q.ecsFamily !== 0 && q.ecsSource !== 0 && (flags & POLICY_FLAG_IGNORE_ECS) === 0) {
     setClient(client, q.ecsAddress, 0, q.ecsFamily === 1 ? 4 : 6, q.ecsSource);
     picked.leaf = locate(table, map, client);

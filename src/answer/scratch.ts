@@ -218,10 +218,14 @@ export interface Picked {
   kind: number;
   /** Groups that serve, in `Kernel.groups`. */
   groups: number;
-  /** Endpoints to choose from; 2 for many. */
+  /** Endpoints to choose from, or CHOICES_MANY. */
   choices: number;
   /** ECS scope of this decision. */
   scope: number;
+  /** What has set it last: one of scopeCauses. For explanations. */
+  scopeCause: number;
+  /** 1 if a denial would depend on the client. */
+  isWithheld: number;
   /** TTL in wire order. */
   ttl: number;
   count: number;
@@ -438,6 +442,8 @@ export function createKernel(memory: KernelMemory, options: KernelOptions): Kern
       member: 0,
       bundled: 0,
       scope: 0,
+      scopeCause: 0,
+      isWithheld: 0,
       ttl: 0,
       count: 0,
       // One more than an answer has: room to compare the next one.

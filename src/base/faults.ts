@@ -988,6 +988,16 @@ export const faults = {
     text: "the database has no IPv6 networks; all IPv6 clients get the default location",
   },
   // failover
+  STEER_DENIAL: {
+    severity: "warning",
+    text: "an outage should not deny a name to only some clients, because some resolvers share every denial",
+    see: "docs/caches.md",
+  },
+  STEER_IPV6_DENIAL: {
+    severity: "warning",
+    text: "all clients of a name should get IPv6 addresses, or none, because some resolvers share every denial",
+    see: "docs/caches.md",
+  },
   STEER_FAMILY: {
     severity: "warning",
     text: "shares and the order of pools should apply to both address families",

@@ -4,6 +4,7 @@
  * the client, its location in the map, the resulting plan, the result for each candidate, and the
  * reply.
  */
+import { describeScope } from "../base/scope-text.ts";
 import type { ExplainDocument } from "../control/documents.ts";
 import {
   type Cell,
@@ -79,7 +80,7 @@ function steeringRows(steering: Steering | null): (readonly [string, Cell])[] {
     ["layer", cell(layer)],
     ["region", cell(steering.region, "bold")],
     ...whyRows(steering),
-    ["scope", cell(`/${steering.scope}`)],
+    ["scope", cell(describeScope(steering.scope, steering.scopeCause))],
     ["picker", cell(pickerText(steering))],
     ...(steering.shared === undefined
       ? []

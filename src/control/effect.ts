@@ -14,6 +14,7 @@ export interface RowContent {
   readonly state: number;
   readonly entries: readonly RegionEntry[];
   readonly trials?: readonly RegionEntry[];
+  readonly withheld?: number;
   /** The policy whose picker and number of answers hold; not given: the one that the row is of. */
   readonly by?: Policy;
   /** Of a row with shares: they stand in the place of its entries. */

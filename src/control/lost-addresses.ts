@@ -10,6 +10,7 @@
 
 import { getOrCompute, indexById } from "../base/remembered.ts";
 import { sameLargeValues } from "../base/same-value.ts";
+import { SHARED_DENIAL } from "../base/scope-text.ts";
 import { pointOfPath } from "../geo/regions.ts";
 import type { Region } from "../geo/types.ts";
 import { planTargets, type TargetPlan } from "../health/targets.ts";
@@ -178,6 +179,7 @@ export function unevenlySteered(before: DesiredState, after: DesiredState): read
 
 const ADDRESS_TYPES = ["A", "AAAA"] as const;
 const FLAGS = { A: endpointFlags.V4, AAAA: endpointFlags.V6, CNAME: endpointFlags.OTHER } as const;
+const POOL_ADVICE = "A further pool in their rule avoids that";
 /** Names or locations that a loss lists. */
 const LISTED_MAX = 3;
 
@@ -224,7 +226,9 @@ function compare(
     const rows = someOf(own.map((at) => locations[at]!));
     const some = showsLocations ? `the clients of ${rows}` : "some clients";
     const who = own.length === locations.length ? "all clients" : some;
-    return { text: `${who} get ${left[level]}`, isEmpty: level === service.NONE };
+    const [text, isEmpty] = [`${who} get ${left[level]}`, level === service.NONE];
+    const isPartialDenial = isEmpty && next.some((other) => other !== service.NONE);
+    return { text: isPartialDenial ? `${text}. ${SHARED_DENIAL}. ${POOL_ADVICE}` : text, isEmpty };
   });
 }
 

@@ -78,6 +78,7 @@ export function policyPlans(policies: ReadonlyMap<string, PolicyRecord>): readon
 export function isSameRow(a: RowContent, b: RowContent): boolean {
   if (a === b) return true;
   if (a.ttlSecs !== b.ttlSecs || a.state !== b.state) return false;
+  if ((a.withheld ?? 0) !== (b.withheld ?? 0)) return false;
   if (a.by !== b.by && !picksAlike(a.by, b.by)) return false;
 
   if (a.branches?.length !== b.branches?.length) return false;

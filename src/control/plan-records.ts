@@ -7,6 +7,7 @@
 import { getOrCompute, remembered } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
 import { describeRules } from "../resource/equal-policies.ts";
+import { markWithheld } from "../steer/denials.ts";
 import type { Group } from "../steer/groups.ts";
 import type { PolicyStructure } from "../steer/lines.ts";
 import { createPlanners } from "../steer/planner.ts";
@@ -90,7 +91,7 @@ export function createRecordUpdater(
       return before.structure === structure ? before : { ...before, structure };
 
     const shared = getOrCompute(byRules, describeRules(structure.policy), () => {
-      const plans = updatePlans(structure, before?.plans);
+      const plans = markWithheld(structure.policy, updatePlans(structure, before?.plans));
       let nextChangeAt = Number.POSITIVE_INFINITY;
       for (const plan of plans) nextChangeAt = Math.min(nextChangeAt, plan.nextChangeAt);
       return { plans, rows: plans, moved: null, nextChangeAt };

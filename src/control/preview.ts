@@ -14,6 +14,7 @@
 import { isHidden } from "../base/alias-id.ts";
 import { getOrCompute, indexById } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
+import { SHARED_DENIAL } from "../base/scope-text.ts";
 import type { EndpointVerdict, ForcedState } from "../health/verdict.ts";
 import { planStates } from "../layout/plan.ts";
 import { endpointFlags } from "../layout/table.ts";
@@ -170,6 +171,8 @@ export const service = { NONE: 0, DOWN: 1, DRAINING: 2, HEALTHY: 3 } as const;
 /** What is left for clients who had better; it is true before the change and after it. */
 const LEFT_WORDS = ["no endpoint", "only endpoints that are down", "only draining endpoints"];
 
+const DRAIN_ADVICE = "A drain avoids that: the last endpoints stay in the answers";
+
 const FAMILIES = [
   { flag: endpointFlags.V4, name: "IPv4" },
   { flag: endpointFlags.V6, name: "IPv6" },
@@ -212,6 +215,7 @@ function compare(
   const moves = new Map<string, Omit<Preview["moves"][number], "policy"> & { regions: string[] }>();
   /** By what is left: regions that lose. */
   const left = new Map<string, number[]>();
+  const denials = new Set<string>();
   const [servedBefore, servedAfter] = sides.map((side) => side(structure));
   const known = new Map<Served, Map<Served, string[] | null>>();
   /** The regions of the move between these two; null if that is none. */
@@ -228,7 +232,9 @@ function compare(
 
     const [old, next] = [servedBefore!(region), servedAfter!(region)];
     if (sameValue(old, next)) return;
-    for (const words of lossesOf(old, next).map(leftWords)) {
+    for (const loss of lossesOf(old, next)) {
+      const words = leftWords(loss);
+      if (loss.level === service.NONE) denials.add(words);
       const losing = left.get(words) ?? [];
       left.set(words, losing);
       losing.push(region);
@@ -239,9 +245,11 @@ function compare(
     own.get(next)?.push(name);
   });
   const sorted = [...moves.values()].sort((a, b) => b.regions.length - a.regions.length);
-  const losses = [...left].map(
-    ([words, losing]) => `with this change, ${clientsText(losing, structure)} get ${words}`,
-  );
+  const losses = [...left].map(([words, losing]) => {
+    const loss = `with this change, ${clientsText(losing, structure)} get ${words}`;
+    const isPartialDenial = denials.has(words) && losing.length < structure.regions.length;
+    return isPartialDenial ? `${loss}. ${SHARED_DENIAL}. ${DRAIN_ADVICE}` : loss;
+  });
   return { losses, moves: sorted };
 }
 

@@ -424,6 +424,11 @@ export const steeringShape = z.looseObject({
   region: text,
   networkBits: count,
   scope: count.describe("Scope prefix length of the answer (RFC 7871 §7.2.1)."),
+  scopeCause: text
+    .optional()
+    .describe(
+      "What has narrowed the scope: `map`, `endpoints`, `shares`, `stage` or `trial`. Not given for scope 0.",
+    ),
   planRow: count,
   planState: text,
   picker: text,

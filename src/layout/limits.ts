@@ -149,6 +149,14 @@ export const limits = {
     doc: "Equal parts of the client networks, of which a trial takes one.",
   },
   TRIALS_MAX: { value: 2, doc: "Such parts of a region that try another POP at a time." },
+  CHOICES_MANY: {
+    value: 255,
+    doc: "Stands for more endpoints to choose from than any answer has.",
+  },
+  PLAN_WITHHELD_SHIFT: {
+    value: 20,
+    doc: "Bit of a plan's settings at which the withheld families begin.",
+  },
   PLAN_ROW_BITS: { value: 22, doc: "Bits of a row's number in an entry of a plan." },
   PLAN_ROWS_MAX: {
     value: 4194304,
@@ -281,6 +289,8 @@ export const RAMP_STEPS = limits.RAMP_STEPS.value;
 export const PLAN_PART_ALL = limits.PLAN_PART_ALL.value;
 export const TRIAL_BUCKETS = limits.TRIAL_BUCKETS.value;
 export const TRIALS_MAX = limits.TRIALS_MAX.value;
+export const CHOICES_MANY = limits.CHOICES_MANY.value;
+export const PLAN_WITHHELD_SHIFT = limits.PLAN_WITHHELD_SHIFT.value;
 export const PLAN_ROW_BITS = limits.PLAN_ROW_BITS.value;
 export const PLAN_ROWS_MAX = limits.PLAN_ROWS_MAX.value;
 export const PLAN_INDEX_BASE = limits.PLAN_INDEX_BASE.value;

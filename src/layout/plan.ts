@@ -59,7 +59,10 @@ export const plan = struct({
   doc: "PLAN_ENTRIES_MAX PlanEntries follow: the first serves IPv4, the second IPv6, the third all other types; the others share with them. Trials follow those in use, with a bucket of clients in the place of the share.",
   fields: [
     u32("ttl", "TTL in wire order: stored so that its octets in memory are those on the wire."),
-    u32("settings", "picker | answers << 8 | allDown << 16 | entries in use << 24."),
+    u32(
+      "settings",
+      "picker | answers << 8 | allDown << 16 | withheld << PLAN_WITHHELD_SHIFT | entries in use << 24. Withheld are the families (endpointFlags) that clients of this row may be denied while other clients of the policy get them.",
+    ),
     u32(
       "state",
       "Why it is as it is: planStates. ALL_DOWN has its rule applied. | share << 8 | policy << 16: so many 256ths of the clients are answered by that policy instead.",

@@ -16,6 +16,7 @@ import type { ControlCore, MapRecord } from "../reconcile/state.ts";
 import { findChangedPolicies, innerPolicies, reachOf } from "../resource/chain.ts";
 import { checkPlanRows } from "../resource/check.ts";
 import type { PlaceOf } from "../resource/place.ts";
+import { steeringIn } from "../resource/steered-names.ts";
 import type { DesiredState, Policy } from "../resource/types.ts";
 import { type FailoverInput, failoverFaults } from "../steer/failover.ts";
 import { familyFaults } from "../steer/families.ts";
@@ -97,9 +98,22 @@ function adviseOnFailover({ state, regions, placeOf }: FailoverInput): readonly 
   }
   examined = { pools, policies, common, byPolicy };
 
+  // Names change without their policies, so this part is not kept.
+  let askedForIpv6: ReadonlySet<string> | undefined;
+  const applies = ({ key }: Fault, id: string): boolean => {
+    if (key !== "STEER_IPV6_DENIAL") return true;
+    askedForIpv6 ??= listAskedForIpv6(state);
+    return askedForIpv6.has(id);
+  };
+
   return policies
-    .flatMap(({ id }) => byPolicy.get(id) ?? [])
+    .flatMap(({ id }) => byPolicy.get(id)?.filter((warning) => applies(warning, id)) ?? [])
     .map((warning) => ({ ...warning, place: placeOf(...locate(warning)) }));
+}
+
+function listAskedForIpv6({ zones }: Pick<DesiredState, "zones">): ReadonlySet<string> {
+  const steering = [...zones].flatMap(({ steered }) => steeringIn(steered));
+  return new Set(steering.flatMap(({ policy, types }) => (types.includes("AAAA") ? policy : [])));
 }
 
 export interface Adviser {

@@ -17,13 +17,14 @@
 
 import { continentOf } from "../base/countries.ts";
 import { type Fault, fault } from "../base/faults.ts";
-import { getOrCompute, remembered } from "../base/remembered.ts";
+import { getOrCompute, indexById, remembered } from "../base/remembered.ts";
 import type { Region } from "../geo/types.ts";
 import { innerPolicies } from "../resource/chain.ts";
 import { describeRules } from "../resource/equal-policies.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import type { DesiredState, Policy, Pool, Pop } from "../resource/types.ts";
 import { structuresOf } from "./compose.ts";
+import { findDenialFaults } from "./denial-faults.ts";
 import { indexEndpoints } from "./endpoints.ts";
 import { createGroups, type GroupTable, type Section } from "./groups.ts";
 import { type Line, newWalk, nextRank, type PolicyStructure } from "./lines.ts";
@@ -63,7 +64,7 @@ const PASSED_AT_HOME = 4;
 type Marks = readonly { readonly pop: number; readonly mark: number }[];
 type Homes = ReadonlyMap<string, readonly number[]>;
 
-/** Warnings STEER_ONE_POP and STEER_POP_PASSED. Pure. */
+/** Warnings STEER_ONE_POP and STEER_POP_PASSED, and those of denial-faults.ts. Pure. */
 export function failoverFaults(input: FailoverInput): readonly Fault[] {
   const { state, regions } = input;
   const table = createGroups(indexEndpoints(state));
@@ -85,6 +86,7 @@ export function failoverFaults(input: FailoverInput): readonly Fault[] {
     return [
       ...onePopFaults(policy, record, input, pops),
       ...passedFaults(policy, record, input, pops),
+      ...findDenialFaults(structure, indexById(state.pools), input.placeOf),
     ];
   });
 }

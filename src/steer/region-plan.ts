@@ -37,6 +37,8 @@ export interface RegionPlan {
   readonly entries: readonly RegionEntry[];
   /** Groups that a few clients try. `part` is their bucket (trials.ts). */
   readonly trials?: readonly RegionEntry[];
+  /** endpointFlags that some of its clients are denied, while other clients get them (denials.ts). */
+  readonly withheld?: number;
   /** Groups that serve, or would if they could. */
   readonly considered: readonly number[];
   /** Groups of all POPs of a pool, of which something was missing. */

@@ -79,7 +79,7 @@ function rowError(known: Known, base: number, rows: number): string | null {
   if (base + PLAN_ROW_WORDS > words.length) return "it lies outside of plan memory";
   const settings = words[base + (plan.PLAN_SETTINGS >> 2)]!;
   if ((settings & 0xff) > PICKER_SHARES_RANDOM) return "unknown picker";
-  if (((settings >>> 16) & 0xff) > ALL_DOWN_SERVFAIL) return "unknown all-down rule";
+  if (((settings >>> 16) & 0xf) > ALL_DOWN_SERVFAIL) return "unknown all-down rule";
   if (settings >>> 24 > PLAN_ENTRIES_MAX) return `${settings >>> 24} entries`;
   const state = words[base + (plan.PLAN_STATE >> 2)]!;
   if ((state & 0xff) > PLAN_STATE_RECOVERING) return "unknown state";

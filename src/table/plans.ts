@@ -27,6 +27,7 @@ import {
   PLAN_PART_ALL,
   PLAN_ROW_BITS,
   PLAN_ROWS_MAX,
+  PLAN_WITHHELD_SHIFT,
 } from "../layout/limits.ts";
 import {
   BRANCH_FAMILIES_SHIFT,
@@ -118,6 +119,8 @@ export interface PlanContent {
   readonly entries: readonly PlanEntry[];
   /** `part` is the bucket of clients that gets the group. */
   readonly trials?: readonly PlanEntry[];
+  /** endpointFlags whose denial depends on the client. */
+  readonly withheld?: number;
   /** Of a row with shares, instead of entries. Each keeps its place, so that a change is one store. */
   readonly branches?: readonly PlanBranch[];
 }
@@ -183,6 +186,7 @@ export function encodePlan(rule: Omit<PlanRule, "tally">, content: PlanContent):
   words[TTL] = wireWord(content.ttlSecs);
   words[STATE] = content.state | stageBits(rule.stage);
   words[SETTINGS] = rule.picker | (rule.answers << 8) | (allDown << 16) | (count << 24);
+  words[SETTINGS] |= (content.withheld ?? 0) << PLAN_WITHHELD_SHIFT;
   const trials = (content.trials ?? []).map(
     ({ group, families, part }) => group | (families << PLAN_ROW_BITS) | (part << PART_SHIFT),
   );
@@ -283,7 +287,7 @@ export function readPlan(words: Int32Array, row: number): PlanRow {
   return {
     picker: settings & 0xff,
     answers: (settings >>> 8) & 0xff,
-    allDown: (settings >>> 16) & 0xff,
+    allDown: (settings >>> 16) & 0xf,
     ttlSecs: readPlanTtl(words, row),
     state: state & 0xff,
     tally: load(TALLY),

@@ -97,10 +97,11 @@ test("after any changes, checks, advice and offers equal those that are made fro
 
     const [, state] = world.change(change).states;
     const placeOf = (path) => ({ file: path.join(), line, column: 1 });
-    const advice = adviceOn(state, maps, placeOf).filter(({ key }) =>
-      /ONE_POP|POP_PASSED/.test(key),
+    const isKept = ({ key }) => /ONE_POP|POP_PASSED|STEER_DENIAL/.test(key);
+    assert.deepEqual(
+      adviceOn(state, maps, placeOf).filter(isKept),
+      failoverFaults({ state, regions, placeOf }).filter(isKept),
     );
-    assert.deepEqual(advice, failoverFaults({ state, regions, placeOf }));
     const [offer, anew] = [state, structuredClone(state)].map((of) => offersOf([of], "n0")[0]);
     assert.equal(offer?.version, anew?.version);
   }

@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import fc from "fast-check";
 import { stringify } from "yaml";
+import { SHARED_DENIAL } from "../../src/base/scope-text.ts";
 import { createCluster, isWhole } from "../support/cluster.ts";
 import { createSite, startTestDaemon, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
@@ -172,11 +173,12 @@ test("the API, with requireForce", async (t) => {
       await server.api(dry, "POST", body),
       await requesterOf(server, "own")("POST", dry, body),
     ];
+    const advice = `${SHARED_DENIAL}. A further pool in their rule avoids that`;
     assert.deepEqual(
       replies.map((reply) => reply.body.warnings),
       [
-        [`${NAME}: the clients of AS get no IPv6 address`],
-        [`${NAME}: some clients get no IPv6 address`],
+        [`${NAME}: the clients of AS get no IPv6 address. ${advice}`],
+        [`${NAME}: some clients get no IPv6 address. ${advice}`],
       ],
     );
     for (const other of ["resources", "changes/latest/undo"])

@@ -82,10 +82,35 @@ export function stateOfWorld({ planner, policies }: World): PoolsAndPolicies {
   return { pools, policies: [...policies.values()] };
 }
 
-/** Other health; and some plans share among any groups of their line, as load and strategies have them. */
-export function shakePlans(random: Prng, world: World): void {
+/** For `drawFencedSteering`. The hints of its HTTPS record are filled in. */
+export const SCOPED_ZONE = `@ 300 SOA ns1 h 1 7200 1800 259200 120
+@ NS ns1
+ns1 A 192.0.2.53
+www HTTPS 1 . ipv4hint=auto ipv6hint=auto
+`;
+
+/** The same with fences, pools that lack IPv6, and mostly without a stage. */
+export function drawFencedSteering(random: Prng): Steering {
+  const steering = randomSteering(random);
+  const chance = (): boolean => nextRandom(random) % 3 === 0;
+  const pools = steering.pools!.map((pool) => {
+    const withoutV6 = pool.endpoints.map((one, i) => ({ ...one, v4: `10.9.9.${i}`, v6: null }));
+    return chance() ? { ...pool, endpoints: withoutV6 } : pool;
+  });
+  const policies = steering.policies!.map(({ staged, ...policy }) => ({
+    ...policy,
+    fence: !chance(),
+    ...(staged && chance() && { staged }),
+  }));
+  return { ...steering, pools, policies };
+}
+
+const FACTS_AT = 10_000_000;
+
+/** Other health of the endpoints, as of the time 10,000,000. */
+export function drawFacts(random: Prng, world: World): Facts {
   const below = (n: number): number => nextRandom(random) % n;
-  const now = 10_000_000;
+  const now = FACTS_AT;
   const troubles: readonly Facts[string][] = [
     { status: "down" },
     { status: "draining" },
@@ -100,7 +125,13 @@ export function shakePlans(random: Prng, world: World): void {
   const facts = world.planner.groups.index.endpoints.map(({ id }) => {
     return [id, below(100) < percent ? (all ?? troubles[below(troubles.length)]!) : {}] as const;
   });
-  const { groups, policies } = plansOf(world.planner, Object.fromEntries(facts), now);
+  return Object.fromEntries(facts);
+}
+
+/** Other health; and some plans share among any groups of their line, as load and strategies have them. */
+export function shakePlans(random: Prng, world: World): void {
+  const below = (n: number): number => nextRandom(random) % n;
+  const { groups, policies } = plansOf(world.planner, drawFacts(random, world), FACTS_AT);
   const rows = policies.flatMap(({ policy, rows }, n) =>
     rows.map((content, region) => {
       if (below(3) !== 0 || content.branches !== undefined)

@@ -24,13 +24,19 @@ export interface ValidatorSettings {
   readonly zones: Readonly<Record<string, readonly number[]>>;
   /** The zone that is trusted, and its DS as "tag algorithm type digest". */
   readonly anchor: { readonly zone: string; readonly ds: string };
+  /** Unbound and the Recursor pass on the client subnet of a question. */
+  readonly sendsSubnets?: boolean;
 }
 
 export interface Validator {
   readonly kind: ValidatorKind;
   readonly port: number;
   /** `verdict`: "secure", "insecure", or else the response code or "TIMEOUT". */
-  ask(name: string, type: string): Promise<{ verdict: string; rcode: string; values: unknown[] }>;
+  ask(
+    name: string,
+    type: string,
+    subnet?: string,
+  ): Promise<{ verdict: string; rcode: string; values: unknown[] }>;
   log(): string;
   stop(): Promise<void>;
 }
@@ -54,8 +60,8 @@ export async function startValidator(
   const output = openSync(join(folder, "log"), "w");
   const child = spawn(findDaemon(kind)!, args, { cwd: folder, stdio: ["ignore", output, output] });
   const log = () => readFileSync(join(folder, "log"), "utf8");
-  const ask = async (name: string, type: string) => {
-    const reply = await askSigned({ host: "127.0.0.1", port }, name, type);
+  const ask = async (name: string, type: string, subnet?: string) => {
+    const reply = await askSigned({ host: "127.0.0.1", port }, name, type, subnet);
     const { rcode = "TIMEOUT", answers = [], flag_ad: isSecure } = reply ?? {};
     const isAnswer = rcode === "NOERROR" || rcode === "NXDOMAIN";
     const verdict = isAnswer ? (isSecure ? "secure" : "insecure") : rcode;
@@ -95,7 +101,8 @@ server:
   val-sig-skew-max: 1
   do-not-query-localhost: no
   local-zone: "test." nodefault
-  module-config: "validator iterator"
+  module-config: "${place.sendsSubnets ? "subnetcache " : ""}validator iterator"
+  ${place.sendsSubnets ? "send-client-subnet: 127.0.0.1" : ""}
   trust-anchor-signaling: no
   trust-anchor: "${place.anchor.zone}. DS ${place.anchor.ds}"
 stub-zone:
@@ -144,6 +151,7 @@ disable-packetcache=yes
 minimum-ttl-override=0
 signature-inception-skew=0
 threads=1
+${place.sendsSubnets ? "use-incoming-edns-subnet=yes\nedns-subnet-allow-list=127.0.0.1" : ""}
 `;
 
 const knot = (place: Place): string => `

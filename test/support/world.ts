@@ -35,6 +35,7 @@ import { transports } from "../../src/layout/slab.ts";
 import type { Endpoint, GeoMap, Policy, Pool, Pop } from "../../src/resource/types.ts";
 import { withItsBranches } from "../../src/steer/branches.ts";
 import { structuresOf } from "../../src/steer/compose.ts";
+import { markWithheld } from "../../src/steer/denials.ts";
 import { indexEndpoints } from "../../src/steer/endpoints.ts";
 import { createGroups, type GroupTable } from "../../src/steer/groups.ts";
 import type { PolicyStructure } from "../../src/steer/lines.ts";
@@ -260,7 +261,8 @@ export function plansOf({ groups, structures }: Planner, facts: Facts = {}, now 
   });
   const strengths = groups.groups.map((one) => strengthOf(one, groups.index, verdicts, now));
   const policies = structures.map((structure) => {
-    const rows = [...structure.regions.keys()].map(plannerOf(structure, strengths, now));
+    const plans = [...structure.regions.keys()].map(plannerOf(structure, strengths, now));
+    const rows = markWithheld(structure.policy, plans);
     const record = { structure, plans: rows, rows, moved: null, nextChangeAt: 0 };
     return [structure.policy.id, record] as const;
   });

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The steps from a name to its answer. They have all that `azimuth explain` prints. */
 import type { ComponentChildren } from "preact";
+import { describeScope } from "../../base/scope-text.ts";
 import type { ExplainDocument, SteeringExplanation } from "../../control/documents.ts";
 import { href } from "../data/address.ts";
 import { Facts } from "../parts/layout.tsx";
@@ -68,7 +69,7 @@ function Pick({ hint, steering }: { hint: string; steering: Steering }) {
     Picked:
       names.length === 0 ? <span class="warn">nothing</span> : <strong>{names.join(", ")}</strong>,
     TTL: `${steering.ttlSecs} s`,
-    "Scope for caches": steering.map !== "" && `/${steering.scope}`,
+    "Scope for caches": steering.map !== "" && describeScope(steering.scope, steering.scopeCause),
     DNSSEC: steering.bundled && "within a bundle of endpoints that is signed",
   };
   return (

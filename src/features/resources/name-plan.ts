@@ -145,7 +145,8 @@ export function changesOf(key: ResourceKey, wish: Wish, sections: Sections) {
   };
   const changes: ResourceChange[] = [
     { ...key, value: { policy: id }, ifNoneMatch: "*" },
-    add("policies", id, { map, pool: id }),
+    // A pick by the client's network would let resolvers reuse an answer only within one /24.
+    add("policies", id, { map, pool: id, picker: "random" }),
     add("pools", id, pool),
     ...(wish.probe ? [add("probes", id, wish.probe.value)] : []),
     ...Array.from(wish.pops, ([pop, value]) => add("pops", pop, value)),

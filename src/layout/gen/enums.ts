@@ -117,6 +117,6 @@ export const FORWARD_FLAG_CHECKING_DISABLED = 2;
 export const FORWARD_FLAG_RULES = 4;
 
 /** Hash of the whole layout. Equal on both sides, or they do not share memory. */
-export const FINGERPRINT = 0x144d7e59;
+export const FINGERPRINT = 0x85b8b21d;
 /** The same of the saved table alone: segments and plan memory. */
 export const TABLE_FINGERPRINT = 0xffdb3e38;

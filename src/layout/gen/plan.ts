@@ -5,7 +5,7 @@
 export const PLAN_SIZE = 16;
 /** u32. TTL in wire order: stored so that its octets in memory are those on the wire. */
 export const PLAN_TTL = 0;
-/** u32. picker | answers << 8 | allDown << 16 | entries in use << 24. */
+/** u32. picker | answers << 8 | allDown << 16 | withheld << PLAN_WITHHELD_SHIFT | entries in use << 24. Withheld are the families (endpointFlags) that clients of this row may be denied while other clients of the policy get them. */
 export const PLAN_SETTINGS = 4;
 /** u32. Why it is as it is: planStates. ALL_DOWN has its rule applied. | share << 8 | policy << 16: so many 256ths of the clients are answered by that policy instead. */
 export const PLAN_STATE = 8;

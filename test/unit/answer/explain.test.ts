@@ -75,6 +75,7 @@ test("a steered answer shows region, plan and the fate of every candidate", () =
     region: "net/office",
     networkBits: 24,
     scope: 24,
+    scopeCause: "map",
     planState: "degraded",
     picker: "rendezvous",
     ttlSecs: 10,

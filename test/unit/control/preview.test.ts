@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { SHARED_DENIAL } from "../../../src/base/scope-text.ts";
 import { decideForced, type ForcedAction } from "../../../src/control/forced-order.ts";
 import { previewForced } from "../../../src/control/preview.ts";
 import { expandPools } from "../../../src/discovery/pools.ts";
@@ -154,7 +155,10 @@ test("with a fence clients of one row have no other pools: their last endpoint c
   assert.deepEqual(preview(core, "drain", "iad").lastLiving, told(drained, others));
   assert.deepEqual(
     preview(core, "down", "fra").lastLiving,
-    told("no endpoint", "the clients of EU"),
+    told(
+      `no endpoint. ${SHARED_DENIAL}. A drain avoids that: the last endpoints stay in the answers`,
+      "the clients of EU",
+    ),
   );
 });
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { SHARED_DENIAL } from "../../../../src/base/scope-text.ts";
 import type { EndpointStatus } from "../../../../src/control/documents.ts";
 import { localLosses } from "../../../../src/features/cluster/local-losses.ts";
 import { zoneText } from "../../../support/daemon.ts";
@@ -43,7 +44,7 @@ test("a family that is lost is found, for the clients and names that lose it", a
     `${BOTH}: all clients get no IPv6 address`,
   ]);
   assert.deepEqual(await losses(changed("v4: 192.0.2.1, ", "")), [
-    `${BOTH}: the clients of EU get no IPv4 address`,
+    `${BOTH}: the clients of EU get no IPv4 address. ${SHARED_DENIAL}. A further pool in their rule avoids that`,
   ]);
   assert.deepEqual(await losses(changed("www: geo", "www: legacy")), [noAddress(6)]);
   assert.deepEqual(await losses(changed("www: geo", "www: { policy: geo, types: [AAAA] }")), [

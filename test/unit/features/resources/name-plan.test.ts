@@ -69,6 +69,6 @@ test("a map that locates clients is used, and one that does not is passed over",
   const sections = copySections(null);
   sections.maps.set("a", { default: "EU" }).set("b", { country: "default" });
   const plan = planOf("a.test", undefined, sections);
-  assert.deepEqual(plan.get("policies")!.value, { map: "b", pool: "a.test" });
+  assert.deepEqual(plan.get("policies")!.value, { map: "b", pool: "a.test", picker: "random" });
   assert.equal(plan.has("maps"), false);
 });

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+/** All three kernels give the same scopes, also to empty answers. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { mixHash } from "../../src/base/hash.ts";
+import { composeQuery } from "../../src/dns/compose.ts";
+import { rounds } from "../support/long.ts";
+import { range } from "../support/many-policies.ts";
+import { nativeForTests } from "../support/native.ts";
+import { createPrng, nextRandom } from "../support/prng.ts";
+import { drawFacts, drawFencedSteering, SCOPED_ZONE } from "../support/random-steering.ts";
+import { askOctets, createWorld, hex, setFacts } from "../support/world.ts";
+import { askXdp, openXdpWorld, xdpReason } from "../support/xdp.ts";
+
+const { addon, reason } = nativeForTests();
+const RESOLVER = Uint8Array.of(11, 0, 0, 1);
+
+test("drawn policies and failures give equal scopes", { skip: xdpReason(addon, reason) }, () => {
+  let answered = 0;
+  for (const seed of range(rounds(6, 100))) {
+    const random = createPrng(seed + 1);
+    const steering = drawFencedSteering(random);
+    // Each kernel takes its own turns.
+    const policies = steering.policies.map((policy) =>
+      policy.picker === "wrr" ? { ...policy, picker: "rendezvous" } : policy,
+    );
+    let world: ReturnType<typeof createWorld>;
+    const xdp = openXdpWorld(addon, (memory) => {
+      const zones = { "example.org.": SCOPED_ZONE };
+      world = createWorld({ ...steering, policies, zones, memory });
+    });
+
+    try {
+      for (const i of range(600)) {
+        if (i % 30 === 0) setFacts(world, drawFacts(random, world), 10_000_000);
+        const ecs = `${i % 2 ? "198.51" : "203.0"}.${nextRandom(random) & 255}.0/24`;
+        const type = ["A", "AAAA", "HTTPS"][i % 3];
+        const query = composeQuery({ name: "www.example.org.", type, ecs });
+        if (!askXdp(xdp, RESOLVER, query, i)) continue;
+
+        const expected = askOctets(world, query, {
+          client: RESOLVER.join("."),
+          random: mixHash(i),
+        });
+        assert.equal(hex(xdp.lastAnswer), hex(expected), `seed ${seed + 1}: ${type} for ${ecs}`);
+        answered += 1;
+      }
+    } finally {
+      xdp.close();
+    }
+  }
+  assert.ok(answered > 1000, `${answered} answers at XDP`);
+});
