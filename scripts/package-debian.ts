@@ -188,7 +188,7 @@ function stageControl(
     Section: "net",
     Priority: "optional",
     Depends: `adduser, ${listDebianLibraries(binaries)}`,
-    Recommends: "init-system-helpers, systemd",
+    Recommends: "init-system-helpers, iproute2, systemd",
     Description: `${description}\n It steers clients by health, distance, load and weights.`,
   };
   const lines = Object.entries(fields).map(([key, value]) => `${key}: ${value}\n`);

@@ -13,6 +13,7 @@ import {
 import { refuse } from "../../terminal/context.ts";
 import { config, json, type OptionRow } from "../../terminal/verb-rows.ts";
 import { SERVER_NAME } from "../cluster/identity/token.ts";
+import type { AgentSetupOptions } from "./install-agent.ts";
 import type { SetupOptions } from "./site.ts";
 
 const own = {
@@ -20,6 +21,7 @@ const own = {
   runInvite: lazy(async () => (await import("./invite.ts")).runInvite),
   runMove: lazy(async () => (await import("./move.ts")).runMove),
   runJoin: lazy(async () => (await import("./join.ts")).runJoin),
+  runInstallAgent: lazy(async () => (await import("./install-agent.ts")).runInstallAgent),
 };
 
 export type SetupActions = typeof own;
@@ -27,6 +29,12 @@ export type SetupActions = typeof own;
 const address: OptionRow = {
   flags: "--address <address>",
   doc: "IP address at which others reach this server: behind NAT, the public one. For a voter, with a TCP port if that is not 5301. Default: the address that this machine sends from.",
+};
+
+const start: OptionRow = {
+  flags: "--start <how>",
+  choices: ["service", "background", "no"],
+  doc: "How to start it. Default: `service` for root on a machine with systemd, otherwise `background`.",
 };
 
 const ofNewServer: readonly OptionRow[] = [
@@ -56,11 +64,7 @@ const ofNewServer: readonly OptionRow[] = [
     ),
     doc: "Where the console and the API listen. Default: 127.0.0.1:8443.",
   },
-  {
-    flags: "--start <how>",
-    choices: ["service", "background", "no"],
-    doc: "How to start the server. Default: `service` for root on a machine with systemd, otherwise `background`.",
-  },
+  start,
   {
     flags: "--state <folder>",
     doc: "State folder. Default: /var/lib/azimuth for a configuration in /etc/azimuth, otherwise `state` beside it.",
@@ -185,6 +189,36 @@ const verbs: readonly Verb<SetupActions>[] = [
     ],
     run: (call: Call<SetupOptions, SetupActions>) =>
       withConfig(call, undefined, (file) => attempt(call, () => call.actions.runMove(call, file))),
+  },
+  {
+    name: "install-agent",
+    summary: "set up and start the agent on an edge",
+    doc: "Writes the token and a configuration for an agent that reports load and the latencies of clients. It starts the agent, waits for a report, and prints what the name servers need. The command can be repeated, and replaces no other configuration.",
+    arguments: [
+      {
+        name: "token",
+        required: true,
+        doc: "The secret that name servers present, such as from `openssl rand -hex 32`; `-` for standard input.",
+      },
+    ],
+    options: [
+      { flags: "--listen <address>", doc: "Where the agent answers. Default: `*:8080`." },
+      {
+        flags: "--ports <ports>",
+        doc: "TCP ports on which this machine serves clients, separated by commas. Default: 80,443.",
+      },
+      start,
+      {
+        ...config,
+        doc: "Configuration to write. Default: /etc/azimuth/agent.yaml for root, otherwise ./agent.yaml.",
+      },
+    ],
+    negative: "there is another configuration or token already, or the agent did not start",
+    examples: [
+      { line: "azimuth install-agent - --ports 443", doc: "on each edge, with the token as input" },
+    ],
+    run: (call: Call<AgentSetupOptions, SetupActions>) =>
+      attempt(call, () => call.actions.runInstallAgent(call)),
   },
 ];
 

@@ -19,8 +19,10 @@ import type { Actions } from "../../terminal/actions.ts";
 import { listSystemdFiles, type SystemdFile } from "./units.ts";
 
 export const SYSTEM_CONFIG = "/etc/azimuth/azimuth.yaml";
+export const AGENT_CONFIG = "/etc/azimuth/agent.yaml";
 export const SYSTEM_STATE = "/var/lib/azimuth";
 const UNIT = "azimuth.service";
+const AGENT_UNIT = "azimuth-agent.service";
 const USER = "azimuth";
 const SYSTEMD_FOLDER = "/etc/systemd";
 
@@ -129,6 +131,30 @@ export function startService(program: Actions["program"]): void {
 
   run("systemctl", "enable", UNIT);
   run("systemctl", "restart", "--no-block", UNIT);
+}
+
+/** Earlier versions of systemd cannot hand over a folder of keys (deploy/azimuth-generator). */
+const hasCredentials = (): boolean => Number(/\d+/.exec(run("systemctl", "--version"))) >= 251;
+
+/** The path under which the agent's service finds a file of the folder of keys. */
+export function handOverKey(name: string): string {
+  return hasCredentials() ? `/run/credentials/${AGENT_UNIT}/keys_${name}` : join(KEYS_FOLDER, name);
+}
+
+export function startAgentService(program: Actions["program"], keyFile: string): void {
+  if (!succeeds("systemctl", "cat", AGENT_UNIT))
+    installFiles(planUnits(program).filter(({ path }) => !existsSync(join(SYSTEMD_FOLDER, path))));
+  makeConfigFolder();
+
+  if (!hasCredentials()) {
+    const { gid } = serviceUser();
+    for (const [path, mode] of [[KEYS_FOLDER, 0o750] as const, [keyFile, 0o640] as const]) {
+      chownSync(path, 0, gid);
+      chmodSync(path, mode);
+    }
+  }
+  run("systemctl", "enable", AGENT_UNIT);
+  run("systemctl", "restart", "--no-block", AGENT_UNIT);
 }
 
 export function isServiceProcess(pid: number): boolean {

@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+/** `azimuth install-agent`: writes the token and the configuration of an agent, starts it, and asks it for a report. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { readOptions } from "../../agent/agent.ts";
+import type { AgentOptions } from "../../agent/options.ts";
+import type { Report } from "../../agent/report.ts";
+import { KEYS_FOLDER } from "../../system/credentials.ts";
+import { makeFolder } from "../../system/folder.ts";
+import { type Call, pathOf } from "../../terminal/command.ts";
+import { exitCodes } from "../../terminal/verb-rows.ts";
+import { waitFor, writeConfig } from "./start.ts";
+import { AGENT_CONFIG, canUseSystemd, handOverKey, startAgentService } from "./systemd.ts";
+
+export interface AgentSetupOptions {
+  readonly listen?: string;
+  readonly ports?: string;
+  readonly config?: string;
+  readonly start?: "service" | "background" | "no";
+}
+
+/** The characters of a bearer token (RFC 6750 §2.1). */
+const TOKEN = /^[\w.~+/=-]{16,512}$/;
+const KEY_NAME = "load";
+const START_WAIT_MS = 30_000;
+const REQUEST_MS = 2000;
+
+export async function runInstallAgent(call: Call<AgentSetupOptions>): Promise<number> {
+  const { terminal, options, args } = call;
+  const token = (args[0] === "-" ? readFileSync(0, "utf8") : args[0]!).trim();
+  if (!TOKEN.test(token))
+    throw new Error("the token must have 16 characters or more: `openssl rand -hex 32` makes one");
+
+  const usual = process.geteuid?.() === 0 ? AGENT_CONFIG : "agent.yaml";
+  const file = pathOf(call, options.config ?? usual);
+  const canBeService = file === AGENT_CONFIG && canUseSystemd();
+  const start = options.start ?? (canBeService ? "service" : "background");
+  if (start === "service" && !canBeService)
+    throw new Error(`a service needs root, systemd and the configuration ${AGENT_CONFIG}`);
+
+  const keyFile = join(dirname(file), "keys", KEY_NAME);
+  const text = composeConfig(
+    options,
+    start === "service" ? handOverKey(KEY_NAME) : `keys/${KEY_NAME}`,
+  );
+  const agent = readOptions(file, text);
+  refuseOther(file, text, "add `latencies: ss` to it");
+  refuseOther(keyFile, `${token}\n`, "use the token in it");
+
+  makeFolder(dirname(file), 0o755);
+  makeFolder(dirname(keyFile), 0o700);
+  if (!existsSync(keyFile)) writeFileSync(keyFile, `${token}\n`, { mode: 0o600 });
+  if (!existsSync(file)) writeConfig(file, Buffer.from(text), false);
+  terminal.out(`Wrote ${file} and ${keyFile}.\n`);
+  if (start === "no") return exitCodes.GOOD;
+
+  if (start === "service") startAgentService(call.actions.program, keyFile);
+  await bringUpAgent(call, file, start, () => askAgent(agent, token));
+  terminal.out(describeNextStep(agent));
+  return exitCodes.GOOD;
+}
+
+function composeConfig({ listen, ports }: AgentSetupOptions, tokenFile: string): string {
+  const entries = Object.entries({ tokenFile, listen, ports, latencies: "ss" });
+  return entries.map(([key, value]) => (value ? `${key}: ${value}\n` : "")).join("");
+}
+
+/** The same command can be repeated, but nothing of the operator's is replaced. */
+function refuseOther(file: string, text: string, advice: string): void {
+  if (existsSync(file) && readFileSync(file, "utf8").trim() !== text.trim())
+    throw new Error(`${file} exists and has other contents: ${advice}, or remove it first`);
+}
+
+async function bringUpAgent(
+  call: Call,
+  file: string,
+  start: "service" | "background",
+  ask: () => Promise<Report | null>,
+): Promise<void> {
+  const log =
+    start === "service" ? "journalctl -u azimuth-agent" : join(dirname(file), "agent.log");
+  let report = start === "service" ? null : await ask();
+  const child = start === "service" || report !== null ? null : startInBackground(call, file, log);
+
+  await waitFor(
+    async () => {
+      report = await ask();
+      return report !== null || (child !== null && child.exitCode !== null) ? "" : "no report";
+    },
+    { waitMs: START_WAIT_MS },
+  );
+  if (report === null)
+    throw new Error(
+      `the agent does not answer: see ${log}. If its port is taken, remove ${file} and use --listen`,
+    );
+  if (report.latencies === undefined)
+    throw new Error(
+      `the agent runs, but cannot measure latencies: install iproute2, and see ${log}`,
+    );
+  if (start === "background") call.terminal.out("The agent runs until the next reboot.\n");
+}
+
+function startInBackground(
+  { actions: { program } }: Call,
+  file: string,
+  logFile: string,
+): ChildProcess {
+  const log = openSync(logFile, "a", 0o600);
+  const child = spawn(program.node, [program.script, "agent", file], {
+    detached: true,
+    stdio: ["ignore", log, log],
+  });
+  closeSync(log);
+  // `exitCode` shows it.
+  child.on("error", () => {}).unref();
+  return child;
+}
+
+/** Null if no agent with this token answers. */
+async function askAgent({ listen }: AgentOptions, token: string): Promise<Report | null> {
+  const host = listen.host.includes(":") ? `[${listen.host}]` : listen.host || "127.0.0.1";
+  try {
+    const reply = await fetch(`http://${host}:${listen.port}/load`, {
+      headers: { authorization: `Bearer ${token}` },
+      signal: AbortSignal.timeout(REQUEST_MS),
+      redirect: "error",
+    });
+    const report = (await reply.json()) as Report;
+    return reply.ok && typeof report.load === "object" ? report : null;
+  } catch {
+    return null;
+  }
+}
+
+function describeNextStep({ listen: { port } }: AgentOptions): string {
+  const tokenFile = `/run/credentials/azimuth.service/keys_${KEY_NAME}`;
+  return `It reports load and latencies on port ${port}.
+
+Once on the name servers: put the token into ${KEYS_FOLDER}/${KEY_NAME}, restart them, and add
+
+  loads:
+    agent: { load: connections, port: ${port}, tokenFile: ${tokenFile} }
+
+Then write \`load: agent\` in the pool, and \`learn: on\` in the policy.
+`;
+}
