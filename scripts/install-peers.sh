@@ -19,7 +19,7 @@ peers=(
 clients=(
   pdns-backend-sqlite3 pdns-recursor knot-resolver knot-dnssecutils dnsdist
   lego pebble python3-venv docker-compose fstrm-bin dnstap-ldns zsh fish man-db linux-perf systemd
-  mmdebstrap systemd-container
+  mmdebstrap systemd-container vde-switch vde-wirefilter
   # The version that has compiled the checked-in program at XDP, and its libFuzzer.
   clang-14 libclang-rt-14-dev
 )

@@ -7,7 +7,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { findBucket } from "../../src/answer/pick.ts";
 import { mixHash } from "../../src/base/hash.ts";
-import { chooseBrowserTargets } from "../../src/control/learning.ts";
+import { chooseBrowserTargets } from "../../src/control/browser-targets.ts";
 import { createEstimator } from "../../src/features/latency/estimator.ts";
 import { TAGS } from "../../src/features/latency/users.ts";
 import { compileAll } from "../../src/offline/compiled.ts";

@@ -1,91 +1,114 @@
 // SPDX-License-Identifier: Apache-2.0
-/** For a policy that learns: what browsers should measure, and what was found. */
+/** What measured latencies give a policy: the fastest POP of each region, the gain, and the cost of trying. */
 
+import { SLOW_MS } from "../base/learning-text.ts";
 import { TRIAL_BUCKETS } from "../layout/limits.ts";
-import { ranksOf } from "../steer/lines.ts";
+import type { Balance } from "../steer/balance.ts";
 import { findBalancedId } from "../steer/merged-lines.ts";
-import { candidatesOf } from "../steer/preferences.ts";
+import { candidatesOf, isScored } from "../steer/preferences.ts";
 import { rowAt, siteLoads } from "../steer/rows.ts";
-import { latenciesOf, scorers } from "../steer/score.ts";
-import { TRIED_POPS_MAX } from "../steer/trials.ts";
+import { type Candidate, latenciesOf, scorers } from "../steer/score.ts";
 import { inputOf } from "./balance.ts";
-import type { SteeringCore } from "./state.ts";
+import { findSource } from "./client-latency.ts";
+import type { LearnedRegion, Learning } from "./schema-learning.ts";
+import type { PolicyRecord, SteeringCore } from "./state.ts";
+import type { Traffic } from "./traffic.ts";
 
-/**
- * Three POPs: the one that serves, the nearest other one, and one of the next. `chance` is in 0..1. POPs that
- * browsers cannot reach stay in the list, so that their return is noticed.
- */
-export function chooseBrowserTargets(
-  { policies }: Pick<SteeringCore, "policies">,
-  policy: string,
-  region: number,
-  chance: number,
-): readonly string[] {
-  const { structure, rows } = policies.get(policy)!;
-  const { groups, lines, lineOf } = structure;
-  const served = rows[region]!.entries[0]?.group;
-  const section = lines[lineOf[region]!]!.own.find(
-    ({ pool }) => pool === groups[served ?? -1]?.pool,
-  );
-  if (served === undefined || section === undefined) return [];
+const round = (value: number, digits = 2): number => Number(value.toFixed(digits));
 
-  const near = ranksOf(structure, region, section).take(TRIED_POPS_MAX).toArray().flat();
-  const pops = [served, ...near].flatMap((group) => groups[group]!.pop?.id ?? []);
-  const all = [...new Set(pops)].slice(0, TRIED_POPS_MAX);
-  const third = 2 + Math.floor(chance * (all.length - 2));
-  return all.filter((_, i) => i < 2 || i === third);
-}
-
-export interface LearnedRegion {
-  readonly region: string;
-  readonly mapPop: string;
-  readonly bestPop: string;
-  readonly bestMs: number;
-  /** Null unless both POPs were measured. */
-  readonly gainMs: number | null;
-  readonly triedPop: string | null;
-  /** On average over all clients of the region. */
-  readonly trialCostMs: number;
-}
-
-/** The measured regions of a policy. `bestPop` is where `learn: on` sends them while it has room. */
-export function listLearnedRegions(core: SteeringCore, policy: string): readonly LearnedRegion[] {
+/** The reporter takes the id of a policy in force. Regions with the most traffic come first. */
+export function createLearningReporter(
+  core: SteeringCore,
+  traffic: Pick<Traffic, "byRegion">,
+): (policy: string) => Learning {
   const { balance } = core.planned;
-  const record = core.policies.get(policy);
-  if (balance === null || record === undefined) return [];
+  const describeRegion = balance && createRegionDescriber(core, balance);
 
-  const { rows } = balance;
+  return (policy) => {
+    const record = core.policies.get(policy)!;
+    const { structure } = record;
+    const weights = weighRegions(record, traffic.byRegion(policy));
+    const regions = structure.regions
+      .flatMap((_, region) => describeRegion?.(record, region, weights[region]!) ?? [])
+      .sort((a, b) => b.trafficRatio - a.trafficRatio);
+    const sum = (read: (region: LearnedRegion) => number): number =>
+      regions.reduce((total, region) => total + region.trafficRatio * read(region), 0);
+
+    const isInForce = [structure.policy, ...(structure.named ?? [])].some(isScored);
+    const gainMs = sum(({ gainMs, movedRatio }) => (gainMs ?? 0) * (isInForce ? movedRatio : 1));
+    return {
+      policy,
+      learn: structure.policy.learn ?? "off",
+      isInForce,
+      gainMs: round(gainMs),
+      trialCostMs: round(sum(({ trialCostMs }) => trialCostMs)),
+      comparedRatio: round(sum(({ gainMs }) => (gainMs === null ? 0 : 1))),
+      popsWithoutAgent: listPopsWithoutAgent(core, record),
+      regions,
+    };
+  };
+}
+
+/** Parts of the queries, or of the addresses while there are no queries. */
+function weighRegions({ structure }: PolicyRecord, rates: Float64Array | null): readonly number[] {
+  const weights = rates?.some((rate) => rate > 0)
+    ? [...rates]
+    : structure.regions.map(({ addresses }) => addresses || 1);
+  const total = weights.reduce((sum, weight) => sum + weight, 0);
+  return weights.map((weight) => weight / total);
+}
+
+function listPopsWithoutAgent({ measured }: SteeringCore, { structure }: PolicyRecord): string[] {
+  const reporting = measured.trials?.pops ?? [];
+  if (reporting.length === 0) return [];
+
+  const sections = structure.lines.flatMap(({ own }) => own);
+  const pops = sections.flatMap(({ groups }) =>
+    groups.flatMap((group) => structure.groups[group]!.pop?.id ?? []),
+  );
+  return [...new Set(pops)].filter((pop) => !reporting.includes(pop)).sort();
+}
+
+function createRegionDescriber(core: SteeringCore, { rows, shares }: Balance) {
   const input = inputOf(core, core.planned, [...core.policies.values()]);
   const loads = siteLoads(input, rows);
   const places = new Map(input.policies.map(({ structure }, i) => [structure.policy.id, i]));
-  const round = (ms: number): number => Math.round(100 * ms) / 100;
+  const findPop = ({ site }: Candidate): string => rows.sites.sites[site]!.pop.id;
 
-  return record.structure.regions.flatMap(({ name }, region) => {
+  return (record: PolicyRecord, region: number, trafficRatio: number): LearnedRegion | null => {
+    const { policy, regions, lineOf } = record.structure;
+    const { name, parent = name } = regions[region]!;
+    if (![name, parent].some((place) => findSource(core, policy.map, place, 1))) return null;
+
+    // The branches of a region with shares are policies of their own.
     const { entries, branches, trials = [] } = record.rows[region]!;
-    const place = places.get(
-      findBalancedId(rows.merging, policy, record.structure.lineOf[region]!),
-    );
-    if (place === undefined || entries.length === 0 || branches !== undefined) return [];
+    const place = places.get(findBalancedId(rows.merging, policy.id, lineOf[region]!));
+    if (place === undefined || entries.length === 0 || branches !== undefined) return null;
 
-    const sites = candidatesOf(input, rows, loads, rowAt(input, rows, rows.first[place]! + region));
-    if (sites.every(({ rttMs }) => rttMs === null)) return [];
+    const row = rows.first[place]! + region;
+    const sites = candidatesOf(input, rows, loads, rowAt(input, rows, row));
+    if (sites.every(({ rttMs }) => rttMs === null)) return null;
 
     const [ms, scores] = [latenciesOf(sites), scorers.rtt(sites)];
-    const pops = sites.map(({ site }) => rows.sites.sites[site]!.pop.id);
     const [served, tried] = [entries[0], trials[0]].map((entry) =>
       sites.findIndex(({ site }) => site === rows.sites.ofGroup[entry?.group ?? -1]),
     ) as [number, number];
     const best = scores.indexOf(Math.max(...scores));
-    const isCompared = sites[0]!.rttMs !== null && sites[best]!.rttMs !== null;
+    const comparedCount = sites.filter(({ rttMs }) => rttMs !== null).length;
+    const isCompared = comparedCount > 1 && sites[0]!.rttMs !== null && sites[best]!.rttMs !== null;
+    const atBest = shares[row]!.find(({ group }) => group === sites[best]!.site)?.part ?? 0;
     const detourMs = tried < 0 || served < 0 ? 0 : ms[tried]! - ms[served]!;
     return {
       region: name,
-      mapPop: pops[0]!,
-      bestPop: pops[best]!,
+      trafficRatio: round(trafficRatio, 5),
+      mapPop: findPop(sites[0]!),
+      bestPop: findPop(sites[best]!),
       bestMs: round(ms[best]!),
       gainMs: isCompared ? round(ms[0]! - ms[best]!) : null,
-      triedPop: pops[tried] ?? null,
+      movedRatio: best === 0 ? 0 : round(atBest),
+      triedPop: tried < 0 ? null : findPop(sites[tried]!),
       trialCostMs: round((detourMs * trials.length) / TRIAL_BUCKETS),
+      isSlow: Math.min(...ms) >= SLOW_MS,
     };
-  });
+  };
 }

@@ -49,7 +49,9 @@ interface Entry {
 
 export class Comparisons {
   readonly #regions = new Map<string, Entry>();
-  /** By POP and agent: when it has last reported. */
+  /** By POP: when one of its agents has last reported, with or without clients. */
+  readonly #measuringPops = new Map<string, number>();
+  /** By POP and agent: when it has last reported clients. */
   readonly #agents = new Map<string, Map<number, number>>();
   #settledAt: number;
 
@@ -58,6 +60,10 @@ export class Comparisons {
     this.#settledAt = now;
     for (const { pop, ms, at, ...place } of kept)
       this.#hear(place, at)?.known.figures.set(pop, createFigure(ms, at));
+  }
+
+  hearAgent(pop: string, at: number): void {
+    this.#measuringPops.set(pop, at);
   }
 
   add(place: MeasuredRegion, network: number, sample: Sample): void {
@@ -73,6 +79,8 @@ export class Comparisons {
   settle(levels: Levels, now: number): void {
     const minutes = (now - this.#settledAt) / 60_000;
     this.#settledAt = now;
+    for (const [pop, at] of this.#measuringPops)
+      if (at < now - AGENT_SILENCE_MAX_MS) this.#measuringPops.delete(pop);
     for (const [pop, agents] of this.#agents) {
       for (const [agent, at] of agents) if (at < now - AGENT_SILENCE_MAX_MS) agents.delete(agent);
       if (agents.size === 0) this.#agents.delete(pop);
@@ -108,7 +116,7 @@ export class Comparisons {
   }
 
   listWantedTrials(isOpen: (place: MeasuredRegion) => boolean): WantedTrials {
-    const pops = [...this.#agents.keys()];
+    const pops = [...this.#measuringPops.keys()];
 
     const settled: Record<string, readonly string[]> = {};
     for (const { place, known, isBusy } of this.#regions.values()) {

@@ -68,6 +68,10 @@ export const configActions: readonly Row[] = [
     },
   },
   {
+    name: "begin or cease to learn",
+    run: (world, dice) => change(world, dice, { learns: !latest(world.model).learns }),
+  },
+  {
     name: "edit several times",
     async run(world, dice) {
       for (let left = 2 + dice.below(3); left > 0; left--) {

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { stringify } from "yaml";
 import { writeCustomers } from "./customers.ts";
 import { CALM, CALM_V6, MANAGED, VIDEO } from "./endpoints.ts";
+import { writeLearner } from "./learner.ts";
 import {
   addressOf,
   CLIENTS,
@@ -91,7 +92,7 @@ export function sharedSections(world: World, config: Config): string {
       },
     },
     pools: pools(world, config),
-    policies: { ...policies(world, config), ...customers.policies },
+    policies: { ...policies(world, config), ...customers.policies, ...writeLearner(config) },
     keys: { update: { secret: TSIG_SECRET } },
     remotes: Object.fromEntries(remotes),
     signing: world.shape.isSigned
@@ -202,7 +203,7 @@ function zones(world: World, config: Config): object {
     "www",
     ...(shape.load ? ["video"] : []),
     ...(shape.hasStrategies ? ["cheap", "fragile"] : []),
-    ...Object.keys(writeCustomers(config).policies),
+    ...Object.keys({ ...writeCustomers(config).policies, ...writeLearner(config) }),
   ];
   const roleRows = ROLE_ZONES.map((zone) => {
     const rows = {

@@ -33,6 +33,8 @@ export interface Config {
   readonly isForwardClosed?: boolean;
   /** Share of the source's endpoints in shared.outside.example; `OWN_PERCENT` if not given. */
   readonly ownPercent?: number;
+  /** See learner.ts. */
+  readonly learns?: boolean;
   /** See customers.ts. */
   readonly customers?: { readonly count: number; readonly shift: number };
 }

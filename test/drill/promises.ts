@@ -15,6 +15,7 @@ import { deadInAnswers } from "./decisions.ts";
 import { ask, askText, show, transfer } from "./dns.ts";
 import { CALM, LHR_CAPACITY, lhrLoad } from "./endpoints.ts";
 import { killsOf } from "./killer.ts";
+import { followsBrowsers } from "./learner.ts";
 import {
   allowedAnswers,
   CLIENTS,
@@ -199,6 +200,7 @@ async function serves({ model, shape }: World, server: Server, config: Config): 
       ? await expectText(server, "version.hosted99.example", String(config.version))
       : null) ??
     (await servesCustomers(model, config, server.host.v4)) ??
+    (model.history.some(({ learns }) => learns) ? await followsBrowsers(server, config) : null) ??
     (await forAll(questions, async ({ family, pop }) => {
       const answer = await ask(server.host.v4, "www.example.org", family, CLIENTS[pop]);
       const allowed = allowedAnswers(model, config, pop, family);

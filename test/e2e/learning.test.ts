@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { explain } from "../../src/answer/explain.ts";
-import { chooseBrowserTargets, listLearnedRegions } from "../../src/control/learning.ts";
+import { chooseBrowserTargets } from "../../src/control/browser-targets.ts";
+import { createLearningReporter } from "../../src/control/learning.ts";
 import { composeQuery } from "../../src/dns/compose.ts";
 import { createLatencyService } from "../../src/features/latency/service.ts";
 import { compileAll } from "../../src/offline/compiled.ts";
@@ -62,12 +63,8 @@ function start(t, policy, london = {}) {
     service.tick();
     loop.feed({ kind: "tick", now });
   };
-  /** Each agent also has a client of another region. */
   const report = (key, clients, ms) => {
-    const networks = [
-      ["203.0.113.0/24", 30],
-      ...clients.map((i) => [`10.0.${i}.0/24`, ms + (i % 9)]),
-    ];
+    const networks = clients.map((i) => [`10.0.${i}.0/24`, ms + (i % 9)]);
     service.reported([{ key, figures: { latencies: { at: Date.now(), networks } } }]);
   };
   const live = (rounds, latencies) =>
@@ -80,7 +77,8 @@ function start(t, policy, london = {}) {
     service.close();
     service = open();
   };
-  const learned = () => listLearnedRegions(loop.core, "www")[0];
+  const learned = () =>
+    createLearningReporter(loop.core, { byRegion: () => null })("www").regions[0];
   const explainTo = (i) => explain(world.kernel, query, Uint8Array.of(10, 0, i, 1), "udp").steering;
   return { explainTo, core: loop.core, clientsOf, wait, report, live, restart, learned };
 }

@@ -20,8 +20,8 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   "features/alias": ["features/discovery"],
   // One server of a cluster looks up for all. Forced states end with their discovered endpoints.
   "features/discovery": ["features/cluster", "features/drain"],
-  // One server of a cluster writes the latencies for all.
-  "features/latency": ["features/cluster"],
+  // One server of a cluster writes the latencies for all. Gains are weighted by traffic.
+  "features/latency": ["features/cluster", "features/impact"],
   // Leases do not end while the cluster could not renew them.
   "features/verdicts": ["features/cluster"],
   // It makes the identity of a server, and edits its configuration as an export does.

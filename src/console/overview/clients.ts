@@ -2,6 +2,7 @@
 /** The destinations of a policy as one list of regions, in the order in which an operator wants them. */
 import { stripProvider } from "../../base/provider-region.ts";
 import type { Destination } from "../../control/documents.ts";
+import type { LearnedRegion } from "../../control/schema-learning.ts";
 import type { Trouble } from "../../features/troubles/schemas.ts";
 import { percentText, regionText, type Tone } from "../parts/words.ts";
 
@@ -15,6 +16,8 @@ export interface Clients {
   readonly to: Destination;
   /** "" while they go where the policy wants them. */
   readonly tone: Tone;
+  /** If its latencies are measured. */
+  readonly learned?: LearnedRegion | undefined;
 }
 
 const TONES: Partial<Record<Destination["why"], Tone>> = {
@@ -29,13 +32,19 @@ export const movedTone = ({ why }: Pick<Destination, "why">): Tone => TONES[why]
 const rankOf = ({ tone }: Clients): number => (tone === "bad" ? 2 : tone === "warn" ? 1 : 0);
 
 /** Moved regions first, then by traffic. Without traffic the server's order stays: the largest first. */
-export function clientsOf(destinations: readonly Destination[]): readonly Clients[] {
+export function clientsOf(
+  destinations: readonly Destination[],
+  measured: readonly LearnedRegion[] = [],
+): readonly Clients[] {
+  const byRegion = new Map(measured.map((learned) => [learned.region, learned]));
   return destinations
     .flatMap((to) =>
       to.regions.map(({ region, latitude, longitude, queriesPerSecond }) => {
         const rate = queriesPerSecond ?? 0;
         const name = regionText(region);
-        return { region, name, latitude, longitude, rate, to, tone: movedTone(to) };
+        const learned = byRegion.get(region);
+        const place = { region, name, latitude, longitude };
+        return { ...place, rate, to, tone: movedTone(to), ...(learned && { learned }) };
       }),
     )
     .sort((a, b) => rankOf(b) - rankOf(a) || b.rate - a.rate);
@@ -96,13 +105,20 @@ export const countryOf = (region: string): string =>
 /** One town that has moved must not colour its whole country. */
 const SHADED_PART = 1 / 3;
 
+function findLatencyShade({ learned }: Clients): string {
+  if (learned?.isSlow) return "slow";
+  return learned !== undefined && learned.bestPop !== learned.mapPop ? "gain" : "";
+}
+
 /**
- * By country: the tone of its moved clients. With a POP, only of those that it has or has lost; "own"
- * if they have not moved.
+ * By country: the tone of its moved clients, or else "gain" or "slow" by measurements. With a POP, only of those
+ * that it has or has lost; "own" if they have not moved.
  */
 export function shadesOf(all: readonly Clients[], pop: string): ReadonlyMap<string, string> {
-  const shadeOf = (one: Clients): string =>
-    pop === "" || hasLeft(one, pop) ? one.tone : partAt(one, pop) > 0 ? one.tone || "own" : "";
+  const shadeOf = (one: Clients): string => {
+    if (pop === "") return one.tone || findLatencyShade(one);
+    return hasLeft(one, pop) ? one.tone : partAt(one, pop) > 0 ? one.tone || "own" : "";
+  };
   // Without traffic all regions count alike.
   const weightOf = (some: readonly Clients[]) =>
     some.reduce((sum, { rate }) => sum + rate + 1e-6, 0);

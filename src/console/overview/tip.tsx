@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The card under the pointer or the focus: who goes where, and why. */
 import type { ComponentChildren } from "preact";
+import { formatMs } from "../../base/learning-text.ts";
+import type { LearnedRegion } from "../../control/schema-learning.ts";
 import { Badge } from "../parts/values.tsx";
 import { countText, numberText, percentText, rateText, whyText } from "../parts/words.ts";
 import type { Size } from "./camera.ts";
@@ -90,7 +92,8 @@ function Left({ pop, clients }: { pop: string; clients: readonly Clients[] }) {
   return moves.length === 0 ? null : <p class="warn">Moved away: {namesText(moves, 3, "; ")}</p>;
 }
 
-export function ClientsTip({ clients: { name, rate, to, tone } }: { clients: Clients }) {
+export function ClientsTip({ clients }: { clients: Clients }) {
+  const { name, rate, to, tone, learned } = clients;
   return (
     <>
       <p>
@@ -99,7 +102,13 @@ export function ClientsTip({ clients: { name, rate, to, tone } }: { clients: Cli
         </strong>
       </p>
       <p class={tone || "soft"}>{whyText(to)}</p>
+      {learned && <p class={learned.isSlow ? "warn" : "soft"}>{describeLatency(learned)}</p>}
       <p class="soft">{rate === 0 ? "No queries now" : `Queries: ${rateText(rate)}`}</p>
     </>
   );
+}
+
+function describeLatency({ mapPop, bestPop, bestMs, gainMs, isSlow }: LearnedRegion): string {
+  const gain = gainMs && bestPop !== mapPop ? `, ${formatMs(gainMs)} less than to ${mapPop}` : "";
+  return `${formatMs(bestMs)} to ${bestPop}${gain}${isSlow ? "; slow from every POP" : ""}`;
 }

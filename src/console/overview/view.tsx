@@ -2,12 +2,14 @@
 /** The view Overview: key figures, the map, POPs, where clients go, and traffic. */
 
 import { useEffect, useMemo, useRef } from "preact/hooks";
+import { describeGain } from "../../base/learning-text.ts";
 import type {
   Destination,
   PolicyStatus,
   PopStatus,
   StatusDocument,
 } from "../../control/documents.ts";
+import type { Learning } from "../../control/schema-learning.ts";
 import { Traffic } from "../charts/traffic.tsx";
 import { setQuery, useQuery } from "../data/address.ts";
 import { apiPath, CLUSTER } from "../data/client.ts";
@@ -21,6 +23,7 @@ import { Welcome } from "../steering/welcome.tsx";
 import { useTroubles } from "../troubles/data.ts";
 import { clientsOf, fullPops } from "./clients.ts";
 import { Figures } from "./figures.tsx";
+import { LearningCard, useLearning } from "./learning.tsx";
 import { WorldMap } from "./map.tsx";
 import { Icon } from "./marks.tsx";
 import { Panel, type Steered } from "./panel.tsx";
@@ -97,7 +100,11 @@ function useDestinations(policy: PolicyStatus | undefined, pops: readonly PopSta
 function Content({ status, pops: given, policies }: ContentProps) {
   const policy = usePolicy(policies);
   const destinations = useDestinations(given.length === 0 ? undefined : policy, given);
-  const clients = useMemo(() => clientsOf(destinations.data ?? []), [destinations.data]);
+  const learning = useLearning(policy?.policy ?? "");
+  const clients = useMemo(
+    () => clientsOf(destinations.data ?? [], learning?.regions),
+    [destinations.data, learning],
+  );
   const troubles = useTroubles().data?.troubles ?? [];
   const full = fullPops(troubles, destinations.data ?? []);
   const pops = useMemo(
@@ -116,7 +123,7 @@ function Content({ status, pops: given, policies }: ContentProps) {
     <>
       {isNew && welcome}
       <Figures status={status} pops={pops} troubles={troubles} />
-      {pops.length > 0 && <MapCard steered={steered} policies={policies} />}
+      {pops.length > 0 && <MapCard steered={steered} policies={policies} learning={learning} />}
       {pops.length > 0 && (
         <div class="columns overview-tables">
           <PopTable steered={steered} />
@@ -129,13 +136,20 @@ function Content({ status, pops: given, policies }: ContentProps) {
           )}
         </div>
       )}
+      {learning && <LearningCard learning={learning} />}
       <Traffic />
       {!isNew && welcome}
     </>
   );
 }
 
-function MapCard({ steered, policies }: { steered: Steered; policies: readonly PolicyStatus[] }) {
+interface MapCardProps {
+  readonly steered: Steered;
+  readonly policies: readonly PolicyStatus[];
+  readonly learning: Learning | undefined;
+}
+
+function MapCard({ steered, policies, learning }: MapCardProps) {
   const { pops, clients } = steered;
   const [wanted, choose] = useQuery("pop");
   const chosen = pops.find(({ pop }) => pop === wanted);
@@ -158,9 +172,10 @@ function MapCard({ steered, policies }: { steered: Steered; policies: readonly P
     <Card title="Clients and POPs" actions={chooser}>
       <div class="overview-map">
         <WorldMap pops={placed} clients={clients} chosen={chosen?.pop ?? ""} onChoose={choose} />
-        <Legend />
+        <Legend hasLatencies={learning !== undefined} />
         <Panel steered={steered} chosen={chosen} onClose={() => choose("")} />
       </div>
+      {learning && <p class="hint">{describeGain(learning)}</p>}
       {unplaced.length > 0 && (
         <p class="hint">
           Not on the map, because they have no coordinates: {namesText(unplaced, 20)}
@@ -170,7 +185,9 @@ function MapCard({ steered, policies }: { steered: Steered; policies: readonly P
   );
 }
 
-function Legend() {
+const LATENCY_SHADES = { gain: "has a faster POP", slow: "slow from every POP" };
+
+function Legend({ hasLatencies }: { hasLatencies: boolean }) {
   return (
     <ul class="map-legend" aria-label="Legend">
       <li>
@@ -187,6 +204,14 @@ function Legend() {
             <g class={`map-way-${tone}`}>
               <path d="M0 8h16" stroke-width="2" />
             </g>
+          </svg>
+          {title}
+        </li>
+      ))}
+      {Object.entries(hasLatencies ? LATENCY_SHADES : {}).map(([shade, title]) => (
+        <li key={shade}>
+          <svg class="map-icon map-land" viewBox="0 0 16 16" aria-hidden="true">
+            <path d="M1 3h14v10H1Z" data-shade={shade} />
           </svg>
           {title}
         </li>

@@ -4,6 +4,7 @@ import { commands as acme_commands } from "../acme/commands.ts";
 import { commands as anycast_commands } from "../anycast/commands.ts";
 import { commands as verdicts_commands } from "../verdicts/commands.ts";
 import { commands as what_if_commands } from "../what-if/commands.ts";
+import { commands as latency_commands } from "../latency/commands.ts";
 import { commands as resources_commands } from "../resources/commands.ts";
 import { commands as cluster_commands } from "../cluster/commands.ts";
 import { commands as databases_commands } from "../databases/commands.ts";
@@ -28,6 +29,7 @@ export const commands = [
   anycast_commands,
   verdicts_commands,
   what_if_commands,
+  latency_commands,
   resources_commands,
   cluster_commands,
   databases_commands,

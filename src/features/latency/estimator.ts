@@ -42,6 +42,7 @@ export function createEstimator(
     // The POPs of one browser come in one report. Agents report apart, and must not confuse two networks.
     const network = isOfAgent ? user.checksum : user.tag;
     const at = now();
+    if (isOfAgent) comparisons.hearAgent(known[0]!.pop, at);
     for (const { map, region } of user.regions) {
       for (const { pop, ms } of known) {
         measureLatency(table, { map, region, pop, source }, user.network || 1, ms, at);

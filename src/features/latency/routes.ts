@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes for latencies between clients and POPs. */
 import * as z from "zod";
+import { learningShape } from "../../control/schema-learning.ts";
 import { parseAddress } from "../../geo/prefix.ts";
 import { pageQuery, pageReply } from "../../http/paging.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
@@ -83,17 +84,8 @@ const targetsDocument = {
 const learningDocument = {
   name: "Learning",
   shape: z.looseObject({
-    regions: z.array(
-      z.looseObject({
-        region: z.string(),
-        mapPop: z.string().describe("The nearest working POP."),
-        bestPop: z.string().describe("The POP that `learn: on` uses while it has room."),
-        bestMs: z.number(),
-        gainMs: z.number().nullable().describe("Null unless both POPs were measured."),
-        triedPop: z.string().nullable().describe("The POP that some networks try now."),
-        trialCostMs: z.number().describe("Estimated mean over all clients of the region."),
-      }),
-    ),
+    policies: z.array(learningShape),
+    omitted: z.number().int().describe("Less busy policies that are left out."),
   }),
 };
 
@@ -105,12 +97,12 @@ export const routes: readonly RouteRow[] = [
     method: "GET",
     role: "read",
     path: "/api/v1/learning",
-    doc: "For each measured region of a policy that learns: its fastest POP, the gain against the map, and the cost of trying.",
-    query: policyQuery,
-    replies: [one(learningDocument, "The regions."), one("Problem", NO_POLICY, 404)],
+    doc: "The fastest POP of each measured region, the gain against the map, and the cost of trying. Without `policy`, for the 20 busiest policies that learn.",
+    query: policyQuery.partial(),
+    replies: [one(learningDocument, "The policies."), one("Problem", NO_POLICY, 404)],
     handle(latency, { policy }) {
-      const regions = latency.learned(policy);
-      return regions === null ? problemReply(404, NO_POLICY) : jsonReply({ regions });
+      const gains = latency.gains(policy);
+      return gains === null ? problemReply(404, NO_POLICY) : jsonReply(gains);
     },
   }),
   route({

@@ -9,9 +9,9 @@ import { isDeepStrictEqual } from "node:util";
 import { addressText } from "../../base/address.ts";
 import { hashText } from "../../base/hash.ts";
 import { serverPlace } from "../../config/site.ts";
+import { chooseBrowserTargets } from "../../control/browser-targets.ts";
 import type { LatencyDocument } from "../../control/documents.ts";
 import { knownLatencies, measuredPairs, type ReportOutcome } from "../../control/latencies.ts";
-import { chooseBrowserTargets, listLearnedRegions } from "../../control/learning.ts";
 import { probeDocuments, probeLatencies } from "../../control/probe-latencies.ts";
 import { warned } from "../../control/symptom.ts";
 import { healthRole } from "../../failover/cluster-health.ts";
@@ -27,13 +27,15 @@ import { TRIAL_ROUND_MS } from "../../steer/trials.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { LocatedReport } from "../../threads/messages.ts";
 import { service as clusterService } from "../cluster/service.ts";
+import { service as impactService } from "../impact/service.ts";
 import { createEstimator, type Estimator } from "./estimator.ts";
 import { LATENCIES_FILE_NAME, readLatencies, writeLatencies } from "./file.ts";
+import { listGainMetrics, listGains } from "./gains.ts";
 import { checkedReport, createOutbox } from "./passing.ts";
 import { createReachability } from "./reachability.ts";
 import { createResolverService } from "./resolvers.ts";
 import { createSharedLatencies, type SharedLatencies } from "./shared.ts";
-import { createUserLocator, type UserLocator } from "./users.ts";
+import { createUserLocator, type User, type UserLocator } from "./users.ts";
 
 /** Between two checks for new measurements. Milliseconds. */
 const SETTLE_MS = 5000;
@@ -114,6 +116,8 @@ export const service = defineService("latency", (host) => {
     const isPassedOn = shared !== null && role() === "follower";
     return reachability.reported(user, reached, failed, isPassedOn) ? "taken" : outcome;
   };
+  const gains = (policy?: string) =>
+    listGains(host.loop.core, host.services.get(impactService).traffic, policy);
   const hooks: Service = {
     onStore(changes) {
       reachability.onStore(changes);
@@ -126,7 +130,7 @@ export const service = defineService("latency", (host) => {
       const reports = command.reports?.flatMap((one) => checkedReport(host.loop.core, one) ?? []);
       for (const report of reports ?? []) take(report);
     },
-    metrics: reachability.metrics,
+    metrics: () => [...reachability.metrics(), ...listGainMetrics(gains()!)],
     warnings: reachability.warnings,
     symptoms: () => warned("browsers", reachability.warnings()),
     configured(loaded, state) {
@@ -152,10 +156,8 @@ export const service = defineService("latency", (host) => {
     ...hooks,
     latencies: latencies.latencies,
     reachability: reachability.list,
+    gains,
     /** Null if there is no such policy. */
-    learned: (policy: string) =>
-      host.loop.core.policies.has(policy) ? listLearnedRegions(host.loop.core, policy) : null,
-    /** The same. */
     targets(client: string, policy: string): readonly string[] | null {
       const { core } = host.loop;
       const structure = core.policies.get(policy)?.structure;
@@ -241,7 +243,7 @@ export function createLatencyService({
     measuredBy,
     measured: (address, list) => measuredBy(userAt(address), list),
     reported: takeReports(loop, (address, one, agent, isPushed) => {
-      const user = userAt(address);
+      const user = address === null ? NOBODY : userAt(address);
       measuredBy(user, [one], agent);
       // The other servers ask the other agents themselves.
       if (!isPushed) return;
@@ -287,10 +289,13 @@ function createOwnProbes({ core }: Pick<Loop, "core">, startedAt: number) {
   };
 }
 
-/** Passes on each list of an agent once. */
+/** Stands for the clients of an agent that has none yet. Its POP can be tried all the same. */
+const NOBODY: User = { network: 0, tag: 0, checksum: 0, slot: 0, regions: [] };
+
+/** Passes on each list of an agent once. The address is null for an empty list. */
 function takeReports(
   loop: Pick<Loop, "core" | "publisher">,
-  note: (address: string, one: Measurement, agent: number, isPushed: boolean) => void,
+  note: (address: string | null, one: Measurement, agent: number, isPushed: boolean) => void,
 ): LatencyService["reported"] {
   const popOf = createPopFinder(loop);
   /** When the last list of each was made. */
@@ -306,6 +311,7 @@ function takeReports(
       seen.set(key, at);
       const agent = hashText(0, key) >> 2;
       const isPushed = loop.core.loadTable.plan.targets.get(key)?.load?.format === "push";
+      if (networks.length === 0) note(null, { pop, ms: 1 }, agent, isPushed);
       for (const [text, ms] of networks.slice(0, NETWORKS_MAX)) {
         const prefix = parsePrefix(text);
         if (typeof prefix !== "string")

@@ -31,6 +31,22 @@ export const steeringRows = {
     ["policy", "pop"],
     "1 if the actual and the planned share differ by more than 15 percentage points, and by more than chance explains.",
   ),
+  azimuth_learning_gain_seconds: gauge(
+    ["policy", "learn"],
+    'Round trip that the mean client saves against the map. With `learn="preview"`, what it would save.',
+  ),
+  azimuth_learning_trial_cost_seconds: gauge(
+    ["policy"],
+    "Round trip that the mean client loses because some networks try other POPs; estimated.",
+  ),
+  azimuth_learning_slow_region_rtt_seconds: gauge(
+    ["policy", "region"],
+    "Round trip to the best POP, for the measured regions that are 100 ms or more from every POP.",
+  ),
+  azimuth_learning_policies_omitted: gauge(
+    [],
+    "Policies with `learn` that the other metrics of learning leave out. The 20 busiest are shown.",
+  ),
   azimuth_strategy_failed: gauge(
     ["strategy"],
     "1 while the strategy is missing, its file is refused, or it fails for a region.",

@@ -227,7 +227,7 @@ export type SampleView = ControlView &
   Omit<Overview, "sample"> &
   Pick<
     ReturnType<typeof latencyService.create>,
-    "latencies" | "measured" | "reachability" | "learned" | "targets"
+    "latencies" | "measured" | "reachability" | "gains" | "targets"
   > & {
     readonly metrics: StatusService["metricsText"];
     readonly challenges: ChallengeService["list"];
@@ -492,7 +492,7 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
       forced: null,
       ask: "example.org.",
     }),
-    learned: () => [],
+    gains: () => ({ policies: [], omitted: 0 }),
     targets: () => ["fra"],
     measured: (_, { latencies }) =>
       latencies.some(({ pop }) => pop === "fra") ? "taken" : "unknown",

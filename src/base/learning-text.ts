@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The gain of a policy that learns in words, for the command line and the console. */
+
+/** A region whose best POP is this far away would gain from a new POP. */
+export const SLOW_MS = 100;
+
+interface Totals {
+  readonly isInForce: boolean;
+  readonly gainMs: number;
+  readonly trialCostMs: number;
+  readonly comparedRatio: number;
+}
+
+export const formatMs = (ms: number): string => `${ms.toFixed(Math.abs(ms) < 10 ? 1 : 0)} ms`;
+
+export function describeGain({ isInForce, gainMs, trialCostMs, comparedRatio }: Totals): string {
+  const gain = `${isInForce ? "gains" : "would gain"} ${formatMs(gainMs)} against the map`;
+  const cost = `spends ${formatMs(Math.max(0, trialCostMs))} on trying`;
+  const compared = `POPs are compared for ${Math.round(100 * comparedRatio)} % of the traffic`;
+  return `The mean client ${gain}, and ${cost}. ${compared}.`;
+}
+
+interface RegionState {
+  readonly mapPop: string;
+  readonly bestPop: string;
+  readonly movedRatio: number;
+  readonly triedPop: string | null;
+  readonly isSlow: boolean;
+}
+
+/** Such as `moved; tries ams`. "" for a region that stays where the map has it. */
+export function describeRegion(region: RegionState, isInForce: boolean): string {
+  const { mapPop, bestPop, movedRatio, triedPop, isSlow } = region;
+  const moved = movedRatio === 1 ? "moved" : `${Math.round(100 * movedRatio)} % moved`;
+  const notes = [
+    bestPop !== mapPop && (isInForce ? moved : "would move"),
+    triedPop !== null && `tries ${triedPop}`,
+    isSlow && "slow from every POP",
+  ];
+  return notes.filter(Boolean).join("; ");
+}

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The reports and metrics of the policies that learn. */
+import { isHidden } from "../../base/alias-id.ts";
+import { createLearningReporter } from "../../control/learning.ts";
+import type { Learning } from "../../control/schema-learning.ts";
+import type { SteeringCore } from "../../control/state.ts";
+import type { Traffic } from "../../control/traffic.ts";
+import { policyOfBranch } from "../../resource/shares.ts";
+import { type Family, family, single } from "../../telemetry/metrics.ts";
+
+/** A report visits all regions of its policy, and a CDN can have thousands of policies. */
+const POLICIES_MAX = 20;
+
+export interface Gains {
+  readonly policies: readonly Learning[];
+  readonly omitted: number;
+}
+
+/** Of one policy and its branches, or else of the busiest policies that learn. Null if there is no such policy. */
+export function listGains(core: SteeringCore, readTraffic: () => Traffic, id = ""): Gains | null {
+  if (id !== "" && !core.policies.has(id)) return null;
+
+  const wanted = [...core.policies].filter(([own, { structure }]) =>
+    id === "" ? structure.policy.learn && !isHidden(own) : [own, policyOfBranch(own)].includes(id),
+  );
+  if (wanted.length === 0) return { policies: [], omitted: 0 };
+
+  // Branches are counted with their policy, and have clients in the same regions.
+  const traffic = readTraffic();
+  const report = createLearningReporter(core, {
+    byRegion: (policy) => traffic.byRegion(policyOfBranch(policy)),
+  });
+  const busiest = wanted
+    .filter(([, { rows }]) => rows.some(({ branches }) => branches === undefined))
+    .map(([policy]) => ({ policy, rate: traffic.ofPolicy(policyOfBranch(policy)) ?? 0 }))
+    .sort((a, b) => b.rate - a.rate);
+  return {
+    policies: busiest.slice(0, POLICIES_MAX).map(({ policy }) => report(policy)),
+    omitted: Math.max(0, busiest.length - POLICIES_MAX),
+  };
+}
+
+export function listGainMetrics({ policies, omitted }: Gains): readonly Family[] {
+  if (policies.length === 0) return [];
+
+  const toSeconds = (ms: number): number => Number((ms / 1000).toFixed(5));
+  return [
+    family(
+      "azimuth_learning_gain_seconds",
+      policies.map(({ policy, learn, gainMs }) => ({
+        labels: { policy, learn },
+        value: toSeconds(gainMs),
+      })),
+    ),
+    family(
+      "azimuth_learning_trial_cost_seconds",
+      policies.map(({ policy, trialCostMs }) => ({
+        labels: { policy },
+        value: toSeconds(trialCostMs),
+      })),
+    ),
+    family(
+      "azimuth_learning_slow_region_rtt_seconds",
+      policies.flatMap(({ policy, regions }) =>
+        regions
+          .filter(({ isSlow }) => isSlow)
+          .map(({ region, bestMs }) => ({ labels: { policy, region }, value: toSeconds(bestMs) })),
+      ),
+    ),
+    single("azimuth_learning_policies_omitted", omitted),
+  ];
+}
