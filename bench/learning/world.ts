@@ -140,7 +140,7 @@ export function simulate(
     });
     if (scenario.source === "agents") return void estimator.take(user, [measure(served)], served);
 
-    const targets = chooseBrowserTargets(core, "web", region, random());
+    const targets = chooseBrowserTargets(core, "web", region);
     estimator.take(
       user,
       targets.map((pop) => measure(Number(pop.slice(1)))),

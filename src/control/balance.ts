@@ -13,7 +13,7 @@ import { latenciesOf } from "../steer/score.ts";
 import type { EndpointLoad } from "../steer/sites.ts";
 import { ways } from "../steer/strength.ts";
 import { createQueryCounts } from "./answers.ts";
-import { clientLatency } from "./client-latency.ts";
+import { clientLatency, listMeasuredPops } from "./client-latency.ts";
 import { earlierBalanceOf } from "./learned.ts";
 import { allProbeLatencies, probedMs } from "./probe-latencies.ts";
 import type { PlannedWith, PolicyRecord, SteeringCore } from "./state.ts";
@@ -103,6 +103,7 @@ export function inputOf(
     groups,
     strengths,
     latency,
+    measuredPops: (...names) => listMeasuredPops(core, ...names),
     trials,
     probed,
     scores,

@@ -6,14 +6,13 @@ import { TRIED_POPS_MAX } from "../steer/trials.ts";
 import type { SteeringCore } from "./state.ts";
 
 /**
- * Three POPs: the one that serves, the nearest other one, and one of the next. `chance` is in 0..1. POPs that
- * browsers cannot reach stay in the list, so that their return is noticed.
+ * The POP that serves, and the nearest others. POPs that browsers cannot reach stay in the list, so that their
+ * return is noticed.
  */
 export function chooseBrowserTargets(
   { policies }: Pick<SteeringCore, "policies">,
   policy: string,
   region: number,
-  chance: number,
 ): readonly string[] {
   const { structure, rows } = policies.get(policy)!;
   const { groups, lines, lineOf } = structure;
@@ -25,7 +24,5 @@ export function chooseBrowserTargets(
 
   const near = ranksOf(structure, region, section).take(TRIED_POPS_MAX).toArray().flat();
   const pops = [served, ...near].flatMap((group) => groups[group]!.pop?.id ?? []);
-  const all = [...new Set(pops)].slice(0, TRIED_POPS_MAX);
-  const third = 2 + Math.floor(chance * (all.length - 2));
-  return all.filter((_, i) => i < 2 || i === third);
+  return [...new Set(pops)].slice(0, TRIED_POPS_MAX);
 }

@@ -32,7 +32,15 @@ export function findSource(
   });
 }
 
-/** Null if clients have not measured it. A provider follows its `parent` until it has compared two POPs itself. */
+/** A provider follows its `parent` until it has compared two POPs itself. */
+function findMeasured(core: Facts, map: string, region: string, parent?: string) {
+  const comparing = findSource(core, map, region, 2);
+  const ofParent = comparing || parent === undefined ? undefined : findSource(core, map, parent, 2);
+  const by = comparing ?? ofParent ?? findSource(core, map, region, 1);
+  return by && { by, region: ofParent ? parent! : region, pairs: findPairs(core, by, map)! };
+}
+
+/** Null if clients have not measured it. */
 export function clientLatency(
   core: Facts,
   map: string,
@@ -40,11 +48,18 @@ export function clientLatency(
   pop: string,
   parent?: string,
 ): { readonly by: Source; readonly ms: number } | null {
-  const comparing = findSource(core, map, region, 2);
-  if (!comparing && parent !== undefined && findSource(core, map, parent, 2))
-    return clientLatency(core, map, parent, pop);
+  const found = findMeasured(core, map, region, parent);
+  const ms = found?.pairs.get(`${found.region} ${pop}`);
+  return found === undefined || ms === undefined ? null : { by: found.by, ms };
+}
 
-  const by = comparing ?? findSource(core, map, region, 1);
-  const ms = by && findPairs(core, by, map)!.get(`${region} ${pop}`);
-  return by === undefined || ms === undefined ? null : { by, ms };
+export function listMeasuredPops(
+  core: Facts,
+  map: string,
+  region: string,
+  parent?: string,
+): readonly string[] {
+  const found = findMeasured(core, map, region, parent);
+  const keys = found ? groupPops(found.pairs).get(found.region)! : [];
+  return keys.map((key) => key.slice(key.lastIndexOf(" ") + 1));
 }

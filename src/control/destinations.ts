@@ -260,7 +260,10 @@ function reasonOf(
   const row = rows[region]!;
   if (row.state === planStates.ALL_DOWN) {
     const isUnknown = structure.policy.isPending && row.entries.length === 0;
-    return { why: "all-down", detail: isUnknown ? PENDING : ALL_DOWN[structure.policy.allDown] };
+    // Endpoints that are forced down are never answered.
+    const { allDown } = structure.policy;
+    const rule = allDown === "all" && row.entries.length === 0 ? "none" : allDown;
+    return { why: "all-down", detail: isUnknown ? PENDING : ALL_DOWN[rule] };
   }
   const policy = row.by ?? structure.policy;
   const isShared = row.entries !== plans[region]!.entries;

@@ -5,7 +5,7 @@ import { SLOW_MS } from "../base/learning-text.ts";
 import { TRIAL_BUCKETS } from "../layout/limits.ts";
 import type { Balance } from "../steer/balance.ts";
 import { findBalancedId } from "../steer/merged-lines.ts";
-import { candidatesOf, isScored } from "../steer/preferences.ts";
+import { candidatesOf, isBalanced, isScored } from "../steer/preferences.ts";
 import { rowAt, siteLoads } from "../steer/rows.ts";
 import { type Candidate, latenciesOf, scorers } from "../steer/score.ts";
 import { inputOf } from "./balance.ts";
@@ -34,11 +34,12 @@ export function createLearningReporter(
     const sum = (read: (region: LearnedRegion) => number): number =>
       regions.reduce((total, region) => total + region.trafficRatio * read(region), 0);
 
-    const isInForce = [structure.policy, ...(structure.named ?? [])].some(isScored);
+    const policies = [structure.policy, ...(structure.named ?? [])];
+    const isInForce = policies.some(isScored);
     const gainMs = sum(({ gainMs, movedRatio }) => (gainMs ?? 0) * (isInForce ? movedRatio : 1));
     return {
       policy,
-      learn: structure.policy.learn ?? "off",
+      learn: policies.find(({ learn }) => learn)?.learn ?? "off",
       isInForce,
       gainMs: round(gainMs),
       trialCostMs: round(sum(({ trialCostMs }) => trialCostMs)),
@@ -81,7 +82,10 @@ function createRegionDescriber(core: SteeringCore, { rows, shares }: Balance) {
     if (![name, parent].some((place) => findSource(core, policy.map, place, 1))) return null;
 
     // The branches of a region with shares are policies of their own.
-    const { entries, branches, trials = [] } = record.rows[region]!;
+    const { entries, branches, trials = [], by = policy } = record.rows[region]!;
+    // The options of the policy that names the pool count, and not those of one around it.
+    if (policy.learn !== undefined && !isBalanced(by)) return null;
+
     const place = places.get(findBalancedId(rows.merging, policy.id, lineOf[region]!));
     if (place === undefined || entries.length === 0 || branches !== undefined) return null;
 

@@ -30,7 +30,10 @@ interface Measurement {
 }
 
 /** Titles of each column, the clearest first. */
-const CLIENT_TITLES = [/^(client|user|remote)( ip| addr| address| subnet| network)?$/];
+const CLIENT_TITLES = [
+  /^(client|user|remote)( ip| addr| address| subnet| network)?$/,
+  /^(ip|addr|address|subnet|network|prefix)$/,
+];
 const POP_TITLES = [/^pop( id)?$/];
 const TIME_TITLES = [
   /^ms$/,
@@ -84,8 +87,9 @@ function findColumn(titles: readonly string[], patterns: readonly RegExp[]): num
 }
 
 function readUnit(title: string): number {
-  if (/ (us|usec|microseconds)$/.test(title)) return 0.001;
-  return / (s|secs?|seconds)$/.test(title) ? 1000 : 1;
+  // That is the name of nginx's variable, which is in microseconds.
+  if (/ (us|usec|micros|microseconds)\b|^tcpinfo rtt$/.test(title)) return 0.001;
+  return / (s|secs?|seconds)\b/.test(title) ? 1000 : 1;
 }
 
 function findSeparator(line: string): string {
@@ -112,6 +116,8 @@ export function readLine(
   header: Header | null,
 ): Measurement | string {
   const found = (header && readByHeader(line, pops, header)) ?? readByForm(line, pops);
+  if (typeof found === "string") return found;
+
   const { address, pop, times } = found;
   if (address === null) return NO_ADDRESS;
   if (!pops.has(pop)) return "it has no id of a POP";
@@ -134,12 +140,19 @@ interface Fields {
   readonly times: readonly string[];
 }
 
-/** Null if the line has other columns than the header. */
-function readByHeader(line: string, pops: ReadonlySet<string>, header: Header): Fields | null {
+/** Null if the line has other columns than the header. A string is an error. */
+function readByHeader(
+  line: string,
+  pops: ReadonlySet<string>,
+  header: Header,
+): Fields | string | null {
   const fields = splitFields(line, header.separator);
   if (fields.length < 3 || fields.slice(header.width).some(Boolean)) return null;
   // Blanks and tabs may only align columns, so a shorter line does not show which one is missing.
   if (fields.length < header.width && header.separator.trim() === "") return null;
+
+  if (header.client < 0 && fields.filter((field) => octetsOf(field) !== null).length > 1)
+    return "it has several addresses: name the column of the clients client";
 
   const named = [header.client, header.pop, header.time];
   const others = classifyWords(

@@ -3,6 +3,7 @@
  * Warns of options of a policy that its scorer or its other options make useless. The checks read decoded values, so a policy
  * without such options costs a few comparisons.
  */
+import { namedBy } from "./chain.ts";
 import { addAtKey, type CheckContext } from "./check-context.ts";
 import { valueAt } from "./place.ts";
 import { policyFields } from "./schema.ts";
@@ -21,13 +22,18 @@ export function checkOptions(policy: Policy, context: CheckContext): void {
   const obstacle = findLearnObstacle(policy);
   if (obstacle !== null) warn("learn", obstacle);
 
+  const named = policy.learn === undefined ? [] : namedBy(policy);
+  const unlearning = named.find((id) => context.policies.get(id)?.learn === undefined);
+  if (unlearning !== undefined)
+    warn("learn", `learn has no effect on the pools of policy ${unlearning}; set it there too`);
+
   // With order: weight, check-policies.ts has reported all of the following.
   const chooser = policy.order === "weight" ? null : nameChooser(policy);
   if (chooser === null) return;
 
   const isWritten = (key: string): boolean =>
     valueAt(context.raw, ["policies", policy.id, key]) !== undefined;
-  const why = `has no effect with ${chooser}; it needs preset: nearest`;
+  const why = `has no effect with ${chooser}; it needs ${chooser === "learn: on" ? "learn: off" : "preset: nearest"}`;
   if (policy.spread > 1) warn("spread", `spread ${why}`);
   if (policy.toleranceRatio !== TOLERANCE_DEFAULT) warn("toleranceRatio", `toleranceRatio ${why}`);
   if (["scorer", "allocator", "preset"].every(isWritten))
@@ -39,8 +45,10 @@ function nameChooser({
   strategy,
   scorer = "distance",
   allocator = "water-fill",
+  learn,
 }: Policy): string | null {
   if (strategy !== undefined) return "a strategy";
+  if (learn === "on" && scorer === "rtt") return "learn: on";
   if (scorer !== "distance") return `the scorer ${scorer}`;
   return allocator === "water-fill" ? null : `the allocator ${allocator}`;
 }

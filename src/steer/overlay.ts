@@ -33,13 +33,14 @@ export interface Trial {
   readonly bucket: number;
 }
 
-/** A trial ends at once when its POP is in any trouble. It must have all families, to keep them together. */
+/** A trial ends at once when its POP is in any trouble. It must have the families of the POP that it replaces. */
 export function overlayTrials(
   plan: RegionPlan,
   { trials = [] }: Sharing,
   strengths: readonly Strength[],
 ): RegionPlan {
-  const families = familiesOf(plan.entries);
+  // A family that only a later pool has, such as the IPv6 of a backup, stays there.
+  const families = plan.entries[0]?.families ?? 0;
   const entries = trials.flatMap(({ group, bucket }) => {
     const { steady, serves, troubled } = strengths[group]!;
     const isAble = (steady & serves[ways.up]! & families) === families;

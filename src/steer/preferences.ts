@@ -3,12 +3,13 @@
  * The preferred sites of each region, as if every site had free capacity: by the plan, which
  * depends on distance, or by the scorer and allocator of the policy.
  */
+import { indexById } from "../base/remembered.ts";
 import { planStates } from "../layout/plan.ts";
-import type { Policy } from "../resource/types.ts";
+import type { Policy, Pop } from "../resource/types.ts";
 import { allocators, type Scored } from "./allocate.ts";
 import type { RegionPlan } from "./region-plan.ts";
 import { type BalanceInput, type Row, type Rows, rowAt, siteRanks } from "./rows.ts";
-import { type Candidate, scorers } from "./score.ts";
+import { type Candidate, scorers, type Way } from "./score.ts";
 import type { SiteLoads } from "./sites.ts";
 import { measureWay } from "./sites.ts";
 import type { Share } from "./spill.ts";
@@ -202,6 +203,19 @@ export function candidatesOf(
 ): readonly Candidate[] {
   const { sites } = rows.sites;
   const { policy, regions } = row.structure;
+  const region = regions[row.region]!;
+  const measure = (pop: Pop): Way => ({
+    ...measureWay(region, pop),
+    rttMs: input.latency?.(policy.map, region.name, pop.id, region.parent) ?? null,
+    probedMs: input.probed?.(region, pop.id) ?? null,
+  });
+
+  // If Frankfurt is known to be slow and then drained, Amsterdam must not seem any faster than before.
+  const references = (input.measuredPops?.(policy.map, region.name, region.parent) ?? [])
+    .filter((id) => !near.some((site) => sites[site]!.pop.id === id))
+    .flatMap((id) => indexById(input.index.pops).get(id) ?? [])
+    .map(measure);
+
   const candidates: Candidate[] = [];
   for (const site of near) {
     const { group, pop } = sites[site]!;
@@ -210,15 +224,8 @@ export function candidatesOf(
     const known = load[site]! / capacity[site]!;
     candidates.push({
       site,
-      ...measureWay(regions[row.region]!, pop),
-      rttMs:
-        input.latency?.(
-          policy.map,
-          regions[row.region]!.name,
-          pop.id,
-          regions[row.region]!.parent,
-        ) ?? null,
-      probedMs: input.probed?.(regions[row.region]!, pop.id) ?? null,
+      ...measure(pop),
+      ...(references.length > 0 && { references }),
       health: living / shares.length,
       utilisation:
         Number.isFinite(known) && capacity[site] !== Number.POSITIVE_INFINITY ? known : null,

@@ -32,6 +32,8 @@ export interface BalanceInput {
   readonly trends?: ReadonlyMap<string, LoadTrend>;
   /** Measured between a region of a map and a POP, in milliseconds; null if it is not. */
   readonly latency?: (map: string, region: string, pop: string, parent?: string) => number | null;
+  /** The POPs that have such a latency. */
+  readonly measuredPops?: (map: string, region: string, parent?: string) => readonly string[];
   /** `round` counts the rounds of trials.ts since 1970. */
   readonly trials?: (WantedTrials & { readonly round: number }) | undefined;
   /** The same between a name server in the region and the POP. */

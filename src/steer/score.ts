@@ -26,6 +26,8 @@ export interface Candidate {
   readonly rttMs: number | null;
   /** Measured by a name server in the region; null or not given if there is none. */
   readonly probedMs?: number | null;
+  /** Other POPs that the region has measured, such as drained ones. The same for all its candidates. */
+  readonly references?: readonly Way[];
   /** Part of its weight that is up, 0..1. */
   readonly health: number;
   /** Load ÷ capacity; null if one of them is not known. */
@@ -33,6 +35,8 @@ export interface Candidate {
   /** Of its endpoints, as configured. */
   readonly weight: number;
 }
+
+export type Way = Pick<Candidate, "km" | "costKm" | "rttMs" | "probedMs">;
 
 /** Of `geo-latency-inverse`. */
 export interface ScoreWeights {
@@ -91,7 +95,7 @@ export function leastMs(km: number): number {
 const CABLE_FACTOR = 1.5;
 
 /** Bias and cost of a POP, as the time that so many kilometres take. */
-export function findCostMs({ costKm = 0 }: Candidate): number {
+export function findCostMs({ costKm = 0 }: Way): number {
   return (costKm * CABLE_FACTOR) / KM_PER_MS;
 }
 
@@ -101,7 +105,7 @@ function listCosts(all: readonly Candidate[]): readonly number[] {
 
 /** In milliseconds, in the order of the sites. */
 export function latenciesOf(all: readonly Candidate[], withCosts = false): readonly number[] {
-  const sites = all.map((site) => {
+  const sites = [...all, ...(all[0]?.references ?? [])].map((site) => {
     const { km, costKm = 0, probedMs = null, rttMs } = site;
     const costMs = withCosts ? findCostMs(site) : 0;
     const byDistance = ((withCosts ? km : km - costKm) * CABLE_FACTOR) / KM_PER_MS;
@@ -112,13 +116,13 @@ export function latenciesOf(all: readonly Candidate[], withCosts = false): reado
   const measured = sites
     .flatMap(({ guess, ms }) => (ms === null ? [] : { guess, ms }))
     .sort((a, b) => a.ms - b.ms);
-  const leastExcess = Math.min(...measured.map(({ guess, ms }) => Math.max(0, ms - guess)));
+  const [nearest] = measured.toSorted((a, b) => a.guess - b.guess);
 
-  return sites.map(({ guess, ms }) => {
-    if (ms !== null || measured.length === 0) return ms ?? guess;
+  return sites.slice(0, all.length).map(({ guess, ms }) => {
+    if (ms !== null || nearest === undefined) return ms ?? guess;
 
     // A guess never passes a measured POP that should be faster by the same kind of guess.
-    const nearer = measured.find((other) => other.guess <= guess);
-    return guess + (nearer ? Math.max(0, nearer.ms - nearer.guess) : leastExcess);
+    const model = measured.find((other) => other.guess <= guess) ?? nearest;
+    return guess + Math.max(0, model.ms - model.guess);
   });
 }

@@ -18,11 +18,12 @@ const POPS = ["fra", "lhr", "iad"];
 const NETWORKS = range(250);
 const ROUND_MS = 600_000;
 
-function start(t, policy, london = {}) {
+function start(t, policy, london = {}, { backup = {}, hasSecond = false } = {}) {
   t.mock.timers.enable({ apis: ["Date"], now: 1_800_000_000_000 });
   const { folder, write } = createFolder(t);
   write("a.zone", "@ 300 SOA ns1 h 1 7200 1800 259200 120\n@ 300 NS ns1\nns1 300 A 192.0.2.53\n");
   const endpoints = Object.fromEntries(POPS.map((pop, i) => [pop, { pop, v4: `192.0.2.${i}` }]));
+  if (hasSecond) endpoints.lhr2 = { pop: "lhr", v4: "192.0.3.1" };
   const config = {
     node: { state: "state", limits: { tableMiB: 16 } },
     pops: {
@@ -33,14 +34,19 @@ function start(t, policy, london = {}) {
     maps: {
       world: { default: "EU", networks: { de: { prefixes: ["10.0.0.0/16"], location: "EU/DE" } } },
     },
-    pools: { web: { endpoints } },
-    policies: { www: { pool: "web", ...policy } },
+    pools: {
+      web: { endpoints },
+      backup: { endpoints: { b: { pop: "iad", v4: "192.0.2.2", ...backup } } },
+    },
+    policies: { www: { pools: ["web", "backup"], ...policy } },
     zones: { "a.test": { file: "a.zone", steer: { www: "www" } } },
   };
   const loop = compileAll(write("azimuth.yaml", JSON.stringify(config))).compiled;
   loop.core.loadTable.users = new Map(
-    [...POPS, "lhr2"].map((agent) => [agent, [`web/${agent.slice(0, 3)}`]]),
+    Object.keys(endpoints).map((agent) => [agent, [`web/${agent}`]]),
   );
+  // The same machine, after a change of the settings in `loads`.
+  loop.core.loadTable.users.set("lhr again", ["web/lhr"]);
 
   let now = 0;
   const log = createLog({ thread: "test", level: "silent" });
@@ -120,6 +126,14 @@ for (const [reason, policy, london, latencies] of [
 const [MOST, REST] = [NETWORKS.slice(0, 200), NETWORKS.slice(200)];
 for (const [name, reports, expected, london] of [
   ["a clear gain", [["lhr", MOST, 25]], "lhr"],
+  [
+    "other settings of one agent",
+    [
+      ["lhr", REST, 25],
+      ["lhr again", MOST, 25],
+    ],
+    "lhr",
+  ],
   ["a small gain", [["lhr", MOST, 33]], "fra"],
   ["a gain below the cost", [["lhr", MOST, 25]], "fra", { costKm: 1000 }],
   ["other networks", [["lhr", REST, 5]], "fra"],
@@ -136,7 +150,9 @@ for (const [name, reports, expected, london] of [
   ],
 ]) {
   test(`after ${name} the region gets ${expected}`, (t) => {
-    const { report, wait, clientsOf } = start(t, { preset: "fastest" }, london);
+    const { report, wait, clientsOf } = start(t, { preset: "fastest" }, london, {
+      hasSecond: name === "one of two agents",
+    });
     for (const sent of [["fra", MOST, 35], ...reports]) report(...sent);
     wait();
     assert.deepEqual(clientsOf(expected), NETWORKS);
@@ -148,7 +164,7 @@ test("browsers measure the POP that serves them, and the next ones", (t) => {
   const region = core.policies
     .get("www")
     .structure.regions.findIndex(({ name }) => name === "net/de");
-  assert.deepEqual(chooseBrowserTargets(core, "www", region, 0.99), POPS);
+  assert.deepEqual(chooseBrowserTargets(core, "www", region), POPS);
 });
 
 test("a client that tries a POP has its endpoints in the explanation", (t) => {
@@ -158,4 +174,9 @@ test("a client that tries a POP has its endpoints in the explanation", (t) => {
     explainTo(client).candidates.map(({ pop }) => pop),
     ["lhr"],
   );
+});
+
+test("the IPv6 of a backup pool does not prevent trials", (t) => {
+  const { live } = start(t, { learn: "on" }, {}, { backup: { v6: "2001:db8::1" } });
+  assert.notEqual(live(1, { fra: 90, lhr: 20 })[0].length, 0);
 });

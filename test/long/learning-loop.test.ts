@@ -2,13 +2,13 @@
 /**
  * The whole loop of learning, in real time: clients resolve through Unbound and connect over links with delay,
  * agents measure these connections with ss, and the server moves the clients. Trials change their networks every
- * ten minutes, so it takes about half an hour, with little processor time.
+ * ten minutes, so it takes up to half an hour, with little processor time.
  */
 import assert from "node:assert/strict";
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { Resolver } from "node:dns/promises";
 import { once } from "node:events";
-import { appendFileSync, existsSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { connect } from "node:net";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
@@ -183,11 +183,6 @@ test("clients reach the faster, farther POP, and leave it when it is slow", { sk
   const reach = async (pop) => {
     const isReached = async () => {
       const parts = await visitAll();
-      if (process.env.PROGRESS)
-        appendFileSync(
-          process.env.PROGRESS,
-          `${new Date().toISOString()} ${JSON.stringify(parts)}\n${(await runVerb(site, "learning", "--all")).out}`,
-        );
       return parts[pop] > 0.95;
     };
     await until(`nearly all clients are at ${pop}`, isReached, PHASE_MS);

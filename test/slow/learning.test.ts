@@ -2,7 +2,7 @@
 /** Learning as an operator meets it: agents, a preview, the gain, and a signed zone. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { readFileSync, statSync } from "node:fs";
+import { readFileSync, rmSync, statSync } from "node:fs";
 import { test } from "node:test";
 import {
   createSite,
@@ -107,6 +107,10 @@ test("a preview shows the gain, and one line takes it", { skip: noValidators }, 
   const slow = 'azimuth_learning_slow_region_rtt_seconds{policy="www",region="net/ke"}';
   assert.equal(samples.get(slow), 0.17);
   assert.equal((await runVerb(site, "learning", "other")).code, 1);
+
+  // Amsterdam is nearer than London, but nobody has measured it.
+  assert.equal((await runVerb(site, "force", "down", "fra")).code, 0);
+  assert.deepEqual(await findClientsOf("lhr"), GERMANS);
 });
 
 test("one command sets up an agent, and can be repeated", async (t) => {
@@ -132,6 +136,9 @@ test("one command sets up an agent, and can be repeated", async (t) => {
   const report = await (await fetch(url, { headers: { authorization: `Bearer ${token}` } })).json();
   assert.deepEqual(report.latencies.ms, {});
   assert.equal(statSync(site.path("edge/keys/load")).mode & 0o777, 0o600);
+
+  rmSync(file);
+  assert.match((await install(token)).text, /another agent still runs/);
 
   const other = await install("another-token-0123456789", "--ports", "443,8443");
   assert.deepEqual(

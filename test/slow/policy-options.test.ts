@@ -190,6 +190,12 @@ test("learn has a warning where it cannot work, and so has a preset that is over
     [{ preset: "wrr", scorer: "rtt", allocator: "top1" }, /preset has no effect/],
   ] as const)
     assert.match(load(options).warnings, wanted);
+
+  const policies = {
+    inner: { pool: "web", map: "world" },
+    www: { pools: ["policy:inner"], map: "world", learn: "on" },
+  };
+  assert.match(load({}, { policies }).warnings, /no effect on the pools of policy inner/);
 });
 
 test("learning resolvers in a signed zone has a warning, which an unsigned child zone ends", () => {

@@ -10,7 +10,7 @@
  * requests for reasons of their own. Then the list is left out, so that no success counts either.
  */
 
-/** POPs that one page asks. */
+/** POPs of `data-pops` that one page asks. */
 const POPS_MAX = 3;
 /** The first request opens the connection and does not count. */
 const REQUESTS = 3;
@@ -93,8 +93,8 @@ async function run(): Promise<void> {
     .split(/\s+/)
     .filter((one) => one !== "")
     .map((one) => one.split(/=(.*)/s) as [string, string]);
-  all.push(...(await askTargets().catch(() => [])));
   const some = all.sort(() => Math.random() - 0.5).slice(0, POPS_MAX);
+  some.push(...(await askTargets().catch(() => [])));
   const latencies: { pop: string; ms: number }[] = [];
   const failed: string[] = [];
   // One after the other: at the same time they would slow each other down.

@@ -53,7 +53,10 @@ function printPolicy(learning: Learning, showsAll: boolean, colour: boolean): st
   if (regions.length > 0) lines.push(describeGain(learning));
   else if (learn === "off" && !isInForce)
     lines.push("Add `learn: preview` to see what it would gain.");
-  else lines.push("No region has enough measurements yet. They come from agents or browsers.");
+  else
+    lines.push(
+      "No region has enough measurements yet. They come from agents, browsers or the map's file.",
+    );
   if (popsWithoutAgent.length > 0)
     lines.push(
       printable(`Not tried, because no agent reports latencies: ${popsWithoutAgent.join(", ")}`),

@@ -6,6 +6,7 @@ import type { Learning } from "../../control/schema-learning.ts";
 import type { SteeringCore } from "../../control/state.ts";
 import type { Traffic } from "../../control/traffic.ts";
 import { policyOfBranch } from "../../resource/shares.ts";
+import type { PolicyStructure } from "../../steer/lines.ts";
 import { type Family, family, single } from "../../telemetry/metrics.ts";
 
 /** A report visits all regions of its policy, and a CDN can have thousands of policies. */
@@ -21,7 +22,7 @@ export function listGains(core: SteeringCore, readTraffic: () => Traffic, id = "
   if (id !== "" && !core.policies.has(id)) return null;
 
   const wanted = [...core.policies].filter(([own, { structure }]) =>
-    id === "" ? structure.policy.learn && !isHidden(own) : [own, policyOfBranch(own)].includes(id),
+    id === "" ? learns(structure) && !isHidden(own) : [own, policyOfBranch(own)].includes(id),
   );
   if (wanted.length === 0) return { policies: [], omitted: 0 };
 
@@ -38,6 +39,10 @@ export function listGains(core: SteeringCore, readTraffic: () => Traffic, id = "
     policies: busiest.slice(0, POLICIES_MAX).map(({ policy }) => report(policy)),
     omitted: Math.max(0, busiest.length - POLICIES_MAX),
   };
+}
+
+function learns({ policy, named = [] }: PolicyStructure): boolean {
+  return policy.learn !== undefined || named.some(({ learn }) => learn);
 }
 
 export function listGainMetrics({ policies, omitted }: Gains): readonly Family[] {

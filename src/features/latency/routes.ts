@@ -78,7 +78,7 @@ const policyQuery = z.strictObject({
 
 const targetsDocument = {
   name: "LatencyTargets",
-  shape: z.looseObject({ pops: z.array(z.string()).describe("Ids of at most three POPs.") }),
+  shape: z.looseObject({ pops: z.array(z.string()).describe("Ids of at most four POPs.") }),
 };
 
 const learningDocument = {

@@ -165,7 +165,7 @@ export const service = defineService("latency", (host) => {
 
       const place = userAt(client).regions.find(({ map }) => map === structure.policy.map);
       const region = structure.regions.findIndex(({ name }) => name === place?.region);
-      return region < 0 ? [] : chooseBrowserTargets(core, policy, region, Math.random());
+      return region < 0 ? [] : chooseBrowserTargets(core, policy, region);
     },
     /** The report of the browser with this address. */
     measured(client: string, { latencies: list, name, failed }: BrowserReport): ReportOutcome {
@@ -297,7 +297,7 @@ function takeReports(
   loop: Pick<Loop, "core" | "publisher">,
   note: (address: string | null, one: Measurement, agent: number, isPushed: boolean) => void,
 ): LatencyService["reported"] {
-  const popOf = createPopFinder(loop);
+  const findAgent = createAgentFinder(loop);
   /** When the last list of each was made. */
   const seen = new Map<string, number>();
   return (readings) => {
@@ -306,10 +306,10 @@ function takeReports(
     for (const { key, figures } of readings) {
       const { at = 0, networks = [] } = figures?.latencies ?? {};
       if (at === seen.get(key) || Math.abs(Date.now() - at) > REPORT_AGE_MAX_MS) continue;
-      const pop = popOf(key);
-      if (pop === null) continue;
+      const found = findAgent(key);
+      if (found === null) continue;
       seen.set(key, at);
-      const agent = hashText(0, key) >> 2;
+      const { pop, agent } = found;
       const isPushed = loop.core.loadTable.plan.targets.get(key)?.load?.format === "push";
       if (networks.length === 0) note(null, { pop, ms: 1 }, agent, isPushed);
       for (const [text, ms] of networks.slice(0, NETWORKS_MAX)) {
@@ -322,22 +322,18 @@ function takeReports(
 }
 
 /**
- * Gives the POP of the agent that answers a request for load. An agent cannot name one, so it never
- * reports for another. Null if the endpoints at its address are at several POPs.
+ * Gives the POP and the checksum of the agent that answers a request for load. An agent cannot name a POP, so it
+ * never reports for another. Null if the endpoints at its address are at several POPs.
  */
-function createPopFinder({ core }: Pick<Loop, "core">): (key: string) => string | null {
-  let pools: DesiredState["pools"] = [];
-  let pops: ReadonlyMap<string, string | null> = new Map();
-  return (key) => {
-    if (pools !== core.desired.pools) {
-      ({ pools } = core.desired);
-      pops = new Map(
-        pools.flatMap((pool) =>
-          pool.endpoints.map((endpoint) => [`${pool.id}/${endpoint.id}`, endpoint.pop] as const),
-        ),
-      );
-    }
-    const all = new Set(core.loadTable.users.get(key)?.map((id) => pops.get(id) ?? null));
-    return all.size === 1 ? [...all][0]! : null;
+function createAgentFinder({ core }: Pick<Loop, "core">) {
+  return (key: string): { readonly pop: string; readonly agent: number } | null => {
+    const { at, endpoints } = core.endpoints;
+    const users = (core.loadTable.users.get(key) ?? []).map((id) => endpoints[at.get(id) ?? -1]);
+    const [first] = users;
+    if (first === undefined || users.some((user) => user?.pop.id !== first.pop.id)) return null;
+
+    // The key changes with the settings of the request. One machine would then count as two agents.
+    const { v4, v6 } = first.endpoint;
+    return { pop: first.pop.id, agent: hashText(0, v4 ?? v6 ?? first.id) >> 2 };
   };
 }

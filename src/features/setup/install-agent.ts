@@ -45,8 +45,11 @@ export async function runInstallAgent(call: Call<AgentSetupOptions>): Promise<nu
     start === "service" ? handOverKey(KEY_NAME) : `keys/${KEY_NAME}`,
   );
   const agent = readOptions(file, text);
-  refuseOther(file, text, "add `latencies: ss` to it");
+  refuseOther(file, text, "edit it and reload the agent");
   refuseOther(keyFile, `${token}\n`, "use the token in it");
+  // It would answer for the new one, whose settings would then seem to be in force.
+  if (start === "background" && !existsSync(file) && (await askAgent(agent, token)) !== null)
+    throw new Error(`another agent still runs on port ${agent.listen.port}: stop it first`);
 
   makeFolder(dirname(file), 0o755);
   makeFolder(dirname(keyFile), 0o700);
@@ -98,7 +101,8 @@ async function bringUpAgent(
     throw new Error(
       `the agent runs, but cannot measure latencies: install iproute2, and see ${log}`,
     );
-  if (start === "background") call.terminal.out("The agent runs until the next reboot.\n");
+  if (child !== null)
+    call.terminal.out(`The agent runs until the next reboot, or until \`kill ${child.pid}\`.\n`);
 }
 
 function startInBackground(
@@ -142,6 +146,6 @@ Once on the name servers: put the token into ${KEYS_FOLDER}/${KEY_NAME}, restart
   loads:
     agent: { load: connections, port: ${port}, tokenFile: ${tokenFile} }
 
-Then write \`load: agent\` in the pool, and \`learn: on\` in the policy.
+Without systemd there, give the token's own path. Then write \`load: agent\` in the pool, and \`learn: on\` in the policy.
 `;
 }

@@ -154,7 +154,8 @@ export function startAgentService(program: Actions["program"], keyFile: string):
     }
   }
   run("systemctl", "enable", AGENT_UNIT);
-  run("systemctl", "restart", "--no-block", AGENT_UNIT);
+  // It waits, so that an earlier process cannot answer for the new one.
+  run("systemctl", "restart", AGENT_UNIT);
 }
 
 export function isServiceProcess(pid: number): boolean {

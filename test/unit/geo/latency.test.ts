@@ -104,3 +104,19 @@ test("a line whose milliseconds are unclear is named and left out", () => {
   }
   assert.match(read(["client,pop,ms,samples", "10.1.2.3,fra,,900"]).why!, /no milliseconds/);
 });
+
+test("a header tells the client from the server, and gives the unit anywhere in a title", () => {
+  const wanted = [{ region: 1, pop: "fra", ms: 12.5 }];
+  for (const [header, time] of [
+    ["server_ip,ip,pop,ms", "12.5"],
+    ["server,client,pop,rtt_seconds_p95", "0.0125"],
+    ["server,client,pop,tcpinfo_rtt", "12500"],
+  ])
+    assert.deepEqual(
+      read([header, ...many(`192.0.2.1,10.1.2.3,fra,${time}`)]).rows,
+      wanted,
+      header,
+    );
+
+  assert.match(read(["to,from,pop,ms", "192.0.2.1,10.1.2.3,fra,12.5"]).why!, /several addresses/);
+});
