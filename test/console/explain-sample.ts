@@ -14,6 +14,7 @@ const steering: SteeringExplanation = {
   region: "SA/BR",
   networkBits: 16,
   scope: 24,
+  scopeCause: "endpoints",
   planRow: 7,
   planState: "degraded",
   picker: "name",

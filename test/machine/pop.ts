@@ -76,11 +76,19 @@ export async function configurePop({ run, write }: Guest): Promise<void> {
     echo ${TSIG_SECRET} >keys/to-edge.key
     ${quoteLine("load.md", "openssl rand")} >keys/load`);
   await write("/etc/azimuth/zones/example.org.zone", zoneText(1));
-  await write("/etc/azimuth/agent.yaml", `${quoteLine("load.md", "tokenFile:")}\n`);
 }
 
-export async function enableAgentAndAnnouncer({ run }: Guest): Promise<void> {
-  await run(quoteLine("load.md", "systemctl enable"));
+const quoteWithToken = (start: string): string =>
+  quoteLine("load.md", start).replace("TOKEN", () => "$(cat /etc/azimuth/keys/load)");
+
+/** `isEarlier`: a release before 0.5.0 is installed, where the agent is set up by hand. */
+export async function enableAgentAndAnnouncer({ run, write }: Guest, isEarlier = false) {
+  if (isEarlier) {
+    await write("/etc/azimuth/agent.yaml", `${quoteLine("load.md", "tokenFile:")}\n`);
+    await run("systemctl enable --now azimuth-agent");
+  } else {
+    assert.match(await run(quoteWithToken("azimuth install-agent")), /reports load and latencies/);
+  }
   await run(quoteLine("anycast.md", "systemctl enable"));
 }
 
@@ -102,5 +110,5 @@ export async function waitForOutput(
 export async function assertServing(guest: Guest): Promise<void> {
   const signed = `${DIG} -y hmac-sha256:to-edge.example.net:${TSIG_SECRET} www.example.org`;
   await waitForOutput(guest, signed, /\sA\s192\.0\.2\.53\n.*TSIG\s+hmac-sha256\. .* NOERROR/s);
-  await waitForOutput(guest, quoteLine("load.md", "curl"), /"connections"/);
+  await waitForOutput(guest, quoteWithToken("curl"), /"connections"/);
 }

@@ -210,7 +210,7 @@ async function setUpEarlier(guest: Guest, { installEarlier, isDebian }: Package)
     await write(CONFIG, quoteBlock("anycast.md", "through: bird"));
     await configurePop(guest);
     await run("systemctl restart azimuth");
-    await enableAgentAndAnnouncer(guest);
+    await enableAgentAndAnnouncer(guest, true);
     await assertServing(guest);
   } else {
     // Its `init` installed neither key files nor the other units.

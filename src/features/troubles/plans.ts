@@ -86,8 +86,10 @@ export function* movedFrom(
   pop: string,
   partsOf: ReturnType<typeof createParts>,
 ): Generator<readonly [region: number, part: number]> {
-  for (const region of moved?.keys() ?? []) {
-    const [calm, row] = [plans[region]!, rows[region]!];
+  for (const [region, row] of moved === null ? [] : rows.entries()) {
+    const calm = plans[region]!;
+    if (row === calm) continue;
+
     const usual = partsOf(calm).get(pop);
     if (usual === undefined || sharedBy(row.by ?? structure.policy) !== "load") continue;
     // POPs that are equally near share by capacity, full or not.

@@ -91,6 +91,7 @@ export function fakeActions(changes: Partial<AllActions> = {}): AllActions {
     runInit: async () => 0,
     runInvite: async () => 0,
     runJoin: async () => 0,
+    runInstallAgent: async () => 0,
     version: "0.1.0",
     program: { script: "/opt/azimuth/bin/azimuth.mjs", node: "/usr/bin/node" },
     readers: async () => readers,
