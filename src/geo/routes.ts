@@ -7,7 +7,7 @@
  * bench/location.ts measures these rules.
  */
 
-import { continentOf } from "../base/countries.ts";
+import { continentOf, countries } from "../base/countries.ts";
 import { distanceKm } from "./distance.ts";
 import { guessCountry } from "./landmarks.ts";
 import type { Point } from "./regions.ts";
@@ -146,6 +146,15 @@ export function findArea(country: string, { latitude, longitude }: Point): strin
   if (country === "AU" && longitude < 129) return "AU/west";
   if (country === "RU" && longitude > 125 && latitude < 58) return "RU/east";
   return areaOf(country);
+}
+
+/** Whether releases before 0.5.0 had a POP in another area. They took the nearest hub or centre of a country. */
+export function hadOtherArea(point: Point, given: string): boolean {
+  const centres = [...countries].map(([code, at]) => [code, at.latitude, at.longitude] as const);
+  const measure = ([, latitude, longitude]: readonly [string, number, number]): number =>
+    distanceKm(point.latitude, point.longitude, latitude, longitude);
+  const [nearest] = [...Object.values(HUBS), ...centres].sort((a, b) => measure(a) - measure(b));
+  return areaOf(continentOf(given) === null ? nearest![0] : given) !== route(point, given).area;
 }
 
 /** Without a known country, the place is in the area of the cities around it. */

@@ -17,7 +17,10 @@ import type { LocatedReport } from "../../threads/messages.ts";
 import type { SavedLatencies } from "./file.ts";
 import type { User } from "./users.ts";
 
-/** An agent that reports less has measured a proxy in front of its machine, or uses another unit. */
+/**
+ * An agent that reports less has measured a proxy in front of its machine, or uses another unit. Only the
+ * operator's own networks can be so near.
+ */
 const AGENT_MS_MIN = 0.3;
 
 export function createEstimator(
@@ -34,7 +37,9 @@ export function createEstimator(
     if (known.length === 0) return "unknown";
 
     const isOfAgent = agent !== undefined;
-    if (isOfAgent && known.some(({ ms }) => ms < AGENT_MS_MIN)) return "impossible";
+    const isOwnNetwork = user.regions.some(({ region }) => region.startsWith("net/"));
+    if (isOfAgent && !isOwnNetwork && known.some(({ ms }) => ms < AGENT_MS_MIN))
+      return "impossible";
     if (user.regions.some((place) => isImpossible(core, place, known, isOfAgent)))
       return "impossible";
 

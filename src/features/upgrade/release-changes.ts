@@ -5,7 +5,9 @@
  */
 import { isHidden } from "../../base/alias-id.ts";
 import { hasHeaders, hasTls, isOutside, probeChoiceOf } from "../../base/probe.ts";
+import { remembered } from "../../base/remembered.ts";
 import type { NodeConfig } from "../../config/node.ts";
+import { hadOtherArea } from "../../geo/routes.ts";
 import type { Region } from "../../geo/types.ts";
 import { reachOf } from "../../resource/chain.ts";
 import type { DesiredState, Endpoint, Policy, Pool, Probe } from "../../resource/types.ts";
@@ -130,7 +132,26 @@ export const RELEASE_CHANGES: readonly ReleaseChange[] = [
       "Azimuth both maintains the DS of a zone in a parent on the same server, and removes a DS that it added when the zone is gone",
     listZones: ({ signedChildren }) => signedChildren,
   },
+  {
+    since: "0.5.0",
+    change: "a POP is in the area of the cities around it, and gets their clients",
+    concernsPolicy: ({ map, order }, pools, { state, listRegions }) =>
+      order === "nearest" &&
+      listRegions(map).some(({ isRouted }) => isRouted) &&
+      pools.some(({ endpoints }) => endpoints.some(({ pop }) => listMovedPops(state).has(pop))),
+  },
+  {
+    since: "0.5.0",
+    change:
+      "measured POPs are compared by the same client networks, and `costKm` and `bias` count for them too",
+    concernsPolicy: ({ scorer = "distance" }) => scorer !== "distance" && scorer !== "static",
+  },
 ];
+
+const listMovedPops = remembered(
+  ({ pops }: DesiredState) =>
+    new Set(pops.filter((pop) => hadOtherArea(pop, pop.country)).map(({ id }) => id)),
+);
 
 export interface Affected {
   /** `pool/endpoint`. */

@@ -9,11 +9,11 @@ import {
 import { findAffected, RELEASE_CHANGES } from "../../../../src/features/upgrade/release-changes.ts";
 import { createFolder } from "../../../support/control.ts";
 
-type Part = "endpoint" | "probe" | "pool" | "policy" | "setting";
+type Part = "endpoint" | "probe" | "pool" | "policy" | "pop" | "setting";
 type Parts = Partial<Record<Part, object>> & { readonly count?: number };
 
 /** The policy `outer` answers by way of another one, which has a pool with `count` equal endpoints. */
-function createSetting({ endpoint, probe, pool, policy, setting, count = 1 }: Parts) {
+function createSetting({ endpoint, probe, pool, policy, pop, setting, count = 1 }: Parts) {
   const plain = { pop: "fra", v4: "192.0.2.1", v6: null, target: null, probeAddress: null };
   const endpoints = Array.from({ length: count }, (_, i) => ({
     id: `e${i}`,
@@ -29,6 +29,7 @@ function createSetting({ endpoint, probe, pool, policy, setting, count = 1 }: Pa
     ...policy,
   };
   const state = {
+    pops: [{ id: "fra", country: "", ...pop }],
     probes: [{ id: "check", kind: "http", host: "www.a.test", ...probe }],
     pools: [
       { id: "web", probes: ["check"], endpoints, ...pool },
@@ -49,6 +50,7 @@ function createSetting({ endpoint, probe, pool, policy, setting, count = 1 }: Pa
 
 const rule = (location: string, pool = "web") => ({ location, pools: [pool] });
 const TARGET = { v4: null, target: "edge.cdn.test." };
+const DELHI = { latitude: 28.6, longitude: 77.2 };
 const DUAL = { v6: "2001:db8::1" };
 const TWO_RULES = { match: [rule("default"), rule("NA/US/CA", "spare")] };
 const databases = [{ file: "/world.mmdb" }];
@@ -87,6 +89,18 @@ const CASES: readonly (readonly [string, Parts, ...Parts[]])[] = [
     { setting: { node: { cluster: {}, databases } } },
     { setting: { node: { databases } } },
   ],
+  [
+    "cities around it",
+    {
+      policy: { order: "nearest" },
+      pop: DELHI,
+      setting: { listRegions: () => [{ isRouted: true }] },
+    },
+    { pop: { ...DELHI, country: "IN" } },
+    { pop: { latitude: 50.1, longitude: 8.7 } },
+    { setting: {} },
+  ],
+  ["same client networks", { policy: { scorer: "rtt" } }, { policy: { scorer: "static" } }],
 ];
 
 for (const [words, concerned, ...edits] of CASES) {
