@@ -71,10 +71,10 @@ bool put_static(Kernel& k, Ref ref, uint32_t key) noexcept {
 }
 
 // Picks for the steered RRsetRef at `ref`, and notes what that means for the answer (H2).
-Pick pick_for(Kernel& k, Ref ref, uint32_t type) noexcept {
+Pick pick_for(Kernel& k, Ref ref, uint32_t type, bool is_single) noexcept {
   Hints& hints = k.hints;
   const Picked& picked = k.picked;
-  const Pick outcome = pick(k, k.table.at<RRsetRef>(ref).data, type, has_variants(k));
+  const Pick outcome = pick(k, k.table.at<RRsetRef>(ref).data, type, is_single);
   hints.picks += 1;
   hints.scope = std::max(hints.scope, picked.scope);
   if (picked.all_down != 0) hints.all_down = true;
@@ -93,7 +93,7 @@ void put_endpoint(Kernel& k, Ref at, uint32_t key) noexcept {
 bool put_picked(Kernel& k, Ref ref, uint32_t key) noexcept {
   const Picked& picked = k.picked;
   const uint32_t type = key == key_ipv4hint ? type_a : type_aaaa;
-  if (pick_for(k, ref, type) != Pick::ok) return true;
+  if (pick_for(k, ref, type, false) != Pick::ok) return true;
   uint32_t count = 0;
   for (uint32_t i = 0; i < picked.count; i += 1) {
     if (!repeats_address(k, i, type)) count += 1;
@@ -113,7 +113,7 @@ bool put_single(Kernel& k, Ref ref, uint32_t key) noexcept {
   const uint32_t family = key == key_ipv4hint ? 1 : 2;
   if ((hints.asked & family) == 0) {
     hints.asked |= family;
-    const Pick outcome = pick_for(k, ref, key == key_ipv4hint ? type_a : type_aaaa);
+    const Pick outcome = pick_for(k, ref, key == key_ipv4hint ? type_a : type_aaaa, true);
     for (uint32_t i = 0; outcome == Pick::ok && i < k.picked.count; i += 1) {
       if (hints.endpoint == 0) hints.endpoint = k.picked.endpoints[i];
       if (hints.endpoint == k.picked.endpoints[i]) hints.given |= family;

@@ -284,7 +284,11 @@ Pick pick(Kernel& k, uint32_t local, uint32_t type, bool is_single) noexcept {
   const bool by_name = picker == static_cast<uint32_t>(Picker::Name);
   const bool sticks = by_name || picker == static_cast<uint32_t>(Picker::Rendezvous);
   const uint32_t sticky = sticky_bits(policy, k.client.family);
-  take_trial(k, std::max(settings >> 24, plan_families), sticky, way.tailored);
+  // Most plans have no trial, and one word tells that.
+  const uint32_t first_trial = std::max(settings >> 24, plan_families);
+  if (first_trial < plan_entries_max && k.plans.word(picked.plan_at + sizeof(Plan) / 4 + first_trial) != 0) {
+    take_trial(k, first_trial, sticky, way.tailored);
+  }
   const uint32_t key = sticks ? client_key(k.client, sticky, policy.hash_seed) : k.slot->random;
   const uint32_t answers = settings >> 8 & 0xff;
   const Ref endpoints = steering + head.endpoints;

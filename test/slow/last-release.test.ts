@@ -35,6 +35,11 @@ const UNASKED = {
   right: { code: 0, questions: 0 },
 };
 
+const WIDE_SCOPES = {
+  why: "the policy of `steer add` lost all cache hits with a second machine; it has `picker: random` now",
+  difference: /^[^\n]*\.etag was [^\n]*$/,
+};
+
 /** Both whole results, or a pattern for their only difference. */
 type Correction = { why: string } & ({ wrong: unknown; right: unknown } | { difference: RegExp });
 
@@ -42,6 +47,8 @@ type Correction = { why: string } & ({ wrong: unknown; right: unknown } | { diff
 const CORRECTED: Readonly<Record<string, Correction>> = {
   "a single server: terminal record remove a.test old A": UNASKED,
   "a single server: terminal zone remove b.test": UNASKED,
+  "a single server: steer add video.a.test 192.0.2.21@fra 192.0.2.22@iad --yes": WIDE_SCOPES,
+  "a single server: resource changes": WIDE_SCOPES,
   "a single server: zone remove sub.signed.test": {
     why: "the reply said nothing about the DS of the removed zone",
     difference: /^[^\n]*\.warnings was [^\n]*the DS that Azimuth added[^\n]*$/,
