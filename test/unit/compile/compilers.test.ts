@@ -81,8 +81,6 @@ test("small-at-once: a little work is done without a thread, and what may take l
   assert.deepEqual([own.faults, own.built?.shards.digests], [[], here.built!.shards.digests]);
   // The compiler of this pool says seven records of whatever it is given.
   assert.equal((await build(generated)).recordCount, 7);
-  // The result comes before the job ends. After a slow start of the thread, that job would count as a long one.
-  await until("the job has ended", () => !opened.compilers.isBusy());
   assert.equal((await build(small)).recordCount, 7, "a thread that is up does it");
 });
 
