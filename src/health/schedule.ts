@@ -7,7 +7,8 @@
  * always be probed at the same moment, and a restart would begin with a burst. The phase spreads
  * them evenly, and is the same before and after a restart. `seed` is different on each server, so
  * that they do not all probe a target at the same moment. Only the first round of a new target is
- * early: it is spread over FIRST_ROUND_MS, because until then the status of the target is unknown.
+ * early, because until then its status is unknown. A few new targets are probed together: an endpoint
+ * that is up takes the clients of those that are still unknown, wherever they are.
  *
  * Invariants
  *   S1  After its first round a target is due at phase + n·interval, whatever happens: the work
@@ -43,6 +44,8 @@ export interface Schedule {
 
 /** New targets are asked within this time, or within their interval if that is shorter. */
 export const FIRST_ROUND_MS = 1000;
+/** The first rounds of new targets are this far apart on average, if FIRST_ROUND_MS has room. */
+const FIRST_ROUND_GAP_MS = 1;
 
 export function newSchedule(inFlightMax: number, seed = 0): Schedule {
   return { seed, inFlightMax, slots: new Map(), heap: [], running: new Set(), late: 0 };
@@ -50,9 +53,12 @@ export function newSchedule(inFlightMax: number, seed = 0): Schedule {
 
 /** Replaces the target set. Targets that stay keep their next time and the round in flight. */
 export function setTargets(schedule: Schedule, targets: readonly ProbeTarget[], now: number): void {
+  const newCount = targets.filter(({ key }) => !schedule.slots.has(key)).length;
+  const spreadMs = Math.min(FIRST_ROUND_MS, newCount * FIRST_ROUND_GAP_MS);
+
   const slots = new Map<string, Slot>();
   for (const target of targets) {
-    const slot = schedule.slots.get(target.key) ?? newSlot(target, schedule.seed, now);
+    const slot = schedule.slots.get(target.key) ?? newSlot(target, schedule.seed, now, spreadMs);
     slots.set(target.key, slot);
   }
   schedule.slots = slots;
@@ -107,9 +113,9 @@ export function phaseOf(target: ProbeTarget, seed: number): number {
   return Math.floor(fractionOf(target.key, seed) * target.probe.intervalMs);
 }
 
-function newSlot(target: ProbeTarget, seed: number, now: number): Slot {
-  const spreadMs = Math.min(FIRST_ROUND_MS, target.probe.intervalMs);
-  return { target, at: now + Math.floor(fractionOf(target.key, seed) * spreadMs), fresh: true };
+function newSlot(target: ProbeTarget, seed: number, now: number, spreadMs: number): Slot {
+  const delayMs = fractionOf(target.key, seed) * Math.min(spreadMs, target.probe.intervalMs);
+  return { target, at: now + Math.floor(delayMs), fresh: true };
 }
 
 /** The first time of the target's grid that is at least half an interval after its first round. */

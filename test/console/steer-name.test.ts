@@ -99,7 +99,8 @@ test("an empty console leads to a steered name", { skip: skipBrowser }, async (t
     await look("preview", assertSoundEverywhere);
     assert.deepEqual([await answers(), frankfurt.seen()], [[], 0]);
     await apply();
-    assert.deepEqual(await answers(), [FRANKFURT, WASHINGTON]);
+    // The endpoint whose first probe returns sooner has all clients until the other one is up.
+    await serves(FRANKFURT, WASHINGTON);
     const keys = await keysOf(server.v4, "example.org.");
     assert.equal(validate(await askSigned(server.v4, `${NAME}.`, "A"), keys), null);
     await sees(page, /POPs up\s+2\s+of 2/);

@@ -76,7 +76,8 @@ test("an empty server gets a signed, steered and probed name", async (t) => {
 
   await t.test("clients get the nearest address, with valid signatures", async () => {
     await run(`${steer} ::1@FRA --yes`);
-    assert.deepEqual(await answers("www"), [FRANKFURT, WASHINGTON]);
+    // The endpoint whose first probe returns sooner has all clients until the other one is up.
+    await serves(FRANKFURT, WASHINGTON);
     assert.deepEqual(await answers("www", "AAAA"), ["::1", "::1"]);
     assert.deepEqual(await answers("www", "TXT"), ['"kept"', '"kept"']);
     const pops = (await ids()).filter((id) => id.startsWith("pops"));

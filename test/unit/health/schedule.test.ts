@@ -67,6 +67,19 @@ test("new targets are asked soon, and after that once in an interval, on their p
   assert.equal(schedule.late, 0);
 });
 
+test("a few new targets are probed together, and thousands over a second", () => {
+  const findLastFirstRound = (known: number, added: number) => {
+    const schedule = newSchedule(1e9);
+    setTargets(schedule, many(known), 0);
+    setTargets(schedule, many(known + added), 10_000);
+    return Math.max(...[...schedule.slots.values()].map(({ at }) => at)) - 10_000;
+  };
+
+  assert.ok(findLastFirstRound(2000, 6) < 6);
+  assert.ok(findLastFirstRound(0, 4000) > 0.9 * FIRST_ROUND_MS);
+  assert.ok(findLastFirstRound(0, 4000) < FIRST_ROUND_MS);
+});
+
 test("phases are spread evenly, and differ between vantages", () => {
   const buckets = new Array<number>(10).fill(0);
   for (const t of many(2000)) buckets[Math.floor(phaseOf(t, 7) / 300)]! += 1;
