@@ -81,7 +81,9 @@ test("small-at-once: a little work is done without a thread, and what may take l
   assert.deepEqual([own.faults, own.built?.shards.digests], [[], here.built!.shards.digests]);
   // The compiler of this pool says seven records of whatever it is given.
   assert.equal((await build(generated)).recordCount, 7);
-  assert.equal((await build(small)).recordCount, 7, "a thread that is up does it");
+  // An urgent build would be done here if the thread's slow start made its first job count as long.
+  const later = await opened.build(small, { ownSizeMax: 1000, isUrgent: false });
+  assert.equal(later.recordCount, 7, "a thread that is up does it");
 });
 
 test("a compiler that dies is a fault of its job, and the next job is done", async (t) => {
