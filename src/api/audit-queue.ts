@@ -2,8 +2,8 @@
 /** Keeps entries of the audit log while its disk is full or read-only, and writes them afterwards. */
 import { reasonOf } from "../base/reason.ts";
 import type { AuditDocument } from "../control/documents.ts";
+import type { AuditFile } from "../telemetry/audit-file.ts";
 import type { Log } from "../telemetry/log.ts";
-import type { AuditFile } from "./audit-file.ts";
 
 export interface AuditQueue {
   append(entry: AuditDocument): void;

@@ -32,14 +32,10 @@ const VALUE_MAX = 1024;
 export function auditEntry(request: AuditedRequest, reply: Reply, at: Date): AuditDocument | null {
   const { operation, params, query, body, caller, peer } = request;
   // Clients of PowerDNS may put their key into the query.
-  const { author, dryRun, "api-key": _, ...rest } = query;
+  const { author: _author, dryRun, "api-key": _key, ...rest } = query;
   if (dryRun === "true" || REPORTS.has(operation)) return null;
-  const outcome = plain(
-    typeof author === "string" ? author : decoded(request.user ?? ""),
-    USER_MAX,
-  );
-  const who =
-    caller.name === "" ? outcome : outcome === "" ? caller.name : `${outcome} (${caller.name})`;
+  const user = readClaimedUser(request);
+  const who = caller.name === "" ? user : user === "" ? caller.name : `${user} (${caller.name})`;
   const given = { ...params, ...rest, ...(body as Readonly<Record<string, unknown>> | undefined) };
   const parameters = Object.entries(given).map(([name, value]) => {
     const text = typeof value === "object" ? JSON.stringify(value) : String(value);
@@ -54,6 +50,12 @@ export function auditEntry(request: AuditedRequest, reply: Reply, at: Date): Aud
     status: reply.status,
     detail: reply.status < 400 ? warningsOf(reply) : detailOf(reply),
   };
+}
+
+/** The name that the client gives for its user; "" if it gives none. */
+export function readClaimedUser({ query, user }: Pick<AuditedRequest, "query" | "user">): string {
+  const { author } = query;
+  return plain(typeof author === "string" ? author : decoded(user ?? ""), USER_MAX);
 }
 
 function plain(text: string, max: number): string {

@@ -7,7 +7,7 @@ import { refuseManage, refuseRead } from "../http/rights.ts";
 import { REPORTS, type RouteRequest, type RouteRow } from "../http/route.ts";
 import type { ControlView } from "../http/view.ts";
 import { type Caller, type Credentials, tokenIn } from "./access.ts";
-import { auditEntry } from "./audit.ts";
+import { auditEntry, readClaimedUser } from "./audit.ts";
 import { whyTooComplex } from "./body.ts";
 
 export interface Recorder {
@@ -84,10 +84,10 @@ function knownToken(headers: Readonly<Record<string, unknown>>, access: Credenti
 }
 
 function handle(row: RouteRow, { view }: Recorder, ask: Ask): Reply | Promise<Reply> {
-  const { caller, user: _, ...request } = ask;
-  const { name, role, rights } = caller;
-  const asked = { ...request, caller: name, role, rights };
-  const zone = request.params["zone"] ?? "";
+  const { name, role, rights } = ask.caller;
+  const user = row.method === "GET" ? undefined : readClaimedUser(ask);
+  const asked = { ...ask, caller: name, user, role, rights };
+  const zone = ask.params["zone"] ?? "";
   const refuse = { read: refuseRead, manage: refuseManage, own: null }[row.rights ?? "own"];
   return refuse?.(asked, zone) ?? handleIf(row, view, asked);
 }

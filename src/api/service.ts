@@ -20,10 +20,10 @@ import { CONTROL_SOCKET_NAME } from "../http/socket.ts";
 import type { ControlView } from "../http/view.ts";
 import { finishInSlices } from "../http/work-queue.ts";
 import type { ConfigurationState } from "../reload/configuration.ts";
+import { openAuditFile } from "../telemetry/audit-file.ts";
 import type { Log } from "../telemetry/log.ts";
 import { type Family, family } from "../telemetry/metrics.ts";
 import type { AppOptions } from "./app.ts";
-import { openAuditFile } from "./audit-file.ts";
 import { createAuditQueue } from "./audit-queue.ts";
 import type { ApiCredentials } from "./credentials.ts";
 import type { Refusal } from "./gate.ts";
@@ -116,6 +116,9 @@ export function createApiService(options: ApiServiceOptions): ApiService {
       return api;
     },
     configured: () => credentials?.read(access()),
+    onCommand(command) {
+      if (command.kind === "cluster-audited") onChange(command.entry);
+    },
     onTransfer(report) {
       if (report.kind === "update-denied") onChange(deniedUpdate(report));
     },

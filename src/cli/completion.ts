@@ -62,13 +62,13 @@ function places({ verbs, groups }: Table): readonly Place[] {
 
 /** `-c, --config <file>` → its parts. */
 function partsOf({ flags }: OptionRow) {
-  const [names = "", value = null] = flags.split(/ (?=<)/);
+  const [names = "", value = null] = flags.split(/ (?=[<[])/);
   const all = names.split(", ");
   return {
     all,
     short: all.find((one) => /^-\w$/.test(one))?.slice(1) ?? null,
     long: all.find((one) => one.startsWith("--"))?.slice(2) ?? null,
-    takesValue: value !== null,
+    takesValue: value?.startsWith("<") === true,
   };
 }
 

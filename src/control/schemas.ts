@@ -381,8 +381,10 @@ export const auditShape = z.looseObject({
   who: text.describe(
     "User name that the client gave, and the token or certificate; empty if there was none.",
   ),
-  from: text.describe("Address of the client, or `control socket`."),
-  operation: text.describe("Name of the operation in this description."),
+  from: text.describe(
+    "Address of the client, `control socket`, or `command line` for a command that does not use the API.",
+  ),
+  operation: text.describe("Name of the operation. Most are in this description."),
   parameters: z.record(z.string(), text),
   status: count.describe("Status of the reply: 2xx if the change was made."),
   detail: text.describe("Why the change was refused; empty if it was made."),

@@ -12,7 +12,7 @@ import { rightsIn, type Target, type ZoneRights } from "../resource/rights.ts";
 import { problemReply, type Reply } from "./problem.ts";
 import type { RouteRequest } from "./route.ts";
 
-export type Holder = Pick<RouteRequest, "caller" | "rights">;
+export type Holder = Pick<RouteRequest, "caller" | "user" | "rights">;
 
 const ALL: ZoneRights = { mayRead: true, mayManage: true, firstDenied: () => null };
 const NONE: ZoneRights = { mayRead: false, mayManage: false, firstDenied: () => "any record" };

@@ -21,6 +21,8 @@ export interface RouteRequest {
   readonly peer: string | null;
   /** Name of its token or certificate; "" if it has none. */
   readonly caller: string;
+  /** The name that the client gives for its user, unverified. Commands send that of the local user. */
+  readonly user?: string | undefined;
   readonly role: Role;
   /** Of the token or certificate; not given: all that the role allows. See rights.ts. */
   readonly rights?: Rights | undefined;
@@ -229,3 +231,8 @@ export function list(document: ShapeName | NamedShape, doc: string): ReplyRow {
 }
 
 export const CHANGED = one("Problem", "`If-Match` is not the ETag that it has now.", 412);
+
+/** The author of a change, for the list of changes. The prefix sets an unverified name apart from a token. */
+export function nameAuthor({ caller, user = "" }: Pick<RouteRequest, "caller" | "user">): string {
+  return caller !== "" || user === "" ? caller : `local user ${user}`;
+}

@@ -9,20 +9,12 @@ import type {
   ReloadResult,
   TransitionDocument,
 } from "../control/documents.ts";
+import type { AuditQuery } from "../telemetry/audit-file.ts";
 
 /** Identifies a service and carries its type; `defineService` of src/host/service.ts makes one. */
 export interface ServiceKey<S> {
   readonly name: string;
   readonly create: (host: never) => S;
-}
-
-/** Which entries of the audit log are wanted; src/api/routes.ts describes the keys. */
-export interface AuditQuery {
-  readonly before?: string | undefined;
-  readonly after?: string | undefined;
-  readonly who?: string | undefined;
-  readonly result?: "done" | "failed" | undefined;
-  readonly find?: string | undefined;
 }
 
 export interface ControlView {

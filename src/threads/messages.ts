@@ -13,7 +13,7 @@ import type { Loaded } from "../config/load.ts";
 import type { ClusterConfig } from "../config/node/cluster.ts";
 import type { NodeConfig } from "../config/node.ts";
 import type { Delays } from "../control/delays.ts";
-import type { UpgradeRequest, UpgradeStatus } from "../control/documents.ts";
+import type { AuditDocument, UpgradeRequest, UpgradeStatus } from "../control/documents.ts";
 import type { Restored } from "../control/event.ts";
 import type { Followed, GatheredAnswers } from "../control/state.ts";
 import type { SharedMemory } from "../dataplane/memory.ts";
@@ -115,6 +115,7 @@ export type ControlCommand =
   /** A revision for a part of the clients; null: there is none any more. */
   | { readonly kind: "staged"; readonly staged: StagedRevision | null }
   | RolloutMoved
+  | ClusterAudited
   | LoadNews
   | StoreChanged
   | RevisionProposed
@@ -247,6 +248,12 @@ export interface RolloutMoved {
   readonly reason: string;
 }
 
+/** A change of the cluster that did not come by the API. The control thread keeps the audit log. */
+export interface ClusterAudited {
+  readonly kind: "cluster-audited";
+  readonly entry: AuditDocument;
+}
+
 /** What the thread of the cluster is started with. */
 export interface RaftData {
   readonly name: string;
@@ -372,7 +379,8 @@ export type RaftReport =
   /** A part of the clients gets this revision; null: there is none. Also sent at the start. */
   | { readonly kind: "staged"; readonly staged: StagedRevision | null }
   /** The share of a rollout has changed. */
-  | RolloutMoved;
+  | RolloutMoved
+  | ClusterAudited;
 
 /** What the transfer thread is started with. */
 export interface TransferData {

@@ -57,7 +57,8 @@ export async function joinByToken(
   voter: Server,
   ...more: string[]
 ): Promise<Outcome> {
-  const invited = await command(world, voter, ["invite", roleOf(server), "--quiet"]);
+  const once = world.programs[0].canInviteOnce ? ["--once"] : [];
+  const invited = await command(world, voter, ["invite", roleOf(server), "--quiet", ...once]);
   if (invited.code !== 0) return invited;
   return command(world, server, [
     "join",

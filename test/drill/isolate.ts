@@ -114,6 +114,7 @@ export function installPrograms(checkout: string, dist: string, folder: string):
       canJoin,
       canMove: existsSync(join(checkout, "src/features/setup/move.ts")),
       canSteer,
+      canInviteOnce: existsSync(join(checkout, "src/features/setup/invitations.ts")),
     };
   });
 }

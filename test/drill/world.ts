@@ -27,6 +27,7 @@ export interface Program {
   readonly canMove: boolean;
   /** Its `steer add` takes addresses. */
   readonly canSteer: boolean;
+  readonly canInviteOnce: boolean;
 }
 
 export interface World {

@@ -12,6 +12,7 @@ import { deedText, hasFailed, repeatsOf, resultText, valueLines } from "./deeds.
 import { useLog } from "./log.ts";
 
 const PART = 200;
+const LOCAL_ORIGINS = ["control socket", "command line"];
 
 const RESULTS = [
   { value: "", title: "All" },
@@ -68,7 +69,7 @@ function lineOf(entries: readonly Entry[]): Line {
   const [entry] = entries as readonly [Entry];
   const { at, who, from, detail, parameters } = entry;
   const title = deedText(entry);
-  const origin = from === "control socket" ? "on the control socket" : `from ${from}`;
+  const origin = LOCAL_ORIGINS.includes(from) ? `on the ${from}` : `from ${from}`;
   return {
     key: entries.at(-1)!.id!,
     at,

@@ -19,7 +19,15 @@ import {
   type Reply,
 } from "../../http/problem.ts";
 import { type Holder, mayRead, refuseWrite } from "../../http/rights.ts";
-import { CHANGED, list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+import {
+  CHANGED,
+  list,
+  nameAuthor,
+  noQuery,
+  one,
+  type RouteRow,
+  routeOf,
+} from "../../http/route.ts";
 import { type ChallengeService, service } from "./service.ts";
 
 const route = routeOf(service);
@@ -63,9 +71,9 @@ const challengesTag = (acme: ChallengeService, request: Holder): string =>
   digestTag(visible(acme, request));
 
 function requesterOf(request: Holder): Pick<ChallengeRequest, "by" | "guard"> {
-  if (request.rights === undefined) return { by: request.caller };
+  if (request.rights === undefined) return { by: nameAuthor(request) };
   return {
-    by: request.caller,
+    by: nameAuthor(request),
     guard({ zone, name }) {
       const refusal = refuseWrite(request, zone, [{ owner: nameFromText(name)!, type: Type.TXT }]);
       return refusal && (refusal.document as Problem).detail;

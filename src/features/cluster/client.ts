@@ -28,7 +28,7 @@ import { readRegular } from "../../system/file.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 import { serverIn } from "../../threads/claim.ts";
 import { lookAhead } from "../../zone/ahead.ts";
-import type { InviteQuestion } from "./identity/enrolment.ts";
+import type { InviteQuestion } from "./identity/invitations.ts";
 import type { VaultQuestion } from "./keys/vault.ts";
 import type { RecoverQuestion } from "./raft/recover.ts";
 import type { EarlierQuestion } from "./thread/earlier-servers.ts";

@@ -4,6 +4,7 @@
 import { Type } from "../../dns/iana.ts";
 import { nameFromText, nameToText } from "../../dns/names.ts";
 import type { Reply } from "../../http/problem.ts";
+import { nameAuthor } from "../../http/route.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
 import { attempts } from "../../system/attempts.ts";
 import type { ZoneResource } from "../zones/resource.ts";
@@ -83,7 +84,7 @@ async function commitEdits(
       anySerial: true,
       // octoDNS and external-dns mark a delegation as theirs with a TXT record below it.
       allowsHidden: true,
-      by: request.caller,
+      by: nameAuthor(request),
       ...(also.writes.length === 0 ? {} : { also }),
       ...(steered === null ? {} : { steered }),
       ...(serialAbove === null ? {} : { serialAbove }),

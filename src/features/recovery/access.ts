@@ -1,6 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Who has access by a store that was restored or recovered. It knows nothing of later revocations. */
-import { decodeRow, INVITATIONS_SCOPE, type Invitation } from "../../store/member-rows.ts";
+import {
+  decodeRow,
+  INVITATIONS_SCOPE,
+  type Invitation,
+  isUsable,
+} from "../../store/member-rows.ts";
 import { openStoreReader } from "../../store/reader.ts";
 import { revokedFile } from "../tokens/file.ts";
 import { isExpired, isRevoked, readTokens, type TokenRow } from "../tokens/rows.ts";
@@ -24,7 +29,7 @@ export function readAccess(stateFolder: string): Access {
       .sort((a, b) => a.name.localeCompare(b.name));
     const invitations = reader
       .list(INVITATIONS_SCOPE)
-      .filter(({ value }) => decodeRow<Invitation>(value).expiresMs > Date.now());
+      .filter(({ value }) => isUsable(decodeRow<Invitation>(value), Date.now()));
     return { tokens, joinTokens: invitations.length };
   } finally {
     reader.close();

@@ -166,6 +166,11 @@ function restore(call: Call<Options>): Promise<Outcome> {
       isDryRun,
     });
     if ("error" in result) return refuse(call, result);
+    if (!isDryRun) {
+      const { auditCommand } = await import("../setup/site.ts");
+      auditCommand(call, result.stateFolder, "restoreBackup", { file: call.args[0]! });
+    }
+
     const { faults, ...document } = result;
     printFaults(call, faults);
     printWarnings(call, result.warnings);

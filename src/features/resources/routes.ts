@@ -7,6 +7,7 @@ import { fieldReply, jsonReply, type Reply } from "../../http/problem.ts";
 import {
   CHANGED,
   list,
+  nameAuthor,
   noQuery,
   one,
   type RouteRequest,
@@ -141,10 +142,10 @@ export const routes: readonly RouteRow[] = [
       one("Problem", "The name is steered already.", 409),
       ...CHANGE_REPLIES.slice(-2),
     ],
-    handle: async (resources, { dryRun, force }, { role, caller }, body) =>
+    handle: async (resources, { dryRun, force }, { role, caller, user }, body) =>
       (await import("./name-change.ts")).steerName(resources, body, {
         role,
-        author: { by: caller },
+        author: { by: nameAuthor({ caller, user }) },
         dryRun: dryRun === "true",
         force: force === "true",
       }),
@@ -267,7 +268,7 @@ function changeReply(
   resources: Resources,
   asked: readonly ChangeDocument[],
   query: z.infer<typeof changeQuery>,
-  { role, caller }: RouteRequest,
+  { role, caller, user }: RouteRequest,
   prefixOf: (index: number) => string,
 ): Reply | Promise<Reply> {
   return withServed(resources, async (served) => {
@@ -280,7 +281,7 @@ function changeReply(
     const method = query.dryRun === "true" ? resources.dryRun : resources.change;
     const options = {
       role,
-      author: { by: caller },
+      author: { by: nameAuthor({ caller, user }) },
       force: query.force === "true",
       replacesRecords: query.replace === "true",
     };

@@ -12,10 +12,10 @@ import type { Call } from "../../terminal/command.ts";
 import { jsonText } from "../../terminal/context.ts";
 import { printable } from "../../terminal/table.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
-import { askCluster, sharedFiles } from "../cluster/client.ts";
+import { sharedFiles } from "../cluster/client.ts";
 import { issue, makeAuthority, makeKey, publicKeyOf } from "../cluster/identity/certificates.ts";
-import type { Invited } from "../cluster/identity/enrolment.ts";
 import { isIssued } from "../cluster/identity/files.ts";
+import type { Invited } from "../cluster/identity/invitations.ts";
 import { membersText } from "../cluster/identity/roster.ts";
 import {
   isOwnAddress,
@@ -25,6 +25,7 @@ import {
   usualAddress,
   voterAddress,
 } from "./addresses.ts";
+import { askAboutInvitations, formatExpiry, manageInvitations } from "./invitations.ts";
 import {
   findSite,
   listHostNames,
@@ -50,14 +51,8 @@ export async function runInvite(call: Call<SetupOptions>, file: string): Promise
     return exitCodes.UNREACHABLE;
   }
   if (options.quiet && json) warn(call, "--quiet has no effect with --json");
-  if (options.revoke) {
-    if (call.args[0] || options.address || options.quiet || options.expires !== "1h")
-      warn(
-        call,
-        "--revoke ends all tokens: a role, --address, --expires and --quiet have no effect",
-      );
-    const revoked = cluster ? await ask(site, { kind: "revoke-invitations" }) : 0;
-    terminal.out(json ? jsonText({ revoked }) : `Join tokens revoked: ${revoked}.\n`);
+  if (options.list || options.revoke !== undefined) {
+    await manageInvitations(call, site);
     return exitCodes.GOOD;
   }
   if (!cluster) {
@@ -129,15 +124,9 @@ export function requireNoCluster(stateFolder: string): void {
     throw new Error(`${folder} is of an earlier cluster: move it away, or use --state`);
 }
 
-async function ask(site: Site, question: Parameters<typeof askCluster>[1]): Promise<unknown> {
-  const reply = await askCluster(socketOf(site), question);
-  if (reply.kind !== "answer") throw new Error(reply.detail);
-  return reply.value;
-}
-
 /** A server that joins needs a revision, so a new cluster gets the files of this one. */
 export async function invitation(
-  call: Call,
+  call: Call<SetupOptions>,
   site: Site,
   role: Role,
   lifetimeMs: number,
@@ -161,7 +150,12 @@ export async function invitation(
       "--reason",
       "the files of the first server",
     );
-  return (await ask(site, { kind: "invite", role, lifetimeMs })) as Invited;
+
+  const isSingleUse = call.options.once === true;
+  // An older server would ignore the option, and make a token for any number of servers.
+  if (isSingleUse) await askAboutInvitations(call, site, { kind: "invitations" });
+  const question = { kind: "invite", role, lifetimeMs, isSingleUse } as const;
+  return (await askAboutInvitations(call, site, question)) as Invited;
 }
 
 export function invitationText(
@@ -169,7 +163,7 @@ export function invitationText(
   role: Role,
   { address, token, expiresMs }: Invited,
 ): string {
-  const until = `${new Date(expiresMs).toISOString().slice(0, 16).replace("T", " ")} UTC`;
+  const until = formatExpiry(expiresMs);
   const { port } = splitAddress(address);
   const named = listHostNames(site)
     .map((name) => `${name}:${port}`)

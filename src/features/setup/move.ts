@@ -28,6 +28,7 @@ import {
 } from "./renumber.ts";
 import {
   actAsOwner,
+  auditCommand,
   findSite,
   loadText,
   type SetupOptions,
@@ -77,6 +78,8 @@ async function moveServer(
     return print(
       `Nothing changes: ${name} has all addresses that it listens on. --from replaces one of them.`,
     );
+
+  auditCommand(call, stateFolder, "moveServer", { server: name, address: wanted });
   if (!isRunning(site)) return print(LATER);
 
   const followers = plan.isVoter ? await tellFollowers(call, site, address) : [];
@@ -247,6 +250,7 @@ async function redirectToServer(
     const members = new Map(roster.members).set(name, { ...member, address });
     saveIdentity(site, { members: membersText(members.values()) });
   }
+  auditCommand(call, stateFolder, "moveServer", { server: name, address });
   for (const line of editor.lines) print(line);
   if (!isRunning(site)) return print(LATER);
 

@@ -7,6 +7,7 @@ import { hostname } from "node:os";
 import { dirname, resolve } from "node:path";
 import { stringify } from "yaml";
 import { errorsOf } from "../../base/faults.ts";
+import { reasonOf } from "../../base/reason.ts";
 import { textOf } from "../../base/text.ts";
 import { listenText } from "../../config/listen.ts";
 import { type Loaded, loadConfigText } from "../../config/load.ts";
@@ -16,6 +17,7 @@ import { canonicalText, type Written } from "../../resource/written.ts";
 import type { Member } from "../../store/member-rows.ts";
 import { defaultCountryFile } from "../../system/default-country.ts";
 import { makeFolder } from "../../system/folder.ts";
+import { createLocalEntry, openAuditFile } from "../../telemetry/audit-file.ts";
 import { type Call, pathOf } from "../../terminal/command.ts";
 import { printable } from "../../terminal/table.ts";
 import { type IdentityFile, identityPath, writeIdentity } from "../cluster/identity/files.ts";
@@ -38,7 +40,10 @@ export interface SetupOptions {
   readonly cluster?: true;
   readonly force?: true;
   readonly expires?: string;
-  readonly revoke?: true;
+  /** True: all tokens. */
+  readonly revoke?: true | string;
+  readonly list?: true;
+  readonly once?: true;
   readonly quiet?: true;
 }
 
@@ -195,13 +200,30 @@ export function listHostNames({ loaded }: Site): readonly string[] {
   return (loaded.node.apiAccess?.names ?? []).filter((name) => !isIP(name));
 }
 
-export function warn({ terminal }: Call, text: string): void {
+export function warn({ terminal }: Pick<Call, "terminal">, text: string): void {
   terminal.err(`azimuth: warning: ${printable(text)}\n`);
 }
 
 export function saveIdentity({ loaded }: Site, texts: Parameters<typeof writeIdentity>[1]): void {
   const { stateFolder } = loaded.node;
   actAsOwner(stateFolder, () => writeIdentity(stateFolder, texts));
+}
+
+/** For a command that changes the state folder without the server. It is not refused if the entry cannot be written. */
+export function auditCommand(
+  call: Pick<Call, "terminal">,
+  stateFolder: string,
+  operation: string,
+  parameters: Readonly<Record<string, string>>,
+): void {
+  if (!existsSync(stateFolder)) return;
+
+  const entry = createLocalEntry(call.terminal.user(), operation, parameters);
+  try {
+    actAsOwner(stateFolder, () => openAuditFile(stateFolder).append(entry));
+  } catch (error) {
+    warn(call, `the audit log lacks this command: ${reasonOf(error)}`);
+  }
 }
 
 /** So the server can read what is written, and root follows no link that the server has put into its folder. */

@@ -5,7 +5,11 @@ import * as z from "zod";
 export const pastChangeShape = z.looseObject({
   id: z.string().describe("The same on all servers of a cluster."),
   at: z.string().describe("ISO 8601."),
-  by: z.string().describe("The token, certificate or TSIG key; empty for none."),
+  by: z
+    .string()
+    .describe(
+      "The token, certificate or TSIG key. Without one: `local user` and the name that the client gave, or empty.",
+    ),
   summary: z.string().describe("What it has changed."),
   restores: z
     .array(z.string())

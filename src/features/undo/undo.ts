@@ -6,7 +6,7 @@
  *   later-changes-stay   What was changed again since is overwritten only with force.
  */
 import type { Host } from "../../host/service.ts";
-import type { RouteRequest } from "../../http/route.ts";
+import { nameAuthor, type RouteRequest } from "../../http/route.ts";
 import { hasPrimaries } from "../../resource/zone-settings.ts";
 import {
   hasLaterNotes,
@@ -25,7 +25,7 @@ import { concerns, isInEffect, listChanges } from "./history.ts";
 export interface Undo {
   readonly host: Host;
   readonly change: PastChange;
-  readonly request: Pick<RouteRequest, "caller" | "role">;
+  readonly request: Pick<RouteRequest, "caller" | "user" | "role">;
   readonly force: boolean;
   readonly dryRun: boolean;
 }
@@ -69,7 +69,7 @@ function oppositeOf({ change, force }: Undo): ResourceChange[] {
 
 /** To end what a change has added is the purpose of its undo, so harms are only warnings. */
 function optionsOf({ request, change }: Undo) {
-  const author = { by: request.caller, undoes: change.id };
+  const author = { by: nameAuthor(request), undoes: change.id };
   return { role: request.role, force: true, author } satisfies ChangeOptions;
 }
 
@@ -123,7 +123,7 @@ async function undoRecords(u: Undo, apex: string): Promise<Undone> {
       expected: force ? [] : sets.map(([key, tag]) => ({ ...nameOfKey(key), tag })),
       anySerial: true,
       allowsHidden: true,
-      by: request.caller,
+      by: nameAuthor(request),
       author: optionsOf(u).author,
       dryRun,
       // Also without rows, so that the undo is in the history even if it changes no record.

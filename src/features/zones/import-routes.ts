@@ -4,7 +4,14 @@ import * as z from "zod";
 import { NEW_ZONE_BODY_MAX } from "../../base/new-zone.ts";
 import { problemReply, type Reply } from "../../http/problem.ts";
 import { createReadTest, refuseWrite } from "../../http/rights.ts";
-import { errorsReply, one, type RouteRequest, type RouteRow, routeOf } from "../../http/route.ts";
+import {
+  errorsReply,
+  nameAuthor,
+  one,
+  type RouteRequest,
+  type RouteRow,
+  routeOf,
+} from "../../http/route.ts";
 import { NAMESERVERS_MAX } from "../../resource/schema-template.ts";
 import { attempts } from "../../system/attempts.ts";
 import { changing, doneReply, STATUSES } from "./record-routes.ts";
@@ -74,7 +81,7 @@ async function importInto(
       serial,
       anySerial: true,
       allowsHidden: true,
-      by: request.caller,
+      by: nameAuthor(request),
       dryRun,
       refusesHarm,
     };

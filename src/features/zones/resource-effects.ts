@@ -9,6 +9,7 @@ import { reviewAliasesOfZones } from "../../host/review-aliases.ts";
 import type { Hidden } from "../../host/review-rollout.ts";
 import type { Host } from "../../host/service.ts";
 import { createReadTest, refuseWrite } from "../../http/rights.ts";
+import { nameAuthor } from "../../http/route.ts";
 import { zoneAt } from "../../resource/changes.ts";
 import { keyText, NO_OVERRIDES } from "../../resource/overlay/keys.ts";
 import { writtenName } from "../../resource/overlay/view.ts";
@@ -135,7 +136,8 @@ export function historyOfTurn(
   const properties = old ? { settings: old.settings, attributes: old.attributes } : null;
   const zone = { properties, tag: after ? tag : null, serial };
   const { exportNumber = 0, exportPoint } = host.configuration.state.loaded.state;
-  const entry = { by: holder?.caller ?? "", undoes, exportNumber, exportPoint, apex, zone };
+  const by = holder ? nameAuthor(holder) : "";
+  const entry = { by, undoes, exportNumber, exportPoint, apex, zone };
   if (before === undefined) return entry;
   const losesRecords = isPrimary(before) && !(after && isPrimary(after));
   const removed = losesRecords ? recordsOf(host, before, old!.serial) : [];

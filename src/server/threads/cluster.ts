@@ -72,6 +72,7 @@ export function createRaftThread(
         sendToControl(report);
       else if (report.kind === "load-news" || report.kind === "promotion-proposed")
         sendToControl(report);
+      else if (report.kind === "cluster-audited") sendToControl(report);
       else if (isCached(report)) sendAndCache(report);
       else if (report.kind === "forced") sendAndCache({ ...report, kind: "shared-forced" });
       else if (report.kind === "cluster-clock") sendAndCache(report);

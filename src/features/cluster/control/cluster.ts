@@ -86,7 +86,9 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
   const ask: ClusterService["ask"] = async (question) => {
     if (cluster === null) return { kind: "unreachable", detail: "this server has no cluster" };
     const { askCluster } = await import("../client.ts");
-    return askCluster(join(stateFolder, CONTROL_SOCKET_NAME), question);
+    // The API records its requests itself, with their tokens.
+    const audited = { ...question, isAudited: true };
+    return askCluster(join(stateFolder, CONTROL_SOCKET_NAME), audited);
   };
   const figure: ClusterService["figure"] = (of) => (figures === null ? 0 : figureOf(figures, of));
   const stage = createStageMeter(options);

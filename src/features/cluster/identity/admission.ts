@@ -10,7 +10,8 @@ import { serverOf } from "../../../raft/members.ts";
 import type { ServerOptions } from "../../../revision/documents.ts";
 import { decodeRow, MEMBERS_SCOPE, type Member } from "../../../store/member-rows.ts";
 import type { Peers } from "../raft/peers.ts";
-import { answerInvite, type Enrolling, type InviteQuestion } from "./enrolment.ts";
+import type { Enrolling } from "./enrolment.ts";
+import { answerInvite, type InviteQuestion } from "./invitations.ts";
 import { putMember, wasRemoved, writeRows } from "./rows.ts";
 
 export const MEMBERS_QUESTION = { kind: "members" } as const;

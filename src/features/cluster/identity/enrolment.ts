@@ -1,42 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The side of a voter: makes join tokens, and gives certificates to those who have one. */
+/** The side of a voter: gives certificates to servers that have a join token. */
 import { createPublicKey } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { TLSSocket } from "node:tls";
 import { reasonOf } from "../../../base/reason.ts";
 import { lastAddress, listenText } from "../../../config/listen.ts";
+import type { AuditDocument } from "../../../control/documents.ts";
 import { acceptsTcp } from "../../../net/accepts-tcp.ts";
 import { receiveFrames, sendFrame } from "../../../net/frames.ts";
 import {
   decodeRow,
-  encodeRow,
+  findExpiry,
   INVITATIONS_SCOPE,
   type Invitation,
   type Member,
-  type Role,
 } from "../../../store/member-rows.ts";
 import type { Write } from "../../../store/transaction.ts";
 import type { Log } from "../../../telemetry/log.ts";
 import { readIdentity } from "./files.ts";
+import { putInvitation } from "./invitations.ts";
 import type { EnrolQuestion, Welcome } from "./messages.ts";
 import { putMember, type Voting, wasRemoved, writeRows } from "./rows.ts";
-import { invitationId, makeToken, proofOf, secretHash, tokenText } from "./token.ts";
-
-/** Over the socket of the cluster. */
-export type InviteQuestion =
-  | { readonly kind: "invite"; readonly role: Role; readonly lifetimeMs: number }
-  | { readonly kind: "revoke-invitations" };
-
-export interface Invited {
-  readonly token: string;
-  readonly address: string;
-  readonly expiresMs: number;
-}
+import { invitationId, proofOf, secretHash, shortInvitationId } from "./token.ts";
 
 export interface Enrolling extends Voting {
   readonly log: Log;
   /** "" if this server does not sign. */
   readonly signingSecretFile: string;
+  readonly audit: (entry: AuditDocument) => void;
+  /** When a refusal was last recorded, by the id of its token. */
+  readonly refusedAtMs: Map<string, number>;
 }
 
 type Join = Extract<EnrolQuestion, { readonly kind: "join" }>;
@@ -44,47 +37,10 @@ type Join = Extract<EnrolQuestion, { readonly kind: "join" }>;
 /** The longest that a caller without a certificate stays connected. Milliseconds. */
 const CALL_MS = 30_000;
 const CALL_BACK_MS = 3000;
-/** So long an expired token is told from a wrong one. Milliseconds. */
-const KEPT_MS = 7 * 86_400_000;
+/** The refusals of one token get one entry of the audit log in this time, so that they cannot fill it. Milliseconds. */
+const REFUSALS_MS = 60_000;
 const REMEDY = "run `azimuth invite` on a voter for a new one";
 const WRONG = `the token is wrong, or was revoked: ${REMEDY}`;
-
-/** Gives `Invited`, or the number of tokens that were revoked. */
-export async function answerInvite(e: Enrolling, question: InviteQuestion): Promise<unknown> {
-  const scope = INVITATIONS_SCOPE;
-  const expiryOf = (value: Uint8Array): number => decodeRow<Invitation>(value).expiresMs;
-  if (question.kind === "revoke-invitations") {
-    let count = 0;
-    await writeRows(e, () => {
-      count = e
-        .reader()
-        .list(scope)
-        .filter(({ value }) => expiryOf(value) > Date.now()).length;
-      return [{ kind: "clear", scope }];
-    });
-    e.log.info({ count }, "join tokens were revoked");
-    return count;
-  }
-  const { portTrouble } = e.view();
-  if (portTrouble) throw new Error(portTrouble);
-
-  const { role, lifetimeMs } = question;
-  const token = makeToken(role, readIdentity(e.stateFolder, "ca"));
-  const expiresMs = Date.now() + lifetimeMs;
-  await writeRows(e, () => {
-    const old = e
-      .reader()
-      .list(scope)
-      .filter(({ value }) => expiryOf(value) + KEPT_MS < Date.now());
-    return [
-      ...old.map(({ key }): Write => ({ kind: "put", scope, key, value: null })),
-      { kind: "put", scope, key: secretHash(token.secret), value: encodeRow({ role, expiresMs }) },
-    ];
-  });
-  e.log.info({ role }, "a join token was made");
-  const { address } = e.view().servers.find(({ name }) => name === e.name)!;
-  return { token: tokenText(token), address: listenText(address), expiresMs } satisfies Invited;
-}
 
 /** Answers one question of a caller without a valid certificate. */
 export async function receiveEnrolment(e: Enrolling, socket: TLSSocket): Promise<void> {
@@ -101,7 +57,7 @@ export async function receiveEnrolment(e: Enrolling, socket: TLSSocket): Promise
     const { data } = enrolQuestion.safeParse(frame);
     if (isAsked || data === undefined) socket.destroy();
     else
-      answer(e, data).then(
+      answer(e, data, socket.remoteAddress ?? "").then(
         (value) => respond({ value, error: "" }),
         (error) => respond({ value: null, error: reasonOf(error) }),
       );
@@ -109,10 +65,10 @@ export async function receiveEnrolment(e: Enrolling, socket: TLSSocket): Promise
   });
 }
 
-async function answer(e: Enrolling, question: EnrolQuestion): Promise<unknown> {
+async function answer(e: Enrolling, question: EnrolQuestion, from: string): Promise<unknown> {
   if (question.kind === "authority") return readIdentity(e.stateFolder, "ca");
   if (question.kind === "proof") return prove(e, question.invitation);
-  if (question.kind === "join") return welcome(e, question);
+  if (question.kind === "join") return welcomeAndAudit(e, question, from);
   if (!e.roster.accepts(question.name, question.key, false))
     throw new Error("this server does not belong to the cluster: run `azimuth join` again");
   return certify(e.stateFolder, e.roster.members.get(question.name)!);
@@ -136,9 +92,53 @@ export async function certify(stateFolder: string, member: Member): Promise<stri
   return issue({ ca, caKey }, member);
 }
 
+function readInvitation({ reader }: Enrolling, { secret }: Join): Invitation {
+  const row = reader().get({ scope: INVITATIONS_SCOPE, key: secretHash(secret) })?.value;
+  if (!row) throw new Error(WRONG);
+  return decodeRow<Invitation>(row);
+}
+
+/** A wrong token leaves no entry, since anybody can send one. */
+async function welcomeAndAudit(e: Enrolling, join: Join, from: string): Promise<Welcome> {
+  await e.replica.confirm();
+  const { role, author } = readInvitation(e, join);
+  const id = shortInvitationId(secretHash(join.secret));
+  const entry = {
+    at: new Date().toISOString(),
+    who: `invitation ${id}`,
+    from,
+    operation: "joinCluster",
+    parameters: { server: join.name, role, ...(author && { invitedBy: author }) },
+  };
+
+  try {
+    const welcomed = await welcome(e, join);
+    e.audit({ ...entry, status: 200, detail: "" });
+    return welcomed;
+  } catch (error) {
+    const nowMs = performance.now();
+    for (const [refused, atMs] of e.refusedAtMs)
+      if (nowMs - atMs > REFUSALS_MS) e.refusedAtMs.delete(refused);
+
+    if (!e.refusedAtMs.has(id)) {
+      e.refusedAtMs.set(id, nowMs);
+      e.audit({ ...entry, status: 403, detail: reasonOf(error) });
+    }
+    throw error;
+  }
+}
+
+/** The write that uses up a token for one server. It conflicts with that of a simultaneous join. */
+function markUsed(e: Enrolling, join: Join): Write[] {
+  const invitation = readInvitation(e, join);
+  if (invitation.singleUse === undefined) return [];
+
+  const singleUse = { ...invitation.singleUse, usedBy: { name: join.name, key: join.key } };
+  return [putInvitation(secretHash(join.secret), { ...invitation, singleUse })];
+}
+
 /** All that can fail comes before the row is written. */
 async function welcome(e: Enrolling, join: Join): Promise<Welcome> {
-  await e.replica.confirm();
   e.roster.read(e.reader());
   let member = memberFor(e, join);
   createPublicKey({ key: Buffer.from(join.key, "base64"), type: "spki", format: "der" });
@@ -147,7 +147,7 @@ async function welcome(e: Enrolling, join: Join): Promise<Welcome> {
   const certificate = await certify(e.stateFolder, member);
   await writeRows(e, () => {
     member = memberFor(e, join);
-    return [putMember(member)];
+    return [putMember(member), ...markUsed(e, join)];
   });
   e.log.info({ server: member.name, role: member.role }, "a server has used a join token");
   const isNeeded = ({ name, role }: Member): boolean => role === "voter" || name === member.name;
@@ -167,13 +167,15 @@ function secretsOf({ name, stateFolder, signingSecretFile }: Enrolling) {
 
 /** Throws why that server may not join. */
 function memberFor(e: Enrolling, join: Join): Member {
-  const { reader, roster, view } = e;
+  const { roster, view } = e;
   const { name, key, secret } = join;
   const invitation = secretHash(secret);
-  const row = reader().get({ scope: INVITATIONS_SCOPE, key: invitation })?.value;
-  if (!row) throw new Error(WRONG);
-  const { role, expiresMs } = decodeRow<Invitation>(row);
-  if (expiresMs <= Date.now()) throw new Error(`the token has expired: ${REMEDY}`);
+  const row = readInvitation(e, join);
+  const { role, singleUse } = row;
+  if (findExpiry(row) <= Date.now()) throw new Error(`the token has expired: ${REMEDY}`);
+  const usedBy = singleUse?.usedBy;
+  if (usedBy && (usedBy.name !== name || usedBy.key !== key))
+    throw new Error(`the token is for one server, and ${usedBy.name} has used it: ${REMEDY}`);
   if ((role === "voter") !== (join.address !== ""))
     throw new Error(`the token is for a ${role}, and was altered: ${REMEDY}`);
   const { servers, state } = view();

@@ -36,6 +36,9 @@ export const secretHash = (secret: string): string => hash("sha256", secret);
 /** Names a row of invitations to a server that may not have it, and does not give its key away. */
 export const invitationId = (rowKey: string): string => hash("sha256", `id ${rowKey}`);
 
+/** Names a token to people, in lists and in the audit log. */
+export const shortInvitationId = (rowKey: string): string => invitationId(rowKey).slice(0, 8);
+
 /**
  * Shows that the voter with this public key has the row. A removed voter can still issue certificates, but gets no
  * rows, and the proof that it could fetch from a real voter is for another key.

@@ -23,7 +23,7 @@ import { type Command, finishedIndex } from "../../../revision/changes.ts";
 import type { Log } from "../../../telemetry/log.ts";
 import type { RaftCommand, RaftData } from "../../../threads/messages.ts";
 import { type Admission, createAdmission, MEMBERS_QUESTION } from "../identity/admission.ts";
-import { receiveEnrolment } from "../identity/enrolment.ts";
+import { type Enrolling, receiveEnrolment } from "../identity/enrolment.ts";
 import { removalsIn, type WithRoster } from "../identity/roster.ts";
 import { openRaftVault } from "../keys/raft-vault.ts";
 import { type Publishing, publishAsLed } from "../publish/publishing.ts";
@@ -266,13 +266,23 @@ async function assemble(data: Data, context: ThreadContext) {
 /** Empty if the certificates are the operator's. */
 function openJoins(
   { name, stateFolder, signingSecretFile = "", cluster: { roster } }: Data,
-  { storeFile, log }: ThreadContext,
+  { storeFile, log, post }: ThreadContext,
   parts: { readonly replica: RaftReplica; readonly view: () => ClusterView },
   changes: ChangeService,
 ): Joins {
   if (roster === undefined) return {};
   const reader = () => storeFile.reader;
-  const enrolling = { ...parts, name, stateFolder, signingSecretFile, roster, reader, log };
+  const enrolling: Enrolling = {
+    ...parts,
+    name,
+    stateFolder,
+    signingSecretFile,
+    roster,
+    reader,
+    log,
+    audit: (entry) => post({ kind: "cluster-audited", entry }),
+    refusedAtMs: new Map(),
+  };
   roster.read(reader());
   return {
     admission: createAdmission(enrolling, (one) => changeServer(one, changes, parts.view())),

@@ -10,7 +10,21 @@ import { chmodSync, rmSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
 import { receiveFrames, sendFrame } from "../../../net/frames.ts";
 import { CHANGE_SIZE_MAX } from "../../../revision/changes.ts";
+import type { ClusterQuestion } from "../../../revision/documents.ts";
+import type { InviteQuestion } from "../identity/invitations.ts";
+import type { VaultQuestion } from "../keys/vault.ts";
+import type { RecoverQuestion } from "../raft/recover.ts";
+import type { ReplicaQuestion } from "../store/replica.ts";
 import { isDiskError } from "./disk.ts";
+import type { EarlierQuestion } from "./earlier-servers.ts";
+
+export type OperatorQuestion =
+  | VaultQuestion
+  | EarlierQuestion
+  | ClusterQuestion
+  | ReplicaQuestion
+  | RecoverQuestion
+  | InviteQuestion;
 
 const RETRY_MS = 5000;
 

@@ -8,19 +8,15 @@
 
 import { join } from "node:path";
 import type { EtcdCluster, RaftCluster } from "../../../config/node/cluster.ts";
-import type {
-  ClusterDocument,
-  ClusterQuestion,
-  RevisionFiles,
-  ServerOptions,
-} from "../../../revision/documents.ts";
+import type { AuditDocument } from "../../../control/documents.ts";
+import type { ClusterDocument, RevisionFiles, ServerOptions } from "../../../revision/documents.ts";
 import { CLUSTER_SOCKET_NAME } from "../../../revision/revision.ts";
 import { createLog, type Log } from "../../../telemetry/log.ts";
 import type { RaftCommand, RaftData, RaftReport } from "../../../threads/messages.ts";
 import { openPassing, type PassOn } from "../follow/passed.ts";
 import type { Admission } from "../identity/admission.ts";
-import type { InviteQuestion } from "../identity/enrolment.ts";
-import { answerVault, type Vault, type VaultQuestion } from "../keys/vault.ts";
+import { isAboutInvitations } from "../identity/invitations.ts";
+import { answerVault, type Vault } from "../keys/vault.ts";
 import { createLoadBoard, type LoadBoard } from "../load/board.ts";
 import type { LoadNote } from "../load/notes.ts";
 import type { FollowersProgress } from "../publish/follower-progress.ts";
@@ -28,7 +24,7 @@ import type { Publishing } from "../publish/publishing.ts";
 import type { RecoverQuestion, Recovery, RecoveryPlan } from "../raft/recover.ts";
 import { openMemberPost, type Signers } from "../signed/thread.ts";
 import { openStoreFile, type StoreFile } from "../store/file.ts";
-import { answerCall, type Replica, type ReplicaQuestion, storeFigures } from "../store/replica.ts";
+import { answerCall, type Replica, storeFigures } from "../store/replica.ts";
 import {
   deferSurveys,
   type OtherServers,
@@ -36,13 +32,10 @@ import {
   type Surveys,
 } from "../survey/thread.ts";
 import type { Agreement } from "./agreement.ts";
+import { answerAndAudit } from "./audit.ts";
 import { type AskBulk, askInTurn, openBulkPost } from "./bulk.ts";
 import { type ChangeService, createChangeService } from "./changes.ts";
-import {
-  type EarlierQuestion,
-  type EarlierServers,
-  openEarlierServers,
-} from "./earlier-servers.ts";
+import { type EarlierServers, openEarlierServers } from "./earlier-servers.ts";
 import { createFigureBoard, type Figures } from "./figures.ts";
 import { watchFollowerSerials } from "./follower-serials.ts";
 import {
@@ -51,7 +44,7 @@ import {
   type ForcedAgreementOptions,
   isAboutForced,
 } from "./forced.ts";
-import { listenToOperators } from "./operators.ts";
+import { listenToOperators, type OperatorQuestion } from "./operators.ts";
 import { createProposals, type Proposals } from "./proposals.ts";
 import { createRolloutService, type RolloutService } from "./rollout.ts";
 import {
@@ -168,10 +161,16 @@ export async function runBackend(
   const ended = Promise.withResolvers<Recovery | null>();
   const { replica, vantages, publishing, forced, rollout } = backend;
   const socket = join(stateFolder, CLUSTER_SOCKET_NAME);
-  const answer = async (asked: unknown): Promise<unknown> => {
-    const question = await withFiles(backend.changes, asked as Question);
+  const carryOut = async (asked: OperatorQuestion): Promise<unknown> => {
+    const question = await withFiles(backend.changes, asked);
     if (question.kind === "change") await proposals.prepare(question);
     return answerOperator(backend, earlier, question, ended.resolve);
+  };
+  const record = (entry: AuditDocument): void => post({ kind: "cluster-audited", entry });
+  const answer = async (asked: unknown): Promise<unknown> => {
+    const { isAudited, ...question } = asked as OperatorQuestion & { readonly isAudited?: true };
+    if (isAudited) return carryOut(question);
+    return answerAndAudit(question, () => carryOut(question), record);
   };
   const closeOperators = await listenToOperators(socket, answer, backend.lacksPort);
   const pollSerials = watchFollowerSerials(() => publishing?.followers() ?? [], post);
@@ -234,16 +233,11 @@ function openLoad(name: string, opened: Promise<Backend>, notify: Post) {
   };
 }
 
-type Question =
-  | VaultQuestion
-  | EarlierQuestion
-  | ClusterQuestion
-  | ReplicaQuestion
-  | RecoverQuestion
-  | InviteQuestion;
-
 /** A rollback names its files by a revision, so that the control thread need not handle their list. */
-async function withFiles(changes: ChangeService, question: Question): Promise<Question> {
+async function withFiles(
+  changes: ChangeService,
+  question: OperatorQuestion,
+): Promise<OperatorQuestion> {
   if (question.kind !== "change" || !question.filesOf) return question;
   const found = await changes.answer({ kind: "files", revision: question.filesOf });
   return { ...question, files: (found as RevisionFiles).files };
@@ -264,7 +258,7 @@ async function answerRecover(
 async function answerOperator(
   backend: Backend,
   earlier: EarlierServers,
-  question: Question,
+  question: OperatorQuestion,
   recover: (recovery: Recovery) => void,
 ): Promise<unknown> {
   const { publishing, document, rollout, admission } = backend;
@@ -273,7 +267,7 @@ async function answerOperator(
   if (question.kind === "store") return answerCall(backend.replica, question.call);
   if (question.kind === "vault") return answerVault(backend.vault, question);
   if (question.kind === "recover") return answerRecover(backend, question, recover);
-  if (question.kind === "invite" || question.kind === "revoke-invitations")
+  if (isAboutInvitations(question))
     return (
       admission?.invite(question) ?? Promise.reject(new Error("this cluster has no join tokens"))
     );

@@ -24,7 +24,15 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import type { AuditDocument } from "../control/documents.ts";
-import type { AuditQuery } from "../http/view.ts";
+
+/** Which entries of the audit log are wanted; src/api/routes.ts describes the keys. */
+export interface AuditQuery {
+  readonly before?: string | undefined;
+  readonly after?: string | undefined;
+  readonly who?: string | undefined;
+  readonly result?: "done" | "failed" | undefined;
+  readonly find?: string | undefined;
+}
 
 export interface AuditFile {
   /** Throws what the file system says. */
@@ -84,6 +92,16 @@ export function openAuditFile(
       return found.reverse();
     },
   };
+}
+
+/** The entry of a command on this machine that does not use the API. */
+export function createLocalEntry(
+  user: string,
+  operation: string,
+  parameters: AuditDocument["parameters"],
+): AuditDocument {
+  const at = new Date().toISOString();
+  return { at, who: user, from: "command line", operation, parameters, status: 200, detail: "" };
 }
 
 function parsed(line: string): AuditDocument | null {

@@ -4,8 +4,12 @@ import { appendFileSync, mkdtempSync, readdirSync, rmSync, statSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { AUDIT_NAME, type AuditFile, openAuditFile } from "../../../src/api/audit-file.ts";
-import type { AuditQuery } from "../../../src/http/view.ts";
+import {
+  AUDIT_NAME,
+  type AuditFile,
+  type AuditQuery,
+  openAuditFile,
+} from "../../../src/telemetry/audit-file.ts";
 
 const entry = (operation: string) => ({
   at: "2026-11-22T10:00:00.000Z",

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+/** `azimuth invite --list` and `--revoke`. */
+import { ROLES } from "../../store/member-rows.ts";
+import type { Call } from "../../terminal/command.ts";
+import { jsonText } from "../../terminal/context.ts";
+import { cell, tableText } from "../../terminal/table.ts";
+import { isColoured } from "../../terminal/terminal.ts";
+import { askCluster } from "../cluster/client.ts";
+import type { InviteQuestion, ListedInvitation } from "../cluster/identity/invitations.ts";
+import { parseToken, secretHash, shortInvitationId } from "../cluster/identity/token.ts";
+import { type SetupOptions, type Site, warn } from "./site.ts";
+import { socketOf } from "./start.ts";
+
+const HEADINGS = ["ID", "ROLE", "EXPIRES", "FOR", "MADE BY", "USED BY"];
+const NAMED_MAX = 5;
+
+export async function manageInvitations(call: Call<SetupOptions>, site: Site): Promise<void> {
+  const { list, revoke, address, quiet, once, expires } = call.options;
+  if (list && revoke !== undefined) throw new Error("give either --list or --revoke");
+
+  // In `invite --revoke voter` the word is the role, as in version 0.4.0.
+  const isRole = ROLES.some((role) => role === revoke);
+  const named = typeof revoke === "string" && !isRole ? revoke : null;
+  if (isRole || call.args[0] || address || quiet || once || expires !== "1h") {
+    const ended = named === null ? "all tokens" : "one token";
+    const effect = list ? "--list shows all tokens" : `--revoke ends ${ended}`;
+    warn(call, `${effect}: a role, --address, --expires, --once and --quiet have no effect`);
+  }
+
+  if (list) await printInvitations(call, site);
+  else await revokeInvitations(call, site, named);
+}
+
+export async function askAboutInvitations(
+  { terminal }: Pick<Call, "terminal">,
+  site: Site,
+  question: InviteQuestion,
+): Promise<unknown> {
+  const reply = await askCluster(socketOf(site), { ...question, author: terminal.user() });
+  if (reply.kind !== "answer") throw new Error(reply.detail);
+
+  const value = reply.value ?? null;
+  if (value === null) throw new Error("the running server has an older version: upgrade it first");
+  return value;
+}
+
+export const formatExpiry = (expiresMs: number): string =>
+  `${new Date(expiresMs).toISOString().slice(0, 16).replace("T", " ")} UTC`;
+
+async function printInvitations(call: Call<SetupOptions>, site: Site): Promise<void> {
+  const { terminal, json, color } = call;
+  const invitations = site.loaded.node.cluster
+    ? ((await askAboutInvitations(call, site, { kind: "invitations" })) as ListedInvitation[])
+    : [];
+  if (json) return terminal.out(jsonText(invitations));
+  if (invitations.length === 0) return terminal.out("There are no valid join tokens.\n");
+
+  const rows = invitations.map(({ id, role, expiresMs, isSingleUse, author, usedBy }) => {
+    const more = usedBy.length > NAMED_MAX ? ` and ${usedBy.length - NAMED_MAX} more` : "";
+    const servers = usedBy.slice(0, NAMED_MAX).join(", ") + more;
+    const uses = isSingleUse ? "one server" : "any number";
+    return [id, role, formatExpiry(expiresMs), uses, author, servers].map((text) =>
+      cell(text || "-"),
+    );
+  });
+  const columns = HEADINGS.map((heading) => ({ heading }));
+  terminal.out(tableText(columns, rows, isColoured(terminal, "out", color)));
+}
+
+/** `named`: an id or a token; null for all tokens. */
+async function revokeInvitations(
+  call: Call<SetupOptions>,
+  site: Site,
+  named: string | null,
+): Promise<void> {
+  const question: InviteQuestion =
+    named === null
+      ? { kind: "revoke-invitations" }
+      : { kind: "revoke-invitation", invitation: parseInvitationId(named) };
+  const { cluster } = site.loaded.node;
+  if (!cluster && named !== null)
+    throw new Error("this server has no cluster, and so no join tokens");
+
+  const revoked = cluster ? await askAboutInvitations(call, site, question) : 0;
+  call.terminal.out(call.json ? jsonText({ revoked }) : `Join tokens revoked: ${revoked}.\n`);
+}
+
+/** Anything else is not sent on, since a part of a token would get into the audit log. */
+function parseInvitationId(text: string): string {
+  const token = parseToken(text);
+  if (token !== null) return shortInvitationId(secretHash(token.secret));
+
+  const id = text.trim().toLowerCase();
+  if (/^[\da-f]{8}$/.test(id)) return id;
+  throw new Error("--revoke needs a whole join token, or its id in `azimuth invite --list`");
+}
