@@ -3,8 +3,8 @@
  * Identifies the sender of a request, and determines its role.
  *
  * Invariants
- *   A1  On an address that other machines can reach, a role requires a token or a certificate.
- *       Health and metrics are an exception if the operator has opened them.
+ *   A1  On an address that other machines can reach, a role requires a token, a certificate or a session.
+ *       Health and metrics are an exception if the operator has opened them, and so is what leads to a sign-in.
  *   A2  A token or certificate never has more than its role and its rights. On a loopback address a client
  *       without one has the role that the operator has chosen. So has a client with a password that is no
  *       token, since a proxy may forward its own; a wrong token in `Bearer` is refused if there are
@@ -18,22 +18,26 @@ import type { TLSSocket } from "node:tls";
 import type { Role } from "../control/roles.ts";
 import { ANONYMOUS } from "../http/route.ts";
 import type { Rights } from "../resource/types.ts";
+import type { GuardedRequest } from "./guard.ts";
 
 export interface Caller {
-  /** `token deploy`, `certificate ops.example.org`; "" for everybody on this machine. */
+  /** `token deploy`, `certificate ops.example.org`, `user alice@example.org`; "" for everybody on this machine. */
   readonly name: string;
   readonly role: Role;
   /** Not given: all that the role allows. */
   readonly rights?: Rights;
-  /** Of a token in the store, which may be revoked or expire while a stream is open. */
+  /** Of a session or a token in the store, which may end while a stream is open. */
   readonly stored?: { isValid(): boolean };
+  /** Id of the session of a signed-in user. */
+  readonly session?: string;
 }
 
-/** Whose token or certificate something is; null if nobody's. */
+/** Whose token, certificate or session something is; null if nobody's. */
 export interface Credentials {
   ofToken(token: string): Caller | null;
   /** `names`: common name and DNS names of a certificate that the authority in force has signed. */
   ofCertificate(names: readonly string[]): Caller | null;
+  ofSession?(request: GuardedRequest): Caller | null;
 }
 
 /** Why a client has no role. `isGuess`: its token was wrong, as in an attempt to guess one. */
@@ -51,6 +55,8 @@ export interface Proof {
   readonly expectsApiKey?: boolean;
   /** The connection, if it is encrypted. */
   readonly tls: TLSSocket | null;
+  /** The user of a valid session. */
+  readonly signedIn?: Caller | null | undefined;
 }
 
 /** Somebody without credentials, where a route is open to all. */
@@ -68,6 +74,8 @@ export interface AccessRules {
   readonly hasReporter: boolean;
   /** Scheme, host and port under which a proxy offers the API; "" for none. */
   readonly publicOrigin: string;
+  /** Where a browser begins to sign in by OpenID Connect; not given if that is off. */
+  readonly signInUrl?: string | undefined;
 }
 
 export const DEFAULT_RULES: AccessRules = {
@@ -84,8 +92,14 @@ export function identify(
   local: Pick<AccessRules, "loopbackRole" | "hasTokens"> | null,
 ): Caller | Stranger {
   const known = callerOf(proof, credentials);
-  if ("role" in known || local === null || local.loopbackRole === null) return known;
   const hasApiKey = proof.expectsApiKey === true && proof.apiKey !== undefined;
+
+  // A token takes precedence over a session, but the password of a local proxy does not.
+  const hasToken = (proof.authorization ?? proof.apiKey) !== undefined;
+  const isTokenMeant = "role" in known || local === null || isBearer(proof) || hasApiKey;
+  if (proof.signedIn && !(hasToken && isTokenMeant)) return proof.signedIn;
+
+  if ("role" in known || local === null || local.loopbackRole === null) return known;
   if (local.hasTokens && (isBearer(proof) || hasApiKey)) return known;
   return { name: "", role: local.loopbackRole };
 }

@@ -22,6 +22,7 @@ import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify }
 import { Breach } from "../base/assert.ts";
 import { USER_HEADER } from "../control/documents.ts";
 import { dialectRows, discoveryReply, inDialect } from "../features/powerdns/rows.ts";
+import type { SessionService } from "../features/sessions/service.ts";
 import { withRelativeLink } from "../http/paging.ts";
 import { jsonReply, problemReply, type Reply, rawReply } from "../http/problem.ts";
 import type { OpenKind, RouteRow } from "../http/route.ts";
@@ -53,7 +54,8 @@ import { pageReply, pageRows } from "./page.ts";
 import { sendPieces } from "./pieces.ts";
 import { routes } from "./routes.ts";
 import { acceptTls } from "./secure.ts";
-import { SIGN_IN_PATH, signInReply } from "./sign-in.ts";
+import { CALLBACK_PATH, OIDC_PATH, SIGN_IN_PATH, signInReply } from "./sign-in.ts";
+import { createOidcSignIn } from "./sign-in-oidc.ts";
 
 /** The access rights and the encryption of the API over TCP. */
 export interface Access extends Credentials {
@@ -72,6 +74,7 @@ export interface AppOptions extends Passer {
   readonly socketPath?: string | null;
   /** Without it, only plain HTTP on a loopback address is served. */
   readonly access?: Access | null;
+  readonly sessions?: SessionService | undefined;
   readonly onRefused?: (why: Refusal) => void;
   /** Gets a breach after its request was answered; throws it to the thread unless given. */
   readonly onBreach?: (error: Breach) => void;
@@ -155,14 +158,30 @@ export function createApp(options: AppOptions): FastifyInstance {
     const caller = callers.get(request) ?? SOCKET_OWNER;
     return send(reply, signInReply(caller, (request.query as Params)["role"]));
   });
+  addOidcSignIn(app, options);
   handleErrors(app, options);
   return app;
+}
+
+function addOidcSignIn(app: FastifyInstance, options: AppOptions): void {
+  const answer = createOidcSignIn(options);
+  const config = { role: "read", rights: "own", openAs: "sign-in" };
+  for (const path of [OIDC_PATH, CALLBACK_PATH]) {
+    app.get(path, { config }, async (request, reply) => {
+      const query = new URLSearchParams(/\?.*/.exec(request.url)?.[0]);
+      const visit = { query, headers: request.headers, peer: peerOf(request) };
+      const { cookies, ...outcome } = await answer(path, visit);
+      if (cookies !== undefined) reply.raw.setHeader("set-cookie", cookies);
+      return send(reply, outcome);
+    });
+  }
 }
 
 /** They show nothing about any zone, so tokens with rights get them too. */
 function addPages(app: FastifyInstance): void {
   for (const row of pageRows) {
-    app.get(row.path, { config: { role: "read", rights: "own" } }, async (request, reply) => {
+    const config = { role: "read", rights: "own", openAs: row.openAs };
+    app.get(row.path, { config }, async (request, reply) => {
       // Clients of PowerDNS ask here for its version.
       const version = row.path === "/api" ? discoveryReply(request.headers) : null;
       if (version !== null) return send(reply, version);
@@ -432,7 +451,8 @@ function send(reply: FastifyReply, given: Reply, broken?: (error: unknown) => vo
 /** The path is not ours, or it is and the method is not. */
 function answerUnknown(request: FastifyRequest, reply: FastifyReply): FastifyReply {
   const path = request.url.split("?", 1)[0]!;
-  const texts = [OPENAPI_PATH, SIGN_IN_PATH, ...pageRows.map((row) => row.path)];
+  const signInPaths = [SIGN_IN_PATH, OIDC_PATH, CALLBACK_PATH];
+  const texts = [OPENAPI_PATH, ...signInPaths, ...pageRows.map((row) => row.path)];
   const methods = [...served, ...texts.map((one) => ({ path: one, method: "GET" as const }))]
     .filter((row) => patternOf(row.path).test(path))
     .flatMap((row) => (row.method === "GET" ? ["GET", "HEAD"] : [row.method]));

@@ -17,7 +17,7 @@ export interface Recorder {
   readonly onChange?: (entry: AuditDocument) => void;
 }
 
-export interface Ask extends Omit<RouteRequest, "caller" | "role" | "rights"> {
+export interface Ask extends Omit<RouteRequest, "caller" | "role" | "rights" | "session"> {
   readonly query: Readonly<Record<string, unknown>>;
   readonly caller: Caller;
   /** What the client calls its user; undefined without a word of it. */
@@ -85,8 +85,8 @@ function knownToken(headers: Readonly<Record<string, unknown>>, access: Credenti
 
 function handle(row: RouteRow, { view }: Recorder, ask: Ask): Reply | Promise<Reply> {
   const { caller, user: _, ...request } = ask;
-  const { name, role, rights } = caller;
-  const asked = { ...request, caller: name, role, rights };
+  const { name, role, rights, session } = caller;
+  const asked = { ...request, caller: name, role, rights, session };
   const zone = request.params["zone"] ?? "";
   const refuse = { read: refuseRead, manage: refuseManage, own: null }[row.rights ?? "own"];
   return refuse?.(asked, zone) ?? handleIf(row, view, asked);

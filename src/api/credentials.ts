@@ -20,6 +20,7 @@ import { reasonOf } from "../base/reason.ts";
 import { type ApiAccess, hasReporter, NO_ACCESS } from "../config/node/api.ts";
 import { type ClusterConfig, findOwnAddress } from "../config/node/cluster.ts";
 import type { ApiCertificate } from "../control/documents.ts";
+import type { SessionService } from "../features/sessions/service.ts";
 import type { StoredTokens } from "../features/tokens/service.ts";
 import { API_CERTIFICATE_NAME, coversName, makeSelfSigned } from "../net/self-signed.ts";
 import { type LoadedTls, loadPem, loadTls, PEM_SIZE_MAX } from "../net/tls-files.ts";
@@ -28,6 +29,8 @@ import { writePieces } from "../state/write-file.ts";
 import { readRegular } from "../system/file.ts";
 import { type AccessRules, type Caller, DEFAULT_RULES } from "./access.ts";
 import type { Access } from "./app.ts";
+import { findSessionCaller } from "./session-cookie.ts";
+import { findSignInUrl } from "./sign-in.ts";
 
 /** In the state folder. */
 const API_KEY_NAME = "api.key";
@@ -44,6 +47,7 @@ export interface ApiCredentialsOptions {
   readonly name: string;
   readonly cluster?: ClusterConfig | null | undefined;
   readonly stored?: StoredTokens | undefined;
+  readonly sessions?: SessionService | undefined;
   readonly log: {
     info(fields: object, message: string): void;
     error(fields: object, message: string): void;
@@ -56,7 +60,7 @@ interface Own {
 }
 
 export function createApiCredentials(options: ApiCredentialsOptions): ApiCredentials {
-  const { log, stored } = options;
+  const { log, stored, sessions } = options;
   const tokenOf = createTokens();
   let access = NO_ACCESS;
   let rules = DEFAULT_RULES;
@@ -107,7 +111,11 @@ export function createApiCredentials(options: ApiCredentialsOptions): ApiCredent
     tls: () => tls!,
     rules: () => (stored?.rows().size ? { ...rules, hasTokens: true } : rules),
     requestsPerSecond: () => access.requestsPerSecond,
-    isOpen: (what) => access.withoutToken === "metrics" || access.withoutToken === what,
+    isOpen(what) {
+      if (what === "sign-in") return access.oidc !== undefined;
+      return access.withoutToken === "metrics" || access.withoutToken === what;
+    },
+    ofSession: (request) => (sessions ? findSessionCaller(sessions, request) : null),
     ofToken(token) {
       const hash = hashOf(token);
       let found: Caller | null = null;
@@ -144,6 +152,7 @@ function rulesOf(access: ApiAccess): AccessRules {
     hasTokens: access.tokens.length > 0,
     hasReporter: hasReporter(access),
     publicOrigin,
+    signInUrl: findSignInUrl(access.oidc),
   };
 }
 

@@ -13,7 +13,13 @@
  *       is closed to it until somebody has thought about it.
  */
 import { includesRole, type Role } from "../control/roles.ts";
-import { problemReply, type Reply } from "../http/problem.ts";
+import {
+  jsonReply,
+  PROBLEM_MEDIA,
+  type Problem,
+  problemReply,
+  type Reply,
+} from "../http/problem.ts";
 import type { OpenKind, RouteRow } from "../http/route.ts";
 import {
   type AccessRules,
@@ -102,7 +108,9 @@ export function createGate(options: GateOptions): Gate {
     if (strange !== null) return refuse("origin", strange);
     const tooLarge = refuseBody(knock);
     if (tooLarge !== null) return refuse("body", tooLarge);
-    const caller = identify(knock, credentials, isLocal ? rules : null);
+    const signedIn = credentials.ofSession?.(knock);
+    const proof = signedIn ? { ...knock, signedIn } : knock;
+    const caller = identify(proof, credentials, isLocal ? rules : null);
     const hasToken = (knock.authorization ?? knock.apiKey) !== undefined;
     const isPublic = knock.openAs !== undefined && isOpen(knock.openAs);
     if (!isLocal && hasToken) {
@@ -111,15 +119,12 @@ export function createGate(options: GateOptions): Gate {
       if (wait > 0 && !passes) return refuse("token", tooMany("Too many wrong tokens.", wait));
     }
     if (!("role" in caller)) {
-      if (!hasToken && isPublic) return ANONYMOUS_CALLER;
+      // A local proxy may send a password of its own with each request.
+      const mayIgnoreToken = isLocal && knock.openAs === "sign-in";
+      if (isPublic && (!hasToken || mayIgnoreToken)) return ANONYMOUS_CALLER;
       if (caller.isGuess) guesses.take(peer);
-      const reply = problemReply(
-        401,
-        caller.detail,
-        isBrowser(knock) ? [tokenAdvice()] : undefined,
-      );
-      const headers = { "www-authenticate": challenge(knock) };
-      return refuse(caller.isGuess ? "token" : "credentials", { ...reply, headers });
+      const reply = askForCredentials(knock, caller.detail, rules);
+      return refuse(caller.isGuess ? "token" : "credentials", reply);
     }
     if (caller.rights !== undefined && knock.role !== null && knock.rights === undefined) {
       const detail = `The ${caller.name} is limited to zones, and may not use this route.`;
@@ -163,6 +168,13 @@ function refuseOrigin({ headers }: GuardedRequest, publicOrigin: string): Reply 
   if (publicOrigin !== "" && origin === publicOrigin) return null;
   if (origin === undefined || origin === `https://${String(host)}`) return null;
   return problemReply(403, `Pages of ${JSON.stringify(origin)} may not use this API.`);
+}
+
+function askForCredentials(knock: Knock, detail: string, { signInUrl }: AccessRules): Reply {
+  const { document } = problemReply(401, detail, isBrowser(knock) ? [tokenAdvice()] : undefined);
+  const problem: Problem = { ...(document as Problem), ...(signInUrl && { signInUrl }) };
+  const headers = { "www-authenticate": challenge(knock) };
+  return { ...jsonReply(problem, 401), media: PROBLEM_MEDIA, headers };
 }
 
 const isBrowser = ({ headers }: Knock): boolean => String(headers["accept"]).includes("text/html");

@@ -19,18 +19,20 @@ export interface PageRow {
   readonly path: string;
   readonly media: string;
   readonly text: keyof typeof import("./gen/page.ts");
+  /** The console offers the sign-in, so its files are needed without a session. */
+  readonly openAs?: "sign-in";
 }
 
 export const pageRows: readonly PageRow[] = [
-  { path: "/", media: "text/html", text: "html" },
+  { path: "/", media: "text/html", text: "html", openAs: "sign-in" },
   { path: "/api", media: "text/html", text: "apiHtml" },
   { path: "/api.js", media: "text/javascript", text: "apiScript" },
   { path: "/beacon.js", media: "text/javascript", text: "beaconScript" },
-  { path: "/page.css", media: "text/css", text: "css" },
-  { path: "/page.js", media: "text/javascript", text: "script" },
+  { path: "/page.css", media: "text/css", text: "css", openAs: "sign-in" },
+  { path: "/page.js", media: "text/javascript", text: "script", openAs: "sign-in" },
 ];
 
-const POLICY = [
+export const PAGE_POLICY = [
   "default-src 'none'",
   "script-src 'self'",
   "style-src 'self'",
@@ -74,7 +76,7 @@ export async function pageReply(row: PageRow, asked: IncomingHttpHeaders): Promi
   const { plain, packed, tag } = await fileOf(row);
   const headers = {
     "content-type": `${row.media}; charset=utf-8`,
-    "content-security-policy": POLICY,
+    "content-security-policy": PAGE_POLICY,
     "referrer-policy": "no-referrer",
     "x-content-type-options": "nosniff",
     "cache-control": "private, no-cache",

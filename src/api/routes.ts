@@ -73,7 +73,7 @@ export const routes: readonly RouteRow[] = [
     doc: "Who you are for this server, your role, and the operations that you may use.",
     query: noQuery,
     replies: [one("Caller", "Name and role.")],
-    handle: (view, _, { caller, role, rights }): Reply => {
+    handle: (view, _, { caller, role, rights, session }): Reply => {
       const isLimited = rights !== undefined;
       const [server, follows] = [view.name(), view.follows()];
       const operations = routes
@@ -81,7 +81,8 @@ export const routes: readonly RouteRow[] = [
         .filter((row) => follows.length === 0 || !row.needsMember)
         .map(({ id }) => id);
       const force = view.requiresForce() && { requireForce: true };
-      return jsonReply({ name: caller, role, server, isLimited, operations, follows, ...force });
+      const identity = { name: caller, role, server, isLimited, operations, follows };
+      return jsonReply({ ...identity, ...force, session, signInUrl: view.signInUrl?.() });
     },
   }),
   route({

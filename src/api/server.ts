@@ -34,6 +34,7 @@ export interface ApiOptions {
   readonly log: ApiLog;
   /** Without it, only a loopback address can be listened on, and without TLS. */
   readonly access?: Access | null;
+  readonly sessions?: AppOptions["sessions"];
   readonly onRefused?: (why: Refusal) => void;
   readonly onChange?: (entry: AuditDocument) => void;
   readonly passOn?: NonNullable<AppOptions["passOn"]>;

@@ -13,6 +13,7 @@ import type { NodeConfig } from "../config/node.ts";
 import type { AuditDocument, Status } from "../control/documents.ts";
 import { warned } from "../control/symptom.ts";
 import type { TransferReport } from "../dataplane/transfer-link.ts";
+import { type SessionService, service as sessionService } from "../features/sessions/service.ts";
 import { service as statusService } from "../features/status/service.ts";
 import { type StoredTokens, service as tokenService } from "../features/tokens/service.ts";
 import { defineService, type Host, type Service } from "../host/service.ts";
@@ -28,6 +29,7 @@ import { createAuditQueue } from "./audit-queue.ts";
 import type { ApiCredentials } from "./credentials.ts";
 import type { Refusal } from "./gate.ts";
 import type { Api, MissingListener } from "./server.ts";
+import { findSignInUrl } from "./sign-in.ts";
 
 /** Between the reply to a stop and the end of the API. Milliseconds. */
 const STOP_AFTER_MS = 50;
@@ -45,11 +47,18 @@ export interface ApiServiceOptions {
   readonly node: Pick<NodeConfig, "api" | "name" | "stateFolder" | "cluster">;
   readonly configuration: { readonly state: Pick<ConfigurationState, "loaded"> };
   readonly stored?: StoredTokens;
+  readonly sessions?: SessionService;
   readonly log: Log;
 }
 
 export const service = defineService("api", ({ data, configuration, services, log }) =>
-  createApiService({ node: data.node, configuration, stored: services.get(tokenService), log }),
+  createApiService({
+    node: data.node,
+    configuration,
+    stored: services.get(tokenService),
+    sessions: services.get(sessionService),
+    log,
+  }),
 );
 
 export function viewOf(host: Host): Omit<ControlView, "audit"> {
@@ -60,6 +69,7 @@ export function viewOf(host: Host): Omit<ControlView, "audit"> {
     name: () => data.node.name,
     follows: () => (cluster && "follow" in cluster ? cluster.follow.map(({ name }) => name) : []),
     requiresForce: () => host.configuration.state.loaded.node.requireForce === true,
+    signInUrl: () => findSignInUrl(services.get(sessionService).config()),
     ready: services.get(statusService).ready,
     transitions: (limit, after = 0, kinds) => transitions.list({ limit, after, kinds }),
     onTransition: transitions.listen,
@@ -70,7 +80,7 @@ export function viewOf(host: Host): Omit<ControlView, "audit"> {
 }
 
 export function createApiService(options: ApiServiceOptions): ApiService {
-  const { node, configuration, stored, log } = options;
+  const { node, configuration, stored, sessions, log } = options;
   const access = (): NodeConfig["apiAccess"] => configuration.state.loaded.node.apiAccess;
   const { stateFolder } = node;
   const refused = new Map<Refusal, number>();
@@ -95,7 +105,7 @@ export function createApiService(options: ApiServiceOptions): ApiService {
       ]);
       for (const why of refusals) refused.set(why, 0);
       if (node.api !== null) {
-        credentials = createApiCredentials({ ...node, stored, log });
+        credentials = createApiCredentials({ ...node, stored, sessions, log });
         credentials.read(access());
       }
       const app: Omit<AppOptions, "address"> = {
@@ -103,6 +113,7 @@ export function createApiService(options: ApiServiceOptions): ApiService {
         log,
         onChange,
         access: credentials,
+        sessions,
         onRefused: (why) => refused.set(why, (refused.get(why) ?? 0) + 1),
       };
       const api = await startApi({
@@ -144,6 +155,7 @@ function whyClosed({ node: { api }, configuration, stored }: ApiServiceOptions):
   const access = configuration.state.loaded.node.apiAccess ?? NO_ACCESS;
   const { tokens, clients, withoutToken = "nothing", loopbackRole } = access;
   if (api === null || (isLoopback(api) && loopbackRole !== "none")) return [];
+  if (access.oidc !== undefined && access.oidc.groups.length > 0) return [];
   if (tokens.length + clients.length > 0 || withoutToken !== "nothing") return [];
   if (
     stored

@@ -2,12 +2,25 @@
 /**
  * Makes a browser ask for a token. On a loopback address no other request does, since it is served
  * without one. The browser then sends the token with all requests to this folder (RFC 7617 §2.2).
+ *
+ * The paths for OpenID Connect are named here too, and served by sign-in-oidc.ts.
  */
+import type { OidcConfig } from "../config/node/api.ts";
 import { includesRole, type Role, roles } from "../control/roles.ts";
 import { type Reply, textReply } from "../http/problem.ts";
 import type { Caller } from "./access.ts";
 
 export const SIGN_IN_PATH = "/sign-in";
+export const OIDC_PATH = "/sign-in/oidc";
+export const CALLBACK_PATH = "/sign-in/callback";
+
+/** The URL of a path as browsers see it, also behind a proxy. */
+export function resolveInConsole({ consoleUrl }: OidcConfig, path: string): string {
+  return consoleUrl + path.slice(1);
+}
+
+export const findSignInUrl = (config: OidcConfig | null | undefined): string | undefined =>
+  config ? resolveInConsole(config, OIDC_PATH) : undefined;
 
 /** `wanted`: the query parameter `role`. The browser asks until the token has it, or the person gives up. */
 export function signInReply(caller: Caller, wanted: unknown): Reply {

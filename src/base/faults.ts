@@ -276,6 +276,11 @@ export const faults = {
     text: "`clientCa` must contain PEM certificates; until it does, the previous ones stay in use",
     see: "docs/api.md",
   },
+  API_PROVIDER_CA: {
+    severity: "error",
+    text: "the file `ca` of `oidc` must contain PEM certificates; until it does, signing in may fail",
+    see: "docs/sign-in.md",
+  },
   WEBHOOK_CA: {
     severity: "error",
     text: "the file `ca` of a webhook must contain PEM certificates; until it does, nothing is sent to it",

@@ -263,12 +263,13 @@ export function credentialFiles({
 }): readonly string[] {
   const { certificate = "", key = "" } = node.tls.files ?? {};
   const files = new Set([certificate, key, node.edns.cookies.secretFile]);
-  const { files: ofApi, clientCa, tokens } = node.apiAccess ?? NO_ACCESS;
+  const { files: ofApi, clientCa, tokens, oidc } = node.apiAccess ?? NO_ACCESS;
   files
     .add(ofApi?.certificate ?? "")
     .add(ofApi?.key ?? "")
     .add(clientCa);
   for (const { file } of tokens) files.add(file);
+  files.add(oidc?.secretFile ?? "").add(oidc?.ca ?? "");
   files.add(node.otlp?.tokenFile ?? "").add(node.signing?.secretFile ?? "");
   for (const file of clusterFiles(node.cluster)) files.add(file);
   for (const { secretFile, ca } of node.webhooks ?? []) files.add(secretFile).add(ca);

@@ -29,7 +29,9 @@ function lineOf(row: OptionRow, before: OptionRow | undefined): string {
   const facts = [row.bounds, row.unit].filter((fact) => fact !== "").join(" ");
   const doc = `${indent}# ${row.doc}${facts === "" ? "" : ` (${facts})`}\n`;
   const line = row.default === "none" ? `# ${key}:` : `${key}: ${row.default}`;
-  return `${head}${doc}${indent}${line}\n`;
+  const text = `${head}${doc}${indent}${line.trimEnd()}\n`;
+  // This section has keys without a default, so it cannot be given in part.
+  return groups.includes("oidc") ? text.replaceAll(/^( +)(?=\w)/gm, "$1# ") : text;
 }
 
 const RESOURCES = `

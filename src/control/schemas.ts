@@ -254,7 +254,7 @@ export const latencyShape = z.looseObject({
 });
 
 export const callerShape = z.looseObject({
-  name: text.describe("Token or certificate; empty without one."),
+  name: text.describe("Token, certificate or signed-in user; empty without one."),
   role: z.enum(roles),
   server: text.describe("Name of this server."),
   isLimited: z.boolean().describe("The token has `rights`, so it may use only some zones."),
@@ -268,6 +268,8 @@ export const callerShape = z.looseObject({
     .boolean()
     .optional()
     .describe("Harmful changes need `force`. Left out if they do not."),
+  session: text.optional().describe("Id of the session, for a signed-in user."),
+  signInUrl: text.optional().describe("Where a browser signs in, if the server has `oidc`."),
 });
 
 export const threadShape = z.looseObject({

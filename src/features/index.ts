@@ -30,6 +30,7 @@ export const features = [
   "zones",
   "undo",
   "tokens",
+  "sessions",
   "dnssec",
   "takeover",
   "catalogs",

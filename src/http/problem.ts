@@ -47,6 +47,8 @@ export interface Problem {
   readonly errors?: readonly FieldError[];
   /** Of a change of records with `ifTag` that is saved, though not served everywhere. */
   readonly tags?: readonly string[];
+  /** With status 401, if browsers can sign in by OpenID Connect: where they begin. */
+  readonly signInUrl?: string;
 }
 
 /** A parameter of the path or of the query that is not valid. */

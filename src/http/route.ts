@@ -19,8 +19,10 @@ export interface RouteRequest {
   readonly accept: string;
   /** Address of the client; null over the control socket. */
   readonly peer: string | null;
-  /** Name of its token or certificate; "" if it has none. */
+  /** Name of its token, certificate or signed-in user; "" if it has none. */
   readonly caller: string;
+  /** Id of the session of a signed-in user. */
+  readonly session?: string | undefined;
   readonly role: Role;
   /** Of the token or certificate; not given: all that the role allows. See rights.ts. */
   readonly rights?: Rights | undefined;
@@ -47,8 +49,8 @@ export interface ReplyRow {
   readonly defines?: NamedShape;
 }
 
-/** Routes that the operator may open to all. */
-export type OpenKind = "health" | "metrics";
+/** Routes that the operator may open to all. `sign-in`: what a browser needs before it has a session. */
+export type OpenKind = "health" | "metrics" | "sign-in";
 
 export interface RouteRow {
   /** Name of the operation in OpenAPI. */

@@ -34,6 +34,8 @@ export interface ControlView {
   follows(): readonly string[];
   /** `node.requireForce` is set. */
   requiresForce(): boolean;
+  /** Where a browser begins to sign in by OpenID Connect; undefined if that is off. */
+  signInUrl?(): string | undefined;
   /** The server may take traffic: a table is in force, its data is recent, readers keep up. */
   ready(): Condition;
   /** At most `limit`, the newest, oldest first; only those after this sequence number, and of these kinds. */

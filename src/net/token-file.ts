@@ -15,13 +15,13 @@ const FILE_SIZE_MAX = 4096;
 const SECRET_SIZE_MAX = 8192;
 
 /** While the new content of a file is not a token, the last good one stays in use. */
-export function createTokens(): (file: string) => string | Error {
+export function createTokens(readFile = readToken): (file: string) => string | Error {
   const known = new Map<string, { readonly stamp: string; readonly token: string | Error }>();
   return (file) => {
     const stamp = stampOf(file);
     const before = known.get(file);
     if (before?.stamp === stamp) return before.token;
-    const read = readToken(file);
+    const read = readFile(file);
     const token =
       typeof before?.token === "string" && typeof read !== "string" ? before.token : read;
     known.set(file, { stamp, token });
@@ -58,6 +58,14 @@ export function readToken(file: string): string | Error {
   if (typeof octets === "string") return new Error(`the token cannot be read: ${octets}`);
   const token = Buffer.from(octets).toString("utf8").trim();
   return TOKEN.test(token) ? token : new Error("the file does not contain a token");
+}
+
+/** Of a client of OpenID Connect. It may have any printable ASCII character (RFC 6749 §A.2). */
+export function readClientSecret(file: string): string | Error {
+  const octets = readRegular(file, FILE_SIZE_MAX);
+  if (typeof octets === "string") return new Error(`the secret cannot be read: ${octets}`);
+  const secret = Buffer.from(octets).toString("utf8").trim();
+  return /^[ -~]+$/.test(secret) ? secret : new Error("the file must have one line of ASCII text");
 }
 
 function stampOf(file: string): string {

@@ -38,6 +38,7 @@ export function fileFaults(loaded: {
   return [
     ...certificateFaults(node),
     ...unusable("API_CLIENT_CA", new Set([clientCa])),
+    ...unusable("API_PROVIDER_CA", new Set([node.apiAccess?.oidc?.ca ?? ""])),
     ...unusable("WEBHOOK_CA", new Set(node.webhooks?.map(({ ca }) => ca))),
     ...unusable("DATABASE_CA", new Set(node.databases?.map(({ ca }) => ca))),
     ...authorityFaults(state),
@@ -151,6 +152,7 @@ function clusterFault(file: string, detail: string): Fault {
 function unusable(
   key:
     | "API_CLIENT_CA"
+    | "API_PROVIDER_CA"
     | "CLUSTER_CERTIFICATE"
     | "DATABASE_CA"
     | "PROBE_CA"

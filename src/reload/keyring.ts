@@ -24,7 +24,7 @@ import {
 import type { WantedKey } from "../dataplane/transfer-link.ts";
 import { readSecret } from "../keys/seal.ts";
 import { COOKIE_SECRETS_MAX } from "../layout/limits.ts";
-import { readToken } from "../net/token-file.ts";
+import { readClientSecret, readToken } from "../net/token-file.ts";
 import type { DesiredState, TsigKey } from "../resource/types.ts";
 import { readRegular } from "../system/file.ts";
 
@@ -95,6 +95,7 @@ export function secretFaults({
   const faults = [...state.keys.flatMap(keyFaults), ...tokens.flatMap(tokenFaults)];
   faults.push(...(node.webhooks ?? []).flatMap(webhookFaults), ...passwordFaults(node.cluster));
   faults.push(...signingFaults(node.signing?.secretFile ?? ""));
+  faults.push(...clientSecretFaults(node.apiAccess?.oidc?.secretFile ?? ""));
   const { secretFile } = node.edns.cookies;
   const secrets = secretFile === "" ? [] : readCookieSecrets(secretFile);
   return "error" in secrets ? [...faults, secretFault(secretFile, "cookies", secrets)] : faults;
@@ -105,6 +106,12 @@ function tokenFaults({ what, file }: { readonly what: string; readonly file: str
   const token = file === "" ? "" : readToken(file);
   if (typeof token === "string") return [];
   return [secretFault(file, what, { line: 0, error: token.message })];
+}
+
+function clientSecretFaults(file: string): Fault[] {
+  const secret = file === "" ? "" : readClientSecret(file);
+  if (typeof secret === "string") return [];
+  return [secretFault(file, "oidc", { line: 0, error: secret.message })];
 }
 
 function passwordFaults(cluster: NodeConfig["cluster"]): Fault[] {

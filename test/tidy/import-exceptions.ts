@@ -59,6 +59,7 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
     "features/acme",
     "features/catalogs",
     "features/resources",
+    "features/sessions",
     "features/tokens",
     "features/zones",
   ],

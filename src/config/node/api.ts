@@ -27,9 +27,26 @@ export interface ApiAccess {
   readonly loopbackRole?: LoopbackRole;
   /** Scheme, host and port of `publicUrl`; missing or "" for none. */
   readonly publicOrigin?: string;
+  /** Not given: nobody signs in by OpenID Connect. */
+  readonly oidc?: OidcConfig;
 }
 
-interface Permission {
+export interface OidcConfig {
+  readonly issuer: string;
+  readonly clientId: string;
+  /** Absolute path. */
+  readonly secretFile: string;
+  /** Absolute path, or "". */
+  readonly ca: string;
+  readonly scopes: readonly string[];
+  readonly groupsClaim: string;
+  readonly groups: readonly (Permission & { readonly name: string })[];
+  readonly sessionSecs: number;
+  /** `publicUrl`, with a final slash. */
+  readonly consoleUrl: string;
+}
+
+export interface Permission {
   readonly role: Role;
   /** Not given: all that the role allows. */
   readonly rights?: Rights | undefined;
@@ -78,9 +95,7 @@ export function decodeApiAccess(
       fault("CONFIG_NO_EFFECT", at("names"), "`names` beside a `certificate` of your own"),
     );
   }
-  const clients = Object.entries(fields.clients).map(([name, row]) => {
-    return typeof row === "string" ? { name, role: row } : { name, ...row };
-  });
+  const clients = listPermissions(fields.clients);
   if (clients.length > 0 && clientCa === undefined) {
     faults.push(fault("CONFIG_KEY_MISSING", at("clients"), "clientCa"));
   }
@@ -108,6 +123,11 @@ export function decodeApiAccess(
     const detail = `${reader.path[1]} has the role read and may report latencies, which move clients: add a token with the role report`;
     faults.push(fault("CONFIG_API_READ_REPORTS", at(...reader.path), detail));
   }
+  const oidc = decodeOidc(fields, absolute, at, faults);
+  if (oidc !== null && listen !== null && isLoopback(listen) && fields.loopbackRole === "operate") {
+    const detail = "with oidc, set loopbackRole to none or read: else changes need no sign-in";
+    faults.push(fault("CONFIG_KEYS_EXCLUSIVE", at("oidc"), detail));
+  }
   return {
     files:
       certificate === undefined || key === undefined
@@ -121,7 +141,53 @@ export function decodeApiAccess(
     withoutToken: fields.withoutToken,
     loopbackRole: fields.loopbackRole,
     publicOrigin: URL.parse(fields.publicUrl ?? "")?.origin ?? "",
+    ...(oidc && { oidc }),
   };
+}
+
+function decodeOidc(
+  { oidc, publicUrl }: NodeFields["apiAccess"],
+  absolute: (path: string | undefined) => string,
+  at: (...path: readonly string[]) => ReturnType<PlaceOf>,
+  faults: Fault[],
+): OidcConfig | null {
+  if (oidc === undefined) return null;
+  if (publicUrl === undefined) {
+    const detail = "publicUrl, the address to which the provider sends browsers back";
+    faults.push(fault("CONFIG_KEY_MISSING", at("oidc"), detail));
+    return null;
+  }
+
+  const [issuer, home] = [new URL(oidc.issuer), new URL(publicUrl)];
+  const needsTls = "sign-in needs https://, except on loopback";
+  if (!isConfidential(home)) faults.push(fault("CONFIG_VALUE", at("publicUrl"), needsTls));
+  if (!isConfidential(issuer)) faults.push(fault("CONFIG_VALUE", at("oidc", "issuer"), needsTls));
+  // Given the address of the document itself, the library would not compare the issuer.
+  if (issuer.href.includes("/.well-known/")) {
+    faults.push(
+      fault("CONFIG_VALUE", at("oidc", "issuer"), "leave out /.well-known/ and the rest"),
+    );
+  }
+
+  return {
+    ...oidc,
+    secretFile: absolute(oidc.secretFile),
+    ca: absolute(oidc.ca),
+    groups: listPermissions(oidc.groups),
+    consoleUrl: home.origin + home.pathname.replace(/\/?$/, "/"),
+  };
+}
+
+/** Whether no network sees what is sent there. */
+function isConfidential({ protocol, hostname }: URL): boolean {
+  return protocol === "https:" || /^(localhost|127(\.\d+){3}|\[::1\])$/.test(hostname);
+}
+
+/** A role alone is the short form. */
+function listPermissions(rows: Readonly<Record<string, Role | Permission>>) {
+  return Object.entries(rows).map(([name, row]): Permission & { readonly name: string } => {
+    return typeof row === "string" ? { name, role: row } : { name, ...row };
+  });
 }
 
 /** Whether a token or a client has the role `report`. */

@@ -13,6 +13,7 @@ import { parseAddress } from "../../geo/prefix.ts";
 import { idField, integer, oneOf, pathField, push } from "../../resource/fields.ts";
 import { asciiHost } from "../../resource/host.ts";
 import { rightsField } from "../../resource/schema-rights.ts";
+import { oidcFields } from "./schema-oidc.ts";
 
 /** Each includes those before it. */
 const openToAll = ["nothing", "health", "metrics"] as const;
@@ -29,7 +30,7 @@ const publicUrlField = z
   })
   .meta({
     description:
-      "Address of the console behind a reverse proxy, such as `https://ops.example.org/dns/`. The API accepts its host in `Host`, and changes from its pages.",
+      "Address of the console, such as `https://ops.example.org/dns/`; for a reverse proxy, and for `oidc`. The API accepts its host in `Host`, and changes from its pages.",
     "x-type": "URL",
   });
 
@@ -109,5 +110,6 @@ export const apiAccessFields = z
       description:
         "Tokens (`Authorization: Bearer …` or `X-API-Key`), by the name that the audit log shows.",
     }),
+    oidc: oidcFields.optional(),
   })
   .meta({ description: "Access to the HTTP API." });

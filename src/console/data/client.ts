@@ -12,13 +12,16 @@ export class Refusal extends Error {
   readonly reasons: readonly string[];
   readonly errors: readonly FieldError[];
   readonly tags: Problem["tags"];
+  readonly signInUrl: Problem["signInUrl"];
 
-  constructor({ detail = "", status = 0, reasons = [], errors = [], tags }: Partial<Problem>) {
+  constructor(problem: Partial<Problem>) {
+    const { detail = "", status = 0, reasons = [], errors = [], tags, signInUrl } = problem;
     super(detail);
     this.status = status;
     this.reasons = reasons;
     this.errors = errors;
     this.tags = tags;
+    this.signInUrl = signInUrl;
   }
 }
 

@@ -1,14 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Explains how to get a token. The browser's own question for a password has no room for that. */
+/**
+ * Offers the provider, and explains how to get a token: the browser's own question for a password has no
+ * room for that. Nobody is sent to the provider without a click, since it may be down.
+ */
 import { useCaller } from "../data/caller.ts";
+import { queryText } from "../data/client.ts";
 import { openDialog } from "./dialog.tsx";
 
 export function SignIn({ asAdmin = false }: { asAdmin?: boolean }) {
-  const { server, follows } = useCaller();
+  const { server, follows, signInUrl, session } = useCaller();
   const title = asAdmin ? "Sign in as admin" : "Sign in";
+  // The provider would give the same user the same role again.
+  const providerUrl = session === undefined ? signInUrl : undefined;
   const content = () => (
     <>
-      <p>You need a token. To get one, run this on {follows.join(" or ") || server}:</p>
+      <p>
+        {providerUrl ? "Use your account, or a token." : "You need a token."} To get one, run this
+        on {follows.join(" or ") || server}:
+      </p>
       <p>
         <code>azimuth token add NAME --role admin</code>
       </p>
@@ -16,19 +25,51 @@ export function SignIn({ asAdmin = false }: { asAdmin?: boolean }) {
       <div class="buttons">
         <button
           type="button"
-          class="primary"
+          class={providerUrl ? undefined : "primary"}
           onClick={() =>
             location.assign(`./sign-in${asAdmin ? "?role=admin" : ""}${location.hash}`)
           }
         >
           Enter the token
         </button>
+        {providerUrl && <ProviderButton url={providerUrl} />}
       </div>
     </>
   );
   return (
     <button type="button" class="link" onClick={() => openDialog({ title, content })}>
       {title}
+    </button>
+  );
+}
+
+/** In place of the console, while the server does not know the reader. */
+export function Entrance({ url, hasEnded }: { url: string; hasEnded: boolean }) {
+  return (
+    <main class="entrance">
+      <div class="card">
+        <h1>Sign in to Azimuth</h1>
+        {hasEnded && <p role="alert">Your session has ended.</p>}
+        <p class="soft">
+          A token also works when your provider is down. Give any user name, and the token as the
+          password.
+        </p>
+        <div class="buttons">
+          <button type="button" onClick={() => location.assign(`./sign-in${location.hash}`)}>
+            Use a token
+          </button>
+          <ProviderButton url={url} />
+        </div>
+      </div>
+    </main>
+  );
+}
+
+function ProviderButton({ url }: { url: string }) {
+  const leave = () => location.assign(url + queryText({ view: location.hash }));
+  return (
+    <button type="button" class="primary" onClick={leave}>
+      Sign in with your account
     </button>
   );
 }

@@ -10,9 +10,10 @@ import { answeredAtMs, useDocument } from "../data/documents.ts";
 import { Dialogs, Messages } from "../parts/dialog.tsx";
 import { Empty, Notice, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
-import { SignIn } from "../parts/sign-in.tsx";
+import { Entrance, SignIn } from "../parts/sign-in.tsx";
 import { timeText } from "../parts/words.ts";
 import { Troubles } from "../troubles/banner.tsx";
+import { SessionButtons } from "./sessions.tsx";
 import { type ViewRow, views } from "./views.tsx";
 
 const CALLER = apiPath(["caller"]);
@@ -28,6 +29,10 @@ if (new URLSearchParams(location.search).has("name")) {
 
 export function App() {
   const caller = useDocument<CallerDocument>(CALLER);
+  const signInUrl = caller.error?.signInUrl;
+  if (signInUrl !== undefined) {
+    return <Entrance url={signInUrl} hasEnded={caller.data?.session !== undefined} />;
+  }
   if (caller.data === undefined) return <Await of={caller}>{() => null}</Await>;
   return (
     <Caller.Provider value={caller.data}>
@@ -123,6 +128,7 @@ function Identity({ caller }: { caller: CallerDocument }) {
       <strong>{server}</strong>
       <span>{name === "" ? `role ${role}` : `${name}, role ${role}`}</span>
       {name === "" && <SignIn />}
+      <SessionButtons />
       <a href="./api">API</a>
       <a
         href="https://db-ip.com"

@@ -34,6 +34,7 @@ import { CHALLENGE_SCOPE } from "../acme/challenge.ts";
 import { createProducer } from "../catalogs/producer.ts";
 import { CATALOGS_SCOPE, writesOfLaterSerial } from "../catalogs/rows.ts";
 import { joinRows } from "../resources/join.ts";
+import { SIGN_OUT_SCOPE } from "../sessions/service.ts";
 import { isRevoked, joiningTokens, readTokens, TOKEN_SCOPE, tokenChange } from "../tokens/rows.ts";
 import type { Takeover } from "./journals.ts";
 import { type Merge, noteLost, type Step, write } from "./merge.ts";
@@ -101,6 +102,7 @@ async function takeAll(m: Merge): Promise<void> {
     OWN_DS_SCOPE,
     TSIG_SCOPE,
     TOKEN_SCOPE,
+    SIGN_OUT_SCOPE,
     MEMBERS_SCOPE,
     INVITATIONS_SCOPE,
   ];

@@ -65,6 +65,20 @@ test("check finds authorities and a secret of a webhook that cannot be used", (t
   assert.equal(faults[1]!.detail, "webhook ops: the secret has less than 16 bytes");
 });
 
+test("check finds authorities and a secret of a provider that cannot be used", (t) => {
+  const { write } = createFolder(t);
+  const oidc = "issuer: 'https://id.example', clientId: a, secretFile: key, ca: ca.pem, groups: {}";
+  const access = `loopbackRole: none, publicUrl: 'https://ns1.example', oidc: { ${oidc} }`;
+  const config = write("azimuth.yaml", `node: { apiAccess: { ${access} } }\nzones: {}\n`);
+  const files = [write("ca.pem", "nothing"), write("key", "two\nlines")];
+  const loaded = loadConfig(config, { defaultCountryFile: "" }).value!;
+  assert.ok(files.every((file) => loaded.files.includes(file)));
+  assert.deepEqual(
+    fileFaults(loaded).map(({ key, place }) => `${key} ${place.file}`),
+    [`API_PROVIDER_CA ${files[0]}`, `SECRET_FILE ${files[1]}`],
+  );
+});
+
 test("check finds authorities and a secret of a database that cannot be used", (t) => {
   const { write } = createFolder(t);
   const row = "file: city.mmdb, url: 'https://vendor.example/', secretFile: key, ca: ca.pem";

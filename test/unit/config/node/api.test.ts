@@ -33,6 +33,25 @@ test("missing and surplus options are reported at their place", () => {
   access(`{ tokens: { a: { role: admin, sha256: ${hash}, file: <CONFIG_KEYS_EXCLUSIVE>a } } }`);
 });
 
+test("sign-in needs a public address, TLS, and a loopback address that allows no changes", () => {
+  const oidc = (issuer = "'https://id.example'") =>
+    `{ issuer: ${issuer}, clientId: a, secretFile: a, groups: { ops: admin } }`;
+  const access = (text: string) => expectMarked(`node: { apiAccess: { ${text} } }`);
+  const closed = "loopbackRole: none, publicUrl: 'https://ns1.example'";
+
+  access(`${closed}, oidc: ${oidc()}`);
+  access(`loopbackRole: read, publicUrl: 'http://[::1]:1', oidc: ${oidc("'http://localhost'")}`);
+  access(`loopbackRole: none, oidc: <CONFIG_KEY_MISSING>${oidc()}`);
+  access(`publicUrl: 'https://ns1.example', oidc: <CONFIG_KEYS_EXCLUSIVE>${oidc()}`);
+  access(`loopbackRole: none, publicUrl: <CONFIG_VALUE>'http://ns1.example', oidc: ${oidc()}`);
+  for (const issuer of ["id.example", "http://127.example", "https://id.example/.well-known/x"])
+    access(`${closed}, oidc: ${oidc(`<CONFIG_VALUE>'${issuer}'`)}`);
+
+  const proxied = `loopbackRole: none, publicUrl: 'https://ops.example/dns', oidc: ${oidc()}`;
+  const { value } = loadText(`zones: {}\nnode: { apiAccess: { ${proxied} } }`);
+  assert.equal(value!.node.apiAccess!.oidc!.consoleUrl, "https://ops.example/dns/");
+});
+
 test("an API needs no users in the configuration, since the store may have tokens", () => {
   expectMarked("node: { api: 0.0.0.0:8443 }");
   expectMarked("node: { api: 127.0.0.1:8443 }");

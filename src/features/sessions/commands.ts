@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The commands for sessions: `azimuth session <verb>`. Their handlers are in run.ts. */
+import { type Commands, lazy } from "../../terminal/command.ts";
+import { ofServer } from "../../terminal/verb-rows.ts";
+
+const handlers = () => import("./run.ts");
+
+export const commands: Commands = {
+  heading: "Configuration",
+  groups: [
+    {
+      name: "session",
+      summary: "list and end sessions of the console",
+      doc: "A sign-in by OpenID Connect makes a session on the server whose console was opened.",
+    },
+  ],
+  verbs: [
+    {
+      name: "session list",
+      summary: "list the sessions on this server",
+      doc: "Prints user, role, address, start and expiry of each session. Without the role `admin`, a token sees none.",
+      arguments: [],
+      options: ofServer,
+      negative: "the request was refused",
+      examples: [{ line: "azimuth session list", doc: "who is signed in" }],
+      run: lazy(async () => (await handlers()).runList),
+    },
+    {
+      name: "session end",
+      summary: "end all sessions of a user",
+      doc: "Ends them on all servers and followers, and names those that could not be reached. The user can sign in again while the provider allows it.",
+      arguments: [{ name: "user", required: true, doc: "Name, as `session list` shows it." }],
+      options: ofServer,
+      negative: "another server may still have a session of the user",
+      examples: [{ line: "azimuth session end alice@example.org", doc: "sign her out everywhere" }],
+      run: lazy(async () => (await handlers()).runEnd),
+    },
+  ],
+};

@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The authorization code flow with PKCE, state and nonce. This file is loaded by the first sign-in.
+ *
+ * Each step reads the provider's metadata anew, and each sign-in its keys. Sign-ins are rare, so a cache
+ * would save little. Without one, a rotated key counts at once, a withdrawn key never, and a provider that
+ * is down is reported before the browser is sent to it.
+ *
+ * OpenID Connect Core §3.1, Discovery §4; RFC 7636.
+ */
+import { hash } from "node:crypto";
+import * as client from "openid-client";
+import type { OidcConfig } from "../../config/node/api.ts";
+import { createAuthorities } from "../../net/authorities.ts";
+import { readBody, sendRequest } from "../../net/http-client.ts";
+import { type Claims, type Person, readPerson } from "./person.ts";
+import { explainFailure, SignInFailure, unreachable } from "./provider-failure.ts";
+
+export interface Flow {
+  readonly config: OidcConfig;
+  readonly clientSecret: string;
+  readonly redirectUri: string;
+  /** Random, and known only to the browser that signs in. State, nonce and verifier follow from it. */
+  readonly seed: string;
+}
+
+/** For each request to the provider. */
+const TIMEOUT_SECS = 10;
+/** Octets. Sets of keys and tokens with hundreds of groups have some ten thousand. */
+const REPLY_SIZE_MAX = 256 * 1024;
+
+const findAuthorities = createAuthorities();
+
+/** Where the browser is sent. Rejects with a `SignInFailure`. */
+export function beginFlow(flow: Flow): Promise<string> {
+  return withProvider(flow, async (provider) => {
+    const { state, nonce, verifier } = deriveValues(flow);
+    return client.buildAuthorizationUrl(provider, {
+      redirect_uri: flow.redirectUri,
+      scope: [...new Set(["openid", ...flow.config.scopes])].join(" "),
+      code_challenge: await client.calculatePKCECodeChallenge(verifier),
+      code_challenge_method: "S256",
+      state,
+      nonce,
+    }).href;
+  });
+}
+
+/** `query`: what the browser has brought from the provider. Rejects with a `SignInFailure`. */
+export async function finishFlow(flow: Flow, query: URLSearchParams): Promise<Person> {
+  const { state, nonce, verifier } = deriveValues(flow);
+  if (query.get("state") !== state) {
+    throw new SignInFailure(400, "This is not the last sign-in that began in this browser.");
+  }
+
+  return withProvider(flow, async (provider) => {
+    const tokens = await client.authorizationCodeGrant(
+      provider,
+      new URL(`${flow.redirectUri}?${query}`),
+      { expectedState: state, expectedNonce: nonce, pkceCodeVerifier: verifier },
+    );
+    // With a nonce the library insists on an ID token.
+    const claims: Claims = tokens.claims()!;
+
+    const { groupsClaim } = flow.config;
+    const person = readPerson(claims, groupsClaim);
+    const isComplete = person.groups !== null && person.name !== person.subject;
+    if (isComplete || provider.serverMetadata().userinfo_endpoint === undefined) return person;
+
+    // A provider may keep the claims of scopes out of the ID token (Core §5.4).
+    const more = await client.fetchUserInfo(provider, tokens.access_token, claims.sub);
+    return readPerson({ ...claims, ...more }, groupsClaim);
+  });
+}
+
+function deriveValues({ seed }: Flow) {
+  const derive = (purpose: string): string => hash("sha256", `${purpose} ${seed}`, "base64url");
+  return { state: derive("state"), nonce: derive("nonce"), verifier: derive("verifier") };
+}
+
+async function withProvider<T>(
+  flow: Flow,
+  work: (provider: client.Configuration) => Promise<T>,
+): Promise<T> {
+  try {
+    return await work(await connect(flow));
+  } catch (error) {
+    const { status, message } = explainFailure(error, flow.config);
+    // The text may quote the provider, which may quote the request.
+    throw new SignInFailure(status, message.replaceAll(flow.clientSecret, "(secret)"));
+  }
+}
+
+async function connect({ config, clientSecret }: Flow): Promise<client.Configuration> {
+  const metadata = await discover(config);
+  const methods = metadata.token_endpoint_auth_methods_supported;
+  const takesBasic = methods === undefined || methods.includes("client_secret_basic");
+  const authenticate = takesBasic
+    ? sendAsBasic(clientSecret)
+    : client.ClientSecretPost(clientSecret);
+
+  const provider = new client.Configuration(metadata, config.clientId, undefined, authenticate);
+  provider[client.customFetch] = createFetch(config);
+  provider.timeout = TIMEOUT_SECS;
+  if (isPlainHttp(config)) client.allowInsecureRequests(provider);
+  // By default the library relies on TLS alone, and does not verify the ID token's signature.
+  client.enableNonRepudiationChecks(provider);
+  return provider;
+}
+
+/** Requests under way. Anybody can begin a sign-in, and lookups would pile up while DNS is down. */
+const discoveries = new WeakMap<OidcConfig, Promise<client.ServerMetadata>>();
+
+function discover(config: OidcConfig): Promise<client.ServerMetadata> {
+  const running = discoveries.get(config);
+  if (running !== undefined) return running;
+
+  const metadata = client
+    .discovery(new URL(config.issuer), config.clientId, undefined, undefined, {
+      [client.customFetch]: createFetch(config),
+      timeout: TIMEOUT_SECS,
+      execute: isPlainHttp(config) ? [client.allowInsecureRequests] : [],
+    })
+    .then((found) => found.serverMetadata())
+    .finally(() => discoveries.delete(config));
+  discoveries.set(config, metadata);
+  return metadata;
+}
+
+/** The configuration allows that on loopback alone. */
+const isPlainHttp = ({ issuer }: OidcConfig): boolean => new URL(issuer).protocol === "http:";
+
+/** RFC 6749 §2.3.1. The library also escapes `-`, `_` and `.`, which fails with providers that decode nothing. */
+function sendAsBasic(secret: string): client.ClientAuth {
+  return (_server, { client_id: id }, _body, headers) => {
+    const pair = `${encodeURIComponent(id)}:${encodeURIComponent(secret)}`;
+    headers.set("authorization", `Basic ${btoa(pair)}`);
+  };
+}
+
+/** Unlike the built-in `fetch`, it trusts `ca` or the authorities of the system, and limits the reply. */
+function createFetch({ ca }: OidcConfig): client.CustomFetch {
+  return async (address, { method, headers, body, signal }) => {
+    const url = new URL(address);
+    const secureContext = url.protocol === "https:" ? findAuthorities(ca) : undefined;
+    if (typeof secureContext === "string") {
+      throw unreachable(url, "node.apiAccess.oidc.ca cannot be used; `azimuth check` says why");
+    }
+
+    try {
+      const form = body instanceof URLSearchParams ? body.toString() : undefined;
+      const reply = await sendRequest({ url, method, headers, body: form, signal, secureContext });
+      const content = await readBody(reply, REPLY_SIZE_MAX);
+      const status = reply.statusCode ?? 0;
+      if (status >= 500) throw new Error(`it answered with status ${status}`);
+
+      const type = { "content-type": reply.headers["content-type"] ?? "" };
+      return new Response(content.length === 0 ? null : content, { status, headers: type });
+    } catch (error) {
+      throw unreachable(url, signal?.aborted ? `no answer within ${TIMEOUT_SECS} seconds` : error);
+    }
+  };
+}

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Routes that list and end sessions. */
+import { jsonReply, problemReply, type Reply } from "../../http/problem.ts";
+import { list, noQuery, one, type RouteRequest, type RouteRow, routeOf } from "../../http/route.ts";
+import { NAME_MAX } from "./person.ts";
+import { type SessionDocument, type SignOut, sessionShape, signOutShape } from "./schemas.ts";
+import { type SessionService, service } from "./service.ts";
+import type { Session } from "./table.ts";
+
+const route = routeOf(service);
+
+const PATH = "/api/v1/sessions";
+const SESSION = { name: "Session", shape: sessionShape };
+
+export const routes: readonly RouteRow[] = [
+  route({
+    id: "listSessions",
+    method: "GET",
+    role: "read",
+    rights: "own",
+    path: PATH,
+    doc: "Your sessions on this server. The role `admin` without `rights` gets those of all users.",
+    query: noQuery,
+    replies: [list(SESSION, "The sessions, oldest first.")],
+    handle: (sessions, _, request) => jsonReply(listVisible(sessions, request).map(describe)),
+  }),
+  route({
+    id: "endSession",
+    method: "DELETE",
+    role: "read",
+    rights: "own",
+    path: `${PATH}/:session`,
+    params: { session: "Id of the session." },
+    doc: "Ends one of the sessions that you can list.",
+    query: noQuery,
+    replies: [one(SESSION, "It has ended."), one("Problem", "There is no such session.", 404)],
+    handle(sessions, _, request) {
+      const id = request.params["session"];
+      const found = listVisible(sessions, request).find((session) => session.id === id);
+      // Every reader can ask, and must not be able to flood the audit log.
+      if (found === undefined) {
+        return {
+          ...problemReply(404, "There is no such session on this server."),
+          isRoutine: true,
+        };
+      }
+
+      sessions.end((session) => session === found);
+      return { ...jsonReply(describe(found)), audited: { user: found.person.name } };
+    },
+  }),
+  route({
+    id: "endUserSessions",
+    needsMember: true,
+    method: "DELETE",
+    role: "admin",
+    path: "/api/v1/users/:user/sessions",
+    params: { user: "Name of the user, in any case." },
+    doc: "Ends all sessions of a user. The reply is sent when they have ended on all servers and followers, except those in `unserved`.",
+    query: noQuery,
+    replies: [
+      one({ name: "SignOut", shape: signOutShape }, "They have ended."),
+      one("Problem", "They have ended on this server alone.", 503),
+    ],
+    handle: (sessions, _, { params: { user = "" } }) => endUserSessions(sessions, user),
+  }),
+];
+
+function listVisible(sessions: SessionService, request: RouteRequest): readonly Session[] {
+  const all = sessions.list();
+  if (request.role === "admin" && request.rights === undefined) return all;
+
+  // Two people may have the same name.
+  const subject = all.find(({ id }) => id === request.session)?.person.subject;
+  return all.filter(({ person }) => person.subject === subject);
+}
+
+function describe(session: Session): SessionDocument {
+  const { id, person, permission, from } = session;
+  return {
+    id,
+    user: person.name,
+    subject: person.subject,
+    role: permission.role,
+    isLimited: permission.rights !== undefined,
+    from,
+    startedAt: new Date(session.startedAtMs).toISOString(),
+    expiresAt: new Date(session.expiresAtMs).toISOString(),
+  };
+}
+
+async function endUserSessions(sessions: SessionService, user: string): Promise<Reply> {
+  if (user === "" || user.length > NAME_MAX) {
+    return problemReply(400, `The name of a user has 1 to ${NAME_MAX} characters.`);
+  }
+
+  const { endedHere, shared } = await sessions.signOut(user);
+  if (shared?.kind === "unavailable") {
+    const detail = `The sessions of ${user} have ended on this server, but not on the others`;
+    return problemReply(503, `${detail}: ${shared.reason}.`);
+  }
+
+  const late = shared?.kind === "done" ? shared.unserved : [];
+  const unserved = late.map(({ name, reason }) => ({ name, reason }));
+  return jsonReply({ user, endedHere, unserved } satisfies SignOut);
+}

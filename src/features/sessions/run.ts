@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The handlers of `azimuth session`. */
+import { type Call, type Outcome, withServer } from "../../terminal/command.ts";
+import { ask } from "../../terminal/request.ts";
+import { cell, printable, tableText } from "../../terminal/table.ts";
+import { exitCodes } from "../../terminal/verb-rows.ts";
+import { type SessionDocument, sessionShape, signOutShape } from "./schemas.ts";
+
+const HEADINGS = ["USER", "ROLE", "FROM", "STARTED", "EXPIRES"];
+
+export function runList(call: Call): Promise<Outcome> {
+  const columns = HEADINGS.map((heading) => ({ heading }));
+  return withServer(call, (server) =>
+    ask(server, {
+      path: "/api/v1/sessions",
+      read: () => (value) => sessionShape.array().safeParse(value).data ?? null,
+      print: (sessions, colour) =>
+        sessions.length === 0
+          ? "This server has no sessions that you may see.\n"
+          : tableText(columns, sessions.map(listCells), colour),
+    }),
+  );
+}
+
+function listCells({ user, role, isLimited, from, startedAt, expiresAt }: SessionDocument) {
+  const times = [startedAt, expiresAt].map((time) => cell(time.replace(/\.\d+/, "")));
+  return [
+    cell(user, "bold"),
+    cell(isLimited ? `${role} (some zones)` : role),
+    cell(from),
+    ...times,
+  ];
+}
+
+export function runEnd(call: Call): Promise<Outcome> {
+  return withServer(call, (server) =>
+    ask(server, {
+      method: "DELETE",
+      path: `/api/v1/users/${encodeURIComponent(call.args[0]!)}/sessions`,
+      read: () => (value) => signOutShape.safeParse(value).data ?? null,
+      print({ user, endedHere, unserved }) {
+        const lines = [
+          `Ended the sessions of ${user}; this server had ${endedHere || "none"}.`,
+          ...unserved.map(({ name, reason }) => `Not yet on ${name}: ${reason}.`),
+        ];
+        return lines.map((line) => `${printable(line)}\n`).join("");
+      },
+      code: ({ unserved }) => (unserved.length === 0 ? exitCodes.GOOD : exitCodes.NEGATIVE),
+    }),
+  );
+}

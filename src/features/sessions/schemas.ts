@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The documents of sessions. */
+import * as z from "zod";
+import type { Plain } from "../../base/plain.ts";
+import { roles } from "../../control/roles.ts";
+
+const text = z.string();
+
+export const sessionShape = z.looseObject({
+  id: text.describe("It gives no access."),
+  user: text.describe("The name that the audit log shows."),
+  subject: text.describe("The provider's id of the user."),
+  role: z.enum(roles),
+  isLimited: z.boolean().describe("It has `rights`, so it may use only some zones."),
+  from: text.describe("Address of the browser or its proxy at the sign-in."),
+  startedAt: text.describe("ISO 8601 in UTC."),
+  expiresAt: text.describe("ISO 8601 in UTC."),
+});
+
+export const signOutShape = z.looseObject({
+  user: text,
+  endedHere: z.int().nonnegative().describe("Sessions that have ended on this server."),
+  unserved: z
+    .array(z.looseObject({ name: text, reason: text }))
+    .describe("Servers and followers that do not have the order yet. They get it when they can."),
+});
+
+export type SessionDocument = Plain<z.infer<typeof sessionShape>>;
+export type SignOut = Plain<z.infer<typeof signOutShape>>;

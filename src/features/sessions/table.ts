@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The sessions of this server. They are in memory and not in the store, so signing in works on a follower,
+ * without a majority and on a full disk, and no restore can bring an ended session back.
+ *
+ * Invariants
+ *   role-is-current  A session keeps groups, not a role. The configuration in force gives the role.
+ *   ended-for-good   A session that has expired or lost its role is removed, so no later edit revives it.
+ *   secret-is-hashed Only the browser has the secret. Lists show an id that gives no access.
+ */
+import { hash, randomBytes } from "node:crypto";
+import type { OidcConfig, Permission } from "../../config/node/api.ts";
+import { findPermission, type Person } from "./person.ts";
+
+/** Times are UNIX time in milliseconds. */
+export interface Session {
+  readonly id: string;
+  readonly person: Person;
+  /** Address of the browser, or of its proxy. */
+  readonly from: string;
+  readonly startedAtMs: number;
+  readonly expiresAtMs: number;
+  readonly permission: Permission;
+  /** The last order to end this user's sessions that was known at the sign-in. */
+  readonly signOutMark: string;
+}
+
+export type NewSession = Pick<Session, "person" | "from" | "signOutMark">;
+
+export interface SessionTable {
+  /** Null turns sign-in off. */
+  configure(config: OidcConfig | null): void;
+  /** Null if the person has no role. */
+  start(given: NewSession): { readonly secret: string; readonly session: Session } | null;
+  find(secret: string): Session | null;
+  /** Oldest first. */
+  list(): readonly Session[];
+  /** Returns how many have ended. */
+  end(isMeant: (session: Session) => boolean): number;
+}
+
+/** Beyond either limit, the oldest session ends. One person cannot push out the others. */
+export const SESSIONS_MAX = { ofPerson: 10, ofServer: 1000 } as const;
+/** Too many to guess, so a quick hash without salt is enough. */
+const SECRET_OCTETS = 32;
+const ID_OCTETS = 8;
+
+export function createSessionTable(nowMs: () => number = Date.now): SessionTable {
+  /** By the hash of the secret, oldest first. */
+  const sessions = new Map<string, Session>();
+  let config: OidcConfig | null = null;
+
+  const end: SessionTable["end"] = (isMeant) => {
+    const before = sessions.size;
+    for (const [key, session] of sessions) if (isMeant(session)) sessions.delete(key);
+    return before - sessions.size;
+  };
+  const list = (): readonly Session[] => {
+    end(({ expiresAtMs }) => expiresAtMs <= nowMs());
+    return [...sessions.values()];
+  };
+  const makeRoom = ({ subject }: Person): void => {
+    const all = list();
+    const own = all.filter(({ person }) => person.subject === subject);
+    if (own.length >= SESSIONS_MAX.ofPerson) end((session) => session === own[0]);
+    else if (all.length >= SESSIONS_MAX.ofServer) end((session) => session === all[0]);
+  };
+
+  return {
+    list,
+    end,
+    configure(next) {
+      if (!hasSameMeaning(config, next)) sessions.clear();
+      config = next;
+      if (next === null) return;
+
+      for (const [key, session] of sessions) {
+        const permission = findPermission(next, session.person);
+        const limitMs = session.startedAtMs + next.sessionSecs * 1000;
+        const expiresAtMs = Math.min(session.expiresAtMs, limitMs);
+        if (permission === null) sessions.delete(key);
+        else sessions.set(key, { ...session, permission, expiresAtMs });
+      }
+    },
+    start(given) {
+      const permission = config && findPermission(config, given.person);
+      if (config === null || permission === null) return null;
+      makeRoom(given.person);
+
+      const id = randomBytes(ID_OCTETS).toString("hex");
+      const startedAtMs = nowMs();
+      const expiresAtMs = startedAtMs + config.sessionSecs * 1000;
+      const session = { ...given, id, startedAtMs, expiresAtMs, permission };
+
+      const secret = randomBytes(SECRET_OCTETS).toString("base64url");
+      sessions.set(hash("sha256", secret), session);
+      return { secret, session };
+    },
+    find(secret) {
+      const key = hash("sha256", secret);
+      const session = sessions.get(key);
+      if (session !== undefined && session.expiresAtMs > nowMs()) return session;
+
+      sessions.delete(key);
+      return null;
+    },
+  };
+}
+
+/** Whether groups that were read under one configuration say the same under the other. */
+export function hasSameMeaning(before: OidcConfig | null, after: OidcConfig | null): boolean {
+  const keys = ["issuer", "clientId", "groupsClaim", "consoleUrl"] as const;
+  return keys.every((key) => before?.[key] === after?.[key]);
+}
