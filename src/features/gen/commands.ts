@@ -12,6 +12,7 @@ import { commands as discovery_commands } from "../discovery/commands.ts";
 import { commands as zones_commands } from "../zones/commands.ts";
 import { commands as undo_commands } from "../undo/commands.ts";
 import { commands as tokens_commands } from "../tokens/commands.ts";
+import { commands as sessions_commands } from "../sessions/commands.ts";
 import { commands as dnssec_commands } from "../dnssec/commands.ts";
 import { commands as redirect_commands } from "../redirect/commands.ts";
 import { commands as overview_commands } from "../overview/commands.ts";
@@ -37,6 +38,7 @@ export const commands = [
   zones_commands,
   undo_commands,
   tokens_commands,
+  sessions_commands,
   dnssec_commands,
   redirect_commands,
   overview_commands,

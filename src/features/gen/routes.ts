@@ -15,6 +15,7 @@ import { routes as alias_routes } from "../alias/routes.ts";
 import { routes as zones_routes } from "../zones/routes.ts";
 import { routes as undo_routes } from "../undo/routes.ts";
 import { routes as tokens_routes } from "../tokens/routes.ts";
+import { routes as sessions_routes } from "../sessions/routes.ts";
 import { routes as dnssec_routes } from "../dnssec/routes.ts";
 import { routes as explain_routes } from "../explain/routes.ts";
 import { routes as redirect_routes } from "../redirect/routes.ts";
@@ -40,6 +41,7 @@ export const routes = [
   zones_routes,
   undo_routes,
   tokens_routes,
+  sessions_routes,
   dnssec_routes,
   explain_routes,
   redirect_routes,

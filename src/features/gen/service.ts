@@ -19,6 +19,7 @@ import { service as alias_service } from "../alias/service.ts";
 import { service as zones_service } from "../zones/service.ts";
 import { service as undo_service } from "../undo/service.ts";
 import { service as tokens_service } from "../tokens/service.ts";
+import { service as sessions_service } from "../sessions/service.ts";
 import { service as dnssec_service } from "../dnssec/service.ts";
 import { service as takeover_service } from "../takeover/service.ts";
 import { service as catalogs_service } from "../catalogs/service.ts";
@@ -53,6 +54,7 @@ export const services = [
   zones_service,
   undo_service,
   tokens_service,
+  sessions_service,
   dnssec_service,
   takeover_service,
   catalogs_service,
