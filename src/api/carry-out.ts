@@ -17,7 +17,7 @@ export interface Recorder {
   readonly onChange?: (entry: AuditDocument) => void;
 }
 
-export interface Ask extends Omit<RouteRequest, "caller" | "role" | "rights"> {
+export interface Ask extends Omit<RouteRequest, "caller" | "role" | "rights" | "session"> {
   readonly query: Readonly<Record<string, unknown>>;
   readonly caller: Caller;
   /** What the client calls its user; undefined without a word of it. */
@@ -84,9 +84,9 @@ function knownToken(headers: Readonly<Record<string, unknown>>, access: Credenti
 }
 
 function handle(row: RouteRow, { view }: Recorder, ask: Ask): Reply | Promise<Reply> {
-  const { name, role, rights } = ask.caller;
+  const { name, role, rights, session } = ask.caller;
   const user = row.method === "GET" ? undefined : readClaimedUser(ask);
-  const asked = { ...ask, caller: name, user, role, rights };
+  const asked = { ...ask, caller: name, user, role, rights, session };
   const zone = ask.params["zone"] ?? "";
   const refuse = { read: refuseRead, manage: refuseManage, own: null }[row.rights ?? "own"];
   return refuse?.(asked, zone) ?? handleIf(row, view, asked);
