@@ -15,7 +15,7 @@ import { PLAIN_MEDIA, type ReplyRow, type RouteRow } from "../http/route.ts";
 import { documentShapes, routes } from "./routes.ts";
 
 /** Rises in its second part with every addition; the first part is that of the paths. */
-const API_VERSION = "1.6";
+const API_VERSION = "1.7";
 
 type Json = Readonly<Record<string, unknown>>;
 

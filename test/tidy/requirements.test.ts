@@ -109,8 +109,8 @@ const WORKS: Readonly<Record<string, string>> = {
   Benchmarks: "S24",
 };
 
-/** By words of the roadmap. */
-const PLANNED: Readonly<Record<string, string>> = {
+/** By words of the section on what is not included. */
+const MISSING: Readonly<Record<string, string>> = {
   views: "B21",
   ZONEMD: "A34",
   "DSYNC notifications": "A42",
@@ -120,7 +120,7 @@ const PLANNED: Readonly<Record<string, string>> = {
   "defence against attacks": "H10",
 };
 
-const [features = "", roadmap = ""] = read("docs/reference/features.md").split("\n## Planned\n");
+const [features = "", notIncluded = ""] = read("docs/reference/features.md").split("\n## Not included\n");
 
 /** The cells of all rows of a page, without the heads of its tables. */
 const rowsOf = (text: string) =>
@@ -146,15 +146,15 @@ test("each feature has a test that exists", () => {
   }
 });
 
-test("each requirement is a feature or planned", () => {
-  const ids = [...Object.values(WORKS), ...Object.values(PLANNED)].flatMap((one) => one.split(" "));
+test("each requirement is a feature, or listed as missing", () => {
+  const ids = [...Object.values(WORKS), ...Object.values(MISSING)].flatMap((one) => one.split(" "));
   const wanted = Object.entries(COUNTS).flatMap(([letter, count]) =>
     Array.from({ length: count }, (_, i) => letter + String(i + 1).padStart(2, "0")),
   );
   assert.deepEqual(ids.toSorted(), wanted.toSorted());
   const named = names.filter((name) => name in WORKS);
   assert.deepEqual(named, Object.keys(WORKS), "rows in the order of this list");
-  const text = roadmap.replaceAll(/\s+/g, " ");
-  const missing = Object.keys(PLANNED).filter((words) => !text.includes(words));
+  const text = notIncluded.replaceAll(/\s+/g, " ");
+  const missing = Object.keys(MISSING).filter((words) => !text.includes(words));
   assert.deepEqual(missing, []);
 });
