@@ -6,6 +6,7 @@
  */
 
 import { type Fault, hasError } from "../base/faults.ts";
+import { listText } from "../base/list-text.ts";
 import type { CheckReport } from "../offline/offline.ts";
 import {
   type Call,
@@ -24,6 +25,7 @@ import { color, config, configArgument, exitCodes, json } from "../terminal/verb
 /** Imported on first use. */
 const own = {
   check: lazy(async () => (await import("../offline/offline.ts")).checkConfig),
+  isCheckout: lazy(async () => (await import("../offline/checkout-check.ts")).isCheckout),
   compile: lazy(async () => (await import("../offline/offline.ts")).compileConfig),
 };
 
@@ -33,7 +35,7 @@ const verbs: readonly Verb<ConfigActions>[] = [
   {
     name: "check",
     summary: "check a configuration for errors",
-    doc: "Reads the configuration, its zones and its maps like a server, and prints all errors and warnings. For zones with `dnssec`, it prints the signatures, memory and time that they need. Changes nothing.",
+    doc: "Reads the configuration, its zones and its maps like a server, and prints all errors and warnings. For zones with `dnssec`, it prints the signatures, memory and time that they need. In the checkout of a cluster, secrets and databases that are not on this machine are left to the servers. Changes nothing.",
     arguments: [configArgument],
     options: [config, json, color],
     negative: "there is an error; warnings are ignored",
@@ -77,12 +79,15 @@ export const configCommands: Commands = {
   verbs: withActions(own, verbs),
 };
 
+const NAMED_MAX = 10;
 const BETTER_MAP =
   "each country is one point. `database: builtin` knows states and cables; `azimuth what-if` shows who would move";
 
 async function runCheck(context: VerbContext<ConfigActions>, config: string): Promise<number> {
   const { terminal } = context;
-  const report = await context.actions.check(config);
+  const namesServer = Boolean(terminal.environment["AZIMUTH_SERVER"]);
+  const isCheckout = await context.actions.isCheckout(config, namesServer);
+  const report = await context.actions.check(config, isCheckout);
   if (context.json) {
     const { faults, coarseMaps: _, ...found } = report;
     terminal.out(jsonText({ ...faultsDocument(faults), ...found }));
@@ -91,6 +96,11 @@ async function runCheck(context: VerbContext<ConfigActions>, config: string): Pr
     terminal.out(reportFaults(report.faults, { colour, folder: terminal.folder }));
     if (report.signing !== undefined) {
       terminal.out((await import("./signing-text.ts")).signingText(report.signing));
+    }
+    if (report.leftToServers?.length) {
+      const names = report.leftToServers.map((name) => name.replace(`${terminal.folder}/`, ""));
+      const list = printable(listText(names, NAMED_MAX));
+      terminal.out(`Left to the servers, see \`azimuth apply --dry-run\`: ${list}.\n`);
     }
     terminal.out(summaryText(report));
     // No finding: scripts may rely on a check without any.

@@ -25,6 +25,7 @@ import { append } from "../base/append.ts";
 import { type Fault, fault, hasError, severityOf } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import { bad, good, type Result } from "../base/result.ts";
+import { sameValue } from "../base/same-value.ts";
 import { checkState } from "../resource/check.ts";
 import { decodeState } from "../resource/decode.ts";
 import { canonicalName } from "../resource/decode-rows.ts";
@@ -35,10 +36,11 @@ import { suggestionText } from "../resource/suggest.ts";
 import type { GeoMap, PlainState } from "../resource/types.ts";
 import { withDefaultMap, writtenRows } from "../resource/written.ts";
 import { budgetFaults } from "../sign/budget.ts";
+import { KEPT_SECRET } from "./checkout.ts";
 import { exportMarkOf } from "./export-mark.ts";
 import { expandFolders } from "./folders.ts";
 import { NO_ACCESS } from "./node/api.ts";
-import { signingOf } from "./node/section.ts";
+import { signingOf, TABLE_MIB } from "./node/section.ts";
 import { decodeNode, type Machine, type NodeConfig } from "./node.ts";
 import { CONFIG_SIZE_MAX, readConfig } from "./read-text.ts";
 import { fileFields } from "./schema.ts";
@@ -59,6 +61,8 @@ export interface Loaded {
   readonly zoneFiles?: readonly string[];
   /** A server of a cluster has no revision, and its own file has no other sections, or outdated ones. */
   readonly awaitsRevision?: true;
+  /** It is a checkout without section `node`: `node` has defaults, which say nothing of the servers. */
+  readonly lacksNode?: true;
   /** Of the cluster's configuration that it was read from; not given without one. */
   readonly revision?: number;
   /** Of the text that it was read from: an equal text gives the same result, unless it names folders. */
@@ -77,6 +81,8 @@ export interface LoadOptions {
   readonly stagedFolder?: string;
   /** For other servers, each of which has a place of its own (`node.location`). */
   readonly anywhere?: boolean;
+  /** Never for a server: secrets may be left out, and without section `node` its limits are unknown. */
+  readonly isCheckout?: boolean;
   /** Zone folders count as empty, and rows without a file as correct. Only `node` is of use then. */
   readonly skipsFolders?: boolean;
   /** For tests; this machine unless given. */
@@ -126,7 +132,9 @@ export function loadConfigText(
   append(faults, unknownSections(ownRaw, ownPlaceOf));
 
   const machine = options.machine ?? { hostName: hostname(), cpuCount: availableParallelism() };
-  const node = decodeNode(ownRaw["node"], machine, resolvePath, ownPlaceOf);
+  const lacksNode = options.isCheckout === true && ownRaw["node"] === undefined;
+  const rawNode = lacksNode ? { limits: { tableMiB: TABLE_MIB.max } } : ownRaw["node"];
+  const node = decodeNode(rawNode, machine, resolvePath, ownPlaceOf);
   const paths = { resolvePath, resolveZones: resolvePath };
   const own = { raw: ownRaw, placeOf: ownPlaceOf, blocks, mark: exportMarkOf(octets), ...paths };
   const isShared = options.served === true && (node.node?.cluster ?? null) !== null;
@@ -152,21 +160,24 @@ export function loadConfigText(
     zonesFolder: join(stateFolder, SAVED_ZONES_FOLDER),
     learnedFolder: stateFolder,
   });
-  const counts = ({ key }: Fault): boolean =>
-    !options.skipsFolders || key !== "CONFIG_ZONE_NO_FILE";
+  const counts = (found: Fault): boolean => {
+    if (found.key === "CONFIG_ZONE_NO_FILE") return !options.skipsFolders;
+    return !(options.isCheckout && isOfKeptSecret(found, decoded.state, placeOf));
+  };
   append(faults, [...node.faults, ...folders.faults, ...shapeFaults.filter(counts)]);
   const placed =
     options.anywhere || node.node === null
       ? decoded.state
       : placeSite(decoded, node.node, placeOf, faults);
   const found = checkState(decoded, raw, placeOf);
-  if (node.node) append(faults, learnFaults(decoded.state, node.node.edns.reportAgent, placeOf));
+  if (node.node && !lacksNode)
+    append(faults, learnFaults(decoded.state, node.node.edns.reportAgent, placeOf));
   append(faults, withoutFalseUnused(found, faults));
   faults.sort(byPlace);
   if (node.node === null || hasError(faults)) return bad(firstOf(faults));
 
   const state = { ...withCutNames(placed, sections.blocks), written: writtenRows(raw), ...mark };
-  const excess = budgetFaults(state, signingOf(node.node).variantsMax, placeOf);
+  const excess = lacksNode ? [] : budgetFaults(state, signingOf(node.node).variantsMax, placeOf);
   if (excess.length > 0) return bad(firstOf([...faults, ...excess]));
   const files = filesOf(resolve(file), node.node, state, folders.folders);
   const { revision } = sections;
@@ -174,10 +185,18 @@ export function loadConfigText(
   const listed = { folders: folders.folders, zoneFiles: folders.files };
   const counted = parsed.isMostlyCut ? {} : { nodes: parsed.nodes ?? 0 };
   const loaded: Loaded = { node: node.node, state, files, ...listed, digest, ...counted, placeOf };
+  if (lacksNode) return good({ ...loaded, lacksNode }, faults);
   if (revision !== undefined) return good({ ...loaded, revision: revision.number }, faults);
   const isWaiting =
     isShared && !options.stagedFolder && (isOnlyNode(ownRaw) || hasJoined(stateFolder));
   return good(isWaiting ? { ...loaded, awaitsRevision: true } : loaded, faults);
+}
+
+function isOfKeptSecret({ key, place }: Fault, { keys }: PlainState, placeOf: PlaceOf): boolean {
+  if (key !== "CONFIG_SECRET") return false;
+  return keys.some(
+    ({ id, secret }) => secret === KEPT_SECRET && sameValue(placeOf(["keys", id, "secret"]), place),
+  );
 }
 
 /** What seems unused may be used by what an error has left out. */
@@ -187,7 +206,7 @@ function withoutFalseUnused(found: readonly Fault[], others: readonly Fault[]): 
 }
 
 /** Browsers can only ask for names below the agent domain, and each query must reach the server (RFC 8198 §5.3). */
-function learnFaults({ maps, zones }: PlainState, agent: string, placeOf: PlaceOf): Fault[] {
+export function learnFaults({ maps, zones }: PlainState, agent: string, placeOf: PlaceOf): Fault[] {
   return maps.flatMap(({ id, learnsResolvers }) => {
     if (!learnsResolvers) return [];
     const place = placeOf(["maps", id, "resolvers"]);

@@ -31,6 +31,7 @@ import {
   SHARED_LOADED,
   type Tree,
 } from "../revision/revision.ts";
+import { withoutCheckoutLine } from "./checkout.ts";
 import { type ExportMark, exportMarkOf, withExportMark } from "./export-mark.ts";
 import { type CutBlock, parseConfig } from "./steer-cut.ts";
 import { octetsDigest } from "./text-digest.ts";
@@ -103,9 +104,12 @@ export function sharedSections(
   const { value, placeOf, faults: found, blocks } = parseConfig(file, octets);
   faults.push(...found);
   if (hasError(found)) return nothing;
-  const hasOthers = Object.keys(own.raw).some((key) => key !== "node");
+  // `azimuth init` writes `zones: {}`, which is no edit that anybody waits for.
+  const hasOthers = Object.entries(own.raw).some(
+    ([key, section]) => key !== "node" && !isDeepStrictEqual({ ...(section as object) }, {}),
+  );
   if (staged === "" && hasOthers && withoutNode(textOf(own.octets)) !== textOf(octets)) {
-    const detail = "the sections other than node differ from those in force";
+    const detail = "the sections other than node differ from those in force: apply or remove them";
     faults.push(fault("CONFIG_SHARED", { file: own.file, line: 0, column: 0 }, detail));
   }
   const sections: Sections = {
@@ -154,7 +158,8 @@ function sharedFile(stateFolder: string): string {
  * Otherwise, as in JSON, the other sections are written anew.
  */
 export function withoutNode(text: string): string {
-  const shared = partOf(text, text.replace(NODE_BLOCK, ""), (key) => key !== "node");
+  const lines = withoutCheckoutLine(text).replace(NODE_BLOCK, "");
+  const shared = partOf(text, lines, (key) => key !== "node");
   return withExportMark(shared, exportMarkOf(Buffer.from(text)));
 }
 

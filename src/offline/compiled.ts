@@ -12,6 +12,7 @@ import { downloadedFile } from "../compile/builtin-map.ts";
 import { compileMap } from "../compile/map.ts";
 import type { StoreJob } from "../compile/stored-rows.ts";
 import { compileZone } from "../compile/zone.ts";
+import { isCheckoutFile } from "../config/checkout.ts";
 import { type Loaded, loadConfig } from "../config/load.ts";
 import { signingOf } from "../config/node/section.ts";
 import { createMemory, type Memory } from "../dataplane/memory.ts";
@@ -37,6 +38,7 @@ import { type UpdatesFinder, updatesFinder } from "../state/updates-file.ts";
 import { STORE_FILE } from "../store/database.ts";
 import { defaultCountryFile } from "../system/default-country.ts";
 import { sizeOf } from "../system/file.ts";
+import { findPresentFileFaults, withoutAbsentFiles } from "./checkout-check.ts";
 
 export interface Compiled {
   readonly loaded: Loaded;
@@ -54,7 +56,7 @@ export interface CompileOptions {
   readonly atMs?: number | undefined;
   /** With the sections that the servers of a cluster share. */
   readonly served?: boolean | undefined;
-  /** For servers at other places. */
+  /** For servers at other places, which check their own files. */
   readonly anywhere?: boolean;
   /**
    * Files that stand for those that maps name. Then only zones with steered names are compiled, as others
@@ -80,7 +82,8 @@ export function compileAll(
   faults: readonly Fault[];
 } {
   const { served = false, anywhere = false } = options;
-  const how = { defaultCountryFile: defaultCountryFile(), served, anywhere };
+  const isCheckout = anywhere || (!served && isCheckoutFile(config));
+  const how = { defaultCountryFile: defaultCountryFile(), served, anywhere, isCheckout };
   const read = loadConfig(resolve(config), how);
   if (read.value === null) return { compiled: null, faults: read.faults };
   const { stateFolder = read.value.node.stateFolder } = options;
@@ -88,21 +91,22 @@ export function compileAll(
   const written = stored?.state ?? read.value.state;
   const found = withLookups(resolve(config), written, read.value.node, stateFolder);
   const loaded = { ...read.value, state: found.state };
-  // The others have certificates of their own, and whoever changes them may read none of them.
-  const checked = anywhere ? { ...loaded, node: { ...loaded.node, cluster: null } } : loaded;
-  const ofFiles = fileFaults(checked);
-  const { compiled, faults } = compileLoaded(loaded, options);
+  const ofFiles = isCheckout ? findPresentFileFaults(loaded) : fileFaults(loaded);
+  const maps = anywhere ? loaded.state.maps.map(withoutAbsentFiles) : null;
+  const present = maps === null ? loaded : { ...loaded, state: { ...loaded.state, maps } };
+  const { compiled, faults } = compileLoaded(present, options);
   // The files alone are within the budget, or they would not have been loaded.
-  const excess = budgetFaults(loaded.state, signingOf(loaded.node).variantsMax, loaded.placeOf);
+  const { variantsMax } = signingOf(loaded.node);
+  const excess = loaded.lacksNode ? [] : budgetFaults(loaded.state, variantsMax, loaded.placeOf);
   return {
-    compiled,
+    compiled: anywhere ? { ...compiled, loaded } : compiled,
     faults: [
       ...read.faults,
       ...(stored?.faults ?? []),
       ...(anywhere ? [] : found.faults),
       ...excess,
       ...ofFiles,
-      ...expiryFaults(checked.node, ofFiles),
+      ...(isCheckout ? [] : expiryFaults(loaded.node, ofFiles)),
       ...faults,
     ],
   };

@@ -9,6 +9,7 @@ import { dirname, join, resolve } from "node:path";
 import { isHidden } from "../base/alias-id.ts";
 import { type Fault, hasError } from "../base/faults.ts";
 import { byPlace, type Loaded, loadConfig } from "../config/load.ts";
+import { signingOf } from "../config/node/section.ts";
 import { salvageNode } from "../config/salvage.ts";
 import type { ExplainDocument, ExplainQuery } from "../control/documents.ts";
 import { createMemory } from "../dataplane/memory.ts";
@@ -22,10 +23,12 @@ import { createExplainer } from "../host/explainer.ts";
 import { KEYS_FOLDER } from "../keys/key-folder.ts";
 import { adviceOn } from "../loop/advice.ts";
 import { isToBeSigned } from "../resource/signing.ts";
+import { budgetOf } from "../sign/budget.ts";
 import { makeFolder } from "../system/folder.ts";
 import { digestText } from "../table/digest.ts";
 import type { Refusal } from "../terminal/actions.ts";
 import { serverIn } from "../threads/claim.ts";
+import { hasStrategies, lacksMapFiles, listLeftToServers } from "./checkout-check.ts";
 import { compileAll } from "./compiled.ts";
 import { createScorer, strategyFaults } from "./offline-strategies.ts";
 import type { SigningReport } from "./signing-check.ts";
@@ -40,6 +43,8 @@ export interface CheckReport {
   readonly signing?: SigningReport;
   /** Maps with one point for each country, for which the built-in database would be better. */
   readonly coarseMaps?: readonly string[];
+  /** Of a checkout: the files and options that it names, and that are not on this machine. */
+  readonly leftToServers?: readonly string[];
 }
 
 /** What came of compiling: the file that was written, or null if faults kept it from being. */
@@ -53,18 +58,25 @@ export interface CompileReport {
   };
 }
 
-/** `azimuth check`: everything that a server would read, all faults at once. */
+/** `azimuth check`: everything that a server would read, all faults at once. `anywhere`: of a checkout. */
 export async function checkConfig(config: string, anywhere = false): Promise<CheckReport> {
   const { compiled, faults } = compileAll(config, { anywhere, isCheck: true });
   if (compiled === null) return { faults: faults.map(refuse), summary: {} };
-  const { state, placeOf } = compiled.loaded;
-  const { maps } = compiled.core;
-  const toSign = state.zones.filter(isToBeSigned);
+  const { loaded } = compiled;
+  const { state, placeOf } = loaded;
+  // Advice on the regions of a stand-in would be wrong.
+  const standIns = new Set(anywhere ? state.maps.filter(lacksMapFiles).map(({ id }) => id) : []);
+  const maps = new Map([...compiled.core.maps].filter(([id]) => !standIns.has(id)));
+  // Only the servers know whether their limit is higher.
+  const isOverBudget =
+    loaded.lacksNode && budgetOf(state).signatures > signingOf(loaded.node).variantsMax;
+  const toSign = isOverBudget ? [] : state.zones.filter(isToBeSigned);
   const signing =
     toSign.length === 0
       ? null
       : (await import("./signing-check.ts")).checkSigning(compiled, toSign);
-  const ownFaults = [...faults, ...(signing?.faults ?? []), ...(await strategyFaults(compiled))];
+  const ofStrategies = anywhere && !hasStrategies(loaded) ? [] : await strategyFaults(compiled);
+  const ownFaults = [...faults, ...(signing?.faults ?? []), ...ofStrategies];
   const coarseMaps = state.maps
     .filter(
       ({ isRouted, granularity, cityFile, countryFile }) =>
@@ -73,6 +85,7 @@ export async function checkConfig(config: string, anywhere = false): Promise<Che
     .map(({ id }) => id);
   return {
     ...(coarseMaps.length > 0 && { coarseMaps }),
+    ...(anywhere && { leftToServers: listLeftToServers(loaded) }),
     ...(signing && { signing: signing.report }),
     faults: [...ownFaults.map(refuse), ...adviceOn(state, maps, placeOf).toSorted(byPlace)],
     summary: {

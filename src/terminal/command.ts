@@ -7,7 +7,7 @@
  */
 
 import { resolve } from "node:path";
-import { chooseConfig } from "./config-path.ts";
+import { chooseConfig, chooseServerConfig } from "./config-path.ts";
 import type { VerbContext } from "./context.ts";
 import { chooseRemote, type RemoteOptions } from "./remote.ts";
 import type { ServerContext } from "./request.ts";
@@ -102,13 +102,13 @@ async function withSocket<Own>(
   if (options.socket !== undefined) {
     return run({ ...call, socketPath: pathOf(call, options.socket) });
   }
-  const chosen = chooseConfig(terminal, undefined, options.config);
+  const chosen = chooseServerConfig(terminal, options.config);
   if ("error" in chosen)
     return { misuse: `${chosen.error}; or give the socket of a server with --socket` };
   const socketPath = await actions.controlSocket(chosen.path);
   if (socketPath !== null) {
     const apiAddress = (await actions.apiAddress?.(chosen.path)) ?? null;
-    return run({ ...call, socketPath, apiAddress });
+    return run({ ...call, socketPath, apiAddress, serverConfig: chosen.path });
   }
   const config = printable(chosen.path);
   const why = terminal.exists(chosen.path)

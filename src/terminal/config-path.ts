@@ -5,6 +5,7 @@
  * A given file is not checked here. If it does not exist, the loader reports that.
  */
 import { resolve } from "node:path";
+import { isCheckoutFile } from "../config/checkout.ts";
 import type { Terminal } from "./terminal.ts";
 import { CONFIG_PLACES } from "./verb-rows.ts";
 
@@ -30,4 +31,17 @@ export function chooseConfig(
   const found = places.find((place) => terminal.exists(place));
   if (found !== undefined) return { path: found };
   return { error: `no configuration is given, and neither ${CONFIG_PLACES.join(" nor ")} exists` };
+}
+
+/** The same for the server on this machine. A checkout has no section `node` that could say where it is. */
+export function chooseServerConfig(
+  terminal: Pick<Terminal, "exists" | "folder">,
+  option: string | undefined,
+): ReturnType<typeof chooseConfig> {
+  const chosen = chooseConfig(terminal, undefined, option);
+  if ("error" in chosen || !isCheckoutFile(chosen.path)) return chosen;
+
+  const [, system] = CONFIG_PLACES;
+  if (chosen.path !== system && terminal.exists(system)) return { path: system };
+  return { error: `${chosen.path} is a checkout: name a server with --server or --config` };
 }

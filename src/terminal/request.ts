@@ -21,6 +21,8 @@ import { exitCodes } from "./verb-rows.ts";
 /** A verb's context, and the control socket of the server it asks. */
 export interface ServerContext<Own = unknown> extends VerbContext<Own> {
   readonly socketPath: string;
+  /** The configuration by which the socket was found. */
+  readonly serverConfig?: string;
   /** Tried if the socket does not exist. */
   readonly apiAddress?: ApiAddress | null;
   /** Asked instead of one on this machine. */

@@ -47,6 +47,9 @@ test("the latest revision is in force, with files of its own and of the machine"
   const next = loadConfig(file, options);
   assert.notEqual(next.value?.digest, before);
   assert.deepEqual(next.faults, []);
+
+  write("azimuth.yaml", `${NODE}zones: {}\n`);
+  assert.deepEqual(loadConfig(file, options).faults, [], "what init has written does not count");
 });
 
 test("a new server of a cluster serves nothing until there is a revision", (t) => {
