@@ -132,9 +132,13 @@ export interface NextConfig {
   readonly state: DesiredState;
   /** The sections of steering as they are written. */
   readonly raw: RevisionConfig["raw"];
+  /** The sections that name files of each server, as they are written. */
+  readonly fileSections: RevisionConfig["raw"];
   /** By apex: the path of each zone's own file in the revision. */
   readonly paths: ReadonlyMap<string, string>;
 }
+
+const FILE_SECTIONS = ["keys", "remotes", "probes", "loads", "maps"];
 
 /** `next` is null if it has errors. `missing`: files that the server needs first. */
 export async function readNextConfig({ stateFolder, changes, text }: NextConfigJob) {
@@ -148,6 +152,7 @@ export async function readNextConfig({ stateFolder, changes, text }: NextConfigJ
   const next: NextConfig | null = config && {
     state: { ...config.state, zones },
     raw: Object.fromEntries(writtenSections.map((name) => [name, config.raw[name]])),
+    fileSections: Object.fromEntries(FILE_SECTIONS.map((name) => [name, config.raw[name]])),
     paths: pathsOf(zones, config.pathOf),
   };
   return { next, missing: [...missing] };

@@ -245,6 +245,9 @@ export const previewShape = z.looseObject({
     .describe("Steered names that would lose addresses, with the present health."),
   findings: texts.optional().describe("What `azimuth check` finds in the zones that change."),
   rejected: texts.optional().describe("The harms for which servers would reject a zone."),
+  unusable: texts
+    .optional()
+    .describe("The harms that are secrets, databases or options which this server lacks."),
   missing: texts.describe(
     "Digests of files that the server needs first. Send them, and ask again; until then the other lists are empty.",
   ),

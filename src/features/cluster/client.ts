@@ -5,6 +5,7 @@
  */
 
 import { hash } from "node:crypto";
+import { existsSync } from "node:fs";
 import { connect } from "node:net";
 import { dirname, isAbsolute, join, relative, resolve } from "node:path";
 import { reasonOf } from "../../base/reason.ts";
@@ -85,7 +86,7 @@ function absenceIn(folder: string): string {
 export function sharedFiles(config: string): SharedFiles | Refusal {
   const file = resolve(config);
   const folder = dirname(file);
-  const options = { defaultCountryFile: defaultCountryFile(), anywhere: true };
+  const options = { defaultCountryFile: defaultCountryFile(), anywhere: true, isCheckout: true };
   const loaded = loadConfig(file, options);
   if (loaded.value === null) return { error: `${config} has errors`, faults: loaded.faults };
   const octets = readConfig(file);
@@ -100,7 +101,11 @@ export function sharedFiles(config: string): SharedFiles | Refusal {
   // A feed elsewhere is a file of each machine. A copy of one that the servers update would hide its new versions.
   const updated = new Set(loaded.value.node.databases?.map((one) => one.file));
   const feeds = loaded.value.state.maps.flatMap(({ feedFiles = [] }) => feedFiles);
-  queue.push(...feeds.filter((one) => isInside(relative(folder, one)) && !updated.has(one)));
+  const isShared = (feed: string): boolean =>
+    isInside(relative(folder, feed)) &&
+    // Without section node, one that is not here may be such a feed. The review of the server tells.
+    (loaded.value!.lacksNode ? existsSync(feed) : !updated.has(feed));
+  queue.push(...feeds.filter(isShared));
   // It grows by the files that these include.
   for (const one of queue) {
     const path = relative(folder, one);

@@ -22,6 +22,7 @@ import {
   runClusterStatus,
   runDiff,
   runHistory,
+  runMarkdownPreview,
   runMembership,
   runRevision,
   runRollback,
@@ -67,6 +68,7 @@ const memberCheck = must(
 
 interface ClusterOptions extends ChangeOptions {
   readonly staged?: true;
+  readonly markdown?: true;
   readonly stages?: string;
   readonly stageTime?: string;
   readonly to?: string;
@@ -82,7 +84,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
   {
     name: "apply",
     summary: "apply a configuration to all servers of a cluster",
-    doc: "Checks the configuration, shows what would change, asks for confirmation, and sends it to all servers with its zone files. The section `node` is left out, because it differs on each machine. The command works on any server of the cluster.",
+    doc: "Checks the configuration, shows what would change, asks for confirmation, and sends it to all servers with its zone files. The section `node` is left out, because it differs on each machine. The command works on any server of the cluster, and with --server on any machine.",
     arguments: [
       {
         name: "file",
@@ -94,6 +96,10 @@ const verbs: readonly Verb<ClusterActions>[] = [
       yes,
       reason,
       dryRun,
+      {
+        flags: "--markdown",
+        doc: "As --dry-run, but print Markdown for a pull request: 60,000 bytes at most.",
+      },
       base,
       keepAddresses,
       force,
@@ -124,6 +130,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
         doc: "change them for 5 % of the clients first",
       },
       { line: "azimuth apply azimuth.yaml --yes", doc: "the same from a script" },
+      { line: "azimuth apply azimuth.yaml --markdown", doc: "a preview for a pull request" },
       { line: "azimuth apply new.yaml --base 12", doc: "only if revision 12 is still in force" },
     ],
     run: apply,
@@ -304,7 +311,10 @@ async function apply(call: ClusterCall): Promise<Outcome> {
   if ("error" in chosen) return { misuse: chosen.error };
   const staged = stagesRequest(options);
   if (staged !== undefined && "misuse" in staged) return staged;
-  return withServer(call, (server) => runApply(server, chosen.path, options, staged));
+  if (options.markdown && options.json) return { misuse: "choose either --markdown or --json" };
+
+  const run = options.markdown ? runMarkdownPreview : runApply;
+  return withServer(call, (server) => run(server, chosen.path, options, staged));
 }
 
 async function revision(call: ClusterCall): Promise<Outcome> {

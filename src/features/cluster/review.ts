@@ -20,6 +20,8 @@ export interface ReviewOptions {
   readonly keepAddresses?: true;
   readonly staged?: true;
   readonly force?: true;
+  /** The check of the command has left files to the server. What that lacks is then an error. */
+  readonly isCheckPartial?: boolean;
 }
 
 /** Each round may find files that those of the last one include. */
@@ -56,7 +58,7 @@ async function showReview(
   context: ClusterContext,
   revisions: Revisions,
   preview: PreviewDocument | string | null,
-  { force, keepAddresses, staged }: ReviewOptions,
+  { force, keepAddresses, staged, isCheckPartial }: ReviewOptions,
   printed: readonly Fault[],
 ): Promise<Verdict> {
   const { terminal, json } = context;
@@ -82,6 +84,8 @@ async function showReview(
   if (typeof found === "string" && keepAddresses)
     return refuse(", because --keep-addresses cannot be checked");
   if (force) return broken.length > 0 || typeof preview === "string" ? { force } : {};
+  if (isCheckPartial && known?.unusable?.length)
+    return refuse(", because the server lacks what the files name. Add it there, or use --force");
   if (losses.length > 0 && (keepAddresses || staged))
     return refuse(", because names would lose addresses. If this is intended, use --force");
   return broken.length > 0 ? refuse(". If this is intended, use --force") : {};

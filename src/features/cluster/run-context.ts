@@ -5,6 +5,7 @@ import { lazy } from "../../terminal/command.ts";
 import type { ServerContext } from "../../terminal/request.ts";
 import { printable } from "../../terminal/table.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
+import type { DiffLine } from "./line-diff.ts";
 import { askClusterRemote } from "./remote.ts";
 
 /** Imported on first use. */
@@ -18,7 +19,10 @@ export const ownActions = {
 
 export type ClusterActions = typeof ownActions;
 
-export type ClusterContext = ServerContext<ClusterActions>;
+export interface ClusterContext extends ServerContext<ClusterActions> {
+  /** Gets the difference of each file, which is then not printed. */
+  readonly onDiff?: (path: string, lines: readonly DiffLine[]) => void;
+}
 
 /** Ends the verb with an exit code. The reason has been printed. */
 class Ended extends Error {

@@ -17,13 +17,20 @@ import type {
   StagesRequest,
 } from "../../revision/documents.ts";
 import { conditionOf, progressOf } from "../../revision/progress.ts";
-import { type FileDigest, rollbackReason, treeText, wasInForce } from "../../revision/revision.ts";
+import {
+  type FileDigest,
+  rollbackReason,
+  SHARED_CONFIG_NAME,
+  treeText,
+  wasInForce,
+} from "../../revision/revision.ts";
 import { busyText } from "../../revision/rollout.ts";
 import { jsonText, printDocument, printFaults, refuse } from "../../terminal/context.ts";
 import { printable } from "../../terminal/table.ts";
 import { isColoured } from "../../terminal/terminal.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
 import type { SharedFiles } from "./client.ts";
+import { restoreKeptSecrets } from "./kept-secrets.ts";
 import { confirmReview, type ReviewOptions } from "./review.ts";
 import { NOT_STAGED, rolloutText } from "./rollout-text.ts";
 import { ask, type ClusterContext, endWith } from "./run-context.ts";
@@ -60,17 +67,46 @@ export function runApply(
   staged?: StagesRequest,
 ): Promise<number> {
   return endWith(async () => {
-    const { actions, terminal } = context;
-    const { faults } = await actions.check(config, true);
+    const { faults, leftToServers = [] } = await context.actions.check(config, true);
     printFaults(context, faults);
     if (hasError(faults)) return exitCodes.NEGATIVE;
-    const shared = await actions.sharedFiles(config);
-    if ("error" in shared) {
-      terminal.err(`azimuth: ${printable(shared.error)}\n`);
-      return exitCodes.NEGATIVE;
-    }
-    return propose(context, { ...proposed(shared), staged, ends: null, printed: faults }, options);
+
+    const shared = await readSharedFiles(context, config);
+    if ("error" in shared) return refuse(context, { error: shared.error });
+
+    const proposal = { ...proposed(shared), staged, ends: null, printed: faults };
+    return propose(context, proposal, { ...options, isCheckPartial: leftToServers.length > 0 });
   });
+}
+
+/** A dry run of `apply`. A refusal is printed as Markdown too, so that the pull request shows its reason. */
+export async function runMarkdownPreview(
+  context: ClusterContext,
+  config: string,
+  options: ChangeOptions,
+  staged?: StagesRequest,
+): Promise<number> {
+  const { terminal } = context;
+  const preview = new (await import("./markdown-preview.ts")).MarkdownPreview();
+  const note = (text: string): void => {
+    preview.addNotes(text);
+    terminal.err(text);
+  };
+  const collecting: ClusterContext = {
+    ...context,
+    color: "never",
+    terminal: { ...terminal, out: note, err: note },
+    onDiff: (path, lines) => preview.addFile(path, lines),
+  };
+
+  const code = await runApply(collecting, config, { ...options, dryRun: true }, staged);
+  terminal.out(preview.text(code === exitCodes.GOOD));
+  return code;
+}
+
+async function readSharedFiles(context: ClusterContext, config: string) {
+  const shared = await context.actions.sharedFiles(config);
+  return "error" in shared ? shared : restoreKeptSecrets(context, shared);
 }
 
 export function runRollback(
@@ -114,18 +150,15 @@ function proposed({ files }: SharedFiles): Pick<Proposal, "files" | "contents"> 
 /** Prints the number of the revision in force, or of the latest one that has the files of `config`. */
 export function runRevision(context: ClusterContext, config: string | null): Promise<number> {
   return endWith(async () => {
-    const { actions, terminal } = context;
+    const { terminal } = context;
     const print = (revision: number): number => {
       terminal.out(context.json ? jsonText({ revision }) : `${revision}\n`);
       return exitCodes.GOOD;
     };
     const inForce = (await ask(context, { kind: "files", revision: null })).revision?.number ?? 0;
     if (config === null) return print(inForce);
-    const shared = await actions.sharedFiles(config);
-    if ("error" in shared) {
-      terminal.err(`azimuth: ${printable(shared.error)}\n`);
-      return exitCodes.NEGATIVE;
-    }
+    const shared = await readSharedFiles(context, config);
+    if ("error" in shared) return refuse(context, { error: shared.error });
     const wanted = treeText(new Map(shared.files.map(({ path, digest }) => [path, digest])));
     const history = await ask(context, { kind: "history" });
     for (const { number } of history.filter(wasInForce).reverse()) {
@@ -435,14 +468,15 @@ export function isAwaited(rollout: RolloutDocument, revision: number): boolean {
 
 /**
  * Prints the difference of each file; false if there is none. `contents`: what is not on the servers.
- * `isBrief`: long differences of geofeeds are only counted, or they would hide all others.
+ * `isPreview`: it may go to the log of a CI, so it has no secrets. Long differences of geofeeds are only counted,
+ * or they would hide all others.
  */
 async function showChanges(
   context: ClusterContext,
   before: Files,
   after: Files,
   contents: ReadonlyMap<FileDigest, Uint8Array>,
-  isBrief = false,
+  isPreview = false,
 ): Promise<boolean> {
   const [old, next] = [new Map(before), new Map(after)];
   const paths = [...new Set([...old.keys(), ...next.keys()])]
@@ -460,11 +494,15 @@ async function showChanges(
   const colour = isColoured(context.terminal, "out", context.color);
   const { briefDiff, diffTexts } = await import("./line-diff.ts");
   for (const path of paths) {
-    const lines = (isBrief ? briefDiff : diffTexts)(
-      await textOf(old.get(path)),
-      await textOf(next.get(path)),
-    );
-    context.terminal.out(diffText(path, [...lines], colour));
+    const texts = [await textOf(old.get(path)), await textOf(next.get(path))] as const;
+    let lines = [...(isPreview ? briefDiff : diffTexts)(...texts)];
+    if (isPreview && path === SHARED_CONFIG_NAME) {
+      const mask = (await import("../../config/inline-secrets.ts")).createSecretMask(texts);
+      lines = lines.map((line) => ({ ...line, text: mask(line.text) }));
+    }
+
+    if (context.onDiff) context.onDiff(path, lines);
+    else context.terminal.out(diffText(path, lines, colour));
   }
   return paths.length > 0;
 }

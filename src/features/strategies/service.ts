@@ -39,6 +39,8 @@ export interface Strategies {
   symptoms(): readonly Symptom[];
   /** Names and digests of the files whose strategies policies use, to compare servers by. */
   versions(): string;
+  /** Whether it is certain that no file has the strategy of this name. */
+  lacks(name: string): boolean;
   metrics(): readonly Family[];
   close(): Promise<void>;
 }
@@ -118,6 +120,10 @@ export function createStrategies(options: StrategiesOptions): Strategies {
         .sort()
         .join();
     },
+    lacks(name) {
+      const isPolled = s.folder === null || strategyFiles(s.folder).stamp === s.stamp;
+      return isPolled && isMissing(s, name);
+    },
     metrics: () => familiesOf(s),
     async close() {
       await Promise.all([...s.files.values()].map(closeFile));
@@ -141,10 +147,15 @@ function checkFolder(s: State, folder: string, host: StrategyHost): void {
   }
 }
 
-/** Drops the scores of strategies that are gone. A file that was never loaded may have any name. */
-function forgetMissing(s: State, wanted: ReadonlySet<string>): void {
+/** A file that was never loaded may have any name. */
+function isMissing(s: State, wanted: string): boolean {
   const names = [...s.files.values()].flatMap(({ name, current }) => [name, current?.name]);
-  s.missing = names.includes(null) ? [] : [...wanted].filter((name) => !names.includes(name));
+  return !names.includes(null) && !names.includes(wanted);
+}
+
+/** Drops the scores of strategies that are gone. */
+function forgetMissing(s: State, wanted: ReadonlySet<string>): void {
+  s.missing = [...wanted].filter((name) => isMissing(s, name));
   const { core, feed } = s.loop;
   const scores = keepScores(core, (name) => !s.missing.includes(name));
   if (scores.size < core.scores.size) feed({ kind: "scored", now: s.now(), scores });

@@ -9,7 +9,7 @@ import { firstLines } from "../../../base/list-text.ts";
 import { reasonOf } from "../../../base/reason.ts";
 import { withChanges } from "../../../base/sorted-list.ts";
 import { addEnds, zonesAfter } from "../../../compile/next-zone.ts";
-import { type NextConfig, presentTree } from "../../../compile/revision-files.ts";
+import { presentTree } from "../../../compile/revision-files.ts";
 import {
   type NextSignedZone,
   type NextZone,
@@ -19,7 +19,7 @@ import {
 } from "../../../compile/revision-zones.ts";
 import { presentHealth } from "../../../control/lost-addresses.ts";
 import { staleExport } from "../../../desired/after-export.ts";
-import { ignoredZoneText, settleHome, zoneOfFiles } from "../../../desired/exported-zones.ts";
+import { settleHome, zoneOfFiles } from "../../../desired/exported-zones.ts";
 import { faultLine } from "../../../desired/unserved-text.ts";
 import { resentZones } from "../../../desired/wanted-transfers.ts";
 import { reviewAliases } from "../../../host/review-aliases.ts";
@@ -27,7 +27,7 @@ import { steeredAwayRows } from "../../../host/review-rows.ts";
 import { childZones } from "../../../host/review-signing.ts";
 import { reviewInThread } from "../../../host/review-thread.ts";
 import type { Host, NextRevision } from "../../../host/service.ts";
-import { apexOf, isRollback, zoneAbove, zoneAt, zoneChanges } from "../../../resource/changes.ts";
+import { apexOf, zoneAbove, zoneAt, zoneChanges } from "../../../resource/changes.ts";
 import { sameNames } from "../../../resource/steered-names.ts";
 import type { DesiredState } from "../../../resource/types.ts";
 import {
@@ -75,6 +75,8 @@ import {
   nextConfigOf,
   reconfiguredZones,
 } from "./changed-zones.ts";
+import { reviewIgnoredZones } from "./ignored-zones.ts";
+import { reviewServerFiles } from "./server-files.ts";
 
 export interface Previewer extends Host {
   ask(question: ClusterQuestion): Promise<ClusterReply>;
@@ -129,7 +131,8 @@ async function effectsOf(
     : null;
   if (read?.missing.length) return { ...NOTHING, missing: read.missing };
   if (read?.next === null) throw new Error("the new configuration has errors");
-  const rollback = await rollbackTo(host, changedTree(present, changes));
+  const tree = changedTree(present, changes);
+  const rollback = await rollbackTo(host, tree);
   // A rollback and a promotion merge with the changes by API in other ways than other files do.
   const numbers = { revision: staged, restores: rollback.restores };
   const next = read && { ...read.next, state: { ...read.next.state, ...numbers } };
@@ -172,12 +175,17 @@ async function effectsOf(
   if (next) harms.push(...staleExport(host.store.reader, loaded.state, next.state));
   const types = typesAfter(host, withApi ?? before, zones);
   const { losses, followed } = addressLosses(host, served, types, zones);
-  harms.push(...followed, ...rollback.harms);
+  const files: States = [loaded.state, next?.state ?? loaded.state];
+  const isInStore = (apex: string): boolean => host.storedZones.rowOf(apex) !== undefined;
+  const ignored =
+    rollback.restores === undefined ? reviewIgnoredZones(changed, files, after, isInStore) : null;
+  const { unusable = [], warnings: lacking = [] } = next ? reviewServerFiles(host, next, tree) : {};
+  harms.push(...followed, ...rollback.harms, ...(ignored?.harms ?? []), ...unusable);
   addEffects(zones.aliases, lost.effects(types));
   const refused = loaded.node.requireForce ? [...harms, ...losses] : [];
   const stranded = reviewAliases(host, zones.aliases, (apex) => zoneAt(after, apex) !== undefined);
   const warned = [...(refused.length === 0 ? harms : []), ...stranded, ...(ofZones?.idle ?? [])];
-  if (!(next && isRollback(next.state))) warned.push(...ignoredZones(host, changed, next, after));
+  warned.push(...(ignored?.warnings ?? []), ...lacking);
   if (changes.size > 0)
     warned.unshift(...(await mixedVersions(host, next?.state, rollback.restores !== undefined)));
   warned.push(...(effects?.warnings ?? []), ...rollback.warnings);
@@ -192,6 +200,7 @@ async function effectsOf(
     ...(warned.length > 0 && { harms: firstOf(warned) }),
     losses: firstOf(losses),
     ...(zones.rejected.length > 0 && { rejected: firstOf(zones.rejected) }),
+    ...(unusable.length > 0 && { unusable: firstOf(unusable) }),
     ...(zones.faults.length > 0 && { findings: firstOf(zones.faults.map(faultLine)) }),
     missing: [],
   };
@@ -229,20 +238,6 @@ function asServed(
     if (!zone?.isFromApi) return one;
     return zone.isFromStore && old && !old.isFromApi ? { ...one, path: "" } : [];
   });
-}
-
-function ignoredZones(
-  { configuration }: Host,
-  changed: readonly ChangedZone[],
-  next: NextConfig | null,
-  after: DesiredState,
-): string[] {
-  const edited = [
-    ...changed.filter(({ path }) => path !== null),
-    ...(next ? zoneChanges(configuration.state.loaded.state, next.state).put : []),
-  ];
-  const isIgnored = (apex: string): boolean => zoneAt(after, apex)?.isFromApi === true;
-  return [...new Set(edited.map(({ apex }) => apex))].filter(isIgnored).map(ignoredZoneText);
 }
 
 function nextZones(

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Edits of a next revision that will not be served, because the API has deleted their zone or made it anew. */
+import { sameValue } from "../../../base/same-value.ts";
+import { ignoredZoneText } from "../../../desired/exported-zones.ts";
+import { zoneAt } from "../../../resource/changes.ts";
+import { sameNames } from "../../../resource/steered-names.ts";
+import type { DesiredState } from "../../../resource/types.ts";
+import type { ChangedZone } from "./changed-zones.ts";
+
+export interface IgnoredZones {
+  readonly harms: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+/** `present` and `next` are the files alone. `served`: all zones after the change. */
+export function reviewIgnoredZones(
+  changed: readonly ChangedZone[],
+  [present, next]: readonly [DesiredState, DesiredState],
+  served: DesiredState,
+  isInStore: (apex: string) => boolean,
+): IgnoredZones {
+  const withNewFile = new Set(changed.map(({ apex }) => apex));
+  const harms: string[] = [];
+  const warnings: string[] = [];
+
+  const candidates =
+    next === present ? changed.flatMap(({ apex }) => zoneAt(next, apex) ?? []) : next.zones;
+  for (const zone of candidates) {
+    const { apex } = zone;
+    const servedZone = zoneAt(served, apex);
+    if (servedZone !== undefined && !servedZone.isFromApi) continue;
+
+    // The path of a file differs between any two revisions.
+    const old = zoneAt(present, apex);
+    const hasSameSettings =
+      old !== undefined &&
+      sameValue(old, zone, "file", "steered") &&
+      sameNames(old.steered, zone.steered);
+    if (hasSameSettings && !withNewFile.has(apex)) continue;
+
+    if (servedZone !== undefined) harms.push(ignoredZoneText(apex));
+    // An export may well have a zone that was deleted before its first apply.
+    else if (old === undefined) warnings.push(deletedZoneText(apex));
+    else if (isInStore(apex)) harms.push(deletedZoneText(apex));
+  }
+  return { harms, warnings };
+}
+
+const deletedZoneText = (apex: string): string =>
+  `${apex}: its file and settings in the new revision do not count, because it was deleted by API. Export again, and add it to that export if you want it back`;

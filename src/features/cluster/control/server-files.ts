@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What a next revision needs of this server: secrets, certificates, databases, strategies and options of `node`.
+ * A checkout has none of them, so its own check cannot tell.
+ *
+ * What the server lacks already is not reported: it must not hold up a change of something else.
+ */
+import { existsSync } from "node:fs";
+import { dirname, normalize, relative, resolve } from "node:path";
+import { errorsOf, type Fault, fault, severityOf } from "../../../base/faults.ts";
+import type { NextConfig } from "../../../compile/revision-files.ts";
+import { learnFaults, mapFiles } from "../../../config/load.ts";
+import { placeSite } from "../../../config/site.ts";
+import { faultLine } from "../../../desired/unserved-text.ts";
+import type { Host } from "../../../host/service.ts";
+import { fileFaults } from "../../../reload/certificates.ts";
+import { plainState } from "../../../resource/changes.ts";
+import { decodeState } from "../../../resource/decode.ts";
+import { placeNowhere } from "../../../resource/place.ts";
+import type { DesiredState, GeoMap } from "../../../resource/types.ts";
+import { isInside, SHARED_CONFIG_NAME, type Tree } from "../../../revision/revision.ts";
+import { service as strategyService } from "../../strategies/service.ts";
+
+export interface ServerLacks {
+  /** The server would refuse the revision, or serve it in part. */
+  readonly unusable: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+const placeOf = placeNowhere(SHARED_CONFIG_NAME);
+
+/** `tree`: all files of the next revision. */
+export function reviewServerFiles(host: Host, next: NextConfig, tree: Tree): ServerLacks {
+  const { node, state: present } = host.configuration.state.loaded;
+  const { decoded } = decodeState(next.fileSections, {
+    placeOf,
+    // A file that comes with the revision is none of the server.
+    resolvePath: (path) =>
+      tree.has(normalize(path)) ? "" : resolve(dirname(host.data.configFile), path),
+    defaultCountryFile: "",
+    foundZones: [],
+    zonesFolder: host.stateFolder,
+    learnedFolder: host.stateFolder,
+  });
+
+  const known = new Set(
+    [...findFileFaults(host, present), ...findStrategyFaults(host, present)].map(faultLine),
+  );
+  const plain = plainState(next.state);
+  const faults = [
+    ...findFileFaults(host, decoded.state),
+    ...findStrategyFaults(host, plain),
+    ...learnFaults(plain, node.edns.reportAgent, placeOf),
+  ];
+  placeSite({ state: plain, broken: decoded.broken }, node, placeOf, faults);
+
+  const added = faults.filter((found) => !known.has(faultLine(found)));
+  const describe = (found: Fault): string => `on ${node.name}, ${faultLine(found)}`;
+  return {
+    unusable: errorsOf(added).map(describe),
+    warnings: added.filter((found) => severityOf(found) !== "error").map(describe),
+  };
+}
+
+function findFileFaults({ configuration, data }: Host, state: DesiredState): Fault[] {
+  const { node } = configuration.state.loaded;
+  const downloaded = new Set(node.databases?.map(({ file }) => file));
+
+  const ofMaps = state.maps.flatMap((map) =>
+    mapFiles(map)
+      .filter((file) => !downloaded.has(file) && !existsSync(file))
+      .map((file) => {
+        const key = chooseFaultKey(map, file, dirname(data.configFile));
+        return fault(key, { file, line: 0, column: 0 }, `map ${map.id}: no such file`);
+      }),
+  );
+  return [...fileFaults({ node, state }), ...ofMaps];
+}
+
+/** A map works without its lists. But a geofeed below the configuration should have come with the revision. */
+function chooseFaultKey(map: GeoMap, file: string, folder: string): Fault["key"] {
+  if (file === map.latencyFile) return "MAP_LATENCY";
+  if (file === map.resolverFile) return "MAP_RESOLVERS";
+  const isOwnFeed = map.feedFiles?.includes(file) && !isInside(relative(folder, file));
+  return isOwnFeed ? "MAP_GEOFEED" : "FILE_UNREADABLE";
+}
+
+function findStrategyFaults({ services }: Host, { policies }: DesiredState): Fault[] {
+  const names = new Set(policies.flatMap(({ strategy }) => strategy ?? []));
+  return [...names]
+    .filter(services.get(strategyService).lacks)
+    .map((name) =>
+      fault("CONFIG_REFERENCE", placeOf([]), `node.strategies has no strategy ${name}`),
+    );
+}

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Puts back the TSIG secrets that an export has left out of a checkout (src/config/inline-secrets.ts). */
+import { hash } from "node:crypto";
+import { listText } from "../../base/list-text.ts";
+import { textOf } from "../../base/text.ts";
+import { KEPT_SECRET } from "../../config/checkout.ts";
+import { SHARED_CONFIG_NAME } from "../../revision/revision.ts";
+import { readRegular } from "../../system/file.ts";
+import type { Refusal } from "../../terminal/actions.ts";
+import type { SharedFiles } from "./client.ts";
+import { ask, type ClusterContext } from "./run-context.ts";
+
+const NAMED_MAX = 5;
+
+export async function restoreKeptSecrets(
+  context: ClusterContext,
+  shared: SharedFiles,
+): Promise<SharedFiles | Refusal> {
+  const config = shared.files.find(({ path }) => path === SHARED_CONFIG_NAME);
+  const text = config === undefined ? "" : textOf(config.octets);
+  if (!text.includes(KEPT_SECRET)) return shared;
+
+  const { listKeptKeys, readInlineSecrets, replaceInlineSecrets } = await import(
+    "../../config/inline-secrets.ts"
+  );
+  const ids = listKeptKeys(readInlineSecrets(text));
+  const inForce = await fetchConfigInForce(context);
+  const known = readInlineSecrets(inForce ?? readServerConfig(context));
+
+  const unknown = ids.filter((id) => (known.get(id) ?? KEPT_SECRET) === KEPT_SECRET);
+  if (unknown.length > 0) {
+    const remedy =
+      inForce === null
+        ? "the cluster has no revision yet: run the first `azimuth apply` on the server"
+        : "the revision in force has none under that id: use secretFile";
+    return {
+      error: `key ${listText(unknown, NAMED_MAX)} has secret: ${KEPT_SECRET}, but ${remedy}`,
+    };
+  }
+
+  const secrets = new Map(ids.map((id) => [id, known.get(id)!]));
+  const octets = new TextEncoder().encode(replaceInlineSecrets(text, secrets));
+  const restored = { path: SHARED_CONFIG_NAME, digest: hash("sha256", octets), octets };
+  return { files: shared.files.map((file) => (file === config ? restored : file)) };
+}
+
+/** Null before the first revision. */
+async function fetchConfigInForce(context: ClusterContext): Promise<string | null> {
+  const { files } = await ask(context, { kind: "files", revision: null });
+  const digest = new Map(files).get(SHARED_CONFIG_NAME);
+  if (digest === undefined) return null;
+
+  const [octets] = await ask(context, { kind: "content", digests: [digest] });
+  return textOf(octets!);
+}
+
+/** Until its first revision a server has the secrets in its own file. */
+function readServerConfig({ serverConfig }: ClusterContext): string {
+  const octets = serverConfig === undefined ? "" : readRegular(serverConfig);
+  return typeof octets === "string" ? "" : textOf(octets);
+}
