@@ -172,6 +172,12 @@ export async function revisions({ kind, stateFolder, job }: RevisionTask): Promi
   return revisionJobs[kind](stateFolder, job as never);
 }
 
+/** For an export by API. */
+export async function exportReply(configFile: string): Promise<unknown> {
+  if (isOther) throw new Error(OTHER);
+  return (await import("../src/features/export/job.ts")).buildExportReply(configFile);
+}
+
 /** For a server that joins a cluster. */
 export async function replacedRows(job: ReplacedRowsJob): Promise<ReplacedRows> {
   if (isOther) throw new Error(OTHER);

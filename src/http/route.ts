@@ -108,6 +108,7 @@ export const REPORTS: ReadonlySet<string> = new Set([
   "putFile",
   "previewRevision",
   "previewPromotion",
+  "exportFiles",
   "parseResource",
 ]);
 

@@ -3,8 +3,16 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { saveDownload } from "../../src/features/export/download.ts";
 import { exportFiles, exportWhenMerged } from "../../src/features/export/export.ts";
-import { createSite, runAzimuth, startTestDaemon, until, zoneText } from "../support/daemon.ts";
+import {
+  createSite,
+  httpRequest,
+  runAzimuth,
+  startTestDaemon,
+  until,
+  zoneText,
+} from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 
 const SECTIONS = `pops:
@@ -85,6 +93,16 @@ test("export", async (t) => {
     assert.equal(read("out/zones/example.net.zone"), read("zones/example.net.zone"));
     assert.doesNotMatch(read("out/zones/example.org.zone"), /_acme-challenge/);
     assert.ok("error" in exportFiles(site.configFile, site.path("out"), false));
+  });
+
+  await t.test("by API it needs the role admin, and has no section node", async () => {
+    assert.equal((await server.api("/api/v1/export", "POST")).status, 403);
+
+    const socket = site.path("state/control.sock");
+    const { body } = await httpRequest("http://localhost/api/v1/export", "POST", socket);
+    assert.ok("config" in saveDownload(body, site.path("sent")));
+    assert.doesNotMatch(read("sent/azimuth.yaml"), /^node:/m);
+    assert.equal(read("sent/zones/example.org.zone"), read("out/zones/example.org.zone"));
   });
 
   await t.test("in force, the files change no answer and end the changes", async () => {

@@ -1,21 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The command `azimuth export`. */
+import { dirname } from "node:path";
+import { isUsedStateFolder } from "../../config/checkout.ts";
+import type { Refusal } from "../../terminal/actions.ts";
 import {
   type Call,
   type Commands,
   lazy,
+  type Outcome,
   pathOf,
   type Verb,
   withActions,
-  withConfig,
+  withServer,
 } from "../../terminal/command.ts";
-import { printDocument, refuse } from "../../terminal/context.ts";
+import { chooseServerConfig } from "../../terminal/config-path.ts";
+import { printDocument, refuse, type VerbContext } from "../../terminal/context.ts";
+import { chooseRemote } from "../../terminal/remote.ts";
+import { printRefusal, request, type ServerContext } from "../../terminal/request.ts";
 import { printable } from "../../terminal/table.ts";
-import { color, config, exitCodes, json } from "../../terminal/verb-rows.ts";
+import { color, config, exitCodes, json, remote } from "../../terminal/verb-rows.ts";
 import type { ExportReport } from "./export.ts";
 
 /** Imported on first use. */
-const own = { exportFiles: lazy(async () => (await import("./export.ts")).exportWhenMerged) };
+const own = {
+  exportFiles: lazy(async () => (await import("./export.ts")).exportWhenMerged),
+  refuseFullFolder: lazy(async () => (await import("./folder.ts")).refuseFullFolder),
+  saveDownload: lazy(async () => (await import("./download.ts")).saveDownload),
+};
 
 export type ExportActions = typeof own;
 
@@ -25,7 +36,7 @@ const verbs: readonly Verb<ExportActions>[] = [
   {
     name: "export",
     summary: "export the served configuration and zones as files",
-    doc: "Writes azimuth.yaml and the zone files with all changes by API and UPDATE. Comments and order of azimuth.yaml are kept. Run it on a server: it reads the state folder, and changes nothing there.",
+    doc: "Writes azimuth.yaml and the zone files with all changes by API and UPDATE. Comments and order of azimuth.yaml are kept. On a server it reads the state folder, and changes nothing there. From another machine it needs an admin token. The export of a cluster, and every export by API, has no section `node` and no secrets.",
     arguments: [{ name: "folder", required: true, doc: "Where the files are written." }],
     options: [
       {
@@ -33,20 +44,69 @@ const verbs: readonly Verb<ExportActions>[] = [
         doc: "Write into a folder that is not empty, such as a checkout, and replace its files.",
       },
       config,
+      ...remote,
       json,
       color,
     ],
     negative: "the configuration or a zone has an error, or the folder is not empty",
-    examples: [{ line: "azimuth export checkout --force", doc: "bring a checkout up to date" }],
-    run: (call: ExportCall) => withConfig(call, undefined, (file) => runExport(call, file)),
+    examples: [
+      { line: "azimuth export checkout --force", doc: "bring a checkout up to date" },
+      {
+        line: "azimuth export . --force --server https://ns1.example.org:8443",
+        doc: "the same from another machine",
+      },
+    ],
+    run: runExport,
   },
 ];
 
 export const commands: Commands = { heading: "Configuration", verbs: withActions(own, verbs) };
 
-async function runExport(call: ExportCall, file: string): Promise<number> {
-  const { actions, args, options } = call;
-  const report = await actions.exportFiles(file, pathOf(call, args[0]!), options.force === true);
+async function runExport(call: ExportCall): Promise<Outcome> {
+  const { terminal, actions, args, options } = call;
+  const [folder, force] = [pathOf(call, args[0]!), options.force === true];
+  const chosen = chooseServerConfig(terminal, options.config);
+
+  if (chooseRemote(terminal, options) !== null) {
+    // A script on a server may set AZIMUTH_SERVER for other commands, and count on the export of release 0.4.0.
+    const asksRemote = (options.server ?? options.tokenFile ?? options.ca) !== undefined;
+    const isOnServer = !asksRemote && "path" in chosen && (await canExportHere(call, chosen.path));
+    if (!isOnServer) return withServer(call, (server) => download(server, folder, force));
+    terminal.err("azimuth: the server on this machine is exported; for another one use --server\n");
+  }
+
+  if ("error" in chosen) return { misuse: chosen.error };
+  return printReport(call, await actions.exportFiles(chosen.path, folder, force));
+}
+
+async function canExportHere({ actions, terminal }: ExportCall, config: string): Promise<boolean> {
+  const socket = await actions.controlSocket(config);
+  if (socket === null) return false;
+
+  const stateFolder = dirname(socket);
+  const mayEnter = terminal.exists(`${stateFolder}/.`);
+  return mayEnter && isUsedStateFolder(stateFolder);
+}
+
+async function download(
+  server: ServerContext<ExportActions>,
+  folder: string,
+  force: boolean,
+): Promise<number> {
+  const refusal = await server.actions.refuseFullFolder(folder, force);
+  if (refusal !== null) return refuse(server, refusal);
+
+  const reply = await request(server, "/api/v1/export", "POST");
+  if (reply.kind === "problem" && reply.status === 404)
+    return refuse(server, {
+      error: "this server has no export by API: upgrade it, or export there",
+    });
+  if (reply.kind !== "document") return printRefusal(server, reply);
+
+  return printReport(server, await server.actions.saveDownload(reply.document, folder));
+}
+
+function printReport(call: VerbContext, report: ExportReport | Refusal): number {
   if ("error" in report) return refuse(call, report);
   printDocument(call, report, reportText);
   return exitCodes.GOOD;

@@ -1,45 +1,54 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes the configuration in force, with all changes of the store, into a folder.
+ * Reads the configuration in force, with all changes of the store, as files.
  *
  * Invariants
  *   X1  Everything is read before anything is written, so an error leaves the folder as it was.
- *   X2  No secret gets more readers: the configuration keeps its mode, and other files are linked.
+ *   X2  No secret gets more readers. A checkout has none. In the export of a single server the configuration
+ *       keeps its mode, and other files are linked.
+ *   X3  While nothing that it contains changes, each export has the same bytes.
  */
-import {
-  chownSync,
-  existsSync,
-  lstatSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  realpathSync,
-  renameSync,
-  statSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, readdirSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { textOf } from "../../base/text.ts";
+import { KEPT_SECRET, withCheckoutLine } from "../../config/checkout.ts";
 import { withExportMark } from "../../config/export-mark.ts";
+import { readInlineSecrets, replaceInlineSecrets } from "../../config/inline-secrets.ts";
 import { type Loaded, loadConfig } from "../../config/load.ts";
 import { readConfig } from "../../config/read-text.ts";
-import { nodeText } from "../../config/shared.ts";
+import { nodeText, sharedStamp, withoutNode } from "../../config/shared.ts";
 import { parseYaml } from "../../config/yaml.ts";
 import { readStored } from "../../desired/stored-steering.ts";
+import { ZONES_SCOPE } from "../../desired/stored-zone-rows.ts";
 import { isChange, keyOf, resourceText } from "../../resource/overlay/keys.ts";
 import { conflictLines } from "../../resource/overlay/merge.ts";
 import { valueAt } from "../../resource/place.ts";
 import { isPrimary } from "../../resource/roles.ts";
 import type { Written } from "../../resource/written.ts";
-import { isInside, SHARED_CONFIG_NAME, SHARED_FOLDER } from "../../revision/revision.ts";
-import { pointAt } from "../../store/history-rows.ts";
+import {
+  isInside,
+  loadedNumbers,
+  SHARED_CONFIG_NAME,
+  SHARED_FOLDER,
+  SHARED_INCOMPLETE,
+} from "../../revision/revision.ts";
+import { HISTORY_SCOPE, pointAt } from "../../store/history-rows.ts";
 import { openStoreReader, type StoreReader } from "../../store/reader.ts";
+import { STEERING_SCOPE } from "../../store/steering-rows.ts";
+import { ZONE_SCOPES } from "../../store/zone-rows.ts";
 import { defaultCountryFile } from "../../system/default-country.ts";
+import { readRegular } from "../../system/file.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 import { serverIn } from "../../threads/claim.ts";
 import { whyBehind } from "./behind.ts";
+import {
+  type ExportContent,
+  linkFiles,
+  refuseFullFolder,
+  writeCheckout,
+  writeExport,
+} from "./folder.ts";
 import { addKeys, addSteering, addZones, createDraft } from "./sections.ts";
 import { editYaml } from "./yaml-edit.ts";
 import { zoneFiles } from "./zone-files.ts";
@@ -47,31 +56,47 @@ import { zoneFiles } from "./zone-files.ts";
 export interface ExportReport {
   /** The configuration that was written. */
   readonly config: string;
+  /** Of the cluster, on which it builds; 0 if there is none. */
+  readonly revision: number;
   /** How many differ from the files. */
   readonly resources: number;
   readonly zones: number;
-  /** Databases, secrets and other files that the configuration names by a relative path. */
+  /** Databases, secrets and other files that a single server names by a relative path. */
   readonly links: readonly string[];
   readonly warnings: readonly string[];
+}
+
+/** `whole`: with section `node`. `by-server`: whole for a single server, else a checkout. */
+type Form = "whole" | "checkout" | "by-server";
+
+interface Export extends ExportContent, Omit<ExportReport, "config" | "links"> {
+  readonly loaded: Loaded;
+  readonly isCheckout: boolean;
 }
 
 /** Milliseconds. */
 const MERGE_WAIT_MS = 20_000;
 const MERGE_POLL_MS = 500;
+const MERGING: Refusal = { error: "the server is still merging its changes with the files" };
 
-/** A running server merges its rows with new files a moment after it serves them. Edits of an earlier export could be lost. */
-export async function exportWhenMerged(config: string, folder: string, force: boolean) {
-  const behind = await whyBehind(config);
-  for (const end = performance.now() + MERGE_WAIT_MS; ; await pause(MERGE_POLL_MS)) {
-    const report = exportFiles(config, folder, force, performance.now() < end);
-    if (report === MERGING) continue;
-    if (behind === "" || "error" in report) return report;
-    const warning = `this export may lack the latest changes of the cluster: ${behind}`;
-    return { ...report, warnings: [warning, ...report.warnings] };
-  }
+export function exportWhenMerged(config: string, folder: string, force: boolean) {
+  return retryUntilMerged(config, (needsMerged) => exportFiles(config, folder, force, needsMerged));
 }
 
-const MERGING: Refusal = { error: "the server is still merging its changes with the files" };
+/** A running server merges its rows with new files a moment after it serves them. Edits of an earlier export could be lost. */
+export async function retryUntilMerged<T extends Pick<ExportReport, "warnings">>(
+  config: string,
+  attempt: (needsMerged: boolean) => T | Refusal,
+): Promise<T | Refusal> {
+  const behind = await whyBehind(config);
+  for (const end = performance.now() + MERGE_WAIT_MS; ; await pause(MERGE_POLL_MS)) {
+    const result = attempt(performance.now() < end);
+    if (result === MERGING) continue;
+    if (behind === "" || "error" in result) return result;
+    const warning = `this export may lack the latest changes of the cluster: ${behind}`;
+    return { ...result, warnings: [warning, ...result.warnings] };
+  }
+}
 
 export function exportFiles(
   config: string,
@@ -79,9 +104,28 @@ export function exportFiles(
   force: boolean,
   needsMerged = false,
 ): ExportReport | Refusal {
-  if (!force && existsSync(folder) && readdirSync(folder).length > 0) {
-    return { error: `${folder} is not empty: name another folder, or use --force` };
+  const refusal = refuseFullFolder(folder, force);
+  if (refusal !== null) return refusal;
+
+  const file = resolve(config);
+  const target = resolve(folder, basename(file));
+  // A server of a cluster must keep its own section node.
+  const isOwnFile = [file, target].every(existsSync) && realpathSync(file) === realpathSync(target);
+  const content = readExport(config, isOwnFile ? "whole" : "by-server", needsMerged);
+  if ("error" in content) return content;
+
+  const { loaded, revision, resources, zones, warnings } = content;
+  const report = { config: target, revision, resources, zones, links: [], warnings };
+  if (!content.isCheckout) {
+    writeExport(target, content, statSync(file).mode & 0o777);
+    return { ...report, links: linkFiles(dirname(file), folder, loaded) };
   }
+
+  const written = writeCheckout(target, content, loaded.node.stateFolder);
+  return "error" in written ? written : { ...report, warnings: [...warnings, ...written.warnings] };
+}
+
+export function readExport(config: string, form: Form, needsMerged: boolean): Export | Refusal {
   const file = resolve(config);
   const { value: loaded, faults } = loadConfig(file, {
     defaultCountryFile: defaultCountryFile(),
@@ -89,34 +133,41 @@ export function exportFiles(
   });
   if (loaded === null) return { error: `${config} has errors`, faults };
   if (loaded.awaitsRevision) return { error: "this server has no revision of its cluster yet" };
-  const { stateFolder } = loaded.node;
+
+  const { stateFolder, cluster } = loaded.node;
+  const isCheckout = form === "checkout" || (form === "by-server" && Boolean(cluster));
   // Throws for a user who may not read it, who would otherwise export the files alone.
   if (existsSync(stateFolder)) readdirSync(stateFolder);
   const reader = openStoreReader(stateFolder);
   let content: ReturnType<typeof readContent>;
   try {
-    content = reader.consistently(() => readContent(file, loaded, reader));
+    content = reader.consistently(() => readContent(file, loaded, reader, isCheckout));
   } finally {
     reader.close();
   }
   if ("error" in content) return content;
-  const { files, text, isMerging, ...counts } = content;
-  if (needsMerged && isMerging && serverIn(stateFolder) !== null) return MERGING;
-  for (const [path, octets] of files) write(join(folder, path), octets, 0o644);
-  // Last, for a server that watches this folder.
-  const written = join(folder, basename(file));
-  write(written, Buffer.from(text), statSync(file).mode & 0o777);
-  return { config: written, ...counts, links: linkFiles(dirname(file), folder, loaded) };
+
+  const { isMerging, ...rest } = content;
+  const isUnsettled = isMerging || hasOtherRevision(loaded);
+  if (needsMerged && isUnsettled && serverIn(stateFolder) !== null) return MERGING;
+  return { ...rest, loaded, isCheckout, revision: loaded.revision ?? 0 };
 }
 
-function readContent(file: string, loaded: Loaded, reader: StoreReader) {
+/** The next revision has arrived while the files were read, so they may be a mixture of both. */
+function hasOtherRevision({ node: { stateFolder }, revision }: Loaded): boolean {
+  if (revision === undefined) return false;
+  if (existsSync(join(stateFolder, SHARED_INCOMPLETE))) return true;
+  return loadedNumbers(sharedStamp(stateFolder)).revision !== revision;
+}
+
+function readContent(file: string, loaded: Loaded, reader: StoreReader, isCheckout: boolean) {
   const { stateFolder } = loaded.node;
   const isShared = loaded.revision !== undefined;
   const folder = isShared ? join(stateFolder, SHARED_FOLDER) : dirname(file);
   const own = textOf(readConfig(file));
-  const before = isShared
-    ? nodeText(own) + textOf(readConfig(join(folder, SHARED_CONFIG_NAME)))
-    : own;
+  const shared = isShared ? textOf(readConfig(join(folder, SHARED_CONFIG_NAME))) : null;
+  const whole = (): string => (shared === null ? own : nodeText(own) + shared);
+  const before = isCheckout ? (shared ?? withoutNode(own)) : whole();
   const { value, faults } = parseYaml(file, Buffer.from(before));
   // Long lists of steered names, which a server reads without the parser.
   if (value === null && faults.length > 0)
@@ -134,7 +185,7 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader) {
   const primaries = state.zones.filter(
     (zone) => isPrimary(zone) && (zone.isFromApi || !zone.isFromStore),
   );
-  const point = pointAt(reader, reader.head().version);
+  const point = pointAt(reader, findLastExportedVersion(reader));
   const zones = zoneFiles(primaries, { folder, stateFolder, reader, point, raw }, draft);
   if ("error" in zones) return zones;
   const keyWarnings = addKeys(draft, raw, state.keys);
@@ -147,9 +198,17 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader) {
     exportOmits: [...(merged?.suspended.keys() ?? [])].map((key) => resourceText(keyOf(key))),
   };
   const mark = hasZones || resources > 0 ? next : state;
+  const edited = editYaml(before, raw, draft.result());
+  const files = new Map([...zones.files, ...(isCheckout ? readFeeds(loaded, folder) : [])]);
+  const deleted = new Set(stored.deleted);
+  const removed = loaded.state.zones
+    .filter((zone) => deleted.has(zone.apex) && isPrimary(zone))
+    .map((zone) => relative(folder, zone.file))
+    .filter((path) => isInside(path) && !files.has(path));
   return {
-    text: withExportMark(editYaml(before, raw, draft.result()), mark),
-    files: zones.files,
+    text: withExportMark(isCheckout ? toCheckoutText(edited) : edited, mark),
+    files,
+    removed,
     resources,
     zones: zones.changed,
     isMerging: zones.isMerging,
@@ -161,29 +220,32 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader) {
   };
 }
 
-/** By a rename, so that a server never reads half of it. A file that is equal is left alone. */
-function write(path: string, octets: Uint8Array, mode: number): void {
-  const exists = existsSync(path);
-  if (exists && readFileSync(path).equals(octets)) return;
-  mkdirSync(dirname(path), { recursive: true });
-  const target = exists ? realpathSync(path) : path;
-  const aside = join(dirname(target), `.${basename(target)}.tmp`);
-  const old = exists ? statSync(target) : null;
-  writeFileSync(aside, octets, { mode: old === null ? mode : old.mode & 0o777 });
-  if (old !== null && process.geteuid?.() === 0) chownSync(aside, old.uid, old.gid);
-  renameSync(aside, target);
+/** Rows that the store wrote last, among which the point of an export is looked for. */
+const LATEST_ROWS = 10_000;
+
+/** X3. Keys, tokens and lookups raise the version of the store all the time, and no export has them. */
+function findLastExportedVersion(reader: StoreReader): number {
+  const isExported = (scope: string): boolean =>
+    scope.startsWith(ZONE_SCOPES) || [ZONES_SCOPE, STEERING_SCOPE, HISTORY_SCOPE].includes(scope);
+  const latest = reader.latest(LATEST_ROWS);
+  const found = latest.find(({ scope }) => isExported(scope));
+  return found?.version ?? reader.head().version;
 }
 
-/** X2. `check` reads these files, so the new folder needs them too. */
-function linkFiles(from: string, to: string, { files, folders, node }: Loaded): readonly string[] {
-  const named = [...files.filter((one) => !folders.includes(one)), node.strategiesFolder ?? ""];
-  return named.flatMap((file) => {
-    const path = relative(from, file);
-    const link = join(to, path);
-    const isNeeded = file !== "" && isInside(path) && existsSync(file);
-    if (!isNeeded || lstatSync(link, { throwIfNoEntry: false }) !== undefined) return [];
-    mkdirSync(dirname(link), { recursive: true });
-    symlinkSync(file, link);
-    return [link];
-  });
+/** The geofeeds that `azimuth apply` sends with the configuration. A server downloads the others. */
+function readFeeds({ state, node }: Loaded, folder: string): [string, Uint8Array][] {
+  const downloaded = new Set(node.databases?.map(({ file }) => file));
+  return state.maps
+    .flatMap(({ feedFiles = [] }) => feedFiles)
+    .flatMap((file) => {
+      const path = relative(folder, file);
+      const octets = isInside(path) && !downloaded.has(file) ? readRegular(file) : "";
+      return typeof octets === "string" ? [] : [[path, octets]];
+    });
+}
+
+/** X2 */
+function toCheckoutText(text: string): string {
+  const ids = [...readInlineSecrets(text).keys()];
+  return withCheckoutLine(replaceInlineSecrets(text, new Map(ids.map((id) => [id, KEPT_SECRET]))));
 }

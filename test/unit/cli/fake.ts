@@ -126,7 +126,9 @@ export function fakeActions(changes: Partial<AllActions> = {}): AllActions {
     }),
     askCluster: async () => ({ kind: "unreachable", detail: "no cluster" }),
     readYaml: async () => ({ value: {} }),
-    exportFiles: async (config) => ({ config, resources: 0, zones: 0, links: [], warnings: [] }),
+    exportFiles: async (config) => {
+      return { config, revision: 0, resources: 0, zones: 0, links: [], warnings: [] };
+    },
     sharedFiles: async () => ({ files: [] }),
     localLosses: async () => [],
     readOwnFiles: async () => ({ files: [] }),

@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+/** An export as the API sends it. */
+import * as z from "zod";
+
+/** Bytes of all files. In base64 they still fit into a reply that the command line takes. */
+export const EXPORT_SIZE_MAX = 128 * 1024 * 1024;
+
+const count = z.int().min(0);
+
+export const exportShape = z.looseObject({
+  revision: count.describe("The revision that it builds on; 0 if there is none."),
+  resources: count.describe("Steering resources that differ from the files in force."),
+  zones: count.describe("Zones whose records differ from the files in force."),
+  warnings: z.array(z.string()),
+  removed: z.array(z.string()).describe("Paths of the files of zones that the API has deleted."),
+  files: z
+    .array(z.looseObject({ path: z.string(), data: z.string().describe("The file in base64.") }))
+    .describe("`azimuth.yaml`, zone files and geofeeds."),
+});
+
+export type ExportDocument = z.infer<typeof exportShape>;

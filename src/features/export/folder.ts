@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Writes an export into a folder, which may have an earlier one. */
+import {
+  chownSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  unlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { basename, dirname, isAbsolute, join, relative } from "node:path";
+import { isUsedStateFolder } from "../../config/checkout.ts";
+import { type Loaded, loadConfig } from "../../config/load.ts";
+import { stateFolderOf, writtenNode } from "../../config/node/written.ts";
+import { isInside } from "../../revision/revision.ts";
+import type { Refusal } from "../../terminal/actions.ts";
+
+export interface ExportContent {
+  /** The configuration. */
+  readonly text: string;
+  /** All other files, by path below the folder. */
+  readonly files: ReadonlyMap<string, Uint8Array>;
+  /** The files of zones that the API has deleted. In a zone folder they would bring the zones back. */
+  readonly removed: readonly string[];
+}
+
+export function refuseFullFolder(folder: string, force: boolean): Refusal | null {
+  if (force || !existsSync(folder) || readdirSync(folder).length === 0) return null;
+  return { error: `${folder} is not empty: name another folder, or use --force` };
+}
+
+/** `config`: the file to write. `mode`: of that file, if it is new. */
+export function writeExport(config: string, content: ExportContent, mode: number): void {
+  for (const [path, octets] of content.files) write(join(dirname(config), path), octets, 0o644);
+  // Last, for a server that watches this folder.
+  write(config, Buffer.from(content.text), mode);
+}
+
+/**
+ * The same without section `node`. `exportedState`: the state folder of the exporting server, if that is on this
+ * machine. An export of release 0.4.0 names it too.
+ */
+export function writeCheckout(
+  config: string,
+  content: ExportContent,
+  exportedState: string | null,
+): Refusal | { readonly warnings: readonly string[] } {
+  const folder = dirname(config);
+  const hasNode = existsSync(config) && writtenNode(config, readFileSync(config)).isWhole;
+  const stateFolder = hasNode ? stateFolderOf(config) : null;
+  if (stateFolder !== exportedState && isUsedStateFolder(stateFolder)) {
+    return {
+      error: `${config} has the section node of a server on this machine: name another folder, or remove that section`,
+    };
+  }
+
+  const links = hasNode ? findEarlierLinks(config) : [];
+  for (const link of links) unlinkSync(link);
+  writeExport(config, content, 0o644);
+  for (const path of content.removed) rmSync(join(folder, path), { force: true });
+
+  const removal = `section node of ${config} was removed${links.length > 0 ? ", with the links to a server's files" : ""}`;
+  return { warnings: hasNode ? [removal] : [] };
+}
+
+/** Those that `linkFiles` has made, as it did for clusters in release 0.4.0. */
+function findEarlierLinks(config: string): string[] {
+  const { value } = loadConfig(config, { defaultCountryFile: "", anywhere: true });
+  if (value === null) return [];
+
+  return listNamedFiles(dirname(config), value)
+    .map((path) => join(dirname(config), path))
+    .filter((path) => path !== config)
+    .filter((path) => lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink())
+    .filter((path) => isAbsolute(readlinkSync(path)));
+}
+
+/** For a single server: `check` reads its secrets and databases, and a copy would give them more readers. */
+export function linkFiles(from: string, to: string, loaded: Loaded): readonly string[] {
+  return listNamedFiles(from, loaded).flatMap((path) => {
+    const [file, link] = [join(from, path), join(to, path)];
+    if (!existsSync(file) || lstatSync(link, { throwIfNoEntry: false }) !== undefined) return [];
+
+    mkdirSync(dirname(link), { recursive: true });
+    symlinkSync(file, link);
+    return [link];
+  });
+}
+
+/** The files below `folder` that a configuration names, except those of zones. */
+function listNamedFiles(folder: string, { files, folders, node }: Loaded): string[] {
+  const named = files.filter((file) => !folders.includes(file));
+  if (node.strategiesFolder !== null) named.push(node.strategiesFolder);
+  return named.map((file) => relative(folder, file)).filter(isInside);
+}
+
+/** By a rename, so that a server never reads half of it. A file that is equal is left alone. */
+function write(path: string, octets: Uint8Array, mode: number): void {
+  const exists = existsSync(path);
+  if (exists && readFileSync(path).equals(octets)) return;
+  mkdirSync(dirname(path), { recursive: true });
+  const target = exists ? realpathSync(path) : path;
+  const aside = join(dirname(target), `.${basename(target)}.tmp`);
+  const old = exists ? statSync(target) : null;
+  writeFileSync(aside, octets, { mode: old === null ? mode : old.mode & 0o777 });
+  if (old !== null && process.geteuid?.() === 0) chownSync(aside, old.uid, old.gid);
+  renameSync(aside, target);
+}

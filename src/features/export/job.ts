@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Makes the reply to an export by API. It reads all zones, so it runs in a thread of the compiler. */
+import { reasonOf } from "../../base/reason.ts";
+import { SHARED_CONFIG_NAME } from "../../revision/revision.ts";
+import type { Refusal } from "../../terminal/actions.ts";
+import { EXPORT_SIZE_MAX, type ExportDocument } from "./document.ts";
+import { readExport, retryUntilMerged } from "./export.ts";
+
+/** Characters. */
+const PIECE_SIZE = 256 * 1024;
+
+/** The JSON of an ExportDocument, in pieces. */
+export type ExportReply = { readonly pieces: readonly string[] } | Refusal;
+
+export async function buildExportReply(config: string): Promise<ExportReply> {
+  const content = await retryUntilMerged(config, (needsMerged) =>
+    readExport(config, "checkout", needsMerged),
+  ).catch((error): Refusal => ({ error: `the state folder cannot be read: ${reasonOf(error)}` }));
+  if ("error" in content) return content;
+
+  const all = [...content.files, [SHARED_CONFIG_NAME, Buffer.from(content.text)] as const];
+  const size = all.reduce((sum, [, octets]) => sum + octets.length, 0);
+  if (size > EXPORT_SIZE_MAX) {
+    return {
+      error: `the files have ${size} bytes, but the API sends ${EXPORT_SIZE_MAX} at most: run the command on a server`,
+    };
+  }
+
+  const { revision, resources, zones, warnings, removed } = content;
+  const text = JSON.stringify({
+    revision,
+    resources,
+    zones,
+    warnings: [...warnings],
+    removed: [...removed],
+    files: all.map(([path, octets]) => ({ path, data: Buffer.from(octets).toString("base64") })),
+  } satisfies ExportDocument);
+
+  // With ASCII alone, no cut can split a character.
+  const ascii = text.replace(
+    /[\u0080-\uffff]/g,
+    (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+  const pieces: string[] = [];
+  for (let at = 0; at < ascii.length; at += PIECE_SIZE)
+    pieces.push(ascii.slice(at, at + PIECE_SIZE));
+  return { pieces };
+}

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The export by API. It has all zones and the text of the configuration, so it needs the role that may read
+ * revisions, and is closed to callers with rights.
+ */
+import { errorsOf } from "../../base/faults.ts";
+import { faultLine } from "../../desired/unserved-text.ts";
+import { JSON_MEDIA, problemReply } from "../../http/problem.ts";
+import { ERRORS_MAX, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { exportShape } from "./document.ts";
+import { service } from "./service.ts";
+
+const route = routeOf(service);
+
+export const routes: readonly RouteRow[] = [
+  route({
+    id: "exportFiles",
+    // Clients give a GET only seconds, and an export may first wait for a merge.
+    method: "POST",
+    role: "admin",
+    path: "/api/v1/export",
+    doc: "The configuration and the zones as they are served, as files, without section `node` and without secrets. Changes nothing.",
+    query: noQuery,
+    replies: [
+      one({ name: "Export", shape: exportShape }, "The files."),
+      one("Problem", "The files have errors or are too large, see `detail`.", 422),
+    ],
+    async handle(exports) {
+      const reply = await exports.buildReply();
+      if ("error" in reply) {
+        const reasons = errorsOf(reply.faults ?? []).slice(0, ERRORS_MAX);
+        return problemReply(422, `Nothing was exported: ${reply.error}.`, reasons.map(faultLine));
+      }
+
+      return {
+        status: 200,
+        media: JSON_MEDIA,
+        body: "",
+        pieces: reply.pieces,
+        // Only gRPC needs it.
+        get document() {
+          return JSON.parse(reply.pieces.join(""));
+        },
+      };
+    },
+  }),
+];

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { existsSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { withCheckoutLine } from "../../../../src/config/checkout.ts";
+import { sharedFiles } from "../../../../src/features/cluster/client.ts";
+import { saveDownload } from "../../../../src/features/export/download.ts";
+import { exportFiles } from "../../../../src/features/export/export.ts";
+import { loadedText, treeText } from "../../../../src/revision/revision.ts";
+import { chooseServerConfig } from "../../../../src/terminal/config-path.ts";
+import { createFolder } from "../../../support/control.ts";
+
+const ZONE = "$TTL 60\n@ SOA ns.invalid. a 1 60 60 600 60\n@ NS ns.invalid.\n";
+const NODE = `node:
+  name: ns1
+  cluster: { servers: { ns1: "127.0.0.1:5301" }, certificate: c, key: k, ca: c }
+`;
+
+function createDownload(files: Readonly<Record<string, string>>, removed: readonly string[] = []) {
+  const rows = Object.entries({ "azimuth.yaml": "zones: {}\n", ...files }).map(([path, text]) => {
+    return { path, data: Buffer.from(text).toString("base64") };
+  });
+  return { revision: 1, resources: 0, zones: 0, warnings: [], removed, files: rows };
+}
+
+test("the checkout of a revision gives that revision again, with its geofeed", (t) => {
+  const { folder, write } = createFolder(t);
+  const revision = {
+    "azimuth.yaml":
+      "# Ours.\nmaps: { world: { default: EU, geofeeds: [feed.csv, own.csv] } }\nzones: { a.example: { file: a } }\n",
+    a: ZONE,
+    "feed.csv": "192.0.2.0/24,DE\n",
+  };
+  for (const [path, text] of Object.entries(revision)) write(`state/cluster/config/${path}`, text);
+  write("state/cluster/loaded", loadedText(3, treeText(new Map())));
+  write("own.csv", "198.51.100.0/24,US\n");
+  write("k", "a private key");
+
+  const report = exportFiles(write("azimuth.yaml", NODE), join(folder, "out"), false);
+  assert.ok("config" in report, JSON.stringify(report));
+  assert.equal(report.revision, 3);
+  assert.deepEqual(readdirSync(join(folder, "out")).sort(), Object.keys(revision).sort());
+
+  const shared = sharedFiles(report.config);
+  assert.ok("files" in shared);
+  const texts = shared.files.map(({ path, octets }) => [path, Buffer.from(octets).toString()]);
+  assert.deepEqual(Object.fromEntries(texts), revision);
+});
+
+test("a download writes nothing outside its folder, or into .git", (t) => {
+  const { folder, write } = createFolder(t);
+  const out = join(folder, "out");
+  const outside = write("outside/file", "untouched");
+  write("out/.git/config", "");
+  symlinkSync(join(folder, "outside"), join(out, "link"));
+
+  for (const path of ["../outside/file", outside, ".git/config", "a/.GIT/x", "link/file"]) {
+    for (const download of [createDownload({ [path]: "x" }), createDownload({}, [path])])
+      assert.match(saveDownload(download, out).error, /nothing was written/, path);
+  }
+  assert.match(saveDownload({ files: 7 }, out).error, /cannot be read/);
+  assert.equal(readFileSync(outside, "utf8"), "untouched");
+  assert.deepEqual(readdirSync(out).sort(), [".git", "link"]);
+});
+
+test("a download removes the files of deleted zones, and no others", (t) => {
+  const { folder, write } = createFolder(t);
+  const [gone, readme] = [write("zones/gone.zone", ZONE), write("README.md", "")];
+  assert.ok("config" in saveDownload(createDownload({}, ["zones/gone.zone"]), folder));
+  assert.deepEqual([gone, readme].map(existsSync), [false, true]);
+});
+
+test("a download does not replace the configuration of a server", (t) => {
+  const { folder, write } = createFolder(t);
+  const config = write("azimuth.yaml", NODE);
+  write("state/store.db", "");
+  assert.match(saveDownload(createDownload({}), folder).error, /a server on this machine/);
+  assert.equal(readFileSync(config, "utf8"), NODE);
+});
+
+test("in a checkout, commands find the installed server, or ask for one", (t) => {
+  const { folder, write } = createFolder(t);
+  const path = write("azimuth.yaml", withCheckoutLine("zones: {}\n"));
+  const choose = (exists: (file: string) => boolean) =>
+    chooseServerConfig({ folder, exists }, undefined);
+  assert.deepEqual(
+    choose(() => true),
+    { path: "/etc/azimuth/azimuth.yaml" },
+  );
+  assert.match(choose((file) => file === path).error, /is a checkout: name a server/);
+
+  write("azimuth.yaml", withCheckoutLine(NODE));
+  assert.deepEqual(
+    choose(() => true),
+    { path },
+  );
+});
