@@ -22,6 +22,7 @@ import { routes as overview_routes } from "../overview/routes.ts";
 import { routes as steering_routes } from "../steering/routes.ts";
 import { routes as troubles_routes } from "../troubles/routes.ts";
 import { routes as upgrade_routes } from "../upgrade/routes.ts";
+import { routes as export_routes } from "../export/routes.ts";
 
 export const routes = [
   status_routes,
@@ -47,4 +48,5 @@ export const routes = [
   steering_routes,
   troubles_routes,
   upgrade_routes,
+  export_routes,
 ] as const;

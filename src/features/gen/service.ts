@@ -31,6 +31,7 @@ import { service as overview_service } from "../overview/service.ts";
 import { service as steering_service } from "../steering/service.ts";
 import { service as troubles_service } from "../troubles/service.ts";
 import { service as upgrade_service } from "../upgrade/service.ts";
+import { service as export_service } from "../export/service.ts";
 
 export const services = [
   webhooks_service,
@@ -65,4 +66,5 @@ export const services = [
   steering_service,
   troubles_service,
   upgrade_service,
+  export_service,
 ] as const;
