@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { createSite, launcherEnv, untilPasses } from "../support/daemon.ts";
 import { earlierProgram, lacksCommit, RELEASES } from "../support/earlier-version.ts";
+import { isLong } from "../support/long.ts";
 import { netnsReason } from "../support/netns.ts";
 import { createStar } from "../support/netns-star.ts";
 import { createNewcomer } from "../support/newcomers.ts";
@@ -146,11 +147,13 @@ test("the workflow of the manual runs on another machine", { skip }, async (t) =
 
   await t.test("an edit that will not be served fails, until the next export", async () => {
     const edit = `echo 'late 60 A 192.0.2.8' >>${ZONE}\n${COMMIT}\n`;
+    await inCi(edit);
     await onServer("azimuth zone remove example.org --force");
-    assert.match(await inCi(edit + APPLY, 1), /do not count, because it was deleted by API/);
+    if (isLong) assert.match(await inCi(APPLY, 1), /do not count, because it was deleted by API/);
 
     await onServer("azimuth undo --yes");
     assert.match(await inCi(APPLY, 1), /belongs to the API.*nothing was changed/s);
+    if (!isLong) return;
 
     await inCi(EXPORT + edit + APPLY);
     await untilPasses("it is served", async () =>
@@ -174,12 +177,9 @@ test("the workflow of the manual runs on another machine", { skip }, async (t) =
     assert.doesNotMatch(read("azimuth.yaml"), /^node:/m);
   });
 
-  await t.test(
-    "on the server the export is the same, and keeps the server's own file",
-    async () => {
-      await onServer("azimuth export out && diff -r -x .git -x state out ~/dns");
-      await onServer("azimuth export . --force");
-      assert.match(server.read("azimuth.yaml"), /^node:/m);
-    },
-  );
+  await t.test("an export into the folder of the server keeps its section node", async () => {
+    if (isLong) await onServer("azimuth export out && diff -r -x .git -x state out ~/dns");
+    await onServer("azimuth export . --force");
+    assert.match(server.read("azimuth.yaml"), /^node:/m);
+  });
 });
