@@ -112,6 +112,7 @@ export const REPORTS: ReadonlySet<string> = new Set([
   "putFile",
   "previewRevision",
   "previewPromotion",
+  "exportFiles",
   "parseResource",
 ]);
 
