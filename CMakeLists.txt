@@ -43,7 +43,8 @@ set(kernel_sources
   native/src/denial.cc native/src/denial_search.cc native/src/edns.cc native/src/hints.cc
   native/src/identity.cc native/src/judge.cc native/src/kernel.cc
   native/src/limit.cc native/src/locate.cc native/src/lookup.cc native/src/options.cc
-  native/src/parse.cc native/src/pick.cc native/src/records.cc native/src/respond.cc native/src/settings.cc
+  native/src/parse.cc native/src/pick.cc native/src/records.cc native/src/reflect.cc
+  native/src/respond.cc native/src/settings.cc
   native/src/sha1.cc native/src/slow.cc native/src/throttle.cc native/src/transfer.cc
   native/src/variants.cc native/src/writer.cc)
 set(image_sources

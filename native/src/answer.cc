@@ -134,6 +134,14 @@ bool wants_proof(const Kernel& k) noexcept {
   return k.question->dnssec_ok != 0 && is_signed_zone(k, k.found.zone);
 }
 
+inline void negative_capped(Kernel& k, uint32_t ttl_secs_max) noexcept {
+  k.count(offsetof(Counters, nodata));
+  const uint32_t from = k.out.at;
+  const bool fitted = authority_soa(k);
+  lower_ttls(k.out, from, ttl_secs_max);
+  if (!fitted || !proved(k, Lookup::nodata)) truncate(k);
+}
+
 // NODATA for a steered name that has nothing for this client. The policy caps its TTL, so that caches
 // see a recovered endpoint soon.
 void negative_steered(Kernel& k) noexcept {
@@ -146,11 +154,7 @@ void negative_steered(Kernel& k) noexcept {
       return;
     }
   }
-  k.count(offsetof(Counters, nodata));
-  const uint32_t from = k.out.at;
-  const bool fitted = authority_soa(k);
-  lower_ttls(k.out, from, ttl);
-  if (!fitted || !proved(k, Lookup::nodata)) truncate(k);
+  negative_capped(k, ttl);
 }
 
 // Adds the signatures of the tailored RRset written from message offset `from` on, if any are wanted.
@@ -270,6 +274,17 @@ void conclude_hit(Kernel& k, uint32_t depth) noexcept {
   count_hit(k);
 }
 
+// The addresses of the query, or NODATA if they are of the other family.
+[[gnu::cold, gnu::noinline]] void conclude_reflected(Kernel& k, uint32_t depth) noexcept {
+  const uint32_t from = k.out.at;
+  // As in conclude_hit: a tailored end of a chain is left to a query of its own.
+  const bool is_left = depth > 0 && k.question->ecs_family != 0;
+  if (!is_left && !answer_reflected(k)) truncate(k);
+  // The next query may come in the other family, so a denial lasts no longer than an answer.
+  if (!is_left && k.out.truncated == 0 && k.out.at == from) negative_capped(k, read_reflect_ttl_secs(k));
+  else count_hit(k);
+}
+
 // The end of the chain: data, NODATA, NXDOMAIN or a referral.
 void conclude(Kernel& k, Lookup result, uint32_t depth) noexcept {
   if (k.found.synthesized != 0) k.count(offsetof(Counters, synthesized));
@@ -284,7 +299,8 @@ void conclude(Kernel& k, Lookup result, uint32_t depth) noexcept {
     return;
   }
   if (result == Lookup::nxdomain) k.out.rcode = rcode_nxdomain;
-  negative(k, result);
+  if (result == Lookup::nodata && find_reflect(k)) conclude_reflected(k, depth);
+  else negative(k, result);
 }
 
 Followed follow_steered(Kernel& k) noexcept {

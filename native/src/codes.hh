@@ -40,6 +40,16 @@ constexpr uint32_t type_tsig = 250;
 constexpr uint32_t type_ixfr = 251;
 constexpr uint32_t type_axfr = 252;
 constexpr uint32_t type_any = 255;
+constexpr uint32_t type_reflect = 65453;
+
+// The data of REFLECT: its modes, then the bits of its types.
+constexpr uint32_t reflect_client = 1;
+constexpr uint32_t reflect_resolver = 2;
+constexpr uint32_t reflect_subnet = 3;
+constexpr uint32_t reflect_both = 4;
+constexpr uint32_t reflect_a = 1;
+constexpr uint32_t reflect_aaaa = 2;
+constexpr uint32_t reflect_txt = 4;
 
 // Service parameters that are hints (RFC 9460 §14.3.2).
 constexpr uint32_t key_ipv4hint = 4;

@@ -536,6 +536,11 @@ constexpr uint32_t records_full = ~0u;
 constexpr uint32_t no_target = ~1u;
 uint32_t answer_records(Kernel& k, uint32_t type) noexcept;
 
+// reflect.cc
+bool find_reflect(Kernel& k) noexcept;
+uint32_t read_reflect_ttl_secs(const Kernel& k) noexcept;
+bool answer_reflected(Kernel& k) noexcept;
+
 // variants.cc
 enum class Variant : uint32_t { written, full, missing };
 bool has_variants(const Kernel& k) noexcept;

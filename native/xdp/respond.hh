@@ -162,6 +162,15 @@ AZIMUTH_INLINE Reason take_referral(Lane* lane) {
   return go_on;
 }
 
+// The other kernels answer for such a node (src/answer/reflect.ts). Types ascend and few are higher, so the
+// last one rules out nearly all nodes.
+AZIMUTH_INLINE bool has_reflect(uint32_t node) {
+  const uint32_t count = table_at<Node>(node).rrset_count;
+  if (count == 0) return false;
+  const uint32_t last = node + sizeof(Node) + (count - 1) * uint32_t{sizeof(RRsetRef)};
+  return table_at<RRsetRef>(last).type >= type_reflect && find_rrset(node, type_reflect) != 0;
+}
+
 // Zone, node and RRset of the name at hand, and so what is to be written.
 AZIMUTH_INLINE uint32_t find_answer(Lane* lane) {
   lane->next = 0;
@@ -191,6 +200,7 @@ AZIMUTH_INLINE uint32_t find_answer(Lane* lane) {
     const uint32_t alias = find_rrset(node, type_cname);
     if (alias != 0) return take_answer(lane, alias, 1);
   }
+  if (has_reflect(node)) return passed_steering;
   lane->made += lane->is_made;
   lane->result = offsetof(Counters, nodata);
   return go_on;

@@ -37,6 +37,16 @@ export const TYPE_TSIG = 250;
 export const TYPE_IXFR = 251;
 export const TYPE_AXFR = 252;
 export const TYPE_ANY = 255;
+export const TYPE_REFLECT = 65453;
+
+/** The data of REFLECT (src/dns/fields-reflect.ts): its modes, then the bits of its types. */
+export const REFLECT_CLIENT = 1;
+export const REFLECT_RESOLVER = 2;
+export const REFLECT_SUBNET = 3;
+export const REFLECT_BOTH = 4;
+export const REFLECT_A = 1;
+export const REFLECT_AAAA = 2;
+export const REFLECT_TXT = 4;
 
 /** Service parameters that are hints (RFC 9460 §14.3.2); src/dns/svcb.ts has all of them. */
 export const KEY_IPV4HINT = 4;

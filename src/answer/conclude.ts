@@ -35,6 +35,7 @@ import { answerHinted, SERVICE_TARGET_AT } from "./hints.ts";
 import { findSigned, HIT, NODATA, NXDOMAIN, REFERRAL } from "./lookup.ts";
 import { countPop, PICK_NONE, PICK_OK, PICK_SERVFAIL, pick } from "./pick.ts";
 import { answerRecords, NO_TARGET, RECORDS_FULL } from "./records.ts";
+import { answerReflected, findReflect, readReflectTtlSecs } from "./reflect.ts";
 import {
   additionalIn,
   additionalOf,
@@ -80,7 +81,20 @@ export function conclude(
     return;
   }
   if (result === NXDOMAIN) out.rcode = RCODE_NXDOMAIN;
-  negative(k, result);
+  if (result === NODATA && findReflect(k)) concludeReflected(k, slab, slot, depth);
+  else negative(k, result);
+}
+
+/** The addresses of the query, or NODATA if they are of the other family. */
+function concludeReflected(k: Kernel, slab: TableViews, slot: number, depth: number): void {
+  const { out } = k;
+  const from = out.at;
+  // As in concludeHit: a tailored end of a chain is left to a query of its own.
+  const isLeft = depth > 0 && k.question.ecsFamily !== 0;
+  if (!isLeft && !answerReflected(k, slab, slot)) truncate(k);
+  // The next query may come in the other family, so a denial lasts no longer than an answer.
+  if (!isLeft && out.truncated === 0 && out.at === from) negativeCapped(k, readReflectTtlSecs(k));
+  else countHit(k);
 }
 
 /** What was asked for, unless it is a DNAME that led here: an RRset stands once (RFC 2181 §5). */
@@ -222,7 +236,7 @@ function negative(k: Kernel, result: number): void {
  * see a recovered endpoint soon.
  */
 export function negativeSteered(k: Kernel): void {
-  const { out, proof, counters: c } = k;
+  const { proof } = k;
   const ttl = negativeTtlOf(k);
   if (k.question.dnssecOk !== 0 && isSignedZone(k.table, k.found.zone)) {
     proof.nodata = findNodata(k);
@@ -232,10 +246,15 @@ export function negativeSteered(k: Kernel): void {
       return;
     }
   }
+  negativeCapped(k, ttl);
+}
+
+function negativeCapped(k: Kernel, ttlSecsMax: number): void {
+  const { out, counters: c } = k;
   c[COUNTER_NODATA] = c[COUNTER_NODATA]! + 1;
   const from = out.at;
   const fitted = authoritySoa(k);
-  lowerTtls(out, from, ttl);
+  lowerTtls(out, from, ttlSecsMax);
   if (!fitted || !proved(k, NODATA)) truncate(k);
 }
 

@@ -18,7 +18,7 @@ import { regionName } from "../table/map-regions.ts";
 import { PLAN_ROW_WORDS, readPlan } from "../table/plans.ts";
 import { readText, tableViews } from "../table/reader.ts";
 import { answer } from "./answer.ts";
-import { TYPE_A } from "./codes.ts";
+import { TYPE_A, TYPE_AAAA, TYPE_REFLECT, TYPE_TXT } from "./codes.ts";
 import { ROW_MASK } from "./members.ts";
 import { PICK_OK, scopeCauses } from "./pick.ts";
 import type { Kernel } from "./scratch.ts";
@@ -74,6 +74,8 @@ export interface Explanation {
   readonly apex: Uint8Array | null;
   readonly serial: number;
   readonly synthesized: boolean;
+  /** A REFLECT record has decided the answer. */
+  readonly reflected: boolean;
   /** Of the answer; null if it has hints, each of which has its own. */
   readonly steering: ExplainedSteering | null;
   /** The picks for hints that are filled in, in the order of the answer. */
@@ -119,10 +121,16 @@ export function explain(
     apex: zone === 0 ? null : u8.slice(apex, apex + k.found.apexSize),
     serial: zone === 0 ? 0 : u32[(zone + t.SEGMENT_SIZE + t.ZONE_SERIAL) >> 2]!,
     synthesized: k.found.synthesized !== 0,
+    reflected: zone !== 0 && isReflected(k),
     steering: k.picked.planAt < 0 || hints.length > 0 ? null : explainSteering(k),
     hints,
     reply,
   };
+}
+
+function isReflected({ table, found, question }: Kernel): boolean {
+  if (found.rrset === 0 || ![TYPE_A, TYPE_AAAA, TYPE_TXT].includes(question.type)) return false;
+  return table.u16[(found.rrset + t.RRSET_REF_TYPE) >> 1] === TYPE_REFLECT;
 }
 
 function explainSteering(k: Kernel): ExplainedSteering {

@@ -226,6 +226,11 @@ export const faults = {
     text: "an RRset should fit into one message with its signatures, or validating resolvers cannot use it",
     see: "RFC 4035 §3.1.1",
   },
+  DNSSEC_REFLECT: {
+    severity: "warning",
+    text: "a REFLECT record has no effect in a zone that Azimuth signs, because all answers are signed ahead",
+    see: "docs/reflect.md",
+  },
   DNSSEC_ZONEMD: {
     severity: "warning",
     text: "a zone that Azimuth signs should have no ZONEMD, because signing changes its digest",
@@ -752,6 +757,11 @@ export const faults = {
     severity: "warning",
     text: "SVCB and HTTPS records of priority 0 should have no parameters",
     see: "RFC 9460 §2.4.2",
+  },
+  ZONE_REFLECT_UNUSED: {
+    severity: "warning",
+    text: "a name should have one REFLECT record, in an unsigned zone, for types that it has no other answer for",
+    see: "docs/reflect.md",
   },
   ZONE_ALPN_MISSING: {
     severity: "warning",

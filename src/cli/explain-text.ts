@@ -19,10 +19,15 @@ import {
 type Steering = NonNullable<ExplainDocument["steering"]>;
 type Candidate = Steering["candidates"][number];
 
+const REFLECTED_ROWS = [
+  ["policy", cell("none: a REFLECT record shows the addresses of the query")],
+] as const;
+
 export function explainText(story: ExplainDocument, colour: boolean): string {
   const { steering, hints } = story;
   const isOwn = story.zone !== null && story.replyBase64 !== "";
-  const rows = hints.length > 0 || !isOwn ? [] : steeringRows(steering);
+  const source = story.reflected && steering === null ? REFLECTED_ROWS : steeringRows(steering);
+  const rows = hints.length > 0 || !isOwn ? [] : source;
   const [question, ...request] = requestRows(story);
   const pick = steering === null ? [] : pickRows(steering);
   const parts = [listText([question!, ...pick, ...request, ...rows], colour)];

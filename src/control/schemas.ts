@@ -515,6 +515,7 @@ export const explainShape = z.looseObject({
   serial: count,
   epoch: count,
   synthesized: z.boolean(),
+  reflected: z.boolean().optional().describe("A REFLECT record shows the addresses of the query."),
   steering: steeringShape.nullable(),
   /** Of an answer with hints that are filled in: the explanation of each pick, by ipv4hint and ipv6hint. */
   hints: z.array(z.looseObject({ key: text, steering: steeringShape })),

@@ -110,6 +110,8 @@ export const RR_TYPES = [
   { number: 32769, mnemonic: "DLV" },
   // For private use; this is the number that PowerDNS has for it.
   { number: 65401, mnemonic: "ALIAS" },
+  // For private use; Azimuth's own.
+  { number: 65453, mnemonic: "REFLECT" },
 ] as const satisfies readonly TypeRow[];
 
 type TypeMnemonic = (typeof RR_TYPES)[number]["mnemonic"];
@@ -269,6 +271,11 @@ export function typeText(type: number): string {
 /** Whether a type may not stand in a zone: OPT, TSIG, query types, and 128..255 (RFC 6895 §3.1). */
 export function isMetaType(type: number): boolean {
   return type === 0 || type === 41 || (type >= 128 && type <= 255);
+}
+
+/** Whether the number is for private use (RFC 6895 §3.1), and so may mean something else on other servers. */
+export function isPrivateType(type: number): boolean {
+  return type >= 0xff00 && type < 0xffff;
 }
 
 /** Types for the structure and signing of zones, which a server interprets itself. */

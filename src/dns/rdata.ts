@@ -57,7 +57,8 @@ import {
   oldBitmap,
   services,
 } from "./fields-rare.ts";
-import { Type, typeText } from "./iana.ts";
+import { reflection } from "./fields-reflect.ts";
+import { isPrivateType, Type, typeText } from "./iana.ts";
 import { lowerInPlace } from "./names.ts";
 import { formText } from "./rdata-forms.ts";
 import { beginRdata, RDATA_SIZE_MAX, refuse, type Sink } from "./sink.ts";
@@ -184,6 +185,7 @@ export const RDATA_ROWS: readonly RdataRow[] = [
   { type: Type.TA, fields: [u16, algorithm, u8, hex], ...NEW },
   { type: Type.DLV, fields: [u16, algorithm, u8, hex], ...NEW },
   { type: Type.ALIAS, fields: [name], ...NEW },
+  { type: Type.REFLECT, fields: [reflection], ...NEW },
 ];
 
 const rowByType = new Map<number, RdataRow>(RDATA_ROWS.map((row) => [row.type, row]));
@@ -293,8 +295,8 @@ export function genericText(rdata: Uint8Array): string {
 /** Whether the octets have the shape of the type, names uncompressed. Opaque types always do. */
 export function validRdata(type: number, rdata: Uint8Array): boolean {
   if (rdata.length > RDATA_SIZE_MAX) return false;
-  // Its number is for private use, so others may have put anything there.
-  if (type !== Type.ALIAS && rdataSizeError(type, rdata, 0, rdata.length)) return false;
+  // Others may have put anything under such a number.
+  if (!isPrivateType(type) && rdataSizeError(type, rdata, 0, rdata.length)) return false;
   return !awaitsHints(type, rdata);
 }
 

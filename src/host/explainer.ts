@@ -170,6 +170,7 @@ function explainAnswer(
     serial: explained.serial,
     epoch: currentEpoch(memory.control),
     synthesized: explained.synthesized,
+    ...(explained.reflected && { reflected: true }),
     steering: steering && withoutHidden({ ...steering, ...thoughts(core, steering) }),
     hints: explained.hints.map((hint) => ({
       key: hint.key,

@@ -25,6 +25,7 @@ const CHECKED_TYPES: ReadonlySet<number> = new Set([
   Type.HTTPS,
   Type.ALIAS,
   Type.ZONEMD,
+  Type.REFLECT,
 ]);
 
 /** Whether a change of such records may bring a finding about signing. An ALIAS makes the target of a hint steered. */

@@ -12,6 +12,7 @@
 
 import { isHidden } from "../base/alias-id.ts";
 import type { Fault } from "../base/faults.ts";
+import { readReflectedTypes } from "../dns/fields-reflect.ts";
 import { Type, typeText } from "../dns/iana.ts";
 import { nameToText } from "../dns/names.ts";
 import { get16 } from "../dns/sink.ts";
@@ -62,6 +63,7 @@ export function signNode(work: ShardWork, node: ShardNode, before: ShardNode | n
   const hinted: SteeredType[] = [];
   for (const rrset of node.rrsets.values()) {
     if (!isAuthoritative(flags, rrset.type)) continue;
+    if (rrset.type === Type.REFLECT) warnOfReflect(work, rrset);
     if (hasHints(rrset)) signHinted(work, rrset, before, hinted);
     else signatures.push(signStatic(work, rrset, flags, before));
   }
@@ -73,6 +75,13 @@ export function signNode(work: ShardWork, node: ShardNode, before: ShardNode | n
   }
   const steered = node.steered.length === 0 ? node.steered : signSteered(work, node, before);
   return { name, flags, rrsets, signatures, steered, hinted };
+}
+
+/** The record is signed as data, and the chain denies the types that it would answer. */
+function warnOfReflect({ warnings }: ShardWork, { owner, rdatas }: RRset): void {
+  if (rdatas.every((rdata) => readReflectedTypes(rdata).length === 0)) return;
+  const detail = `${nameToText(owner)} REFLECT gives no addresses; move it to an unsigned child zone`;
+  warnings.push(finding("DNSSEC_REFLECT", detail));
 }
 
 function signStatic(work: ShardWork, rrset: RRset, flags: number, before: ShardNode | null): RRset {

@@ -25,6 +25,7 @@ import { rrsetSizeMax } from "../layout/limits.ts";
 import { checkHints } from "./check-hints.ts";
 import { checkNames } from "./check-names.ts";
 import { checkPlaces } from "./check-place.ts";
+import { checkReflect } from "./check-reflect.ts";
 import { checkSigned } from "./check-signed.ts";
 import { checkSteered } from "./check-steered.ts";
 import { createFaultList } from "./fault-list.ts";
@@ -182,6 +183,7 @@ function checkRRset(c: Check, owner: number, type: number, from: number, to: num
     }
     checkHints(c, owner, type, from, to);
   }
+  if (type === Type.REFLECT) checkReflect(c, owner, from, to);
 }
 
 function checkAliasMode(c: Check, record: number): void {

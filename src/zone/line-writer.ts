@@ -4,7 +4,7 @@
  * the strings of a million lines take longer than to compile them.
  */
 import { type Field, ipv4, name as nameField } from "../dns/fields.ts";
-import { Type, typeText } from "../dns/iana.ts";
+import { isPrivateType, typeText } from "../dns/iana.ts";
 import { nameToText } from "../dns/names.ts";
 import { rdataRow, validRdata } from "../dns/rdata.ts";
 import { createSink, reserve, type Sink } from "../dns/sink.ts";
@@ -49,7 +49,7 @@ export function createLineWriter(onPiece: (piece: Uint8Array) => void): LineWrit
     size: () => flushed + sink.at,
     write(record) {
       const { owner, ttl, type, rdata } = record;
-      const fields = type === Type.ALIAS ? undefined : rdataRow(type)?.fields;
+      const fields = isPrivateType(type) ? undefined : rdataRow(type)?.fields;
       const isValid = validRdata(type, rdata);
       if (fields === undefined || !isValid) putText(sink, lineOfReceived(record));
       else {

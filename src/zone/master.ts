@@ -10,7 +10,7 @@
  *   P2  Every line is complete: absolute owner, TTL, class and type.
  *   P3  The SOA of the apex comes first, as RFC 5936 §2.2 requires and as tools expect it.
  */
-import { Type, typeText } from "../dns/iana.ts";
+import { isPrivateType, Type, typeText } from "../dns/iana.ts";
 import { equalName, nameToText } from "../dns/names.ts";
 import { awaitsHints, genericText, rdataToText } from "../dns/rdata.ts";
 import type { ZoneDiff } from "./diff.ts";
@@ -43,11 +43,12 @@ export function linesOf({ owner, ttl, type, rdatas, isOpaque }: RRset): string {
 
 /**
  * The line of a record as a transfer brought it. An empty hint of SVCB stays octets: as text it would be
- * `auto`, and somebody would fill it in. Likewise type 65401 does not become an ALIAS.
+ * `auto`, and somebody would fill it in. Likewise type 65401 does not become an ALIAS. Other private types keep their
+ * number too, so that a release without their mnemonic can read the file.
  */
 export function lineOfReceived(record: Omit<RRset, "rdatas"> & { rdata: Uint8Array }): string {
   const { owner, ttl, type, rdata } = record;
-  if (type === Type.ALIAS)
+  if (isPrivateType(type))
     return `${nameToText(owner)} ${ttl} IN TYPE${type} ${genericText(rdata)}\n`;
   const text = awaitsHints(type, rdata) ? genericText(rdata) : rdataToText(type, rdata);
   return `${nameToText(owner)} ${ttl} IN ${typeText(type)} ${text}\n`;

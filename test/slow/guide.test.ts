@@ -14,6 +14,7 @@ const PAGES = {
   "docs/drain.md": "docs/steer.md",
   "docs/steered-types.md": "docs/steered-types.md",
   "docs/alias.md": "docs/alias.md",
+  "docs/reflect.md": "docs/reflect.md",
   "docs/maps.md": "docs/steer.md",
 };
 

@@ -128,6 +128,7 @@ export const CASES: Record<
 
   ZONE_ALIAS_PARAMS: { lines: ["www HTTPS 0 a.invalid. port=1"] },
   ZONE_ALPN_MISSING: { lines: ["www HTTPS 1 . no-default-alpn"] },
+  ZONE_REFLECT_UNUSED: { lines: [ADDRESS, "www REFLECT client"] },
   ZONE_HINT_NONE: { lines: ["www HTTPS 1 . ipv4hint=auto"], ways: WITHOUT_MESSAGES },
   ZONE_HINT_STATIC: {
     lines: ["a ALIAS www.ZONE.", ADDRESS, "a HTTPS 1 . ipv4hint=192.0.2.1"],
@@ -164,6 +165,7 @@ export const CASES: Record<
     settings: SIGNS,
     ways: OF_PRIMARIES,
   },
+  DNSSEC_REFLECT: { lines: ["www REFLECT client"], settings: SIGNS, ways: OF_PRIMARIES },
   DNSSEC_ZONEMD: {
     lines: [`@ ZONEMD 10 1 1 ${"00".repeat(48)}`],
     settings: SIGNS,

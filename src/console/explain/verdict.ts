@@ -40,6 +40,9 @@ export function verdictOf(story: ExplainDocument): Verdict {
       text: `${name} is not steered by region: its answer comes from ${steering.policy}`,
     };
   }
+  if (story.reflected) {
+    return { tone: "", text: `${name} has a REFLECT record: it shows the addresses of the query.` };
+  }
   const what = high === 0 && low === 0 ? `no ${question.type} record` : "the same answer";
   return {
     tone: "",

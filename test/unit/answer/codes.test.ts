@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import * as codes from "../../../src/answer/codes.ts";
+import { REFLECT_MODES, REFLECT_TYPES } from "../../../src/dns/fields-reflect.ts";
 import { Class, Rcode, Type } from "../../../src/dns/iana.ts";
 import { KEY_IPV4HINT, KEY_IPV6HINT } from "../../../src/dns/svcb.ts";
 
@@ -10,6 +11,7 @@ const registries = {
   RCODE: Rcode,
   CLASS: { ...Class, CHAOS: Class.CH },
   TYPE: Type,
+  REFLECT: { ...REFLECT_MODES, ...REFLECT_TYPES },
   KEY: { IPV4HINT: KEY_IPV4HINT, IPV6HINT: KEY_IPV6HINT },
 } as const;
 

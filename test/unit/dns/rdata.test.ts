@@ -194,6 +194,8 @@ const CASES: readonly (readonly [string, string, string | null])[] = [
   ["SVCB", "1 . tls-supported-groups=29,23", null],
   ["DLV", "1 8 2 abcd", null],
   ["ALIAS", "lb.example.", null],
+  ["REFLECT", "Client aaaa A", "client"],
+  ["REFLECT", "both A TXT", null],
 ];
 
 test("every case prints as expected, and what was printed reads back to the same octets", () => {
@@ -286,6 +288,9 @@ test("errors name the token", () => {
     ["NXT", "a. AAAA CAA", /^error at 2: not an RR type of 1 to 127/],
     ["A6", "129 ::1 a.", /^error at 0: not a number of 0 to 128/],
     ["HIP", "2 20010010", /^error at 2: algorithm, host identity tag or key is missing/],
+    ["REFLECT", "", /^error at 0: the mode \(client, .* is missing/],
+    ["REFLECT", "best", /^error at 0: not a mode: write client, resolver, subnet or both/],
+    ["REFLECT", "client A MX", /^error at 2: only A, AAAA and TXT/],
     ["ATMA", "+12x", /^error at 0: not an ATM address/],
     ["SVCB", "1 . tls-supported-groups=29,29", /^error at 2: a bad value of tls-supported-groups/],
     ["NSEC3", "1 0 0 - 2t7b! A", /^error at 4: not Base32/],

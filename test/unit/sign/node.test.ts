@@ -110,6 +110,11 @@ test("a source with signatures or proofs is refused, and nothing of it is served
   assert.equal(table.digest(), before);
 });
 
+test("a REFLECT record is a finding, and other data of its type is not", () => {
+  assert.deepEqual(keysOf(sign("who 10 REFLECT client\n")), ["DNSSEC_REFLECT"]);
+  assert.deepEqual(keysOf(sign("who 10 TYPE65453 \\# 1 00\n")), []);
+});
+
 test("an RRset without room for its signatures is a finding, and all of its records are signed", () => {
   const texts = (last: string) =>
     Array.from(

@@ -15,6 +15,17 @@ test("a zone that is in order", () => {
   assert.deepEqual(check("www CNAME a\na A 192.0.2.1\n"), []);
 });
 
+test("a REFLECT record without effect is a warning, and other data of its type is not", () => {
+  assert.deepEqual(check("a REFLECT client\na TXT a\nb TYPE65453 \\# 1 00\nb A 192.0.2.1\n"), []);
+  assert.deepEqual(check("a REFLECT client\na REFLECT both\nb REFLECT both A TXT\nb TXT b\n"), [
+    "zone:5:1 ~ZONE_REFLECT_UNUSED a.example.org. REFLECT has several records, so none is used; keep one",
+    "zone:7:1 ~ZONE_REFLECT_UNUSED b.example.org. REFLECT is not used for TXT, which the name has already; remove one of them",
+  ]);
+
+  const signature = "@ RRSIG SOA 13 2 60 20370101000000 20200101000000 1 example.org. AAAA\n";
+  assert.match(check(`${signature}a REFLECT client\n`).join(), /REFLECT is in a signed zone/);
+});
+
 test("RFC 1034 §4.2.1: SOA and NS at the apex", () => {
   assert.deepEqual(faultTexts(checkZone(scan("").value)), [
     "zone:0:0 ZONE_NO_SOA example.org. has no SOA",
