@@ -108,24 +108,19 @@ function mapsOf(held: HeldNotes, source: Omit<MapSource, "draft">, plugins: Hash
   };
 }
 
-/** Gives the steered name for a record of a plugin; null if it is left out. */
+/** Gives the steered name for a record of a plugin. */
 function steering(held: HeldNotes, context: ResourceContext, options: GdnsdOptions) {
   const { draft } = held;
   const clamp = (secs: number): number => Math.min(Math.max(secs, options.ttlMin), options.ttlMax);
-  return ({ at, owner, source, ...ttl }: DynamicRecord, zone: string): SteeredName | null => {
+  return ({ at, owner, source, ...ttl }: DynamicRecord, zone: string): SteeredName => {
     const [ttlMax, ttlMin] = [clamp(ttl.ttlMax), clamp(ttl.ttlMin)];
     const found = held.once(`record ${source} ${ttlMax}/${ttlMin}`, () => {
       const [plugin = "", resource = ""] = source.split(/!(.*)/s);
       const lines = linesOf(context, plugin, resource, at);
-      return lines && steeringOf(draft, { ...options, source, ttlMax, ttlMin }, lines);
+      return steeringOf(draft, { ...options, source, ttlMax, ttlMin }, lines);
     });
-    const subject = { zone, name: wireName(owner) };
-    if (found === null) {
-      const text = "Azimuth does not answer with the address of a client; see `azimuth explain`";
-      note(draft, at, `${owner} is left out: ${text}`, { kind: "lost", ...subject });
-    }
-    held.release(subject);
-    return found && { ...found, at, owner };
+    held.release({ zone, name: wireName(owner) });
+    return { ...found, at, owner };
   };
 }
 

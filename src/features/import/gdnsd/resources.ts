@@ -45,9 +45,8 @@ interface ResourceRequest {
   readonly around: readonly string[];
 }
 
-/** What `plugin!resource` answers; null if there is nothing like it here. */
+/** What `plugin!resource` answers. */
 export function linesOf(context: ResourceContext, plugin: string, resource: string, at: Place) {
-  if (plugin === "reflect") return null;
   context.lookups.count = 0;
   const lines = resolveResource(context, { plugin, resource, at, place: null, around: [] });
   const rows = [...lines.rows].map(([row, list]): [string, readonly Stage[]] => [
@@ -70,7 +69,7 @@ function resolveResource(context: ResourceContext, request: ResourceRequest): Li
   const config = context.plugins.entries.get(plugin);
   const isMeta = plugin === "metafo" || plugin === "geoip";
   if (plugin === "reflect") {
-    note(context.draft, at, `${name} is left out: Azimuth does not answer with a client's address`);
+    note(context.draft, at, `${name} is left out: a policy cannot answer with a client's address`);
     return simple(at, []);
   }
   if (!isMeta && !SET_PLUGINS.has(plugin))

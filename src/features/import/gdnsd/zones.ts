@@ -11,6 +11,7 @@ import { type Draft, isFolder, note, type ReadText, wireName } from "../draft.ts
 import type { SteeredName } from "../steering/form.ts";
 import { writeSteering } from "../steering/write.ts";
 import type { GdnsdOptions } from "./options.ts";
+import { isReflecting, writeReflectLine } from "./reflect.ts";
 import { type DynamicRecord, gdnsdZone } from "./zone.ts";
 
 export interface ZonesSource {
@@ -21,8 +22,7 @@ export interface ZonesSource {
   readonly newFolder: string;
   readonly read: ReadText;
   readonly options: GdnsdOptions;
-  /** Null if the record is left out. */
-  readonly steer: (record: DynamicRecord, zone: string) => SteeredName | null;
+  readonly steer: (record: DynamicRecord, zone: string) => SteeredName;
 }
 
 export function fillZones(source: ZonesSource): void {
@@ -56,13 +56,12 @@ function addZone(source: ZonesSource, name: string, file: string): void {
   }
   const { records, text, notes } = gdnsdZone(file, { apex, ttlDefault: options.ttlDefault, read });
   for (const one of notes) note(draft, one.at, one.text, { kind: "approximated", zone: id });
-  const names = new Map(records.map((record) => [record.owner, source.steer(record, id)]));
-  const steer = writeSteering(
-    draft,
-    id,
-    [...names.values()].filter((one) => one !== null),
-  );
+  const steered = records.filter((record) => !isReflecting(record));
+  const names = new Map(steered.map((record) => [record.owner, source.steer(record, id)]));
+  const steer = writeSteering(draft, id, [...names.values()]);
+  const added = records.filter(isReflecting).map((record) => writeReflectLine(record, options));
   const path = text === null ? file : join(newFolder, name);
-  if (text !== null) draft.files.push({ path, text: `; From ${JSON.stringify(file)}.\n${text}` });
+  if (text !== null)
+    draft.files.push({ path, text: `; From ${JSON.stringify(file)}.\n${text}${added.join("")}` });
   draft.zones.set(id, { file: path, ...(Object.keys(steer).length === 0 ? {} : { steer }) });
 }

@@ -67,7 +67,8 @@ export async function addGeoZones(converter: Converter, backend: Backend): Promi
     const source = { draft, at, settings, name: wireName(domain.domain), metadata: new Map() };
     const { name } = source;
     if (!isUsable(source)) continue;
-    const converted = await convertGeoDomain(converter, domain, runsLua(source));
+    const traits = { hasLua: runsLua(source), isSigned: keys.has(name) };
+    const converted = await convertGeoDomain(converter, domain, traits);
     if (converted === null) continue;
     const row = { ...steeredRow(converted.steer), ...rulesOf(source, "Native") };
     const signer = { name: "powerdns-nsec3", keys: keys.get(name) ?? null, hasNsec3: true };

@@ -89,14 +89,18 @@ interface Domain {
 }
 
 /** The text of the zone file, and `steer`; null if the zone is left out. */
-export async function convertGeoDomain(converter: Converter, source: GeoDomain, hasLua: boolean) {
+export async function convertGeoDomain(
+  converter: Converter,
+  source: GeoDomain,
+  traits: Pick<SourceZone, "hasLua" | "isSigned">,
+) {
   const { at } = source;
   const domain = domainOf(converter, source);
   const { apex, records, services } = domain;
   const soa = records.get(apex)?.find(({ type }) => type === "SOA");
   const zone: SourceZone = {
     name: wireName(apex),
-    hasLua,
+    ...traits,
     negativeTtlSecs: negativeTtlOf(soa),
     luaRecordsOf: (owner) => records.get(owner)?.filter(({ kind }) => kind === "lua") ?? [],
   };

@@ -44,6 +44,7 @@ import {
 } from "./lua/evaluate.ts";
 import { plainAddress } from "./lua/functions.ts";
 import { type SourceRecord, scriptOf } from "./record.ts";
+import { isReflecting, writeReflectLine } from "./reflect.ts";
 
 /** What all zones of a server share. */
 export interface Converter {
@@ -90,6 +91,7 @@ export interface SourceZone {
   readonly name: string;
   /** Whether PowerDNS runs its LUA records. */
   readonly hasLua: boolean;
+  readonly isSigned?: boolean;
   readonly negativeTtlSecs: number;
   /** Those of a name, for `include`. */
   luaRecordsOf(owner: string): readonly SourceRecord[];
@@ -171,20 +173,32 @@ export async function convertName(
     const text = "it only has code for other names, so it gets NXDOMAIN instead of an empty answer";
     say(converter, zone, name, "approximated", text);
   }
+  const reflecting: SourceRecord[] = [];
   for (const type of types) {
     const own = (all: readonly SourceRecord[]) =>
       all.filter((one) => one.type === type && isServed(one));
     const isAlike = new Set(variants.map((all) => JSON.stringify(own(all)))).size === 1;
+    const usual = own(variants[0]!);
+    if (isAlike && usual.length === 1 && isReflecting(usual[0]!)) {
+      const loss = `${type} is left out: it uses ${usual[0]!.content}, which cannot be signed ahead`;
+      if (zone.isSigned) say(converter, zone, name, "lost", loss);
+      else reflecting.push(usual[0]!);
+      continue;
+    }
     const recordsFor = (client: Client) => own(isAlike ? variants[0]! : name.recordsFor(client));
     const conversion = { converter, zone, type, evaluate };
     const isDone = attempt(type, () => {
       if (type === "CNAME" && types.size > 1) throw new Unconvertible("the name has other records");
       convertType(conversion, { ...name, recordsFor }, converted);
     });
-    const fixed = own(variants[0]!).filter(({ kind }) => kind !== "lua");
+    const fixed = usual.filter(({ kind }) => kind !== "lua");
     if (isDone || !isAlike || !hasLua || type === "CNAME" || fixed.length === 0) continue;
     attempt(type, () => convertType(conversion, { ...name, recordsFor: () => fixed }, converted));
   }
+  if (reflecting.length > 0)
+    converted.lines.push(writeReflectLine(name.owner, reflecting, converter.settings));
+  if (new Set(reflecting.map(({ ttl }) => ttl)).size > 1)
+    say(converter, zone, name, "approximated", "all types that show the client get the lowest TTL");
   return converted;
 }
 

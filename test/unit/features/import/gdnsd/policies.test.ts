@@ -61,7 +61,6 @@ test("a note names each record that it affects, also if they share the resource 
     "approximated x.a.example",
     "approximated y.a.example",
     "approximated z.a.example",
-    "lost w.a.example",
   ]);
 });
 

@@ -113,12 +113,24 @@ test("a missing entry is reported with its line", (t) => {
   }
 });
 
-test("reflect has no twin", (t) => {
-  const { made, notes } = convertGdnsd(
-    t,
-    "plugins => { reflect => {} }",
-    "r 300 DYNA reflect!dns\n",
+test("reflect becomes a record, which ignores client subnets if gdnsd does", (t) => {
+  const records = "a 300 DYNA reflect\nb 1 DYNA reflect!edns\n";
+  const convert = (options: string, lines = records) =>
+    convertGdnsd(
+      t,
+      `options => { state_dir => none, ${options} }\nplugins => { reflect => {} }`,
+      lines,
+    );
+
+  const usual = convert("max_ttl => 3600");
+  assert.deepEqual([usual.effects, usual.made.zones["a.example"].steer], [[], undefined]);
+  assert.match(
+    usual.zones["new/a.example"]!,
+    /^a.a.example. 300 IN REFLECT client\nb.a.example. 5 IN REFLECT subnet$/m,
   );
-  assert.deepEqual(made.zones["a.example"].steer, undefined);
-  assert.match(notes.join(), /^zones\/a\.example:5: r\.a\.example\. is left out/);
+  assert.match(
+    convert("edns_client_subnet => false").zones["new/a.example"]!,
+    /^a.a.example. 300 IN REFLECT resolver\nb.a.example. 5 IN A 0.0.0.0$/m,
+  );
+  assert.match(convert("", "a DYNA reflect!who\n").notes.join(), /:5: reflect has no resource who/);
 });
