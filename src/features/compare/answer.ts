@@ -23,6 +23,8 @@ export interface Answer {
   readonly scope: number | null;
   /** The target of a CNAME that the server has followed. */
   readonly next: string | null;
+  /** Equal for equal answers. */
+  readonly text: string;
 }
 
 function textOf({ type, rdata }: ResourceRecord): string {
@@ -52,7 +54,7 @@ export function answerOf(message: Message): Answer {
   const isLame = !aa && (rcode === Rcode.NOERROR || rcode === Rcode.NXDOMAIN);
   const line = (one: ResourceRecord): string =>
     isReferral ? `${nameToText(lowerName(one.owner))} ${textOf(one)}` : textOf(one);
-  return {
+  const answer = {
     status: isReferral && shown.length > 0 ? "referral" : `${word}${isLame ? " without AA" : ""}`,
     records: [...new Set(shown.map(line))].sort(),
     ttl: ttls.length === 0 ? null : Math.min(...ttls),
@@ -62,6 +64,7 @@ export function answerOf(message: Message): Answer {
     scope: (option && readClientSubnet(option.data)?.scope) ?? null,
     next: alias && isFollowed ? nameToText(lowerName(alias.rdata)) : null,
   };
+  return { ...answer, text: printAnswer(answer) };
 }
 
 /** With the glue that resolvers cannot do without (RFC 9471). */
@@ -74,8 +77,7 @@ function delegationOf({ authorities, additionals }: Message): readonly ResourceR
   return [...own, ...additionals.filter(isGlue)];
 }
 
-/** Equal for equal answers. */
-export function answerText({ status, records, ttl, isSigned }: Answer): string {
+function printAnswer({ status, records, ttl, isSigned }: Omit<Answer, "text">): string {
   const parts = records.length === 0 ? [status] : [status === "NOERROR" ? [] : status, records];
   return [parts, ttl === null ? [] : `TTL ${ttl}`, isSigned ? "signed" : []].flat(2).join(", ");
 }

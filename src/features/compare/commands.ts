@@ -36,7 +36,7 @@ const verbs: readonly Verb<typeof own>[] = [
   {
     name: "compare",
     summary: "ask two name servers the same questions, and show what differs",
-    doc: "Asks for all names of the configuration, or for those of --queries, as clients of every region. For steered names, it compares the possible answers and their shares. Nothing but the two servers is contacted.",
+    doc: "Asks for all names of the configuration, or for those of --queries, as clients from around the world. For steered names, it compares the possible answers in every region, and their shares. The report says what it could not see. Nothing but the two servers is contacted.",
     arguments: [
       { name: "old", required: true, check, doc: "Address of the server that is replaced." },
       { name: "new", required: true, check, doc: "Address of its successor." },
@@ -100,6 +100,7 @@ async function runCompare(call: Call<Options, typeof own>): Promise<Outcome> {
     queries: path(options.queries),
     accept: path(options.accept),
     perSecond: Number(options.rate),
+    onEstimate: progress.print,
     onProgress: progress.show,
   });
   progress.end();
@@ -119,12 +120,18 @@ async function runCompare(call: Call<Options, typeof own>): Promise<Outcome> {
 function createProgress({ err, errIsTerminal }: Terminal) {
   const everyMs = errIsTerminal ? 500 : 10_000;
   let dueAt = performance.now() + everyMs;
+  const end = (): void => void (errIsTerminal && err("\r\x1b[K"));
   return {
+    /** A line that stays. */
+    print(text: string): void {
+      end();
+      err(`azimuth: ${text}\n`);
+    },
     show(text: string): void {
       if (performance.now() < dueAt) return;
       dueAt = performance.now() + everyMs;
       err(errIsTerminal ? `\r${text}\x1b[K` : `azimuth: ${text}\n`);
     },
-    end: () => void (errIsTerminal && err("\r\x1b[K")),
+    end,
   };
 }

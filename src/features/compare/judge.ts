@@ -1,43 +1,60 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Compares the answers to one question, with as few queries as it takes.
+ * Compares the answers to one question.
  *
- * A static name takes one or two. The first steered names of each policy are compared in full (steered.ts). The
- * others get a few draws, and the full comparison only if those show something new.
+ * The configuration says what the new server steers, and nothing about the old one. Nor does a scope of 0 show that
+ * a name is static: Knot gives it to every client that has no view. So a name counts as static only after clients
+ * from around the world have got the same answers. All others go on to sweep.ts.
  */
+import { append } from "../../base/append.ts";
+import { getOrCompute, remembered } from "../../base/remembered.ts";
 import { Type } from "../../dns/iana.ts";
-import { answerText } from "./answer.ts";
 import type { Plans } from "./plans.ts";
-import { type Side, Silent } from "./side.ts";
-import { type Draw, differenceOf } from "./statistics.ts";
-import { compareSteered, firstDraws, groupsOf, isSame, type Sampler } from "./steered.ts";
-import type { Cause, Clients, Outcome, Question } from "./types.ts";
+import { createSampler, describeDraw, type Sampler } from "./sampler.ts";
+import { followScopes } from "./scopes.ts";
+import { type Sides, Silent } from "./side.ts";
+import { type Draw, differenceOf, isSame, varies } from "./statistics.ts";
+import { DRAWS, FIRST_DRAWS } from "./steered.ts";
+import { compareSweep, type History, isAmongFirst, type Policy } from "./sweep.ts";
+import { CAUSES, type Clients, type Outcome, type Question } from "./types.ts";
+import type { World } from "./world.ts";
 
-export interface Judging {
-  readonly old: Side;
-  readonly new: Side;
+export interface Judging extends Sides {
   /** Null without a configuration. */
   readonly plans: Plans | null;
+  readonly world: World;
   /** The questions come from the configuration, so both servers should answer each. */
   readonly isOwn: boolean;
+  /** Further static questions are spot-checked. */
+  readonly thoroughMax?: number;
+}
+
+export interface Task {
+  readonly question: Question;
+  readonly policy: Policy | null;
+  readonly isThorough: boolean;
+  /** Queries to each server, if they show nothing unexpected. */
+  readonly draws: number;
+}
+
+export interface Judge {
+  plan(question: Question): Task;
+  /** Tasks must begin in the order in which they were planned. */
+  run(task: Task, onDraw: () => void): Promise<readonly Outcome[]>;
 }
 
 interface State extends Judging {
-  /** How many questions were compared in full, by policy and type. */
-  readonly inFull: Map<string, number>;
-  /** Sets of answers that both servers give alike, by each of them. */
-  readonly alike: Map<string, ReadonlySet<string>[]>;
-  asked: number;
+  /** By policy and type. */
+  readonly histories: Map<string, History>;
+  staticQuestions: number;
 }
 
-const IN_FULL = { ofPolicy: 3, withoutPolicy: 100 } as const;
-const FEW_DRAWS = 8;
-/** A server may draw its answers without a sign of it. So the first, most frequent questions are repeated more. */
-const REPEATED = { questions: 200, draws: 20 } as const;
-const DRAWS_AT_ONCE = 8;
+/** They take some minutes at the highest rate. A zone of a million records would take a day. */
+const THOROUGH_MAX = 10_000;
 const ALIASES_MAX = 8;
+/** The weight of the world beside the clients of a capture, since percentages refer to its traffic. */
+const FAINT = 1e-6;
 
-const DRAWN_TYPES: readonly number[] = [Type.A, Type.AAAA, Type.CNAME];
 const APEX_TYPES: readonly number[] = [
   Type.SOA,
   Type.NS,
@@ -47,25 +64,74 @@ const APEX_TYPES: readonly number[] = [
   Type.NSEC3PARAM,
 ];
 
-/** Servers ignore the subnets of documentation. */
-const ANYBODY: Clients = { part: 1, plan: "", subnet: (i) => `192.0.${3 + (i % 200)}.0/24` };
+const EQUAL: readonly Outcome[] = [{ part: 1, cause: null, verdict: "equal" }];
 
-export function createJudge(judging: Judging): (question: Question) => Promise<readonly Outcome[]> {
-  const s: State = { ...judging, inFull: new Map(), alike: new Map(), asked: 0 };
-  return (question) => judge(s, question, 0);
+export function createJudge(judging: Judging): Judge {
+  const s: State = { ...judging, histories: new Map(), staticQuestions: 0 };
+  return {
+    plan: (question) => planTask(s, question),
+    run: (task, onDraw) => judge(s, task, onDraw, 0),
+  };
 }
 
-async function judge(s: State, question: Question, depth: number): Promise<readonly Outcome[]> {
+function planTask(s: State, question: Question): Task {
   const { name, type } = question;
-  const sampler = createSampler(s, question);
+  const captured = question.clients().length;
+  const steering = s.plans?.findSteering(name, type) ?? null;
+  if (steering === null) {
+    s.staticQuestions += 1;
+    const isThorough = s.staticQuestions <= (s.thoroughMax ?? THOROUGH_MAX);
+    const hasFurther = isThorough && !APEX_TYPES.includes(type);
+    const further = hasFurther ? listFurther(s, captured > 0).length : 0;
+    const draws = captured + s.world.continents.length + further;
+    return { question, policy: null, isThorough, draws };
+  }
+
+  const history = getOrCompute(s.histories, `${steering.id} ${type}`, () => {
+    return { questions: 0, usual: new Map(), firsts: [] };
+  });
+  history.questions += 1;
+  const policy = { steering, history, turn: history.questions };
+
+  const first = FIRST_DRAWS * (captured + steering.map.regions.length);
+  const measured = isAmongFirst(policy) ? first + DRAWS : 0;
+  const draws = captured + s.world.listSweep(steering.map).length + measured;
+  return { question, policy, isThorough: true, draws };
+}
+
+/**
+ * More places show nothing if the old server ignores subnets, and a capture has its own. The continents are then
+ * asked again, since a server may draw its answers without a sign of it.
+ */
+function listFurther({ old, world }: State, isCaptured: boolean): readonly Clients[] {
+  return isCaptured || old.counts.withSubnet === 0 ? world.continents : world.further;
+}
+
+async function judge(
+  s: State,
+  task: Task,
+  onDraw: () => void,
+  depth: number,
+): Promise<readonly Outcome[]> {
+  const { question, policy } = task;
+  const { name, type } = question;
+  const sampler = createSampler(s, question, onDraw);
   try {
-    const outcomes = await compareOne(s, question, sampler);
-    const [target, other] = sampler.targets;
+    const compared =
+      policy === null ? compareStatic(s, task, sampler) : sweepRegions(s, task, sampler, []);
+    if (policy !== null && isAmongFirst(policy))
+      policy.history.firsts.push(Promise.allSettled([compared]));
+    const outcomes = await compared;
+
     // Resolvers take the target from the same reply, so a capture has no query for it.
+    const [target, other] = sampler.targets;
     if (s.isOwn || target === undefined || other !== undefined || depth === ALIASES_MAX)
       return outcomes;
-    if (type === Type.CNAME || outcomes.some(({ cause }) => cause !== null)) return outcomes;
-    return await judge(s, { ...question, name: target }, depth + 1);
+    if (type === Type.CNAME || outcomes.some(isFinding)) return outcomes;
+
+    const next = await judge(s, planTask(s, { ...question, name: target }), onDraw, depth + 1);
+    const isSpotCheck = outcomes.some(({ cause }) => cause !== null);
+    return isSpotCheck && !next.some(isFinding) ? outcomes : next;
   } catch (error) {
     if (!(error instanceof Silent)) throw error;
     const [old, next] = [s.old, s.new].map((side) => (side === error.side ? error.message : "…"));
@@ -73,124 +139,77 @@ async function judge(s: State, question: Question, depth: number): Promise<reado
   }
 }
 
-function createSampler(s: State, question: Question): Sampler & { readonly targets: Set<string> } {
-  const { name, type } = question;
-  const turns = new Map<Clients, number>();
-  const targets = new Set<string>();
-  const drawOne = async (clients: Clients): Promise<Draw> => {
-    const turn = turns.get(clients) ?? 0;
-    turns.set(clients, turn + 1);
-    const subnet = clients.subnet(turn);
-    // Nobody would wait for the other server, so its queries would pile up and outlast the report.
-    const lost = [s.old, s.new].find((side) => side.isGivenUp());
-    if (lost !== undefined) throw new Silent(lost, subnet);
-    const [old, next] = await Promise.all([
-      s.old.ask(name, type, subnet),
-      s.new.ask(name, type, subnet),
-    ]);
-    for (const { next: target } of [old, next]) if (target !== null) targets.add(target);
-    return { clients, subnet, old, new: next };
-  };
-  return {
-    question,
-    targets,
-    async draw(clients, count) {
-      const draws: Draw[] = [];
-      while (draws.length < count) {
-        const length = Math.min(DRAWS_AT_ONCE, count - draws.length);
-        const some = Array.from(
-          { length },
-          (_, i) => clients[(draws.length + i) % clients.length]!,
-        );
-        draws.push(...(await Promise.all(some.map(drawOne))));
-      }
-      return draws;
-    },
-    noteAlike(draws) {
-      const texts = new Set(draws.flatMap((one) => [answerText(one.old), answerText(one.new)]));
-      if (texts.size === 1) return;
-      for (const text of texts)
-        s.alike.set(text, [...(s.alike.get(text) ?? []).slice(-FEW_DRAWS), texts]);
-    },
-  };
+const isFinding = ({ cause }: Outcome): boolean =>
+  cause !== null && CAUSES[cause][0] !== "spot-checked";
+
+const makeFaint = remembered((clients: Clients) => ({ ...clients, part: clients.part * FAINT }));
+
+function weigh(world: readonly Clients[], captured: readonly Clients[]): readonly Clients[] {
+  return captured.length > 0 ? world.map(makeFaint) : world;
 }
 
-async function compareOne(
-  s: State,
-  question: Question,
-  sampler: Sampler,
-): Promise<readonly Outcome[]> {
-  const { name, type } = question;
-  const whole = (cause: Cause, { subnet, old, new: next }: Draw): Outcome[] => [
-    { part: 1, cause, name, type, subnet, old: answerText(old), new: answerText(next) },
-  ];
-  const own = question.clients();
-  const policy = s.plans?.policyOf(name, type, own[0]?.subnet(0) ?? ANYBODY.subnet(0)) ?? null;
-  const isEarly = DRAWN_TYPES.includes(type) && s.asked++ < REPEATED.questions;
-  const count = isEarly ? REPEATED.draws : DRAWN_TYPES.includes(type) ? 2 : 1;
-  const known = own.length > 0 ? own : (policy?.regions ?? [ANYBODY]);
-  const few = await sampler.draw(pick(known, s.asked), policy === null ? count : FEW_DRAWS);
-  if (policy === null && isStatic(few)) {
-    const [first] = few as [Draw];
-    const isFailed = first.old.status === "SERVFAIL" || (s.isOwn && first.old.status === "REFUSED");
-    if (isSame(first))
-      return isFailed ? whole("unserved", first) : [{ part: 1, cause: null, verdict: "equal" }];
-    few.push(...(await sampler.draw([first.clients], FEW_DRAWS)));
-    if (isStatic(few)) {
-      const { cause } = differenceOf(few)!;
-      const isApex =
-        APEX_TYPES.includes(type) &&
-        first.new.status === "NOERROR" &&
-        first.old.status === "NOERROR";
-      return whole(isApex && cause !== "signatures" ? "apex" : cause, first);
-    }
+/** For a name that the configuration does not steer. */
+async function compareStatic(s: State, task: Task, sampler: Sampler): Promise<readonly Outcome[]> {
+  const { question, isThorough } = task;
+  const captured = question.clients();
+  const continents = weigh(s.world.continents, captured);
+  const draws = await sampler.sweep([...captured, ...continents]);
+
+  // Other records of these types do no harm, wherever they are seen. A serial may even change meanwhile.
+  const hasRecords = (draw: Draw) => draw.old.status === "NOERROR" && draw.new.status === "NOERROR";
+  if (APEX_TYPES.includes(question.type) && draws.every(hasRecords)) {
+    const differing = draws.find((draw) => !isSame(draw));
+    if (differing === undefined) return EQUAL;
+    const { cause } = differenceOf([differing])!;
+    return [describeDraw(question, cause === "signatures" ? cause : "apex", differing)];
   }
-  const hasScope = few.some((one) => one.old.scope || one.new.scope);
-  const regions = known[0] === ANYBODY && hasScope ? (s.plans?.allRegions() ?? []) : known;
-  const lacksClients = regions.length === 0;
-  const ignoresSubnets =
-    policy?.ignoresSubnets || few.some((one) => one.old.scope === null || one.new.scope === null);
-  const key = `${policy?.id} ${type}`;
-  const done = s.inFull.get(key) ?? 0;
-  const isKnown = (draw: Draw): boolean =>
-    isSame(draw) ||
-    (s.alike.get(answerText(draw.old))?.some((one) => one.has(answerText(draw.new))) ?? false);
-  if (
-    done >= (policy ? IN_FULL.ofPolicy : IN_FULL.withoutPolicy) &&
-    !ignoresSubnets &&
-    few.every(isKnown)
-  )
-    return lacksClients
-      ? whole("clients", few[0]!)
-      : [{ part: 1, cause: null, verdict: few.every(isSame) ? "equal" : "equivalent" }];
-  s.inFull.set(key, done + 1);
-  const clients = policy?.withPlans(known) ?? (lacksClients ? known : regions);
-  const first = await firstDraws(sampler, clients);
-  if (ignoresSubnets && dependsOnClient(clients, first)) return whole("subnets", few[0]!);
-  const outcomes = await compareSteered(sampler, first);
-  // One network can show a difference, but not that there is none.
-  return lacksClients && outcomes.every(({ cause }) => cause === null)
-    ? whole("clients", few[0]!)
-    : outcomes;
+
+  const first = draws[0]!;
+  const further = listFurther(s, captured.length > 0);
+  if (isThorough && isStatic(draws)) append(draws, await sampler.sweep(weigh(further, captured)));
+  if (!isSame(first) && isStatic(draws)) append(draws, await sampler.sweep(continents));
+  if (!isStatic(draws)) return sweepRegions(s, task, sampler, draws);
+
+  if (!isSame(first)) return [describeDraw(question, differenceOf([first])!.cause, first)];
+  if (first.old.status === "SERVFAIL" || (s.isOwn && first.old.status === "REFUSED"))
+    return [describeDraw(question, "unserved", first)];
+  return !isThorough && further === s.world.further
+    ? [describeDraw(question, "places", first)]
+    : EQUAL;
 }
+
+const hasScope = (draws: readonly Draw[]): boolean =>
+  draws.some((draw) => draw.old.scope || draw.new.scope);
 
 function isStatic(draws: readonly Draw[]): boolean {
-  const texts = new Set(draws.map((one) => `${answerText(one.old)}\n${answerText(one.new)}`));
-  return texts.size === 1 && !draws.some((one) => one.old.scope || one.new.scope);
+  return !varies(draws, "old") && !varies(draws, "new") && !hasScope(draws);
 }
 
-function dependsOnClient(clients: readonly Clients[], draws: readonly Draw[]): boolean {
-  const swapped = draws.map((one) => ({ ...one, new: one.old }));
-  const isDivided = (all: readonly Draw[]) =>
-    all.some((one) => one.new.scope) && groupsOf(all).length > 1;
-  return (
-    new Set(clients.map(({ plan }) => plan)).size > 1 || isDivided(draws) || isDivided(swapped)
-  );
-}
+/** `earlier`: draws that have shown that a server steers the name. */
+async function sweepRegions(
+  s: State,
+  { question, policy }: Task,
+  sampler: Sampler,
+  earlier: readonly Draw[],
+): Promise<readonly Outcome[]> {
+  const map = policy?.steering.map ?? s.world.map;
+  const locate = (clients: Clients) => ({ ...clients, region: map.findRegion(clients.subnet(0)) });
+  const captured = policy === null ? question.clients() : question.clients().map(locate);
 
-/** A few of the clients; others for each question. */
-function pick(clients: readonly Clients[], turn: number): readonly Clients[] {
-  const step = Math.max(1, Math.floor(clients.length / FEW_DRAWS));
-  const length = Math.min(FEW_DRAWS, clients.length);
-  return Array.from({ length }, (_, i) => clients[(turn + i * step) % clients.length]!);
+  const asked = new Set(earlier.map(({ subnet }) => subnet));
+  const all = [...captured, ...weigh(s.world.listSweep(map), captured)];
+  const unasked = all.filter((clients) => !asked.has(clients.subnet(0)));
+  const swept = earlier.concat(await sampler.sweep(unasked));
+  const draws = captured.length > 0 ? swept : await followScopes(sampler, swept, map);
+
+  // A region of an unknown map may lie across several plans, and would join their samples.
+  const isMapKnown = s.plans !== null;
+  const ofMap = isMapKnown || captured.length === 0 ? weigh(map.regions, captured) : [];
+  const outcomes = await compareSweep({ sampler, draws, regions: [...captured, ...ofMap], policy });
+
+  // Clients from elsewhere can show a difference, but not that the regions of the new server have none.
+  const lacksClients = !isMapKnown && captured.length === 0 && hasScope(draws);
+  return lacksClients && !outcomes.some(isFinding)
+    ? [describeDraw(question, "clients", draws[0]!)]
+    : outcomes;
 }

@@ -1,36 +1,39 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the new configuration says: which names are steered, which clients it treats alike, and why. */
 import { policyText } from "../../base/alias-id.ts";
-import { remembered } from "../../base/remembered.ts";
+import { getOrCompute } from "../../base/remembered.ts";
 import { typeText } from "../../dns/iana.ts";
 import { createExplainer } from "../../host/explainer.ts";
 import type { Compiled } from "../../offline/compiled.ts";
 import { resourceOf } from "../../resource/changes.ts";
-import { regionsOf } from "./regions.ts";
+import { type RegionMap, readRegionMap } from "./regions.ts";
 import type { Clients } from "./types.ts";
 
 export interface SteeredQuestion {
   readonly id: string;
   readonly ignoresSubnets: boolean;
-  readonly regions: readonly Clients[];
+  readonly map: RegionMap;
   withPlans(clients: readonly Clients[]): readonly Clients[];
 }
 
 export interface Plans {
-  /** Null if it is not steered. */
-  policyOf(name: string, type: number, subnet: string): SteeredQuestion | null;
-  /** Those of the map that has most, for names that only the old server steers. */
-  allRegions(): readonly Clients[];
+  readonly maps: readonly RegionMap[];
+  /** Null if it is not steered by a map. */
+  findSteering(name: string, type: number): SteeredQuestion | null;
   /** One line. */
   explain(name: string, type: number, subnet: string): string;
 }
 
 /** Endpoints that an explanation lists. */
 const SHOWN_MAX = 6;
+/** Any client shows whether a name is steered. */
+const ANY_SUBNET = "192.0.3.0/24";
 
 export function createPlans({ memory, core, loaded, publisher }: Compiled): Plans {
   const explainer = createExplainer(memory, core, loaded.node.udpPayloadSizeMax);
-  const regionsIn = remembered(({ ref }: { readonly ref: number }) => regionsOf(memory.table, ref));
+  const maps = new Map(
+    publisher.image.maps.map(({ id, ref }) => [id, readRegionMap(memory.table, ref)]),
+  );
   const ask = (name: string, type: number, subnet: string) => {
     const client = subnet.split("/")[0]!;
     const found = explainer.explain({
@@ -43,34 +46,43 @@ export function createPlans({ memory, core, loaded, publisher }: Compiled): Plan
     if ("error" in found) return { zone: null, steering: null };
     return { zone: found.zone, steering: found.steering ?? found.hints[0]?.steering ?? null };
   };
+  const findPlan = (name: string, type: number, subnet: string) => {
+    const { candidates = [], shares, region, policy = "" } = ask(name, type, subnet).steering ?? {};
+    if (shares === undefined) {
+      const endpoints = candidates.flatMap(({ endpoint, kept }) => (kept ? endpoint : []));
+      return { plan: String(endpoints.sort()), choices: endpoints.length };
+    }
+
+    // The candidates are only those of the branch that this subnet has drawn.
+    const record = core.policies.get(policy);
+    const plan = record?.plans[record.structure.regions.findIndex((one) => one.name === region)];
+    const ways = plan?.branches?.map(({ id, share }) => `${id} ${share}`);
+    const groups = plan?.entries.map(({ group }) => group).sort();
+    return { plan: `${ways} ${groups}`, choices: Number.POSITIVE_INFINITY };
+  };
   return {
-    policyOf(name, type, subnet) {
-      const { steering } = ask(name, type, subnet);
-      if (steering === null) return null;
-      const { policy: id, map } = steering;
-      const planOf = (clients: Clients): string => {
-        const {
-          candidates = [],
-          shares,
-          region,
-        } = ask(name, type, clients.subnet(0)).steering ?? {};
-        if (shares === undefined)
-          return String(candidates.flatMap(({ endpoint, kept }) => (kept ? endpoint : [])).sort());
-        // The candidates are only those of the branch that this subnet has drawn.
-        const { plans, structure } = core.policies.get(id)!;
-        const plan = plans[structure.regions.findIndex((one) => one.name === region)];
-        const ways = plan?.branches?.map(({ id, share }) => `${id} ${share}`);
-        return `${ways} ${plan?.entries.map(({ group }) => group).sort()}`;
-      };
+    maps: [...maps.values()],
+    findSteering(name, type) {
+      const { steering } = ask(name, type, ANY_SUBNET);
+      const map = steering && maps.get(steering.map);
+      if (steering === null || !map) return null;
+
+      const { policy: id } = steering;
       return {
         id,
         ignoresSubnets: (resourceOf(core.desired.policies, id)?.client ?? "ecs") !== "ecs",
-        regions: regionsIn(publisher.image.maps.find((one) => one.id === map)!),
-        withPlans: (clients) => clients.map((one) => ({ ...one, plan: planOf(one) })),
+        map,
+        withPlans(all) {
+          const byRegion = new Map<string, ReturnType<typeof findPlan>>();
+          return all.map((clients) => ({
+            ...clients,
+            ...getOrCompute(byRegion, clients.region, () =>
+              findPlan(name, type, clients.subnet(0)),
+            ),
+          }));
+        },
       };
     },
-    allRegions: () =>
-      publisher.image.maps.map(regionsIn).sort((a, b) => b.length - a.length)[0] ?? [],
     explain(name, type, subnet) {
       const { zone, steering } = ask(name, type, subnet);
       if (steering === null)

@@ -134,6 +134,6 @@ const subnetText = (octets: Uint8Array, bits: number): string =>
 
 function clientsOf(subnets: readonly string[]): readonly Clients[] {
   return [...Map.groupBy(subnets, (one) => one)].map(([subnet, { length }]) => {
-    return { part: length / subnets.length, plan: "", subnet: () => subnet };
+    return { part: length / subnets.length, region: subnet, subnet: () => subnet };
   });
 }

@@ -4,7 +4,15 @@ import { textOf } from "../../base/text.ts";
 import { typeNumber, typeText } from "../../dns/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
 import { readRegular } from "../../system/file.ts";
-import { CAUSES, type Cause, type Example, type Outcome, VERDICTS, type Verdict } from "./types.ts";
+import {
+  CAUSES,
+  type Cause,
+  type Example,
+  isHarmless,
+  type Outcome,
+  VERDICTS,
+  type Verdict,
+} from "./types.ts";
 
 export interface Finding<Shown> {
   readonly cause: Cause;
@@ -25,6 +33,7 @@ export function createTotals(accepts: Accepts) {
   const verdicts = new Map<Verdict, number>();
   type Group = { cause: Cause; isAccepted: boolean; count: number; questions: number };
   const groups = new Map<string, Group & { examples: (Example & { count: number })[] }>();
+  const matched = { equal: 0, equivalent: 0 };
   let total = 0;
   return {
     /** `queries`: how often the question was asked. */
@@ -33,10 +42,14 @@ export function createTotals(accepts: Accepts) {
       const counted = new Set<Group>();
       for (const outcome of outcomes) {
         const count = queries * outcome.part;
-        const verdict = outcome.cause === null ? outcome.verdict : CAUSES[outcome.cause][0];
-        verdicts.set(verdict, (verdicts.get(verdict) ?? 0) + count);
-        if (outcome.cause === null) continue;
+        if (outcome.cause === null) {
+          matched[outcome.verdict] += count;
+          continue;
+        }
+
         const { cause } = outcome;
+        const [verdict] = CAUSES[cause];
+        verdicts.set(verdict, (verdicts.get(verdict) ?? 0) + count);
         const isAccepted = accepts(cause, outcome);
         const key = `${cause} ${isAccepted}`;
         const group = groups.get(key) ?? {
@@ -55,7 +68,8 @@ export function createTotals(accepts: Accepts) {
       }
       for (const group of counted) group.questions += 1;
     },
-    result<Shown>(show: (example: Example, part: number) => Shown) {
+    /** `isFromHere`: nothing has shown that the subnets reached the steering of both servers. */
+    result<Shown>(show: (example: Example, part: number) => Shown, isFromHere: boolean) {
       const findings = [...groups.values()].map(
         ({ cause, count, examples, ...rest }): Finding<Shown> => {
           const [verdict, text] = CAUSES[cause];
@@ -63,12 +77,17 @@ export function createTotals(accepts: Accepts) {
           return { cause, verdict, text, ...rest, part: count / total, examples: shown };
         },
       );
-      const parts = VERDICTS.map((one) => [one, (verdicts.get(one) ?? 0) / total]);
-      const isHarmless = (one: Finding<Shown>) =>
-        Number(one.isAccepted || one.verdict === "equivalent");
+      const matches: Partial<Record<Verdict, number>> = isFromHere
+        ? { "same from here": matched.equal + matched.equivalent }
+        : matched;
+      const parts = VERDICTS.map((verdict) => {
+        const count = (verdicts.get(verdict) ?? 0) + (matches[verdict] ?? 0);
+        return [verdict, count / total];
+      });
+      const rank = (finding: Finding<Shown>) => Number(isHarmless(finding));
       return {
         parts: Object.fromEntries(parts) as Record<Verdict, number>,
-        findings: findings.sort((a, b) => isHarmless(a) - isHarmless(b) || b.part - a.part),
+        findings: findings.sort((a, b) => rank(a) - rank(b) || b.part - a.part),
       };
     },
   };

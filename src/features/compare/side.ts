@@ -1,29 +1,38 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Asks one of the two servers, no faster than is allowed. */
-import { randomInt } from "node:crypto";
+/**
+ * Asks one of the two servers, no faster than is allowed.
+ *
+ * A run has millions of queries, and those for one question differ only in their client subnet. So a query is
+ * joined from two prepared parts, and a reply is parsed only if the rest of it is new.
+ */
 import { setTimeout as pause } from "node:timers/promises";
+import { getOrCompute } from "../../base/remembered.ts";
 import { composeQuery } from "../../dns/compose.ts";
-import { Rcode } from "../../dns/iana.ts";
-import { isMessage, type Message, readMessage } from "../../dns/message.ts";
+import { isMessage, readMessage } from "../../dns/message.ts";
 import { nameFromText } from "../../dns/names.ts";
-import { get16 } from "../../dns/sink.ts";
-import { askUdp } from "../../net/ask-udp.ts";
 import { exchange } from "../../net/exchange.ts";
 import { fetchZone } from "../../net/zone-client.ts";
 import { remoteAt } from "../../resource/address-remote.ts";
 import { printServer, type ServerAddress } from "../../resource/server-address.ts";
 import type { TransferRecord } from "../../transfer/receive.ts";
 import { type Answer, answerOf } from "./answer.ts";
+import { createUdpChannel } from "./udp-channel.ts";
 
 export interface Side {
   readonly address: ServerAddress;
-  readonly counts: { queries: number; answers: number; withSubnet: number };
+  /** `withSubnet`: answers that repeat the client subnet. `withScope`: those whose scope is above 0. */
+  readonly counts: Record<"queries" | "answers" | "withSubnet" | "withScope", number>;
   /** It has failed too often, and is not asked any more. */
   isGivenUp(): boolean;
-  /** Rejects with Silent. */
-  ask(name: string, type: number, subnet: string): Promise<Answer>;
+  /** The function asks this question for a client, and rejects with Silent. */
+  prepare(name: string, type: number): (subnet: string) => Promise<Answer>;
   /** False if the server does not give the whole zone. */
   transfer(apex: string, onRecord: (record: TransferRecord) => void): Promise<boolean>;
+}
+
+export interface Sides {
+  readonly old: Side;
+  readonly new: Side;
 }
 
 export class Silent extends Error {
@@ -43,9 +52,13 @@ const FAILURES_MAX = 20;
 /** Before each new try. A question takes thousands of queries, and a run must outlast a restart of the server. */
 const PAUSES_MS = [500, 2000, 5000];
 
+/** Null for an invalid reply. */
+type Read = (reply: Buffer) => Answer | null;
+
 export function createSide(address: ServerAddress, perSecond: number): Side {
   const server = { remote: remoteAt(printServer(address))!, key: null };
-  const counts = { queries: 0, answers: 0, withSubnet: 0 };
+  const askByUdp = createUdpChannel(address, WAIT_MS);
+  const counts = { queries: 0, answers: 0, withSubnet: 0, withScope: 0 };
   const failures = { queries: 0, transfers: 0 };
   let dueAt = 0;
   const awaitTurn = async (): Promise<void> => {
@@ -54,46 +67,52 @@ export function createSide(address: ServerAddress, perSecond: number): Side {
     if (dueAt - now >= 1) await pause(dueAt - now);
     counts.queries += 1;
   };
-  const sendOnce = async (query: Uint8Array): Promise<Message | null> => {
+  const sendOnce = async (query: Uint8Array, read: Read): Promise<Answer | null> => {
     await awaitTurn();
-    const accepts = (reply: Uint8Array) => reply.length > 2 && get16(reply, 0) === get16(query, 0);
-    let reply = await askUdp(address, query, WAIT_MS, { accepts, againMs: WAIT_MS / 2 });
+    const reply = await askByUdp(query);
+    if (reply !== null && (reply[2]! & 0x02) === 0) return read(reply);
+
     // A rate limit drops or truncates, and spares TCP.
-    if (reply === null || reply[2]! & 0x02) {
-      reply = null;
-      await awaitTurn();
-      await exchange(server, query, DEADLINES, (octets) => {
-        reply = octets;
-        return true;
-      });
-    }
-    const message = reply && readMessage(reply);
-    return message !== null && isMessage(message) && message.qr ? message : null;
+    let answer: Answer | null = null;
+    await awaitTurn();
+    await exchange(server, query, DEADLINES, (octets) => {
+      answer = read(Buffer.from(octets));
+      return true;
+    });
+    return answer;
   };
-  const send = async (query: Uint8Array): Promise<Message | null> => {
+  const send = async (query: Uint8Array, read: Read): Promise<Answer | null> => {
     if (side.isGivenUp()) return null;
-    let message = await sendOnce(query);
+    let answer = await sendOnce(query, read);
     for (const pauseMs of PAUSES_MS) {
-      if (message !== null || counts.answers === 0) break;
+      if (answer !== null || counts.answers === 0) break;
       await pause(pauseMs);
-      message = await sendOnce(query);
+      answer = await sendOnce(query, read);
     }
-    failures.queries = message === null ? failures.queries + 1 : 0;
-    return message;
+    failures.queries = answer === null ? failures.queries + 1 : 0;
+    return answer;
   };
   const side: Side = {
     address,
     counts,
     isGivenUp: () => failures.queries >= FAILURES_MAX,
-    async ask(name, type, ecs) {
-      const plain = { name, type, id: randomInt(0x1_0000) };
-      let message = await send(composeQuery({ ...plain, ecs, edns: { dnssecOk: true } }));
-      if (message?.rcode === Rcode.FORMERR) message = await send(composeQuery(plain));
-      if (message === null) throw new Silent(side, ecs);
-      const answer = answerOf(message);
-      counts.answers += 1;
-      if (answer.scope !== null) counts.withSubnet += 1;
-      return answer;
+    prepare(name, type) {
+      const head = composeQuery({ name, type, edns: { dnssecOk: true } }).slice(0, -LENGTH_SIZE);
+      const known = new Map<string, Answer | null>();
+      return async (subnet) => {
+        const tail = encodeSubnet(subnet);
+        let answer = await send(Buffer.concat([head, tail]), (reply) =>
+          recallAnswer(reply, tail, known),
+        );
+        if (answer?.status === "FORMERR")
+          answer = await send(composeQuery({ name, type }), parseAnswer);
+        if (answer === null) throw new Silent(side, subnet);
+
+        counts.answers += 1;
+        if (answer.scope !== null) counts.withSubnet += 1;
+        if (answer.scope) counts.withScope += 1;
+        return answer;
+      };
     },
     async transfer(apex, onRecord) {
       if (side.isGivenUp() || failures.transfers >= FAILURES_MAX) return false;
@@ -104,4 +123,46 @@ export function createSide(address: ServerAddress, perSecond: number): Side {
     },
   };
   return side;
+}
+
+/** Of the length of the data of OPT, with which a query without options ends. */
+const LENGTH_SIZE = 2;
+/** Behind that length, the code and length of the option, the family and the source length (RFC 7871 §6). */
+const SCOPE_AT = LENGTH_SIZE + 7;
+const ROOT_HEAD_SIZE = composeQuery({ name: ".", type: 1, edns: {} }).length - LENGTH_SIZE;
+
+/** A few megabytes. */
+const TAILS_MAX = 50_000;
+const tails = new Map<string, Uint8Array>();
+
+/** The end of a query: the length of the data of OPT, and the option. */
+function encodeSubnet(subnet: string): Uint8Array {
+  if (tails.size === TAILS_MAX) tails.clear();
+  return getOrCompute(tails, subnet, (ecs) =>
+    composeQuery({ name: ".", type: 1, ecs }).slice(ROOT_HEAD_SIZE),
+  );
+}
+
+/** `known`: earlier answers to the question, by their octets between the id and the repeated subnet. */
+function recallAnswer(
+  reply: Buffer,
+  tail: Uint8Array,
+  known: Map<string, Answer | null>,
+): Answer | null {
+  const tailAt = reply.length - tail.length;
+  let isRepeated = tailAt > 0;
+  for (let i = LENGTH_SIZE; isRepeated && i < tail.length; i += 1)
+    isRepeated = i === SCOPE_AT || reply[tailAt + i] === tail[i];
+
+  const key = reply.toString("latin1", 2, isRepeated ? tailAt + LENGTH_SIZE : reply.length);
+  const answer = getOrCompute(known, key, () => parseAnswer(reply));
+  if (!isRepeated || answer === null || answer.scope === null) return answer;
+
+  const scope = reply[tailAt + SCOPE_AT]!;
+  return scope === answer.scope ? answer : { ...answer, scope };
+}
+
+function parseAnswer(reply: Buffer): Answer | null {
+  const message = readMessage(reply);
+  return isMessage(message) && message.qr ? answerOf(message) : null;
 }

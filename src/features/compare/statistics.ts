@@ -11,6 +11,8 @@ export interface Draw {
   readonly new: Answer;
 }
 
+export const isSame = (draw: Draw): boolean => draw.old.text === draw.new.text;
+
 export type Which = "old" | "new";
 
 export interface Difference {
@@ -49,6 +51,11 @@ export function sharesOf(draws: readonly Draw[], which: Which): ReadonlyMap<stri
   return shares;
 }
 
+/** Whether the server has given different answers. */
+export function varies(draws: readonly Draw[], which: Which): boolean {
+  return draws.some((draw) => draw[which].text !== draws[0]![which].text);
+}
+
 /** A server that keeps a network at one endpoint has drawn once for each network. */
 function independentCount(draws: readonly Draw[], which: Which): number {
   const networkOf = ({ subnet }: Draw): string => subnet.replace(/\.\d+\/\d+$/, "");
@@ -57,16 +64,19 @@ function independentCount(draws: readonly Draw[], which: Which): number {
   return pairs.size === networks.size ? networks.size : draws.length;
 }
 
-/** Null if chance explains all. */
-export function differenceOf(draws: readonly Draw[]): Difference | null {
-  if (draws.length === 0) return null;
+/** Null if chance explains all. A sample too small to meet each answer needs a `foreignShareMin` above 1. */
+export function differenceOf(
+  draws: readonly Draw[],
+  foreignShareMin = FOREIGN_SHARE_MIN,
+): Difference | null {
+  if (draws.every(isSame)) return null;
   const [old, next] = [sharesOf(draws, "old"), sharesOf(draws, "new")];
   const [m, n] = [independentCount(draws, "old"), independentCount(draws, "new")];
   const found = [...new Set([...old.keys(), ...next.keys()])].flatMap((fact) => {
     const [p, q] = [old.get(fact) ?? 0, next.get(fact) ?? 0];
     const [size, mean] = [Math.abs(p - q), (p + q) / 2];
     const deviation = Math.sqrt(Math.max(0, mean * (1 - mean)) * (1 / m + 1 / n));
-    const isForeign = p * q === 0 && size >= FOREIGN_SHARE_MIN;
+    const isForeign = p * q === 0 && size >= foreignShareMin;
     const isReal = isForeign || (size > 1e-6 && size > DEVIATIONS_MIN * deviation);
     return isReal ? { fact, size, only: q === 0 ? "old" : p === 0 ? "new" : null } : [];
   });

@@ -9,99 +9,164 @@
  *   confirmed  A difference is reported only if a second sample has it too. The first may have met chance, a
  *       failover, or a server whose checks begin with the first query.
  */
-import { answerText } from "./answer.ts";
+import { append } from "../../base/append.ts";
+import type { Sampler } from "./sampler.ts";
 import {
   type Difference,
   type Draw,
   differenceOf,
   factsOf,
+  isSame,
   sampleTexts,
   sharesOf,
+  varies,
+  type Which,
 } from "./statistics.ts";
 import type { Clients, Outcome, Question } from "./types.ts";
 
-export interface Sampler {
-  readonly question: Pick<Question, "name" | "type">;
-  /** From the clients in turn, each time for another of their networks. */
-  draw(clients: readonly Clients[], count: number): Promise<Draw[]>;
-  /** Both servers give these answers alike. */
-  noteAlike(draws: readonly Draw[]): void;
+/** The facts that each server has given, with their shares. */
+export type Given = Readonly<Record<Which, ReadonlyMap<string, number>>>;
+
+/** What the sample of a region has shown. */
+export interface Usual extends Given {
+  /** It has shown no difference. */
+  readonly isAlike: boolean;
+  /** The new server has given every endpoint that it has for the region. */
+  readonly isComplete: boolean;
+  /** The new server may give these clients different answers. */
+  readonly isDrawn: boolean;
+}
+
+export interface Measured {
+  readonly outcomes: readonly Outcome[];
+  /** By region. */
+  readonly usual: ReadonlyMap<string, Usual>;
+  /** Draws that chance cannot explain, but too few for the statistics of their sample. */
+  readonly rare: readonly Draw[];
 }
 
 /** For each region, before any is grouped. */
-const FIRST_DRAWS = 3;
+export const FIRST_DRAWS = 3;
 /** They meet an answer with a share of 1 % in 19 of 20 runs. */
-const DRAWS = 300;
+export const DRAWS = 300;
 /** Where there are several answers. They tell 80 % from 70 % in 99 of 100 runs. */
 const SHARE_DRAWS = 1500;
 /** For a few regions that have given the same answer each time. */
 const STRAY_DRAWS = 40;
+/** Of one sample. A failover during the first sample leaves hundreds. */
+const RARE_MAX = 32;
 
-export const isSame = (draw: Draw): boolean => answerText(draw.old) === answerText(draw.new);
-
-const clientsOf = (draws: readonly Draw[]): Clients[] => [
+export const clientsOf = (draws: readonly Draw[]): Clients[] => [
   ...new Set(draws.map((one) => one.clients)),
 ];
-const partOf = (draws: readonly Draw[]): number =>
+export const partOf = (draws: readonly Draw[]): number =>
   clientsOf(draws).reduce((sum, { part }) => sum + part, 0);
+export const listGiven = (draws: readonly Draw[]): Given => ({
+  old: sharesOf(draws, "old"),
+  new: sharesOf(draws, "new"),
+});
 
 export const firstDraws = (sampler: Sampler, clients: readonly Clients[]): Promise<Draw[]> =>
   sampler.draw(clients, FIRST_DRAWS * clients.length);
 
-export async function compareSteered(sampler: Sampler, first: readonly Draw[]): Promise<Outcome[]> {
+/** `others`: earlier draws, which show what other clients get. */
+export async function compareSteered(
+  sampler: Sampler,
+  first: readonly Draw[],
+  others: readonly Draw[],
+): Promise<Measured> {
   const samples: (readonly Draw[])[] = [];
   for (const group of groupsOf(first)) {
     const { rest, strays } = withoutStrays(await fill(sampler, group, DRAWS));
     if (rest.length > 0) samples.push(await fill(sampler, rest, DRAWS));
     for (const stray of strays) samples.push(await fill(sampler, stray, STRAY_DRAWS));
   }
-  const all = samples.flat();
-  const given = { old: sharesOf(all, "old"), new: sharesOf(all, "new") };
-  const isMove = ({ cause, only }: Difference): boolean =>
-    cause === "records" &&
-    only.old.every((one) => given.new.has(one)) &&
-    only.new.every((one) => given.old.has(one));
+
+  const given = listGiven([...samples, others].flat());
   const outcomes: Outcome[] = [];
+  const usual = new Map<string, Usual>();
+  const rare: Draw[] = [];
   for (const sample of samples) {
     const again = differenceOf(sample) && (await sampler.draw(clientsOf(sample), sample.length));
     const [draws, part] = [again ?? sample, partOf(sample)];
     const difference = again && differenceOf(again);
+    const both = [...(again ?? []), ...sample];
+    const seen = describeSample(difference === null ? draws : both);
+    const odd = difference === null ? both.filter((draw) => isImpossible(draw, seen)) : [];
+
+    const shown = { ...seen, isAlike: difference === null && odd.length === 0 };
+    for (const { region } of clientsOf(sample)) usual.set(region, shown);
+    const alone = (draw: Draw) => ({
+      ...draw,
+      clients: { ...draw.clients, part: part / both.length },
+    });
+    append(rare, odd.slice(0, RARE_MAX).map(alone));
+
     if (difference === null) {
-      sampler.noteAlike(draws);
       outcomes.push({ part, cause: null, verdict: draws.every(isSame) ? "equal" : "equivalent" });
       continue;
     }
-    const { name, type } = sampler.question;
-    const { subnet } = draws.find((one) => !isSame(one))!;
-    const [old, next] = sampleTexts(
-      draws.map((one) => answerText(one.old)),
-      draws.map((one) => answerText(one.new)),
-    );
-    const cause = isMove(difference) ? "moved" : difference.cause;
-    outcomes.push(
-      { part: part * difference.size, cause, name, type, subnet, old, new: next },
-      { part: part * (1 - difference.size), cause: null, verdict: "equivalent" },
-    );
+    outcomes.push(describeDifference(sampler.question, draws, difference, given), {
+      part: part * (1 - difference.size),
+      cause: null,
+      verdict: "equivalent",
+    });
   }
-  return outcomes;
+  return { outcomes, usual, rare };
 }
 
-/** Clients with one plan, as far as the new server's answers connect them: it may know of failures. */
+/** Whether the answers differ in a way that no draw of the new server explains. */
+export function isImpossible(draw: Draw, usual: Omit<Usual, "isAlike">): boolean {
+  if (isSame(draw)) return false;
+  if (!usual.isDrawn) return true;
+  return usual.isComplete && factsOf(draw.old).some((fact) => !usual.new.has(fact));
+}
+
+export function describeDifference(
+  { name, type }: Pick<Question, "name" | "type">,
+  draws: readonly Draw[],
+  { cause, size, only }: Difference,
+  given: Given,
+): Outcome {
+  const isMove =
+    cause === "records" &&
+    only.old.every((fact) => given.new.has(fact)) &&
+    only.new.every((fact) => given.old.has(fact));
+  const { subnet } = draws.find((draw) => !isSame(draw))!;
+  const [old, next] = sampleTexts(
+    draws.map((draw) => draw.old.text),
+    draws.map((draw) => draw.new.text),
+  );
+
+  const part = partOf(draws) * size;
+  return { part, cause: isMove ? "moved" : cause, name, type, subnet, old, new: next };
+}
+
+function describeSample(draws: readonly Draw[]): Omit<Usual, "isAlike"> {
+  const choices = draws.reduce((most, { clients }) => Math.max(most, clients.choices ?? 0), 0);
+  const records = new Set(draws.flatMap((draw) => draw.new.records));
+  const isVaried = varies(draws, "new");
+  // Without a configuration, nothing says how many endpoints there are.
+  const isComplete = choices === 0 ? !isVaried : records.size >= choices;
+  return { ...listGiven(draws), isComplete, isDrawn: isVaried || !isComplete };
+}
+
+/** Regions with one plan, as far as the new server's answers connect them: it may know of failures. */
 export function groupsOf(draws: readonly Draw[]): Draw[][] {
-  const parents = new Map<unknown, unknown>();
-  const rootOf = (key: unknown): unknown => {
+  const parents = new Map<string, string>();
+  const rootOf = (key: string): string => {
     let root = key;
-    while (parents.has(root)) root = parents.get(root);
+    while (parents.has(root)) root = parents.get(root)!;
     if (root !== key) parents.set(key, root);
     return root;
   };
   for (const { clients, new: answer } of draws) {
     for (const record of answer.records.length > 0 ? answer.records : [answer.status]) {
-      const [a, b] = [rootOf(clients), rootOf(`${clients.plan} ${record}`)];
+      const [a, b] = [rootOf(clients.region), rootOf(`${clients.plan}\n${record}`)];
       if (a !== b) parents.set(a, b);
     }
   }
-  return [...Map.groupBy(draws, ({ clients }) => rootOf(clients)).values()];
+  return [...Map.groupBy(draws, ({ clients }) => rootOf(clients.region)).values()];
 }
 
 /** Draws until there are `count`, or enough for shares if the answers vary. */
@@ -116,12 +181,11 @@ async function fill(
     return [...known, ...(await sampler.draw(clients, rounds * clients.length))];
   };
   const some = await more(draws, count);
-  const varies = (which: "old" | "new") =>
-    new Set(some.map((one) => `${one[which].records}`)).size > 1;
+  const hasChoice = (which: Which) => new Set(some.map((one) => `${one[which].records}`)).size > 1;
   // Strays are no reason for a large sample: they get their own.
   const isMixed =
-    varies("new") || (varies("old") && withoutStrays(some).rest.length === some.length);
-  return isMixed || (varies("old") && count < DRAWS) ? more(some, SHARE_DRAWS) : some;
+    hasChoice("new") || (hasChoice("old") && withoutStrays(some).rest.length === some.length);
+  return isMixed || (hasChoice("old") && count < DRAWS) ? more(some, SHARE_DRAWS) : some;
 }
 
 /** Strays are grouped by what only one server has given them. */

@@ -2,8 +2,15 @@
 /** The report of `azimuth compare` as text. */
 import { paint, printable } from "../../terminal/table.ts";
 import type { CompareReport, ShownExample } from "./compare.ts";
+import { isHarmless, VERDICTS, type Verdict } from "./types.ts";
 
 const EXAMPLES_MAX = 5;
+
+/** Beside the figures that prove less than "equal". */
+const CAVEATS: Partial<Record<Verdict, string>> = {
+  "spot-checked": "no difference in a smaller sample",
+  "same from here": "steering by source address was not compared",
+};
 
 /** Never 0 or 100 by rounding: a small region can be a whole country. */
 function percent(part: number): string {
@@ -13,25 +20,26 @@ function percent(part: number): string {
 
 export function compareText(report: CompareReport, colour: boolean): string {
   const { old, questions, queries, parts, findings, limits } = report;
-  const groups = findings.map(({ cause, verdict, text, isAccepted, part, examples, ...found }) => {
-    const isHarmless = isAccepted || verdict === "equivalent";
+  const groups = findings.map((found) => {
+    const { cause, verdict, text, isAccepted, part, examples } = found;
     const title = paint(
       `${verdict} (${cause}${isAccepted ? ", accepted" : ""})`,
-      isHarmless ? "dim" : "bad",
+      isHarmless(found) ? "dim" : "bad",
       colour,
     );
     const count =
       cause === "rare"
         ? ""
         : `, ${found.questions} ${found.questions === 1 ? "question" : "questions"}`;
-    const shown = examples.slice(0, isHarmless ? 1 : EXAMPLES_MAX);
+    const shown = examples.slice(0, isHarmless(found) ? 1 : EXAMPLES_MAX);
     return [`${title}: ${text}. ${percent(part)}${count}`, ...shown.flatMap(exampleLines)].join(
       "\n",
     );
   });
-  const totals = Object.entries(parts).map(
-    ([verdict, part]) => `${verdict.padEnd(13)}${percent(part).padStart(9)}`,
-  );
+  const totals = VERDICTS.map((verdict) => {
+    const row = `${verdict.padEnd(14)}${percent(parts[verdict]).padStart(9)}`;
+    return parts[verdict] > 0 && CAVEATS[verdict] ? `${row}  ${CAVEATS[verdict]}` : row;
+  });
   const head = `${old} and ${report.new}: ${questions} questions, ${queries} queries`;
   return `${[...groups, [head, ...totals].join("\n"), limits.join("\n")].join("\n\n")}\n`;
 }

@@ -5,8 +5,12 @@
 export interface Clients {
   /** Their part of the queries for a question. */
   readonly part: number;
+  /** In the map of the question. Without a map, each client of a capture is a region. */
+  readonly region: string;
   /** Equal for clients to whom the configuration gives the same choice. */
-  readonly plan: string;
+  readonly plan?: string;
+  /** The number of endpoints in that choice; Infinity if they were not counted. */
+  readonly choices?: number;
   /** One of their networks, as a client subnet. Each number gives another, as far as there are any. */
   subnet(i: number): string;
 }
@@ -21,8 +25,22 @@ export interface Question {
   clients(): readonly Clients[];
 }
 
-export const VERDICTS = ["equal", "equivalent", "moved", "different", "not compared"] as const;
+export const VERDICTS = [
+  "equal",
+  "equivalent",
+  "spot-checked",
+  "same from here",
+  "moved",
+  "different",
+  "not compared",
+] as const;
 export type Verdict = (typeof VERDICTS)[number];
+
+/** Such a finding does not change the exit code. */
+export function isHarmless(finding: { isAccepted: boolean; verdict: Verdict }): boolean {
+  const { isAccepted, verdict } = finding;
+  return isAccepted || verdict === "equivalent" || verdict === "spot-checked";
+}
 
 export const CAUSES = {
   status: ["different", "the response code or the kind of answer differs"],
@@ -32,6 +50,11 @@ export const CAUSES = {
   signatures: ["different", "only one server signs"],
   moved: ["moved", "these clients get records that the other server gives to other clients"],
   apex: ["equivalent", "SOA, name servers or keys of a zone differ, as is usual after a move"],
+  places: ["spot-checked", "too many questions: these were asked only from each continent"],
+  weights: [
+    "spot-checked",
+    "too many names on one policy: these have the same endpoints, but their shares were not measured",
+  ],
   silent: ["not compared", "a server does not answer"],
   unserved: ["not compared", "both servers fail or refuse"],
   subnets: [

@@ -25,12 +25,38 @@ export const UNASKED_TYPES: readonly number[] = [
 /** No zone has this label. */
 const UNUSED = "azimuth-compare";
 
+/** Servers allow few transfers at a time: BIND ten, for all its clients. */
+const TRANSFERS_AT_ONCE = 4;
+
 export interface ZoneQuestions {
+  readonly apex: string;
   readonly questions: readonly Question[];
   readonly isTransferred: boolean;
 }
 
-export async function questionsOfZone(
+/** In the order of the configuration, without forwarded zones. */
+export async function listZoneQuestions(
+  compiled: Compiled,
+  old: Side,
+  onProgress: (text: string) => void,
+): Promise<readonly ZoneQuestions[]> {
+  const zones = compiled.loaded.state.zones.filter(({ forward }) => forward === undefined);
+  const listed = new Map<Zone, ZoneQuestions>();
+  const queue = zones.values();
+  const work = async (): Promise<void> => {
+    for (const zone of queue) {
+      listed.set(zone, await questionsOfZone(compiled, zone, old));
+      onProgress(`the names of ${listed.size} of ${zones.length} zones are listed`);
+    }
+  };
+
+  await Promise.all(Array.from({ length: TRANSFERS_AT_ONCE }, work));
+  return zones.map((zone) => listed.get(zone)!);
+}
+
+const noClients = () => [];
+
+async function questionsOfZone(
   { memory }: Compiled,
   zone: Zone,
   old: Side,
@@ -58,7 +84,7 @@ export async function questionsOfZone(
   const questions = [...types].flatMap(([owner, own]) => {
     const name = owner.replace(/^\*\./, `${UNUSED}.`);
     if (nameFromText(name) === null) return [];
-    return [...own].map((type) => ({ name, type, count: 1, clients: () => [] }));
+    return [...own].map((type) => ({ name, type, count: 1, clients: noClients }));
   });
-  return { questions, isTransferred };
+  return { apex: zone.apex, questions, isTransferred };
 }

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Asks both servers one question, for one client after the other. */
+import { append } from "../../base/append.ts";
+import { type Sides, Silent } from "./side.ts";
+import type { Draw } from "./statistics.ts";
+import type { Cause, Clients, Outcome, Question } from "./types.ts";
+
+/** All its promises reject with Silent. */
+export interface Sampler {
+  readonly question: Question;
+  /** Of the CNAME records that a server has followed. */
+  readonly targets: ReadonlySet<string>;
+  /** Once from the first network of each of the clients. */
+  sweep(clients: readonly Clients[]): Promise<Draw[]>;
+  /** From the clients in turn, each time for another of their networks. */
+  draw(clients: readonly Clients[], count: number): Promise<Draw[]>;
+  /** From the same subnets once more. */
+  repeat(draws: readonly Draw[]): Promise<Draw[]>;
+}
+
+const DRAWS_AT_ONCE = 8;
+
+export function createSampler(sides: Sides, question: Question, onDraw: () => void): Sampler {
+  const { name, type } = question;
+  const [askOld, askNew] = [sides.old.prepare(name, type), sides.new.prepare(name, type)];
+  const targets = new Set<string>();
+  const drawOne = async (clients: Clients, subnet: string): Promise<Draw> => {
+    // Nobody would wait for the other server, so its queries would pile up and outlast the report.
+    if (sides.old.isGivenUp()) throw new Silent(sides.old, subnet);
+    if (sides.new.isGivenUp()) throw new Silent(sides.new, subnet);
+
+    const [old, next] = await Promise.all([askOld(subnet), askNew(subnet)]);
+    if (old.next !== null) targets.add(old.next);
+    if (next.next !== null) targets.add(next.next);
+    onDraw();
+    return { clients, subnet, old, new: next };
+  };
+
+  const turns = new Map<Clients, number>();
+  const drawNext = (clients: Clients): Promise<Draw> => {
+    const turn = turns.get(clients) ?? 0;
+    turns.set(clients, turn + 1);
+    return drawOne(clients, clients.subnet(turn));
+  };
+
+  return {
+    question,
+    targets,
+    sweep: (all) => drawInBatches(all.length, (i) => drawOne(all[i]!, all[i]!.subnet(0))),
+    draw: (all, count) => drawInBatches(count, (i) => drawNext(all[i % all.length]!)),
+    repeat: (all) => drawInBatches(all.length, (i) => drawOne(all[i]!.clients, all[i]!.subnet)),
+  };
+}
+
+async function drawInBatches(count: number, drawAt: (i: number) => Promise<Draw>): Promise<Draw[]> {
+  const draws: Draw[] = [];
+  while (draws.length < count) {
+    const batch: Promise<Draw>[] = [];
+    const end = Math.min(count, draws.length + DRAWS_AT_ONCE);
+    for (let i = draws.length; i < end; i += 1) batch.push(drawAt(i));
+    append(draws, await Promise.all(batch));
+  }
+  return draws;
+}
+
+/** An outcome with one draw as its example. */
+export function describeDraw(
+  { name, type }: Question,
+  cause: Cause,
+  draw: Draw,
+  part = 1,
+): Outcome {
+  return { part, cause, name, type, subnet: draw.subnet, old: draw.old.text, new: draw.new.text };
+}

@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Clients from around the world, whatever the configuration knows of it.
+ *
+ * The maps of the new server do not show how the old one divides its clients: it may have rules for states where
+ * they have countries, or for networks. So the clients come from the built-in database and from each /8 as well.
+ */
+import { getOrCompute, remembered } from "../../base/remembered.ts";
+import { readFolded } from "../../compile/folded-file.ts";
+import { contains, type Prefix, parsePrefix, printPrefix, v4Octets } from "../../geo/prefix.ts";
+import { privatePrefixes } from "../../geo/private.ts";
+import { createRegionMap, type RegionMap } from "./regions.ts";
+import type { Clients } from "./types.ts";
+
+export interface World {
+  /** The built-in one, for names that the configuration does not steer. */
+  readonly map: RegionMap;
+  /** One client from each continent, and one with IPv6. */
+  readonly continents: readonly Clients[];
+  /** The other clients for a name that looks static: from each country, large state and /8. */
+  readonly further: readonly Clients[];
+  /** The clients for a steered name, each within one region of its map. Their parts add up to 1. */
+  listSweep(map: RegionMap): readonly Clients[];
+}
+
+/** Parts of the name of a region, such as `NA/US/CA`. */
+const DEPTH = { world: 0, continent: 1, country: 2, region: Number.POSITIVE_INFINITY } as const;
+/** Those that a client from outside a map is chosen from, for a larger sample. */
+const SUBNETS_MAX = 256;
+
+let builtinMap: RegionMap | null = null;
+
+/** Null if the built-in database is missing or damaged. */
+export function createWorld(ownMaps: readonly RegionMap[]): World | null {
+  builtinMap ??= readBuiltinMap();
+  const map = builtinMap;
+  if (map === null) return null;
+
+  const own = ownMaps.flatMap((ownMap) => pickLargest(ownMap, DEPTH.country, DEPTH.continent));
+  const blocks = listBlocks();
+  const pickRegions = (from: RegionMap) => pickLargest(from, DEPTH.region, DEPTH.country);
+  const listSweep = remembered((home: RegionMap) => {
+    // For a private subnet that its map lacks, the new server goes by the address of this machine.
+    const ofOthers = own.filter((clients) => home === map || !isPrivate(clients));
+    return placeClients([...pickRegions(home), ...pickRegions(map), ...ofOthers, ...blocks], home);
+  });
+  const selectFromSweep = (wanted: readonly Clients[]): Clients[] => {
+    const subnets = new Set(wanted.map((clients) => clients.subnet(0)));
+    return listSweep(map).filter((clients) => subnets.has(clients.subnet(0)));
+  };
+
+  const places = [...pickLargest(map, DEPTH.region, DEPTH.continent), ...own];
+  const readBlock = (clients: Clients): string => clients.subnet(0).split(".")[0]!;
+  const reached = new Set(places.map(readBlock));
+  const unreached = blocks.filter((block) => !reached.has(readBlock(block)));
+  const continents = selectFromSweep(pickLargest(map, DEPTH.continent, DEPTH.world));
+  const further = selectFromSweep([...places, ...unreached]).filter(
+    (clients) => !continents.includes(clients),
+  );
+  return { map, continents, further, listSweep };
+}
+
+function readBuiltinMap(): RegionMap | null {
+  const folded = readFolded("");
+  const names = folded?.regions.map(({ name }) => name) ?? [];
+  return folded && createRegionMap(names, folded);
+}
+
+/** The largest region of each area, and the largest that has IPv6 of each wider area. */
+function pickLargest({ regions }: RegionMap, depth: number, v6Depth: number): Clients[] {
+  const pick = (all: readonly Clients[], parts: number): Clients[] => {
+    const areas = Map.groupBy(all, ({ region }) => String(region.split("/").slice(0, parts)));
+    return [...areas.values()].map(([largest]) => largest!);
+  };
+  const v6 = regions.filter((clients) => clients.subnet(0).includes(":"));
+  return [...pick(regions, depth), ...pick(v6, v6Depth)];
+}
+
+/** They meet rules for large networks, and give a large country many draws. */
+function listBlocks(): Clients[] {
+  const firsts = Array.from({ length: 256 }, (_, first) => first);
+  const usable = firsts.filter((first) => isPublic((first << 16) | 0xffff));
+  return usable.map((first) => ({
+    part: 1 / usable.length,
+    region: "",
+    subnet(i) {
+      // Odd steps reach every subnet of the block, and these keep the subnets far apart.
+      let number = (first << 16) | ((first * 40_503 + i * 25_717) & 0xffff);
+      while (!isPublic(number)) number = (first << 16) | ((number + 0x4001) & 0xffff);
+      return printSubnet(number);
+    },
+  }));
+}
+
+/** Without repeated subnets. Those in one region of the map share its part. */
+function placeClients(all: readonly Clients[], map: RegionMap): Clients[] {
+  const bySubnet = new Map<string, Clients>();
+  for (const clients of all) getOrCompute(bySubnet, clients.subnet(0), () => confine(clients, map));
+  const placed = [...bySubnet.values()];
+
+  const [parts, weights] = [sumByRegion(map.regions), sumByRegion(placed)];
+  return placed.map(({ part, ...clients }) => {
+    const weight = weights.get(clients.region)!;
+    return { ...clients, part: (part / weight) * (parts.get(clients.region) ?? weight) };
+  });
+}
+
+function sumByRegion(all: readonly Clients[]): ReadonlyMap<string, number> {
+  const sums = new Map<string, number>();
+  for (const { region, part } of all) sums.set(region, (sums.get(region) ?? 0) + part);
+  return sums;
+}
+
+/** Keeps the subnets that are in the same region of the map as the first one. */
+function confine(clients: Clients, map: RegionMap): Clients {
+  const first = clients.subnet(0);
+  const region = map.findRegion(first);
+  let subnets: readonly string[] | null = null;
+  return {
+    part: clients.part,
+    region,
+    subnet(i) {
+      if (i === 0) return first;
+      subnets ??= Array.from({ length: SUBNETS_MAX }, (_, n) => clients.subnet(n)).filter(
+        (subnet) => map.findRegion(subnet) === region,
+      );
+      return subnets[i % subnets.length]!;
+    },
+  };
+}
+
+const readPrefix = (text: string): Prefix => parsePrefix(text) as Prefix;
+const PRIVATE = privatePrefixes.map(readPrefix);
+/** Servers ignore private subnets, and some also those of documentation (RFC 5737) and of 6to4 relays. */
+const IGNORED = [
+  ...PRIVATE,
+  ...["192.0.2.0/24", "192.88.99.0/24", "198.51.100.0/24", "203.0.113.0/24"].map(readPrefix),
+];
+
+export function isPrivate(clients: Clients): boolean {
+  const { octets } = readPrefix(clients.subnet(0));
+  return PRIVATE.some((network) => contains(network, octets));
+}
+
+/** `number`: the first 24 bits of an IPv4 address. */
+export function isPublic(number: number): boolean {
+  const octets = v4Octets(number * 256);
+  return !IGNORED.some((network) => contains(network, octets));
+}
+
+export function printSubnet(number: number): string {
+  return printPrefix({ family: 4, octets: v4Octets(number * 256), length: 24 });
+}
