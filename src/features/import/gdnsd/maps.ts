@@ -9,11 +9,13 @@
  */
 import { resolve } from "node:path";
 import { countries } from "../../../base/countries.ts";
+import { listText } from "../../../base/list-text.ts";
 import { distanceKm } from "../../../geo/distance.ts";
 import type { WalkedDatabase } from "../../../geo/types.ts";
 import { type Draft, folderOf, ImportError, note, type Place, type ReadText } from "../draft.ts";
 import { freeId } from "../steering/ids.ts";
 import { UNINHABITED } from "../steering/maps.ts";
+import { findMovedPlaces } from "./distances.ts";
 import { granularityOf } from "./grain.ts";
 import { networksOf } from "./nets.ts";
 import { type Rows, rowsOf } from "./places.ts";
@@ -102,6 +104,7 @@ export function mapOf(source: MapSource, name: string, value: Value): GdnsdMap {
   const byDistance = points.size > 0;
   const request = { draft, at, map: name, database: walked, byDistance, rows, networks };
   const granularity = granularityOf(request);
+  if (byDistance && walked !== null && granularity === "city") noteMoved(draft, name, map, walked);
   const all = { ...networks, ...privateNetworks(request, granularity) };
   draft.steering.maps.set(id, {
     ...(file === null ? {} : { [kindOf(file, walked, byDistance)]: file }),
@@ -171,6 +174,24 @@ function noteLimit(draft: Draft, name: string, { at, entries }: Hash, count: num
   if (limit === 0 || limit >= count) return;
   const text = `after the nearest ${limit} datacenters Azimuth tries the others too`;
   note(draft, written?.at ?? at, `map ${name}: auto_dc_limit is not mapped: ${text}`);
+}
+
+/** Places that a note lists. */
+const NAMED_MAX = 5;
+
+function noteMoved(draft: Draft, name: string, map: GdnsdMap, database: WalkedDatabase): void {
+  const { at, datacenters, points, rows } = map;
+  const ordered = datacenters.flatMap((datacenter) => points.get(datacenter) ?? []);
+  const moved = findMovedPlaces(
+    database,
+    ordered,
+    (row) => rows.get(row) && isAuto(rows.get(row)!),
+  );
+  if (moved.length === 0) return;
+
+  const why = "Azimuth measures from one point for each place, gdnsd from each network";
+  const text = `some clients in ${listText(moved, NAMED_MAX)} get another order of datacenters`;
+  note(draft, at, `map ${name}: ${text}: ${why}`);
 }
 
 function kindOf(file: string, database: WalkedDatabase | null, auto: boolean): "city" | "country" {

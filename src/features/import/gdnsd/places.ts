@@ -13,6 +13,7 @@ import { cleanPart } from "../../../geo/location.ts";
 import { pathOfRecord } from "../../../geo/regions.ts";
 import type { GeoRecord, WalkedDatabase } from "../../../geo/types.ts";
 import { type Draft, note } from "../draft.ts";
+import { HARMLESS } from "./effects.ts";
 import type { Hash, Value } from "./text.ts";
 
 export interface PlaceContext {
@@ -30,18 +31,24 @@ export type Rows = Map<string, readonly string[]>;
 export function rowsOf(context: PlaceContext, map: Hash, otherwise: readonly string[]): Rows {
   const top = map.entries.get("default");
   const rows: Rows = new Map([["default", top === undefined ? otherwise : context.listOf(top)]]);
+  const known = Map.groupBy(context.database?.records ?? [], ({ country }) => country);
   for (const [continent, value] of placesIn(map)) {
     if (!continents.has(continent)) {
       const text = `it is not a continent (${[...continents.keys()].join(", ")})`;
-      note(context.draft, value.at, `map: ${continent} is left out: ${text}`);
+      const isUnused = context.database?.records.every((record) => record.continent !== continent);
+      const effect = isUnused ? HARMLESS : undefined;
+      note(context.draft, value.at, `map: ${continent} is left out: ${text}`, effect);
       continue;
     }
     const own = value.kind === "hash" ? value.entries.get("default") : value;
     if (own !== undefined) rows.set(continent, context.listOf(own));
     if (value.kind !== "hash") continue;
-    for (const [country, one] of placesIn(value)) addCountry(context, rows, country, one);
+    for (const [country, inner] of placesIn(value)) {
+      const records = known.get(country) ?? [];
+      addCountry(context, rows, { continent, country, value: inner, records });
+    }
   }
-  moveCountries(context, rows, map);
+  moveCountries(context, rows, map, known);
   return rows;
 }
 
@@ -61,20 +68,40 @@ function placesIn(hash: Hash): ReadonlyMap<string, Value> {
   return places;
 }
 
-function addCountry(context: PlaceContext, rows: Rows, country: string, value: Value): void {
+/** The records of the database, by country. */
+type Countries = ReadonlyMap<string, readonly GeoRecord[]>;
+
+interface CountryKey {
+  /** The one below which it is written. */
+  readonly continent: string;
+  readonly country: string;
+  readonly value: Value;
+  /** Of that country, on any continent. */
+  readonly records: readonly GeoRecord[];
+}
+
+function addCountry(context: PlaceContext, rows: Rows, key: CountryKey): void {
   const { draft, database, listOf } = context;
-  const continent = continentOf(country);
-  if (continent === null) {
-    note(draft, value.at, `map: ${country} is left out: it is not a country (ISO 3166-1)`);
+  const { continent, country, value } = key;
+  const records = key.records.filter((record) => (record.continent || continent) === continent);
+  const ours = continentOf(country);
+  if (ours === null) {
+    const text = `map: ${country} is left out: it is not a country (ISO 3166-1)`;
+    note(draft, value.at, text, database !== null && records.length === 0 ? HARMLESS : undefined);
     return;
   }
-  const path = `${continent}/${country}`;
+  if (records.length === 0 && key.records.length > 0) {
+    const text = `the database has it in ${key.records[0]!.continent}, so gdnsd never finds it in ${continent}`;
+    note(draft, value.at, `map: ${country} is left out: ${text}`, HARMLESS);
+    return;
+  }
+
+  const path = `${ours}/${country}`;
   const own = value.kind === "hash" ? value.entries.get("default") : value;
   const list = own === undefined ? null : listOf(own);
   if (list !== null) rows.set(path, list);
   if (value.kind !== "hash") return;
   const usual = list ?? rows.get(continent) ?? rows.get("default")!;
-  const records = database?.records.filter((record) => record.country === country) ?? [];
   if (records.length > 0) addRegions(context, rows, { country: value, usual, records });
   else guessRegions(context, rows, path, value);
 }
@@ -103,10 +130,12 @@ function addRegions(context: PlaceContext, rows: Rows, { country, usual, records
     if (common.join() !== usual.join()) rows.set(region, common);
     for (const [city, list] of lists) if (list.join() !== common.join()) rows.set(city, list);
   }
+  // A key may be a region of the second level, unless the database has no regions at all.
+  const effect = records.every(({ subdivision }) => subdivision === "") ? HARMLESS : undefined;
   for (const [key, value] of country.entries) {
     if (key === "default" || met.has(upper(key))) continue;
     const text = "no city and no region of the first level is found by it";
-    note(context.draft, value.at, `map: ${key} is left out: ${text}`);
+    note(context.draft, value.at, `map: ${key} is left out: ${text}`, effect);
   }
 }
 
@@ -134,7 +163,7 @@ function lookUp(
 
 /** Without records of the country. */
 function guessRegions(
-  { draft, listOf }: PlaceContext,
+  { draft, database, listOf }: PlaceContext,
   rows: Rows,
   path: string,
   country: Hash,
@@ -149,7 +178,13 @@ function guessRegions(
     // `Ulm` is a city, `by` and `BY` are a region.
     if (!/^(?:[A-Z0-9]{1,3}|[a-z0-9]{1,3})$/.test(key)) {
       const text = `write \`${path}/<region>/${key}\` in \`match\``;
-      note(draft, value.at, `map: ${key} is left out, since its region is not known: ${text}`);
+      const effect = database === null ? undefined : HARMLESS;
+      note(
+        draft,
+        value.at,
+        `map: ${key} is left out, since its region is not known: ${text}`,
+        effect,
+      );
       continue;
     }
     put(`${path}/${region}`, value);
@@ -161,16 +196,30 @@ function guessRegions(
   }
 }
 
-/** Countries that the database has on another continent than we do keep their datacenters. */
-function moveCountries({ database }: PlaceContext, rows: Rows, map: Hash): void {
+/**
+ * gdnsd looks for a country below the continent that the database has for it, which may not be ours. If it
+ * has several, the first one stands for all.
+ */
+function moveCountries(context: PlaceContext, rows: Rows, map: Hash, known: Countries): void {
   const usual = rows.get("default")!;
-  for (const { continent, country } of database?.records ?? []) {
+  for (const [country, records] of known) {
     const ours = continentOf(country);
+    if (ours === null) continue;
+
+    const theirs = [...new Set(records.map(({ continent }) => continent || ours))];
+    const lists = theirs.map((continent) => {
+      const there = placesIn(map).get(continent);
+      const value = there?.kind === "hash" ? placesIn(there).get(country) : undefined;
+      const own = value?.kind === "hash" ? value.entries.get("default") : value;
+      return own === undefined ? (rows.get(continent) ?? usual) : context.listOf(own);
+    });
+    if (new Set(lists.map(String)).size > 1) {
+      const text = `the database has ${country} in ${theirs.join(" and ")}, but all of it gets the same datacenters here`;
+      note(context.draft, map.at, `map: ${text}`);
+    }
+
     const path = `${ours}/${country}`;
-    if (ours === null || continent === "" || ours === continent || rows.has(path)) continue;
-    const there = placesIn(map).get(continent);
-    if (there?.kind === "hash" && placesIn(there).has(country)) continue;
-    const list = rows.get(continent) ?? usual;
-    if ((rows.get(ours) ?? usual).join() !== list.join()) rows.set(path, list);
+    if (!rows.has(path) && String(rows.get(ours) ?? usual) !== String(lists[0]))
+      rows.set(path, lists[0]!);
   }
 }

@@ -31,9 +31,9 @@ const CONFIG = `service_types => { ${gdnsdTypes(8080)} }\nplugins => { ${GDNSD_S
 test("the sample becomes a configuration without errors", (t) => {
   const { made, notes } = convertGdnsd(t, CONFIG, "", FILES);
   assert.equal(Object.keys(made.policies).length, 27);
-  // The database of this test has none of these places.
+  // The database of this test has none of these places, and a network without coordinates.
   assert.ok(
-    notes.every((note) => /map: .* is left out/.test(note)),
+    notes.every((note) => /map: .* is left out|some clients in EU get another/.test(note)),
     notes.join("\n"),
   );
   const { faults } = loadConfigText("/x.yaml", new TextEncoder().encode(JSON.stringify(made)), {

@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { convertGdnsd } from "../../../../support/gdnsd.ts";
-import { cityFile, countryFile } from "../../../../support/mmdb-files.ts";
+import { cityFile, countryFile, maxmindPlace } from "../../../../support/mmdb-files.ts";
+import { writeMmdb } from "../../../../support/mmdb-writer.ts";
 
 /** A map m of the datacenters a and b, used by one resource. */
 function map(t: TestContext, text: string, files: Record<string, string | Uint8Array> = {}) {
@@ -76,4 +77,19 @@ test("a wrong or unknown entry is reported with its line", (t) => {
     assert.equal(row, undefined, text);
     assert.ok(notes.join().endsWith(message), `${text}: ${notes.join()}`);
   }
+});
+
+test("by distance: a network that is far from the point of its place is reported", (t) => {
+  const convert = (latitude: number, longitude: number, more = "") => {
+    const networks = [
+      { prefix: "11.0.0.0/16", data: maxmindPlace("OC/AU", latitude, longitude) },
+      { prefix: "11.1.0.0/16", data: maxmindPlace("OC/AU/WA/Perth", -32, 116) },
+    ];
+    const coordinates = "auto_dc_coords => { a => [ -32, 116 ], b => [ -34, 151 ] }";
+    const files = { "geoip/x.mmdb": writeMmdb({ networks }) };
+    return map(t, `geoip2_db => x.mmdb, ${coordinates}, map => { ${more} }`, files).notes;
+  };
+  assert.match(convert(-25, 125).join(), /some clients in OC\/AU get another order of datacenters/);
+  assert.deepEqual(convert(-30, 145), []);
+  assert.deepEqual(convert(-25, 125, "OC => b"), []);
 });

@@ -14,7 +14,8 @@ function places(text: string, known: WalkedDatabase | null = null) {
   const map = vscfText("/map", text, () => ({ error: "" }));
   const listOf = (value: Parameters<typeof textsOf>[0]) => textsOf(value, "row");
   const rows = rowsOf({ draft, database: known, listOf }, map, ["a", "b"]);
-  return { rows: Object.fromEntries(rows), notes: draft.notes.map((one) => one.text) };
+  const kinds = draft.notes.map(({ effect }) => effect?.kind);
+  return { rows: Object.fromEntries(rows), notes: draft.notes.map((one) => one.text), kinds };
 }
 
 const france = database([
@@ -89,4 +90,29 @@ test("an unknown continent or country is reported", () => {
   assert.deepEqual(rows, { default: ["a", "b"] });
   assert.match(notes[0]!, /^map: XX is left out: it is not a continent \(AF, /);
   assert.match(notes[1]!, /^map: UK is left out: it is not a country/);
+});
+
+test("a country below another continent than the database has is never found", () => {
+  const { rows, kinds } = places("EU => { default => a, CY => b }, AS => [ b, a ]", france);
+  assert.deepEqual([rows[cyprus], kinds], [["b", "a"], ["none"]]);
+  assert.deepEqual(places("AS => { default => b, CY => { Limassol => a } }", france).rows[cyprus], [
+    "b",
+  ]);
+});
+
+test("a country on two continents is reported if these have different datacenters", () => {
+  const both = database([
+    ["11.0.0.0/16", { continent: "EU", country: "TR" }],
+    ["11.1.0.0/16", { continent: "AS", country: "TR" }],
+  ]);
+  assert.match(places("EU => { TR => b }", both).notes.join(), /has TR in EU and AS/);
+  assert.deepEqual(places("EU => b, AS => b", both).notes, []);
+});
+
+test("a key that no record has changes no answer", () => {
+  const text = "AS => { AP => b }, EU => { EU => b }";
+  assert.deepEqual(places(text, france).kinds, ["none", "none"]);
+  const old = database([["11.0.0.0/16", { continent: "AS", country: "AP" }]]);
+  assert.deepEqual(places(text, old).kinds, [undefined, "none"]);
+  assert.deepEqual(places(text).kinds, [undefined, undefined]);
 });

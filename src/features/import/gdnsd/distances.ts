@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds clients that `auto_dc_coords` sends elsewhere here. gdnsd measures from the coordinates of each
+ * record of the database. Azimuth measures from one point for each city, region or country.
+ */
+import { distanceKm } from "../../../geo/distance.ts";
+import { ancestors } from "../../../geo/location.ts";
+import { meansOf, type Point, pathOfRecord, pointOfPath } from "../../../geo/regions.ts";
+import type { WalkedDatabase } from "../../../geo/types.ts";
+
+/** Locations at granularity `city` in which some record gets another order of datacenters. */
+export function findMovedPlaces(
+  database: WalkedDatabase,
+  datacenters: readonly Point[],
+  /** Whether the row of this name chooses by distance; undefined if there is no such row. */
+  isByDistance: (row: string) => boolean | undefined,
+): readonly string[] {
+  const means = meansOf(database);
+  const rank = (from: Point | null): string => {
+    const measure = ({ latitude, longitude }: Point): number =>
+      from === null ? 0 : distanceKm(from.latitude, from.longitude, latitude, longitude);
+    const distances = datacenters.map(measure);
+    return String([...distances.keys()].sort((a, b) => distances[a]! - distances[b]!));
+  };
+
+  const moved = new Set<string>();
+  for (const record of database.records) {
+    const { latitude, longitude } = record;
+    const path = pathOfRecord(record, "city");
+    const rows = [...ancestors(path), "default"].map(isByDistance);
+    if (path === "" || !rows.find((row) => row !== undefined)) continue;
+
+    // Without coordinates gdnsd takes the datacenters in their written order.
+    const own = latitude === null || longitude === null ? null : { latitude, longitude };
+    if (rank(own) !== rank(pointOfPath(path, means))) moved.add(path);
+  }
+  return [...moved];
+}
