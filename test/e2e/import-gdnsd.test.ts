@@ -137,7 +137,8 @@ test("a server of gdnsd, imported, gives every client the same", {
   const theirs = { ...v4, port };
   assert.deepEqual(made.node, { listen: [`127.0.0.1:${port}`] });
   assert.equal(made.zones["plain.example"].file, `${folder}/zones/plain.example`);
-  assert.match(notes, /^azimuth: wrote 1 zone file .*\n.*azimuth.tests.yaml\nZones: 2 exact.*\n$/);
+  assert.match(notes, /^azimuth: wrote 1 zone file .*\n\(output\).* warning STEER_/);
+  assert.match(notes, /no error\.\n.*azimuth.tests.yaml\nZones: 2 exact.*\n$/);
   for (const server of [v4, theirs]) {
     await until(`port ${server.port} knows who is down`, async () => {
       const [address] = await ask(server, "second.sets.example.org.").catch(() => []);

@@ -14,23 +14,36 @@ import {
 import { printFaults } from "../../terminal/context.ts";
 import { request } from "../../terminal/request.ts";
 import { printable } from "../../terminal/table.ts";
+import type { Terminal } from "../../terminal/terminal.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
-import type { ImportReport, ImportSource } from "./offline.ts";
+import type { ImportReport, ImportSource, Progress } from "./offline.ts";
 import type { PowerDnsSource } from "./powerdns/client.ts";
 import { countText, failureText, kindOf, notesText } from "./report.ts";
 
 /** Imported on first use. */
 const own = {
-  importConfig: async (from: ImportSource, file: string, zonesFolder: string, view?: string) => {
+  importConfig: async (
+    from: ImportSource,
+    file: string,
+    zonesFolder: string,
+    view?: string,
+    progress?: Progress,
+  ) => {
     const { importConfig } = await import("./offline.ts");
     const { withErrors } = await import("./check.ts");
-    return withErrors(importConfig(from, file, zonesFolder, view));
+    const report = importConfig(from, file, zonesFolder, view, progress);
+    return withErrors(report, { from, zonesFolder, progress });
   },
-  importPowerDns: async (source: PowerDnsSource | string, zonesFolder: string) => {
+  importPowerDns: async (
+    source: PowerDnsSource | string,
+    zonesFolder: string,
+    progress?: Progress,
+  ) => {
     const { importPowerDns } = await import("./powerdns/convert.ts");
     const { withFiles } = await import("./offline.ts");
     const { withErrors } = await import("./check.ts");
-    return withErrors(withFiles(await importPowerDns(source, zonesFolder)));
+    const report = withFiles(await importPowerDns(source, zonesFolder, progress));
+    return withErrors(report, { zonesFolder, progress });
   },
   writeImported: lazy(async () => (await import("./files.ts")).writeImported),
   copyPowerDns: lazy(async () => (await import("./powerdns/copy.ts")).copyPowerDns),
@@ -51,7 +64,7 @@ const verbs: readonly Verb<ImportActions>[] = [
   {
     name: "import",
     summary: "convert the configuration of BIND, gdnsd, Knot, NSD, PowerDNS or Route 53",
-    doc: "Prints an azimuth.yaml, and lists on stderr what could not be converted. For steered names it writes azimuth.tests.yaml. Never changes the files of the other server.",
+    doc: "Prints an azimuth.yaml, and lists on stderr what could not be converted. Records that `check` would refuse are left out and named. For steered names it writes azimuth.tests.yaml. Never changes the files of the other server.",
     arguments: [
       {
         name: "from",
@@ -72,11 +85,11 @@ const verbs: readonly Verb<ImportActions>[] = [
       },
       {
         flags: "--view <name>",
-        doc: "From BIND: the view to convert. Default: the first one that all clients see.",
+        doc: "From BIND: convert this view alone. Default: the view of the public, with those that differ by geography as policies.",
       },
       {
         flags: "--zones <folder>",
-        doc: "From gdnsd: folder for new versions of the zone files that have DYNA or DYNC records. From BIND and Knot: for copies without signatures or steered records. From PowerDNS and Route 53: folder for all zone files.",
+        doc: "From gdnsd: folder for new versions of the zone files that have DYNA or DYNC records. From BIND and Knot: for copies without signatures or steered records. From PowerDNS and Route 53: folder for all zone files. From any server: for copies without stray records.",
         default: "azimuth-zones",
       },
       {
@@ -126,7 +139,11 @@ interface Options {
   readonly view?: string;
 }
 
-function convert(call: Call<Options, ImportActions>, zones: string): Promise<ImportReport> {
+function convert(
+  call: Call<Options, ImportActions>,
+  zones: string,
+  progress: Progress,
+): Promise<ImportReport> {
   const { actions, args } = call;
   const [from, where = ""] = args;
   if (from !== "powerdns") {
@@ -135,11 +152,29 @@ function convert(call: Call<Options, ImportActions>, zones: string): Promise<Imp
       pathOf(call, where),
       zones,
       call.options.view,
+      progress,
     );
   }
   // An address without `http://` gets the advice of the client.
   const isUrl = /:\/\/|^[^/]*:\d+(?:\/|$)/.test(where);
-  return actions.importPowerDns(isUrl ? sourceOf(call) : pathOf(call, where), zones);
+  return actions.importPowerDns(isUrl ? sourceOf(call) : pathOf(call, where), zones, progress);
+}
+
+const PROGRESS_EVERY_MS = 10_000;
+
+/** A terminal gets every step in one line, since a single step can take long. A log gets few lines. */
+function createProgress({ err, errIsTerminal }: Terminal) {
+  let dueAtMs: number | undefined;
+  const show: Progress = (step) => {
+    dueAtMs ??= performance.now() + PROGRESS_EVERY_MS;
+    // A line that wraps could not be rewritten.
+    if (errIsTerminal) err(`\r${printable(step).replace(/(?<=^.{30}).{4,}(?=.{45}$)/, "…")}\x1b[K`);
+    if (errIsTerminal || performance.now() < dueAtMs) return;
+
+    dueAtMs = performance.now() + PROGRESS_EVERY_MS;
+    err(`azimuth: ${printable(step)}\n`);
+  };
+  return { show, end: () => void (errIsTerminal && err("\r\x1b[K")) };
 }
 
 function sourceOf(call: Call<Options, ImportActions>): PowerDnsSource {
@@ -182,7 +217,8 @@ async function runImport(call: Call<Options, ImportActions>): Promise<Outcome> {
     return { misuse: "--view is only for bind" };
   if (options.into !== undefined) return runCopy(call, options.into);
   const zones = pathOf(call, options.zones);
-  const report = await convert(call, zones);
+  const progress = createProgress(terminal);
+  const report = await convert(call, zones, progress.show).finally(progress.end);
   const { yaml, notes, written = [], errors = [], warnings = [] } = report;
   terminal.err(yaml === null ? failureText(notes) : notesText(notes));
   if (yaml === null) return exitCodes.NEGATIVE;

@@ -138,6 +138,8 @@ export interface Draft {
   readonly notes: ImportNote[];
   /** Keys of `notes`, so that a setting that zones share gets one note. */
   readonly noteKeys: Set<string>;
+  /** Gets the step that begins. */
+  readonly progress?: ((step: string) => void) | undefined;
 }
 
 /** Why a text could not be read, and where. */

@@ -28,18 +28,22 @@ export interface ImportReport {
   readonly written?: readonly string[];
   /** For which `check` refuses the configuration. */
   readonly errors?: readonly Fault[];
-  /** Those of `check` about its zones. */
+  /** Those of `check`. */
   readonly warnings?: readonly Fault[];
   /** An azimuth.tests.yaml with the failover of its steered names. */
   readonly tests?: string;
 }
 
+/** Gets the step that begins. */
+export type Progress = (step: string) => void;
+
 /** Several maps have the same database. */
-function databases(): (file: string) => WalkedDatabase | string {
+function databases(progress?: Progress): (file: string) => WalkedDatabase | string {
   const cache = new Map<string, WalkedDatabase | string>();
   return (file) => {
     const before = cache.get(file);
     if (before !== undefined) return before;
+    progress?.(`reading ${file}`);
     const { value, faults } = readMmdb(file);
     const found = value ?? faults[0]!.detail;
     cache.set(file, found);
@@ -47,15 +51,18 @@ function databases(): (file: string) => WalkedDatabase | string {
   };
 }
 
-const importers: Readonly<
-  Record<
-    ImportSource,
-    (file: string, read: ReadText, zonesFolder: string, view?: string) => Imported
-  >
-> = {
+type Importer = (
+  file: string,
+  read: ReadText,
+  zonesFolder: string,
+  view?: string,
+  progress?: Progress,
+) => Imported;
+
+const importers: Readonly<Record<ImportSource, Importer>> = {
   bind: importBind,
-  gdnsd: (file, _, zonesFolder) =>
-    importGdnsd(file, readOctets, { readDatabase: databases(), zonesFolder }),
+  gdnsd: (file, read, zonesFolder, _, progress) =>
+    importGdnsd(file, read, { readDatabase: databases(progress), zonesFolder }),
   knot: importKnot,
   nsd: importNsd,
   route53: importRoute53,
@@ -67,8 +74,13 @@ export function importConfig(
   file: string,
   zonesFolder = "azimuth-zones",
   view?: string,
+  progress?: Progress,
 ): ImportReport {
-  return withFiles(importers[from](resolve(file), readText, resolve(zonesFolder), view));
+  const read: ReadText = (path) => {
+    progress?.(`reading ${path}`);
+    return from === "gdnsd" ? readOctets(path) : readText(path);
+  };
+  return withFiles(importers[from](resolve(file), read, resolve(zonesFolder), view, progress));
 }
 
 /** Writes the files that the configuration needs. */

@@ -1,19 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The records of a zone that mod-geoip falls back on, and the zone's file without those that are steered. */
-import { dirname, join, resolve } from "node:path";
-import { errorsOf, fault } from "../../../base/faults.ts";
-import { typeText } from "../../../dns/iana.ts";
-import { lowerName, nameFromText, nameToText } from "../../../dns/names.ts";
-import { rdataToText } from "../../../dns/rdata.ts";
-import { zoneFileName } from "../../../keys/key-folder.ts";
 import { readRegular } from "../../../system/file.ts";
-import { recordOwner, recordRdata, recordTtl, recordType } from "../../../zone/records.ts";
-import { scanZone } from "../../../zone/scan.ts";
 import type { Draft } from "../draft.ts";
 import type { SteeredName } from "../steering/form.ts";
-
-/** By type. */
-export type OwnRecords = ReadonlyMap<string, { readonly ttl: number; readonly data: string[] }>;
+import {
+  createLookup,
+  locateCopy,
+  type OwnRecords,
+  printNodes,
+  scanNodes,
+} from "../zone-records.ts";
 
 /** Names are absolute, in lower case. */
 export interface ZoneRecords {
@@ -26,12 +22,6 @@ export interface ZoneRecords {
   fileWithout(names: readonly SteeredName[]): string;
 }
 
-/** `www.example.`, `example.` and `.`. */
-export function suffixesOf(owner: string): readonly string[] {
-  const labels = owner.match(/(?:\\.|[^.\\])+\./g) ?? [];
-  return [...labels.map((_, i) => labels.slice(i).join("")), "."];
-}
-
 /** A text says why the records are not known. */
 export function readZone(draft: Draft, apex: string, file?: string): ZoneRecords | string {
   if (file === undefined) return "the zone is a secondary, so its records cannot give way to them";
@@ -39,25 +29,12 @@ export function readZone(draft: Draft, apex: string, file?: string): ZoneRecords
   const copy = draft.files.at(-1)?.path === file ? draft.files.at(-1) : undefined;
   const octets = copy ? Buffer.from(copy.text) : readRegular(file);
   if (typeof octets === "string") return `${file}: ${octets}`;
-  const { value: zone, faults } = scanZone(octets, { apex: nameFromText(apex)!, file, open });
-  if (errorsOf(faults).length > 0) return `${file} has errors`;
-  const nodes = new Map<string, Map<string, { ttl: number; data: string[] }>>();
-  for (let i = 0; i < zone.recordCount; i += 1) {
-    const [owner, type] = [nameToText(lowerName(recordOwner(zone, i))), recordType(zone, i)];
-    const node = nodes.get(owner) ?? new Map();
-    const set = node.get(typeText(type)) ?? { ttl: recordTtl(zone, i), data: [] };
-    set.data.push(rdataToText(type, recordRdata(zone, i)));
-    nodes.set(owner, node.set(typeText(type), set));
-  }
-  const existing = new Set([...nodes.keys()].flatMap(suffixesOf));
-  const recordsOf = (owner: string): OwnRecords => {
-    const closest = suffixesOf(owner).find((one) => existing.has(one));
-    return nodes.get(closest === owner ? owner : `*.${closest}`) ?? new Map();
-  };
+  const { nodes, errors } = scanNodes({ apex, file }, octets);
+  if (errors.length > 0) return `${file} has errors`;
+  const { find: recordsOf, findCover } = createLookup(apex, nodes);
   return {
     recordsOf,
-    isDelegated: (owner) =>
-      suffixesOf(owner).some((one) => one !== apex && nodes.get(one)?.has("NS")),
+    isDelegated: (owner) => nodes.get(findCover(owner) ?? "")?.has("NS") === true,
     isCovering: (owner) =>
       owner.startsWith("*.") &&
       [...nodes.keys()].some((one) => one !== owner && one.endsWith(owner.slice(1))),
@@ -67,22 +44,11 @@ export function readZone(draft: Draft, apex: string, file?: string): ZoneRecords
       for (const { owner, types } of names) {
         for (const type of [...types, "CNAME"]) changed.get(owner)!.delete(type);
       }
-      const lines = [...new Map([...nodes, ...changed])].flatMap(([owner, node]) =>
-        [...node].flatMap(([type, { ttl, data }]) =>
-          data.map((one) => `${owner} ${ttl} IN ${type} ${one}\n`),
-        ),
-      );
-      const path = join(draft.zonesFolder, `${zoneFileName(apex)}.zone`);
+      const text = printNodes(new Map([...nodes, ...changed]));
+      const path = locateCopy(draft.zonesFolder, apex);
       if (copy) draft.files.pop();
-      draft.files.push({ path, text: `; From ${JSON.stringify(file)}.\n${lines.join("")}` });
+      draft.files.push({ path, text: `; From ${JSON.stringify(file)}.\n${text}` });
       return path;
     },
   };
-}
-
-function open(path: string, from: string) {
-  const name = resolve(dirname(from), path);
-  const octets = readRegular(name);
-  const place = { file: name, line: 0, column: 0 };
-  return typeof octets === "string" ? fault("FILE_UNREADABLE", place, octets) : { name, octets };
 }

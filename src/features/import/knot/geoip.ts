@@ -28,9 +28,10 @@ import {
 } from "../steering/form.ts";
 import { freeId } from "../steering/ids.ts";
 import { writeSteering } from "../steering/write.ts";
+import { type OwnRecords, suffixesOf } from "../zone-records.ts";
 import { type Clients, geoClients, hasGap, readDatabase, subnetClients } from "./geoip-clients.ts";
 import { type View, viewsOf } from "./geoip-text.ts";
-import { type OwnRecords, readZone, suffixesOf, type ZoneRecords } from "./geoip-zone.ts";
+import { readZone, type ZoneRecords } from "./geoip-zone.ts";
 import { type Block, type Item, isOn, lastOf, type Section } from "./text.ts";
 
 export const isGeoip = (name: string): boolean => /^mod-geoip(?:\/|$)/.test(name);

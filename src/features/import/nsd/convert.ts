@@ -34,6 +34,7 @@ import {
   wireName,
   zoneRules,
 } from "../draft.ts";
+import { coversEverybody } from "../everybody.ts";
 import { noteUnmapped } from "../harmless.ts";
 import { type Attribute, fillSettings, SETTING_KEYS } from "./settings.ts";
 import { listedZones } from "./zone-list.ts";
@@ -252,10 +253,9 @@ function addZone(
 /** Without `allow-query` everybody may ask; with it, those whom it lists. */
 function limitsQueries(attributes: readonly Attribute[]): boolean {
   const rules = attributes.filter(({ key }) => key === "allow-query");
-  const isOpen = (all: RegExp) =>
-    rules.some(({ values: [spec = "", key] }) => all.test(spec) && key === "NOKEY");
+  const open = rules.flatMap(({ values: [spec = "", key] }) => (key === "NOKEY" ? spec : []));
   const isBlocked = rules.some(({ values }) => values[1] === "BLOCKED");
-  return rules.length > 0 && (isBlocked || !isOpen(/^0\.0\.0\.0\/0$/) || !isOpen(/^::0?\/0$/));
+  return rules.length > 0 && (isBlocked || !coversEverybody(open));
 }
 
 /** The primaries, secondaries and senders of NOTIFY of a zone, or of the zones of a pattern. */

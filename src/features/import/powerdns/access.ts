@@ -10,6 +10,7 @@ import {
   remoteId,
   zoneRules,
 } from "../draft.ts";
+import { coversEverybody } from "../everybody.ts";
 import { type FormerSigner, signedZone } from "../signing.ts";
 
 /** The settings of pdns.conf, by name. */
@@ -126,7 +127,7 @@ function notifyRules(zone: ZoneSource): DraftZone {
   const addresses = [...listOf(settings.get("also-notify")), ...valuesOf(zone, "ALSO-NOTIFY")];
   const [key] = isOn(settings, "send-signed-notify") ? valuesOf(zone, "TSIG-ALLOW-AXFR") : [];
   const only = listOf(settings.get("only-notify"));
-  const isAll = only.includes("0.0.0.0/0") && only.includes("::/0");
+  const isAll = coversEverybody(only);
   if (!isAll && only.length > 0) {
     note(draft, at, "only-notify is not mapped: write these servers in notify, or set notifyNs");
   }

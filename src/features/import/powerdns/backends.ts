@@ -67,6 +67,7 @@ export async function addGeoZones(converter: Converter, backend: Backend): Promi
     const source = { draft, at, settings, name: wireName(domain.domain), metadata: new Map() };
     const { name } = source;
     if (!isUsable(source)) continue;
+    draft.progress?.(`converting ${name}`);
     const converted = await convertGeoDomain(converter, domain, runsLua(source));
     if (converted === null) continue;
     const row = { ...steeredRow(converted.steer), ...rulesOf(source, "Native") };
@@ -119,6 +120,7 @@ export async function addBindZones(converter: Converter, backend: Backend): Prom
       note(draft, at, `zone ${name} is left out: PowerDNS ignores its type`, { kind: "none" });
     }
     if (kind === undefined || !isUsable(source)) continue;
+    draft.progress?.(`converting ${name}`);
     noteMetadata(source);
     const data =
       kind === "Slave"

@@ -59,8 +59,9 @@ interface Server extends Converter {
 export async function importPowerDns(
   source: PowerDnsSource | string,
   zonesFolder: string,
+  progress?: Draft["progress"],
 ): Promise<Imported> {
-  const draft = createDraft(zonesFolder);
+  const draft = { ...createDraft(zonesFolder), progress };
   let client: Client | null = null;
   try {
     if (typeof source === "string") await convertFiles(draft, source);
@@ -148,6 +149,7 @@ async function convert(draft: Draft, client: Client): Promise<void> {
   }
   for (const zone of zones.filter(isConsumer)) await addZone(server, zone);
   for (const zone of zones) {
+    draft.progress?.(`converting ${wireName(zone.name)}`);
     // The catalog will bring its members again.
     const isMember =
       zone.kind === "Slave" && draft.zones.get(wireName(zone.catalog ?? ""))?.catalog;

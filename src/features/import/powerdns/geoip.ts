@@ -179,10 +179,16 @@ function lookUp(domain: Domain, owner: string, client: Client, differs: Differs)
       .map((one) => expanded(one, client, mapping))
       .filter(({ type, content }) => content !== "" || type === "TXT");
   const own = filled(owner);
+  // The targets of a service at the apex often repeat its SOA and NS records.
+  const isAdded = ({ type, content }: SourceRecord): boolean =>
+    !own.some(
+      (other) =>
+        other.type === type && (type === "SOA" || (type === "NS" && other.content === content)),
+    );
   let target: string | undefined;
   for (const template of services.get(owner)?.(client) ?? []) {
     target = absolute(expand(template, client, mapping, differs), ".");
-    if (records.has(target)) return [...own, ...filled(target)];
+    if (records.has(target)) return [...own, ...filled(target).filter(isAdded)];
   }
   if (target === undefined) return own;
   if (own.length === 0) return [{ type: "CNAME", ttl, content: target }];

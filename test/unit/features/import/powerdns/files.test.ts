@@ -219,3 +219,30 @@ test("a file of another kind, or one that is cut, gives no configuration", async
     assert.match(err, reason);
   }
 });
+
+test("targets of a service at the apex may repeat its SOA and NS records", async (t) => {
+  const head = "{ soa: ns.example. ops.example. 1 7200 1800 604800 60 }, { ns: ns.example. }";
+  const { code, err, made } = await siteOf(t, {
+    "pdns.conf": `${CONF}geoip-zones-file=g.yaml\n`,
+    "g.yaml": `domains:
+- domain: geo.test
+  ttl: 60
+  records:
+    geo.test: [${head}]
+    eu.geo.test: [${head}, { a: 192.0.2.1 }]
+    rest.geo.test: [{ a: 192.0.2.2 }]
+  services:
+    geo.test: ["%cn.geo.test", rest.geo.test]
+`,
+  }).run();
+  assert.equal(code, 0, err);
+  assert.match(err, /eu.geo.test. SOA .* is left out.*Zones: 1 exact, 1 not exact, 0 lost/s);
+  const text = readFileSync(made.zones["geo.test"].file, "utf8");
+  assert.deepEqual(text.match(/^\S+ \d+ IN \w+/gm)!.sort(), [
+    "eu.geo.test. 60 IN A",
+    "geo.test. 60 IN NS",
+    "geo.test. 60 IN SOA",
+    "rest.geo.test. 60 IN A",
+  ]);
+  assert.deepEqual(Object.keys(made.zones["geo.test"].steer), ["@"]);
+});

@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Drops the records for which `check` refuses a zone, and names them. Other servers tolerate such
+ * records, and one of them must not make the whole import unusable.
+ *
+ * This runs only after a check has failed, so sound zones are not read once more.
+ *
+ * Invariant
+ *   originals-stay  A zone gets a copy; the file of the other server is not changed. If that file
+ *       cannot be parsed, nothing is dropped: the error is one that the operator has to see.
+ */
+import { type Document, parseDocument } from "yaml";
+import type { Fault, FaultKey } from "../../base/faults.ts";
+import { typeNumber } from "../../dns/iana.ts";
+import { readRegular } from "../../system/file.ts";
+import { standsBesideCname } from "../../zone/findings.ts";
+import { type ImportedFile, type ImportNote, wireName } from "./draft.ts";
+import { writeImported } from "./files.ts";
+import type { ImportReport } from "./offline.ts";
+import {
+  createLookup,
+  findZonesByFile,
+  locateCopy,
+  makeAbsolute,
+  type Nodes,
+  printNodes,
+  scanNodes,
+  type ZoneFile,
+} from "./zone-records.ts";
+
+/** Errors of one entry, which leave the others readable. */
+const UNREADABLE: ReadonlySet<FaultKey> = new Set([
+  "ZONE_OWNER",
+  "ZONE_TTL",
+  "ZONE_CLASS",
+  "ZONE_TYPE",
+  "ZONE_META_TYPE",
+  "ZONE_RDATA",
+]);
+const MISPLACED: ReadonlySet<FaultKey> = new Set([
+  "ZONE_SOA_MANY",
+  "ZONE_SOA_NOT_AT_APEX",
+  "ZONE_CNAME_NOT_ALONE",
+  "ZONE_CNAME_MANY",
+  "ZONE_DNAME_MANY",
+  "ZONE_ALIAS_UNFIT",
+  "ZONE_STEERED_CNAME",
+  "ZONE_STEERED_OCCLUDED",
+]);
+
+/** The report without the records that cause `errors`; null if none can be dropped. */
+export function dropStrays(
+  report: ImportReport,
+  errors: readonly Fault[],
+  zonesFolder: string,
+): ImportReport | null {
+  const { written = [] } = report;
+  const files = errors.flatMap(({ key, place }) =>
+    MISPLACED.has(key) || (UNREADABLE.has(key) && written.includes(place.file)) ? place.file : [],
+  );
+  if (files.length === 0) return null;
+
+  const document = parseDocument(report.yaml!);
+  const rows: Record<string, ZoneRow> = document.toJS().zones;
+  const zones = Object.entries(rows).flatMap(([id, { file }]) =>
+    file === undefined ? [] : { apex: makeAbsolute(id), file },
+  );
+  const byFile = findZonesByFile(zones, files);
+
+  const notes: ImportNote[] = [];
+  const copies: ImportedFile[] = [];
+  for (const zone of new Set(files.flatMap((file) => byFile.get(file) ?? []))) {
+    const id = wireName(zone.apex);
+    const steered = readSteer(zone.apex, rows[id]!);
+    const isOurs = written.includes(zone.file);
+    const cleaned = cleanZone(zone, steered, isOurs);
+    if (cleaned === null) continue;
+
+    const path = isOurs ? zone.file : locateCopy(zonesFolder, zone.apex);
+    copies.push({ path, text: cleaned.text });
+    for (const found of cleaned.notes) notes.push(found);
+    if (!isOurs) {
+      const text = `zone ${id}: ${path} takes the place of this file, without the records that are left out`;
+      notes.push({ file: zone.file, line: 0, text });
+    }
+    document.setIn(["zones", id, "file"], path);
+    writeSteer(document, id, steered);
+  }
+  if (copies.length === 0) return null;
+
+  const refusals = writeImported(copies).map((refusal) => ({ ...refusal, line: 0 }));
+  if (refusals.length > 0) return { ...report, notes: [...report.notes, ...refusals] };
+  return {
+    ...report,
+    yaml: document.toString({ lineWidth: 0 }),
+    notes: [...report.notes, ...notes],
+    written: [...new Set([...written, ...copies.map(({ path }) => path)])],
+  };
+}
+
+interface SteerEntry {
+  readonly types: string | readonly string[];
+  readonly policy: string;
+}
+
+/** As steering/write.ts has written it. */
+interface ZoneRow {
+  readonly file?: string;
+  readonly steer?: Readonly<Record<string, string | SteerEntry | readonly SteerEntry[]>>;
+}
+
+interface SteeredOwner {
+  /** In `steer`. */
+  readonly key: string;
+  entries: readonly SteerEntry[];
+  isChanged?: true;
+}
+
+/** By absolute owner. */
+type Steered = ReadonlyMap<string, SteeredOwner>;
+
+function readSteer(apex: string, { steer = {} }: ZoneRow): Steered {
+  const owners = Object.entries(steer).map(([key, value]) => {
+    const below = key.endsWith(".") ? key : `${key}.${apex === "." ? "" : apex}`;
+    const entries = typeof value === "string" ? { types: ["A", "AAAA"], policy: value } : value;
+    return [key === "@" ? apex : below, { key, entries: [entries].flat() }] as const;
+  });
+  return new Map(owners);
+}
+
+function writeSteer(document: Document, zone: string, steered: Steered): void {
+  for (const { key, entries, isChanged } of steered.values()) {
+    if (!isChanged) continue;
+    if (entries.length === 0) document.deleteIn(["zones", zone, "steer", key]);
+    else document.setIn(["zones", zone, "steer", key], entries);
+  }
+}
+
+/** The new text of the file; null if it has nothing to drop, or other errors. `isOurs`: the import wrote it. */
+function cleanZone(zone: ZoneFile, steered: Steered, isOurs: boolean) {
+  const { apex, file } = zone;
+  const octets = readRegular(file);
+  if (typeof octets === "string") return null;
+  const { nodes, errors } = scanNodes(zone, octets);
+  const isDroppable = ({ key, place }: Fault) =>
+    isOurs && place.file === file && UNREADABLE.has(key);
+  if (!errors.every(isDroppable) || !nodes.get(apex)?.has("SOA")) return null;
+
+  const lines = isOurs ? new TextDecoder().decode(octets).split("\n") : [];
+  const unreadable = errors.map(({ place, detail }): Stray => {
+    const record = lines[place.line - 1]!.trim();
+    return { owner: record.split(/\s/)[0]!, record, why: detail, kind: "lost" };
+  });
+  const strays = [...unreadable, ...removeMisplaced(apex, nodes, steered)];
+  if (strays.length === 0) return null;
+
+  // The first line is the mark of files.ts.
+  const comments = lines.slice(1).filter((line) => line.startsWith(";"));
+  const head = isOurs ? comments : [`; From ${JSON.stringify(file)}.`];
+  const dropped = strays.map(({ record }) => `; Left out: ${record}`);
+  const notes = strays.map(({ owner, record, why, kind }): ImportNote => {
+    const effect = { kind, zone: wireName(apex), name: wireName(owner) };
+    return { file, line: 0, text: `${record} is left out: ${why}`, effect };
+  });
+  return { text: `${[...head, ...dropped].join("\n")}\n${printNodes(nodes)}`, notes };
+}
+
+interface Stray {
+  readonly owner: string;
+  readonly record: string;
+  readonly why: string;
+  /** `lost` if clients relied on it. */
+  readonly kind: "lost" | "approximated";
+}
+
+const SINGLE_TYPES = ["SOA", "CNAME", "DNAME", "ALIAS"];
+/** A CNAME gives way to these, and all other types give way to a CNAME. */
+const ESSENTIAL_TYPES = ["SOA", "NS", "A", "AAAA", "ALIAS"];
+
+/** Changes `nodes` and `steered`. */
+function removeMisplaced(apex: string, nodes: Nodes, steered: Steered): readonly Stray[] {
+  const strays: Stray[] = [];
+  const listSteered = (owner: string) =>
+    steered.get(owner)?.entries.flatMap(({ types }) => types) ?? [];
+  const drop = (owner: string, type: string, kind: Stray["kind"], why: string, kept = 0): void => {
+    const set = nodes.get(owner)?.get(type);
+    const data = [...new Set(set?.data)];
+    for (const text of data.slice(kept))
+      strays.push({ owner, record: `${owner} ${type} ${text}`, why, kind });
+    if (kept === 0) nodes.get(owner)?.delete(type);
+    else if (set !== undefined) nodes.get(owner)!.set(type, { ...set, data: data.slice(0, kept) });
+
+    if (kept > 0 || !listSteered(owner).includes(type)) return;
+    const own = steered.get(owner)!;
+    own.entries = own.entries.filter(({ types }) => ![types].flat().includes(type));
+    own.isChanged = true;
+    strays.push({ owner, record: `the steering of ${owner} ${type}`, why, kind });
+  };
+
+  const listServers = (owner: string) => String(nodes.get(owner)?.get("NS")?.data.toSorted());
+  for (const [owner, node] of nodes) {
+    if (owner === apex || !node.has("SOA")) continue;
+    drop(owner, "SOA", "approximated", "only the apex can have an SOA");
+    // Without their SOA these would hide the other records of the name.
+    if (listServers(owner) === listServers(apex))
+      drop(owner, "NS", "approximated", "it repeats the apex, and would be a delegation");
+  }
+
+  const { findCover } = createLookup(apex, nodes);
+  for (const owner of new Set([...nodes.keys(), ...steered.keys()])) {
+    const listTypes = () => [...(nodes.get(owner)?.keys() ?? []), ...listSteered(owner)];
+    const cover = findCover(owner);
+    for (const type of cover === undefined ? [] : ["ALIAS", ...listSteered(owner)])
+      drop(owner, type, "approximated", `the delegation or DNAME at ${cover} hides it`);
+
+    for (const type of SINGLE_TYPES)
+      drop(owner, type, type === "SOA" ? "approximated" : "lost", `a name can have one ${type}`, 1);
+
+    if (listTypes().some((type) => type === "A" || type === "AAAA"))
+      drop(owner, "ALIAS", "lost", "the name has addresses of its own");
+
+    const others = listTypes().filter((type) => !standsBesideCname(typeNumber(type)));
+    if (!listTypes().includes("CNAME") || others.length === 0) continue;
+    const losers = others.some((type) => ESSENTIAL_TYPES.includes(type)) ? ["CNAME"] : others;
+    const why = `a CNAME cannot stand beside ${others.join(", ")}`;
+    for (const type of losers) drop(owner, type, "lost", why);
+  }
+  return strays;
+}

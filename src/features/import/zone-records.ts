@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The records of a zone file as text, for importers that have to change them. Names are absolute, in lower case. */
+import { dirname, join, resolve } from "node:path";
+import { errorsOf, type Fault, fault } from "../../base/faults.ts";
+import { getOrCompute } from "../../base/remembered.ts";
+import { typeText } from "../../dns/iana.ts";
+import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
+import { rdataToText } from "../../dns/rdata.ts";
+import { zoneFileName } from "../../keys/key-folder.ts";
+import { readRegular } from "../../system/file.ts";
+import { recordOwner, recordRdata, recordTtl, recordType } from "../../zone/records.ts";
+import { scanZone } from "../../zone/scan.ts";
+
+export interface TextSet {
+  readonly ttl: number;
+  readonly data: readonly string[];
+}
+
+/** By type. */
+export type OwnRecords = ReadonlyMap<string, TextSet>;
+/** By owner. */
+export type Nodes = Map<string, Map<string, TextSet>>;
+
+export interface ZoneFile {
+  readonly apex: string;
+  readonly file: string;
+  /** Where relative names of $INCLUDE begin, if not beside the including file. */
+  readonly folder?: string;
+}
+
+/** The records that can be read, and the errors of the others. */
+export function scanNodes(
+  source: ZoneFile,
+  octets: Uint8Array,
+): { readonly nodes: Nodes; readonly errors: readonly Fault[] } {
+  const { value: zone, faults } = scanFile(source, octets);
+  const nodes = new Map<string, Map<string, { ttl: number; data: string[] }>>();
+  for (let i = 0; i < zone.recordCount; i += 1) {
+    const [owner, type] = [nameToText(lowerName(recordOwner(zone, i))), recordType(zone, i)];
+    const node = getOrCompute(nodes, owner, () => new Map());
+    const set = getOrCompute(node, typeText(type), () => ({ ttl: recordTtl(zone, i), data: [] }));
+    set.data.push(rdataToText(type, recordRdata(zone, i)));
+  }
+  return { nodes, errors: errorsOf(faults) };
+}
+
+function scanFile({ apex, file, folder }: ZoneFile, octets: Uint8Array) {
+  const open = (path: string, from: string) => {
+    const name = resolve(folder ?? dirname(from), path);
+    const got = readRegular(name);
+    const place = { file: name, line: 0, column: 0 };
+    return typeof got === "string" ? fault("FILE_UNREADABLE", place, got) : { name, octets: got };
+  };
+  return scanZone(octets, { apex: nameFromText(apex)!, file, open });
+}
+
+export function printNodes(nodes: ReadonlyMap<string, OwnRecords>): string {
+  const lines = [...nodes].flatMap(([owner, node]) =>
+    [...node].flatMap(([type, { ttl, data }]) =>
+      data.map((text) => `${owner} ${ttl} IN ${type} ${text}\n`),
+    ),
+  );
+  return lines.join("");
+}
+
+/** From the id of a zone, which has no final dot. */
+export const makeAbsolute = (zone: string): string => (zone === "." ? zone : `${zone}.`);
+
+export const locateCopy = (zonesFolder: string, apex: string): string =>
+  join(zonesFolder, `${zoneFileName(apex)}.zone`);
+
+/** `www.example.`, `example.` and `.`. */
+export function suffixesOf(owner: string): readonly string[] {
+  const labels = owner.match(/(?:\\.|[^.\\])+\./g) ?? [];
+  return [...labels.map((_, i) => labels.slice(i).join("")), "."];
+}
+
+export interface Lookup {
+  /** It has records, or names below it. */
+  exists(owner: string): boolean;
+  /** Its own records, or those of the wildcard that answers for it. */
+  find(owner: string): OwnRecords;
+  /** The delegation at or above it, or the DNAME above it. */
+  findCover(owner: string): string | undefined;
+}
+
+export function createLookup(apex: string, nodes: ReadonlyMap<string, OwnRecords>): Lookup {
+  const existing = new Set([...nodes.keys()].flatMap(suffixesOf));
+  return {
+    exists: (owner) => existing.has(owner),
+    find(owner) {
+      const closest = suffixesOf(owner).find((name) => existing.has(name));
+      const wildcard = closest === "." ? "*." : `*.${closest}`;
+      return nodes.get(closest === owner ? owner : wildcard) ?? new Map();
+    },
+    findCover: (owner) =>
+      suffixesOf(owner).find((name) => {
+        const node = nodes.get(name);
+        return (name !== apex && node?.has("NS")) || (name !== owner && node?.has("DNAME"));
+      }),
+  };
+}
+
+/** By each of `files`: the zones that have it as their file, or include it. */
+export function findZonesByFile(
+  zones: readonly ZoneFile[],
+  files: readonly string[],
+): ReadonlyMap<string, readonly ZoneFile[]> {
+  const byFile = Map.groupBy(zones, ({ file }) => file);
+  if (files.every((file) => byFile.has(file))) return byFile;
+
+  for (const zone of zones) {
+    const octets = readRegular(zone.file);
+    const included = typeof octets === "string" ? [] : scanFile(zone, octets).value.files.slice(1);
+    for (const file of new Set(included)) getOrCompute(byFile, file, () => []).push(zone);
+  }
+  return byFile;
+}
