@@ -23,10 +23,18 @@ import {
   type ReadText,
   wireName,
 } from "../draft.ts";
-import { type Route, routeOf, type SteeredName, setsIn, tiersIn } from "../steering/form.ts";
+import {
+  type Route,
+  routeOf,
+  type SteeredName,
+  setsIn,
+  type Tier,
+  tiersIn,
+} from "../steering/form.ts";
 import { writeSteering } from "../steering/write.ts";
 import { type Export, readExport } from "./export.ts";
 import { CLOUDFRONT, isCloudFront, type RoutingContext, tiersOf, Unservable } from "./routing.ts";
+import { notePrivateTargets } from "./targets.ts";
 
 export function importRoute53(path: string, read: ReadText, zonesFolder?: string): Imported {
   return imported(path, (draft) => fill(draft, path, readExport(path, read)), zonesFolder);
@@ -96,6 +104,7 @@ function addZone(zone: Zone, groups: readonly Sets[]): void {
     if (type === "ALIAS" && isCloudFront(data)) differs(zone, name, CLOUDFRONT);
     if (type === "ALIAS") noteOtherFamily(zone, name, data);
   }
+  notePrivateTargets(zone, groups.flat(), zone.source.find);
   const file = join(draft.zonesFolder, `${zoneFileName(`${apex}.`)}.zone`);
   const lines = records.toSorted((a, b) => Number(b.type === "SOA") - Number(a.type === "SOA"));
   draft.files.push({ path: file, text: lines.map((one) => `${lineOf(one)}\n`).join("") });
@@ -149,6 +158,7 @@ function steeredName(zone: Zone, sets: Sets): SteeredName | null {
       types: [type],
       route,
       ttlSecs,
+      keepsWithoutIpv6: type === "AAAA" && canKeepWithoutIpv6(route, context.differs),
       geography: { networks: Object.fromEntries(networks) },
     };
   } catch (error) {
@@ -161,6 +171,25 @@ function steeredName(zone: Zone, sets: Sets): SteeredName | null {
     });
     return null;
   }
+}
+
+/**
+ * Route 53 chooses a record by policy and health alone. If that is an alias to a target without IPv6, AAAA
+ * has no data; it does not go to the standby.
+ */
+function canKeepWithoutIpv6(route: Route, differs: (text: string) => void): boolean {
+  const hasHost = (tier: Tier): boolean =>
+    setsIn(tier).some(({ members }) => members.some(({ host }) => host !== undefined));
+  if (!hasHost(route) || setsIn(route).length === 1) return false;
+
+  // With `families: together`, a branch that has IPv4 would take the share of one with plain AAAA records.
+  const isMixed = (tier: Tier): boolean =>
+    "branches" in tier &&
+    hasHost(tier) &&
+    tier.branches.some(({ tiers }) => !tiers.flatMap(setsIn).every(hasHost));
+  if (![...tiersIn(route)].some(isMixed)) return true;
+  differs("if the target of an alias has no IPv6, its clients get the other AAAA records");
+  return false;
 }
 
 /** Whether more than one of its parts asks where the client is. */

@@ -36,6 +36,8 @@ export interface SteeredName {
    * records, end the row with a tier that has no checks.
    */
   readonly allDown?: "none" | "servfail";
+  /** A tier that is up keeps its clients also if it has no IPv6 address: they get no data then. */
+  readonly keepsWithoutIpv6?: boolean;
   /** Client subnets are ignored. */
   readonly byResolver?: boolean;
 }

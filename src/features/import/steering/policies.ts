@@ -132,7 +132,7 @@ function optionsOf(writing: Writing, route: Route, style: Style, sets: readonly 
     picker,
     machines: picker === "name" ? style.answers : undefined,
     answers: style.answers,
-    families: route.isTogether ? "together" : undefined,
+    families: route.isTogether || name.keepsWithoutIpv6 ? "together" : undefined,
     ttlSecs,
     ttlDegradedSecs: degraded === usual ? undefined : degraded,
     slowStartSecs: picker !== "all" && sets.some(hasChecks) ? (name.slowStartSecs ?? 0) : undefined,

@@ -4,6 +4,10 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
+import { loadConfig } from "../../../../src/config/load.ts";
+import { expandPools } from "../../../../src/discovery/pools.ts";
+import { trySteered } from "../../../../src/features/what-if/trial.ts";
+import { namesIn } from "../../../../src/resource/steered-names.ts";
 import { createSite } from "../../../support/daemon.ts";
 import { runVerb } from "../../../support/verbs.ts";
 
@@ -249,4 +253,91 @@ test("an alias of one address family is reported, since its ALIAS answers both",
   assert.deepEqual(err.match(/\S+ it had no \S+ alias/g), [
     "one.example.org: it had no AAAA alias",
   ]);
+});
+
+test("aliases to internal targets are lost until their addresses are allowed", async (t) => {
+  const both = (name: string, target: string) =>
+    ["A", "AAAA"].map((Type) => alias(name, target, false, { Type }));
+  const internal = "dualstack.internal-app-1.eu-west-1.elb.amazonaws.com.";
+  const { code, err } = await convert(t, [
+    ...both("app.", internal),
+    ...both("link.", "vpce-0a1-b2.execute-api.eu-west-1.vpce.amazonaws.com."),
+    ...both("net.", "app-0a1.elb.eu-west-1.amazonaws.com."),
+    ...both("open.", "app-1.eu-west-1.elb.amazonaws.com."),
+    alias("main.", internal, false, { SetIdentifier: "a", Weight: 100 }),
+    routed("main", "b", 9, { Weight: 0 }),
+  ]);
+  assert.equal(code, 1);
+  assert.deepEqual(err.match(/\w+(?=.example.org: \S+ has private.*allowAddresses)/g), [
+    "app",
+    "link",
+    "main",
+  ]);
+  assert.match(err, /net.example.org: if \S+ is internal.*only the public addresses.*0 exact/s);
+});
+
+test("a standby gets no AAAA queries while a primary without IPv6 is up", async (t) => {
+  const pair = (name: string, first: object, second: object) =>
+    ["A", "AAAA"].flatMap((Type) => [
+      alias(name, "four.example.net.", false, { Type, SetIdentifier: "a", ...first }),
+      alias(name, "both.example.net.", false, { Type, SetIdentifier: "b", ...second }),
+    ]);
+  const { site, err } = await convert(t, [
+    ...pair("fail.", { Failover: "PRIMARY" }, { Failover: "SECONDARY" }),
+    ...pair("zero.", { Weight: 100 }, { Weight: 0 }),
+  ]);
+  assert.match(err, /Zones: 1 exact/);
+
+  const { node, state } = loadConfig(site.path("azimuth.yaml"), { defaultCountryFile: "" }).value!;
+  const addresses = { four: { v4: "192.0.2.4" }, both: { v4: "192.0.2.6", v6: "2001:db8::6" } };
+  const expanded = expandPools(state, (lookup) => {
+    const target = JSON.stringify(lookup).includes("four") ? addresses.four : addresses.both;
+    return { targets: new Map([["found", target]]), ttlSecs: 60 };
+  });
+  const trial = trySteered(node, expanded, [...namesIn(state.zones[0]!.steered)]).trial!;
+  t.after(() => trial.close());
+  const askBoth = (name: string) =>
+    ["A", "AAAA"].map((type) => trial.records(`${name}.example.org.`, type).data);
+  for (const name of ["fail", "zero"]) assert.deepEqual(askBoth(name), [["192.0.2.4"], []], name);
+
+  await trial.setScene(["pool:fail-a"]);
+  for (const name of ["fail", "zero"])
+    assert.deepEqual(askBoth(name), [["192.0.2.6"], ["2001:db8::6"]], name);
+});
+
+test("a rule for a state that the bundled map lacks is shown, and is not exact", async (t) => {
+  const { err } = await convert(t, [
+    routed("geo", "a", 1, { GeoLocation: { CountryCode: "UA", SubdivisionCode: "43" } }),
+    routed("geo", "b", 2, { GeoLocation: { CountryCode: "*" } }),
+    ...PAIR,
+  ]);
+  assert.match(
+    err,
+    /geo.example.org: some answers change.*\(output\):\d+:\d+ warning STEER_ROW_UNUSED/s,
+  );
+  assert.match(err, /Zones: 0 exact, 1 not exact, 0 lost. Names in them: 1 approximated/);
+});
+
+test("aliases and policies at a delegation, and unreadable data, cost only themselves", async (t) => {
+  const delegate = (name: string) => plain(name, "NS", "ns.example.net.");
+  const hidden = [
+    ...[delegate("sub."), alias("sub.", "lb.example.net.", false)],
+    ...[delegate("far."), routed("www.far", "a", 1, { Weight: 1 })],
+  ];
+  const { code, err, made, tested } = await convert(t, [...PAIR, ...hidden]);
+  assert.equal(code, 0, err);
+  assert.match(err, /sub.example.org. ALIAS lb.example.net. is left out: the delegation/);
+  assert.match(err, /the steering of www.far.example.org. A is left out.*Zones: 0 exact, 1 not/s);
+  assert.deepEqual(Object.keys(made.zones["example.org"].steer), ["pair"]);
+  await tested();
+
+  const odd = await convert(t, [
+    plain("odd.", "SSHFP", "1 1 xyz"),
+    plain("www.", "A", "192.0.2.1"),
+  ]);
+  assert.equal(odd.code, 1);
+  assert.match(
+    odd.err,
+    /odd.example.org. 60 IN SSHFP 1 1 xyz is left out.*0 approximated, 1 lost/s,
+  );
 });

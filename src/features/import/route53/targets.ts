@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Aliases whose targets may have private addresses. Route 53 answers with these, whereas Azimuth
+ * rejects them unless `allowAddresses` has their network. The import asks nobody, so only the name of
+ * a target can show it.
+ */
+import type { Route53Set } from "../../../formats/route53.ts";
+import { familiesAt } from "../../../formats/route53-plain.ts";
+import { type Draft, note, type Place, wireName } from "../draft.ts";
+import type { RoutingContext } from "./routing.ts";
+
+const INTERNAL = /(?:^|\.)(?:internal|vpce)-.*\.(?:amazonaws\.com(?:\.cn)?|on\.aws)\.$/;
+/** Network load balancers have such names, whether they are internal or not. */
+const UNMARKED = /\.elb\.[^.]+\.amazonaws\.com(?:\.cn)?\.$/;
+
+const REMEDY = "add their network to allowAddresses";
+
+export function notePrivateTargets(
+  { draft, at, apex }: { readonly draft: Draft; readonly at: Place; readonly apex: string },
+  sets: readonly Route53Set[],
+  find: RoutingContext["find"],
+): void {
+  for (const { name: owner, type, alias } of sets) {
+    if (alias === undefined || (type !== "A" && type !== "AAAA")) continue;
+    if (familiesAt(alias.target, find) !== null) continue;
+
+    const [name, target] = [wireName(owner), wireName(alias.target)];
+    if (INTERNAL.test(alias.target)) {
+      const text = `${name}: ${target} has private addresses, which are not served until you ${REMEDY}`;
+      note(draft, at, text, { kind: "lost", zone: apex, name });
+    } else if (UNMARKED.test(alias.target)) {
+      note(draft, at, `${name}: if ${target} is internal, it has private addresses: ${REMEDY}`);
+    } else {
+      const text = `aliases get only the public addresses of their targets; for private ones, ${REMEDY}`;
+      note(draft, at, text, { kind: "none" });
+    }
+  }
+}
