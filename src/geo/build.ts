@@ -300,7 +300,7 @@ function splitProviders(
 }
 
 /** `otherwise` applies where the database or `slots` has no value. */
-function stepsOfDatabase(
+export function stepsOfDatabase(
   database: WalkedDatabase | null,
   family: 4 | 6,
   slots: Uint32Array,

@@ -120,7 +120,7 @@ function networksOf(list: readonly PrefixValue[]): Networks {
 }
 
 /** By start, the outer before the inner. */
-function comparePrefixes(a: PrefixValue, b: PrefixValue): number {
+export function comparePrefixes(a: PrefixValue, b: PrefixValue): number {
   return (
     keyHigh(a.prefix.octets) - keyHigh(b.prefix.octets) ||
     keyLow(a.prefix.octets) - keyLow(b.prefix.octets) ||

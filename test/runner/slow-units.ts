@@ -53,6 +53,7 @@ export const SLOW_UNITS: readonly string[] = [
   "unit/features/cluster/store/raft-replica.test.ts",
   "unit/features/cluster/thread/agreement.test.ts",
   "unit/features/databases/install.test.ts",
+  "unit/features/import/bind/geo-views.test.ts",
   "unit/features/import/knot/geoip.test.ts",
   "unit/features/import/powerdns/files.test.ts",
   "unit/features/import/report.test.ts",

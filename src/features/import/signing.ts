@@ -45,6 +45,12 @@ const GENERATED_AT_APEX: ReadonlySet<number> = new Set([
   Type.ZONEMD,
   BIND_STATE_TYPE,
 ]);
+/** Signatures and proofs of denial. */
+export const isSignature = (type: number): boolean => GENERATED.has(type);
+/** Whether a record of a signed zone comes from its signer. */
+export const isFromSigner = (type: number, isApex: boolean): boolean =>
+  GENERATED.has(type) || (isApex && GENERATED_AT_APEX.has(type));
+
 const SECS_MAX = 30 * DAY_SECS;
 
 /** The row of a zone that `signer` signs. */
@@ -118,7 +124,7 @@ function unsignedFile(draft: Draft, at: Place, apex: string, file: string): stri
   if (typeof octets === "string") return file;
   const { value: zone, faults } = scanZone(octets, { apex: nameFromText(apex)!, file });
   const records = Array.from({ length: zone.recordCount }, (_, i) => i);
-  if (!records.some((i) => GENERATED.has(recordType(zone, i)))) return file;
+  if (!records.some((i) => isSignature(recordType(zone, i)))) return file;
   const error = mainFault(errorsOf(faults));
   if (error) {
     note(draft, error.place, `zone ${apex}: its signatures cannot be removed: ${error.detail}`);
@@ -126,8 +132,7 @@ function unsignedFile(draft: Draft, at: Place, apex: string, file: string): stri
   }
   const lines = records.map((i) => {
     const [owner, type] = [recordOwner(zone, i), recordType(zone, i)];
-    if (GENERATED.has(type) || (GENERATED_AT_APEX.has(type) && equalName(owner, zone.apex)))
-      return "";
+    if (isFromSigner(type, equalName(owner, zone.apex))) return "";
     return linesOf({ owner, type, ttl: recordTtl(zone, i), rdatas: [recordRdata(zone, i)] });
   });
   const path = join(draft.zonesFolder, `${zoneFileName(apex === "." ? apex : `${apex}.`)}.zone`);

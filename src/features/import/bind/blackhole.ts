@@ -9,12 +9,12 @@
 import { type Prefix, parsePrefix } from "../../../geo/prefix.ts";
 import { subtractPrefixes } from "../../../geo/subtract.ts";
 import { createDraft, type Draft, networkOf, note } from "../draft.ts";
+import { EVERYBODY } from "../everybody.ts";
 import { type BindLists, type Blackhole, mayEnter, rowsOf } from "./lists.ts";
-import { blockOf, type Part, type Statement, wordOf } from "./text.ts";
+import { blockOf, type Statement, splitNegation, wordOf } from "./text.ts";
 
 const prefixOf = (text: string): Prefix => parsePrefix(text) as Prefix;
-const ALL_V4 = prefixOf("0.0.0.0/0");
-const EVERYBODY = [ALL_V4, prefixOf("::/0")];
+const ALL_V4 = EVERYBODY[0]!;
 
 /** Undefined if it is empty. */
 export function blackholeOf(
@@ -48,10 +48,10 @@ function matchedBy(
 ): readonly Prefix[] {
   const matched: Prefix[] = [];
   const excepted: Prefix[] = [];
-  for (const { at, parts } of list) {
-    const isNegated = wordOf(parts[0]).startsWith("!");
-    const element = isNegated ? withoutNegation(parts) : parts;
-    const [first = ""] = element;
+  for (const element of list) {
+    const { at } = element;
+    const { isNegated, parts } = splitNegation(element);
+    const [first = ""] = parts;
     const acl = lists.acls.get(wordOf(first).toLowerCase());
     const inner = typeof first === "string" ? acl && blockOf(acl) : first;
     if (!isNegated && inner !== undefined && (acl === undefined || mayEnter(acl, around))) {
@@ -73,9 +73,4 @@ function matchedBy(
     if (!isNegated && rows.length === 0 && scratch.notes.length > 0) unknown.push(wordOf(first));
   }
   return matched;
-}
-
-/** `!` is a word of its own, or the beginning of one. */
-function withoutNegation([first, ...rest]: readonly Part[]): readonly Part[] {
-  return first === "!" ? rest : [wordOf(first).slice(1), ...rest];
 }

@@ -39,12 +39,15 @@ import {
   type BindLists,
   type ListContext,
 } from "./lists.ts";
+import { GEOIP_FOLDER } from "./places.ts";
 import { notePeers, nsNotifyOf, type ServersContext, SOURCE_KEYS, serversOf } from "./servers.ts";
 import { fillSettings, SETTING_KEYS } from "./settings.ts";
 import { SIGNING_KEYS, signerOf } from "./signing.ts";
 import { bindStatements, blockOf, find, keyword, type Statement, wordOf } from "./text.ts";
 import { policyOf } from "./update-policy.ts";
+import { steerViews } from "./view-zones.ts";
 import { setApart, viewOf } from "./views.ts";
+import { NATIVE, SECONDARY, typeOf, whyUnlike } from "./zone-types.ts";
 
 export function importBind(
   file: string,
@@ -81,6 +84,7 @@ const SILENT_OPTIONS = new Set([
   "catalog-zones",
   "allow-new-zones",
   "new-zones-directory",
+  "geoip-directory",
   ...CLIENT_KEYS,
   ...SETTING_KEYS,
   ...SIGNING_KEYS,
@@ -98,7 +102,12 @@ function fill(draft: Draft, file: string, read: ReadText, wanted?: string): void
   const options = statements.filter((one) => keyword(one) === "options").flatMap(blockOf);
   const port = wordOf(find([options], "port")?.parts[1]) || "53";
   const common = { acls: named("acl"), primaries: named(...SERVER_LISTS), port };
-  const view = viewOf(draft, statements, { ...common, peers: [] }, wanted);
+  const base = resolve(folder, wordOf(find([options], "directory")?.parts[1]));
+  const databases = resolve(
+    base,
+    wordOf(find([options], "geoip-directory")?.parts[1]) || GEOIP_FOLDER,
+  );
+  const view = viewOf(draft, statements, { ...common, peers: [] }, { wanted, databases });
   const inner = view.statements;
   // Those of a view stand for all others.
   const peersOf = (some: readonly Statement[]) => some.filter((one) => keyword(one) === "server");
@@ -130,8 +139,6 @@ function fill(draft: Draft, file: string, read: ReadText, wanted?: string): void
   if (view.apart === undefined) fillListen(draft, options, lists);
   else setApart(draft, view.apart);
   fillSettings(draft, [inner, options], lists);
-  const directory = wordOf(find([options], "directory")?.parts[1]);
-  const base = directory === "" ? folder : resolve(folder, directory);
   const added = addedZones(draft, { view: view.name, scopes: [inner, options], base, read });
   for (const other of view.others ?? [])
     noteAddedZones(draft, { view: other.name, scopes: [other.statements, options], base, read });
@@ -139,14 +146,15 @@ function fill(draft: Draft, file: string, read: ReadText, wanted?: string): void
   for (const zone of zones) addZone(draft, zone, [blockOf(zone), inner, options], { lists, base });
   const listing = find([inner, options], "catalog-zones");
   if (listing !== null) addCatalogs(draft, listing, [inner, options], lists);
+  const signers = steerViews({ draft, lists, options, base, read }, view, zones);
   const signing = { draft, policies: named("dnssec-policy"), base };
   for (const zone of zones) {
     const apex = wireName(wordOf(zone.parts[1]));
     const row = draft.zones.get(apex);
     // In the row of a catalog, `dnssec` would be meant for its members.
     if (row === undefined || row.catalog !== undefined || row.forward) continue;
-    const signer = signerOf(signing, [blockOf(zone), inner, options]);
-    if (signer !== null) draft.zones.set(apex, signedZone(draft, zone.at, apex, signer, row));
+    const signer = signerOf(signing, [blockOf(zone), inner, options]) ?? signers.get(apex);
+    if (signer !== undefined) draft.zones.set(apex, signedZone(draft, zone.at, apex, signer, row));
   }
   noteDefaults(draft, zones, [inner, options]);
 }
@@ -244,12 +252,6 @@ function addCatalogs(
   }
 }
 
-const NATIVE = "native";
-const PRIMARY = new Set(["primary", "master", NATIVE]);
-const SECONDARY = new Set(["secondary", "slave"]);
-const typeOf = (own: readonly Statement[]): string =>
-  wordOf(find([own], "type")?.parts[1]).toLowerCase();
-
 const ZONE_KEYS = new Set([
   "type",
   "file",
@@ -266,24 +268,6 @@ const ZONE_KEYS = new Set([
   ...SIGNING_KEYS,
   ...SOURCE_KEYS,
 ]);
-
-/** Why a zone cannot be served here as it was there; null if it can. */
-function whyUnlike(
-  { parts }: Statement,
-  scopes: readonly (readonly Statement[])[],
-  lists: BindLists,
-): string | null {
-  const own = scopes[0]!;
-  const type = typeOf(own);
-  const dnsClass = wordOf(parts[2]).toLowerCase();
-  if (dnsClass !== "" && dnsClass !== "in") return `class ${dnsClass}`;
-  if (nameFromText(wireName(wordOf(parts[1]))) === null) return "not a domain name";
-  if (!PRIMARY.has(type) && !SECONDARY.has(type)) return `type ${type || "is not written"}`;
-  if (find([own], "template") !== null)
-    return "it uses a template, and templates are not supported";
-  const limit = queryLimit(scopes, lists);
-  return limit === null ? null : `${limit} restricts queries, but Azimuth answers everybody`;
-}
 
 function addZone(
   draft: Draft,

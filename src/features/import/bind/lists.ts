@@ -6,6 +6,7 @@
  * becomes an empty list with a note: leaving out only the exception would allow the clients that it
  * excludes.
  */
+import { append } from "../../../base/append.ts";
 import { type Prefix, parsePrefix, printPrefix } from "../../../geo/prefix.ts";
 import { subtractPrefixes } from "../../../geo/subtract.ts";
 import {
@@ -18,7 +19,8 @@ import {
   note,
   type Place,
 } from "../draft.ts";
-import { after, blockOf, type Part, type Statement, wordOf } from "./text.ts";
+import { coversEverybody } from "../everybody.ts";
+import { after, blockOf, type Part, type Statement, splitNegation, wordOf } from "./text.ts";
 
 /** By lower-case names: BIND takes them in any case. */
 export interface BindLists {
@@ -108,9 +110,12 @@ function quietly(lists: BindLists, { at }: Statement): ListContext {
 
 /** Whether a list lets in everybody, so that leaving it out changes nothing. */
 export function isOpen(lists: BindLists, statement: Statement): boolean {
-  const rows = rowsOf(quietly(lists, statement), blockOf(statement)) ?? [];
+  const list = blockOf(statement);
+  // An exception has no effect on the clients that the entries before it let in.
+  const end = list.findIndex((element) => splitNegation(element).isNegated);
+  const rows = rowsOf(quietly(lists, statement), end < 0 ? list : list.slice(0, end)) ?? [];
   const open = rows.filter(({ key }) => key === null).map(({ prefix }) => prefix);
-  return open.includes(null) || (open.includes("0.0.0.0/0") && open.includes("::/0"));
+  return open.includes(null) || coversEverybody(open as string[]);
 }
 
 /** Whether to follow a name to its list. One that names itself would multiply at every level. */
@@ -133,7 +138,7 @@ export function rowsOf(
     const rows =
       typeof first === "string" ? wordRows(context, parts, around) : rowsOf(context, first, around);
     if (rows === null) return null;
-    out.push(...rows);
+    append(out, rows);
   }
   return out;
 }
@@ -161,7 +166,7 @@ function wordRows(
 }
 
 /** BIND takes `10/8` for 10.0.0.0/8. */
-function wholePrefix(text: string): string {
+export function wholePrefix(text: string): string {
   const [address = "", size] = text.split("/");
   if (size === undefined || address.includes(":")) return text;
   const numbers = address.split(".").filter((part) => part !== "");

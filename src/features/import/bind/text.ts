@@ -6,6 +6,7 @@
  */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
+import { append } from "../../../base/append.ts";
 import {
   folderOf,
   ImportError,
@@ -54,6 +55,16 @@ export function find(
     if (found !== undefined) return found;
   }
   return null;
+}
+
+/** An element of an access list. Its `!` is a word of its own, or the beginning of one. */
+export function splitNegation({ parts }: Statement): {
+  isNegated: boolean;
+  parts: readonly Part[];
+} {
+  const [first, rest] = [wordOf(parts[0]), parts.slice(1)];
+  if (!first.startsWith("!")) return { isNegated: false, parts };
+  return { isNegated: true, parts: first === "!" ? rest : [first.slice(1), ...rest] };
 }
 
 /** The word that stands after `name`. */
@@ -147,7 +158,7 @@ function statementsOf(
         next += 1;
         parts.push(block({ file, line: token.line }, level + 1));
       } else if (token.text === ";") {
-        if (parts.length > 0) out.push(...include({ at, parts }));
+        if (parts.length > 0) append(out, include({ at, parts }));
         parts = [];
       } else if (opened === null) throw new ImportError(at, "} without {");
       else if (parts.length > 0) throw new ImportError(at, "; is missing before }");

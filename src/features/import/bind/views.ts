@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The views of a named.conf. A server of ours has one, so each becomes a configuration of its own.
+ * The views of a named.conf. Those for parts of the world are served together with the usual one
+ * (view-zones.ts). Any other becomes a configuration of its own.
  *
  * Invariant
  *   never-wider  A view that not all clients see listens on loopback only. The operator opens it, together with
  *       the firewall that has its condition (docs/migrate.md).
  */
 import { type Draft, ImportError, note, wireName } from "../draft.ts";
+import { readAudiences } from "./audiences.ts";
 import { isNo, VIEW_LISTS } from "./clients.ts";
+import { type GeoViews, sortViews } from "./geo-views.ts";
 import { type BindLists, isOpen } from "./lists.ts";
 import { blockOf, find, keyword, listText, type Statement, wordOf } from "./text.ts";
 
@@ -19,6 +22,17 @@ export interface View {
   readonly audience?: Statement | null;
   /** The views whose zones are reported as lost. */
   readonly others?: readonly View[];
+  /** By zone with `in-view`: the name of that view. */
+  readonly homes?: ReadonlyMap<Statement, string>;
+  /** With the views that are served together with this one. */
+  readonly geo?: GeoViews & { readonly others: readonly View[] };
+}
+
+export interface ViewRequest {
+  /** Not given: the view of the public. It is empty if there is none. */
+  readonly wanted: string | undefined;
+  /** The folder of the databases for `geoip`. */
+  readonly databases: string;
 }
 
 /** The view of number n listens on this port plus n. */
@@ -32,18 +46,21 @@ const zonesIn = (view: Statement) => blockOf(view).filter((one) => keyword(one) 
 const isInternet = ({ parts }: Statement): boolean =>
   (wordOf(parts[2]).toLowerCase() || "in") === "in";
 
-/** `wanted` not given: the first view that all clients see. It is empty if there is none. */
 export function viewOf(
   draft: Draft,
   statements: readonly Statement[],
   lists: BindLists,
-  wanted?: string,
+  { wanted, databases }: ViewRequest,
 ): View {
   const all = statements.filter((one) => keyword(one) === "view");
   if (all.length === 0 && wanted === IMPLICIT) return implicitView(draft, statements, lists);
   const views = all.filter(isInternet);
-  const open = views.find((view) => conditionsOf(view, lists).length === 0);
-  const shown = wanted === undefined ? open : views.find((view) => nameOf(view) === wanted);
+  const byClient = views.filter(
+    (view) => conditionsOf(view, lists, ["match-destinations"]).length === 0,
+  );
+  const audiences = readAudiences(byClient, lists);
+  const usual = byClient[audiences.usual];
+  const shown = wanted === undefined ? usual : views.find((view) => nameOf(view) === wanted);
   if (wanted !== undefined && shown === undefined) {
     const known = views.length === 0 ? "it has no views" : `it has ${views.map(nameOf).join(", ")}`;
     throw new ImportError(
@@ -51,20 +68,49 @@ export function viewOf(
       `there is no view ${wanted}: ${known}`,
     );
   }
+  if (wanted !== undefined) return openWanted(draft, views, shown!, { lists, usual });
+
+  const { geo = null, guards = new Map() } = usual ? sortViews(draft, audiences, databases) : {};
+  const isAfterOpen = usual !== undefined && conditionsOf(usual, lists).length === 0;
   const others: View[] = [];
-  for (const view of wanted === undefined ? all : []) {
-    if (view !== shown && noteOther(draft, view, lists))
+  for (const view of all) {
+    if (view === usual || geo?.views.includes(view)) continue;
+    if (noteOther(draft, view, lists, { isAfterOpen, guard: guards.get(view) }))
       others.push({ name: nameOf(view), statements: blockOf(view) });
   }
-  if (shown === undefined) return { name: IMPLICIT, statements: [], others };
-  const own = blockOf(shown).map((one) => (keyword(one) === "zone" ? sharedZone(views, one) : one));
-  if (shown === open) return { name: nameOf(shown), statements: own, others };
+  if (usual === undefined) return { name: IMPLICIT, statements: [], others };
+  if (geo === null) return { ...readView(views, usual), others };
+
+  const geographic = geo.views.slice(1).map((view) => readView(views, view));
+  return { ...readView(views, usual), others, geo: { ...geo, others: geographic } };
+}
+
+function readView(views: readonly Statement[], view: Statement): View {
+  const homes = new Map<Statement, string>();
+  const statements = blockOf(view).map((written) => {
+    const zone = keyword(written) === "zone" ? sharedZone(views, written) : written;
+    if (zone !== written) homes.set(zone, findHome(written));
+    return zone;
+  });
+  return { name: nameOf(view), statements, homes };
+}
+
+/** The view that `--view` names, by itself. */
+function openWanted(
+  draft: Draft,
+  views: readonly Statement[],
+  shown: Statement,
+  { lists, usual }: { readonly lists: BindLists; readonly usual: Statement | undefined },
+): View {
+  const view = readView(views, shown);
+  const own = conditionsOf(shown, lists);
+  if (shown === usual && own.length === 0) return view;
+
   const apart = 1 + views.indexOf(shown);
   const before = views.slice(0, apart - 1).map(nameOf);
   const rest = before.length === 0 ? [] : `not the clients of ${before.join(", ")}`;
-  const conditions = [conditionsOf(shown, lists), rest].flat().join("; ");
-  note(draft, shown.at, `view ${wanted} ${apartText(apart)}: ${conditions}`);
-  return { name: nameOf(shown), statements: own, apart, audience: find([own], "match-clients") };
+  note(draft, shown.at, `view ${view.name} ${apartText(apart)}: ${[own, rest].flat().join("; ")}`);
+  return { ...view, apart, audience: find([view.statements], "match-clients") };
 }
 
 /** A server that answers only some clients is like a view with that condition. */
@@ -85,21 +131,33 @@ export function setApart(draft: Draft, number: number): void {
   draft.node.set("state", `./state-${number}`).set("api", "off");
 }
 
+interface Standing {
+  /** The usual view has no condition. */
+  readonly isAfterOpen: boolean;
+  readonly guard: string | undefined;
+}
+
 /** Returns whether its zones count as lost. */
-function noteOther(draft: Draft, view: Statement, lists: BindLists): boolean {
+function noteOther(
+  draft: Draft,
+  view: Statement,
+  lists: BindLists,
+  { isAfterOpen, guard }: Standing,
+): boolean {
   const title = `view ${nameOf(view)} is not mapped`;
   if (!isInternet(view)) {
     note(draft, view.at, `${title}: class ${wordOf(view.parts[2]).toLowerCase()}`);
     return false;
   }
-  if (conditionsOf(view, lists).some((one) => /^match-clients \{ none; \}$/i.test(one))) {
+  const conditions = conditionsOf(view, lists);
+  if (conditions.some((one) => /^match-clients \{ none; \}$/i.test(one))) {
     note(draft, view.at, `${title}: no client sees it`, { kind: "none" });
     return false;
   }
   const why =
-    conditionsOf(view, lists).length === 0
+    conditions.length === 0 && isAfterOpen
       ? "only the first view that is open to all clients is converted by default"
-      : "it is only for some clients";
+      : `it is only for some clients${guard === undefined ? "" : ` (${guard})`}`;
   const zones = zonesIn(view).filter(
     (one) => wordOf(find([blockOf(one)], "type")?.parts[1]) !== "hint",
   );
@@ -111,19 +169,21 @@ function noteOther(draft: Draft, view: Statement, lists: BindLists): boolean {
   return true;
 }
 
-function conditionsOf(view: Statement, lists: BindLists): readonly string[] {
+function conditionsOf(view: Statement, lists: BindLists, names = VIEW_LISTS): readonly string[] {
   const own = [blockOf(view)];
   const recursive = find(own, "match-recursive-only");
-  const limits = VIEW_LISTS.flatMap((name) => find(own, name) ?? []).filter(
-    (one) => !isOpen(lists, one),
-  );
+  const limits = names
+    .flatMap((name) => find(own, name) ?? [])
+    .filter((one) => !isOpen(lists, one));
   if (recursive !== null && !isNo(wordOf(recursive.parts[1]))) limits.push(recursive);
   return limits.map((one) => `${keyword(one)} ${listText(one)}`);
 }
 
+const findHome = (zone: Statement): string => wordOf(find([blockOf(zone)], "in-view")?.parts[1]);
+
 /** With `in-view`, the statement of that view. */
 function sharedZone(views: readonly Statement[], zone: Statement): Statement {
-  const home = wordOf(find([blockOf(zone)], "in-view")?.parts[1]);
+  const home = findHome(zone);
   const zones = views.filter((view) => nameOf(view) === home).flatMap(zonesIn);
   const found = zones.find((one) => wireName(nameOf(one)) === wireName(nameOf(zone)));
   if (found === undefined) return zone;

@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reads `match-clients`, and decides it for a client as BIND does. `lists.ts` cannot do that: it
+ * makes lists without order, exceptions or places.
+ *
+ * The first element that matches decides. A nested list matches only the clients that it accepts, so
+ * those that it rejects go on to the next element: `{ !{ !A; any; }; B; }` means A and B.
+ */
+import { countries } from "../../../base/countries.ts";
+import { getOrCompute } from "../../../base/remembered.ts";
+import { type Prefix, parseNetwork } from "../../../geo/prefix.ts";
+import type { GeoRecord } from "../../../geo/types.ts";
+import { V6_LENGTH_MAX } from "../steering/maps.ts";
+import { type BindLists, mayEnter, wholePrefix } from "./lists.ts";
+import { blockOf, type Part, type Statement, splitNegation, wordOf } from "./text.ts";
+
+/** Neighbouring networks of a list are one test, since lists of countries have many thousands. */
+export interface NetworkTest {
+  readonly kind: "networks";
+  readonly prefixes: Prefix[];
+}
+
+export interface PlaceTest {
+  readonly kind: "place";
+  readonly field: "continent" | "country" | "subdivision" | "city";
+  /** In upper case. */
+  readonly value: string;
+  /** After `db`; empty if it names none. */
+  readonly database: string;
+}
+
+/** What a map cannot decide. It is taken to match nobody. */
+export interface OpaqueTest {
+  readonly kind: "key" | "local" | "unknown";
+  readonly text: string;
+}
+
+export interface MatchList {
+  readonly kind: "list";
+  readonly elements: readonly Element[];
+}
+
+export type Leaf = NetworkTest | PlaceTest | OpaqueTest | { readonly kind: "any" };
+
+interface Element {
+  readonly isNegated: boolean;
+  readonly test: Leaf | MatchList;
+}
+
+export interface Client {
+  /** Those that have its address. */
+  readonly networks: ReadonlySet<NetworkTest>;
+  readonly place: Pick<GeoRecord, PlaceTest["field"]>;
+}
+
+const ANY = { kind: "any" } as const;
+
+/** Gives the list of a statement; without one, all clients match. Each named list is read once. */
+export function createListReader({ acls }: BindLists): (statement: Statement | null) => MatchList {
+  const named = new Map<Statement, MatchList>();
+
+  const readTest = (parts: readonly Part[], around: readonly Statement[]): Element["test"] => {
+    const [first = ""] = parts;
+    if (typeof first !== "string") return readList(first, around);
+    const acl = acls.get(first.toLowerCase());
+    if (acl === undefined || !mayEnter(acl, around)) return readLeaf(parts.map(wordOf));
+    return getOrCompute(named, acl, () => readList(blockOf(acl), [...around, acl]));
+  };
+
+  const readList = (block: readonly Statement[], around: readonly Statement[]): MatchList => {
+    const elements: Element[] = [];
+    for (const statement of block) {
+      const { isNegated, parts } = splitNegation(statement);
+      if (wordOf(parts[0]).toLowerCase() === "none") {
+        elements.push({ isNegated: !isNegated, test: ANY });
+        continue;
+      }
+
+      const [test, last] = [readTest(parts, around), elements.at(-1)];
+      if (
+        test.kind === "networks" &&
+        last?.test.kind === "networks" &&
+        last.isNegated === isNegated
+      )
+        last.test.prefixes.push(test.prefixes[0]!);
+      else elements.push({ isNegated, test });
+    }
+    return { kind: "list", elements };
+  };
+
+  return (statement) =>
+    statement === null
+      ? { kind: "list", elements: [{ isNegated: false, test: ANY }] }
+      : readList(blockOf(statement), []);
+}
+
+function readLeaf(words: readonly string[]): Leaf {
+  const [word, text] = [words[0]?.toLowerCase() ?? "", words.join(" ")];
+  if (word === "any") return ANY;
+  if (word === "key") return { kind: "key", text };
+  if (word === "localhost" || word === "localnets") return { kind: "local", text };
+  if (word === "geoip") return readPlace(words.slice(1)) ?? { kind: "unknown", text };
+
+  const prefix = parseNetwork(wholePrefix(word));
+  return typeof prefix === "string"
+    ? { kind: "unknown", text }
+    : { kind: "networks", prefixes: [prefix] };
+}
+
+/** `[db NAME] FIELD VALUE`. Null for fields that are no places, or that our records lack. */
+function readPlace(words: readonly string[]): PlaceTest | null {
+  const hasDatabase = words[0]?.toLowerCase() === "db";
+  const database = hasDatabase ? (words[1] ?? "").toLowerCase() : "";
+  const [written = "", text = ""] = words.slice(hasDatabase ? 2 : 0);
+  const [field, value] = [written.toLowerCase(), text.toUpperCase()];
+  const place = { kind: "place", value, database } as const;
+  if (field === "city" && value !== "") return { ...place, field };
+
+  // BIND takes two letters for a code, and all else for an English name.
+  if (value.length === 2 && field === "region") return { ...place, field: "subdivision" };
+  if (value.length === 2 && (field === "continent" || field === "country"))
+    return { ...place, field };
+  const [code] = [...countries].find(([, { name }]) => name.toUpperCase() === value) ?? [];
+  return field === "country" && code !== undefined ? { ...place, field, value: code } : null;
+}
+
+/** Maps cannot tell such IPv6 networks from their neighbours, so they match nobody. */
+export const isTooLong = ({ length }: Prefix): boolean => length > V6_LENGTH_MAX;
+
+/** The index of the first list that accepts the client; -1 if none does. */
+export function findAccepting(lists: readonly MatchList[], { networks, place }: Client): number {
+  // Lists that name the same lists would otherwise take exponential time.
+  const decided = new Map<MatchList, boolean>();
+  const matches = (test: Element["test"]): boolean => {
+    if (test.kind === "networks") return networks.has(test);
+    if (test.kind === "place") return place[test.field].toUpperCase() === test.value;
+    if (test.kind !== "list") return test.kind === "any";
+    return getOrCompute(decided, test, ({ elements }) => {
+      return elements.find((element) => matches(element.test))?.isNegated === false;
+    });
+  };
+  return lists.findIndex(matches);
+}
+
+/** The leaves of a list. `onlyAdmitting`: without those that only keep clients out. */
+export function listLeaves(list: MatchList, onlyAdmitting = false): readonly Leaf[] {
+  const leaves = new Set<Leaf>();
+  const visited = [new Set<MatchList>(), new Set<MatchList>()] as const;
+  const visit = ({ elements }: MatchList, isInverted: boolean): void => {
+    for (const { isNegated, test } of elements) {
+      const excludes = isNegated !== isInverted;
+      if (test.kind !== "list") {
+        if (!excludes || !onlyAdmitting) leaves.add(test);
+        continue;
+      }
+
+      const seen = visited[excludes ? 1 : 0];
+      if (seen.has(test)) continue;
+      seen.add(test);
+      visit(test, excludes);
+    }
+  };
+  visit(list, false);
+  return [...leaves];
+}

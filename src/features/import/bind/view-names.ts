@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Merges the versions that views have of one zone. What is equal in all of them stays in the zone
+ * file, and each other name and type gets the answer of every view.
+ */
+import { isSteerable, typeNumber } from "../../../dns/iana.ts";
+import { wireName } from "../draft.ts";
+import { type RecordSet, setOf } from "../steering/form.ts";
+import {
+  createLookup,
+  type Lookup,
+  type Nodes,
+  type OwnRecords,
+  suffixesOf,
+  type TextSet,
+} from "../zone-records.ts";
+
+export interface Version {
+  readonly view: string;
+  readonly nodes: Nodes;
+}
+
+export interface VaryingSet {
+  readonly owner: string;
+  readonly type: string;
+  /** By version; null if it has no data. */
+  readonly sets: readonly (RecordSet | null)[];
+}
+
+export interface Difference {
+  readonly owner: string;
+  readonly kind: "approximated" | "lost";
+  readonly text: string;
+}
+
+export interface MergedZone {
+  readonly nodes: Nodes;
+  readonly varying: VaryingSet[];
+  readonly differences: Difference[];
+}
+
+interface Answer extends TextSet {
+  /** Its data is a name outside of the zone, whose addresses are meant. */
+  readonly isHost?: true;
+}
+
+/** By type. */
+type Answers = ReadonlyMap<string, Answer>;
+
+interface OpenVersion extends Version {
+  readonly lookup: Lookup;
+}
+
+/** The first version is that of the usual view. It stands for all where they cannot be merged. */
+export function mergeVersions(apex: string, given: readonly Version[]): MergedZone {
+  const versions = given.map((version) => ({
+    ...version,
+    lookup: createLookup(apex, version.nodes),
+  }));
+  const merged: MergedZone = { nodes: new Map(given[0]!.nodes), varying: [], differences: [] };
+  for (const owner of new Set(given.flatMap(({ nodes }) => [...nodes.keys()]))) {
+    const written = new Set(given.map(({ nodes }) => describeNode(nodes.get(owner))));
+    if (written.size > 1) mergeOwner(merged, versions, apex, owner);
+  }
+  return merged;
+}
+
+function mergeOwner(
+  merged: MergedZone,
+  versions: readonly OpenVersion[],
+  apex: string,
+  owner: string,
+): void {
+  const usual = versions[0]!;
+  const differs = (text: string, kind: Difference["kind"] = "approximated"): void => {
+    merged.differences.push({ owner, kind, text });
+  };
+  const keepsUsual = `all clients get what the view ${usual.view} has`;
+
+  if (versions.some(({ lookup }) => lookup.findCover(owner) !== undefined)) {
+    const kind = usual.nodes.has(owner) ? "approximated" : "lost";
+    differs(
+      `it differs at or below a delegation or DNAME, which cannot be steered: ${keepsUsual}`,
+      kind,
+    );
+    return;
+  }
+  for (const { view, lookup } of versions) {
+    if (lookup.exists(owner)) continue;
+    differs(
+      lookup.find(owner).size === 0
+        ? `the clients of the view ${view} got NXDOMAIN, and now get an empty answer`
+        : `the wildcard of the view ${view} no longer answers for the names below it`,
+    );
+  }
+
+  let answers: readonly Answers[] = versions.map(({ lookup }) => lookup.find(owner));
+  const listTypes = () => new Set(answers.flatMap((own) => [...own.keys()]));
+  if (listTypes().has("CNAME") && listTypes().size > 1) {
+    differs("a name cannot be a CNAME for some clients only: they get the records of its target");
+    answers = answers.map((own, i) => followAlias(versions[i]!.lookup, apex, own));
+  }
+
+  const node = new Map<string, TextSet>();
+  for (const type of listTypes()) {
+    const sets = answers.map((own) => own.get(type));
+    const isAlike = new Set(sets.map((set) => describeSet(type, set))).size === 1;
+    if (!isAlike && isSteerable(typeNumber(type))) {
+      merged.varying.push({ owner, type, sets: toRecordSets(type, sets, versions) });
+      continue;
+    }
+
+    if (!isAlike) differs(`${type} differs, but cannot be steered: ${keepsUsual}`);
+    if (sets[0] !== undefined) node.set(type, sets[0]);
+  }
+  if (node.size > 0) merged.nodes.set(owner, node);
+  else merged.nodes.delete(owner);
+}
+
+/** Each view has a serial of its own, and no client minds that. */
+function describeSet(type: string, set: Answer | undefined): string {
+  if (set === undefined) return "";
+  const data =
+    type === "SOA" ? set.data[0]!.split(" ").toSpliced(2, 1) : [...new Set(set.data)].sort();
+  return JSON.stringify([set.ttl, set.isHost, data]);
+}
+
+function describeNode(node: OwnRecords = new Map()): string {
+  return String([...node].map(([type, set]) => `${type} ${describeSet(type, set)}`).sort());
+}
+
+const CHAIN_MAX = 8;
+
+/** The records that a resolver finds behind a CNAME, with the lowest TTL on the way. */
+function followAlias(lookup: Lookup, apex: string, start: OwnRecords): Answers {
+  let [records, ttl] = [start, Infinity];
+  for (let step = 0; records.has("CNAME"); step += 1) {
+    if (step === CHAIN_MAX) return new Map();
+    const alias = records.get("CNAME")!;
+    const target = alias.data[0]!.toLowerCase();
+    ttl = Math.min(ttl, alias.ttl);
+    if (!suffixesOf(target).includes(apex) || lookup.findCover(target) !== undefined) {
+      const host = { ttl, data: [wireName(target)], isHost: true } as const;
+      return new Map(["A", "AAAA"].map((type) => [type, host]));
+    }
+    records = lookup.find(target);
+  }
+  if (records === start) return start;
+
+  const steerable = [...records].filter(([type]) => isSteerable(typeNumber(type)));
+  return new Map(steerable.map(([type, set]) => [type, { ...set, ttl: Math.min(ttl, set.ttl) }]));
+}
+
+/** Views with the same answer share a set, which is named after the first of them. */
+function toRecordSets(
+  type: string,
+  answers: readonly (Answer | undefined)[],
+  versions: readonly Version[],
+): readonly (RecordSet | null)[] {
+  const texts = answers.map((answer) => describeSet(type, answer));
+  const sets = answers.map((answer, i): RecordSet | null => {
+    if (answer === undefined) return null;
+    const { data, ttl, isHost } = answer;
+    const set: RecordSet = isHost
+      ? { members: [{ host: data[0]! }], choice: "all" }
+      : setOf(type, data);
+    return { ...set, ttlSecs: ttl, label: versions[i]!.view.toLowerCase() };
+  });
+  return texts.map((text) => sets[texts.indexOf(text)] ?? null);
+}
