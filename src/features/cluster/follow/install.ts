@@ -30,5 +30,7 @@ export async function installSigned(
     const files = new Set((await store.treeOf(revision)).values());
     await inTurn([...files], fetch, AT_ONCE);
   }
-  await store.install(saved);
+  // A cluster that was rebuilt and has no revision yet must not take away the one that is served.
+  const { revisions } = saved.revisions.length > 0 ? saved : store.state;
+  await store.install({ ...saved, revisions });
 }

@@ -34,7 +34,8 @@ export function createRevisionNotifier(
         const restores = restoredBy(revisions, one);
         return restores === undefined ? one : { ...one, restores };
       });
-    if (wanted.length === 0 || index === sent.index) return;
+    // Also without a revision: a cluster that was set up by commands has drains before its first `apply`.
+    if (index === sent.index) return;
     const lists = wanted.map((one) => one.tree);
     const files = new Set([...lists, ...tree.values(), ...staged.values()]);
     const fresh = sent.index === 0 ? [] : [...files].filter((one) => !sent.files.has(one));
