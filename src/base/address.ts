@@ -151,3 +151,9 @@ export function addressFromText(text: string): Uint8Array | null {
 export function addressText(octets: Uint8Array): string {
   return octets.length === 4 ? ipv4Text(octets) : ipv6Text(octets);
 }
+
+/** The form in which equal addresses are equal texts (RFC 5952); null if it is no address. */
+export function normaliseAddress(text: string): string | null {
+  const octets = addressFromText(text);
+  return octets && addressText(octets);
+}

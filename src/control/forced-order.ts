@@ -5,12 +5,14 @@
  * Ambiguous or unknown ids are errors. An id that a POP and a pool share must be written `pop:fra`
  * or `pool:fra`. For an unknown id the most similar one is suggested, but not used.
  */
+import { normaliseAddress } from "../base/address.ts";
 import { isHidden } from "../base/alias-id.ts";
 import { isStagedId, plainId } from "../base/staged-id.ts";
 import type { ForcedState, Leaving } from "../health/verdict.ts";
 import { suggestionText } from "../resource/suggest.ts";
 import type { DesiredState } from "../resource/types.ts";
 import { configuredDrains, type ForcedSubject, SERVER, subjectText } from "./forced.ts";
+import { findEndpointsAt } from "./machines.ts";
 
 /**
  * `auto` ends any forced state, `undrain` only a drain. `resume` changes none: it lets endpoints return
@@ -47,8 +49,16 @@ export interface ForcedOrder {
 }
 
 export interface ForcedDecision {
-  /** Null: all. */
+  /** Null: all. Of an address: the first of `machine.ordered`. */
   readonly subject: ForcedSubject | null;
+  /** Given if the order names an address. */
+  readonly machine?: {
+    readonly address: string;
+    /** Those of its endpoints that the order applies to. */
+    readonly ordered: readonly ForcedSubject[];
+    /** The others, which keep their states. */
+    readonly skipped: readonly ForcedSubject[];
+  };
   /** The whole list afterwards; the same one if nothing changes. */
   readonly states: readonly ForcedState[];
 }
@@ -112,6 +122,11 @@ export function parseSubject(
   const [, scope, id, endpoint] = found;
   if (endpoint !== undefined) return { scope: "endpoint", id: endpoint };
   return { scope: (scope as "pop" | "pool" | undefined) ?? null, id: id! };
+}
+
+/** Whether an order can name it: a POP, a pool, an endpoint, or the address of a machine. */
+export function isSubjectOrAddress(text: string): boolean {
+  return parseSubject(text) !== null || normaliseAddress(text) !== null;
 }
 
 /** The one of `known` that is meant. */
@@ -213,7 +228,78 @@ export function decideForced(
   // What has left the configuration can still be let go (forced.ts X2).
   const gone = states.filter((one) => !names.has(subjectText(one)));
   const subject = findSubject(order.subject, ends ? [...configured, ...gone] : configured);
-  if ("refusal" in subject) return subject;
+  const decideFor: Decide = (own, before) =>
+    decideSubject(desired, before, { order, subject: own, unixMs, drains });
+  if (!("refusal" in subject)) return decideFor(subject, states);
+
+  // An IPv4 address is also a valid id, and a POP or pool with that id comes first.
+  const address = subject.unknown ? normaliseAddress(order.subject) : null;
+  return address === null ? subject : decideMachine(desired, states, action, address, decideFor);
+}
+
+type Decide = (
+  subject: ForcedSubject,
+  states: readonly ForcedState[],
+) => ForcedDecision | ForcedRefusal;
+
+/** All subjects of a decision; none if it is about all states. */
+export function listSubjects({ subject, machine }: ForcedDecision): readonly ForcedSubject[] {
+  return machine?.ordered ?? (subject === null ? [] : [subject]);
+}
+
+/** As results name it. */
+export function nameDecided({ subject, machine }: ForcedDecision): string {
+  return machine?.address ?? (subject === null ? "all" : subjectText(subject));
+}
+
+/** One refusal refuses the whole order. */
+function decideMachine(
+  desired: DesiredState,
+  states: readonly ForcedState[],
+  action: ForcedAction,
+  address: string,
+  decideFor: Decide,
+): ForcedDecision | ForcedRefusal {
+  const all = findEndpointsAt(desired, address).map((id) => ({ scope: "endpoint", id }) as const);
+  if (all.length === 0) return { refusal: `no endpoint has the address ${address}`, unknown: true };
+
+  const stateByName = new Map(states.map((state) => [subjectText(state), state.state]));
+  const concerned = all.filter(({ id }) => isConcerned(action, stateByName.get(id)));
+  // If it concerns none of them, the reply for a single endpoint says why.
+  const ordered = concerned.length > 0 ? concerned : all;
+
+  let next = states;
+  for (const subject of ordered) {
+    const decided = decideFor(subject, next);
+    if ("refusal" in decided) return decided;
+    next = decided.states;
+  }
+
+  const skipped = all.filter((subject) => !ordered.includes(subject));
+  return { subject: ordered[0]!, machine: { address, ordered, skipped }, states: next };
+}
+
+/** An endpoint that is forced down stays so, since the end of the drain would bring it back. */
+function isConcerned(action: ForcedAction, state: ForcedState["state"] | undefined): boolean {
+  if (action === "drain") return state !== "down";
+  if (action === "undrain") return state === "draining";
+  return action !== "auto" || state !== undefined;
+}
+
+interface SubjectOrder {
+  readonly order: ForcedOrder;
+  readonly subject: ForcedSubject;
+  readonly unixMs: number;
+  readonly drains: ReadonlySet<string>;
+}
+
+function decideSubject(
+  desired: DesiredState,
+  states: readonly ForcedState[],
+  { order, subject, unixMs, drains }: SubjectOrder,
+): ForcedDecision | ForcedRefusal {
+  const { action } = order;
+  const ends = action === "undrain" || action === "auto";
   const { scope, id } = subject;
   const name = subjectText(subject);
   const old = states.find((one) => subjectText(one) === name);

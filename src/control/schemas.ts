@@ -47,6 +47,9 @@ export const forcedShape = z.looseObject({
 
 export const forcedResultShape = z.looseObject({
   subject: text.describe("What was forced; `all` for the end of every forced state."),
+  endpoints: texts
+    .optional()
+    .describe("If the subject is an address: the endpoints that the order applies to."),
   done: z.boolean().describe("False for a dry run."),
   forced: forcedShape
     .nullable()

@@ -102,6 +102,11 @@ export type ClusterQuestion =
       readonly kind: "forced";
       readonly subject: string | null;
       readonly state: SharedForced["state"] | null;
+      /** Further subjects of the same command: the other endpoints of an address. */
+      readonly more?: readonly {
+        readonly subject: string;
+        readonly state: SharedForced["state"] | null;
+      }[];
       /** Index of the list that it was checked against: after another change it is a conflict. */
       readonly base?: number;
     }

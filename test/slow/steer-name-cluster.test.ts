@@ -13,7 +13,7 @@ import { askSigned, keysOf, validate } from "../support/validate.ts";
 const SERVERS = ["one", "two", "edge"];
 const NAME = "www.example.org.";
 
-test("a name is steered, fails over and is undone on voters and a follower", async (t) => {
+test("a name is steered, fails over, is undone and is drained by address on voters and a follower", async (t) => {
   const more = (name: string) => (name === "edge" ? [] : ["signing: { secretFile: ../../secret }"]);
   const world = await createRecordCluster(t, { names: ["one", "two"], more }, ["edge"]);
   const { cluster, site } = world;
@@ -59,6 +59,23 @@ test("a name is steered, fails over and is undone on voters and a follower", asy
 
   await washington.become("well");
   await run("one", steer);
+
+  // More endpoints than the log takes in one batch of files.
+  const endpoints = (address: string) => ({ endpoints: { a: { pop: "iad", v4: address } } });
+  const pools = Array.from({ length: 20 }, (_, i) => [`p${i}`, endpoints(WASHINGTON)]);
+  site.write("pools.json", JSON.stringify({ pools: Object.fromEntries(pools) }));
+  await run("one", `resource apply ${site.path("pools.json")}`);
+  const countDrained = async (name: string): Promise<number> => {
+    const all = JSON.parse(await run(name, `endpoints ${WASHINGTON} --json`));
+    return all.filter(({ forced }) => forced?.shared).length;
+  };
+  await allServe(FRANKFURT, WASHINGTON);
+  assert.match(await run("two", `drain ${WASHINGTON}`), /applies to all servers/);
+  await allServe(FRANKFURT, FRANKFURT);
+  for (const name of SERVERS) await until(name, async () => (await countDrained(name)) === 21);
+  await run("one", `undrain ${WASHINGTON}`);
+  for (const name of SERVERS) await until(name, async () => (await countDrained(name)) === 0);
+
   await cluster.end("two");
   await cluster.until("one", ({ trouble }) => trouble !== "");
   assert.match(await run("one", "drain iad --dry-run"), /would apply only to one/);

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands that show the health of endpoints, take them out of service, or override their health. */
 
+import { normaliseAddress } from "../../base/address.ts";
 import { plainId } from "../../base/staged-id.ts";
 import type { EndpointStatus } from "../../control/documents.ts";
 import { type ForcedSubject, subjectText } from "../../control/forced.ts";
 import {
   type ForcedAction,
   findSubject,
+  isSubjectOrAddress,
   parseRate,
-  parseSubject,
   RATE_WORDS,
 } from "../../control/forced-order.ts";
 import { durationCheck, must, reasonCheck } from "../../terminal/checks.ts";
@@ -35,8 +36,8 @@ const group: GroupRow = {
 const subjectArgument: ArgumentRow = {
   name: "subject",
   required: true,
-  check: must((text) => parseSubject(text) !== null, "It is not a POP, pool or endpoint."),
-  doc: "Id of a POP or pool, or an endpoint as pool/endpoint. If a POP and a pool have the same id, write pop:fra or pool:fra.",
+  check: must(isSubjectOrAddress, "It is not a POP, pool or endpoint."),
+  doc: "Id of a POP or pool, an endpoint as pool/endpoint, or an IP address for its endpoints in all pools. If a POP and a pool have the same id, write pop:fra or pool:fra.",
 };
 
 const force: OptionRow = {
@@ -86,7 +87,7 @@ const verbs: readonly Verb[] = [
   },
   {
     name: "drain",
-    summary: "take a POP, a pool or an endpoint out of service",
+    summary: "take a POP, a pool, an endpoint or a machine out of service",
     doc: "The POP, pool or endpoint gets no new clients. Its present clients leave when the TTL of their answers expires.",
     arguments: [subjectArgument],
     options: [
@@ -105,6 +106,7 @@ const verbs: readonly Verb[] = [
         doc: "the same, but the last clients leave after 20 minutes",
       },
       { line: "azimuth drain edge/fra1", doc: "drain one endpoint until `undrain`" },
+      { line: "azimuth drain 192.0.2.11", doc: "drain a machine in all pools" },
       { line: "azimuth drain fra --dry-run", doc: "show which regions would move where" },
     ],
     run: forcing("drain"),
@@ -203,20 +205,35 @@ async function runEndpoints(
   if ("code" in reply) return reply.code;
   const endpoints = (await context.actions.readers()).endpoints(reply.document);
   if (endpoints === null) return printUnreadable(context);
-  const subject = findSubject(name, subjectsOf(endpoints));
-  if ("refusal" in subject) {
-    terminal.err(`azimuth: ${printable(subject.refusal)}\n`);
+  const own = selectEndpoints(endpoints, name);
+  if ("refusal" in own) {
+    terminal.err(`azimuth: ${printable(own.refusal)}\n`);
     return exitCodes.NEGATIVE;
   }
+  const colour = isColoured(terminal, "out", context.color);
+  terminal.out(context.json ? jsonText(own) : endpointsListText(own, colour));
+  return exitCodes.GOOD;
+}
+
+function selectEndpoints(
+  endpoints: readonly EndpointStatus[],
+  name: string,
+): readonly EndpointStatus[] | { readonly refusal: string } {
+  const subject = findSubject(name, subjectsOf(endpoints));
+  if ("refusal" in subject) {
+    const address = subject.unknown ? normaliseAddress(name) : null;
+    if (address === null) return subject;
+
+    const found = endpoints.filter(({ v4, v6 }) => v4 === address || v6 === address);
+    return found.length > 0 ? found : { refusal: `no endpoint has the address ${address}` };
+  }
+
   const wanted = subjectText(subject);
-  const own = endpoints.filter(
+  return endpoints.filter(
     (one) =>
       plainId(one.memberOf ?? "") === wanted ||
       subjectsOf([one]).some((each) => subjectText(each) === wanted),
   );
-  const colour = isColoured(terminal, "out", context.color);
-  terminal.out(context.json ? jsonText(own) : endpointsListText(own, colour));
-  return exitCodes.GOOD;
 }
 
 function subjectsOf(endpoints: readonly EndpointStatus[]): readonly ForcedSubject[] {

@@ -2,11 +2,12 @@
 /** Adds to the reply of a dry run what applies to its subject now, and the effect on the traffic. */
 import { resumeEndpoints, waitingOf } from "../../control/delays.ts";
 import type { ForcedReply, ForcedRequest, ForcedStatus } from "../../control/documents.ts";
-import { type ForcedSubject, forcedFor, forcedTable, subjectText } from "../../control/forced.ts";
-import { decideForced } from "../../control/forced-order.ts";
+import { forcedFor, forcedTable, subjectText } from "../../control/forced.ts";
+import { decideForced, type ForcedDecision, listSubjects } from "../../control/forced-order.ts";
 import { served } from "../../control/state.ts";
 import type { Host } from "../../host/service.ts";
 import type { CoreView } from "../../reconcile/state.ts";
+import type { EndpointIndex, IndexedEndpoint } from "../../steer/endpoints.ts";
 import { service as impact } from "../impact/service.ts";
 
 const PRESENT_MAX = 5;
@@ -24,8 +25,8 @@ export async function completeDryRun(
   const { subject, states: forced } = decided;
   // Where the clients of an anycast address go is decided by routers.
   if (subject?.scope === "server") return reply;
-  const waiting = subject === null ? [] : waitingOf(judged, subject);
-  const deciding = decidingFor(core, subject);
+  const waiting = listSubjects(decided).flatMap((own) => waitingOf(judged, own));
+  const deciding = decidingFor(core, decided);
   const present = statuses.filter((one) => deciding.has(one.subject)).slice(0, PRESENT_MAX);
   const resumed = request.action === "resume" ? waiting : [];
   const delays = resumeEndpoints(judged.delays, resumed, now());
@@ -35,14 +36,23 @@ export async function completeDryRun(
 }
 
 /** The subjects whose states its endpoints go by. */
-function decidingFor(core: CoreView, subject: ForcedSubject | null): ReadonlySet<string> {
+function decidingFor(core: CoreView, decided: ForcedDecision): ReadonlySet<string> {
   const { desired, endpoints, drains } = served(core);
   const table = forcedTable(desired, core.forced, drains);
-  const own = endpoints.endpoints.filter(({ id, pool, pop }) => {
-    return (
-      subject === null ||
-      subject.id === { endpoint: id, pool, pop: pop.id, server: null }[subject.scope]
-    );
-  });
+  const own = listEndpointsUnder(endpoints, decided);
   return new Set(own.flatMap((one) => forcedFor(table, one) ?? []).map(subjectText));
+}
+
+/** Of an address, also those that the order skips. */
+export function listEndpointsUnder(
+  { endpoints }: EndpointIndex,
+  decided: ForcedDecision,
+): readonly IndexedEndpoint[] {
+  const { subject, machine } = decided;
+  if (subject === null) return endpoints;
+
+  const ids = new Set([...listSubjects(decided), ...(machine?.skipped ?? [])].map(({ id }) => id));
+  return endpoints.filter(({ id, pool, pop }) =>
+    ids.has({ endpoint: id, pool, pop: pop.id, server: "" }[subject.scope]),
+  );
 }

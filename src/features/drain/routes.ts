@@ -10,9 +10,9 @@ import {
   type ForcedOrder,
   forcedActions,
   isPlainText,
+  isSubjectOrAddress,
   parseDuration,
   parseRate,
-  parseSubject,
   RATE_WORDS,
   REASON_MAX,
 } from "../../control/forced-order.ts";
@@ -29,9 +29,9 @@ const flagQuery = z.enum(["true", "false"]).default("false");
 const endForcedQuery = z.strictObject({
   subject: z
     .string()
-    .refine((text) => parseSubject(text) !== null, "is not a POP, pool or endpoint")
+    .refine(isSubjectOrAddress, "is not a POP, pool or endpoint")
     .describe(
-      "Such as `fra` or `edge/fra1`. If a POP and a pool have the same id, write `pop:fra` or `pool:fra`.",
+      "Such as `fra` or `edge/fra1`, or an IP address for its endpoints in all pools. If a POP and a pool have the same id, write `pop:fra` or `pool:fra`.",
     ),
   author: z
     .string()

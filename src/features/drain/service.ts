@@ -15,6 +15,7 @@
  *       one that still serves them for lack of a better one.
  */
 
+import { firstLines } from "../../base/list-text.ts";
 import { reasonOf } from "../../base/reason.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { plainId } from "../../base/staged-id.ts";
@@ -23,7 +24,6 @@ import type { ForcedReply, ForcedRequest, ForcedStatus } from "../../control/doc
 import {
   configuredDrains,
   expireForced,
-  type ForcedSubject,
   forcedFor,
   forcedTable,
   forcedText,
@@ -36,7 +36,10 @@ import {
   decideForced,
   type ForcedDecision,
   type ForcedRefusal,
+  listSubjects,
+  nameDecided,
 } from "../../control/forced-order.ts";
+import { warnOfOtherEndpoints } from "../../control/machines.ts";
 import { type Preview, previewForced } from "../../control/preview.ts";
 import { served } from "../../control/state.ts";
 import type { ForcedState } from "../../health/verdict.ts";
@@ -50,7 +53,7 @@ import { shownEndpoints } from "../../steer/endpoints.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
 import type { ControlData, ControlReport } from "../../threads/messages.ts";
-import { completeDryRun } from "./dry-run.ts";
+import { completeDryRun, listEndpointsUnder } from "./dry-run.ts";
 import { FORCED_FILE_NAME, readForced, writeForced } from "./file.ts";
 import { forcedSymptoms } from "./symptoms.ts";
 
@@ -72,6 +75,8 @@ type Refused = Extract<ForcedReply, { readonly refusal: string }>;
 export interface ForcedPlan {
   /** As in a result; `all` for all states. */
   readonly subject: string;
+  /** Those whose states it sets or ends: `subject`, or the endpoints of an address. */
+  readonly subjects: readonly string[];
   /** The whole list afterwards; the same one if nothing changes. */
   readonly states: States;
   /** To be called when they are in force. */
@@ -254,7 +259,7 @@ function orderResume(
 ): ForcedReply {
   const decided = decide(options, change, unixMs);
   if ("refusal" in decided) return { ...decided, reasons: [] };
-  return resume(options, decided.subject!, change);
+  return resume(options, decided, change);
 }
 
 function planOrder(
@@ -267,19 +272,34 @@ function planOrder(
   const { core } = loop;
   const decided = decide(options, change, unixNow());
   if ("refusal" in decided) return { ...decided, reasons: [] };
-  const { subject } = decided;
   const states = decided.states === core.forced ? core.forced : complete(decided.states);
-  const name = subject === null ? "all" : subjectText(subject);
+  const name = nameDecided(decided);
+  const subjects = decided.subject === null ? [name] : listSubjects(decided).map(subjectText);
   const preview = previewForced(core, states, now());
   if (preview.lastLiving.length > 0 && !change.force && !change.dryRun)
     return nobodyLeft(name, preview);
-  const others = othersFor(core, states, subject, change.dryRun);
-  const warnings = warningsOn(core, states, subject, others, change);
-  const forced = forcedStatuses(core, states).find((one) => one.subject === name) ?? null;
+  const others = othersFor(core, states, decided, change.dryRun);
+  const warnings = warningsOn(core, states, decided, others, change);
+  const forced = findStatus(core, states, decided);
   const byProbes = forced === null && others.length === 0;
-  const result = { subject: name, done: !change.dryRun, forced, byProbes };
+  const result = { ...describeSubject(decided), done: !change.dryRun, forced, byProbes };
   const reply = () => ({ result: { ...result, saved: isSaved(), warnings, ...preview } });
-  return { subject: name, states, reply };
+  return { subject: name, subjects, states, reply };
+}
+
+function describeSubject(decided: ForcedDecision) {
+  const endpoints = decided.machine?.ordered.map(subjectText);
+  return { subject: nameDecided(decided), ...(endpoints && { endpoints }) };
+}
+
+/** Of an address: that of the first of its endpoints that has one. */
+function findStatus(core: CoreView, states: States, decided: ForcedDecision): ForcedStatus | null {
+  const names = new Set(listSubjects(decided).map(subjectText));
+  return forcedStatuses(core, states).find(({ subject }) => names.has(subject)) ?? null;
+}
+
+function listWaiting(core: CoreView, decided: ForcedDecision): readonly string[] {
+  return listSubjects(decided).flatMap((subject) => waitingOf(served(core), subject));
 }
 
 /** States of all servers keep their end, which is a time that the others know. */
@@ -313,14 +333,14 @@ function serverRefusal(
 /** Lets endpoints of the subject return that wait after a failure. What is forced stays as it is. */
 function resume(
   { loop, transitions, now, unixNow = Date.now }: ForcedServiceOptions,
-  subject: ForcedSubject,
+  decided: ForcedDecision,
   { author, dryRun }: ForcedRequest,
 ): ForcedReply {
   const { core } = loop;
-  const name = subjectText(subject);
+  const name = nameDecided(decided);
   // All delays are replaced, so this thread must have what the failover thread has seen.
   loop.feed({ kind: "tick", now: now() });
-  const waiting = waitingOf(served(core), subject);
+  const waiting = listWaiting(core, decided);
   const delays = resumeEndpoints(served(core).delays, waiting, now());
   const preview = previewForced(core, core.forced, now(), delays);
   if (waiting.length > 0 && !dryRun) {
@@ -328,15 +348,15 @@ function resume(
     transitions.record({ atMs: unixNow(), ...about, reason: `by ${author}` });
     loop.feed({ kind: "delays", now: now(), delays });
   }
-  const others = othersFor(core, core.forced, subject, dryRun);
-  const forced = forcedStatuses(core).find((one) => one.subject === name) ?? null;
+  const others = othersFor(core, core.forced, decided, dryRun);
+  const forced = findStatus(core, core.forced, decided);
   const verb = dryRun ? "would get" : waiting.length === 1 ? "gets" : "get";
   const reported =
     waiting.length === 0
       ? `no endpoint of ${name} waits after a failure`
       : `${endpointsText(waiting.length)} of ${name} ${verb} clients again`;
   const byProbes = forced === null && others.length === 0;
-  const result = { subject: name, done: !dryRun, forced, byProbes, saved: true };
+  const result = { ...describeSubject(decided), done: !dryRun, forced, byProbes, saved: true };
   return { result: { ...result, warnings: [...others, reported], ...preview } };
 }
 
@@ -347,12 +367,13 @@ function endpointsText(count: number): string {
 /** An operator who ends a drain may think that this was the reason. */
 function waitingText(
   core: CoreView,
-  subject: ForcedSubject,
+  decided: ForcedDecision,
   { action }: ForcedRequest,
 ): readonly string[] {
-  const { length } = waitingOf(served(core), subject);
-  if (length === 0 || (action !== "undrain" && action !== "auto")) return [];
-  const name = subjectText(subject);
+  if (action !== "undrain" && action !== "auto") return [];
+  const { length } = listWaiting(core, decided);
+  if (length === 0) return [];
+  const name = nameDecided(decided);
   const verb = length === 1 ? "waits" : "wait";
   return [
     `${endpointsText(length)} of ${name} ${verb} after a failure; \`azimuth resume ${name}\` ends that`,
@@ -412,32 +433,51 @@ function reportDamage(
 function warningsOn(
   core: CoreView,
   states: readonly ForcedState[],
-  subject: ForcedSubject | null,
+  decided: ForcedDecision,
   others: readonly string[],
   change: ForcedRequest,
 ): readonly string[] {
   const warnings = [...others];
   if (states === core.forced) {
-    if (subject === null) warnings.unshift("no command has forced anything");
+    if (decided.subject === null) warnings.unshift("no command has forced anything");
     // Beside the state that decides instead, this would sound like the contrary.
-    else if (others.length === 0) warnings.push(`${subjectText(subject)} had no forced state`);
+    else if (others.length === 0) warnings.push(`${nameDecided(decided)} had no forced state`);
   }
-  if (subject !== null) {
-    warnings.push(...waitingText(core, subject, change), ...replacedText(core, states, subject));
-  }
+  const replaced = listSubjects(decided).flatMap((subject) =>
+    replacedText(core, states, subjectText(subject)),
+  );
+  warnings.push(
+    ...waitingText(core, decided, change),
+    ...firstLines([...new Set(replaced)], OTHERS_MAX),
+    ...stillServingText(core, states, decided, change),
+  );
   if (core.policies.size < core.desired.policies.length) {
     warnings.push("the first plans are not ready yet, so the effect on clients is not known");
   }
   return warnings;
 }
 
+/** The machine of an endpoint is switched off next, although other names may still lead to it. */
+function stillServingText(
+  core: CoreView,
+  states: States,
+  decided: ForcedDecision,
+  { action }: ForcedRequest,
+): readonly string[] {
+  if (decided.subject?.scope !== "endpoint" || (action !== "drain" && action !== "down")) return [];
+
+  const { desired, endpoints, drains } = served(core);
+  const ids = new Set(listSubjects(decided).map(({ id }) => id));
+  const verb = action === "drain" ? "drain" : "force down";
+  return warnOfOtherEndpoints(endpoints, forcedTable(desired, states, drains), ids, verb);
+}
+
 /** The end and the reason of a state go with it when another one takes its place. */
 function replacedText(
   core: CoreView,
   states: readonly ForcedState[],
-  subject: ForcedSubject,
+  name: string,
 ): readonly string[] {
-  const name = subjectText(subject);
   const [old, next] = [core.forced, states].map((all) =>
     all.find((one) => subjectText(one) === name),
   );
@@ -456,25 +496,25 @@ const OTHERS_MAX = 5;
 function othersFor(
   core: CoreView,
   states: readonly ForcedState[],
-  subject: ForcedSubject | null,
+  decided: ForcedDecision,
   dryRun: boolean,
 ): readonly string[] {
+  const { subject, machine } = decided;
   if (subject === null) return stillDrained(core);
-  const { scope, id } = subject;
   const { desired, endpoints, drains } = served(core);
   const table = forcedTable(desired, states, drains);
-  const own = endpoints.endpoints.filter(
-    (one) => id === { endpoint: one.id, pool: one.pool, pop: one.pop.id, server: null }[scope],
-  );
-  const name = subjectText(subject);
+  const own = listEndpointsUnder(endpoints, decided);
+  const name = nameDecided(decided);
+  const ordered = new Set(listSubjects(decided).map(subjectText));
   const counts = new Map<ForcedState, number>();
   for (const one of own) {
     const by = forcedFor(table, one);
-    if (by === null || (by.scope === scope && by.id === id)) continue;
+    if (by === null || ordered.has(subjectText(by))) continue;
     counts.set(by, (counts.get(by) ?? 0) + 1);
   }
   const lines = [...counts].map(([by, count]) => {
-    const who = scope === "endpoint" ? id : `${count} of ${own.length} endpoints of ${name}`;
+    const isSingle = subject.scope === "endpoint" && machine === undefined;
+    const who = isSingle ? name : `${count} of ${own.length} endpoints of ${name}`;
     const verb = dryRun ? "would be" : count === 1 ? "is" : "are";
     return `${who} ${verb} ${by.state}, because the state of ${subjectText(by)} applies`;
   });

@@ -28,6 +28,8 @@ export function forcedResultText(result: ForcedResult, colour: boolean): string 
   const { done, saved, shared, warnings, moves, lastLiving } = result;
   const [head, ...rest] = [...headOf(result), ...warnings.map((one) => printable(`${one}.`))];
   const lines = [paint(head ?? "", "bold", colour), ...rest];
+  if (result.endpoints !== undefined)
+    lines.push(printable(`Endpoints: ${namesCell(result.endpoints).text}.`));
   if (shared === true) lines.push("This applies to all servers of the cluster.");
   if (!saved)
     lines.push(paint("The state could not be saved and is lost at a restart.", "bad", colour));

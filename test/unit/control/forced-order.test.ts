@@ -202,3 +202,25 @@ test("what is refused, and why", (t) => {
     states: [],
   });
 });
+
+test("an address stands for its endpoints in all pools, and spares one that is forced down", (t) => {
+  const more = `pools:
+  six: { endpoints: { a: { pop: fra, v4: 192.0.2.1, v6: "2001:db8::1" } } }
+  off: { endpoints: { a: { pop: fra, v4: 192.0.2.1 } } }`;
+  const desired = desiredState(createFolder(t).folder, CONFIG.replace("pools:", more));
+  let states: readonly ForcedState[] = [];
+  const give = (action: ForcedOrder["action"], subject: string): string => {
+    const decided = decideForced(desired, states, order(action, subject), 0);
+    if ("refusal" in decided) return decided.refusal;
+    states = decided.states;
+    return states.map(({ id, state }) => `${id} ${state}`).join();
+  };
+
+  give("down", "off/a");
+  assert.equal(give("drain", "192.0.2.1"), "off/a down,six/a draining,web/fra1 draining");
+  assert.equal(give("undrain", "2001:DB8:0::1"), "off/a down,web/fra1 draining");
+  assert.equal(give("undrain", "192.0.2.1"), "off/a down");
+  assert.match(give("undrain", "192.0.2.1"), /off\/a is not drained but forced down/);
+  assert.equal(give("auto", "192.0.2.1"), "");
+  assert.equal(give("drain", "192.0.2.9"), "no endpoint has the address 192.0.2.9");
+});

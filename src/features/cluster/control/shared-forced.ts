@@ -57,6 +57,7 @@ export interface SharedForcedOptions {
 
 type Ask = (question: ClusterQuestion) => Promise<ClusterReply>;
 type States = readonly ForcedState[];
+type Subjects = ForcedPlan["subjects"];
 
 /** Each try fails only if another change has succeeded. */
 const TRIES_MAX = 50;
@@ -179,27 +180,32 @@ async function orderForAll(context: Context, request: ForcedRequest): Promise<Fo
     common.confirmed(list);
     const plan = forced.plan(request);
     if ("refusal" in plan) return plan;
-    const { subject } = plan;
-    const state = plan.states.find((one) => subjectText(one) === subject) ?? null;
-    const left = state === null ? remainingText(others, subject) : [];
-    if (state === null && !common.states().some((one) => isMeant(one, subject))) {
+    const { subject, subjects } = plan;
+    const begun = isEnd(request) ? [] : plan.states.filter((one) => isMeant(one, subjects));
+    const left = isEnd(request) ? remainingText(others, subjects) : [];
+    if (isEnd(request) && !common.states().some((one) => isMeant(one, subjects))) {
       const reply = forced.order(request);
       return left.length === 0 ? reply : withScope(reply, false, left);
     }
-    const refusal = request.force ? null : refusalElsewhere(context, others, subject, state);
+    const refusal = request.force ? null : refusalElsewhere(context, others, plan, begun);
     if (refusal !== null) return refusal;
-    common.author = state === null ? request.author : "";
+
+    const [first, ...more] = isEnd(request)
+      ? subjects.map((name) => ({ subject: name, state: null }))
+      : begun.map((state) => ({ subject: subjectText(state), state: common.toCluster(state) }));
+    common.author = isEnd(request) ? request.author : "";
     try {
       const given = await ask({
         kind: "forced",
-        subject: subject === "all" ? null : subject,
-        state: state && common.toCluster(state),
+        subject: subject === "all" ? null : first!.subject,
+        state: first!.state,
+        ...(more.length > 0 && { more }),
         base: list.index,
       });
       if (given.kind !== "answer") return orderAlone(context, request, given.detail);
       const outcome = given.value as ClusterAnswers["forced"];
       if (outcome.kind === "conflict") continue;
-      common.confirmed(outcome, without(core.forced, subject));
+      common.confirmed(outcome, without(core.forced, subjects));
       return withScope(plan.reply(), left.length === 0, left);
     } finally {
       common.author = "";
@@ -212,20 +218,20 @@ async function orderForAll(context: Context, request: ForcedRequest): Promise<Fo
 
 type Others = ClusterAnswers["forced-list"]["others"];
 
-/** F6. `state` null: that of the subject ends. */
+/** F6. Without `begun`, the states of the subjects end. */
 function refusalElsewhere(
   { core, forced, common }: Context,
   others: Others,
-  subject: ForcedPlan["subject"],
-  state: ForcedState | null,
+  { subject, subjects }: ForcedPlan,
+  begun: States,
 ): ForcedReply | null {
   const before = common.states();
-  const after = [...without(before, subject), ...(state === null ? [] : [state])];
+  const after = [...without(before, subjects), ...begun];
   const hasOwn = core.forced.some((one) => one.shared !== true);
   const servers = [...(hasOwn ? [{ name: "the other servers", states: [] }] : []), ...others];
   for (const { name, states } of servers) {
     const own = states.flatMap(stateOf);
-    const left = state === null ? own : without(own, subject);
+    const left = begun.length === 0 ? own : without(own, subjects);
     const refusal = forced.guard(subject, overlay(own, before), overlay(left, after), name);
     if (refusal !== null) return refusal;
   }
@@ -239,9 +245,9 @@ function stateOf({ subject, state }: LocalForced): States {
 }
 
 /** What the end of common states leaves on other servers. */
-function remainingText(others: Others, subject: string): readonly string[] {
+function remainingText(others: Others, subjects: Subjects): readonly string[] {
   return others.flatMap(({ name, states }) => {
-    const left = states.filter((one) => subject === "all" || one.subject === subject);
+    const left = states.filter((one) => subjects[0] === "all" || subjects.includes(one.subject));
     const list = left.map((one) => `${one.subject} ${one.state}`).join(", ");
     return list === "" ? [] : [`${name} alone still has ${list}. Run the command on ${name}`];
   });
@@ -278,7 +284,7 @@ function endAlone(
   // A common state returns that one of this server has hidden.
   const plan = forced.plan(request, (states) => overlay(states, common.states()));
   if ("refusal" in plan) return plan;
-  const meant = core.forced.filter((one) => isMeant(one, plan.subject));
+  const meant = core.forced.filter((one) => isMeant(one, plan.subjects));
   if (meant.some((one) => one.shared === true)) {
     return refuse(
       `all servers of the cluster have this state: ${why}. For this server alone, use \`azimuth force up\``,
@@ -293,11 +299,11 @@ function endAlone(
 
 const isEnd = ({ action }: ForcedRequest): boolean => action === "undrain" || action === "auto";
 
-const isMeant = (one: ForcedState, subject: string): boolean =>
-  subject === "all" || subjectText(one) === subject;
+const isMeant = (one: ForcedState, subjects: Subjects): boolean =>
+  subjects[0] === "all" || subjects.includes(subjectText(one));
 
-const without = (states: States, subject: string): States =>
-  states.filter((one) => !isMeant(one, subject));
+const without = (states: States, subjects: Subjects): States =>
+  states.filter((one) => !isMeant(one, subjects));
 
 const refuse = (refusal: string): ForcedReply => ({ refusal, reasons: [], unknown: false });
 

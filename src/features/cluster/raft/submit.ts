@@ -108,8 +108,10 @@ async function sendAll(
   commands: readonly Command[],
   base: number | undefined,
 ): Promise<boolean> {
-  for (let at = 0; at < commands.length; at += PARTS_AT_ONCE) {
-    const some = commands.slice(at, at + PARTS_AT_ONCE).map((one) => encode(one));
+  // Each forced state changes the index, so `base` would not hold for a second batch of them.
+  const batchSize = commands[0]?.kind === "forced" ? commands.length : PARTS_AT_ONCE;
+  for (let at = 0; at < commands.length; at += batchSize) {
+    const some = commands.slice(at, at + batchSize).map((one) => encode(one));
     const isTaken = await leadership.propose(leader, some, base).catch(() => false);
     if (isTaken) continue;
     await pause(POLL_MS);

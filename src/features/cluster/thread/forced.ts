@@ -70,9 +70,11 @@ export function createForcedAgreement(
   return {
     async answer(question) {
       if (question.kind === "forced") {
-        const { subject, state: forced, base } = question;
-        const command = commandFor(subject, forced, clock);
-        const { kind } = await agreement.submit([command], command.request, base);
+        const { more = [], base } = question;
+        const commands = [question, ...more].map((part) =>
+          commandFor(part.subject, part.state, clock),
+        );
+        const { kind } = await agreement.submit(commands, commands.at(-1)!.request, base);
         return kind === "conflict" ? { kind } : { kind: "done", ...list() };
       }
       await agreement.confirmed();

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * A machine is an address, with the endpoints that have it in any pool.
+ *
+ * It has no forced state of its own: an order about it gives each of these endpoints one. So servers of
+ * earlier releases follow the order too.
+ */
+import { isHidden } from "../base/alias-id.ts";
+import { firstLines, listText } from "../base/list-text.ts";
+import { plainId } from "../base/staged-id.ts";
+import type { DesiredState, Endpoint } from "../resource/types.ts";
+import { type EndpointIndex, shownEndpoints } from "../steer/endpoints.ts";
+import { type ForcedTable, forcedFor } from "./forced.ts";
+
+const NAMED_MAX = 5;
+
+export const listAddresses = ({ v4, v6 }: Pick<Endpoint, "v4" | "v6">): string[] =>
+  [v4, v6].filter((address) => address !== null);
+
+/** Each as `pool/endpoint`. `address` is normalised. */
+export function findEndpointsAt({ pools }: Pick<DesiredState, "pools">, address: string): string[] {
+  const ids = pools
+    .filter(({ id }) => !isHidden(id))
+    .flatMap((pool) =>
+      pool.endpoints
+        .filter(({ v4, v6 }) => v4 === address || v6 === address)
+        .map(({ id }) => plainId(`${pool.id}/${id}`)),
+    );
+  return [...new Set(ids)];
+}
+
+/** Warnings about the addresses of these endpoints that other endpoints keep in service. `verb` takes them out. */
+export function warnOfOtherEndpoints(
+  index: EndpointIndex,
+  table: ForcedTable,
+  ids: ReadonlySet<string>,
+  verb: string,
+): string[] {
+  const all = shownEndpoints(index);
+  const addresses = new Set(
+    all.filter(({ id }) => ids.has(id)).flatMap(({ endpoint }) => listAddresses(endpoint)),
+  );
+
+  const lines = [...addresses].flatMap((address) => {
+    const serving = all
+      .filter(({ endpoint }) => endpoint.v4 === address || endpoint.v6 === address)
+      .filter((other) => (forcedFor(table, other)?.state ?? "up") === "up");
+    if (serving.length === 0) return [];
+
+    const names = listText([...new Set(serving.map(({ id }) => plainId(id)))], NAMED_MAX);
+    return `${address} is still in service as ${names}; \`azimuth ${verb} ${address}\` covers all pools`;
+  });
+  return firstLines(lines, NAMED_MAX);
+}
