@@ -21,6 +21,8 @@ export async function startWeb(
   t: TestContext,
   host = "127.0.0.1",
   given?: number,
+  /** Other paths get 404. Not given: it has all. */
+  path?: string,
 ): Promise<WebEndpoint> {
   let mood: Mood = "well";
   let seen = 0;
@@ -31,7 +33,8 @@ export async function startWeb(
       seen += 1;
       last = `${method} ${headers.host} ${url}`;
       if (mood === "silent") return;
-      response.writeHead(mood === "ill" ? 500 : 200, { connection: "close" }).end();
+      const found = path === undefined || url === path ? 200 : 404;
+      response.writeHead(mood === "ill" ? 500 : found, { connection: "close" }).end();
     });
     server = opened;
     return new Promise((resolve, reject) => {

@@ -71,7 +71,7 @@ export function examplesOf(page: string): readonly Example[] {
   return examples;
 }
 
-function commandsOf(block: string): readonly Command[] {
+export function commandsOf(block: string): readonly Command[] {
   return block
     .split(/^\$ /m)
     .slice(1)

@@ -25,6 +25,8 @@ import { runTrial, trialJob } from "./dry-run.ts";
 import { setsInTheWay } from "./fit.ts";
 import { NOT_COMBINED, standingOf } from "./lags.ts";
 import { type Checked, type Present, prepareChange } from "./prepare.ts";
+import { tryProbes } from "./probe-trial.ts";
+import { listOrphans } from "./prune.ts";
 import { resourceIn } from "./read.ts";
 import {
   type Changed,
@@ -67,7 +69,7 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
     const now = present();
     if (now === null) return refused(503, `Nothing can be changed: ${NOT_COMBINED}.`);
     const refusesHarm = host.configuration.state.loaded.node.requireForce === true;
-    const checked = prepareChange({ ...now, expand: host.composer.preview }, changes, {
+    const checked = prepareWithOrphans({ ...now, expand: host.composer.preview }, changes, {
       ...options,
       refusesHarm,
     });
@@ -115,17 +117,50 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
           await Promise.race([done, nextRows()]).catch(() => {});
         });
       }),
-    dryRun: (changes, options) =>
-      inTurn("dry run", async () => {
+    async dryRun(changes, options) {
+      let states: Checked["states"] | undefined;
+      const tried = await inTurn("dry run", async () => {
         store.poll();
         const prepared = prepare(changes, options);
         if ("refusal" in prepared) return prepared;
+        states = prepared.states;
         const deleted = options?.replacesRecords ? inTheWay(host, changes, prepared) : [];
         const warnings = [...prepared.warnings, ...deleted.flatMap(deletionText)];
         const checked = await withLostNames(host, prepared.states, { ...prepared, warnings });
         return tryChange(host, checked, stop, options?.shownPolicy);
-      }),
+      });
+      // Outside the turn, so that a silent machine does not hold up other previews.
+      return "refusal" in tried ? tried : withTriedProbes(host, tried, states!, options);
+    },
   };
+}
+
+function prepareWithOrphans(
+  present: Present,
+  changes: readonly ResourceChange[],
+  options: ChangeOptions,
+): Checked | Refused {
+  if (!options.prunes) return prepareChange(present, changes, options);
+
+  const alone = prepareChange(present, changes, { ...options, force: true });
+  if ("refusal" in alone) return alone;
+
+  const orphans = listOrphans(alone.states, changes, options.role ?? "operate");
+  return prepareChange(present, [...changes, ...orphans], options);
+}
+
+async function withTriedProbes(
+  { log }: Host,
+  tried: DryRun,
+  states: Checked["states"],
+  { role = "operate", author }: ChangeOptions = {},
+): Promise<DryRun> {
+  const probes = await tryProbes(states, role);
+  const addresses = probes.flatMap(({ outcome, address }) =>
+    outcome === "untried" ? [] : address,
+  );
+  if (addresses.length > 0) log.info({ by: author?.by, addresses }, "a dry run has sent probes");
+  return probes.length === 0 ? tried : { ...tried, probes };
 }
 
 /** Warns of the steered names that the zones of a staged revision have no place for. */

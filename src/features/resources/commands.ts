@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The commands that read and change steering resources. Each kind has the same five. */
+/** The commands that read and change steering resources. Each kind has the same five, and endpoints have `replace`. */
 import { type ResourceKind, resourceKinds } from "../../resource/overlay/keys.ts";
 import { type Verb as AnyVerb, type Commands, lazy, withActions } from "../../terminal/command.ts";
 import { type ArgumentRow, type OptionRow, ofServer } from "../../terminal/verb-rows.ts";
@@ -8,6 +8,7 @@ import type { Action, ChangeCall, ResourceActions } from "./run.ts";
 const run = lazy(async () => (await import("./run.ts")).runAction);
 const runChanges = lazy(async () => (await import("./run.ts")).runChanges);
 const runList = lazy(async () => (await import("./run.ts")).runList);
+const runReplace = lazy(async () => (await import("./machine-run.ts")).runReplaceMachine);
 
 const own: ResourceActions = { readYaml: lazy(async () => (await import("./run.ts")).readYaml) };
 
@@ -80,6 +81,11 @@ const replace: OptionRow = {
   flags: "--replace",
   doc: "Delete the records that are in the way of a steered name, in the same step.",
 };
+const yes: OptionRow = { flags: "-y, --yes", doc: "Do not ask." };
+const prune: OptionRow = {
+  flags: "--prune",
+  doc: "Also delete the policies, pools, probes and POPs that only it uses. Shows them, and asks.",
+};
 const file: OptionRow = {
   flags: "--file <file>",
   doc: "YAML or JSON file with the whole resource. Fields on the command line change it.",
@@ -96,7 +102,7 @@ const REFUSED = "the change was refused, or a server does not serve it";
 /** `steer add` also takes addresses, and then creates all that the name needs. */
 const steerAdd: Partial<Verb> = {
   summary: "steer a name to the nearest address that works",
-  doc: "Shows which clients get which address, and asks. One change then creates the POPs, probe, pool and policy of the name, and deletes its address records; `azimuth undo` takes it back. With `policy=ID` in place of addresses, an existing policy answers for the name.",
+  doc: "Shows which clients get which address, tries the probe, and asks. One change then creates the POPs, probe, pool and policy of the name, and deletes its address records; `azimuth undo` takes it back. With `policy=ID` in place of addresses, an existing policy answers for the name.",
   arguments: [
     { name: "name", required: true, doc: "Such as www.example.org." },
     {
@@ -111,7 +117,11 @@ const steerAdd: Partial<Verb> = {
       flags: "--probe <url>",
       doc: "Check each address: /health, http://:8080/health, https:///health or tcp://:443.",
     },
-    { flags: "-y, --yes", doc: "Do not ask." },
+    {
+      flags: "--pool <pool>",
+      doc: "In place of addresses: use the machines of another steered name, or of a pool.",
+    },
+    yes,
     file,
     { ...replace, doc: `With a policy: ${replace.doc.replace("Delete", "delete")}` },
     ...changeOptions,
@@ -122,8 +132,66 @@ const steerAdd: Partial<Verb> = {
       line: "azimuth steer add www.example.org 192.0.2.1@Frankfurt 198.51.100.1@IAD --probe /health",
       doc: "two places, with failover",
     },
+    {
+      line: "azimuth steer add img.example.org --pool www.example.org",
+      doc: "use the machines of another name",
+    },
     { line: "azimuth steer add video.example.org policy=web", doc: "use an existing policy" },
   ],
+};
+
+/** `endpoint add` also takes addresses with their places, and then creates their POPs. */
+const endpointAdd: Partial<Verb> = {
+  summary: "add a machine to a pool, and its POP",
+  doc: "With addresses, it shows which clients would move, tries the probes, and asks. A place without a POP gets one in the same change. With fields, it creates one endpoint at once. Returns when every server serves the change.",
+  arguments: [
+    {
+      name: "id",
+      required: true,
+      doc: "For addresses: a steered name, or a pool. For fields: such as edge/fra1.",
+    },
+    {
+      ...fields,
+      doc: `Addresses, each with @ and its city, airport code or POP. Or fields. ${fields.doc}`,
+    },
+  ],
+  options: [yes, file, ...changeOptions, ...ofServer],
+  examples: [
+    {
+      line: "azimuth endpoint add www.example.org 203.0.113.11@Singapore",
+      doc: "add a machine in a new city",
+    },
+    { line: "azimuth endpoint add edge/fra2 pop=fra v4=192.0.2.12", doc: "create one endpoint" },
+  ],
+};
+
+const endpointRemove: Partial<Verb> = {
+  summary: "delete an endpoint, or a machine in all pools",
+  doc: "It may be one of the files. With an address, it shows the endpoints that have it and a POP that only they use, and asks. Returns when every server serves the change.",
+  arguments: [{ name: "id", required: true, doc: "Such as edge/fra1, or an IP address." }],
+  examples: [
+    { line: "azimuth endpoint remove edge/fra1", doc: "delete it" },
+    { line: "azimuth endpoint remove 192.0.2.11", doc: "delete a machine in all pools" },
+  ],
+};
+
+const endpointReplace: Verb = {
+  name: "endpoint replace",
+  summary: "replace a machine in all pools",
+  doc: "Tries the probes on the new machine, and asks. The new endpoints have the settings of the old ones, but new ids and no drain.",
+  arguments: [
+    { name: "old", required: true, doc: "An IP address of the old machine." },
+    {
+      name: "new",
+      required: true,
+      isRepeated: true,
+      doc: "One address for each family that the old endpoints have. Add @ and a city if the place changes.",
+    },
+  ],
+  options: [yes, ...changeOptions, ...ofServer],
+  negative: REFUSED,
+  examples: [{ line: "azimuth endpoint replace 192.0.2.11 192.0.2.12", doc: "at the same POP" }],
+  run: (call: ChangeCall) => runReplace(call),
 };
 
 function verbsOf({ name, kind, one, many, id, examples }: Subject): readonly Verb[] {
@@ -163,6 +231,7 @@ function verbsOf({ name, kind, one, many, id, examples }: Subject): readonly Ver
       arguments: [...named(idRow), fields],
       options: [file, ...ofNames, ...changeOptions, ...ofServer],
       ...(kind === "names" && steerAdd),
+      ...(kind === "endpoints" && endpointAdd),
     },
     {
       ...verb(
@@ -175,7 +244,12 @@ function verbsOf({ name, kind, one, many, id, examples }: Subject): readonly Ver
       arguments: [...named(idRow), fields],
       options: [file, ...ofNames, ...changeOptions, ifMatch, ...ofServer],
     },
-    verb("remove", `delete ${one}`, `It may be one of the files. ${waits}`, id, "delete it"),
+    ...(kind === "endpoints" ? [endpointReplace] : []),
+    {
+      ...verb("remove", `delete ${one}`, `It may be one of the files. ${waits}`, id, "delete it"),
+      options: [prune, yes, ...changeOptions, ifMatch, ...ofServer],
+      ...(kind === "endpoints" && endpointRemove),
+    },
     verb("reset", `return ${one} to the files`, resets, id, "serve what the files say"),
   ];
 }

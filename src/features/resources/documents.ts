@@ -34,6 +34,14 @@ const caseShape = databaseChangeShape.shape.cases.element.extend({
   policyBefore: text.describe("`(none)` stands for a name that is not steered."),
 });
 
+const triedProbeShape = z.looseObject({
+  endpoint: text,
+  probe: text.describe("Id of the probe; of several equal probes, one."),
+  address: text.describe("With its port."),
+  outcome: z.enum(["passed", "failed", "untried"]),
+  reason: text,
+});
+
 export const resultShape = z.looseObject({
   dryRun: z.boolean(),
   resources: z.array(resourceShape).describe("The changed resources afterwards."),
@@ -43,8 +51,20 @@ export const resultShape = z.looseObject({
   gone: z.array(text).describe("Dry run: names that are no longer steered."),
   cases: z.array(caseShape).describe("Dry run: the clients that move."),
   impact: impactShape.optional().describe("Dry run: the effect on the present traffic."),
+  probes: z
+    .array(triedProbeShape)
+    .optional()
+    .describe(
+      "Dry run: the first 64 probes that the change would begin. For the role admin, this server has sent each once.",
+    ),
+  change: text
+    .optional()
+    .describe(
+      "Its id in the history, for an undo. Given if the server has chosen resources to change.",
+    ),
 });
 
+export type TriedProbe = Plain<z.infer<typeof triedProbeShape>>;
 export type ResourceDocument = Plain<z.infer<typeof resourceShape>> & { readonly value: unknown };
 export type ResultDocument = Omit<Plain<z.infer<typeof resultShape>>, "resources"> & {
   readonly resources: readonly ResourceDocument[];

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Steers a name in one step: one change of the resources of name-plan.ts, which replaces the name's addresses. */
 import { jsonReply, problemReply, type Reply } from "../../http/problem.ts";
-import { keyText, type ResourceKey } from "../../resource/overlay/keys.ts";
+import type { ResourceKey } from "../../resource/overlay/keys.ts";
 import { valueIn } from "../../resource/overlay/view.ts";
-import { readHistory } from "../../store/history-rows.ts";
 import { attempts } from "../../system/attempts.ts";
 import { openGazetteer } from "./gazetteer.ts";
 import type { NameRequest, NameResult } from "./name-documents.ts";
-import { changesOf, wishOf } from "./name-plan.ts";
+import { changesOf, sharePool, wishOf } from "./name-plan.ts";
+import { findPoolsWith } from "./pools.ts";
 import type { Readable } from "./read.ts";
-import { nameKey, refusalReply, resultOf, unknownReply } from "./replies.ts";
+import { findChange, nameKey, refusalReply, resultOf, unknownReply } from "./replies.ts";
 import type { Resources } from "./service.ts";
 import type { ChangeOptions } from "./types.ts";
 
@@ -28,11 +28,14 @@ export async function steerName(
     const served = resources.served();
     if (served === null) return unknownReply();
     // First, so that nobody creates a zone for a request that has other errors.
-    const wish = wishOf(request, name, served.view.sections, gazetteer);
+    const { sections } = served.view;
+    const wish = request.pool
+      ? sharePool(request, served)
+      : wishOf(request, name, sections, gazetteer);
     if ("refusal" in wish) return refusalReply(wish);
     const key = newKey(served, request.name);
     if ("status" in key) return key;
-    const { policy, changes } = changesOf(key, wish, served.view.sections);
+    const { policy, changes } = changesOf(key, wish, sections, resources.isForced);
     const outcome = await (dryRun ? resources.dryRun : resources.change)(changes, {
       ...options,
       replacesRecords: true,
@@ -43,7 +46,9 @@ export async function steerName(
     const result = resultOf(outcome);
     if ("status" in result) return result;
     const { continents = [], destinations = [] } = ("report" in outcome && outcome.report) || {};
-    const change = dryRun ? undefined : changeOf(resources, key);
+    const { sharedPool } = wish;
+    const addresses = wish.addresses.map(({ address }) => address);
+    const offeredPools = sharedPool === undefined ? findPoolsWith(sections, addresses) : [];
     return jsonReply({
       ...result,
       name: key.id,
@@ -52,7 +57,9 @@ export async function steerName(
       addresses: wish.addresses,
       continents,
       destinations,
-      ...(change && { change }),
+      ...(sharedPool !== undefined && { sharedPool }),
+      ...(offeredPools.length > 0 && { offeredPools }),
+      ...(!dryRun && findChange(resources.store.reader, key)),
     } satisfies NameResult);
   }
   return problemReply(503, "Too many concurrent changes: try again.");
@@ -61,12 +68,6 @@ export async function steerName(
 function newKey(served: Readable, name: string): ResourceKey | Reply {
   const key = nameKey(served, name, "name", ": add its zone first, with `azimuth zone add`");
   if ("status" in key || valueIn(served.view, key) === null) return key;
-  const detail = `${name} is steered already: change its addresses with \`azimuth endpoint\`, or end that with \`azimuth steer remove\`.`;
+  const detail = `${name} is steered already: change its addresses with \`azimuth endpoint add ${name} ADDRESS@CITY\` or \`azimuth endpoint replace\`, or end that with \`azimuth steer remove\`.`;
   return problemReply(409, detail, [], [{ field: "name", detail }]);
-}
-
-function changeOf({ store }: Resources, key: ResourceKey): string | undefined {
-  return readHistory(store.reader).find(({ resources = [] }) =>
-    resources.some((one) => keyText(one) === keyText(key)),
-  )?.id;
 }

@@ -8,26 +8,31 @@ import { type ResultDocument, resultShape } from "./documents.ts";
 export const NAMES_PATH = "/api/v1/steered-names";
 
 /** Each may become a POP, and all are looked up in one turn of the control thread. */
-const ADDRESSES_MAX = 64;
+export const ADDRESSES_MAX = 64;
+
+export const addressesField = z
+  .array(
+    z.strictObject({
+      address: z.string().max(64).describe("IPv4 or IPv6 address for answers."),
+      place: z
+        .string()
+        .max(200)
+        .optional()
+        .describe(
+          "A city (`Frankfurt`, `Portland,ME`), an airport (`IAD`) or a POP. If not given, the built-in database locates the address.",
+        ),
+    }),
+  )
+  .max(ADDRESSES_MAX);
+
+export const poolField = z.string().max(1024);
 
 export const nameRequestShape = z.strictObject({
   name: z.string().max(1024).describe("Such as `www.example.org`, in a zone of the server."),
-  addresses: z
-    .array(
-      z.strictObject({
-        address: z.string().max(64).describe("IPv4 or IPv6 address for answers."),
-        place: z
-          .string()
-          .max(200)
-          .optional()
-          .describe(
-            "A city (`Frankfurt`, `Portland,ME`), an airport (`IAD`) or a POP. If not given, the built-in database locates the address.",
-          ),
-      }),
-    )
-    .min(1)
-    .max(ADDRESSES_MAX)
-    .describe("Clients get the nearest one that works."),
+  addresses: addressesField.optional().describe("Clients get the nearest one that works."),
+  pool: poolField
+    .optional()
+    .describe("In place of addresses and probe: an existing pool, or a steered name for its pool."),
   probe: z
     .string()
     .max(2048)
@@ -37,7 +42,7 @@ export const nameRequestShape = z.strictObject({
     ),
 });
 
-const placedShape = z.looseObject({
+export const placedShape = z.looseObject({
   address: z.string(),
   pop: z.string(),
   place: z.string().describe("For people, such as `Ashburn, VA, US`."),
@@ -60,10 +65,15 @@ export const nameResultShape = resultShape.extend({
     .array(continentShape)
     .describe("Dry run: where clients go while all addresses are up, by their IPv4 addresses."),
   destinations: z.array(destinationShape).describe("Dry run: the same for each region."),
-  change: z.string().optional().describe("Its id in the history, for an undo."),
+  sharedPool: z.string().optional().describe("Id of the existing pool that the request has named."),
+  offeredPools: z
+    .array(z.string())
+    .optional()
+    .describe("Existing pools that have all addresses of the request, and could be shared."),
 });
 
 export type NameRequest = z.infer<typeof nameRequestShape>;
+export type GivenAddress = z.infer<typeof addressesField>[number];
 export type PlacedAddress = Plain<z.infer<typeof placedShape>>;
 export type ContinentRow = Plain<z.infer<typeof continentShape>>;
 export type NameResult = Omit<Plain<z.infer<typeof nameResultShape>>, "resources"> &

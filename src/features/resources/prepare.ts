@@ -31,6 +31,7 @@ import { type ServedNames, servedNames } from "../../review/served-names.ts";
 import { reviewZones } from "../../review/zones.ts";
 import { STEERING_SCOPE, steeringWrites, withRows } from "../../store/steering-rows.ts";
 import type { Range } from "../../store/transaction.ts";
+import { warnOfForcedStates } from "./changed-endpoints.ts";
 import { type Edit, type EditInput, editResources } from "./edit.ts";
 import { budgetErrors, nameErrors, steeringErrors } from "./fit.ts";
 import { refuseFiles, refuseRequests } from "./guards.ts";
@@ -127,6 +128,7 @@ export function prepareChange(
     warnings: [
       ...lost,
       ...harms,
+      ...warnOfForcedStates(written, core.forced),
       ...lostToRollout(present, changes, next.view, writes),
       ...next.warnings.map(({ detail }) => detail).filter((one) => !known.has(one)),
     ],

@@ -6,6 +6,8 @@ import { ERRORS_MAX } from "../../http/route.ts";
 import { zoneAt } from "../../resource/changes.ts";
 import { keyText, type ResourceKey } from "../../resource/overlay/keys.ts";
 import { valueIn } from "../../resource/overlay/view.ts";
+import { readHistory } from "../../store/history-rows.ts";
+import type { StoreReader } from "../../store/reader.ts";
 import type { ResultDocument } from "./documents.ts";
 import { NOT_COMBINED } from "./lags.ts";
 import { documentOf } from "./list.ts";
@@ -69,5 +71,14 @@ export function resultOf(outcome: Changed | DryRun): ResultDocument | Reply {
       },
     ),
     ...(dryRun && outcome.impact && { impact: outcome.impact }),
+    ...(dryRun && outcome.probes && { probes: outcome.probes }),
   };
+}
+
+/** The field `change` of a reply: the last change of this resource in the history. */
+export function findChange(reader: StoreReader, key: ResourceKey): Pick<ResultDocument, "change"> {
+  const found = readHistory(reader).find(({ resources = [] }) =>
+    resources.some((former) => keyText(former) === keyText(key)),
+  );
+  return found === undefined ? {} : { change: found.id };
 }

@@ -18,9 +18,16 @@ import { isMapping } from "../../resource/written.ts";
 import { ID_DOC, kindField, resourceShape, resultShape, writtenField } from "./documents.ts";
 import { missing } from "./edit.ts";
 import { documentOf, listReply } from "./list.ts";
+import type { MachineTask } from "./machine-change.ts";
+import {
+  additionShape,
+  MACHINES_PATH,
+  machineResultShape,
+  replacementShape,
+} from "./machine-documents.ts";
 import { NAMES_PATH, nameRequestShape, nameResultShape } from "./name-documents.ts";
 import { type Readable, resourceIn } from "./read.ts";
-import { nameKey, refusalReply, resultOf, unknownReply } from "./replies.ts";
+import { findChange, nameKey, refusalReply, resultOf, unknownReply } from "./replies.ts";
 import { type Resources, service } from "./service.ts";
 import { BUILTIN_MAP, type ResourceChange } from "./types.ts";
 
@@ -47,7 +54,11 @@ const changeQuery = z.strictObject({
   dryRun: flag.describe("Change nothing, only return which clients would move."),
   force: flag.describe("Make the change even if names lose their addresses."),
   replace: flag.describe("Delete the records that are in the way of a steered name."),
+  prune: flag.describe(
+    "Also delete the policies, pools, probes and POPs that lose their last user.",
+  ),
 });
+const stepQuery = changeQuery.pick({ dryRun: true, force: true });
 const listQuery = pageQuery.extend({
   kind: kindField.optional(),
   changed: flag.describe("Only resources that differ from the files, deleted ones too."),
@@ -133,7 +144,7 @@ export const routes: readonly RouteRow[] = [
     role: "operate",
     path: NAMES_PATH,
     doc: "Steers a name to the nearest of some addresses that works. One change creates its POPs, probe, pool and policy, and deletes the records that are in the way.",
-    query: changeQuery.omit({ replace: true }),
+    query: stepQuery,
     body: nameRequestShape,
     replies: [
       one({ name: "SteerNameResult", shape: nameResultShape }, "The name is served, or was tried."),
@@ -141,16 +152,72 @@ export const routes: readonly RouteRow[] = [
       one("Problem", "The name is steered already.", 409),
       ...CHANGE_REPLIES.slice(-2),
     ],
-    handle: async (resources, { dryRun, force }, { role, caller }, body) =>
-      (await import("./name-change.ts")).steerName(resources, body, {
-        role,
-        author: { by: caller },
-        dryRun: dryRun === "true",
-        force: force === "true",
-      }),
+    handle: async (resources, query, request, body) =>
+      (await import("./name-change.ts")).steerName(resources, body, readStep(query, request)),
   }),
+  ...listMachineRoutes(),
   ...PLACES.flatMap(routesAt),
 ];
+
+type StepQuery = z.infer<typeof stepQuery>;
+
+function readStep({ dryRun, force }: StepQuery, { role, caller }: RouteRequest) {
+  return { role, author: { by: caller }, dryRun: dryRun === "true", force: force === "true" };
+}
+
+function listMachineRoutes(): readonly RouteRow[] {
+  const replies = [
+    one(
+      { name: "MachineResult", shape: machineResultShape },
+      "The change is served, or was tried.",
+    ),
+    ...CHANGE_REPLIES.slice(-2),
+  ];
+  const common = { needsMember: true, role: "operate", query: stepQuery } as const;
+  const existing = {
+    ...common,
+    path: `${MACHINES_PATH}/:address`,
+    params: { address: "IPv4 or IPv6 address of the machine." },
+    replies: [...replies, one("Problem", "No endpoint is written with this address.", 404)],
+  };
+  const run = async (
+    resources: Resources,
+    query: StepQuery,
+    request: RouteRequest,
+    task: MachineTask,
+  ): Promise<Reply> =>
+    (await import("./machine-change.ts")).changeMachine(resources, task, readStep(query, request));
+
+  return [
+    route({
+      ...common,
+      id: "addMachine",
+      method: "POST",
+      path: MACHINES_PATH,
+      doc: "Adds addresses to a pool. A place without a POP gets one in the same change.",
+      body: additionShape,
+      replies,
+      handle: (resources, query, request, add) => run(resources, query, request, { add }),
+    }),
+    route({
+      ...existing,
+      id: "replaceMachine",
+      method: "PUT",
+      doc: "Replaces the endpoints with an address in all pools. The new ones have the same settings, new ids and no drain.",
+      body: replacementShape,
+      handle: (resources, query, request, by) =>
+        run(resources, query, request, { replace: request.params["address"]!, by }),
+    }),
+    route({
+      ...existing,
+      id: "removeMachine",
+      method: "DELETE",
+      doc: "Deletes the endpoints with an address in all pools, and a POP that only they use.",
+      handle: (resources, query, request) =>
+        run(resources, query, request, { remove: request.params["address"]! }),
+    }),
+  ];
+}
 
 function routesAt({ name, what, path, params }: (typeof PLACES)[number]): readonly RouteRow[] {
   const changing = {
@@ -283,11 +350,15 @@ function changeReply(
       author: { by: caller },
       force: query.force === "true",
       replacesRecords: query.replace === "true",
+      prunes: query.prune === "true",
     };
-    const outcome = await method([...changes, ...firstMap(served, changes)], options);
+    const all = [...changes, ...firstMap(served, changes)];
+    const outcome = await method(all, options);
     if ("refusal" in outcome) return refusalReply(outcome);
-    const result = resultOf(outcome);
-    if ("status" in result) return result;
+    const made = resultOf(outcome);
+    if ("status" in made) return made;
+    const pruned = made.dryRun ? undefined : outcome.resources[all.length];
+    const result = { ...made, ...(pruned && findChange(resources.store.reader, pruned)) };
     const [first] = outcome.resources;
     const hasTag = !result.dryRun && changes.length === 1 && first!.value !== null;
     return hasTag ? { ...jsonReply(result), headers: { etag: first!.etag } } : jsonReply(result);

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The handlers of the commands for steering resources. */
 import { parse, stringify } from "yaml";
+import { normaliseAddress } from "../../base/address.ts";
 import { hasError } from "../../base/faults.ts";
 import { readConfigFile } from "../../config/load.ts";
 import { parseYaml } from "../../config/yaml.ts";
-import { KIND_WORDS, type ResourceKind } from "../../resource/overlay/keys.ts";
+import type { ResourceKind } from "../../resource/overlay/keys.ts";
 import { isMapping, mergePatch, type Written } from "../../resource/written.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 import { type Call, type Outcome, pathOf, withServer } from "../../terminal/command.ts";
@@ -12,20 +13,21 @@ import { askForChange, type ChangeFlags } from "../../terminal/confirm.ts";
 import { refuse } from "../../terminal/context.ts";
 import { ask, type Question } from "../../terminal/request.ts";
 import { cell, tableText } from "../../terminal/table.ts";
-import { impactText } from "../impact/text.ts";
-import { whatIfText } from "../what-if/text.ts";
 import {
   type ResourceDocument,
   type ResultDocument,
   resourceShape,
   resultShape,
 } from "./documents.ts";
-import { linesText, type NameOptions, runSteer } from "./name-run.ts";
+import { runAddMachine, runPrune, runRemoveMachine } from "./machine-run.ts";
+import { type NameOptions, runSteer } from "./name-run.ts";
+import { linesText, resultText, titleOf } from "./result-text.ts";
 
 export type Action = "show" | "add" | "set" | "remove" | "reset";
 
 interface ChangeOptions extends NameOptions {
   readonly replace?: true;
+  readonly prune?: true;
   readonly ifMatch?: string;
   readonly file?: string;
 }
@@ -49,14 +51,22 @@ export async function runAction(
   const [kind, id, ...pairs] = known === null ? words : [known, ...words];
   if (action === "show")
     return id === undefined ? runList(call, `kind=${kind}`) : show(call, kind!, id);
-  const { file, ifMatch, probe } = call.options;
+  const { file, ifMatch, probe, pool, prune } = call.options;
+  const hasFields = file !== undefined || pairs.some((word) => word!.includes("="));
   if (known === "names" && action === "add") {
-    const hasFields = file !== undefined || pairs.some((word) => word!.includes("="));
     if (!hasFields) return runSteer(call, id!, pairs as string[]);
     if (probe !== undefined) return { misuse: "--probe needs addresses, without fields or --file" };
+    if (pool !== undefined) return { misuse: "give either --pool or fields" };
+  }
+  if (known === "endpoints" && action === "add" && !hasFields && !id!.includes("/"))
+    return runAddMachine(call, id!, pairs as string[]);
+  if (known === "endpoints" && action === "remove" && normaliseAddress(id!) !== null) {
+    if (ifMatch !== undefined) return { misuse: "--if-match needs one endpoint, as pool/endpoint" };
+    return runRemoveMachine(call, id!);
   }
   // A shell removes the quotes of an ETag.
   const named = { kind, id, ...(ifMatch && { ifMatch: ifMatch.replace(/^\w+$/, '"$&"') }) };
+  if (action === "remove" && prune) return runPrune(call, PATH, { ...named, delete: true });
   if (action === "remove") return send(call, [{ ...named, delete: true }]);
   if (action === "reset") return send(call, [{ ...named, reset: true }]);
   if (pairs.length === 0 && file === undefined) {
@@ -159,9 +169,6 @@ export function runList(call: Call, query: string): Promise<Outcome> {
   );
 }
 
-const titleOf = ({ kind, id }: ResourceDocument): string =>
-  `${KIND_WORDS[kind as ResourceKind] ?? kind} ${id}`;
-
 /** Characters of a value in a list. */
 const VALUE_MAX = 80;
 
@@ -181,31 +188,4 @@ function listText(resources: readonly ResourceDocument[], colour: boolean): stri
     rows,
     colour,
   );
-}
-
-function resultText(result: ResultDocument, colour: boolean): string {
-  const { dryRun, resources, absent, added, gone } = result;
-  const warnings = linesText(result.warnings.map((text) => `Warning: ${text}`));
-  if (!dryRun) {
-    const done = resources.map((one) => `The ${titleOf(one)} is ${stateOf(one)}.`);
-    const later = absent.length === 0 ? [] : [`Not reached: ${absent.join(", ")}.`];
-    return warnings + linesText([...done, ...later]);
-  }
-  const cases = result.cases.map(({ policy, policyBefore, pops, ...rest }) => ({
-    ...rest,
-    policies: [policyBefore, policy] as const,
-    scopeBits: [0, 0] as const,
-    pops: pops.map((pop) => ({ ...pop, filled: null })),
-  }));
-  const moves = whatIfText({ clients: "networks", skippedLines: 0, added, gone, cases }, colour);
-  const predicted = result.impact === undefined ? "" : impactText(result.impact, colour);
-  const parts = [predicted, moves]
-    .filter((one) => one !== "")
-    .join("\nBy networks, with all endpoints up:\n");
-  return `${warnings}${parts || "No client moves.\n"}Nothing was changed: this was a dry run.\n`;
-}
-
-function stateOf({ value, source }: ResourceDocument): string {
-  if (value === null) return "deleted";
-  return source === "file" ? "served as the files say" : "served as changed";
 }

@@ -21,6 +21,8 @@ export interface Resources extends Service, Changes, Pick<Host, "store"> {
   /** Those that exist. `parent`: only the endpoints of a pool, or the names of a zone. */
   list(kind: ResourceKind, parent?: string): Promise<readonly Resource[]>;
   read(key: ResourceKey): Promise<Resource | null>;
+  /** Whether a command has forced a state for `pool/endpoint`, which need not exist any more. */
+  isForced(endpoint: string): boolean;
   /** A staged revision with the overrides; null if there is none any more. */
   stage(staged: Staged | null): Staged | null;
 }
@@ -83,6 +85,7 @@ export const service = defineService("resources", (host): Resources => {
     stopping: () => stop.abort(),
     close: lastRows.close,
     served,
+    isForced: (endpoint) => loop.core.forced.some(({ id }) => id === endpoint),
     async list(kind, parent) {
       const merged = served();
       return merged === null ? [] : existing(merged, [...keysIn(merged, kind, parent)]);

@@ -10,6 +10,7 @@ import type { Written } from "../../resource/written.ts";
 import type { Author } from "../../store/history-rows.ts";
 import type { Unserved } from "../../store/progress.ts";
 import type { Transaction } from "../../store/transaction.ts";
+import type { TriedProbe } from "./documents.ts";
 import type { ShownPolicy } from "./shown-policy.ts";
 
 /** Is added when a change needs a map and there is none. */
@@ -57,6 +58,8 @@ export interface ChangeOptions {
   readonly replacesRecords?: boolean;
   /** The same transaction changes records, whose review tells what the names are left with. */
   readonly setsRecords?: boolean;
+  /** Also deletes the policies, pools, probes and POPs that lose their last user. */
+  readonly prunes?: boolean;
   /** A dry run also reports where this policy sends clients afterwards. */
   readonly shownPolicy?: string;
 }
@@ -74,7 +77,7 @@ export interface Refused {
 
 /** What a change leads to. */
 export interface Effects {
-  /** The changed resources afterwards, in the order of the changes. */
+  /** The changed resources afterwards, in the order of the changes; then those that were pruned. */
   readonly resources: readonly Resource[];
   readonly warnings: readonly string[];
 }
@@ -98,6 +101,7 @@ export interface DryRun extends Effects {
   /** Null if no steered name is concerned. */
   readonly report: TrialReport | null;
   readonly impact?: Impact;
+  readonly probes?: readonly TriedProbe[];
 }
 
 export function refused(

@@ -13,7 +13,8 @@ function planOf(name: string, probe?: string, sections = copySections(null)) {
   const addresses = [{ address: "2001:DB8:0::1", place: "São Paulo" }];
   const wish = wishOf({ name, addresses, ...(probe && { probe }) }, name, sections, gazetteer);
   assert.ok(!("refusal" in wish));
-  const { changes } = changesOf({ kind: "names", parent: ".", id: `${name}.` }, wish, sections);
+  const key = { kind: "names", parent: ".", id: `${name}.` } as const;
+  const { changes } = changesOf(key, wish, sections, () => false);
   return new Map(changes.map((one) => [one.kind, one]));
 }
 

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Adds, replaces or removes a machine: one change of the resources of machine-plan.ts. */
+import { jsonReply, problemReply, type Reply } from "../../http/problem.ts";
+import { attempts } from "../../system/attempts.ts";
+import { openGazetteer } from "./gazetteer.ts";
+import type { Addition, MachineResult, Replacement } from "./machine-documents.ts";
+import { type PlanContext, planAddition, planRemoval, planReplacement } from "./machine-plan.ts";
+import { findChange, refusalReply, resultOf, unknownReply } from "./replies.ts";
+import type { Resources } from "./service.ts";
+import type { ChangeOptions } from "./types.ts";
+
+export type MachineTask =
+  | { readonly add: Addition }
+  | { readonly replace: string; readonly by: Replacement }
+  | { readonly remove: string };
+
+/** Another request may take the same id, or change an old endpoint. The next try sees that. */
+const TRIES_MAX = 20;
+
+export async function changeMachine(
+  resources: Resources,
+  task: MachineTask,
+  { dryRun, ...options }: ChangeOptions & { readonly dryRun: boolean },
+): Promise<Reply> {
+  const gazetteer = await openGazetteer();
+  for await (const _ of attempts({ count: TRIES_MAX })) {
+    resources.store.poll();
+    const served = resources.served();
+    if (served === null) return unknownReply();
+
+    const plan = planTask({ served, gazetteer, isForced: resources.isForced }, task);
+    if ("refusal" in plan) return refusalReply(plan);
+
+    const method = dryRun ? resources.dryRun : resources.change;
+    const outcome = await method(plan.changes, { ...options, prunes: !("add" in task) });
+    if ("refusal" in outcome && outcome.refusal.status === 412) continue;
+    if ("refusal" in outcome) return refusalReply(outcome);
+
+    const result = resultOf(outcome);
+    if ("status" in result) return result;
+    return jsonReply({
+      ...result,
+      warnings: [...result.warnings, ...plan.warnings],
+      addresses: plan.addresses,
+      ...(!dryRun && findChange(resources.store.reader, plan.changes[0]!)),
+    } satisfies MachineResult);
+  }
+  return problemReply(503, "Too many concurrent changes: try again.");
+}
+
+function planTask(context: PlanContext, task: MachineTask) {
+  if ("add" in task) return planAddition(context, task.add);
+  if ("remove" in task) return planRemoval(context, task.remove);
+  return planReplacement(context, task.replace, task.by);
+}

@@ -1,0 +1,234 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Turns the addition, replacement or removal of a machine into changes of endpoints and POPs.
+ *
+ * Invariant
+ *   no-inherited-drain   A new machine gets a new id, and not the `drain` of the old one. The forced state of the
+ *                        old id stays, so an undo brings the old machine back drained.
+ */
+import { normaliseAddress } from "../../base/address.ts";
+import { firstLines } from "../../base/list-text.ts";
+import { byCode } from "../../resource/decode-rows.ts";
+import { fullId, type ResourceKey } from "../../resource/overlay/keys.ts";
+import { endpointsOf } from "../../resource/overlay/view.ts";
+import type { Written } from "../../resource/written.ts";
+import type { Gazetteer } from "./gazetteer.ts";
+import type { Addition, Replacement } from "./machine-documents.ts";
+import type { PlacedAddress } from "./name-documents.ts";
+import { createEndpointNamer, keyForAddress, type Placement, placeAddresses } from "./places.ts";
+import { findPool, indexAddresses, listWrittenAddresses } from "./pools.ts";
+import { type Readable, tagOf } from "./read.ts";
+import { type Refusal, type Refused, type ResourceChange, refused } from "./types.ts";
+
+export interface PlanContext {
+  readonly served: Readable;
+  readonly gazetteer: Gazetteer;
+  readonly isForced: (endpoint: string) => boolean;
+}
+
+export interface MachinePlan {
+  readonly changes: readonly ResourceChange[];
+  readonly addresses: readonly PlacedAddress[];
+  readonly warnings: readonly string[];
+}
+
+interface OldEndpoint extends ResourceKey {
+  readonly value: Written;
+}
+
+const WARNINGS_MAX = 10;
+const FAMILY_WORDS = { v4: "IPv4", v6: "IPv6" } as const;
+
+export function planAddition(context: PlanContext, request: Addition): MachinePlan | Refused {
+  const pool = findPool(context.served, request.pool.trim());
+  if (typeof pool !== "string") return pool;
+
+  const placed = place(context, request.addresses);
+  if ("refusal" in placed) return placed;
+  const taken = refuseTaken(context, pool, placed.addresses, []);
+  if (taken !== null) return taken;
+
+  const addEndpoint = createAdder(context, pool);
+  const added = placed.addresses.map(({ address, pop }) =>
+    addEndpoint({ pop, [keyForAddress(address)]: address }),
+  );
+  return { changes: [...added, ...addPops(placed)], addresses: placed.addresses, warnings: [] };
+}
+
+export function planRemoval(context: PlanContext, address: string): MachinePlan | Refused {
+  const old = findOldEndpoints(context, address);
+  if ("refusal" in old) return old;
+
+  const warnings = firstLines(warnOfLeftStates(context, old), WARNINGS_MAX);
+  return { changes: old.map(deleteEndpoint), addresses: [], warnings };
+}
+
+export function planReplacement(
+  context: PlanContext,
+  address: string,
+  request: Replacement,
+): MachinePlan | Refused {
+  const old = findOldEndpoints(context, address);
+  if ("refusal" in old) return old;
+
+  const [wanted, other] = new Set(request.addresses.flatMap(({ place }) => place?.trim() || []));
+  if (other !== undefined)
+    return refuseField(400, "addresses", "A machine has one place: give it once.");
+  const given = request.addresses.map((row) => ({
+    ...row,
+    place: wanted ?? String(old[0]!.value["pop"]),
+  }));
+  const placed = place(context, given);
+  if ("refusal" in placed) return placed;
+  const unfit = refuseUnfit(normaliseAddress(address)!, old, placed.addresses);
+  if (unfit !== null) return unfit;
+
+  const newPop = wanted === undefined ? null : placed.addresses[0]!.pop;
+  const added: ResourceChange[] = [];
+  for (const [pool, own] of Map.groupBy(old, ({ parent }) => parent)) {
+    const taken = refuseTaken(context, pool, placed.addresses, own);
+    if (taken !== null) return taken;
+
+    const addEndpoint = createAdder(context, pool);
+    for (const { value } of own) added.push(addEndpoint(moveTo(value, placed.addresses, newPop)));
+  }
+
+  const warnings = [...added.flatMap(warnOfKeptKeys), ...warnOfLeftStates(context, old)];
+  return {
+    changes: [...added, ...old.map(deleteEndpoint), ...addPops(placed)],
+    addresses: placed.addresses,
+    warnings: firstLines(warnings, WARNINGS_MAX),
+  };
+}
+
+function refuseField(status: Refusal["status"], field: string, detail: string): Refused {
+  return refused(status, detail, [{ field, detail }]);
+}
+
+function place({ served, gazetteer }: PlanContext, given: Addition["addresses"]) {
+  const placed = placeAddresses(given, served.view.sections, gazetteer);
+  const { errors } = placed;
+  return errors.length === 0 ? placed : refused(400, errors[0]!.detail, errors);
+}
+
+function findOldEndpoints({ served }: PlanContext, text: string): OldEndpoint[] | Refused {
+  const address = normaliseAddress(text);
+  if (address === null) {
+    const detail = `${JSON.stringify(text)} is not an IP address: write one such as 192.0.2.1.`;
+    return refuseField(400, "address", detail);
+  }
+
+  const found = [...served.view.sections.pools].flatMap(([parent, pool]) =>
+    [...endpointsOf(pool)]
+      .filter(([, value]) => listWrittenAddresses(value).includes(address))
+      .map(
+        ([id, value]): OldEndpoint => ({ kind: "endpoints", parent, id, value: value as Written }),
+      ),
+  );
+  if (found.length > 0) return found.sort((a, b) => byCode(fullId(a), fullId(b)));
+
+  const detail = `No endpoint is written with the address ${address}. If it comes from a source or a host name, change it there.`;
+  return refuseField(404, "address", detail);
+}
+
+/** An endpoint must not keep an address of the old machine unnoticed, and no new address may be dropped. */
+function refuseUnfit(
+  oldAddress: string,
+  old: readonly OldEndpoint[],
+  addresses: readonly PlacedAddress[],
+): Refused | null {
+  const keys = addresses.map(({ address }) => keyForAddress(address));
+  for (const [i, key] of keys.entries()) {
+    const refuse = (detail: string) => refuseField(422, `addresses.${i}.address`, detail);
+    const family = FAMILY_WORDS[key];
+    if (addresses[i]!.address === oldAddress)
+      return refuse(`${oldAddress} is the old address: give that of the new machine.`);
+    if (keys.indexOf(key) < i) return refuse(`Give only one ${family} address.`);
+    if (!old.some(({ value }) => key in value))
+      return refuse(
+        `No endpoint with ${oldAddress} has an ${family} address: add or replace that one by itself.`,
+      );
+  }
+
+  for (const key of ["v4", "v6"] as const) {
+    const lacking = keys.includes(key) ? undefined : old.find(({ value }) => key in value);
+    if (lacking === undefined) continue;
+
+    const detail = `${fullId(lacking)} also has ${lacking.value[key]}: give the new ${FAMILY_WORDS[key]} address too, or this one to keep it.`;
+    return refuseField(422, "addresses", detail);
+  }
+  return null;
+}
+
+/** A second endpoint with an address would double its share of the clients. */
+function refuseTaken(
+  { served }: PlanContext,
+  pool: string,
+  addresses: readonly PlacedAddress[],
+  replaced: readonly OldEndpoint[],
+): Refused | null {
+  const ids = indexAddresses(served.view.sections.pools.get(pool));
+  for (const [i, { address }] of addresses.entries()) {
+    const id = ids.get(address);
+    if (id === undefined || replaced.some((endpoint) => endpoint.id === id)) continue;
+
+    const detail = `The endpoint ${pool}/${id} has ${address} already: give another address.`;
+    return refuseField(422, `addresses.${i}.address`, detail);
+  }
+  return null;
+}
+
+function moveTo(old: Written, addresses: readonly PlacedAddress[], pop: string | null): Written {
+  const { drain: _, ...value } = old as Record<string, unknown>;
+  const probed = normaliseAddress(String(old["probeAddress"]));
+  for (const { address } of addresses) {
+    const key = keyForAddress(address);
+    if (!(key in old)) continue;
+
+    value[key] = address;
+    if (probed === normaliseAddress(String(old[key]))) value["probeAddress"] = address;
+  }
+  return pop === null ? value : { ...value, pop };
+}
+
+function createAdder({ served, isForced }: PlanContext, pool: string) {
+  // An id of the files is not used again, even if the API has deleted it: a reset must find the files' endpoint.
+  const known = [served.view, served.files].map(({ sections }) =>
+    endpointsOf(sections.pools.get(pool)),
+  );
+  const nameEndpoint = createEndpointNamer(
+    (id) => known.some((ids) => ids.has(id)) || isForced(`${pool}/${id}`),
+  );
+  return (value: Written): ResourceChange => {
+    const id = nameEndpoint(String(value["pop"]));
+    return { kind: "endpoints", parent: pool, id, value, ifNoneMatch: "*" };
+  };
+}
+
+function deleteEndpoint({ value, ...key }: OldEndpoint): ResourceChange {
+  return { ...key, value: null, ifMatch: tagOf(value) };
+}
+
+function addPops({ pops }: Placement): ResourceChange[] {
+  return Array.from(pops, ([id, value]) => {
+    return { kind: "pops", parent: "", id, value, ifNoneMatch: "*" };
+  });
+}
+
+function warnOfKeptKeys(added: ResourceChange): string[] {
+  const value = added.value as Written;
+  const isProbedItself = listWrittenAddresses(value).includes(String(value["probeAddress"]));
+  return ["records", ...(isProbedItself ? [] : ["probeAddress"])]
+    .filter((key) => key in value)
+    .map((key) => `the endpoint ${fullId(added)} keeps \`${key}\` of the old machine: check it`);
+}
+
+function warnOfLeftStates({ isForced }: PlanContext, old: readonly OldEndpoint[]): string[] {
+  return old
+    .map(fullId)
+    .filter((id) => isForced(id))
+    .map(
+      (id) =>
+        `the drain or forced state of ${id} stays for an undo; \`azimuth force auto ${id}\` ends it`,
+    );
+}

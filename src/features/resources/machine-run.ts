@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+/** `azimuth endpoint add`, `replace` and `remove` with addresses, and `remove --prune` of any resource. */
+import { normaliseAddress } from "../../base/address.ts";
+import type { Call, Outcome } from "../../terminal/command.ts";
+import { type ResultDocument, resultShape } from "./documents.ts";
+import { MACHINES_PATH, type MachineResult, machineResultShape } from "./machine-documents.ts";
+import {
+  addressesText,
+  joinParts,
+  linesText,
+  movesText,
+  probesText,
+  titleOf,
+  warningLines,
+} from "./result-text.ts";
+import { parseAddresses, runStep, type Step, type StepOptions } from "./step-run.ts";
+
+type Request = Pick<Step<MachineResult>, "method" | "path" | "body">;
+
+export async function runAddMachine(
+  call: Call<StepOptions>,
+  pool: string,
+  words: readonly string[],
+): Promise<Outcome> {
+  const usage = "give addresses such as 192.0.2.1@Frankfurt, or pool/endpoint with key=value";
+  const addresses = parseAddresses(words, usage);
+  if ("misuse" in addresses) return addresses;
+
+  return runMachineStep(call, { method: "POST", path: MACHINES_PATH, body: { pool, addresses } });
+}
+
+export async function runReplaceMachine(call: Call<StepOptions>): Promise<Outcome> {
+  const [old = "", ...words] = call.args.flat() as string[];
+  const usage = "give the old address and the new one, such as 192.0.2.11 192.0.2.12";
+  if (normaliseAddress(old) === null)
+    return { misuse: `${JSON.stringify(old)} is not an IP address: ${usage}` };
+  const addresses = parseAddresses(words, usage);
+  if ("misuse" in addresses) return addresses;
+
+  return runMachineStep(call, { method: "PUT", path: machinePath(old), body: { addresses } });
+}
+
+export function runRemoveMachine(call: Call<StepOptions>, address: string): Promise<Outcome> {
+  return runMachineStep(call, { method: "DELETE", path: machinePath(address) });
+}
+
+/** `change`: a deletion. */
+export function runPrune(call: Call<StepOptions>, path: string, change: object): Promise<Outcome> {
+  return runStep<ResultDocument>(call, {
+    ...ADDS_AND_DELETES,
+    method: "POST",
+    path,
+    query: { prune: "true" },
+    body: { changes: [change] },
+    read: (value) => resultShape.safeParse(value).data ?? null,
+  });
+}
+
+const machinePath = (address: string): string => `${MACHINES_PATH}/${encodeURIComponent(address)}`;
+
+function runMachineStep(call: Call<StepOptions>, request: Request): Promise<Outcome> {
+  return runStep<MachineResult>(call, {
+    ...ADDS_AND_DELETES,
+    ...request,
+    read: (value) => machineResultShape.safeParse(value).data ?? null,
+  });
+}
+
+/** For a step that changes no resource which stays. */
+const ADDS_AND_DELETES = {
+  question: "Make this change?",
+  advice: "`azimuth undo` takes it back.",
+  previewText(result: ResultDocument & Partial<MachineResult>, colour: boolean): string {
+    const planned = result.resources.map(
+      (resource) => `  ${resource.value === null ? "delete" : "add"} ${titleOf(resource)}`,
+    );
+    return joinParts([
+      linesText(["This will:", ...planned]),
+      addressesText(result.addresses ?? [], colour),
+      movesText(result, colour),
+      probesText(result, colour),
+      linesText(warningLines(result.warnings)),
+    ]);
+  },
+  doneLines: ({ resources }: ResultDocument): string[] =>
+    resources.map(
+      (resource) => `${resource.value === null ? "Deleted" : "Added"} ${titleOf(resource)}.`,
+    ),
+};

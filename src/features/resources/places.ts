@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Gives addresses their POPs by the names of places, and finds ids that are free. */
+import { normaliseAddress } from "../../base/address.ts";
+import type { FieldError } from "../../http/problem.ts";
+import type { Sections } from "../../resource/overlay/view.ts";
+import type { Written } from "../../resource/written.ts";
+import { type Gazetteer, kmBetween, type Place } from "./gazetteer.ts";
+import type { GivenAddress, PlacedAddress } from "./name-documents.ts";
+
+export interface Placement {
+  readonly addresses: readonly PlacedAddress[];
+  /** By id: the POPs that do not exist yet. */
+  readonly pops: ReadonlyMap<string, Written>;
+}
+
+export type PopPlace = Omit<Place, "id" | "title">;
+
+/** A city and its airport are one POP. Kilometres. */
+const SAME_POP_KM = 30;
+/** An id has up to 63 characters, and may get a number. */
+const STEM_MAX = 56;
+
+/** The addresses with errors are left out. */
+export function placeAddresses(
+  wanted: readonly GivenAddress[],
+  { pops: known }: Sections,
+  gazetteer: Gazetteer,
+): Placement & { readonly errors: readonly FieldError[] } {
+  const pops = new Map(known as ReadonlyMap<string, PopPlace>);
+  const addresses: PlacedAddress[] = [];
+  const errors: FieldError[] = [];
+  for (const [i, given] of wanted.entries()) {
+    const address = normaliseAddress(given.address.trim());
+    if (address === null || addresses.some((one) => one.address === address)) {
+      const detail = address
+        ? `${address} is given twice: remove one.`
+        : `${JSON.stringify(given.address)} is not an IP address: write one such as 192.0.2.1.`;
+      errors.push({ field: `addresses.${i}.address`, detail });
+      continue;
+    }
+    const text = given.place?.trim() ?? "";
+    const place = known.has(text) ? null : findPlace(gazetteer, address, text);
+    if (typeof place === "string") {
+      errors.push({ field: `addresses.${i}.place`, detail: place });
+      continue;
+    }
+    const pop = place === null ? text : popAt(pops, place);
+    const { latitude, longitude } = pops.get(pop)!;
+    const isProposed = text === "";
+    addresses.push({
+      address,
+      pop,
+      place: place?.title ?? "existing POP",
+      isProposed,
+      latitude,
+      longitude,
+    });
+  }
+  return { addresses, errors, pops: new Map([...pops].filter(([id]) => !known.has(id))) };
+}
+
+/** A string is the error. */
+function findPlace(gazetteer: Gazetteer, address: string, text: string): Place | string {
+  if (text === "") {
+    return (
+      gazetteer.ofAddress(address) ??
+      `The place of ${address} is not known: add a city or an airport, as in ${address}@Frankfurt.`
+    );
+  }
+  const [place, ...others] = gazetteer.named(text);
+  if (place === undefined)
+    return `No city, airport or POP is called ${JSON.stringify(text)}: name a larger city nearby, or an airport such as FRA.`;
+  if (others.length === 0) return place;
+  const titles = [place, ...others.slice(0, 2)].map(({ title }) => JSON.stringify(title));
+  return `Several cities are called ${JSON.stringify(text)}: write ${titles.join(" or ")}.`;
+}
+
+/** The nearest POP at a place; a new one is added to `pops`. */
+function popAt(pops: Map<string, PopPlace>, place: Place): string {
+  const [near] = [...pops]
+    .map(([id, pop]) => ({ id, km: kmBetween(pop, place) }))
+    .filter(({ km }) => km <= SAME_POP_KM)
+    .sort((a, b) => a.km - b.km);
+  if (near !== undefined) return near.id;
+  const { latitude, longitude, country } = place;
+  const id = freeId(place.id, [pops]);
+  pops.set(id, { latitude, longitude, country });
+  return id;
+}
+
+export function freeId(wanted: string, sections: readonly ReadonlyMap<string, unknown>[]): string {
+  const stem = wanted.slice(0, STEM_MAX);
+  for (let number = 1; ; number += 1) {
+    const id = number === 1 ? stem : `${stem}-${number}`;
+    if (!sections.some((taken) => taken.has(id))) return id;
+  }
+}
+
+/**
+ * Gives the ids `frankfurt-1`, `frankfurt-2` and so on for the new endpoints of one pool. An id that still has a
+ * forced state must count as taken, or a new machine would inherit the drain of an old one.
+ */
+export function createEndpointNamer(isTaken: (id: string) => boolean): (pop: string) => string {
+  const given = new Set<string>();
+  return (pop) => {
+    for (let number = 1; ; number += 1) {
+      const id = `${pop.slice(0, STEM_MAX)}-${number}`;
+      if (given.has(id) || isTaken(id)) continue;
+
+      given.add(id);
+      return id;
+    }
+  };
+}
+
+export const keyForAddress = (address: string) => (address.includes(":") ? "v6" : "v4");

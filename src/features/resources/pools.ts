@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Finds pools and endpoints as they are written: by a steered name, or by an address. */
+import { normaliseAddress } from "../../base/address.ts";
+import { listText } from "../../base/list-text.ts";
+import { keyText, type ResourceKey } from "../../resource/overlay/keys.ts";
+import {
+  endpointsOf,
+  referencesOf,
+  type Sections,
+  type View,
+  valueIn,
+} from "../../resource/overlay/view.ts";
+import { valueAt } from "../../resource/place.ts";
+import { suggestionText } from "../../resource/suggest.ts";
+import type { Readable } from "./read.ts";
+import { nameKey } from "./replies.ts";
+import { type Refused, refused } from "./types.ts";
+
+const NAMED_MAX = 5;
+
+/** `text`: a steered name for its pool, the id of a pool, or `pool:ID`. */
+export function findPool(served: Readable, text: string): string | Refused {
+  const { view } = served;
+  const id = text.replace(/^pool:/, "");
+  const refuse = (detail: string) => refused(422, detail, [{ field: "pool", detail }]);
+
+  // The name comes first: the pool with the same id may be one that it no longer uses.
+  const key = id === text ? nameKey(served, text, "pool") : null;
+  const used = key === null || "status" in key ? [] : listPoolsOfName(view, key);
+  if (used.length === 1) return used[0]!;
+  if (used.length > 1 && !used.includes(id))
+    return refuse(`${text} has several pools: name one of ${listText(used, NAMED_MAX)}.`);
+
+  if (view.sections.pools.has(id)) return id;
+  const meant = suggestionText(id, new Set(view.sections.pools.keys()));
+  return refuse(`There is no steered name or pool ${JSON.stringify(id)}${meant || "."}`);
+}
+
+function listPoolsOfName(view: View, name: ResourceKey): string[] {
+  const found = new Map([[keyText(name), name]]);
+  // A map that grows while it is walked is walked to its new end.
+  for (const key of found.values()) {
+    if (key.kind !== "names" && key.kind !== "policies") continue;
+    for (const next of referencesOf(view, key, valueIn(view, key))) found.set(keyText(next), next);
+  }
+  return [...found.values()].filter(({ kind }) => kind === "pools").map(({ id }) => id);
+}
+
+export function listWrittenAddresses(endpoint: unknown): string[] {
+  return ["v4", "v6"].flatMap((key) => normaliseAddress(String(valueAt(endpoint, [key]))) ?? []);
+}
+
+/** Of one pool: the ids of its endpoints by their addresses. */
+export function indexAddresses(pool: unknown): ReadonlyMap<string, string> {
+  const pairs = [...endpointsOf(pool)].flatMap(([id, endpoint]) =>
+    listWrittenAddresses(endpoint).map((address) => [address, id] as const),
+  );
+  return new Map(pairs);
+}
+
+/** The first pools that have all of these addresses. */
+export function findPoolsWith({ pools }: Sections, addresses: readonly string[]): string[] {
+  const hasAll = (pool: unknown): boolean => {
+    const own = indexAddresses(pool);
+    return addresses.every((address) => own.has(address));
+  };
+  return [...pools].flatMap(([id, pool]) => (hasAll(pool) ? id : [])).slice(0, NAMED_MAX);
+}

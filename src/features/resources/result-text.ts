@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The result of a change of resources, or of its dry run, as text for people. */
+import { KIND_WORDS, type ResourceKind } from "../../resource/overlay/keys.ts";
+import { cell, paint, printable, tableText } from "../../terminal/table.ts";
+import { impactText } from "../impact/text.ts";
+import { whatIfText } from "../what-if/text.ts";
+import type { ResourceDocument, ResultDocument } from "./documents.ts";
+import type { PlacedAddress } from "./name-documents.ts";
+
+export const DRY_RUN_TEXT = "Nothing was changed: this was a dry run.\n";
+
+export const linesText = (lines: readonly string[]): string =>
+  lines.map((line) => `${printable(line)}\n`).join("");
+
+export const warningLines = (warnings: readonly string[]) =>
+  warnings.map((text) => `Warning: ${text}`);
+
+export const absentLines = (absent: readonly string[]) =>
+  absent.length === 0 ? [] : [`Not reached: ${absent.join(", ")}.`];
+
+export const titleOf = ({ kind, id }: ResourceDocument): string =>
+  `${KIND_WORDS[kind as ResourceKind] ?? kind} ${id}`;
+
+export function resultText(result: ResultDocument, colour: boolean): string {
+  const warnings = linesText(warningLines(result.warnings));
+  if (result.dryRun)
+    return (
+      warnings + joinParts([movesText(result, colour), probesText(result, colour)]) + DRY_RUN_TEXT
+    );
+
+  const done = result.resources.map((one) => `The ${titleOf(one)} is ${stateOf(one)}.`);
+  return warnings + linesText([...done, ...absentLines(result.absent)]);
+}
+
+function stateOf({ value, source }: ResourceDocument): string {
+  if (value === null) return "deleted";
+  return source === "file" ? "served as the files say" : "served as changed";
+}
+
+/** With an empty line between them. */
+export const joinParts = (parts: readonly string[]): string =>
+  parts.filter((part) => part !== "").join("\n");
+
+export function movesText(result: ResultDocument, colour: boolean): string {
+  const { added, gone } = result;
+  const cases = result.cases.map(({ policy, policyBefore, pops, ...rest }) => ({
+    ...rest,
+    policies: [policyBefore, policy] as const,
+    scopeBits: [0, 0] as const,
+    pops: pops.map((pop) => ({ ...pop, filled: null })),
+  }));
+  const moves = whatIfText({ clients: "networks", skippedLines: 0, added, gone, cases }, colour);
+  const predicted = result.impact === undefined ? "" : impactText(result.impact, colour);
+  const parts = [predicted, moves]
+    .filter((one) => one !== "")
+    .join("\nBy networks, with all endpoints up:\n");
+  return parts || "No client moves.\n";
+}
+
+export function addressesText(addresses: readonly PlacedAddress[], colour: boolean): string {
+  if (addresses.length === 0) return "";
+
+  const rows = addresses.map(({ address, pop, place, isProposed }) => [
+    cell(address),
+    cell(pop, "bold"),
+    isProposed ? cell(`${place} (proposed from the address)`, "warn") : cell(place),
+  ]);
+  return tableText(
+    [{ heading: "ADDRESS" }, { heading: "POP" }, { heading: "PLACE" }],
+    rows,
+    colour,
+  );
+}
+
+const OUTCOME_STYLES = { passed: "good", failed: "bad", untried: "warn" } as const;
+const FAILED_TEXT =
+  "An endpoint whose probe fails counts as down. Check the probe and the machine.";
+
+export function probesText({ probes = [] }: ResultDocument, colour: boolean): string {
+  if (probes.length === 0) return "";
+
+  const rows = probes.map(({ endpoint, address, outcome, reason }) => [
+    cell(endpoint),
+    cell(address),
+    cell(`${outcome}: ${reason}`, OUTCOME_STYLES[outcome]),
+  ]);
+  const headings = ["ENDPOINT", "PROBED AT", "TRIAL"].map((heading) => ({ heading }));
+  const hasFailed = probes.some(({ outcome }) => outcome === "failed");
+  const advice = hasFailed ? `${paint(FAILED_TEXT, "bad", colour)}\n` : "";
+  return tableText(headings, rows, colour) + advice;
+}
