@@ -97,7 +97,8 @@ test("an empty console leads to a steered name", { skip: skipBrowser }, async (t
     assert.equal(await fillOf("DE"), await fillOf("FR"));
     assert.notEqual(await fillOf("DE"), await fillOf("MX"));
     await look("preview", assertSoundEverywhere);
-    assert.deepEqual([await answers(), frankfurt.seen()], [[], 0]);
+    await sees(dialog, /2 trial probes passed/);
+    assert.deepEqual([await answers(), frankfurt.last().endsWith(" /health")], [[], true]);
     await apply();
     // The endpoint whose first probe returns sooner has all clients until the other one is up.
     await serves(FRANKFURT, WASHINGTON);

@@ -8,6 +8,7 @@
  */
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import { listText } from "../../base/list-text.ts";
 import type { ForcedResult, ForcedStatus } from "../../control/documents.ts";
 import { type Refusal, refusalOf } from "../data/client.ts";
 import { change } from "../data/documents.ts";
@@ -21,6 +22,7 @@ import { ImpactView } from "./impact.tsx";
 import {
   changesText,
   doneText,
+  isMachine,
   isSameState,
   nameOf,
   type Order,
@@ -65,10 +67,10 @@ export function Confirm({ subject, order, close, onDone, children }: ConfirmProp
       close();
       onDone?.();
       const undo = async (done: () => void) => {
-        openUndo(subject, own, data.forced, done);
+        openUndo(subject, own, isMachine(subject) ? null : data.forced, done);
         return "asked";
       };
-      tell(doneText(order.action, own, data), order.action === "resume" ? undefined : undo);
+      tell(doneText(order.action, own, data), canUndo(order, states, data) ? undo : undefined);
     } catch (thrown) {
       const { status } = refusalOf(thrown);
       // After a refusal for lost endpoints, the new preview has the box.
@@ -115,6 +117,12 @@ export function Confirm({ subject, order, close, onDone, children }: ConfirmProp
   );
 }
 
+/** The end of a machine's drain is its undo only if none of its endpoints had a state before. */
+function canUndo({ action }: Order, before: readonly ForcedStatus[], { endpoints }: ForcedResult) {
+  if (endpoints === undefined) return action !== "resume";
+  return action === "drain" && endpoints.every((id) => ownState(before, id) === undefined);
+}
+
 /** The button that was pressed may be far below. */
 const reveal = (element: HTMLElement | null): void => element?.scrollIntoView({ block: "nearest" });
 
@@ -129,11 +137,13 @@ function News({ text }: { text: string }) {
 }
 
 const LOSSES_MAX = 5;
+const ENDPOINTS_MAX = 10;
 
 function Outlook({ result, children }: { result: ForcedResult; children: ComponentChildren }) {
-  const { lastLiving, warnings, impact, moves } = result;
+  const { lastLiving, warnings, impact, moves, endpoints } = result;
   return (
     <div class="force-outlook">
+      {endpoints && <p>Endpoints: {listText(endpoints, ENDPOINTS_MAX)}.</p>}
       {lastLiving.length > 0 && (
         <Notice tone="bad">
           {lastLiving.slice(0, LOSSES_MAX).map(({ policy, why }) => (
@@ -169,7 +179,9 @@ function openUndo(
   made: ForcedStatus | null,
   onDone: () => void,
 ) {
-  const order = restoring(former, Date.now());
+  const order: Order = isMachine(subject)
+    ? { action: "undrain", terms: {}, reason: "" }
+    : restoring(former, Date.now());
   const name = capitalised(nameOf(subject));
   const again = former === undefined || order.action === "auto" ? null : former;
   const details = [again?.reason, again?.until && `until ${timeText(again.until)}`].filter(Boolean);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The button and the dialog that drain a POP, a pool or an endpoint, force it, or end that. */
+/** The button and the dialog that drain a POP, a pool, an endpoint or a machine, force it, or end that. */
 import { useState } from "preact/hooks";
 import { plainId } from "../../base/staged-id.ts";
 import type { ForcedStatus } from "../../control/documents.ts";
@@ -14,6 +14,8 @@ import {
   ACTION_HINTS,
   type Action,
   actionText,
+  endsState,
+  isMachine,
   nameOf,
   type Order,
   orderText,
@@ -46,7 +48,7 @@ export function ForceButton(props: { subject: string; isForced: boolean }) {
   );
 }
 
-function openForce(subject: string): void {
+export function openForce(subject: string): void {
   openDialog({
     title: `State of ${nameOf(subject)}`,
     isWide: true,
@@ -67,7 +69,7 @@ function ForceDialog(props: DialogProps) {
 type Typed = Readonly<Record<"for" | "rate" | "reason", string>>;
 
 function orderOf(action: Action, typed: Typed): Order {
-  if (action === "auto" || action === "resume") return { action, terms: {}, reason: "" };
+  if (endsState(action) || action === "resume") return { action, terms: {}, reason: "" };
   const terms = { for: typed.for.trim(), rate: action === "drain" ? typed.rate.trim() : "" };
   return { action, terms, reason: typed.reason.trim() };
 }
@@ -84,8 +86,9 @@ function ForceForm({ subject, close, first }: DialogProps & { first: readonly Fo
           auto: own !== undefined,
           resume: waiting > 0,
           drain: true,
-          down: true,
-          up: true,
+          undrain: isMachine(subject),
+          down: !isMachine(subject),
+          up: !isMachine(subject),
         };
         const choices = (Object.keys(offered) as Action[])
           .filter((one) => offered[one] || one === action)
@@ -128,7 +131,7 @@ interface TermsProps {
 }
 
 function Terms({ action, typed, setTyped, error, isRepeated }: TermsProps) {
-  if (action === "auto" || action === "resume") return null;
+  if (endsState(action) || action === "resume") return null;
   const fieldOf = (name: keyof Typed) => ({
     name,
     value: typed[name],

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Orders that force a state or end it, and the words about them. */
+import { normaliseAddress } from "../../base/address.ts";
 import type { ForcedResult, ForcedStatus } from "../../control/documents.ts";
 import { capitalised, countText, shorten } from "../parts/words.ts";
 
-export type Action = "drain" | "down" | "up" | "auto" | "resume";
+export type Action = "drain" | "undrain" | "down" | "up" | "auto" | "resume";
 
 export interface Order {
   readonly action: Action;
@@ -14,10 +15,14 @@ export interface Order {
 
 const NAME_MAX = 48;
 
-/** `POP fra`, `pool www`, `endpoint www/fra1`. */
+/** An address stands for its endpoints in all pools, and has no state of its own. */
+export const isMachine = (subject: string): boolean => normaliseAddress(subject) !== null;
+
+/** `POP fra`, `pool www`, `endpoint www/fra1`, `machine 192.0.2.1`. */
 export function nameOf(subject: string): string {
   const [, scope, id = subject] = /^(pop|pool):(.*)$/.exec(subject) ?? [];
   if (subject === "server") return "this server";
+  if (isMachine(subject)) return `machine ${subject}`;
   return `${scope === "pop" ? "POP" : (scope ?? "endpoint")} ${shorten(id, NAME_MAX)}`;
 }
 
@@ -29,6 +34,7 @@ export function ownState(all: readonly ForcedStatus[], subject: string): ForcedS
 }
 
 export function actionText(action: Action, own: ForcedStatus | undefined): string {
+  if (action === "undrain") return "End drain";
   if (action !== "auto") {
     return { drain: "Drain", down: "Force down", up: "Force up", resume: "Resume" }[action];
   }
@@ -36,13 +42,16 @@ export function actionText(action: Action, own: ForcedStatus | undefined): strin
   return own.state === "draining" ? "End drain" : `End forced ${own.state}`;
 }
 
+export const endsState = (action: Action): boolean => action === "auto" || action === "undrain";
+
 /** `Drain POP fra`, `End drain of POP fra`. */
 export function orderText(action: Action, own: ForcedStatus | undefined, subject: string): string {
-  return `${actionText(action, own)}${action === "auto" ? " of" : ""} ${nameOf(subject)}`;
+  return `${actionText(action, own)}${endsState(action) ? " of" : ""} ${nameOf(subject)}`;
 }
 
 export const ACTION_HINTS: Readonly<Record<Action, string>> = {
   drain: "It gets no new clients, unless nothing else is left for them.",
+  undrain: "The probes decide again.",
   down: "It gets no clients at all, whatever its probes say.",
   up: "It gets clients, whatever its probes say.",
   auto: "The probes decide again.",
@@ -106,7 +115,8 @@ export function doneText(action: Action, former: ForcedStatus | undefined, resul
   const { subject, forced, byProbes, saved, shared, warnings } = result;
   const name = capitalised(nameOf(subject));
   const isLeaving = Date.parse(forced?.emptyAt ?? "") > Date.parse(forced?.since ?? "");
-  let head = `${name} is no longer ${former ? STATE_WORDS[former.state] : "forced"}.`;
+  const ended = action === "undrain" ? "draining" : former?.state;
+  let head = `${name} is no longer ${ended ? STATE_WORDS[ended] : "forced"}.`;
   if (action === "resume") head = "";
   else if (forced !== null) {
     const by = forced.source === "verb" ? "" : ` by ${authorOf(forced)}`;

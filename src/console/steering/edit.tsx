@@ -4,9 +4,10 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { ResultDocument } from "../../features/resources/documents.ts";
 import { openDialog, tell } from "../parts/dialog.tsx";
-import { Check, Form, type FormProps, useAction, type Values } from "../parts/form.tsx";
+import { Check, Form, type FormProps, Switch, useAction, type Values } from "../parts/form.tsx";
 import { Empty, Notice } from "../parts/layout.tsx";
 import { Problem } from "../parts/problem.tsx";
+import { createUndo } from "./step.tsx";
 import { commit, KIND_WORDS, type ResourceEdit, type Trial, tryEdit } from "./trial.ts";
 import { isIdle, TrialView } from "./trial-view.tsx";
 
@@ -68,9 +69,17 @@ export function ChangeForm({ editOf, children, ...ending }: ChangeFormProps) {
   );
 }
 
+const PRUNE_CHOICES = [
+  { value: "name", title: "Only the name" },
+  { value: "prune", title: "Also what only it uses" },
+];
+
 function Review({ first, back, close, onDone }: Ending & { first: Trial; back: () => void }) {
   const [trial, setTrial] = useState(first);
   const isDeletion = trial.result.resources[0]!.value === null;
+  const pruning = useAction();
+  const tryPrune = (prune: boolean): void =>
+    pruning.run(async () => setTrial(await tryEdit({ ...trial.edit, prune })));
   const confirm = async (): Promise<void> => {
     const result = await commit(trial);
     if ("edit" in result) return setTrial(result as Trial);
@@ -83,10 +92,21 @@ function Review({ first, back, close, onDone }: Ending & { first: Trial; back: (
       subject={trial}
       cancel={back === close ? "Cancel" : "Back"}
       isDeletion={isDeletion}
-      isBlocked={isIdle(trial)}
+      isBlocked={isIdle(trial) || pruning.isBusy}
       onCancel={back}
       onSubmit={confirm}
     >
+      {isDeletion && trial.edit.kind === "names" && !trial.edit.reset && (
+        <div>
+          <Switch
+            label="What to delete"
+            choices={PRUNE_CHOICES}
+            value={trial.edit.prune ? "prune" : "name"}
+            onChoose={(choice) => tryPrune(choice === "prune")}
+          />
+          <Problem error={pruning.error} />
+        </div>
+      )}
       <TrialView trial={trial} />
     </ConfirmForm>
   );
@@ -150,5 +170,5 @@ function tellDone(
     return "asked";
   };
   // Records that were replaced would not come back, nor would a change that was not served.
-  tell(text, replace || before?.problem ? undefined : undo);
+  tell(text, createUndo(result) ?? (replace || before?.problem ? undefined : undo));
 }

@@ -11,6 +11,7 @@ import { Ago, Badge } from "../parts/values.tsx";
 import { numberText, timeText, toneOf } from "../parts/words.ts";
 import { Answers, EndpointForce, isWritten, Status, Strip } from "./endpoints.tsx";
 import { Links, Load, To, tabOf } from "./frame.tsx";
+import { MachineCard } from "./machine.tsx";
 import { Definition, DeleteButton, EditButton } from "./origin.tsx";
 import { findingsOf } from "./words.ts";
 
@@ -72,6 +73,7 @@ function Details({ one, members }: { one: EndpointStatus; members: readonly stri
           }}
         />
       </Card>
+      <MachineCard of={one} isWritten={isWritten(one)} />
       <Probes one={one} />
       <Loads one={one} />
       <div class="columns">

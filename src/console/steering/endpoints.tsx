@@ -11,6 +11,7 @@ import { Ago, Badge, useNow } from "../parts/values.tsx";
 import { countText, idText, numberText, type Tone, timeText, toneOf } from "../parts/words.ts";
 import { ForceButton } from "../preview/force.tsx";
 import { Find, Load, PagedTable, To } from "./frame.tsx";
+import { AddMachineButton } from "./machine.tsx";
 import { EditButton, NewButton } from "./origin.tsx";
 import { answerTexts, findingsOf } from "./words.ts";
 
@@ -175,6 +176,7 @@ export function Endpoints({ of }: { of?: { readonly pool: string } | { readonly 
       <Find label="Find by name or address" />
       <Filter name="status" label="Status" all="Any status" values={STATES} />
       {of === undefined && <PlaceFilters />}
+      <AddMachineButton given={of} />
       <NewButton kind="endpoints" {...(of && { given: of })} />
     </>
   );

@@ -9,26 +9,30 @@ import { outlines } from "../overview/land.ts";
 import { MAP_HEIGHT, MAP_WIDTH, project } from "../overview/projection.ts";
 import { Table } from "../parts/table.tsx";
 import { bareName, regionText } from "../parts/words.ts";
-import { Warnings } from "./trial-view.tsx";
+import { TriedProbes, Warnings } from "./trial-view.tsx";
 
 /** `--series-N` of parts/theme.css. */
 const COLOURS = 10;
 
 export function NameSummary({ result, needsForce }: { result: NameResult; needsForce: boolean }) {
-  const { name, probe, warnings } = result;
+  const { name, warnings } = result;
   return (
     <>
       <p>
         <strong>Clients of {bareName(name)} will go to these places.</strong>{" "}
-        <span class="soft">
-          {probe === ""
-            ? "Without a probe, an address that fails stays in the answers."
-            : `Each address is probed with ${probe}. If it fails, its clients get the next one.`}
-        </span>
+        <span class="soft">{healthText(result)}</span>
       </p>
+      <TriedProbes probes={result.probes} />
       <Warnings warnings={warnings} needsForce={needsForce} />
     </>
   );
+}
+
+function healthText({ probe, sharedPool }: NameResult): string {
+  if (sharedPool !== undefined)
+    return `It shares the pool ${sharedPool}, with its probes and drains.`;
+  if (probe === "") return "Without a probe, an address that fails stays in the answers.";
+  return `Each address is probed with ${probe}. If it fails, its clients get the next one.`;
 }
 
 export function WhoGoesWhere({ result }: { result: NameResult }) {

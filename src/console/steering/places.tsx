@@ -16,6 +16,7 @@ import { ForceButton } from "../preview/force.tsx";
 import { useTroubles } from "../troubles/data.ts";
 import { Endpoints } from "./endpoints.tsx";
 import { Find, Health, Links, Load, PagedTable, To, tabOf } from "./frame.tsx";
+import { AddMachineButton } from "./machine.tsx";
 import { Definition, DeleteButton, EditButton, NewButton, ResourceCard } from "./origin.tsx";
 import { forcedText, RANKS, rowTone } from "./words.ts";
 
@@ -210,8 +211,13 @@ export function Pops() {
   const withFull = useFull();
   const matches = (one: PopStatus): boolean =>
     `${one.pop} ${countryOf(one)}`.toLowerCase().includes(find.toLowerCase());
+  const actions = [
+    <Find label="Find a POP" />,
+    <AddMachineButton title="Add a POP by city" />,
+    <NewButton kind="pops" />,
+  ];
   return (
-    <Card title="POPs" actions={[<Find label="Find a POP" />, <NewButton kind="pops" />]}>
+    <Card title="POPs" actions={actions}>
       <Await of={pops}>
         {(rows) => (
           <Table

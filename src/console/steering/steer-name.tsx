@@ -5,18 +5,29 @@ import type { NameRequest, NameResult } from "../../features/resources/name-docu
 import { NeedsAdmin } from "../cluster/common.tsx";
 import { go } from "../data/address.ts";
 import { useCaller, useMay } from "../data/caller.ts";
-import { apiPath, Refusal, refusalOf, request } from "../data/client.ts";
-import { change } from "../data/documents.ts";
+import { Refusal, refusalOf } from "../data/client.ts";
 import { openDialog, tell } from "../parts/dialog.tsx";
-import { Check, Field, Form, type Values } from "../parts/form.tsx";
+import { Check, Field, Form, Switch, useAction, type Values } from "../parts/form.tsx";
+import { Notice } from "../parts/layout.tsx";
+import { Problem } from "../parts/problem.tsx";
 import { bareName } from "../parts/words.ts";
 import { addZone, NameServers, primaryOf } from "../zones/create.tsx";
 import { absentText, asciiName, doubtAbout, nameIn } from "../zones/words.ts";
 import { ConfirmForm } from "./edit.tsx";
 import { useIds } from "./frame.tsx";
 import { NameSummary, WhoGoesWhere } from "./name-preview.tsx";
-import { RowList } from "./row-list.tsx";
-import { withForceIfNeeded } from "./trial.ts";
+import {
+  type AddressRow,
+  AddressRows,
+  atFields,
+  createUndo,
+  dropEmptyRows,
+  makeStep,
+  NO_ADDRESS,
+  PoolField,
+  type Step,
+  tryStep,
+} from "./step.tsx";
 
 const PATH = ["steered-names"];
 
@@ -42,12 +53,10 @@ interface Tried {
   readonly needsForce: boolean;
 }
 
-function tryName(body: NameRequest): Promise<Tried> {
-  return withForceIfNeeded(async (force) => {
-    const path = apiPath(PATH, { dryRun: true, force });
-    const { data } = await request<NameResult>("POST", path, { body });
-    return { body, result: data, needsForce: force };
-  });
+const toStep = (body: NameRequest): Step => ({ method: "POST", path: PATH, body });
+
+async function tryName(body: NameRequest): Promise<Tried> {
+  return { body, ...(await tryStep<NameResult>(toStep(body))) };
 }
 
 function SteerName({ zone, close }: { zone: string | undefined; close: () => void }) {
@@ -59,14 +68,9 @@ function SteerName({ zone, close }: { zone: string | undefined; close: () => voi
       setTried({ body, result: null, needsForce: false });
     });
   const save = async ({ body, needsForce }: Tried): Promise<void> => {
-    const path = apiPath(PATH, { force: needsForce });
-    const { data } = await change<NameResult>("POST", path, { body });
-    const undo = () => change("POST", apiPath(["changes", data.change!, "undo"]));
+    const data = await makeStep<NameResult>(toStep(body), needsForce);
     close();
-    tell(
-      `${bareName(data.name)} is steered.${absentText(data.absent)}`,
-      data.change ? undo : undefined,
-    );
+    tell(`${bareName(data.name)} is steered.${absentText(data.absent)}`, createUndo(data));
     go(["overview"], { policy: data.policy });
   };
   return (
@@ -86,23 +90,20 @@ function SteerName({ zone, close }: { zone: string | undefined; close: () => voi
           onSubmit={() => save(tried)}
         >
           <NameSummary result={tried.result} needsForce={tried.needsForce} />
+          <OfferedPools
+            pools={tried.result.offeredPools ?? []}
+            share={(pool) => preview({ name: tried.body.name, pool: `pool:${pool}` })}
+          />
         </ConfirmForm>
       )}
     </>
   );
 }
 
-/** The message of the server repeats its first error, and has the remedy of the command line. */
-function atFields(refusal: Refusal): Refusal {
-  if (refusal.errors[0]?.detail !== refusal.message) return refusal;
-  const errors = refusal.errors.map(({ field, detail }) => {
-    return { field, detail: detail.replace(/, as in \S+@\w+\.$|: change its addresses .*/, ".") };
-  });
-  const reasons = errors.map(({ detail }) => detail);
-  return new Refusal({ detail: "Correct the marked fields.", reasons, errors });
-}
-
-const NO_ADDRESS = { address: "", place: "" };
+const SOURCES = [
+  { value: "addresses", title: "New addresses" },
+  { value: "pool", title: "Machines of another name" },
+];
 
 function NameForm(props: {
   zone: string | undefined;
@@ -110,17 +111,18 @@ function NameForm(props: {
   close: () => void;
 }) {
   const { zone, onSubmit, close } = props;
-  const [rows, setRows] = useState<readonly (typeof NO_ADDRESS)[]>([NO_ADDRESS, NO_ADDRESS]);
-  const pops = useIds("pops");
-  const isAdmin = useCaller().role === "admin";
-  const submit = ({ name = "", probe = "" }: Values): Promise<void> => {
+  const [rows, setRows] = useState<readonly AddressRow[]>([NO_ADDRESS, NO_ADDRESS]);
+  const [source, setSource] = useState("addresses");
+  const hasPools = useIds("pools").length > 0;
+  const submit = ({ name = "", probe = "", pool }: Values): Promise<void> => {
     const detail = doubtAbout(name);
     if (detail !== "") throw atFields(new Refusal({ detail, errors: [{ field: "name", detail }] }));
-    // Errors name the rows by their numbers in the request.
-    const addresses = rows.filter(({ address, place }) => (address + place).trim() !== "");
-    setRows(addresses);
     const whole = zone === undefined ? asciiName(name) : nameIn(zone, name);
-    return onSubmit({ name: whole, addresses, ...(probe.trim() && { probe }) });
+    if (pool !== undefined) return onSubmit({ name: whole, pool });
+
+    const addresses = dropEmptyRows(rows);
+    setRows(addresses);
+    return onSubmit({ name: whole, addresses: [...addresses], ...(probe.trim() && { probe }) });
   };
   return (
     <Form submit="Preview" onCancel={close} onSubmit={submit}>
@@ -132,39 +134,50 @@ function NameForm(props: {
         hint={zone !== undefined && `In ${bareName(zone)}; @ is the zone itself.`}
         isRequired
       />
-      <RowList
-        noun="address"
-        rows={rows}
-        least={1}
-        empty={NO_ADDRESS}
-        onChange={setRows}
-        hint="A place is a city, an airport code or a POP. If you leave it empty, it is proposed from the address."
-        fields={(i) => ({
-          address: {
-            label: `Address ${i + 1}`,
-            name: `addresses.${i}.address`,
-            placeholder: "IPv4 or IPv6",
-            isRequired: i === 0,
-          },
-          place: {
-            label: `Place ${i + 1}`,
-            name: `addresses.${i}.place`,
-            placeholder: i % 2 === 0 ? "such as Frankfurt" : "such as IAD",
-            suggestions: pops,
-          },
-        })}
-      />
-      {isAdmin ? (
-        <Field
-          label="Path to probe"
-          name="probe"
-          placeholder="/health"
-          hint="For another port or scheme: http://:8080/health, https:///health or tcp://:443. Without a probe, an address that fails stays in the answers."
-        />
+      {hasPools && (
+        <div>
+          <Switch label="Served by" choices={SOURCES} value={source} onChoose={setSource} />
+        </div>
+      )}
+      {source === "pool" ? (
+        <PoolField hint="A pool, or a steered name for its pool. Both names share its probes and drains." />
       ) : (
-        <NeedsAdmin what="Probes" />
+        <>
+          <AddressRows rows={rows} onChange={setRows} />
+          <ProbeField />
+        </>
       )}
     </Form>
+  );
+}
+
+function ProbeField() {
+  if (useCaller().role !== "admin") return <NeedsAdmin what="Probes" />;
+  return (
+    <Field
+      label="Path to probe"
+      name="probe"
+      placeholder="/health"
+      hint="For another port or scheme: http://:8080/health, https:///health or tcp://:443. Without a probe, an address that fails stays in the answers."
+    />
+  );
+}
+
+function OfferedPools(props: { pools: readonly string[]; share: (pool: string) => Promise<void> }) {
+  const { run, error } = useAction();
+  if (props.pools.length === 0) return null;
+  return (
+    <Notice>
+      {props.pools.map((pool) => (
+        <p key={pool}>
+          The pool {pool} has these addresses already.{" "}
+          <button type="button" class="small" onClick={() => run(() => props.share(pool))}>
+            Share the pool {pool}
+          </button>
+        </p>
+      ))}
+      <Problem error={error} />
+    </Notice>
   );
 }
 

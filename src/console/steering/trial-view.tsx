@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What a dry run has found: a conflict, the difference, warnings, and the clients that move. */
 
+import type { ResourceDocument, TriedProbe } from "../../features/resources/documents.ts";
 import { Notice } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
-import { numberText, shorten } from "../parts/words.ts";
+import { countText, numberText, shorten } from "../parts/words.ts";
 import { ImpactView } from "../preview/impact.tsx";
 import { useTroubles } from "../troubles/data.ts";
 import { type Difference, differences, isMapping, valueText } from "./difference.ts";
 import { KEY_WORDS } from "./fields.ts";
-import { KIND_WORDS, type Trial } from "./trial.ts";
+import { KIND_WORDS, type Kind, type Trial } from "./trial.ts";
 
 const NAMES_MAX = 10;
 const VALUE_MAX = 300;
@@ -37,11 +38,47 @@ export function TrialView({ trial }: { trial: Trial }) {
       </p>
       {!isIdle(trial) && <DuringRollout what={what} />}
       <Differences label="Your change" before={old} after={now.value} />
+      {edit.prune && (
+        <Names text="Deleted with it" names={result.resources.slice(1).map(titleOf)} />
+      )}
+      <TriedProbes probes={result.probes} />
       <Names text="Steered from now on" names={result.added} />
       <Names text="No longer steered" names={result.gone} />
       <Warnings warnings={result.warnings} needsForce={trial.needsForce} />
       {!isIdle(trial) && <ImpactView impact={result.impact} />}
     </>
+  );
+}
+
+export const titleOf = ({ kind, id }: ResourceDocument): string =>
+  `${KIND_WORDS[kind as Kind] ?? kind} ${id}`;
+
+/** Only what did not pass is listed. */
+export function TriedProbes({ probes = [] }: { probes: readonly TriedProbe[] | undefined }) {
+  if (probes.length === 0) return null;
+  const others = probes.filter(({ outcome }) => outcome !== "passed");
+  if (others.length === 0)
+    return <p class="good">{countText(probes.length, "trial probe")} passed.</p>;
+
+  const hasFailed = others.some(({ outcome }) => outcome === "failed");
+  return (
+    <Notice tone={hasFailed ? "bad" : ""}>
+      {hasFailed && (
+        <p>
+          <strong>The probe fails.</strong> Such an endpoint counts as down. Check the probe and the
+          machine.
+        </p>
+      )}
+      <ul>
+        {others.slice(0, NAMES_MAX).map(({ endpoint, probe, address, outcome, reason }) => (
+          <li key={`${endpoint} ${probe} ${address}`}>
+            {endpoint} at {address}: {outcome === "untried" && "not tried; "}
+            {reason}
+          </li>
+        ))}
+        {others.length > NAMES_MAX && <li>and {others.length - NAMES_MAX} more</li>}
+      </ul>
+    </Notice>
   );
 }
 

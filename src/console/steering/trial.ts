@@ -29,6 +29,8 @@ export interface ResourceEdit {
   readonly reset?: boolean;
   /** Deletes the records that are in the way of a steered name. */
   readonly replace?: boolean;
+  /** Also deletes what loses its last user. */
+  readonly prune?: boolean;
 }
 
 export function resourcePath(kind: Kind, id: string): string {
@@ -70,7 +72,12 @@ export function withForceIfNeeded<T>(run: (force: boolean) => Promise<T>): Promi
 
 function dryRun(edit: ResourceEdit): Promise<Trial> {
   return withForceIfNeeded(async (force) => {
-    const path = apiPath(["resources"], { dryRun: true, force, replace: edit.replace });
+    const path = apiPath(["resources"], {
+      dryRun: true,
+      force,
+      replace: edit.replace,
+      prune: edit.prune,
+    });
     const { data } = await request<ResultDocument>("POST", path, { body: bodyOf(edit) });
     return { edit, needsForce: force, result: data };
   });
@@ -120,7 +127,11 @@ function atFields({ kind, id, before }: ResourceEdit, refusal: Refusal): Refusal
 
 /** Makes the change. If another writer was faster, it gives a new trial instead. */
 export async function commit({ edit, needsForce }: Trial): Promise<ResultDocument | Trial> {
-  const path = apiPath(["resources"], { force: needsForce, replace: edit.replace });
+  const path = apiPath(["resources"], {
+    force: needsForce,
+    replace: edit.replace,
+    prune: edit.prune,
+  });
   try {
     return (await change<ResultDocument>("POST", path, { body: bodyOf(edit) })).data;
   } catch (error) {

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What the dialogs of one step share: addresses with their places, the dry run, and the change with its undo. */
+import type { ResultDocument } from "../../features/resources/documents.ts";
+import { apiPath, type Method, Refusal, request } from "../data/client.ts";
+import { change } from "../data/documents.ts";
+import { Field } from "../parts/form.tsx";
+import { useIds } from "./frame.tsx";
+import { RowList } from "./row-list.tsx";
+import { withForceIfNeeded } from "./trial.ts";
+
+export interface Step {
+  readonly method: Method;
+  readonly path: readonly string[];
+  readonly body?: unknown;
+}
+
+export function tryStep<Result>({ method, path, body }: Step) {
+  return withForceIfNeeded(async (force) => {
+    const { data } = await request<Result>(method, apiPath(path, { dryRun: true, force }), {
+      body,
+    });
+    return { result: data, needsForce: force };
+  });
+}
+
+export async function makeStep<Result>({ method, path, body }: Step, force: boolean) {
+  return (await change<Result>(method, apiPath(path, { force }), { body })).data;
+}
+
+/** Takes the whole change back; undefined if the result does not name it. */
+export function createUndo({ change: id }: Pick<ResultDocument, "change">) {
+  return id === undefined ? undefined : () => change("POST", apiPath(["changes", id, "undo"]));
+}
+
+/** The message of the server repeats its first error, and has the remedy of the command line. */
+export function atFields(refusal: Refusal): Refusal {
+  if (refusal.errors[0]?.detail !== refusal.message) return refusal;
+  const errors = refusal.errors.map(({ field, detail }) => {
+    return { field, detail: detail.replace(/, as in \S+@\w+\.$|: change its addresses .*/, ".") };
+  });
+  const reasons = errors.map(({ detail }) => detail);
+  return new Refusal({ detail: "Correct the marked fields.", reasons, errors });
+}
+
+export const NO_ADDRESS = { address: "", place: "" };
+export type AddressRow = typeof NO_ADDRESS;
+
+/** Errors name the rows by their numbers in the request, so the form drops its empty ones too. */
+export const dropEmptyRows = (rows: readonly AddressRow[]): readonly AddressRow[] =>
+  rows.filter(({ address, place }) => (address + place).trim() !== "");
+
+export function AddressRows(props: {
+  rows: readonly AddressRow[];
+  onChange: (rows: readonly AddressRow[]) => void;
+  hint?: string;
+}) {
+  const {
+    rows,
+    onChange,
+    hint = "If you leave it empty, it is proposed from the address.",
+  } = props;
+  const pops = useIds("pops");
+  return (
+    <RowList
+      noun="address"
+      rows={rows}
+      least={1}
+      empty={NO_ADDRESS}
+      onChange={onChange}
+      hint={`A place is a city, an airport code or a POP. ${hint}`}
+      fields={(i) => ({
+        address: {
+          label: `Address ${i + 1}`,
+          name: `addresses.${i}.address`,
+          placeholder: "IPv4 or IPv6",
+          isRequired: i === 0,
+        },
+        place: {
+          label: `Place ${i + 1}`,
+          name: `addresses.${i}.place`,
+          placeholder: i % 2 === 0 ? "such as Frankfurt" : "such as IAD",
+          suggestions: pops,
+        },
+      })}
+    />
+  );
+}
+
+export function PoolField({ hint }: { hint: string }) {
+  return <Field label="Pool" name="pool" suggestions={useIds("pools")} hint={hint} isRequired />;
+}
