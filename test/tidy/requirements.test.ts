@@ -120,7 +120,9 @@ const MISSING: Readonly<Record<string, string>> = {
   "defence against attacks": "H10",
 };
 
-const [features = "", notIncluded = ""] = read("docs/reference/features.md").split("\n## Not included\n");
+const [features = "", notIncluded = ""] = read("docs/reference/features.md").split(
+  "\n## Not included\n",
+);
 
 /** The cells of all rows of a page, without the heads of its tables. */
 const rowsOf = (text: string) =>
