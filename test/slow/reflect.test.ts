@@ -79,6 +79,11 @@ test("the plugin reflect of gdnsd and its import answer alike", {
       }
     }
   }
+
+  const servers = [port, v4.port].map((each) => `127.0.0.1:${each}`);
+  const options = ["--config", site.configFile, "--rate", "20000"];
+  const compared = await runVerb(site, "compare", ...servers, ...options);
+  assert.equal(compared.code, 0, compared.out + compared.err);
 });
 
 const GEO_ZONES = `domains:

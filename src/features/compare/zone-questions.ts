@@ -22,6 +22,12 @@ export const UNASKED_TYPES: readonly number[] = [
   Type.IXFR,
 ];
 
+/** Other servers do not know these types. Every name is also asked for A and AAAA. */
+const ASKED_INSTEAD = new Map<number, number>([
+  [Type.ALIAS, Type.A],
+  [Type.REFLECT, Type.TXT],
+]);
+
 /** No zone has this label. */
 const UNUSED = "azimuth-compare";
 
@@ -66,7 +72,7 @@ async function questionsOfZone(
     if (!UNASKED_TYPES.includes(type)) types.set(name, (types.get(name) ?? new Set()).add(type));
   };
   const addRecord = ({ owner, type }: Pick<TransferRecord, "owner" | "type">): void =>
-    add(nameToText(lowerName(owner)), type === Type.ALIAS ? Type.A : type);
+    add(nameToText(lowerName(owner)), ASKED_INSTEAD.get(type) ?? type);
   for (const { owner, types: own } of namesIn(zone.steered)) {
     for (const type of own) add(owner.toLowerCase(), typeNumber(type));
   }
