@@ -118,6 +118,13 @@ export const WEEK_STEPS: Work = {
     const done = await scale(week, week.dice.pick([2, 3]));
     if (week.dice.chance(0.3)) await undo(week, done);
   },
+  async "replace a machine and undo it"(week) {
+    const [old, next] = ["198.51.100.12", "198.51.100.19"];
+    if (!week.world.programs[0].canReplace) return;
+    if (!week.answers[IMG].includes(old)) await scale(week, 2);
+    const meant = { [IMG]: week.answers[IMG].replace(old, next).split(", ").sort().join(", ") };
+    await undo(week, await week.change(meant, `endpoint replace ${old} ${next} --yes`));
+  },
   async "set a record"(week) {
     const done = await setRecord(week, week.dice.pick(["mail", "old", "app"]));
     if (week.dice.chance(0.3)) await undo(week, done);
@@ -146,10 +153,11 @@ export const WEEK_STEPS: Work = {
     const [v4, v6] = ["198.51.100.240", "2001:db8:e::240"];
     const meant = { [`${SHOP} A`]: v4, [`${SHOP} AAAA`]: v6, "shops.example AXFR": "refused" };
     const { asked } = week.world.endpoints;
-    for (const address of [v4, v6]) asked.delete(address);
     const words = `steer add ${SHOP} ${v4}@Frankfurt ${v6}@SIN --probe /health --yes`;
     const done = await week.change(meant, words);
     expectWarning(week, done, /deleted: .*AAAA/);
+    // The preview has asked them too.
+    for (const address of [v4, v6]) asked.delete(address);
     await week.holds("its addresses are probed", async () =>
       asked.has(v4) && asked.has(v6) ? null : `only ${[...asked]}`,
     );

@@ -28,6 +28,8 @@ export interface Program {
   /** Its `steer add` takes addresses. */
   readonly canSteer: boolean;
   readonly canInviteOnce: boolean;
+  /** It has `endpoint replace`. */
+  readonly canReplace: boolean;
 }
 
 export interface World {
