@@ -27,10 +27,10 @@ test("invitations are listed, revoked singly and used once, and the audit log sa
     untilPasses(`the audit log has ${operation}`, async () =>
       assert.deepEqual(await readAudit(operation), wanted),
     );
-  const askToJoin = (name: string, token: string) => {
+  const askToJoin = (name: string, token: string, key = publicKeyOf(makeKey())) => {
     const port = Number(voter.address.split(":")[1]);
     const to = { host: "127.0.0.1", port, ca: voter.read("state/identity/ca.pem") };
-    const [key, secret] = [publicKeyOf(makeKey()), token.split(".")[2]!];
+    const secret = token.split(".")[2]!;
     return askVoter(to, { kind: "join", name, key, secret, address: "" });
   };
 
@@ -42,6 +42,8 @@ test("invitations are listed, revoked singly and used once, and the audit log sa
 
     for (const name of ["other", "edge"])
       await assert.rejects(askToJoin(name, token), /for one server, and edge has used it/);
+    const publicKey = publicKeyOf(edge.read("state/identity/server.key"));
+    await assert.rejects(askToJoin("edge", token, publicKey), /edge has used it/);
     assert.doesNotMatch(await voter.run("invite --list"), new RegExp(id));
 
     const joined = { who: `invitation ${id}`, status: 200, role: "follower", invitedBy: user };

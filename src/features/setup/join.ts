@@ -27,6 +27,7 @@ import {
   proofOf,
   SERVER_NAME,
   secretHash,
+  signJoin,
 } from "../cluster/identity/token.ts";
 import {
   canConnect,
@@ -73,7 +74,8 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
   await prepare(call, found);
   const { stateFolder, cluster } = found.loaded.node;
   if (!existsSync(identityPath(stateFolder, "key"))) saveIdentity(found, { key: makeKey() });
-  const key = publicKeyOf(readIdentity(stateFolder, "key"));
+  const privateKey = readIdentity(stateFolder, "key");
+  const key = publicKeyOf(privateKey);
   const address =
     token.role === "voter" ? voterAddress(options.address ?? addressIn(found) ?? ownHost) : "";
   const close = address === "" || (cluster && isRunning(found)) ? null : await listenAt(address);
@@ -83,6 +85,7 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
     key,
     address,
     secret: token.secret,
+    signature: signJoin(token.secret, privateKey),
     hasLog: existsSync(join(stateFolder, "cluster/log")),
   })
     .catch((error) => refuseCall(place, error))

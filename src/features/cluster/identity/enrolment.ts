@@ -21,7 +21,7 @@ import { readIdentity } from "./files.ts";
 import { putInvitation } from "./invitations.ts";
 import type { EnrolQuestion, Welcome } from "./messages.ts";
 import { putMember, type Voting, wasRemoved, writeRows } from "./rows.ts";
-import { invitationId, proofOf, secretHash, shortInvitationId } from "./token.ts";
+import { invitationId, isJoinSigned, proofOf, secretHash, shortInvitationId } from "./token.ts";
 
 export interface Enrolling extends Voting {
   readonly log: Log;
@@ -174,7 +174,8 @@ function memberFor(e: Enrolling, join: Join): Member {
   const { role, singleUse } = row;
   if (findExpiry(row) <= Date.now()) throw new Error(`the token has expired: ${REMEDY}`);
   const usedBy = singleUse?.usedBy;
-  if (usedBy && (usedBy.name !== name || usedBy.key !== key))
+  const isRepeated = usedBy?.name === name && usedBy.key === key;
+  if (usedBy && !(isRepeated && isJoinSigned(secret, key, join.signature ?? "")))
     throw new Error(`the token is for one server, and ${usedBy.name} has used it: ${REMEDY}`);
   if ((role === "voter") !== (join.address !== ""))
     throw new Error(`the token is for a ${role}, and was altered: ${REMEDY}`);

@@ -19,6 +19,8 @@ export const enrolQuestion = z.discriminatedUnion("kind", [
     address: z.string(),
     /** A voter has been in the cluster with this state folder. */
     hasLog: z.boolean().optional(),
+    /** By `key`. A token for one server can be used again only with it. */
+    signature: z.base64().max(256).optional(),
   }),
   // A certificate is of no use without its private key, so this needs no proof.
   z.object({ kind: z.literal("renew"), ...server }),

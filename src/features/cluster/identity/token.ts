@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A join token: `voter.CLUSTER.SECRET`. The new server checks the second part, and the cluster the third. */
-import { createHmac, hash, randomBytes, X509Certificate } from "node:crypto";
+import { createHmac, hash, randomBytes, sign, verify, X509Certificate } from "node:crypto";
 import type { Role } from "../../../store/member-rows.ts";
 
 export interface JoinToken {
@@ -45,3 +45,15 @@ export const shortInvitationId = (rowKey: string): string => invitationId(rowKey
  */
 export const proofOf = (rowKey: string, voterKey: string): string =>
   createHmac("sha256", rowKey).update(voterKey).digest("hex");
+
+const encodeJoin = (secret: string): Buffer => Buffer.from(`azimuth join ${secret}`);
+
+/** Shows that a server has the private key. Its public key alone shows nothing: that is in its certificate. */
+export const signJoin = (secret: string, privateKey: string): string =>
+  sign("sha256", encodeJoin(secret), privateKey).toString("base64");
+
+/** `publicKey`: as in a `Member`. */
+export function isJoinSigned(secret: string, publicKey: string, signature: string): boolean {
+  const key = { key: Buffer.from(publicKey, "base64"), type: "spki", format: "der" } as const;
+  return verify("sha256", encodeJoin(secret), key, Buffer.from(signature, "base64"));
+}
