@@ -49,13 +49,7 @@ const verbs: readonly Verb<ExportActions>[] = [
       color,
     ],
     negative: "the configuration or a zone has an error, or the folder is not empty",
-    examples: [
-      { line: "azimuth export checkout --force", doc: "bring a checkout up to date" },
-      {
-        line: "azimuth export . --force --server https://ns1.example.org:8443",
-        doc: "the same from another machine",
-      },
-    ],
+    examples: [{ line: "azimuth export checkout --force", doc: "bring a checkout up to date" }],
     run: runExport,
   },
 ];

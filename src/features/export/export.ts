@@ -118,7 +118,12 @@ export function exportFiles(
   const report = { config: target, revision, resources, zones, links: [], warnings };
   if (!content.isCheckout) {
     writeExport(target, content, statSync(file).mode & 0o777);
-    return { ...report, links: linkFiles(dirname(file), folder, loaded) };
+    const links = linkFiles(dirname(file), folder, loaded);
+    if (!loaded.node.cluster || readInlineSecrets(content.text).size === 0)
+      return { ...report, links };
+
+    const warning = `${target} keeps its section node and has TSIG secrets: for git, name the server's own file with --config, and another folder`;
+    return { ...report, links, warnings: [...warnings, warning] };
   }
 
   const written = writeCheckout(target, content, loaded.node.stateFolder);
@@ -244,8 +249,12 @@ function readFeeds({ state, node }: Loaded, folder: string): [string, Uint8Array
     });
 }
 
+/** Such as that of a key that is commented out. */
+const SECRET_IN_COMMENT = /(#.*\bsecret["']?\s*:\s*["']?)[A-Za-z\d+/=]{16,}/g;
+
 /** X2 */
 function toCheckoutText(text: string): string {
   const ids = [...readInlineSecrets(text).keys()];
-  return withCheckoutLine(replaceInlineSecrets(text, new Map(ids.map((id) => [id, KEPT_SECRET]))));
+  const replaced = replaceInlineSecrets(text, new Map(ids.map((id) => [id, KEPT_SECRET])));
+  return withCheckoutLine(replaced.replace(SECRET_IN_COMMENT, `$1${KEPT_SECRET}`));
 }

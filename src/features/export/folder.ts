@@ -22,6 +22,7 @@ import { type Loaded, loadConfig } from "../../config/load.ts";
 import { stateFolderOf, writtenNode } from "../../config/node/written.ts";
 import { isInside } from "../../revision/revision.ts";
 import type { Refusal } from "../../terminal/actions.ts";
+import { CONFIG_PLACES } from "../../terminal/verb-rows.ts";
 
 export interface ExportContent {
   /** The configuration. */
@@ -56,7 +57,11 @@ export function writeCheckout(
   const folder = dirname(config);
   const hasNode = existsSync(config) && writtenNode(config, readFileSync(config)).isWhole;
   const stateFolder = hasNode ? stateFolderOf(config) : null;
-  if (stateFolder !== exportedState && isUsedStateFolder(stateFolder)) {
+  const mayBeLive =
+    stateFolder !== exportedState ||
+    config === CONFIG_PLACES[1] ||
+    (stateFolder !== null && isInside(relative(folder, stateFolder)));
+  if (mayBeLive && isUsedStateFolder(stateFolder)) {
     return {
       error: `${config} has the section node of a server on this machine: name another folder, or remove that section`,
     };
@@ -65,10 +70,19 @@ export function writeCheckout(
   const links = hasNode ? findEarlierLinks(config) : [];
   for (const link of links) unlinkSync(link);
   writeExport(config, content, 0o644);
-  for (const path of content.removed) rmSync(join(folder, path), { force: true });
+  for (const path of content.removed) removeInside(folder, path);
 
   const removal = `section node of ${config} was removed${links.length > 0 ? ", with the links to a server's files" : ""}`;
   return { warnings: hasNode ? [removal] : [] };
+}
+
+/** A link may lead to a folder of other files. */
+function removeInside(folder: string, path: string): void {
+  const file = join(folder, path);
+  if (!existsSync(dirname(file))) return;
+
+  const real = join(realpathSync(dirname(file)), basename(file));
+  if (isInside(relative(realpathSync(folder), real))) rmSync(real, { force: true });
 }
 
 /** Those that `linkFiles` has made, as it did for clusters in release 0.4.0. */
@@ -110,7 +124,9 @@ function write(path: string, octets: Uint8Array, mode: number): void {
   const target = exists ? realpathSync(path) : path;
   const aside = join(dirname(target), `.${basename(target)}.tmp`);
   const old = exists ? statSync(target) : null;
-  writeFileSync(aside, octets, { mode: old === null ? mode : old.mode & 0o777 });
+  // A checkout may have a link of that name, which must not be followed.
+  rmSync(aside, { force: true });
+  writeFileSync(aside, octets, { mode: old === null ? mode : old.mode & 0o777, flag: "wx" });
   if (old !== null && process.geteuid?.() === 0) chownSync(aside, old.uid, old.gid);
   renameSync(aside, target);
 }

@@ -7,6 +7,7 @@ import { withCheckoutLine } from "../../../../src/config/checkout.ts";
 import { sharedFiles } from "../../../../src/features/cluster/client.ts";
 import { saveDownload } from "../../../../src/features/export/download.ts";
 import { exportFiles } from "../../../../src/features/export/export.ts";
+import { writeCheckout } from "../../../../src/features/export/folder.ts";
 import { loadedText, treeText } from "../../../../src/revision/revision.ts";
 import { chooseServerConfig } from "../../../../src/terminal/config-path.ts";
 import { createFolder } from "../../../support/control.ts";
@@ -95,4 +96,38 @@ test("in a checkout, commands find the installed server, or ask for one", (t) =>
     choose(() => true),
     { path },
   );
+});
+
+test("an export follows no link to write aside or to remove a file", (t) => {
+  const { folder, write } = createFolder(t);
+  const outside = write("outside/file", "untouched");
+  const config = write("out/azimuth.yaml", "");
+  symlinkSync(outside, join(folder, "out/.azimuth.yaml.tmp"));
+  symlinkSync(join(folder, "outside"), join(folder, "out/zones"));
+
+  writeCheckout(config, { text: "zones: {}\n", files: new Map(), removed: ["zones/file"] }, null);
+  assert.equal(readFileSync(config, "utf8"), "zones: {}\n");
+  assert.equal(readFileSync(outside, "utf8"), "untouched");
+});
+
+test("an export by a copy of the configuration leaves the server's own alone", (t) => {
+  const { folder, write } = createFolder(t);
+  const text = `${NODE}  state: ${join(folder, "live/state")}\nzones: {}\n`;
+  const live = write("live/azimuth.yaml", text);
+  write("live/state/azimuth.log", "");
+
+  const report = exportFiles(write("copy/azimuth.yaml", text), join(folder, "live"), true);
+  assert.match(report.error, /a server on this machine/);
+  assert.equal(readFileSync(live, "utf8"), text);
+});
+
+test("secrets stay out of a checkout, also in comments, and a whole export warns of them", (t) => {
+  const { folder, write } = createFolder(t);
+  const [present, former] = ["present", "former"].map((word) => btoa(word.repeat(6)));
+  const keys = `keys:\n  k: { name: k.example, algorithm: hmac-sha256, secret: "${present}" }\n  # old: { secret: "${former}" }\n`;
+  const config = write("azimuth.yaml", NODE + keys);
+
+  const checkout = readFileSync(exportFiles(config, join(folder, "out"), false).config, "utf8");
+  assert.deepEqual([checkout.includes(present), checkout.includes(former)], [false, false]);
+  assert.match(String(exportFiles(config, folder, true).warnings), /has TSIG secrets/);
 });
