@@ -66,10 +66,14 @@ export function findGuard(
   // An earlier view may have excepted them.
   const getsInside = ({ networks, isNamedPrivate }: AddressClass): boolean =>
     isNamedPrivate && findAccepting(lists, { networks, place: NOWHERE }) === view;
-  if (admitting.some(isInside) || classes.some(getsInside))
+  // The addresses of `localnets` are not known, so no class has them.
+  const { networks } = unlisted;
+  const getsLocal =
+    findAccepting([lists[view]!], { networks, place: NOWHERE }) === 0 &&
+    lists.slice(0, view).some((list) => listLeaves(list).some(({ kind }) => kind === "local"));
+  if (admitting.some(isInside) || classes.some(getsInside) || getsLocal)
     return "it admits private or local networks";
 
-  const { networks } = unlisted;
   const hasPlace = places.some((place) => findAccepting(lists, { networks, place }) === view);
   if (hasPlace || hasManyAddresses(audiences, view)) return null;
 

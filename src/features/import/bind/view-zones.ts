@@ -7,6 +7,7 @@
  *   by-resolver  BIND chooses a view by the source address, so policies ignore client subnets.
  *       Otherwise anybody could ask for the answers of any view.
  */
+import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { getOrCompute } from "../../../base/remembered.ts";
 import { typeNumber } from "../../../dns/iana.ts";
@@ -241,6 +242,13 @@ function findDiffering(
     return "its records may differ, but are not in the files of a primary";
   noteOwnSettings(draft, `zone ${id} of the view ${other.view.name}`, own, blockOf(usual.zone));
   if (isSame) return null;
+
+  const journal = wordOf(find([own], "journal")?.parts[1]);
+  const file = locateFile(context.base, other.zone);
+  if (existsSync(journal ? resolve(context.base, journal) : `${file}.jnl`)) {
+    const text = `zone ${id} of the view ${other.view.name}: its file may lack updates that the journal has: run rndc sync -clean first`;
+    note(draft, other.zone.at, text);
+  }
 
   const first = readVersion(usual);
   return typeof first === "string" ? first : readVersion(other);

@@ -8,10 +8,12 @@
  *       the firewall that has its condition (docs/migrate.md).
  */
 import { type Draft, ImportError, note, wireName } from "../draft.ts";
+import { isPrivateNetwork } from "./address-classes.ts";
 import { readAudiences } from "./audiences.ts";
 import { isNo, VIEW_LISTS } from "./clients.ts";
 import { type GeoViews, sortViews } from "./geo-views.ts";
 import { type BindLists, isOpen } from "./lists.ts";
+import { createListReader, listLeaves } from "./match.ts";
 import { blockOf, find, keyword, listText, type Statement, wordOf } from "./text.ts";
 
 export interface View {
@@ -59,7 +61,8 @@ export function viewOf(
     (view) => conditionsOf(view, lists, ["match-destinations"]).length === 0,
   );
   const audiences = readAudiences(byClient, lists);
-  const usual = byClient[audiences.usual];
+  const found = byClient[audiences.usual];
+  const usual = found && !isBehindPublicView(views, found, lists) ? found : undefined;
   const shown = wanted === undefined ? usual : views.find((view) => nameOf(view) === wanted);
   if (wanted !== undefined && shown === undefined) {
     const known = views.length === 0 ? "it has no views" : `it has ${views.map(nameOf).join(", ")}`;
@@ -83,6 +86,27 @@ export function viewOf(
 
   const geographic = geo.views.slice(1).map((view) => readView(views, view));
   return { ...readView(views, usual), others, geo: { ...geo, others: geographic } };
+}
+
+/**
+ * Whether an earlier view takes all clients that ask a public address. The view after it is then for the other
+ * addresses, which may be internal ones.
+ */
+function isBehindPublicView(
+  views: readonly Statement[],
+  view: Statement,
+  lists: BindLists,
+): boolean {
+  const readList = createListReader(lists);
+  return views.slice(0, views.indexOf(view)).some((earlier) => {
+    const destinations = find([blockOf(earlier)], "match-destinations");
+    if (destinations === null || conditionsOf(earlier, lists).length !== 1) return false;
+    if (isOpen(lists, destinations)) return false;
+
+    return listLeaves(readList(destinations), true).some(
+      (leaf) => leaf.kind === "networks" && !leaf.prefixes.every(isPrivateNetwork),
+    );
+  });
 }
 
 function readView(views: readonly Statement[], view: Statement): View {

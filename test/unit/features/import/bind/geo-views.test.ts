@@ -87,6 +87,7 @@ test("private-stays-shut: nothing of a guarded view is in the result", async (t)
     () => inside(EUROPE, "allow-query { 11.0.0.0/24; };"),
     () => outside("!10/8; any;"),
     () => outside("!10/8; 0.0.0.0/0;"),
+    () => outside("!localnets; 0.0.0.0/0;"),
     () => outside("!key k; !localnets; !11.0.0.0/24; any;"),
   ]) {
     const text = views();
@@ -102,6 +103,25 @@ test("private-stays-shut: nothing of a guarded view is in the result", async (t)
   assert.deepEqual(named.made.node.listen, ["127.0.0.1:5302"]);
   // Without a view for all others, the zone is only for these places.
   assert.deepEqual((await run(view("eu", EUROPE, secret))).made.zones, {});
+});
+
+test("a view behind one for a public address is not opened", async (t) => {
+  const { run, view } = createBind(t);
+  for (const clients of ["any;", "!key k; any;"]) {
+    const { code, made } = await run(
+      view("outside", "any;", "www A 192.0.2.1", "match-destinations { 11.0.0.53; };") +
+        view("inside", clients, "secret A 192.0.2.66"),
+    );
+    assert.deepEqual([code, made.zones], [1, {}], clients);
+  }
+});
+
+test("the journal of a geographic view is named", async (t) => {
+  const { site, run, view, world } = createBind(t);
+  site.write("eu.zone.jnl", "");
+  const { err } = await run(view("eu", EUROPE, "www A 192.0.2.2") + world);
+  assert.match(err, /view eu: its file may lack updates/);
+  assert.doesNotMatch(err, /Zones: 1 exact/);
 });
 
 test("lists of public networks count as geography, also beside a private view and a key", async (t) => {
