@@ -28,7 +28,8 @@ export async function changeMachine(
     const served = resources.served();
     if (served === null) return unknownReply();
 
-    const plan = planTask({ served, gazetteer, isForced: resources.isForced }, task);
+    const { isForced, findEndpointsAt } = resources;
+    const plan = planTask({ served, gazetteer, isForced, findEndpointsAt }, task);
     if ("refusal" in plan) return refusalReply(plan);
 
     const method = dryRun ? resources.dryRun : resources.change;

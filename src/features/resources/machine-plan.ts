@@ -24,6 +24,7 @@ export interface PlanContext {
   readonly served: Readable;
   readonly gazetteer: Gazetteer;
   readonly isForced: (endpoint: string) => boolean;
+  readonly findEndpointsAt: (address: string) => readonly string[];
 }
 
 export interface MachinePlan {
@@ -59,7 +60,8 @@ export function planRemoval(context: PlanContext, address: string): MachinePlan 
   const old = findOldEndpoints(context, address);
   if ("refusal" in old) return old;
 
-  const warnings = firstLines(warnOfLeftStates(context, old), WARNINGS_MAX);
+  const lines = [...warnOfRemaining(context, address, old), ...warnOfLeftStates(context, old)];
+  const warnings = firstLines(lines, WARNINGS_MAX);
   return { changes: old.map(deleteEndpoint), addresses: [], warnings };
 }
 
@@ -93,7 +95,11 @@ export function planReplacement(
     for (const { value } of own) added.push(addEndpoint(moveTo(value, placed.addresses, newPop)));
   }
 
-  const warnings = [...added.flatMap(warnOfKeptKeys), ...warnOfLeftStates(context, old)];
+  const warnings = [
+    ...warnOfRemaining(context, address, old),
+    ...added.flatMap(warnOfKeptKeys),
+    ...warnOfLeftStates(context, old),
+  ];
   return {
     changes: [...added, ...old.map(deleteEndpoint), ...addPops(placed)],
     addresses: placed.addresses,
@@ -231,4 +237,15 @@ function warnOfLeftStates({ isForced }: PlanContext, old: readonly OldEndpoint[]
       (id) =>
         `the drain or forced state of ${id} stays for an undo; \`azimuth force auto ${id}\` ends it`,
     );
+}
+
+function warnOfRemaining(
+  { findEndpointsAt }: PlanContext,
+  address: string,
+  old: readonly OldEndpoint[],
+): string[] {
+  const written = new Set(old.map(fullId));
+  return findEndpointsAt(normaliseAddress(address)!)
+    .filter((id) => !written.has(id))
+    .map((id) => `${id} keeps ${address}, from a source or a host name: change it there`);
 }

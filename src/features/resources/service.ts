@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Steering resources in the control thread: adds those of the store to the desired state, reads and changes them. */
+import { findEndpointsAt } from "../../control/machines.ts";
 import { warned } from "../../control/symptom.ts";
 import { createOverridesAfterExport } from "../../desired/after-export.ts";
 import type { StoreChanges } from "../../desired/store.ts";
@@ -23,6 +24,8 @@ export interface Resources extends Service, Changes, Pick<Host, "store"> {
   read(key: ResourceKey): Promise<Resource | null>;
   /** Whether a command has forced a state for `pool/endpoint`, which need not exist any more. */
   isForced(endpoint: string): boolean;
+  /** Also those from sources and host names, as `pool/endpoint`. */
+  findEndpointsAt(address: string): readonly string[];
   /** A staged revision with the overrides; null if there is none any more. */
   stage(staged: Staged | null): Staged | null;
 }
@@ -86,6 +89,7 @@ export const service = defineService("resources", (host): Resources => {
     close: lastRows.close,
     served,
     isForced: (endpoint) => loop.core.forced.some(({ id }) => id === endpoint),
+    findEndpointsAt: (address) => findEndpointsAt(loop.core.desired, address),
     async list(kind, parent) {
       const merged = served();
       return merged === null ? [] : existing(merged, [...keysIn(merged, kind, parent)]);
