@@ -68,6 +68,7 @@ export const sample: ExplainDocument = {
   serial: 12,
   epoch: 3,
   synthesized: true,
+  reflected: false,
   steering,
   hints: [{ key: "ipv4hint", steering: { ...steering, policy: "hinted" } }],
   replyText: "www.example.org.\t30\tIN\tA\t192.0.2.10\n",
