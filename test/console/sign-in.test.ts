@@ -179,6 +179,8 @@ test("sign-in by OpenID Connect", { skip: skipBrowser || skipTls }, async (t) =>
     const [reply] = await Promise.all([other.waitForResponse(/reload$/), press(other, "Go")]);
     assert.match((await reply.request().allHeaders())["cookie"]!, /azimuth-session/);
     assert.equal(reply.status(), 403);
+    // Chromium never closes a page that it is told to close while it navigates.
+    await other.waitForURL(/reload$/);
     await other.close();
   });
 
