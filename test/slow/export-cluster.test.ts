@@ -36,7 +36,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     await step([rollback(1)]);
   });
 
-  test("a change that was copied by hand outlasts the rollback, and the review says so", async (t) => {
+  longTest("a change that was copied by hand outlasts the rollback, and the review says so", async (t) => {
     const { run, step, editConfig } = await createWorld(t);
     await step(["endpoint remove web/b", `endpoint set web/a v4=${ip(3)}`], { www: "3" });
     editConfig(".", { "pools web endpoints a v4": ip(3) });
@@ -46,7 +46,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     await step(["endpoint reset web/a"], { www: "1" });
   });
 
-  test("rolling forward to zones that were copied by hand repeats removals of both sides", async (t) => {
+  longTest("rolling forward to zones that were copied by hand repeats removals of both sides", async (t) => {
     const { site, step, editConfig } = await createWorld(t, { isAlone: true });
     site.write("copy", zoneText(9, `a 60 A ${ip(5)}`));
     for (const label of ["x", "y"]) {

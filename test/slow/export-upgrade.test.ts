@@ -25,6 +25,7 @@ import {
   set,
 } from "../support/export-cluster.ts";
 import { stateFolder } from "../support/follow.ts";
+import { longTest } from "../support/long.ts";
 import { createRecordCluster } from "../support/record-cluster.ts";
 import { runVerbAt } from "../support/verbs.ts";
 
@@ -174,11 +175,11 @@ async function rollBackAfterUpgrade(
 
 suite("changes by API outlast the rollback of an export", { skip }, () => {
   test("that 0.3.0 has applied", (t) => rollBackAfterUpgrade(t, ["a", "b"]));
-  test("that 0.3.0 has written and applied", (t) => rollBackAfterUpgrade(t, NAMES));
-  test("that was edited before the upgrade", (t) => rollBackAfterUpgrade(t, NAMES, true));
+  longTest("that 0.3.0 has written and applied", (t) => rollBackAfterUpgrade(t, NAMES));
+  longTest("that was edited before the upgrade", (t) => rollBackAfterUpgrade(t, NAMES, true));
 });
 
-test("edits under 0.3.0 are rolled back, and the review names what is in doubt", {
+longTest("edits under 0.3.0 are rolled back, and the review names what is in doubt", {
   skip,
 }, async (t) => {
   const { site, old, run, restart, allServe, replace } = await openCluster(t, ["a"], ["a"]);
@@ -217,7 +218,7 @@ test("edits under 0.3.0 are rolled back, and the review names what is in doubt",
   await allServe({ changed: ip(10), other: ip(14) });
 });
 
-test("a voter that is stopped throughout the upgrade counts as one of 0.3.0", {
+longTest("a voter that is stopped throughout the upgrade counts as one of 0.3.0", {
   skip,
 }, async (t) => {
   const { cluster, site, old, run, allServe } = await openCluster(t, NAMES);
@@ -240,7 +241,7 @@ test("a voter that is stopped throughout the upgrade counts as one of 0.3.0", {
 
 const DROPPED = /taken up by revision (\d+) may be dropped/;
 
-test("a rollback past an export with only steering warns, and a later one does not", {
+longTest("a rollback past an export with only steering warns, and a later one does not", {
   skip,
 }, async (t) => {
   const { cluster, site, old, run, restart, allServe } = await openCluster(t, ["a", "b"]);
@@ -304,7 +305,7 @@ async function downgradeInBetween(t: TestContext, etcd?: string): Promise<void> 
 
 suite("a rollback warns if 0.3.0 has run in between, and only then", { skip }, () => {
   test("with Raft", (t) => downgradeInBetween(t));
-  test("with etcd", { skip: skipEtcd }, async (t) =>
+  longTest("with etcd", { skip: skipEtcd }, async (t) =>
     downgradeInBetween(t, (await startEtcd(t)).url),
   );
 });

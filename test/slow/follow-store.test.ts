@@ -10,6 +10,7 @@ import { httpRequest, until } from "../support/daemon.ts";
 import { earlierProgram, lacksCommit } from "../support/earlier-version.ts";
 import { makeSubscriber, stateFolder, untilFollowing } from "../support/follow.ts";
 import { freeze } from "../support/freeze.ts";
+import { longTest } from "../support/long.ts";
 import { createRecordCluster } from "../support/record-cluster.ts";
 
 const RELEASED = "9f1ebea6";
@@ -151,7 +152,7 @@ async function withBadDisks(
   });
 }
 
-test("released followers and relays work beside new ones", {
+longTest("released followers and relays work beside new ones", {
   skip: lacksCommit(RELEASED),
 }, async (t) => {
   const world = await createRecordCluster(t, { names: ["ns1"] }, ["old", "edge"]);

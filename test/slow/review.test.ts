@@ -21,6 +21,7 @@ import { dynamicZone, UPDATE_SECRET } from "../support/dynamic-zone.ts";
 import { earlierProgram, lacksCommit, RELEASES } from "../support/earlier-version.ts";
 import { stateFolder } from "../support/follow.ts";
 import { freePort } from "../support/ports.ts";
+import { isLong, longTest } from "../support/long.ts";
 import { runVerb } from "../support/verbs.ts";
 
 const LINES = [
@@ -341,7 +342,8 @@ test("a cluster: apply, rollout, REST, rollback, joining, and the way back from 
   write({ ...filesOf({}), ...moved() });
   assert.ok(!(await on("apply azimuth.yaml --dry-run")).includes(STALE));
 
-  for (const harm of HARMS) {
+  // The test of one server has them all.
+  for (const harm of HARMS.filter((_, i) => isLong || i % 3 === 0)) {
     const files = filesOf(harm);
     write(files);
     const isLoss = /^(cdn|img)\./.test(harm.finding) && !harm.more;
@@ -541,7 +543,7 @@ test("apply and rollback show each finding of check once", async (t) => {
   assert.match(`${(await api("GET", "revisions/1/rollback")).body.findings}`, /DNSSEC_SOA_EXPIRE/);
 });
 
-test("--keep-addresses and --staged work with a server of 0.3.0", {
+longTest("--keep-addresses and --staged work with a server of 0.3.0", {
   skip: lacksCommit(RELEASES["0.3.0"]),
 }, async (t) => {
   const { site, write, run } = open(t);
