@@ -49,6 +49,10 @@ const CORRECTED: Readonly<Record<string, Correction>> = {
   "a single server: terminal zone remove b.test": UNASKED,
   "a single server: steer add video.a.test 192.0.2.21@fra 192.0.2.22@iad --yes": WIDE_SCOPES,
   "a single server: resource changes": WIDE_SCOPES,
+  "a single server: undo --yes": {
+    why: "the list of changes named nobody as the author of a local command",
+    difference: /^[^\n]*\.by was "", and is "local user [^\n]*$/,
+  },
   "a single server: zone remove sub.signed.test": {
     why: "the reply said nothing about the DS of the removed zone",
     difference: /^[^\n]*\.warnings was [^\n]*the DS that Azimuth added[^\n]*$/,

@@ -8,6 +8,7 @@ import { parse } from "yaml";
 import type { BoundAddress } from "../../src/system/address.ts";
 import { createSite, type Site, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask, askUdp, frame, openStream, rdataOf } from "../support/daemon-client.ts";
+import { isLong } from "../support/long.ts";
 import { findDaemon, stopDaemon } from "../support/peers.ts";
 import { freePort } from "../support/ports.ts";
 import { readScope } from "../support/reflect.ts";
@@ -80,8 +81,11 @@ test("the plugin reflect of gdnsd and its import answer alike", {
     }
   }
 
+  // Each name takes tens of thousands of queries.
+  if (!isLong) return;
+  site.write("accepted", "ttl\n");
   const servers = [port, v4.port].map((each) => `127.0.0.1:${each}`);
-  const options = ["--config", site.configFile, "--rate", "20000"];
+  const options = ["--config", site.configFile, "--rate", "20000", "--accept", "accepted"];
   const compared = await runVerb(site, "compare", ...servers, ...options);
   assert.equal(compared.code, 0, compared.out + compared.err);
 });

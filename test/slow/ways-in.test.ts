@@ -58,8 +58,12 @@ test("each way in gives the findings of check", async (t) => {
     world.site.write("nsd.conf", entries.join(""));
 
     const { text } = await world.run("import", "nsd", "nsd.conf");
+    const unreported = plain.filter(({ key }) => !normalize(text).includes(details.get(key)!));
+    // The import drops a stray record, and names it in place of the finding.
+    const isDropped = ({ label }: Case) =>
+      new RegExp(`\\b${label}\\.w00\\.example\\. .* is left out: `).test(text);
     assert.deepEqual(
-      plain.filter(({ key }) => !normalize(text).includes(details.get(key)!)).map(({ key }) => key),
+      unreported.filter((found) => !isDropped(found)).map(({ key }) => key),
       [],
     );
   });
