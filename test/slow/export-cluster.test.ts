@@ -36,31 +36,37 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     await step([rollback(1)]);
   });
 
-  longTest("a change that was copied by hand outlasts the rollback, and the review says so", async (t) => {
-    const { run, step, editConfig } = await createWorld(t);
-    await step(["endpoint remove web/b", `endpoint set web/a v4=${ip(3)}`], { www: "3" });
-    editConfig(".", { "pools web endpoints a v4": ip(3) });
-    await step([apply(".")]);
-    assert.match(await run(`${rollback(1)} --dry-run`), /endpoint web\/a: these files are older/);
-    await step([rollback(1)]);
-    await step(["endpoint reset web/a"], { www: "1" });
-  });
+  longTest(
+    "a change that was copied by hand outlasts the rollback, and the review says so",
+    async (t) => {
+      const { run, step, editConfig } = await createWorld(t);
+      await step(["endpoint remove web/b", `endpoint set web/a v4=${ip(3)}`], { www: "3" });
+      editConfig(".", { "pools web endpoints a v4": ip(3) });
+      await step([apply(".")]);
+      assert.match(await run(`${rollback(1)} --dry-run`), /endpoint web\/a: these files are older/);
+      await step([rollback(1)]);
+      await step(["endpoint reset web/a"], { www: "1" });
+    },
+  );
 
-  longTest("rolling forward to zones that were copied by hand repeats removals of both sides", async (t) => {
-    const { site, step, editConfig } = await createWorld(t, { isAlone: true });
-    site.write("copy", zoneText(9, `a 60 A ${ip(5)}`));
-    for (const label of ["x", "y"]) {
-      await step([addZone(label), set("a", 5, `${label}.example.org`)], { [`a.${label}`]: "5" });
-      editConfig(".", { [`zones ${label}.example.org`]: { file: "copy" } });
-    }
-    await step([apply(".")]);
-    editConfig(".", { "zones x.example.org": null });
-    await step([apply(".")], { "a.x": "" });
-    await step([rollback(1)], { "a.x": "5" });
-    await step(["zone remove y.example.org"], { "a.y": "" });
-    await step([rollback(3)], { "a.x": "" });
-    await step([rollback(1)], { "a.x": "5" });
-  });
+  longTest(
+    "rolling forward to zones that were copied by hand repeats removals of both sides",
+    async (t) => {
+      const { site, step, editConfig } = await createWorld(t, { isAlone: true });
+      site.write("copy", zoneText(9, `a 60 A ${ip(5)}`));
+      for (const label of ["x", "y"]) {
+        await step([addZone(label), set("a", 5, `${label}.example.org`)], { [`a.${label}`]: "5" });
+        editConfig(".", { [`zones ${label}.example.org`]: { file: "copy" } });
+      }
+      await step([apply(".")]);
+      editConfig(".", { "zones x.example.org": null });
+      await step([apply(".")], { "a.x": "" });
+      await step([rollback(1)], { "a.x": "5" });
+      await step(["zone remove y.example.org"], { "a.y": "" });
+      await step([rollback(3)], { "a.x": "" });
+      await step([rollback(1)], { "a.x": "5" });
+    },
+  );
 
   longTest("they outlast a rollout that is withdrawn, and one that is promoted", async (t) => {
     const { step } = await changeAroundExport(t);

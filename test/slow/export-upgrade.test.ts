@@ -179,99 +179,111 @@ suite("changes by API outlast the rollback of an export", { skip }, () => {
   longTest("that was edited before the upgrade", (t) => rollBackAfterUpgrade(t, NAMES, true));
 });
 
-longTest("edits under 0.3.0 are rolled back, and the review names what is in doubt", {
-  skip,
-}, async (t) => {
-  const { site, old, run, restart, allServe, replace } = await openCluster(t, ["a"], ["a"]);
-  const all = async (...lines: string[]) => {
-    for (const line of lines) await run("a", line);
-  };
-  const edit = async (serial: number, last: number) => {
-    replace("out/zone", /(?<=SOA \S+ \S+ )\d+/, String(serial));
-    replace("out/zone", /(?<=^changed\..* A ).*/m, ip(last));
-    await all(apply("out"));
-    await allServe({ changed: ip(last) });
-  };
-  site.write("zone", zoneText(1, `changed 60 A ${ip(9)}`));
-  await all(apply("."));
-  await untilPasses("changes are taken", () => run("a", set("changed", 10)));
-  await all("export out", apply("out"));
-  await allServe({ changed: ip(10) });
-  await all(`endpoint set web/a v4=${ip(41)}`, "export out --force");
-  // Neither line makes a revision an export when it goes.
-  replace("out/zone", /^/, "; edited\n$TTL 60\n");
-  await edit(100, 11);
-  await all(set("changed", 12));
-  replace("out/zone", /^.*\n.*\n/, "");
-  await edit(200, 13);
-  await all(set("other", 14));
-  old.clear();
-  await restart();
+longTest(
+  "edits under 0.3.0 are rolled back, and the review names what is in doubt",
+  {
+    skip,
+  },
+  async (t) => {
+    const { site, old, run, restart, allServe, replace } = await openCluster(t, ["a"], ["a"]);
+    const all = async (...lines: string[]) => {
+      for (const line of lines) await run("a", line);
+    };
+    const edit = async (serial: number, last: number) => {
+      replace("out/zone", /(?<=SOA \S+ \S+ )\d+/, String(serial));
+      replace("out/zone", /(?<=^changed\..* A ).*/m, ip(last));
+      await all(apply("out"));
+      await allServe({ changed: ip(last) });
+    };
+    site.write("zone", zoneText(1, `changed 60 A ${ip(9)}`));
+    await all(apply("."));
+    await untilPasses("changes are taken", () => run("a", set("changed", 10)));
+    await all("export out", apply("out"));
+    await allServe({ changed: ip(10) });
+    await all(`endpoint set web/a v4=${ip(41)}`, "export out --force");
+    // Neither line makes a revision an export when it goes.
+    replace("out/zone", /^/, "; edited\n$TTL 60\n");
+    await edit(100, 11);
+    await all(set("changed", 12));
+    replace("out/zone", /^.*\n.*\n/, "");
+    await edit(200, 13);
+    await all(set("other", 14));
+    old.clear();
+    await restart();
 
-  const review = (to: number) => recovered(() => run("a", `${rollback(to)} --dry-run`));
-  assert.match(await review(1), /changed.example.org. A of revision 2: kept as exported/);
-  assert.match(await review(2), /web\/a.* of revision 3: taken back, but/);
-  assert.doesNotMatch(await review(3), /of revision [23]: (kept|taken)/);
-  assert.match(await run("a", rollback(3)), /changed.example.org. A of revision 4: taken back/);
-  await allServe({ changed: ip(11), other: ip(14) });
-  assert.doesNotMatch(await run("a", rollback(1)), /of revision 4: taken/);
-  await allServe({ changed: ip(10), other: ip(14) });
-});
+    const review = (to: number) => recovered(() => run("a", `${rollback(to)} --dry-run`));
+    assert.match(await review(1), /changed.example.org. A of revision 2: kept as exported/);
+    assert.match(await review(2), /web\/a.* of revision 3: taken back, but/);
+    assert.doesNotMatch(await review(3), /of revision [23]: (kept|taken)/);
+    assert.match(await run("a", rollback(3)), /changed.example.org. A of revision 4: taken back/);
+    await allServe({ changed: ip(11), other: ip(14) });
+    assert.doesNotMatch(await run("a", rollback(1)), /of revision 4: taken/);
+    await allServe({ changed: ip(10), other: ip(14) });
+  },
+);
 
-longTest("a voter that is stopped throughout the upgrade counts as one of 0.3.0", {
-  skip,
-}, async (t) => {
-  const { cluster, site, old, run, allServe } = await openCluster(t, NAMES);
-  site.write("zone", zoneText(1));
-  await run("a", apply("."));
-  await untilPasses("changes are taken", () => run("a", addZone("shop")));
-  await Promise.all(NAMES.map((name) => cluster.end(name, "SIGTERM")));
-  old.clear();
-  for (const name of ["a", "b"]) cluster.start(name);
-  await untilPasses("changes are taken", () => run("a", set("www", 10, shop)));
-  for (const line of ["export out", apply("out")]) await run("a", line);
-  const removal = () => run("a", `zone remove ${shop}`);
-  await until("the removal waits for c", () =>
-    assert.rejects(removal(), /upgrade c,/).then(() => true),
-  );
-  cluster.start("c");
-  await untilPasses("the removal is possible", removal);
-  await allServe({ "www.shop": "" });
-});
+longTest(
+  "a voter that is stopped throughout the upgrade counts as one of 0.3.0",
+  {
+    skip,
+  },
+  async (t) => {
+    const { cluster, site, old, run, allServe } = await openCluster(t, NAMES);
+    site.write("zone", zoneText(1));
+    await run("a", apply("."));
+    await untilPasses("changes are taken", () => run("a", addZone("shop")));
+    await Promise.all(NAMES.map((name) => cluster.end(name, "SIGTERM")));
+    old.clear();
+    for (const name of ["a", "b"]) cluster.start(name);
+    await untilPasses("changes are taken", () => run("a", set("www", 10, shop)));
+    for (const line of ["export out", apply("out")]) await run("a", line);
+    const removal = () => run("a", `zone remove ${shop}`);
+    await until("the removal waits for c", () =>
+      assert.rejects(removal(), /upgrade c,/).then(() => true),
+    );
+    cluster.start("c");
+    await untilPasses("the removal is possible", removal);
+    await allServe({ "www.shop": "" });
+  },
+);
 
 const DROPPED = /taken up by revision (\d+) may be dropped/;
 
-longTest("a rollback past an export with only steering warns, and a later one does not", {
-  skip,
-}, async (t) => {
-  const { cluster, site, old, run, restart, allServe } = await openCluster(t, ["a", "b"]);
-  const edit = async (text: string) => {
-    appendFileSync(site.path("out/azimuth.yaml"), `\n${text}\n`);
-    await run("a", apply("out"));
-  };
-  site.write("zone", zoneText(1));
-  await run("a", apply("."));
-  await untilPasses("changes are taken", () => run("c", "endpoint remove web/b"));
-  await run("c", `endpoint set web/a v4=${ip(41)}`);
-  await cluster.end("c", "SIGTERM");
-  await untilPasses("it is exported", () => run("a", "export out --force"));
-  await untilPasses("it is applied", () => run("a", apply("out")));
-  await pause(SETTLE_MS);
-  await edit("remotes: { other: { addresses: [127.0.0.1] } }");
-  await pause(SETTLE_MS);
-  old.clear();
-  await restart();
-  await allServe({ www: ip(41) });
-  const review = (name: string, to: number) => run(name, `${rollback(to)} --dry-run`);
-  for (const name of NAMES) {
-    assert.equal(DROPPED.exec(await review(name, 1))?.[1], "3");
-    await until("it has seen the upgrade", async () => !/ first$/m.test(await review(name, 1)));
-  }
-  assert.match(await recovered(() => review("a", 1)), /web\/a.* of revision 2: taken back/);
-  await edit("# later");
-  await restart();
-  for (const name of NAMES) assert.doesNotMatch(await review(name, 3), DROPPED);
-});
+longTest(
+  "a rollback past an export with only steering warns, and a later one does not",
+  {
+    skip,
+  },
+  async (t) => {
+    const { cluster, site, old, run, restart, allServe } = await openCluster(t, ["a", "b"]);
+    const edit = async (text: string) => {
+      appendFileSync(site.path("out/azimuth.yaml"), `\n${text}\n`);
+      await run("a", apply("out"));
+    };
+    site.write("zone", zoneText(1));
+    await run("a", apply("."));
+    await untilPasses("changes are taken", () => run("c", "endpoint remove web/b"));
+    await run("c", `endpoint set web/a v4=${ip(41)}`);
+    await cluster.end("c", "SIGTERM");
+    await untilPasses("it is exported", () => run("a", "export out --force"));
+    await untilPasses("it is applied", () => run("a", apply("out")));
+    await pause(SETTLE_MS);
+    await edit("remotes: { other: { addresses: [127.0.0.1] } }");
+    await pause(SETTLE_MS);
+    old.clear();
+    await restart();
+    await allServe({ www: ip(41) });
+    const review = (name: string, to: number) => run(name, `${rollback(to)} --dry-run`);
+    for (const name of NAMES) {
+      assert.equal(DROPPED.exec(await review(name, 1))?.[1], "3");
+      await until("it has seen the upgrade", async () => !/ first$/m.test(await review(name, 1)));
+    }
+    assert.match(await recovered(() => review("a", 1)), /web\/a.* of revision 2: taken back/);
+    await edit("# later");
+    await restart();
+    for (const name of NAMES) assert.doesNotMatch(await review(name, 3), DROPPED);
+  },
+);
 
 /** With etcd the server loses its whole state folder, as in a container without a volume. */
 async function downgradeInBetween(t: TestContext, etcd?: string): Promise<void> {
