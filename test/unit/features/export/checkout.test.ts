@@ -125,9 +125,11 @@ test("secrets stay out of a checkout, also in comments, and a whole export warns
   const { folder, write } = createFolder(t);
   const [present, former] = ["present", "former"].map((word) => btoa(word.repeat(6)));
   const keys = `keys:\n  k: { name: k.example, algorithm: hmac-sha256, secret: "${present}" }\n  # old: { secret: "${former}" }\n`;
-  const config = write("azimuth.yaml", NODE + keys);
+  const config = write("azimuth.yaml", `${NODE}${keys}zones: {}\n`);
 
-  const checkout = readFileSync(exportFiles(config, join(folder, "out"), false).config, "utf8");
+  const report = exportFiles(config, join(folder, "out"), false);
+  assert.ok("config" in report, JSON.stringify(report));
+  const checkout = readFileSync(report.config, "utf8");
   assert.deepEqual([checkout.includes(present), checkout.includes(former)], [false, false]);
   assert.match(String(exportFiles(config, folder, true).warnings), /has TSIG secrets/);
 });
