@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth invite --list` and `--revoke`. */
+import { listText } from "../../base/list-text.ts";
 import { ROLES } from "../../store/member-rows.ts";
 import type { Call } from "../../terminal/command.ts";
 import { jsonText } from "../../terminal/context.ts";
@@ -56,8 +57,7 @@ async function printInvitations(call: Call<SetupOptions>, site: Site): Promise<v
   if (invitations.length === 0) return terminal.out("There are no valid join tokens.\n");
 
   const rows = invitations.map(({ id, role, expiresMs, isSingleUse, author, usedBy }) => {
-    const more = usedBy.length > NAMED_MAX ? ` and ${usedBy.length - NAMED_MAX} more` : "";
-    const servers = usedBy.slice(0, NAMED_MAX).join(", ") + more;
+    const servers = listText(usedBy, NAMED_MAX);
     const uses = isSingleUse ? "one server" : "any number";
     return [id, role, formatExpiry(expiresMs), uses, author, servers].map((text) =>
       cell(text || "-"),
