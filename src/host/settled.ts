@@ -80,8 +80,9 @@ export async function reloadAll({
     isDone = await waitUntil(isSettled);
   }
   // Storing a merge reads the file again. After the reply, that could load half of a script's next edit.
+  const isMerged = (): boolean => loop.rows.unsettled.size + loop.rows.rebasing.size === 0;
   if (isDone && loaded.node.watch === false && !loaded.node.cluster)
-    await waitUntil(() => loop.rows.unsettled.size === 0 && isSettled(), { ms: MERGE_WAIT_MS });
+    await waitUntil(() => isMerged() && isSettled(), { ms: MERGE_WAIT_MS });
   const isEmpty = ({ zone: { apex }, faults, phase }: ZoneRecord): boolean =>
     phase !== "expired" && faults.length > 0 && isAwaited(core, { apex, faults });
   const isOfFiles = (record: ZoneRecord): boolean =>

@@ -36,6 +36,8 @@ export interface ServedRows {
   served(apex: string): ZoneBasis | null;
   /** Zones that are served from another file than their rows belong to. */
   readonly unsettled: ReadonlySet<string>;
+  /** Zones whose rebase has not ended. Its last step reads a changed file, even after the zone has left `unsettled`. */
+  readonly rebasing: Set<string>;
   /** Zones that were not built, because their rows belong to a later revision. */
   early(): string[];
   /** A zone is served from another basis. */
@@ -65,6 +67,7 @@ export function createServedRows(s: RowParts): ServedRows {
     stage: (zones) => void (staged = zones),
     served: (apex) => s.bases.served.get(apex) ?? null,
     unsettled: s.bases.unsettled,
+    rebasing: new Set(),
     early: () => Array.from(s.queue.works.values().filter(isEarly), ({ apex }) => apex),
     onBasis: s.bases.onServed,
   };

@@ -22,15 +22,15 @@ export function createRebases(host: Host): () => void {
   if (cluster) keepMergedSerials(host);
   /** By apex: when it may be tried again. */
   const notBefore = new Map<string, number>();
-  let running = 0;
+  const { rebasing } = loop.rows;
   let renumberAt = 0;
   const rebase = async (apex: string): Promise<void> => {
     const isFirst = !notBefore.has(apex);
     notBefore.set(apex, Number.POSITIVE_INFINITY);
-    running += 1;
+    rebasing.add(apex);
     const change = { serial: null, sets: [], records: [], by: "an edit of the file" };
     const { outcome, reason } = await transfer.change(apex, { ...change, pin: true });
-    running -= 1;
+    rebasing.delete(apex);
     if (outcome === "done") notBefore.delete(apex);
     else notBefore.set(apex, now() + RETRY_MS);
     if (outcome !== "done" && isFirst) {
@@ -50,7 +50,7 @@ export function createRebases(host: Host): () => void {
     for (const [apex, at] of notBefore)
       if (at <= now() && !unsettled.has(apex)) notBefore.delete(apex);
     for (const apex of unsettled) {
-      if (running >= RUNNING_MAX) return;
+      if (rebasing.size >= RUNNING_MAX) return;
       if ((notBefore.get(apex) ?? 0) <= now()) void rebase(apex);
     }
   };

@@ -30,3 +30,24 @@ test("a reload is no success while zones are unsigned because their keys are lat
   missed.length = 0;
   assert.equal((await reloadAll(parts)).ok, true);
 });
+
+test("without the watcher, a reload waits for the last step of a rebase", async () => {
+  const loaded = { node: { watch: false } };
+  const state = { loaded, isConfigured: true, faults: [], credentialFaults: [], unapplied: [] };
+  const rows = { unsettled: new Set(), rebasing: new Set(["a.example."]) };
+  const parts = {
+    configuration: { state, reload: () => true },
+    review: { take: async () => [] },
+    files: { check() {}, isChecking: () => false },
+    loop: {
+      core: createCore(),
+      serving: { awaited: () => null, hasNewSteering: () => false, leaving: new Set() },
+      overridden: new Map(),
+      signing: { keys: { missed: () => [], whyUnsaved: () => null } },
+      rows,
+    },
+  };
+  setImmediate(() => rows.rebasing.clear());
+  await reloadAll(parts);
+  assert.equal(rows.rebasing.size, 0);
+});
