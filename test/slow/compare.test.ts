@@ -62,6 +62,7 @@ async function start(t: TestContext, changes: Partial<typeof USUAL> = {}) {
       eu: { endpoints: { one: at(1) } },
       spare: { endpoints: { one: at(5) } },
       us: { endpoints: { one: at(2) } },
+      heavy: { endpoints: { one: at(3) } },
       // Another id is another hash.
       mixed: { endpoints: { [first]: at(3, { weight }), z: at(4, { weight: 100 - weight }) } },
     },
@@ -76,6 +77,7 @@ async function start(t: TestContext, changes: Partial<typeof USUAL> = {}) {
         client,
       },
       drawn: { pool: "mixed", picker: "random" },
+      pinned: { match: { "EU/MT": "heavy", default: "mixed" }, picker: "random" },
       sticky: { pool: "mixed" },
       split: { shares: { "policy:geo": "90%", spare: "10%" } },
     },
@@ -149,6 +151,7 @@ test("compare", async (t) => {
     const estimate = Number(
       /^azimuth: \d+ questions need about (\d+) queries to each/.exec(err)![1],
     );
+
     assert.ok(Math.abs(report.queries / 2 / estimate - 1) < 0.4, `${err} ${report.queries}`);
     assert.ok(
       report.parts.equivalent > 0 && report.parts.equal > 0.9,
@@ -217,21 +220,27 @@ test("compare", async (t) => {
   });
 
   await t.test(
-    "a swapped country is found behind shares, and the order of hints is none",
+    "a swapped or pinned country is found behind shares, and the order of hints is none",
     async (t) => {
       const hints = (list: string) => [...RECORDS, `svc HTTPS 1 . ipv4hint=${list}`];
       const from = await start(t, {
-        more: { split: "split" },
+        more: { split: "split", pinned: "pinned" },
         records: hints("192.0.2.8,192.0.2.9"),
       });
       const to = await start(t, {
-        more: { split: "split" },
+        more: { split: "split", pinned: "drawn" },
         records: hints("192.0.2.9,192.0.2.8"),
         european: "EU/FR",
       });
       to.site.write("queries", "split.example.org A\nsvc.example.org HTTPS\n");
       const { code, found } = await compare(from, to, "--queries", "queries");
       assert.deepEqual([code, found], [1, ["moved split.example.org. A"]]);
+
+      // Over all regions the shares differ by three points, which a sample rarely shows.
+      to.site.write("queries", "pinned.example.org A\n");
+      const pinned = await compare(from, to, "--queries", "queries");
+      assert.equal(pinned.code, 1);
+      assert.match(String(pinned.found), /^(moved|shares) pinned.example.org. A$/);
     },
   );
 
@@ -247,7 +256,7 @@ test("compare", async (t) => {
     assert.deepEqual(await judgeOne([old, old], "mail", { thoroughMax: 0 }), ["places 100"]);
     assert.deepEqual(await judgeOne([old, old], "mail", { thoroughMax: 1 }), []);
 
-    const many = await start(t, { more: { "*.many": "drawn" } });
+    const many = await start(t, { more: { "*.many": "drawn" }, weight: 50 });
     const names = Array.from({ length: 25 }, (_, i) => `n${i}.many.example.org A\n`);
     many.site.write("queries", names.join(""));
     const { code, report } = await compare(many, many, "--queries", "queries");

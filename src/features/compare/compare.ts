@@ -136,12 +136,14 @@ async function judgeAll(
   const done = { questions: 0, draws: 0 };
   const runTask = async (task: Task): Promise<void> => {
     // Draws beyond the plan take time but make no progress, which corrects the estimate.
+    // The last tenth of a task counts only at its end, so that 100 % means done.
     let left = task.draws;
     const advance = (draws: number): void => {
       left -= draws;
       done.draws += draws;
     };
-    onJudged(task.question, await judge.run(task, () => advance(Math.min(1, left))));
+    const onDraw = (): void => advance(left > task.draws / 10 ? 1 : 0);
+    onJudged(task.question, await judge.run(task, onDraw));
     advance(left);
     done.questions += 1;
   };

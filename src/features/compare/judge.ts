@@ -9,12 +9,13 @@
 import { append } from "../../base/append.ts";
 import { getOrCompute, remembered } from "../../base/remembered.ts";
 import { Type } from "../../dns/iana.ts";
-import type { Plans } from "./plans.ts";
+import { RUN_DRAWS } from "./divided.ts";
+import type { Plans, SteeredQuestion } from "./plans.ts";
 import { createSampler, describeDraw, type Sampler } from "./sampler.ts";
 import { followScopes } from "./scopes.ts";
 import { type Sides, Silent } from "./side.ts";
 import { type Draw, differenceOf, isSame, varies } from "./statistics.ts";
-import { DRAWS, FIRST_DRAWS } from "./steered.ts";
+import { DRAWS, FIRST_DRAWS, SHARE_DRAWS } from "./steered.ts";
 import { compareSweep, type History, isAmongFirst, type Policy } from "./sweep.ts";
 import { CAUSES, type Clients, type Outcome, type Question } from "./types.ts";
 import type { World } from "./world.ts";
@@ -93,10 +94,17 @@ function planTask(s: State, question: Question): Task {
   history.questions += 1;
   const policy = { steering, history, turn: history.questions };
 
-  const first = FIRST_DRAWS * (captured + steering.map.regions.length);
-  const measured = isAmongFirst(policy) ? first + DRAWS : 0;
-  const draws = captured + s.world.listSweep(steering.map).length + measured;
-  return { question, policy, isThorough: true, draws };
+  const sweep = captured + s.world.listSweep(steering.map).length;
+  const measured = isAmongFirst(policy) ? estimateMeasurement(steering, captured, sweep) : 0;
+  return { question, policy, isThorough: true, draws: sweep + measured };
+}
+
+/** In draws. The largest region stands for all in whether the new server has a choice of endpoints. */
+function estimateMeasurement(steering: SteeredQuestion, captured: number, sweep: number): number {
+  const { regions } = steering.map;
+  const first = FIRST_DRAWS * (captured + regions.length);
+  const { choices = 0 } = steering.withPlans(regions.slice(0, 1))[0]!;
+  return first + (choices > 1 ? SHARE_DRAWS + RUN_DRAWS * sweep : DRAWS);
 }
 
 /**

@@ -50,7 +50,7 @@ export const FIRST_DRAWS = 3;
 /** They meet an answer with a share of 1 % in 19 of 20 runs. */
 export const DRAWS = 300;
 /** Where there are several answers. They tell 80 % from 70 % in 99 of 100 runs. */
-const SHARE_DRAWS = 1500;
+export const SHARE_DRAWS = 1500;
 /** For a few regions that have given the same answer each time. */
 const STRAY_DRAWS = 40;
 /** Of one sample. A failover during the first sample leaves hundreds. */

@@ -10,6 +10,7 @@
  *       both give these answers there, or the client is asked again.
  */
 import { append } from "../../base/append.ts";
+import { findDivided } from "./divided.ts";
 import type { SteeredQuestion } from "./plans.ts";
 import { describeDraw, type Sampler } from "./sampler.ts";
 import { type Draw, differenceOf, factsOf, isSame, varies, type Which } from "./statistics.ts";
@@ -139,7 +140,17 @@ async function measure(sweep: Sweep, first: readonly Draw[]): Promise<readonly O
     append(more, (await compareSteered(sampler, again, draws)).outcomes);
   }
 
-  return normalize([...outcomes, ...more]);
+  // These clients take their part from that of their regions.
+  let rest = 1;
+  for (const clients of await findDivided(sampler, draws, usual)) {
+    const own = await firstDraws(sampler, clients);
+    append(more, (await compareSteered(sampler, own, draws)).outcomes);
+    rest -= partOf(own);
+  }
+
+  const shrink = (outcome: Outcome): Outcome =>
+    outcome.cause === null ? { ...outcome, part: outcome.part * Math.max(0, rest) } : outcome;
+  return normalize([...outcomes.map(shrink), ...more]);
 }
 
 function rememberUsual(history: History, usual: ReadonlyMap<string, Usual>): void {
