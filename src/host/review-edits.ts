@@ -36,6 +36,7 @@ import { placeNowhere } from "../resource/place.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
 import { lostTargets, ownersToKnow, reviewAddresses } from "../review/addresses.ts";
 import { addEffects, failingAliases, findBrokenAliases } from "../review/aliases.ts";
+import { warnOfForcedStates } from "../review/changed-endpoints.ts";
 import { childrenOf } from "../review/children.ts";
 import { isNoLongerHidden } from "../review/hidden-names.ts";
 import { servedNames } from "../review/served-names.ts";
@@ -212,6 +213,7 @@ export function createEditReview(
   const compare = (before: DesiredState, state: DesiredState, changes: ListChanges<Zone>): void => {
     const served = servedNames(memory);
     keep([...reviewZones(before, changes, served), ...idleSettings(before, changes.put, served)]);
+    keep(warnOfForcedStates([before, state], loop().core.forced));
     const had = new Map(
       ownersToKnow(before, state).map((one) => [
         one,

@@ -7,9 +7,9 @@ import type { Dice } from "./dice.ts";
 import { askText } from "./dns.ts";
 import { latest, ROLE_ZONES } from "./model.ts";
 import { Broken } from "./patience.ts";
-import { acme, expectWritten, put, record, update } from "./records.ts";
+import { acme, expectWritten, outcomeOf, put, record, update } from "./records.ts";
 import type { Row } from "./row.ts";
-import { command, type Server } from "./server.ts";
+import { api, command, type Server } from "./server.ts";
 import { isInstalled, replaceFile } from "./system.ts";
 import { deciders, running, type World } from "./world.ts";
 
@@ -68,6 +68,20 @@ export const recordActions: readonly Row[] = [
     run: writer(async (world, server, dice) => {
       const name = anyName(dice);
       await record(world, name, [await put(world, server, name, dice.pick(TEXTS))]);
+    }),
+  },
+  {
+    name: "add and remove a REFLECT record",
+    run: writer(async (world, server, dice) => {
+      const name = `who${dice.seed()}.dynamic.example`;
+      const path = `/api/v1/zones/dynamic.example/records/${name}/REFLECT`;
+      const added = outcomeOf(await api(server, "PUT", path, { ttl: 60, data: ["subnet TXT"] }));
+      // That is the answer to a query without a client subnet. A signed zone does not reflect.
+      const text = world.shape.isSigned ? "NODATA" : "0.0.0.0";
+      await record(world, name, [{ server, text, ...added }]);
+      if (added.result !== "done" || dice.chance(0.5)) return;
+      const removed = outcomeOf(await api(server, "DELETE", path));
+      await record(world, name, [{ server, text: "NXDOMAIN", ...removed }]);
     }),
   },
   {

@@ -16,21 +16,25 @@ import { runVerb } from "../support/verbs.ts";
 
 const SUBNETS = [undefined, "203.0.113.0/24", "198.51.0.0/17", "192.0.2.7/32", "2001:db8:7::/48"];
 
-/** Imports a configuration whose only zone must be exact, and serves it. */
+/** Imports a configuration with one zone, in which only the TTL of denials may differ, and serves it. */
 async function serveImport(site: Site, ...args: readonly string[]) {
   const { code, out, err } = await runVerb(site, "import", ...args);
   assert.equal(code, 0, err);
-  assert.match(err, /Zones: 1 exact, 0 not exact, 0 lost/);
+  const notes = /^Approximated.*\n((?:.+\n)+)/m.exec(err)?.[1]?.trimEnd().split("\n") ?? [];
+  for (const line of notes) assert.match(line, /the empty answer .* lasts \d+ seconds instead of/);
+  assert.match(err, notes.length === 0 ? /Zones: 1 exact/ : /Zones: 0 exact, 1 not exact, 0 lost/);
   const { node: _, ...sections } = parse(out);
   site.configure(sections);
-  return startTestDaemon(site);
+  const shorter = notes.map((line) => /(\S+): the empty/.exec(line)![1]);
+  return { ...(await startTestDaemon(site)), shorter };
 }
 
 async function describeAnswer(server: BoundAddress, name: string, type: string, ecs?: string) {
   const { message } = await askUdp(server, { name, type, ...(ecs && { ecs }) });
-  const { aa, rcode, answers } = message;
+  const { aa, rcode, answers, authorities } = message;
   const ttls = answers.map(({ ttl }) => ttl);
-  return { aa, rcode, data: rdataOf(answers), ttls, scope: readScope(message) };
+  const denialTtl = answers.length === 0 ? authorities[0]?.ttl : undefined;
+  return { aa, rcode, data: rdataOf(answers), ttls, denialTtl, scope: readScope(message) };
 }
 
 const waitForZone = (server: BoundAddress) =>
@@ -64,7 +68,7 @@ test("the plugin reflect of gdnsd and its import answer alike", {
     stdio: "ignore",
   });
   site.atEnd(() => stopDaemon(child));
-  const { v4, v6 } = await serveImport(site, "gdnsd", "gdnsd/config");
+  const { v4, v6, shorter } = await serveImport(site, "gdnsd", "gdnsd/config");
   await waitForZone({ ...v4, port });
 
   const names = ["plain", "best", "dns", "edns", "both", "x.any"].map((name) => `${name}.a.test.`);
@@ -76,6 +80,8 @@ test("the plugin reflect of gdnsd and its import answer alike", {
       for (const { name, type } of questions) {
         const ours = await describeAnswer(server, name, type, ecs);
         const theirs = await describeAnswer({ ...server, port }, name, type, ecs);
+        if (shorter.includes(name.replace("x.", "*.").slice(0, -1)))
+          theirs.denialTtl = ours.denialTtl;
         assert.deepEqual(ours, theirs, `${name} ${type} from ${server.host} for ${ecs}`);
       }
     }
@@ -117,7 +123,7 @@ test("the addresses of PowerDNS's geoip backend and its import answer alike", {
     stdio: "ignore",
   });
   site.atEnd(() => stopDaemon(child));
-  const { v4 } = await serveImport(site, "powerdns", "pdns.conf");
+  const { v4, shorter } = await serveImport(site, "powerdns", "pdns.conf");
   await waitForZone({ ...v4, port });
 
   for (const name of ["ip.a.test.", "four.a.test."]) {
@@ -126,6 +132,7 @@ test("the addresses of PowerDNS's geoip backend and its import answer alike", {
         // PowerDNS gives the length of a whole address as the scope, which caches cut to the subnet.
         const ours = { ...(await describeAnswer(v4, name, type, ecs)), scope: null };
         const theirs = { ...(await describeAnswer({ ...v4, port }, name, type, ecs)), scope: null };
+        if (shorter.includes(name.slice(0, -1))) theirs.denialTtl = ours.denialTtl;
         assert.deepEqual(ours, theirs, `${name} ${type} for ${ecs}`);
       }
     }

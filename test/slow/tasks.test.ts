@@ -2,8 +2,10 @@
 /** The commands of docs/tasks.md, and what they do beside other steering. All probes stay on loopback. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { promisify } from "node:util";
+import { parse, stringify } from "yaml";
 import {
   countryMmdb,
   createSite,
@@ -176,6 +178,22 @@ test("the tasks beside the steering of the files", async (t) => {
     assert.deepEqual(await answers(), [OLD, OLD]);
   });
 
+  await t.test("an edit of the files names the drains that it inherits or escapes", async () => {
+    const text = readFileSync(site.configFile, "utf8");
+    await run("drain b/old");
+    const edited = parse(text);
+    edited.pools.b.endpoints.old.v4 = "127.0.0.24";
+    edited.pools.b.endpoints.again = { pop: "fra", v4: OLD };
+    writeFileSync(site.configFile, stringify(edited));
+    const reloaded = await run("reload");
+    assert.match(reloaded, /b\/old is drained by an earlier command/);
+    assert.match(reloaded, /127.0.0.21 is out of service as b\/old, but gets clients as b\/again/);
+
+    writeFileSync(site.configFile, text);
+    await run("reload");
+    await run("undrain b/old");
+  });
+
   await t.test("admin-only: a preview sends probes for nobody else", async () => {
     const value = { probes: ["web"], endpoints: { a: { pop: "fra", v4: NEW } } };
     const { body } = await server.api("/api/v1/resources/pools/c?dryRun=true", "PUT", { value });
@@ -217,7 +235,7 @@ test("the tasks beside the steering of the files", async (t) => {
   await t.test("names of the files are pruned, and come back", async () => {
     await run("steer remove both.example.org --prune --yes --json");
     const text = await run("steer remove a.example.org --prune --yes");
-    assert.match(text, /Deleted policy a.\nDeleted pool a.\n`azimuth undo`/);
+    assert.match(text, /name a.example.org.\nDeleted policy a.\nDeleted pool a.\n`azimuth undo`/);
     await run("undo --yes");
     assert.deepEqual(await answers(), [OLD, OLD]);
   });

@@ -6,25 +6,24 @@ import type { EndpointStatus } from "../../control/documents.ts";
 import type { MachineResult } from "../../features/resources/machine-documents.ts";
 import { useMay } from "../data/caller.ts";
 import { refusalOf } from "../data/client.ts";
-import { openDialog, tell } from "../parts/dialog.tsx";
+import { openDialog } from "../parts/dialog.tsx";
 import { Form, useAction, type Values } from "../parts/form.tsx";
 import { Card, Empty } from "../parts/layout.tsx";
 import { Problem } from "../parts/problem.tsx";
 import { openForce } from "../preview/force.tsx";
 import { ImpactView } from "../preview/impact.tsx";
-import { absentText } from "../zones/words.ts";
 import { ConfirmForm } from "./edit.tsx";
 import { tabOf } from "./frame.tsx";
 import {
   type AddressRow,
   AddressRows,
   atFields,
-  createUndo,
   dropEmptyRows,
   makeStep,
   NO_ADDRESS,
   PoolField,
   type Step,
+  type Tried,
   tryStep,
 } from "./step.tsx";
 import { TriedProbes, titleOf, Warnings } from "./trial-view.tsx";
@@ -104,16 +103,7 @@ function openRemoval(address: string): void {
   openDialog({ title: `Remove machine ${address}`, isWide: true, content });
 }
 
-interface Tried {
-  readonly step: Step;
-  readonly result: MachineResult;
-  readonly needsForce: boolean;
-}
-
-const tryMachine = async (step: Step): Promise<Tried> => ({
-  step,
-  ...(await tryStep<MachineResult>(step)),
-});
+type TriedMachine = Tried<MachineResult>;
 
 interface Ending {
   readonly close: () => void;
@@ -129,11 +119,11 @@ interface MachineFormProps extends Ending {
 
 function MachineForm({ first, hint, toStep, children, ...ending }: MachineFormProps) {
   const [rows, setRows] = useState<readonly AddressRow[]>([first]);
-  const [tried, setTried] = useState<Tried | null>(null);
+  const [tried, setTried] = useState<TriedMachine | null>(null);
   const preview = (values: Values): Promise<void> => {
     const addresses = dropEmptyRows(rows);
     setRows(addresses);
-    return tryMachine(toStep(addresses, values)).then(setTried, (error) => {
+    return tryStep<MachineResult>(toStep(addresses, values)).then(setTried, (error) => {
       throw atFields(refusalOf(error));
     });
   };
@@ -153,9 +143,9 @@ function MachineForm({ first, hint, toStep, children, ...ending }: MachineFormPr
 
 function Removal({ address, close }: { address: string; close: () => void }) {
   const { run, error } = useAction();
-  const [tried, setTried] = useState<Tried | null>(null);
+  const [tried, setTried] = useState<TriedMachine | null>(null);
   const step: Step = { method: "DELETE", path: ["machines", address] };
-  useEffect(() => run(async () => setTried(await tryMachine(step))), []);
+  useEffect(() => run(async () => setTried(await tryStep<MachineResult>(step))), []);
 
   if (tried !== null) return <Review tried={tried} back={close} close={close} onDone={leavePage} />;
   if (error !== null) return <Problem error={error} />;
@@ -166,16 +156,16 @@ function Removal({ address, close }: { address: string; close: () => void }) {
   );
 }
 
-function Review({ tried, back, close, onDone }: Ending & { tried: Tried; back: () => void }) {
+function Review({
+  tried,
+  back,
+  close,
+  onDone,
+}: Ending & { tried: TriedMachine; back: () => void }) {
   const { step, result, needsForce } = tried;
   const save = async (): Promise<void> => {
-    const made = await makeStep<MachineResult>(step, needsForce);
-    close();
+    await makeStep(tried, close, (made) => describeChanges(made, "Added", "Deleted"));
     onDone?.();
-    tell(
-      `${describeChanges(made, "Added", "Deleted")}${absentText(made.absent)}`,
-      createUndo(made),
-    );
   };
   return (
     <ConfirmForm

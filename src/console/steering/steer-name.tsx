@@ -12,7 +12,7 @@ import { Notice } from "../parts/layout.tsx";
 import { Problem } from "../parts/problem.tsx";
 import { bareName } from "../parts/words.ts";
 import { addZone, NameServers, primaryOf } from "../zones/create.tsx";
-import { absentText, asciiName, doubtAbout, nameIn } from "../zones/words.ts";
+import { asciiName, doubtAbout, nameIn } from "../zones/words.ts";
 import { ConfirmForm } from "./edit.tsx";
 import { useIds } from "./frame.tsx";
 import { NameSummary, WhoGoesWhere } from "./name-preview.tsx";
@@ -20,12 +20,11 @@ import {
   type AddressRow,
   AddressRows,
   atFields,
-  createUndo,
   dropEmptyRows,
   makeStep,
   NO_ADDRESS,
   PoolField,
-  type Step,
+  type Tried,
   tryStep,
 } from "./step.tsx";
 
@@ -46,43 +45,36 @@ export function SteerButton({ zone }: { zone?: string }) {
   );
 }
 
-interface Tried {
-  readonly body: NameRequest;
+interface Previewed {
+  readonly name: string;
   /** Null if no zone has the name. */
-  readonly result: NameResult | null;
-  readonly needsForce: boolean;
-}
-
-const toStep = (body: NameRequest): Step => ({ method: "POST", path: PATH, body });
-
-async function tryName(body: NameRequest): Promise<Tried> {
-  return { body, ...(await tryStep<NameResult>(toStep(body))) };
+  readonly tried: Tried<NameResult> | null;
+  readonly again: () => Promise<void>;
 }
 
 function SteerName({ zone, close }: { zone: string | undefined; close: () => void }) {
-  const [tried, setTried] = useState<Tried | null>(null);
-  const back = () => setTried(null);
-  const preview = (body: NameRequest): Promise<void> =>
-    tryName(body).then(setTried, (error) => {
+  const [shown, setShown] = useState<Previewed | null>(null);
+  const back = () => setShown(null);
+  const preview = async (body: NameRequest): Promise<void> => {
+    const tried = await tryStep<NameResult>({ method: "POST", path: PATH, body }).catch((error) => {
       if (refusalOf(error).status !== 404) throw atFields(refusalOf(error));
-      setTried({ body, result: null, needsForce: false });
+      return null;
     });
-  const save = async ({ body, needsForce }: Tried): Promise<void> => {
-    const data = await makeStep<NameResult>(toStep(body), needsForce);
-    close();
-    tell(`${bareName(data.name)} is steered.${absentText(data.absent)}`, createUndo(data));
-    go(["overview"], { policy: data.policy });
+    setShown({ name: body.name, tried, again: () => preview(body) });
   };
+  const save = async (tried: Tried<NameResult>): Promise<void> => {
+    const { policy } = await makeStep(tried, close, ({ name }) => `${bareName(name)} is steered.`);
+    go(["overview"], { policy });
+  };
+  const tried = shown?.tried;
   return (
     <>
       {/* It stays, so that nothing that was typed is lost. */}
-      <div hidden={tried !== null}>
+      <div hidden={shown !== null}>
         <NameForm zone={zone} onSubmit={preview} close={close} />
       </div>
-      {tried?.result === null && (
-        <ZoneForm name={tried.body.name} back={back} onMade={() => preview(tried.body)} />
-      )}
-      {tried?.result && (
+      {shown && !tried && <ZoneForm name={shown.name} back={back} onMade={shown.again} />}
+      {shown && tried && (
         <ConfirmForm
           subject={tried}
           details={<WhoGoesWhere result={tried.result} />}
@@ -92,7 +84,7 @@ function SteerName({ zone, close }: { zone: string | undefined; close: () => voi
           <NameSummary result={tried.result} needsForce={tried.needsForce} />
           <OfferedPools
             pools={tried.result.offeredPools ?? []}
-            share={(pool) => preview({ name: tried.body.name, pool: `pool:${pool}` })}
+            share={(pool) => preview({ name: shown.name, pool: `pool:${pool}` })}
           />
         </ConfirmForm>
       )}

@@ -3,7 +3,9 @@
 import type { ResultDocument } from "../../features/resources/documents.ts";
 import { apiPath, type Method, Refusal, request } from "../data/client.ts";
 import { change } from "../data/documents.ts";
+import { tell } from "../parts/dialog.tsx";
 import { Field } from "../parts/form.tsx";
+import { absentText } from "../zones/words.ts";
 import { useIds } from "./frame.tsx";
 import { RowList } from "./row-list.tsx";
 import { withForceIfNeeded } from "./trial.ts";
@@ -14,22 +16,36 @@ export interface Step {
   readonly body?: unknown;
 }
 
-export function tryStep<Result>({ method, path, body }: Step) {
+export interface Tried<Result> {
+  readonly step: Step;
+  readonly result: Result;
+  readonly needsForce: boolean;
+}
+
+export function tryStep<Result>(step: Step): Promise<Tried<Result>> {
+  const { method, path, body } = step;
   return withForceIfNeeded(async (force) => {
     const { data } = await request<Result>(method, apiPath(path, { dryRun: true, force }), {
       body,
     });
-    return { result: data, needsForce: force };
+    return { step, result: data, needsForce: force };
   });
 }
 
-export async function makeStep<Result>({ method, path, body }: Step, force: boolean) {
-  return (await change<Result>(method, apiPath(path, { force }), { body })).data;
-}
+/** Makes the change, closes its dialog, and reports it with a way to take it back. */
+export async function makeStep<Result extends Pick<ResultDocument, "change" | "absent">>(
+  { step: { method, path, body }, needsForce }: Tried<Result>,
+  close: () => void,
+  describe: (made: Result) => string,
+): Promise<Result> {
+  const { data } = await change<Result>(method, apiPath(path, { force: needsForce }), { body });
+  close();
 
-/** Takes the whole change back; undefined if the result does not name it. */
-export function createUndo({ change: id }: Pick<ResultDocument, "change">) {
-  return id === undefined ? undefined : () => change("POST", apiPath(["changes", id, "undo"]));
+  const id = data.change;
+  const undo =
+    id === undefined ? undefined : () => change("POST", apiPath(["changes", id, "undo"]));
+  tell(`${describe(data)}${absentText(data.absent)}`, undo);
+  return data;
 }
 
 /** The message of the server repeats its first error, and has the remedy of the command line. */

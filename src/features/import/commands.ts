@@ -186,7 +186,8 @@ function sourceOf(call: Call<Options, ImportActions>): PowerDnsSource {
 
 /** A lost zone or name is always a failure. */
 function isRefused({ options }: Call<Options>, notes: ImportReport["notes"]): boolean {
-  return notes.map(kindOf).some((kind) => kind === "lost" || (options.strict && kind !== "none"));
+  const kinds = notes.filter(({ isUncertain }) => !isUncertain).map(kindOf);
+  return kinds.some((kind) => kind === "lost" || (options.strict && kind !== "none"));
 }
 
 async function runCopy(call: Call<Options, ImportActions>, config: string): Promise<Outcome> {

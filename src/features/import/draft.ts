@@ -28,6 +28,8 @@ export interface ImportNote {
   readonly text: string;
   /** Not given: a setting that clients or other servers may notice. */
   readonly effect?: Effect;
+  /** Perhaps nothing differs, so `--strict` does not fail for it. */
+  readonly isUncertain?: boolean;
 }
 
 /** A zone, or a name in it. Both are in lower case, without the final dot. */

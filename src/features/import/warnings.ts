@@ -67,12 +67,23 @@ export function noteWarnings(
       : findNames(warning);
     for (const subject of subjects) {
       const what = subject.name ?? `zone ${subject.zone}`;
-      const text = `${what}: some answers change; see the warning ${key} below`;
+      const verb = isUncertain(warning, from) ? "may change" : "change";
+      const text = `${what}: some answers ${verb}; see the warning ${key} below`;
       const effect = { kind: "approximated", ...subject } as const;
-      notes.set(text, { file: place.file, line: 0, text, effect });
+      const doubt = isUncertain(warning, from) && { isUncertain: true };
+      notes.set(text, { file: place.file, line: 0, text, effect, ...doubt });
     }
   }
   return [...notes.values()];
+}
+
+/** Whether the other server may well have given the same answers. */
+function isUncertain({ key, detail }: Fault, from: string | undefined): boolean {
+  // That is the TTL which NSD, Knot and PowerDNS take.
+  if (key === "ZONE_TTL_UNSET") return detail.includes(" 3600 seconds");
+  // BIND takes the first TTL of an RRset, which may be the lowest.
+  if (key === "ZONE_TTL_MIXED") return from === "bind";
+  return key === "ZONE_WARNINGS_MANY";
 }
 
 /** Gives the steered names that use the policy or map in whose lines a warning stands. */

@@ -21,7 +21,7 @@ import { createAuthorities } from "../../net/authorities.ts";
 import { createSecrets, createTokens } from "../../net/token-file.ts";
 import type { ProbeResult, ProbeRunner } from "../../plugins/probe.ts";
 import type { Pool } from "../../resource/types.ts";
-import { listChangedPools, type States } from "./changed-endpoints.ts";
+import { listChangedPools, type States } from "../../review/changed-endpoints.ts";
 import type { TriedProbe } from "./documents.ts";
 
 /** As many as one request may have addresses. They are sent at the same time. */

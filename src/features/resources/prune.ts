@@ -14,7 +14,7 @@ import { keyText, type ResourceKey } from "../../resource/overlay/keys.ts";
 import { wholeOf } from "../../resource/overlay/merge.ts";
 import { policiesIn } from "../../resource/steered-names.ts";
 import type { DesiredState, Policy, Pool } from "../../resource/types.ts";
-import type { States } from "./changed-endpoints.ts";
+import type { States } from "../../review/changed-endpoints.ts";
 import type { ResourceChange } from "./types.ts";
 
 type Kind = "policies" | "pools" | "probes" | "pops";

@@ -38,6 +38,7 @@ import {
   reviewRepointed,
 } from "../../../review/addresses.ts";
 import { addEffects } from "../../../review/aliases.ts";
+import { warnOfForcedStates } from "../../../review/changed-endpoints.ts";
 import { servedNames } from "../../../review/served-names.ts";
 import { concernedZones, isSigned, withChildren } from "../../../review/signed-zones.ts";
 import {
@@ -189,6 +190,7 @@ async function effectsOf(
   if (changes.size > 0)
     warned.unshift(...(await mixedVersions(host, next?.state, rollback.restores !== undefined)));
   warned.push(...(effects?.warnings ?? []), ...rollback.warnings);
+  if (steering) warned.push(...warnOfForcedStates(steering, host.loop.core.forced));
   const overridden = [
     ...lostRows(host, changed, withApi),
     ...steeredAwayRows(host.store.reader, before, ofAll.put, servedNames(host.memory).recordTypes),

@@ -6,7 +6,6 @@
  * BIND. The files of PowerDNS's BIND backend are read too: there a zone of type `native` is a primary
  * that sends no NOTIFY.
  */
-import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { nameFromText } from "../../../dns/names.ts";
 import {
@@ -47,7 +46,7 @@ import { bindStatements, blockOf, find, keyword, type Statement, wordOf } from "
 import { policyOf } from "./update-policy.ts";
 import { steerViews } from "./view-zones.ts";
 import { setApart, viewOf } from "./views.ts";
-import { NATIVE, SECONDARY, typeOf, whyUnlike } from "./zone-types.ts";
+import { NATIVE, noteJournal, SECONDARY, typeOf, whyUnlike } from "./zone-types.ts";
 
 export function importBind(
   file: string,
@@ -337,11 +336,7 @@ function addZone(
   });
   const allowUpdate =
     policy === null ? keyed : policyRows({ draft, lists, at: policy.at, what: apex }, policy);
-  const journal = wordOf(find([own], "journal")?.parts[1]) || `${file}.jnl`;
-  if ((policy ?? update) !== null && existsSync(resolve(base, journal))) {
-    const text = `zone ${apex}: its file may lack updates that the journal has: run rndc sync -clean first`;
-    note(draft, zone.at, text);
-  }
+  if ((policy ?? update) !== null) noteJournal(draft, base, zone, `zone ${apex}`);
   putZone(draft, zone.at, apex, {
     file: type === NATIVE ? nativeFile(draft, apex, path, base) : path,
     ...rules,

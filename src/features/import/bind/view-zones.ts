@@ -7,8 +7,6 @@
  *   by-resolver  BIND chooses a view by the source address, so policies ignore client subnets.
  *       Otherwise anybody could ask for the answers of any view.
  */
-import { existsSync } from "node:fs";
-import { resolve } from "node:path";
 import { getOrCompute } from "../../../base/remembered.ts";
 import { typeNumber } from "../../../dns/iana.ts";
 import { readRegular } from "../../../system/file.ts";
@@ -27,7 +25,7 @@ import type { BindLists } from "./lists.ts";
 import { blockOf, find, keyword, listText, type Statement, wordOf } from "./text.ts";
 import { mergeVersions, type VaryingSet, type Version } from "./view-names.ts";
 import type { View } from "./views.ts";
-import { PRIMARY, SECONDARY, typeOf, whyUnlike } from "./zone-types.ts";
+import { locateFile, noteJournal, PRIMARY, SECONDARY, typeOf, whyUnlike } from "./zone-types.ts";
 
 export interface ViewsContext {
   readonly draft: Draft;
@@ -243,13 +241,7 @@ function findDiffering(
   noteOwnSettings(draft, `zone ${id} of the view ${other.view.name}`, own, blockOf(usual.zone));
   if (isSame) return null;
 
-  const journal = wordOf(find([own], "journal")?.parts[1]);
-  const file = locateFile(context.base, other.zone);
-  if (existsSync(journal ? resolve(context.base, journal) : `${file}.jnl`)) {
-    const text = `zone ${id} of the view ${other.view.name}: its file may lack updates that the journal has: run rndc sync -clean first`;
-    note(draft, other.zone.at, text);
-  }
-
+  noteJournal(draft, context.base, other.zone, `zone ${id} of the view ${other.view.name}`);
   const first = readVersion(usual);
   return typeof first === "string" ? first : readVersion(other);
 }
@@ -267,9 +259,6 @@ function describeSource({ base, options }: ViewsContext, { zone, view }: Written
   const primaries = find([own], "primaries", "masters") ?? [];
   return String([primaries, sources, peers].flat().map(listText));
 }
-
-const locateFile = (base: string, zone: Statement): string =>
-  resolve(base, wordOf(find([blockOf(zone)], "file")?.parts[1]));
 
 interface ReadVersion extends Version {
   /** Null if the file has no signatures. */

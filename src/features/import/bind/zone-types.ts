@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The kinds of zones in a named.conf, and which of them can be served. */
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
 import { nameFromText } from "../../../dns/names.ts";
-import { wireName } from "../draft.ts";
+import { type Draft, note, wireName } from "../draft.ts";
 import { queryLimit } from "./clients.ts";
 import type { BindLists } from "./lists.ts";
-import { find, type Statement, wordOf } from "./text.ts";
+import { blockOf, find, type Statement, wordOf } from "./text.ts";
 
 export const NATIVE = "native";
 export const PRIMARY = new Set(["primary", "master", NATIVE]);
@@ -28,4 +30,16 @@ export function whyUnlike(
     return "it uses a template, and templates are not supported";
   const limit = queryLimit(scopes, lists);
   return limit === null ? null : `${limit} restricts queries, but Azimuth answers everybody`;
+}
+
+export const locateFile = (base: string, zone: Statement): string =>
+  resolve(base, wordOf(find([blockOf(zone)], "file")?.parts[1]));
+
+/** Warns if the zone has a journal. `title` names the zone, and `base` is the working folder of BIND. */
+export function noteJournal(draft: Draft, base: string, zone: Statement, title: string): void {
+  const journal = wordOf(find([blockOf(zone)], "journal")?.parts[1]);
+  if (!existsSync(resolve(base, journal || `${locateFile(base, zone)}.jnl`))) return;
+
+  const text = "its file may lack updates that the journal has: run rndc sync -clean first";
+  note(draft, zone.at, `${title}: ${text}`);
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The records of gdnsd's plugin reflect become REFLECT records (gdnsd-plugin-reflect(8)). */
-import { ImportError } from "../draft.ts";
+import { type Draft, ImportError, note, wireName } from "../draft.ts";
+import { describeShorterDenial } from "../reflect.ts";
 import type { GdnsdOptions } from "./options.ts";
 import type { DynamicRecord } from "./zone.ts";
 
@@ -14,8 +15,16 @@ const MODES: ReadonlyMap<string, string> = new Map([
 
 export const isReflecting = ({ source }: DynamicRecord): boolean => /^reflect(?:!|$)/.test(source);
 
+interface ReflectingZone {
+  readonly draft: Draft;
+  readonly id: string;
+  readonly negativeTtlSecs: number;
+  readonly options: GdnsdOptions;
+}
+
 /** Returns a line of a zone file. Throws an ImportError. */
-export function writeReflectLine(record: DynamicRecord, options: GdnsdOptions): string {
+export function writeReflectLine(record: DynamicRecord, zone: ReflectingZone): string {
+  const { draft, options } = zone;
   const resource = record.source.slice("reflect!".length) || "best";
   const mode = MODES.get(resource.toLowerCase());
   if (mode === undefined) {
@@ -25,7 +34,12 @@ export function writeReflectLine(record: DynamicRecord, options: GdnsdOptions): 
 
   const ttl = Math.min(Math.max(record.ttlMax, options.ttlMin), options.ttlMax);
   const head = `${record.owner} ${ttl} IN`;
-  if (options.clientSubnet) return `${head} REFLECT ${mode}\n`;
-  // Then gdnsd answers as if no query had a subnet.
-  return mode === "subnet" ? `${head} A 0.0.0.0\n` : `${head} REFLECT resolver\n`;
+  // Without `clientSubnet`, gdnsd answers as if no query had a subnet.
+  if (!options.clientSubnet && mode === "subnet") return `${head} A 0.0.0.0\n`;
+
+  const text = describeShorterDenial(ttl, zone.negativeTtlSecs);
+  const name = wireName(record.owner);
+  if (text !== null)
+    note(draft, record.at, `${name}: ${text}`, { kind: "approximated", zone: zone.id, name });
+  return `${head} REFLECT ${options.clientSubnet ? mode : "resolver"}\n`;
 }

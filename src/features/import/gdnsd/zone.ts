@@ -41,6 +41,8 @@ export interface GdnsdZone {
   readonly records: readonly DynamicRecord[];
   /** Null if the file can be served as it is. */
   readonly text: string | null;
+  /** Of denials, by the SOA. */
+  readonly negativeTtlSecs: number;
   readonly notes: readonly { readonly at: Place; readonly text: string }[];
 }
 
@@ -63,6 +65,7 @@ interface State {
   usesDefault: boolean;
   /** Seconds, or null before the first $TTL. */
   ttl: number | null;
+  negativeTtlSecs: number;
   /** Owner of the last record; "" before the first. */
   owner: string;
   /** Whether the new text has that owner in its last record. */
@@ -90,14 +93,15 @@ export function gdnsdZone(file: string, options: ZoneOptions): GdnsdZone {
     changed: false,
     usesDefault: false,
     ttl: null,
+    negativeTtlSecs: 0,
     owner: "",
     isOwnerWritten: true,
   };
   scanFile(state, { file, depth: 0, first: apex, origin: apex }, { file, line: 0 });
-  const { records, notes, out, usesDefault } = state;
+  const { records, notes, out, usesDefault, negativeTtlSecs } = state;
   const isSame = !state.changed && !usesDefault;
   const head = usesDefault ? `$TTL ${ttlDefault}\n` : "";
-  return { records, notes, text: isSame ? null : `${head}${out.join("")}` };
+  return { records, notes, negativeTtlSecs, text: isSame ? null : `${head}${out.join("")}` };
 }
 
 function scanFile(state: State, source: Source, from: Place): void {
@@ -211,6 +215,10 @@ function record(state: State, source: Source, t: Tokeniser, raw: string): void {
     const owner = nameToText(lowerName(name));
     state.records.push({ at, owner, type, source: plugin, ...times });
     return;
+  }
+  if (type === "SOA") {
+    const ownSecs = ttl === null ? (state.ttl ?? state.options.ttlDefault) : secondsOf(ttl);
+    state.negativeTtlSecs = Math.min(ownSecs, tokenTtl(list, list.count - 1));
   }
   if (ttl === null && state.ttl === null) state.usesDefault = true;
   const text = withoutSpecial(state, source, t, raw, typeAt, type === "SOA" ? typeAt + 3 : -1);

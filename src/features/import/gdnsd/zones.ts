@@ -54,12 +54,15 @@ function addZone(source: ZonesSource, name: string, file: string): void {
     note(draft, { file, line: 0 }, `this file is left out: ${why}`, effect);
     return;
   }
-  const { records, text, notes } = gdnsdZone(file, { apex, ttlDefault: options.ttlDefault, read });
+  const zone = gdnsdZone(file, { apex, ttlDefault: options.ttlDefault, read });
+  const { records, text, notes, negativeTtlSecs } = zone;
   for (const one of notes) note(draft, one.at, one.text, { kind: "approximated", zone: id });
   const steered = records.filter((record) => !isReflecting(record));
   const names = new Map(steered.map((record) => [record.owner, source.steer(record, id)]));
   const steer = writeSteering(draft, id, [...names.values()]);
-  const added = records.filter(isReflecting).map((record) => writeReflectLine(record, options));
+  const added = records
+    .filter(isReflecting)
+    .map((record) => writeReflectLine(record, { draft, id, negativeTtlSecs, options }));
   const path = text === null ? file : join(newFolder, name);
   if (text !== null)
     draft.files.push({ path, text: `; From ${JSON.stringify(file)}.\n${text}${added.join("")}` });

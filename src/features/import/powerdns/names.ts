@@ -6,6 +6,7 @@
  * Invariant
  *   N1  Each type of the name is served, or the name is reported as lost with the reason.
  */
+
 import { resolve } from "node:path";
 import { typeNumber } from "../../../dns/iana.ts";
 import { ROOT_NAME } from "../../../dns/names.ts";
@@ -22,6 +23,7 @@ import {
   wireName,
 } from "../draft.ts";
 import { readText } from "../read.ts";
+import { describeShorterDenial } from "../reflect.ts";
 import {
   type Member,
   memberOf,
@@ -197,7 +199,11 @@ export async function convertName(
   }
   if (reflecting.length > 0)
     converted.lines.push(writeReflectLine(name.owner, reflecting, converter.settings));
-  if (new Set(reflecting.map(({ ttl }) => ttl)).size > 1)
+  const ttls = reflecting.map(({ ttl }) => ttl);
+  const denial = describeShorterDenial(Math.min(...ttls), zone.negativeTtlSecs);
+  if (denial !== null && reflecting.some(({ type }) => type !== "TXT"))
+    say(converter, zone, name, "approximated", denial);
+  if (new Set(ttls).size > 1)
     say(converter, zone, name, "approximated", "all types that show the client get the lowest TTL");
   return converted;
 }

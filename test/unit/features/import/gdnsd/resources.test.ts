@@ -123,7 +123,9 @@ test("reflect becomes a record, which ignores client subnets if gdnsd does", (t)
     );
 
   const usual = convert("max_ttl => 3600");
-  assert.deepEqual([usual.effects, usual.made.zones["a.example"].steer], [[], undefined]);
+  assert.equal(usual.made.zones["a.example"].steer, undefined);
+  assert.match(usual.notes.join(), /b.a.example: the empty answer .* lasts 5 seconds instead of/);
+  assert.deepEqual(convert("", "a 86400 DYNA reflect\n").effects, []);
   assert.match(
     usual.zones["new/a.example"]!,
     /^a.a.example. 300 IN REFLECT client\nb.a.example. 5 IN REFLECT subnet$/m,

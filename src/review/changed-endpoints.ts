@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The endpoints that a change adds or alters, and the forced states that it leads them into. */
 
-import { isHidden } from "../../base/alias-id.ts";
-import { firstLines } from "../../base/list-text.ts";
-import { indexById } from "../../base/remembered.ts";
-import { sameValue } from "../../base/same-value.ts";
-import { subjectText } from "../../control/forced.ts";
-import { listAddresses } from "../../control/machines.ts";
-import type { ForcedState } from "../../health/verdict.ts";
-import type { DesiredState, Endpoint, Pool } from "../../resource/types.ts";
+import { isHidden } from "../base/alias-id.ts";
+import { firstLines } from "../base/list-text.ts";
+import { indexById } from "../base/remembered.ts";
+import { sameValue } from "../base/same-value.ts";
+import { subjectText } from "../control/forced.ts";
+import { listAddresses } from "../control/machines.ts";
+import type { ForcedState } from "../health/verdict.ts";
+import type { DesiredState, Endpoint, Pool } from "../resource/types.ts";
 
 export type States = readonly [before: DesiredState, after: DesiredState];
 
