@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Thread store: writes the file of the store for the cluster thread (src/features/cluster/store/writes.ts). */
+/** Thread store: writes the file of the store for the cluster thread (src/cluster/store/writes.ts). */
 import { parentPort, workerData } from "node:worker_threads";
-import { answerWrite, createWrites, type WriteCall } from "../src/features/cluster/store/writes.ts";
+import { answerWrite, createWrites, type WriteCall } from "../src/cluster/store/writes.ts";
 import { collectAfterStart } from "../src/system/garbage.ts";
 
 const port = parentPort!;

@@ -5,7 +5,7 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
-import { askCluster } from "../../src/features/cluster/client.ts";
+import { askCluster } from "../../src/cluster/client.ts";
 import { makeSelfSigned } from "../../src/net/self-signed.ts";
 import type { ClusterDocument } from "../../src/revision/documents.ts";
 

@@ -1,13 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Requests that a follower passes on to its cluster (src/features/cluster/follow/passed.ts). The server
+ * Requests that a follower passes on to its cluster (src/cluster/follow/passed.ts). The server
  * that gets one admits it like a request from another machine, so it needs a token that is valid there.
  */
-import {
-  type Arrived,
-  openPassedLine,
-  type PassedRequest,
-} from "../features/cluster/follow/passed.ts";
+import { type Arrived, openPassedLine, type PassedRequest } from "../cluster/follow/passed.ts";
 import { service as clusterService } from "../features/cluster/service.ts";
 import { problemReply, type Reply } from "../http/problem.ts";
 import type { RouteRow } from "../http/route.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * A survey asks all servers and followers of a cluster one question, and adds up their answers
- * (src/features/cluster/survey). Answers are sums and notes, so a relay can merge those of a topic
+ * (src/cluster/survey). Answers are sums and notes, so a relay can merge those of a topic
  * that it does not know.
  */
 import * as z from "zod";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The zones that other servers sign for this one. They are neither compiled nor edited here: a supplier
- * (src/features/cluster/signed) puts whole versions, with their sources, in the place of the results.
+ * (src/cluster/signed) puts whole versions, with their sources, in the place of the results.
  */
 import { type Fault, severityOf } from "../base/faults.ts";
 import { sameValue } from "../base/same-value.ts";

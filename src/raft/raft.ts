@@ -5,7 +5,7 @@
  * There is no socket, disk, clock or randomness here. The input is messages and times, and
  * `takeReady` returns what must be sent, written and applied. So a test can simulate years of
  * faults in whole clusters within seconds (test/unit/raft/cluster.test.ts), and a server runs the
- * same code with real I/O (src/features/cluster).
+ * same code with real I/O (src/cluster).
  *
  * After Ongaro, "Consensus: Bridging Theory and Practice" (2014): §3 elections and log, §3.10 transfer,
  * §4 members one by one, §6.4 reads, §9.6 pre-vote.

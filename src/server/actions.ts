@@ -85,7 +85,7 @@ async function readRepaired(file: string, { early, predecessor }: Start): Promis
   if (predecessor) return read;
   const folder = read.node?.stateFolder ?? (await writtenFolder(file));
   if (folder === null || !existsSync(join(folder, "cluster"))) return read;
-  const repairs = (await import("../features/cluster/repair.ts")).repairShared(folder);
+  const repairs = (await import("../cluster/repair.ts")).repairShared(folder);
   return repairs.length === 0 ? read : { ...(await readConfiguration(file)), repairs };
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The rows of a cluster that issues its own certificates (src/features/cluster/identity). */
+/** The rows of a cluster that issues its own certificates (src/cluster/identity). */
 
 /** The key of a row is the name of a server. */
 export const MEMBERS_SCOPE = "members";

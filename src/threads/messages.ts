@@ -367,7 +367,7 @@ export type RaftReport =
   | FollowerSerials
   | FollowedReport
   | LoadNews
-  /** `figures`: its metrics, which it goes on writing (src/features/cluster/thread/figures.ts). */
+  /** `figures`: its metrics, which it goes on writing (src/cluster/thread/figures.ts). */
   | { readonly kind: "ready"; readonly figures: SharedArrayBuffer }
   /** The files of this revision are in place. Also sent at the start. */
   | { readonly kind: "revision"; readonly revision: number }

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import fc from "fast-check";
-import { LogDamaged, openLogFile, parseLog } from "../../src/features/cluster/raft/log-file.ts";
+import { LogDamaged, openLogFile, parseLog } from "../../src/cluster/raft/log-file.ts";
 import { databaseIn } from "../../src/features/databases/archive.ts";
 import { createSite } from "../support/daemon.ts";
 import { fuzz, spoiled } from "../support/fuzz.ts";

@@ -10,7 +10,7 @@ import { TESTS } from "./suites.ts";
 /** The first match counts. Any other file has a process of its own. */
 const SHARED_PROCESSES = {
   // They mostly wait, so they run beside the others.
-  cluster: /^unit\/features\/cluster\//,
+  cluster: /^unit\/(features\/)?cluster\//,
   features: /^unit\/features\//,
   // The tables of their servers reserve so much memory that Linux starts no program from this process.
   loop: /^unit\/loop\//,

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { fault } from "../../src/base/faults.ts";
-import type { OfferPage, ZonesQuestion } from "../../src/features/cluster/signed/messages.ts";
+import type { OfferPage, ZonesQuestion } from "../../src/cluster/signed/messages.ts";
 import { policyVersion } from "../../src/sign/variants.ts";
 import { zoneText } from "../support/daemon.ts";
 import {

@@ -8,8 +8,8 @@ import { existsSync, globSync, readFileSync, rmSync, statSync, writeFileSync } f
 import { basename, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { stringify } from "yaml";
+import { askCluster } from "../../src/cluster/client.ts";
 import { Type } from "../../src/dns/iana.ts";
-import { askCluster } from "../../src/features/cluster/client.ts";
 import { changeFiles, isWhole } from "../support/cluster.ts";
 import { httpRequest, until, zoneText } from "../support/daemon.ts";
 import { askUdp, rdataOf } from "../support/daemon-client.ts";

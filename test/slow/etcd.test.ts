@@ -5,7 +5,7 @@ import { generateKeyPairSync, hash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { createEtcdClient, type EtcdSettings } from "../../src/features/cluster/etcd/client.ts";
+import { createEtcdClient, type EtcdSettings } from "../../src/cluster/etcd/client.ts";
 import { skipTls } from "../support/certificates.ts";
 import { until } from "../support/daemon.ts";
 import { type Etcd, skipEtcd, startEtcd } from "../support/etcd.ts";

@@ -6,7 +6,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { stringify } from "yaml";
-import { askCluster } from "../../src/features/cluster/client.ts";
+import { askCluster } from "../../src/cluster/client.ts";
 import { newAuthority, skipTls } from "../support/certificates.ts";
 import { httpRequest, until, untilPasses } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";

@@ -6,7 +6,7 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { askCluster } from "../../src/features/cluster/client.ts";
+import { askCluster } from "../../src/cluster/client.ts";
 import { serverIn } from "../../src/threads/claim.ts";
 import { httpRequest, until, untilPasses } from "../support/daemon.ts";
 import { longTest } from "../support/long.ts";

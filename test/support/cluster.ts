@@ -6,7 +6,7 @@ import { hash } from "node:crypto";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { askCluster } from "../../src/features/cluster/client.ts";
+import { askCluster } from "../../src/cluster/client.ts";
 import { makeSelfSigned } from "../../src/net/self-signed.ts";
 import type {
   ClusterAnswers,

@@ -5,12 +5,12 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
+import { askCluster } from "../../src/cluster/client.ts";
+import { runEtcd } from "../../src/cluster/etcd/run.ts";
+import { runFollow } from "../../src/cluster/follow/run.ts";
+import { runRaft } from "../../src/cluster/raft/run.ts";
 import type { EtcdConfig, RaftCluster } from "../../src/config/node/cluster.ts";
 import type { FollowCluster } from "../../src/config/node/follow.ts";
-import { askCluster } from "../../src/features/cluster/client.ts";
-import { runEtcd } from "../../src/features/cluster/etcd/run.ts";
-import { runFollow } from "../../src/features/cluster/follow/run.ts";
-import { runRaft } from "../../src/features/cluster/raft/run.ts";
 import type { ClusterAnswers, ClusterQuestion } from "../../src/revision/documents.ts";
 import type { RolloutPlan } from "../../src/revision/rollout.ts";
 import type {

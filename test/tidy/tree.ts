@@ -27,7 +27,7 @@ export const LAYERS: readonly (readonly string[])[] = [
   ["loop"],
   ["reload"],
   ["host"],
-  ["offline"],
+  ["offline", "cluster"],
   ["features"],
   ["api", "cli", "console"],
   ["server"],

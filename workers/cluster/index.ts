@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The cluster thread: agrees with other servers on a configuration, by Raft or through etcd, or
- * follows such a cluster (src/features/cluster). Logs and metrics call it `raft`.
+ * follows such a cluster (src/cluster). Logs and metrics call it `raft`.
  */
 import { parentPort, workerData } from "node:worker_threads";
-import { keepRenewed } from "../../src/features/cluster/identity/renewal.ts";
-import { withRoster } from "../../src/features/cluster/identity/roster.ts";
-import { runRaft } from "../../src/features/cluster/raft/run.ts";
+import { keepRenewed } from "../../src/cluster/identity/renewal.ts";
+import { withRoster } from "../../src/cluster/identity/roster.ts";
+import { runRaft } from "../../src/cluster/raft/run.ts";
 import { collectAfterStartIfIdle } from "../../src/system/garbage.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
 import { createLog } from "../../src/telemetry/log.ts";
@@ -24,10 +24,10 @@ if (roster)
 const post = (report: RaftReport): void => port.postMessage(report);
 const onCommand = (handle: (command: RaftCommand) => void): void => void port.on("message", handle);
 if ("etcd" in cluster) {
-  const { runEtcd } = await import("../../src/features/cluster/etcd/run.ts");
+  const { runEtcd } = await import("../../src/cluster/etcd/run.ts");
   await runEtcd({ ...data, cluster }, post, onCommand);
 } else if ("follow" in cluster) {
-  const { runFollow } = await import("../../src/features/cluster/follow/run.ts");
+  const { runFollow } = await import("../../src/cluster/follow/run.ts");
   await runFollow({ ...data, cluster }, post, onCommand);
 } else await runRaft({ ...data, cluster }, post, onCommand);
 port.close();

@@ -2,8 +2,8 @@
 /** Reads the files of this server's revisions by their digests. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { digestOf } from "../../cluster/thread/files.ts";
 import { FILES_FOLDER, type FileDigest, parseTree, type Tree } from "../../revision/revision.ts";
-import { digestOf } from "./thread/files.ts";
 
 export function treeOf(folder: string, digest: FileDigest): Tree {
   return parseTree(readKept(folder, digest).toString()) ?? new Map();

@@ -3,11 +3,11 @@
 import { hash } from "node:crypto";
 import { listText } from "../../base/list-text.ts";
 import { textOf } from "../../base/text.ts";
+import type { SharedFiles } from "../../cluster/client.ts";
 import { KEPT_SECRET } from "../../config/checkout.ts";
 import { SHARED_CONFIG_NAME } from "../../revision/revision.ts";
 import { readRegular } from "../../system/file.ts";
 import type { Refusal } from "../../terminal/actions.ts";
-import type { SharedFiles } from "./client.ts";
 import { ask, type ClusterContext } from "./run-context.ts";
 
 const NAMED_MAX = 5;

@@ -3,12 +3,12 @@
 
 import { join } from "node:path";
 import { decode, encode } from "@msgpack/msgpack";
+import { type SharedFiles, sharedFiles } from "../../cluster/client.ts";
+import { treeDigest } from "../../cluster/thread/files.ts";
 import type { FileDigest } from "../../revision/revision.ts";
 import { writePieces } from "../../state/write-file.ts";
 import { readRegular } from "../../system/file.ts";
 import type { Refusal } from "../../terminal/actions.ts";
-import { type SharedFiles, sharedFiles } from "./client.ts";
-import { treeDigest } from "./thread/files.ts";
 
 const FILE = "cluster/own-files";
 /** The digest of their list, which each review compares. */

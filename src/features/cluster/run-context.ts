@@ -11,8 +11,8 @@ import { askClusterRemote } from "./remote.ts";
 /** Imported on first use. */
 export const ownActions = {
   check: lazy(async () => (await import("../../offline/offline.ts")).checkConfig),
-  sharedFiles: lazy(async () => (await import("./client.ts")).sharedFiles),
-  askCluster: lazy(async () => (await import("./client.ts")).askCluster),
+  sharedFiles: lazy(async () => (await import("../../cluster/client.ts")).sharedFiles),
+  askCluster: lazy(async () => (await import("../../cluster/client.ts")).askCluster),
   localLosses: lazy(async () => (await import("./local-losses.ts")).localLosses),
   readOwnFiles: lazy(async () => (await import("./own-files.ts")).readOwnFiles),
 };

@@ -8,6 +8,7 @@
 import { dirname } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { type Fault, hasError } from "../../base/faults.ts";
+import type { SharedFiles } from "../../cluster/client.ts";
 import { revisionBefore } from "../../revision/changes.ts";
 import type {
   ClusterDocument,
@@ -29,7 +30,6 @@ import { jsonText, printDocument, printFaults, refuse } from "../../terminal/con
 import { printable } from "../../terminal/table.ts";
 import { isColoured } from "../../terminal/terminal.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
-import type { SharedFiles } from "./client.ts";
 import { restoreKeptSecrets } from "./kept-secrets.ts";
 import { confirmReview, type ReviewOptions } from "./review.ts";
 import { NOT_STAGED, rolloutText } from "./rollout-text.ts";

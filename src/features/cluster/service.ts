@@ -2,6 +2,11 @@
 /** Connects the parts of the cluster that run in the control thread (control/). */
 
 import { reasonOf } from "../../base/reason.ts";
+import type { VaultQuestion } from "../../cluster/keys/vault.ts";
+import type { LoadExchange } from "../../cluster/load/control.ts";
+import { openSignedZones } from "../../cluster/signed/control.ts";
+import { openSurveys } from "../../cluster/survey/control.ts";
+import type { Earlier } from "../../cluster/thread/earlier-servers.ts";
 import { createPool } from "../../compile/pool.ts";
 import { type Symptom, warned } from "../../control/symptom.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
@@ -20,12 +25,7 @@ import type { Previewer } from "./control/preview.ts";
 import { createRevisions, type Revisions } from "./control/revisions.ts";
 import { createStagedRevision } from "./control/staged-revision.ts";
 import { createExportRepair } from "./export-repair/control.ts";
-import type { VaultQuestion } from "./keys/vault.ts";
-import type { LoadExchange } from "./load/control.ts";
 import type { RevisionJobs, RevisionTask } from "./revision-jobs.ts";
-import { openSignedZones } from "./signed/control.ts";
-import { openSurveys } from "./survey/control.ts";
-import type { Earlier } from "./thread/earlier-servers.ts";
 
 export interface ClusterAccess extends Service {
   standing(): Standing;
@@ -210,7 +210,7 @@ function exchangeLoad(host: Host): LoadExchange {
       exchange?.tick();
       if (isOpened || !cluster || host.loop.core.loadTable.plan.endpoints.size === 0) return;
       isOpened = true;
-      void import("./load/control.ts").then(({ createLoadExchange }) => {
+      void import("../../cluster/load/control.ts").then(({ createLoadExchange }) => {
         exchange = createLoadExchange({ ...host, name });
       });
     },

@@ -13,6 +13,7 @@ import { open, rm, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
 import { reasonOf } from "../../base/reason.ts";
 import { sameValue } from "../../base/same-value.ts";
+import { openLine } from "../../cluster/signed/line.ts";
 import type { DatabaseConfig } from "../../config/node/databases.ts";
 import {
   DATABASE_LINE,
@@ -24,7 +25,6 @@ import type { ControlStore } from "../../desired/store.ts";
 import { writePieces } from "../../state/write-file.ts";
 import { readRegular } from "../../system/file.ts";
 import { receiveFile } from "../../system/receive-file.ts";
-import { openLine } from "../cluster/signed/line.ts";
 import {
   agreementOf,
   type DatabaseNote,

@@ -9,11 +9,11 @@
  */
 import { hash } from "node:crypto";
 import { textOf } from "../../base/text.ts";
+import type { Vault } from "../../cluster/keys/vault.ts";
 import type { ControlStore } from "../../desired/store.ts";
 import { type KeyPair, publicKeyOf } from "../../keys/key-pair.ts";
 import { readSecret, type Secret, seal, unseal } from "../../keys/seal.ts";
 import type { PublicKey } from "../../sign/types.ts";
-import type { Vault } from "../cluster/keys/vault.ts";
 
 export const SECRET_ROW = { scope: "dnssec-secret", key: "fingerprint" } as const;
 

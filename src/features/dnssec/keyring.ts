@@ -7,6 +7,7 @@
  */
 import type { Fault } from "../../base/faults.ts";
 import { reasonOf, TRANSIENT_RETRY_MS } from "../../base/reason.ts";
+import { remoteVault } from "../../cluster/keys/vault.ts";
 import type { StoreChanges } from "../../desired/store.ts";
 import type { Host } from "../../host/service.ts";
 import { createTurns } from "../../http/turns.ts";
@@ -25,7 +26,6 @@ import {
 import type { KeyPair } from "../../keys/key-pair.ts";
 import type { PrivateKeys } from "../../sign/types.ts";
 import { apexOfKeyRow, KEY_SCOPES, readKeyRow } from "../../store/key-rows.ts";
-import { remoteVault } from "../cluster/keys/vault.ts";
 import { service as clusterService } from "../cluster/service.ts";
 import { createKeyKeeper, type KeyKeeper } from "./key-keeper.ts";
 import { clusterFingerprint, createKeySharing, type KeySharing } from "./key-sharing.ts";

@@ -48,13 +48,13 @@ import type { Loop } from "../../loop/loop.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { periodsAt } from "../../resource/periods.ts";
 import type { DesiredState, Pool } from "../../resource/types.ts";
+import { FORCED_FILE_NAME, readForced, writeForced } from "../../state/forced-file.ts";
 import { logProblem } from "../../state/state-file.ts";
 import { shownEndpoints } from "../../steer/endpoints.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
 import type { ControlData, ControlReport } from "../../threads/messages.ts";
 import { completeDryRun, listEndpointsUnder } from "./dry-run.ts";
-import { FORCED_FILE_NAME, readForced, writeForced } from "./file.ts";
 import { forcedSymptoms } from "./symptoms.ts";
 
 export interface ForcedService {

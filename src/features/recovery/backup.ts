@@ -10,6 +10,7 @@
 import { createReadStream, existsSync, mkdtempSync, renameSync, rmSync, statSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { reasonOf } from "../../base/reason.ts";
+import { revisionFiles } from "../../cluster/saved-revisions.ts";
 import { loadConfig } from "../../config/load.ts";
 import { markBackup } from "../../keys/backup-mark.ts";
 import { KEYS_FOLDER } from "../../keys/key-folder.ts";
@@ -25,7 +26,6 @@ import { readRegular } from "../../system/file.ts";
 import { version } from "../../system/version.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 import { lookAhead } from "../../zone/ahead.ts";
-import { revisionFiles } from "../cluster/saved-revisions.ts";
 import { type AddMember, type Manifest, type Member, memberName, writeArchive } from "./archive.ts";
 import {
   filesAt,

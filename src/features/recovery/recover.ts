@@ -3,6 +3,10 @@
 
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { askCluster } from "../../cluster/client.ts";
+import { isMoving } from "../../cluster/raft/moves.ts";
+import type { RecoveryPlan } from "../../cluster/raft/recover.ts";
+import { lastRevisionIn } from "../../cluster/saved-revisions.ts";
 import { loadConfig } from "../../config/load.ts";
 import { CONTROL_SOCKET_NAME } from "../../http/socket.ts";
 import type { ClusterDocument } from "../../revision/documents.ts";
@@ -13,10 +17,6 @@ import { jsonText, refuse, type VerbContext } from "../../terminal/context.ts";
 import { printable } from "../../terminal/table.ts";
 import { isConfirmed } from "../../terminal/terminal.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
-import { askCluster } from "../cluster/client.ts";
-import { isMoving } from "../cluster/raft/moves.ts";
-import type { RecoveryPlan } from "../cluster/raft/recover.ts";
-import { lastRevisionIn } from "../cluster/saved-revisions.ts";
 import { readAccess } from "./access.ts";
 import { planSerials, type SerialOptions } from "./serials.ts";
 import { replacedFolders } from "./state-files.ts";

@@ -15,6 +15,7 @@ import type { Fault } from "../../base/faults.ts";
 import { listText } from "../../base/list-text.ts";
 import { reasonOf } from "../../base/reason.ts";
 import { textOf } from "../../base/text.ts";
+import { showRevision } from "../../cluster/saved-revisions.ts";
 import { loadConfig } from "../../config/load.ts";
 import { stateFolderOf, stateOption } from "../../config/node/written.ts";
 import { CONTROL_SOCKET_NAME } from "../../http/socket.ts";
@@ -25,7 +26,6 @@ import { readRegular } from "../../system/file.ts";
 import { makeFolder } from "../../system/folder.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 import { claimFolder, serverIn } from "../../threads/claim.ts";
-import { showRevision } from "../cluster/saved-revisions.ts";
 import {
   planRenumbering,
   type Renumbering,

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands that set up a server and a cluster. They work on this machine. */
+
+import { SERVER_NAME } from "../../cluster/identity/token.ts";
 import { parseListen } from "../../config/listen.ts";
 import { durationCheck, must, serverAddressCheck } from "../../terminal/checks.ts";
 import {
@@ -12,7 +14,6 @@ import {
 } from "../../terminal/command.ts";
 import { refuse } from "../../terminal/context.ts";
 import { config, json, type OptionRow } from "../../terminal/verb-rows.ts";
-import { SERVER_NAME } from "../cluster/identity/token.ts";
 import type { AgentSetupOptions } from "./install-agent.ts";
 import type { SetupOptions } from "./site.ts";
 

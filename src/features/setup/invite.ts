@@ -5,6 +5,11 @@ import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
+import { sharedFiles } from "../../cluster/client.ts";
+import { issue, makeAuthority, makeKey, publicKeyOf } from "../../cluster/identity/certificates.ts";
+import { isIssued } from "../../cluster/identity/files.ts";
+import type { Invited } from "../../cluster/identity/invitations.ts";
+import { membersText } from "../../cluster/identity/roster.ts";
 import { listenText } from "../../config/listen.ts";
 import { parseDuration } from "../../control/forced-order.ts";
 import type { Member, Role } from "../../store/member-rows.ts";
@@ -12,11 +17,6 @@ import type { Call } from "../../terminal/command.ts";
 import { jsonText } from "../../terminal/context.ts";
 import { printable } from "../../terminal/table.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
-import { sharedFiles } from "../cluster/client.ts";
-import { issue, makeAuthority, makeKey, publicKeyOf } from "../cluster/identity/certificates.ts";
-import { isIssued } from "../cluster/identity/files.ts";
-import type { Invited } from "../cluster/identity/invitations.ts";
-import { membersText } from "../cluster/identity/roster.ts";
 import {
   isOwnAddress,
   quoteAddress,

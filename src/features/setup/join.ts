@@ -7,18 +7,10 @@ import { existsSync, readFileSync } from "node:fs";
 import { createServer, isIP } from "node:net";
 import { join } from "node:path";
 import { reasonOf } from "../../base/reason.ts";
-import { listenText } from "../../config/listen.ts";
-import { findOwnAddress } from "../../config/node/cluster.ts";
-import { conditionOf, progressOf } from "../../revision/progress.ts";
-import type { Member, Role } from "../../store/member-rows.ts";
-import type { Call } from "../../terminal/command.ts";
-import { request } from "../../terminal/request.ts";
-import { printable } from "../../terminal/table.ts";
-import { exitCodes } from "../../terminal/verb-rows.ts";
-import { askVoter, NO_VOTER, Refused, type Voter } from "../cluster/identity/caller.ts";
-import { makeKey, publicKeyOf } from "../cluster/identity/certificates.ts";
-import { identityPath, readIdentity } from "../cluster/identity/files.ts";
-import { membersText, votersIn } from "../cluster/identity/roster.ts";
+import { askVoter, NO_VOTER, Refused, type Voter } from "../../cluster/identity/caller.ts";
+import { makeKey, publicKeyOf } from "../../cluster/identity/certificates.ts";
+import { identityPath, readIdentity } from "../../cluster/identity/files.ts";
+import { membersText, votersIn } from "../../cluster/identity/roster.ts";
 import {
   clusterIdOf,
   invitationId,
@@ -28,7 +20,15 @@ import {
   SERVER_NAME,
   secretHash,
   signJoin,
-} from "../cluster/identity/token.ts";
+} from "../../cluster/identity/token.ts";
+import { listenText } from "../../config/listen.ts";
+import { findOwnAddress } from "../../config/node/cluster.ts";
+import { conditionOf, progressOf } from "../../revision/progress.ts";
+import type { Member, Role } from "../../store/member-rows.ts";
+import type { Call } from "../../terminal/command.ts";
+import { request } from "../../terminal/request.ts";
+import { printable } from "../../terminal/table.ts";
+import { exitCodes } from "../../terminal/verb-rows.ts";
 import {
   canConnect,
   isOwnAddress,

@@ -2,11 +2,11 @@
 /** Changes the addresses in the files of this server, for `azimuth move` and `azimuth restore --address`. */
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { identityPath } from "../../cluster/identity/files.ts";
+import { saveMove } from "../../cluster/raft/moves.ts";
 import { isLoopback, type ListenAddress, lastAddress, listenText } from "../../config/listen.ts";
 import { contains, parseAddress, parsePrefix } from "../../geo/prefix.ts";
 import { API_CERTIFICATE_NAME, coversName } from "../../net/self-signed.ts";
-import { identityPath } from "../cluster/identity/files.ts";
-import { saveMove } from "../cluster/raft/moves.ts";
 import { hasPort, isOwnAddress, splitAddress, usualAddress, voterAddress } from "./addresses.ts";
 import { NodeEditor, type Path } from "./node-editor.ts";
 import { actAsOwner, loadText } from "./site.ts";

@@ -14,6 +14,7 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { askCluster } from "../../cluster/client.ts";
 import { CONTROL_SOCKET_NAME } from "../../http/socket.ts";
 import { type ClusterDocument } from "../../revision/documents.ts";
 import { beginFile } from "../../state/write-file.ts";
@@ -21,7 +22,6 @@ import { LOG_NAME } from "../../telemetry/log-file.ts";
 import type { Call } from "../../terminal/command.ts";
 import { request } from "../../terminal/request.ts";
 import { serverIn } from "../../threads/claim.ts";
-import { askCluster } from "../cluster/client.ts";
 import { requirePorts } from "./addresses.ts";
 import { makeState, type Site } from "./site.ts";
 import { hasUnit, planUnits, startService, stopService } from "./systemd.ts";

@@ -4,6 +4,9 @@
  * and requests to the raft thread. Without `node.cluster` it does nothing.
  */
 import { join } from "node:path";
+import type { VaultQuestion } from "../../../cluster/keys/vault.ts";
+import type { EarlierQuestion } from "../../../cluster/thread/earlier-servers.ts";
+import { clusterFamilies, type Figures, figureOf } from "../../../cluster/thread/figures.ts";
 import type { NodeConfig } from "../../../config/node.ts";
 import type { ForcedReply, ForcedRequest } from "../../../control/documents.ts";
 import { type AnswerTotals, createRolloutMeter } from "../../../control/rollout-figures.ts";
@@ -33,9 +36,6 @@ import type {
   StagedRevision,
 } from "../../../threads/messages.ts";
 import type { ForcedService } from "../../drain/service.ts";
-import type { VaultQuestion } from "../keys/vault.ts";
-import type { EarlierQuestion } from "../thread/earlier-servers.ts";
-import { clusterFamilies, type Figures, figureOf } from "../thread/figures.ts";
 import { createSharedForced } from "./shared-forced.ts";
 
 /** How often the figures of a rollout are sent. Milliseconds. */
@@ -85,7 +85,7 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
   let figures: SharedArrayBuffer | null = null;
   const ask: ClusterService["ask"] = async (question) => {
     if (cluster === null) return { kind: "unreachable", detail: "this server has no cluster" };
-    const { askCluster } = await import("../client.ts");
+    const { askCluster } = await import("../../../cluster/client.ts");
     // The API records its requests itself, with their tokens.
     const audited = { ...question, isAudited: true };
     return askCluster(join(stateFolder, CONTROL_SOCKET_NAME), audited);

@@ -8,6 +8,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { firstLines } from "../../../base/list-text.ts";
 import { reasonOf } from "../../../base/reason.ts";
 import { withChanges } from "../../../base/sorted-list.ts";
+import { treeDigest } from "../../../cluster/thread/files.ts";
 import { addEnds, zonesAfter } from "../../../compile/next-zone.ts";
 import { presentTree } from "../../../compile/revision-files.ts";
 import {
@@ -69,7 +70,6 @@ import { hasRRsetRows } from "../../../store/zone-rows.ts";
 import { currentRoot } from "../../../table/publish.ts";
 import type { ExportRepair } from "../export-repair/control.ts";
 import { mixedVersions, reviewReturn } from "../export-repair/review.ts";
-import { treeDigest } from "../thread/files.ts";
 import {
   type ChangedZone,
   changedZones,

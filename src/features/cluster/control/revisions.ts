@@ -14,6 +14,7 @@
 import { errorsOf, type Fault } from "../../../base/faults.ts";
 import { sameValue } from "../../../base/same-value.ts";
 import { isStagedId } from "../../../base/staged-id.ts";
+import type { SignedZones } from "../../../cluster/signed/control.ts";
 import { sharedCredentialFiles } from "../../../config/load.ts";
 import { localForcedOf } from "../../../control/forced.ts";
 import { faultLine, keylessLines } from "../../../desired/unserved-text.ts";
@@ -28,7 +29,6 @@ import type { ServerReport } from "../../../revision/served.ts";
 import { version } from "../../../system/version.ts";
 import type { ClusterReport, RevisionLoaded } from "../../../threads/messages.ts";
 import type { Strategies } from "../../strategies/service.ts";
-import type { SignedZones } from "../signed/control.ts";
 import type { ClusterService } from "./cluster.ts";
 import { createServedDigester } from "./served-digest.ts";
 import { watchSignals } from "./signals.ts";

@@ -15,9 +15,10 @@
  *       cluster has changed nothing since. Otherwise it is checked again. So the guards (D2 of
  *       src/features/drain/service.ts) hold for commands on different servers too.
  *   F6  The guards hold for each server of the cluster, with the states that it alone has.
- *   F7  Times in the common list are by the clock of the cluster (src/features/cluster/thread/clock.ts).
+ *   F7  Times in the common list are by the clock of the cluster (src/cluster/thread/clock.ts).
  */
 
+import { createTurns } from "../../../cluster/thread/notifier.ts";
 import type { ForcedReply, ForcedRequest } from "../../../control/documents.ts";
 import { expireForced, SERVER, shiftForced, subjectText } from "../../../control/forced.ts";
 import { parseSubject } from "../../../control/forced-order.ts";
@@ -32,7 +33,6 @@ import type {
   ClusterReply,
 } from "../../../revision/documents.ts";
 import type { ForcedPlan, ForcedService } from "../../drain/service.ts";
-import { createTurns } from "../thread/notifier.ts";
 
 export interface SharedForcedService {
   order(request: ForcedRequest): ForcedReply | Promise<ForcedReply>;

@@ -2,6 +2,7 @@
 /** Looks at all zones after a start, and then at those that change: in a mixed cluster either version may merge them. */
 
 import { reasonOf } from "../../../base/reason.ts";
+import type { Earlier } from "../../../cluster/thread/earlier-servers.ts";
 import type { StoreChanges } from "../../../desired/store.ts";
 import { ZONES_SCOPE } from "../../../desired/stored-zone-rows.ts";
 import type { Host } from "../../../host/service.ts";
@@ -11,7 +12,6 @@ import type { ClusterQuestion, ClusterReply, HistoryRow } from "../../../revisio
 import { readEarlierRevision } from "../../../store/doubt-rows.ts";
 import type { Put } from "../../../store/transaction.ts";
 import { apexOfScope, FILE_KEY, zoneScope } from "../../../store/zone-rows.ts";
-import type { Earlier } from "../thread/earlier-servers.ts";
 import type { RepairJob } from "./job.ts";
 import { type Trace, traceOf } from "./traces.ts";
 

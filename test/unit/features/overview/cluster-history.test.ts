@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { createTally, mergeTally, tallyOf } from "../../../../src/cluster/survey/tally.ts";
 import type { HistoryQuestion } from "../../../../src/control/survey.ts";
-import { createTally, mergeTally, tallyOf } from "../../../../src/features/cluster/survey/tally.ts";
 import {
   createClusterHistory,
   sumsOfHistory,

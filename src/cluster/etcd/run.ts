@@ -1,0 +1,284 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The backend of the cluster thread (../thread/run.ts) with `node.cluster.etcd`. */
+
+import type { EtcdCluster } from "../../config/node/cluster.ts";
+import { currentNumber } from "../../revision/changes.ts";
+import type { ClusterDocument, ServerOptions } from "../../revision/documents.ts";
+import type { RaftData } from "../../threads/messages.ts";
+import { type EtcdVault, openEtcdVault } from "../keys/etcd-vault.ts";
+import type { FollowerLists } from "../publish/followers.ts";
+import { createFollowersForEtcd, publishByEtcd } from "../publish/publishing.ts";
+import { asBulkPort, createEtcdSigners } from "../signed/etcd.ts";
+import { createEtcdReplica, type EtcdReplica } from "../store/etcd-replica.ts";
+import { storeStanding } from "../store/replica.ts";
+import { createEtcdSurveys } from "../survey/etcd.ts";
+import type { ChangeService } from "../thread/changes.ts";
+import { createClusterClock } from "../thread/clock.ts";
+import type { Figures } from "../thread/figures.ts";
+import { createNotifier, createTurns } from "../thread/notifier.ts";
+import {
+  type Backend,
+  createServices,
+  type OnCommand,
+  type Post,
+  runBackend,
+  type ThreadContext,
+} from "../thread/run.ts";
+import {
+  ableToSave,
+  diskText,
+  memberOf,
+  rolloutOf,
+  type Served,
+  type ServedReport,
+  type ServerStatus,
+  servedAfter,
+  staysText,
+} from "../thread/status.ts";
+import type { Store } from "../thread/store.ts";
+import { createVantageBoard } from "../thread/vantages.ts";
+import { createEtcdClient, type EtcdClient } from "./client.ts";
+import { type EtcdSession, openEtcdSession } from "./session.ts";
+import { createEtcdState, type EtcdState, isRemoved, removedText } from "./state.ts";
+
+/** How often the status of this server is compared with what the others have. Milliseconds. */
+const POLL_MS = 500;
+
+type Data = RaftData & { readonly cluster: EtcdCluster };
+
+/** Runs until the command `stop`. */
+export async function runEtcd(data: Data, post: Post, onCommand: OnCommand): Promise<void> {
+  await runBackend(data, post, onCommand, (context) => openBackend(data, context));
+}
+
+async function openBackend(data: Data, context: ThreadContext): Promise<Backend> {
+  const parts = await assemble(data, context);
+  const { services, session, state, vantages, publishing, replica, served, onServed } = parts;
+  const { store } = context;
+  const startedAtMs = Date.now();
+  const signers = createEtcdSigners(data.name, data.cluster, () => session.statuses);
+  const view = (): ClusterView => {
+    return { name: data.name, store, state, session, served: served(), startedAtMs };
+  };
+  return {
+    ...services,
+    replica,
+    vantages,
+    vault: parts.vault,
+    publishing: publishing ?? null,
+    signers,
+    others: parts.surveys.others,
+    sendLoadNote: session.sendNote,
+    onServed,
+    document: () => clusterOf(view()),
+    trouble: () => session.trouble(),
+    isConnected: () => session.trouble() === "",
+    changeServer: (options) => changeServer(options, services.changes, view()),
+    startTimer(poll) {
+      const timer = setInterval(poll, POLL_MS);
+      return () => clearInterval(timer);
+    },
+    poll() {
+      state.retry();
+      session.publish();
+      return figuresOf(view());
+    },
+    async close() {
+      signers.close();
+      await Promise.all([replica.close(), session.close()]);
+    },
+  };
+}
+
+async function assemble(data: Data, context: ThreadContext) {
+  const { name, cluster } = data;
+  const { store, storeFile, log, post } = context;
+  const { prefix } = cluster.etcd;
+  const client = createEtcdClient(cluster.etcd);
+  const vault = openEtcdVault(client, prefix);
+  const isConnected = (): boolean => session.trouble() === "" && state.diskTrouble() === "";
+  const clock = createClusterClock(client.time, post, log);
+  const { publish } = cluster;
+  const others = async (): Promise<readonly FollowerLists[]> =>
+    [...session.statuses.values()].flatMap(({ subscribers }) => subscribers ?? []);
+  const publishingParts = { ...context, stateFolder: data.stateFolder, name, clock, others };
+  const servers = asBulkPort(context.bulk, (one) => session.statuses.has(one));
+  const publishing =
+    publish && (await publishByEtcd(publishingParts, publish, isConnected, servers));
+  const followers = publishing && createFollowersForEtcd(publishing);
+  const awaitRows = async () => (storeFile.isShared() ? replica.confirm() : undefined);
+  const notifier = createNotifier(store, publishing?.announce(post) ?? post, post, awaitRows);
+  const inTurn = createTurns();
+  const statuses = () => session.statuses;
+  const onFull = (error: Error): void => session.fail(error);
+  const stateParts = { name, client, prefix, store, notifier, inTurn, log, statuses, onFull };
+  const state = createEtcdState(stateParts);
+  let served: Served = { revision: 0, sinceMs: Date.now(), reasons: [] };
+  const own = (): Served => ({
+    ...served,
+    diskTrouble: state.diskTrouble() || replica.diskTrouble(),
+    store: storeStanding(context.storeFile),
+  });
+  const vantages = createVantageBoard({
+    count: () => serversOf(session.servers, state).length,
+    statuses,
+    // Written with the status.
+    sendAll: () => {},
+    notify: (all) => post({ kind: "vantages", vantages: all }),
+  });
+  const services = createServices(data, context, state, {
+    clock,
+    notifier,
+    view: () => ({ own: served, statuses: session.statuses }),
+    decides: () => decidesRollouts(name, session, state),
+  });
+  const write = (octets: Uint8Array) => session.sendSurvey(octets);
+  const surveys = createEtcdSurveys({ name, statuses, write, answer: context.surveys.branch });
+  const session: EtcdSession = openEtcdSession({
+    name,
+    client,
+    prefix,
+    state,
+    status: () => {
+      const measured = { vantage: vantages.own(), stage: services.rollout.own() };
+      const subscribers = followers?.() ?? null;
+      return {
+        ...own(),
+        id: name,
+        isMember: true,
+        answersSurveys: true,
+        ...measured,
+        subscribers,
+        listen: publish?.listen ?? null,
+      };
+    },
+    onNote: context.onLoadNote,
+    onSurvey: surveys.take,
+    onTrouble: (text) => onTrouble(context, vault, text),
+  });
+  const replica: EtcdReplica = openReplica(data, context, { client, session, state });
+  await inTurn(notifier.begin);
+  const onServed = (one: ServedReport): void => {
+    served = servedAfter(served, one);
+    if (one.kind === "loaded") void inTurn(() => notifier.loaded(one));
+  };
+  const parts = { services, state, session, vantages, publishing, replica, vault, surveys };
+  return { ...parts, onServed, served: own };
+}
+
+/** `text` is "" when a session has begun. */
+function onTrouble({ store, log }: ThreadContext, vault: EtcdVault, text: string): void {
+  if (text === "") {
+    vault.connected();
+    log.info("connected to etcd");
+  } else log.error(`${text}${staysText(store.state)}`);
+}
+
+function openReplica(
+  { name, stateFolder, cluster }: Data,
+  { storeFile: file, log, onEarlier }: ThreadContext,
+  { client, session, state }: Pick<ClusterView, "session" | "state"> & { client: EtcdClient },
+): EtcdReplica {
+  const others = () => serversOf(session.servers, state).filter((one) => one !== name);
+  return createEtcdReplica({
+    name,
+    stateFolder,
+    client,
+    prefix: cluster.etcd.prefix,
+    file,
+    log,
+    onEarlier,
+    others: () => new Map(others().map((one) => [one, session.statuses.get(one)])),
+    isConnected: () => session.trouble() === "",
+    removal: () => (isGone(state, name) ? removedText(name) : ""),
+  });
+}
+
+/** No server leads, so the first by name of those that are there does it. */
+function decidesRollouts(name: string, session: EtcdSession, state: EtcdState): boolean {
+  if (session.trouble() !== "" || state.diskTrouble() !== "" || isGone(state, name)) return false;
+  return [...ableToSave(session.statuses).keys()].every(
+    (other) => name < other || isGone(state, other),
+  );
+}
+
+function isGone(state: EtcdState, name: string): boolean {
+  const latest = state.latest();
+  return latest !== null && isRemoved(latest, name);
+}
+
+interface ClusterView {
+  readonly name: string;
+  readonly store: Store;
+  readonly state: EtcdState;
+  readonly session: EtcdSession;
+  readonly served: Served;
+  readonly startedAtMs: number;
+}
+
+function serversOf(seen: ReadonlySet<string>, state: EtcdState): readonly string[] {
+  return [...seen].filter((one) => !isGone(state, one)).sort();
+}
+
+/** The number of the latest revision, also if this server cannot save it. */
+function latestOf(store: Store, state: EtcdState): number {
+  return currentNumber((state.diskTrouble() !== "" && state.latest()) || store.state);
+}
+
+function clusterOf({
+  name,
+  store,
+  state,
+  session,
+  served,
+  startedAtMs,
+}: ClusterView): ClusterDocument {
+  const revision = latestOf(store, state);
+  const full = state.diskTrouble() === "" ? "" : diskText(name, state.diskTrouble());
+  const reason = session.trouble() || full || (isGone(state, name) ? removedText(name) : "");
+  const members = serversOf(session.servers, state).map((one) => {
+    const status = one === name ? served : (session.statuses.get(one) ?? null);
+    const since = one === name ? startedAtMs : (session.since.get(one) ?? null);
+    return memberOf({ name: one, address: "" }, "member", status, since, revision);
+  });
+  const trouble = reason === "" ? "" : `${reason}${staysText(store.state)}`;
+  const rollout = rolloutOf(store.state);
+  return { name, leader: "", term: 0, revision, trouble, members, rollout };
+}
+
+/** Servers add themselves, so only one that was removed can be added. */
+async function changeServer(
+  { name, removed, author }: ServerOptions,
+  changes: ChangeService,
+  { state, session }: ClusterView,
+): Promise<{ readonly kind: "done" }> {
+  const servers = serversOf(session.servers, state);
+  if (removed && !servers.includes(name)) {
+    throw new Error(`there is no server ${name} in the cluster: it has ${servers.join(", ")}`);
+  }
+  if (!removed && servers.includes(name)) throw new Error(`${name} is in the cluster already`);
+  if (!removed && !session.servers.has(name)) {
+    throw new Error(`${name} belongs to the cluster as soon as it starts with the same etcd`);
+  }
+  await changes.changeServer({ name, address: "", removed, author, atMs: Date.now() });
+  return { kind: "done" };
+}
+
+function figuresOf({ name, store, state, session, served }: ClusterView): Partial<Figures> {
+  // There is no leader, so the first by name acts, of those that can write.
+  const isBefore = ([other, { diskTrouble }]: [string, ServerStatus]) =>
+    other < name && !diskTrouble;
+  return {
+    isLeader: 0,
+    actsForAll: session.statuses.entries().some(isBefore) ? 0 : 1,
+    term: 0,
+    leaderChanges: 0,
+    hasLeader: session.trouble() === "" ? 1 : 0,
+    commit: state.latest()?.index ?? 0,
+    applied: store.state.index,
+    servers: serversOf(session.servers, state).length,
+    reachable: 1 + session.statuses.size,
+    revision: latestOf(store, state),
+    inForce: served.revision,
+  };
+}

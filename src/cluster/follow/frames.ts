@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The messages between followers and the servers that they follow. */
+
+import type { Beliefs } from "../../health/beliefs.ts";
+import type { SavedCluster } from "../../revision/changes.ts";
+import type { FollowerStatus } from "../../revision/followers.ts";
+import type { Generation } from "../../revision/generation.ts";
+import type { Page } from "../../store/copy.ts";
+import type { Progress } from "../../store/progress.ts";
+import type { Cursor } from "../../store/reader.ts";
+import type { LoadNote } from "../load/notes.ts";
+import type { FollowersProgress } from "../publish/follower-progress.ts";
+import type { BranchSurvey, SurveyReply, WholeSurvey } from "../survey/messages.ts";
+import type { BulkQuestion } from "../thread/bulk.ts";
+import type { Passed } from "./passed.ts";
+
+/** The first frame of a follower: what it has already. */
+export interface FollowHello {
+  readonly kind: "follow";
+  readonly protocol: number;
+  readonly name: string;
+  /** Of the state of the cluster; 0 for none. */
+  readonly index: number;
+  /** It takes the rows of the store. Earlier versions would fail on those frames. */
+  readonly hasStore?: true;
+}
+
+/** Follower → server. */
+export type FollowerFrame =
+  | FollowHello
+  /** Its own status first, and then those of its own followers. */
+  | { readonly kind: "report"; readonly statuses: readonly FollowerStatus[] }
+  /** Earlier versions ignore it. */
+  | { readonly kind: "load"; readonly note: LoadNote }
+  | ({ readonly kind: "progress" } & ProgressReport)
+  | { readonly kind: "ask"; readonly id: number; readonly question: FollowerQuestion };
+
+export type FollowerQuestion =
+  | PieceQuestion
+  | PageQuestion
+  | BulkQuestion
+  | Passed
+  | WholeSurvey
+  | SurveyReply;
+
+/** How much of the store a follower serves. */
+export interface ProgressReport {
+  readonly progress: Progress;
+  /** Why it cannot save changes; "" if it can. */
+  readonly trouble: string;
+  /** Of its own followers. */
+  readonly behind: FollowersProgress;
+}
+
+/** Is answered with a signed `PlacedPage`. */
+export interface PageQuestion {
+  readonly kind: "page";
+  readonly after: Cursor;
+  /** The page must be of this version of the store, or of a later one. */
+  readonly atLeast: number;
+}
+
+/** Rows of the store, and where they begin. */
+export interface PlacedPage extends Page {
+  readonly after: Cursor;
+}
+
+/** A signed `PlacedPage`, with the version of its head. */
+export interface PageUpdate {
+  readonly version: number;
+  readonly signed: Signed;
+}
+
+export interface PieceQuestion {
+  readonly kind: "piece";
+  readonly digest: string;
+  readonly at: number;
+}
+
+/** Server → follower. */
+export type PublisherFrame =
+  | Signed
+  /** Only to followers whose status has `answersSurveys`. They reply with a `SurveyReply`. */
+  | (BranchSurvey & { readonly id: number })
+  /** The latest changes of the store: a `PlacedPage`. */
+  | { readonly kind: "rows"; readonly signed: Signed }
+  /** Files that the next revision has and the last one had not: they need not be requested. */
+  | { readonly kind: "files"; readonly files: readonly Uint8Array[] }
+  | {
+      readonly kind: "answer";
+      readonly id: number;
+      readonly value: unknown;
+      readonly error: string;
+    };
+
+/** A message of a server of the cluster. Relays pass it on as it is. */
+export interface Signed {
+  readonly kind: "signed";
+  readonly author: string;
+  /** Its certificate, and those of intermediate authorities (DER). */
+  readonly certificates: readonly Uint8Array[];
+  readonly signature: Uint8Array;
+  /** A `Published`, a `PlacedPage` or an `OfferPage`, encoded. */
+  readonly payload: Uint8Array;
+}
+
+export type Published =
+  | ({ readonly kind: "table" } & StateTable)
+  /** `saved` has the latest revision alone. */
+  | { readonly kind: "revision"; readonly saved: SavedCluster };
+
+export interface StateTable {
+  readonly generation: Generation;
+  readonly beliefs: Beliefs;
+  /** When it was published, by the clock of the cluster (clock.ts). Not given by earlier versions. */
+  readonly atMs?: number;
+  /** Of the store at that time. Not given by earlier versions. */
+  readonly storeVersion?: number;
+  /** See `LoadUpdate`; only in the first table after a new one. */
+  readonly estimate?: Uint8Array;
+}

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+/** One connection of a follower to a server that it follows. It ends once, and is not opened again. */
+import { connect, type SecureContext } from "node:tls";
+import type { NamedAddress } from "../../config/listen.ts";
+import { receiveFrames, sendFrame } from "../../net/frames.ts";
+import { createPending } from "../../net/pending.ts";
+import type { FollowerStatus } from "../../revision/followers.ts";
+import { keyIn, NOT_LISTED, type Roster } from "../identity/roster.ts";
+import type { LoadNote } from "../load/notes.ts";
+import { certificateTrouble, FRAME_MAX, PROTOCOL, SILENCE_MS } from "../raft/link.ts";
+import type { FollowerFrame, FollowerQuestion, ProgressReport, PublisherFrame } from "./frames.ts";
+
+export interface FollowLink {
+  readonly server: string;
+  isOpen(): boolean;
+  ask(question: FollowerQuestion): Promise<unknown>;
+  report(statuses: readonly FollowerStatus[]): void;
+  progress(report: ProgressReport): void;
+  load(note: LoadNote): void;
+  close(): void;
+}
+
+export interface FollowLinkOptions {
+  /** Of this server. */
+  readonly name: string;
+  /** Of the revision that it has. */
+  readonly index: number;
+  readonly context: SecureContext;
+  readonly roster?: Roster | undefined;
+  readonly onFrame: (frame: Exclude<PublisherFrame, { kind: "answer" }>) => void;
+  /** The problem with the certificate of this server; "" for nothing. */
+  readonly ownTrouble: () => string;
+  /** With the reason, "" for none. */
+  readonly onEnd: (reason: string) => void;
+}
+
+const UNANSWERED =
+  "it has ended the connection without an answer: its file `ca` may lack the authority of this server, or it has not yet reached its cluster";
+
+const NOT_ACCEPTED =
+  "it has ended the connection without an answer: this server may have been removed, and needs `azimuth join` again, or that one has not yet reached its cluster";
+
+export function openFollowLink(
+  { name: server, address }: NamedAddress,
+  { name, index, context, onFrame, ownTrouble, onEnd, roster }: FollowLinkOptions,
+): FollowLink {
+  const pending = createPending();
+  const unreachable = `${server} cannot be reached`;
+  let isOpen = false;
+  let reason = "";
+  let hasAnswered = false;
+  const socket = connect({
+    host: address.address,
+    port: address.port,
+    servername: server,
+    secureContext: context,
+    minVersion: "TLSv1.3",
+  });
+  const send = (frame: FollowerFrame): void => {
+    // Earlier writes would arrive ahead of the greeting.
+    if (isOpen && socket.writable) sendFrame(socket, frame);
+  };
+  socket.setNoDelay(true);
+  socket.setTimeout(SILENCE_MS, () => socket.destroy());
+  socket.on("secureConnect", () => {
+    // A new follower knows only the voters. A relay cannot forge anything.
+    const key = keyIn(socket.getPeerX509Certificate());
+    if (roster?.members.has(server) && !roster.accepts(server, key, false))
+      return void socket.destroy(new Error(NOT_LISTED));
+    // From here on the silence of tables counts, and not that of the connection (sources.ts).
+    socket.setTimeout(0);
+    isOpen = true;
+    send({ kind: "follow", protocol: PROTOCOL, name, index, hasStore: true });
+  });
+  socket.on("error", (error) => {
+    reason = certificateTrouble(error) || error.message;
+  });
+  socket.on("close", () => {
+    // With TLS 1.3 a server refuses a certificate after the handshake, and gives no reason.
+    if (isOpen && !hasAnswered) reason = ownTrouble() || (roster ? NOT_ACCEPTED : UNANSWERED);
+    isOpen = false;
+    pending.settleAll({ value: null, error: unreachable });
+    onEnd(reason);
+  });
+  receiveFrames(socket, FRAME_MAX, (value) => {
+    hasAnswered = true;
+    if (typeof value !== "object" || value === null) {
+      socket.destroy(new Error("not a message"));
+      return;
+    }
+    const frame = value as PublisherFrame;
+    if (frame.kind === "answer") pending.settle(frame);
+    else onFrame(frame);
+  });
+  return {
+    server,
+    isOpen: () => isOpen,
+    ask: (question) =>
+      isOpen
+        ? pending.request((id) => send({ kind: "ask", id, question }))
+        : Promise.reject(new Error(unreachable)),
+    report: (statuses) => send({ kind: "report", statuses }),
+    progress: (report) => send({ kind: "progress", ...report }),
+    load(note) {
+      if (!socket.writableNeedDrain) send({ kind: "load", note });
+    },
+    close: () => void socket.destroy(),
+  };
+}

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The transfer thread's part in passing UPDATE on (passed.ts). */
+import { addressFromText } from "../../base/address.ts";
+import { Opcode } from "../../dns/iana.ts";
+import { isMessage, readMessage } from "../../dns/message.ts";
+import { TRANSPORT_TLS } from "../../layout/gen/enums.ts";
+import { TCP_SIZE_MAX } from "../../layout/limits.ts";
+import type { SlowHandler } from "../../threads/transfer/slow-jobs.ts";
+import { type Arrived, openPassedLine, type PassedUpdate } from "./passed.ts";
+
+/** Gives the signed reply of the cluster; null if there is none. */
+export type PassUpdate = (octets: Uint8Array) => Promise<Uint8Array | null>;
+
+/** `handle` gets the updates of followers. */
+export function openPassedUpdates(stateFolder: string, handle: SlowHandler): PassUpdate {
+  const line = openPassedLine<PassedUpdate>(stateFolder, "update", (one) => answer(handle, one));
+  return async (octets) => {
+    const reply = await line.ask({ kind: "update", octets: octets.slice() }).catch(() => null);
+    return reply instanceof Uint8Array ? new Uint8Array(reply) : null;
+  };
+}
+
+async function answer(
+  handle: SlowHandler,
+  { octets, from }: Arrived<PassedUpdate>,
+): Promise<Uint8Array | null> {
+  const isSound = octets instanceof Uint8Array && octets.length <= TCP_SIZE_MAX;
+  const message = isSound ? readMessage(octets) : null;
+  const address = addressFromText(from.replace(/^::ffff:(?=.*\.)/, ""));
+  // The same handler would also transfer zones.
+  if (message === null || !isMessage(message) || message.opcode !== Opcode.UPDATE || !address)
+    throw new Error("this is no UPDATE");
+  const client = new Uint8Array(16);
+  client.set(address);
+  const source = { client, family: address.length === 4 ? 4 : 6, port: 0 };
+  let reply: Uint8Array | null = null;
+  await handle({
+    request: {
+      kind: "request",
+      id: 0,
+      octets: octets.slice(),
+      ...source,
+      transport: TRANSPORT_TLS,
+    },
+    isGone: () => false,
+    async send(sent) {
+      reply = sent;
+      return true;
+    },
+  });
+  return reply;
+}

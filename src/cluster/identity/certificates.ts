@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Issues the certificates of a cluster. The library is large, so import this module when it is needed. */
+import "reflect-metadata";
+import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes } from "node:crypto";
+import * as x509 from "@peculiar/x509";
+import type { Member } from "../../store/member-rows.ts";
+
+const DAY_MS = 86_400_000;
+const SERVER_LIFETIME_MS = 365 * DAY_MS;
+const AUTHORITY_LIFETIME_MS = 50 * 365 * DAY_MS;
+/** The clocks of other servers may be behind. */
+const BACKDATED_MS = DAY_MS;
+const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
+
+/** Both are PEM. */
+export interface Authority {
+  readonly ca: string;
+  readonly caKey: string;
+}
+
+/** PEM. */
+export function makeKey(): string {
+  const { privateKey } = generateKeyPairSync("ec", { namedCurve: ALGORITHM.namedCurve });
+  return String(privateKey.export({ type: "pkcs8", format: "pem" }));
+}
+
+/** As in a `Member`. */
+export const publicKeyOf = (key: string): string =>
+  createPublicKey(key).export({ type: "spki", format: "der" }).toString("base64");
+
+function signingKeyOf(key: string) {
+  const der = createPrivateKey(key).export({ type: "pkcs8", format: "der" });
+  return crypto.subtle.importKey("pkcs8", der, ALGORITHM, false, ["sign"]);
+}
+
+export async function makeAuthority(): Promise<Authority> {
+  const caKey = makeKey();
+  const name = [{ CN: [`azimuth cluster ${randomBytes(4).toString("hex")}`] }];
+  const certificate = await x509.X509CertificateGenerator.create({
+    subject: name,
+    issuer: name,
+    notBefore: new Date(Date.now() - BACKDATED_MS),
+    notAfter: new Date(Date.now() + AUTHORITY_LIFETIME_MS),
+    publicKey: new x509.PublicKey(Buffer.from(publicKeyOf(caKey), "base64")),
+    signingKey: await signingKeyOf(caKey),
+    signingAlgorithm: ALGORITHM,
+    extensions: [
+      new x509.BasicConstraintsExtension(true, 0, true),
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign, true),
+    ],
+  });
+  return { ca: `${certificate.toString("pem")}\n`, caKey };
+}
+
+/** PEM. The role is its organizational unit. `nowMs`: UNIX time. */
+export async function issue(
+  { ca, caKey }: Authority,
+  { name, role, key }: Pick<Member, "name" | "role" | "key">,
+  nowMs = Date.now(),
+): Promise<string> {
+  const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
+  const certificate = await x509.X509CertificateGenerator.create({
+    subject: [{ OU: [role] }, { CN: [name] }],
+    issuer: new x509.X509Certificate(ca).subjectName,
+    notBefore: new Date(nowMs - BACKDATED_MS),
+    notAfter: new Date(nowMs + SERVER_LIFETIME_MS),
+    publicKey: new x509.PublicKey(Buffer.from(key, "base64")),
+    signingKey: await signingKeyOf(caKey),
+    signingAlgorithm: ALGORITHM,
+    extensions: [
+      new x509.BasicConstraintsExtension(false, undefined, true),
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+      new x509.ExtendedKeyUsageExtension([serverAuth, clientAuth]),
+      new x509.SubjectAlternativeNameExtension([{ type: "dns", value: name }]),
+    ],
+  });
+  return `${certificate.toString("pem")}\n`;
+}

@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Makes, lists and revokes join tokens, on a voter. */
+import { listenText } from "../../config/listen.ts";
+import {
+  decodeRow,
+  encodeRow,
+  findExpiry,
+  INVITATIONS_SCOPE,
+  type Invitation,
+  isUsable,
+  type Role,
+} from "../../store/member-rows.ts";
+import type { Write } from "../../store/transaction.ts";
+import { readIdentity } from "./files.ts";
+import { type Voting, writeRows } from "./rows.ts";
+import { makeToken, secretHash, shortInvitationId, tokenText } from "./token.ts";
+
+interface NewInvitation {
+  readonly kind: "invite";
+  readonly role: Role;
+  readonly lifetimeMs: number;
+  readonly isSingleUse?: boolean;
+}
+
+/** Over the socket of the cluster. Commands of version 0.4.0 give no author. */
+export type InviteQuestion = { readonly author?: string } & (
+  | NewInvitation
+  | { readonly kind: "invitations" }
+  | { readonly kind: "revoke-invitation"; readonly invitation: string }
+  | { readonly kind: "revoke-invitations" }
+);
+
+export interface Invited {
+  readonly id: string;
+  readonly token: string;
+  readonly address: string;
+  readonly expiresMs: number;
+}
+
+export interface ListedInvitation {
+  readonly id: string;
+  readonly role: Role;
+  readonly expiresMs: number;
+  readonly isSingleUse: boolean;
+  /** "" if it is not known. */
+  readonly author: string;
+  /** The servers whose last join was with it. */
+  readonly usedBy: readonly string[];
+}
+
+/** For this long an expired token is told from a wrong one. Milliseconds. */
+const KEPT_MS = 7 * 86_400_000;
+
+export const isAboutInvitations = (question: {
+  readonly kind: string;
+}): question is InviteQuestion =>
+  ["invite", "invitations", "revoke-invitation", "revoke-invitations"].includes(question.kind);
+
+/** A revocation gives the number of tokens that were valid. */
+export function answerInvite(
+  voter: Voting,
+  question: InviteQuestion,
+): Promise<Invited | readonly ListedInvitation[] | number> {
+  switch (question.kind) {
+    case "invite":
+      return createInvitation(voter, question, question.author ?? "");
+    case "invitations":
+      return listInvitations(voter);
+    case "revoke-invitation":
+      return revokeInvitation(voter, question.invitation);
+    case "revoke-invitations":
+      return revokeAllInvitations(voter);
+  }
+}
+
+export function putInvitation(key: string, invitation: Invitation | null): Write {
+  return { kind: "put", scope: INVITATIONS_SCOPE, key, value: invitation && encodeRow(invitation) };
+}
+
+function readInvitations({ reader }: Voting): { key: string; invitation: Invitation }[] {
+  return reader()
+    .list(INVITATIONS_SCOPE)
+    .map(({ key, value }) => ({ key, invitation: decodeRow<Invitation>(value) }));
+}
+
+async function createInvitation(
+  voter: Voting,
+  { role, lifetimeMs, isSingleUse }: NewInvitation,
+  author: string,
+): Promise<Invited> {
+  const { portTrouble } = voter.view();
+  if (portTrouble) throw new Error(portTrouble);
+
+  const token = makeToken(role, readIdentity(voter.stateFolder, "ca"));
+  const key = secretHash(token.secret);
+  const nowMs = Date.now();
+  const expiresMs = nowMs + lifetimeMs;
+  const validity = isSingleUse ? { expiresMs: nowMs, singleUse: { expiresMs } } : { expiresMs };
+
+  await writeRows(voter, () => [
+    ...readInvitations(voter)
+      .filter(({ invitation }) => findExpiry(invitation) + KEPT_MS < nowMs)
+      .map((old) => putInvitation(old.key, null)),
+    putInvitation(key, { role, author, ...validity }),
+  ]);
+
+  const { address } = voter.view().servers.find(({ name }) => name === voter.name)!;
+  const id = shortInvitationId(key);
+  return { id, token: tokenText(token), address: listenText(address), expiresMs };
+}
+
+/** Those that can still be used, by their expiry. */
+async function listInvitations(voter: Voting): Promise<ListedInvitation[]> {
+  await voter.replica.confirm();
+  voter.roster.read(voter.reader());
+  const members = Map.groupBy(voter.roster.members.values(), ({ invitation }) => invitation);
+
+  return readInvitations(voter)
+    .filter(({ invitation }) => isUsable(invitation, Date.now()))
+    .map(({ key, invitation }) => ({
+      id: shortInvitationId(key),
+      role: invitation.role,
+      expiresMs: findExpiry(invitation),
+      isSingleUse: invitation.singleUse !== undefined,
+      author: invitation.author ?? "",
+      usedBy: (members.get(key) ?? []).map(({ name }) => name).sort(),
+    }))
+    .sort((a, b) => a.expiresMs - b.expiresMs);
+}
+
+async function revokeInvitation(voter: Voting, id: string): Promise<number> {
+  let count = 0;
+  await writeRows(voter, () => {
+    const found = readInvitations(voter).filter(({ key }) => shortInvitationId(key) === id);
+    if (found.length === 0)
+      throw new Error(`there is no join token ${id}: see \`azimuth invite --list\``);
+
+    count = found.filter(({ invitation }) => isUsable(invitation, Date.now())).length;
+    return found.map(({ key }) => putInvitation(key, null));
+  });
+  return count;
+}
+
+async function revokeAllInvitations(voter: Voting): Promise<number> {
+  let count = 0;
+  await writeRows(voter, () => {
+    const all = readInvitations(voter);
+    count = all.filter(({ invitation }) => isUsable(invitation, Date.now())).length;
+    return [{ kind: "clear", scope: INVITATIONS_SCOPE }];
+  });
+  return count;
+}

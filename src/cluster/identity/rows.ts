@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Writes the rows of members and invitations, from the cluster thread of a voter. */
+import { encodeRow, MEMBERS_SCOPE, type Member } from "../../store/member-rows.ts";
+import type { StoreReader } from "../../store/reader.ts";
+import type { Write } from "../../store/transaction.ts";
+import { encodeBatch } from "../store/batch.ts";
+import type { Replica } from "../store/replica.ts";
+import type { ClusterView } from "../thread/status.ts";
+import type { Roster } from "./roster.ts";
+
+export interface Voting {
+  readonly name: string;
+  readonly stateFolder: string;
+  readonly roster: Roster;
+  readonly reader: () => StoreReader;
+  readonly replica: Replica;
+  readonly view: () => ClusterView;
+}
+
+const TRIES = 5;
+
+export const putMember = (member: Member): Write => {
+  return { kind: "put", scope: MEMBERS_SCOPE, key: member.name, value: encodeRow(member) };
+};
+
+/** By `fleet remove` or `fleet recover`, after it has joined. */
+export function wasRemoved({ view }: Voting, { name, afterMs }: Member): boolean {
+  return view().state.servers.some(
+    (one) => one.name === name && one.removed && one.atMs !== afterMs,
+  );
+}
+
+/** `prepare` sees all earlier changes, and is called again after a conflict. */
+export async function writeRows(
+  { replica, reader, roster }: Voting,
+  prepare: () => readonly Write[],
+): Promise<void> {
+  for (let tries = 0; tries < TRIES; tries += 1) {
+    await replica.confirm();
+    const base = reader().head().version;
+    roster.read(reader());
+    const writes = prepare();
+    if (writes.length === 0) return;
+    const [result] = await replica.apply(await encodeBatch([{ base, reads: [], writes }]));
+    if (result?.kind === "done") return roster.read(reader());
+  }
+  throw new Error("other servers are changing the same entries: try again");
+}

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Load sharing of a cluster in the control thread: hands over what this server has counted, estimated
+ * and been sent, and feeds the core with what the others have.
+ */
+import { deflateRawSync, inflateRawSync } from "node:zlib";
+import { reasonOf } from "../../base/reason.ts";
+import { sameValue } from "../../base/same-value.ts";
+import { estimateOf, ownAnswers } from "../../control/estimate.ts";
+import { sharedEstimateSchema } from "../../control/estimate-check.ts";
+import type { SharedEstimate } from "../../control/state.ts";
+import type { LoadReading } from "../../health/types.ts";
+import type { Host } from "../../host/service.ts";
+import type { LoadNews, LoadUpdate, PushedLoad } from "../../threads/messages.ts";
+import { NOTE_LEASE_MS } from "./notes.ts";
+
+/** Longer than another server needs to take over. Milliseconds. */
+const ESTIMATE_LEASE_MS = NOTE_LEASE_MS + 8000;
+/** Of an estimate as it is sent, and before it is compressed. */
+const PACKED_SIZE_MAX = 256 * 1024;
+const TEXT_SIZE_MAX = 16 * 1024 * 1024;
+
+export interface LoadExchange {
+  take(news: LoadNews): void;
+  /** Readings of the prober, and those that were pushed to this server. */
+  reported(readings: readonly LoadReading[]): void;
+  tick(): void;
+  warnings(): readonly string[];
+}
+
+type Options = Pick<Host, "now" | "post" | "reportProbes"> & {
+  readonly name: string;
+  readonly loop: Pick<Host["loop"], "core" | "feed">;
+};
+
+export function createLoadExchange(options: Options): LoadExchange {
+  const { name, loop, now, post } = options;
+  const { core } = loop;
+  const pushes = createPushes(options);
+  const schema = sharedEstimateSchema();
+  let { answered } = core;
+  let [gatheredAt, sharedAt] = [0, 0];
+  /** `observedAt` of the balance that was sent last; null: this server does not estimate for others. */
+  let sent: number | null = null;
+  let trouble = "";
+  const share = (estimate: SharedEstimate | null): void => {
+    sharedAt = now();
+    loop.feed({ kind: "estimate-shared", now: sharedAt, estimate });
+  };
+  const pack = (): Pick<LoadUpdate, "estimate"> => {
+    const { balance } = core.planned;
+    if (sent === null || balance === null || balance.observedAt === sent) return {};
+    sent = balance.observedAt;
+    const estimate = estimateOf(core, name);
+    if (estimate === null) return {};
+    const octets = deflateRawSync(JSON.stringify(estimate, rounded), { level: 1 });
+    trouble = octets.length > PACKED_SIZE_MAX ? "the estimate is too large to be sent" : "";
+    return trouble === "" ? { estimate: new Uint8Array(octets) } : {};
+  };
+  return {
+    reported: pushes.reported,
+    take({ gathered, pushed, estimate, isEstimating }) {
+      if (pushed !== undefined) pushes.take(pushed);
+      if (gathered !== undefined) {
+        gatheredAt = now();
+        loop.feed({ kind: "answers-gathered", now: gatheredAt, gathered });
+      }
+      if (isEstimating === true && core.sharedEstimate !== null) share(null);
+      if (isEstimating !== undefined) sent = isEstimating ? (sent ?? Number.NaN) : null;
+      if (estimate === undefined) return;
+      sent = null;
+      try {
+        const text = inflateRawSync(estimate, { maxOutputLength: TEXT_SIZE_MAX }).toString();
+        share(schema.parse(JSON.parse(text)));
+        trouble = "";
+      } catch (error) {
+        trouble = `the estimate of the cluster cannot be read: ${reasonOf(error).slice(0, 200)}`;
+      }
+    },
+    tick() {
+      if (core.sharedEstimate !== null && now() > sharedAt + ESTIMATE_LEASE_MS) share(null);
+      if (core.gathered !== null && now() > gatheredAt + NOTE_LEASE_MS)
+        loop.feed({ kind: "answers-gathered", now: now(), gathered: null });
+      const isCounted = answered !== core.answered;
+      ({ answered } = core);
+      const counted = isCounted && { counted: { servers: 1, answers: ownAnswers(core) } };
+      const update = { ...counted, ...pushes.due(), ...pack() };
+      if (Object.keys(update).length > 0) post({ kind: "load-update", ...update });
+    },
+    warnings: () =>
+      trouble === "" ? [] : [`this server shares load by its own estimate: ${trouble}`],
+  };
+}
+
+/** Shares stay exact, since all servers make their plans from them. */
+function rounded(key: string, value: unknown): unknown {
+  const isAmount = (key === "asked" || key === "clients") && typeof value === "number";
+  return isAmount ? Number(value.toPrecision(5)) : value;
+}
+
+/** Loads that are pushed to one server count on all. */
+function createPushes({ loop: { core }, now, reportProbes }: Options) {
+  let waiting: PushedLoad[] = [];
+  /** By key of the target: an agent that pushes to every server must not count several times. */
+  const last = new Map<string, LoadReading>();
+  const foreign = new WeakSet<LoadReading>();
+  let { plan } = core.loadTable;
+  const pushedTarget = (key: string) => {
+    const target = core.loadTable.plan.targets.get(key);
+    return target?.load?.format === "push" ? target : undefined;
+  };
+  return {
+    reported(readings: readonly LoadReading[]): void {
+      for (const reading of readings) {
+        if (reading.figures === null || pushedTarget(reading.key) === undefined) continue;
+        const { latencies: _, ...figures } = reading.figures;
+        last.set(reading.key, { ...reading, figures });
+        if (foreign.has(reading)) continue;
+        waiting.push({ endpoint: core.loadTable.users.get(reading.key)![0]!, figures });
+      }
+    },
+    take(pushed: readonly PushedLoad[]): void {
+      const readings = pushed.flatMap(({ endpoint, figures }): readonly LoadReading[] => {
+        const key = core.loadTable.plan.endpoints.get(endpoint)?.key ?? "";
+        const [target, before] = [pushedTarget(key), last.get(key)];
+        if (target === undefined) return [];
+        const isRecent = before !== undefined && now() < before.at + target.probe.intervalMs / 2;
+        if (isRecent && sameValue(before.figures, figures)) return [];
+        return [{ key, at: now(), figures, reason: "" }];
+      });
+      for (const reading of readings) foreign.add(reading);
+      if (readings.length > 0) reportProbes({ kind: "loads", readings });
+    },
+    due(): Pick<LoadUpdate, "pushed"> {
+      if (plan !== core.loadTable.plan) {
+        ({ plan } = core.loadTable);
+        for (const key of last.keys()) if (!plan.targets.has(key)) last.delete(key);
+      }
+      const pushed = waiting;
+      waiting = [];
+      return pushed.length === 0 ? {} : { pushed };
+    },
+  };
+}

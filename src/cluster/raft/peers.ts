@@ -1,0 +1,368 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Connections between the servers of a cluster: TLS 1.3, with a certificate on both sides.
+ *
+ * Each server opens a connection to every other server for its own messages, and uses the
+ * connections of the others only for replies. So the servers need not agree which one connects, and
+ * a new connection does not depend on the old one.
+ *
+ * Invariants
+ *   C1  The name of a server is accepted only with a certificate for it from the cluster's
+ *       authority. With a roster (../identity) the key must be listed there too.
+ *   C2  The latest connection from a server is the one that counts: once it is open, no message of
+ *       an older one is accepted. Founding a cluster depends on this (run.ts).
+ *   C3  A server is asked for its status every second. One that does not answer counts as
+ *       unreachable, even if its connection is open.
+ *   C4  A server that cannot listen only asks for statuses, which tell it its new address. It may be a
+ *       backup that was restored on a spare machine, and must not displace the original by C2.
+ */
+import { checkServerIdentity, createServer, type SecureContext, type TLSSocket } from "node:tls";
+import type { RaftCluster } from "../../config/node/cluster.ts";
+import { createAuthorities } from "../../net/authorities.ts";
+import { receiveFrames, sendFrame } from "../../net/frames.ts";
+import type { Message } from "../../raft/types.ts";
+import { NO_CLUSTER_PORT } from "../../revision/revision.ts";
+import { refuseAddress } from "../../threads/claim.ts";
+import type { FollowerFrame } from "../follow/frames.ts";
+import { keyIn, type WithRoster } from "../identity/roster.ts";
+import { FOLLOWERS_MAX, type FollowerBoard } from "../publish/followers.ts";
+import { everySecond } from "../thread/pulse.ts";
+import {
+  createLink,
+  FRAME_MAX,
+  type Frame,
+  type Greeting,
+  type Link,
+  type LinkOptions,
+  PROTOCOL,
+  SILENCE_MS,
+  watchSilence,
+} from "./link.ts";
+import { createPorts, type Listener } from "./ports.ts";
+import type { ClusterServer } from "./servers.ts";
+import type { RefusedCaller } from "./shut-out.ts";
+
+/** More than servers and followers have, and few enough for strangers who never finish a handshake. */
+const CALLERS_MAX = 256 + FOLLOWERS_MAX;
+
+export interface Peers {
+  /** Sends a message to the server of that name, if it can be reached. */
+  send(name: string, message: Message): void;
+  /** Rejects if it cannot be reached, or refuses. */
+  ask(name: string, question: unknown): Promise<unknown>;
+  /** See `Link`. */
+  tell(name: string, question: unknown): boolean;
+  /** Asks all that can be reached; the answers are ignored. */
+  askAll(question: unknown): void;
+  /** Connects to these servers from now on, and to no others. */
+  follow(servers: readonly ClusterServer[]): void;
+  /** The last status of each server that can be reached. */
+  readonly statuses: ReadonlyMap<string, unknown>;
+  /** Of others: since when they can be reached, or cannot. Milliseconds of UNIX time. */
+  readonly since: ReadonlyMap<string, number>;
+  /** The problem with the certificates of servers that cannot be reached. */
+  readonly troubles: ReadonlyMap<string, string>;
+  /** Servers that do not take this one for one of theirs. */
+  readonly refusedBy: ReadonlySet<string>;
+  /** Why this server takes no calls; "" if it does. */
+  portTrouble(): string;
+  close(): Promise<void>;
+}
+
+export interface PeersOptions extends Pick<LinkOptions, "name" | "statusQuestion" | "onTrouble"> {
+  readonly cluster: WithRoster<RaftCluster>;
+  /** Gets callers without a valid certificate. Not given: they are refused. */
+  readonly onEnrol?: ((socket: TLSSocket) => void) | undefined;
+  /** A voter of the roster has called, and was refused as a stranger. */
+  readonly onNewVoter?: (name: string) => void;
+  /** A caller with a valid certificate was refused. */
+  readonly onRefusedCaller?: (caller: RefusedCaller) => void;
+  /** The new address of this server, and that of a caller (moves.ts). */
+  readonly movedTo?: () => string | undefined;
+  readonly onMoved?: (name: string, address: string) => void;
+  /** Gets each new result of `portTrouble`. */
+  readonly onPortTrouble?: (trouble: string) => void;
+  readonly onMessage: (message: Message) => void;
+  /** A server of the cluster has opened a connection. */
+  readonly onCall?: (name: string) => void;
+  /** The connection that counts of a server has ended: its process too, most likely. */
+  readonly onLeft: (name: string) => void;
+  /** Answers `question` of another server; what it throws is sent as the reason. */
+  readonly onQuestion: (name: string, question: unknown) => Promise<unknown>;
+  readonly onFollower: FollowerBoard["add"];
+  /** Is told to servers that are refused (succession.ts); 0 if the cluster was never recovered. */
+  readonly recoveredTerm?: () => number;
+  /** A server has refused this one, and told that term. */
+  readonly onRecovered?: (name: string, recoveredTerm: number) => void;
+}
+
+/** The options for incoming connections. */
+export type ListenerOptions = Omit<PeersOptions, "cluster" | "statusQuestion" | "onTrouble"> & {
+  readonly cluster: WithRoster<Pick<RaftCluster, "listen">>;
+};
+
+/** Rejects if the certificate cannot be used. */
+export async function openPeers(options: PeersOptions): Promise<Peers> {
+  const { cluster, name } = options;
+  const authorities = createAuthorities();
+  const { ca, certificate, key } = cluster.files;
+  const context = () => {
+    const found = authorities(ca, certificate, key);
+    if (typeof found === "string") throw new Error(found);
+    return found;
+  };
+  context();
+  const board = createStatusBoard();
+  const { statuses, since, refusedBy, troubles, onStatus } = board;
+  const onRefused = (by: string, recoveredTerm: number): void => {
+    board.onRefused(by);
+    options.onRecovered?.(by, recoveredTerm);
+  };
+  const links = new Map<string, Link>();
+  const onTrouble = (of: string, text: string): void => {
+    troubles.set(of, text);
+    options.onTrouble(of, text);
+  };
+  const onCall = (caller: string): void => {
+    links.get(caller)?.callNow();
+    options.onCall?.(caller);
+  };
+  const callers = new Map<string, TLSSocket>();
+  const listenAt = (address: RaftCluster["listen"]): Promise<Listener> => {
+    const listening = { ...options, onCall, cluster: { ...cluster, listen: address } };
+    return listen(context, listening, (caller) => links.has(caller), callers);
+  };
+  const ports = createPorts(name, cluster, listenAt, (trouble) => {
+    options.onPortTrouble?.(trouble);
+    // The others need a new greeting.
+    const servers = Array.from(links.values(), (link) => link.server);
+    for (const link of [...links.values()]) drop(link);
+    follow(servers);
+  });
+  const greeting = (): Greeting => {
+    if (ports.trouble() !== "") return { isDeaf: true };
+    const movedTo = options.movedTo?.();
+    return movedTo === undefined ? {} : { movedTo };
+  };
+  const findLink = (to: string) => (ports.trouble() === "" ? links.get(to) : undefined);
+  const drop = (link: Link): void => {
+    links.delete(link.server.name);
+    link.close();
+    board.forget(link.server.name);
+  };
+  const follow = (servers: readonly ClusterServer[]): void => {
+    const wanted = new Map(servers.map((one) => [one.name, one]));
+    wanted.delete(name);
+    for (const link of [...links.values()]) {
+      const next = wanted.get(link.server.name);
+      if (next === undefined || !isSameAddress(next, link.server)) drop(link);
+    }
+    for (const one of wanted.values()) {
+      if (links.has(one.name)) continue;
+      since.set(one.name, Date.now());
+      links.set(
+        one.name,
+        createLink(one, {
+          ...options,
+          roster: cluster.roster,
+          context,
+          greeting,
+          onStatus,
+          onRefused,
+          onTrouble,
+        }),
+      );
+    }
+    ports.dismissStrangers();
+  };
+
+  await ports.update(cluster.servers);
+  follow(cluster.servers);
+  return {
+    statuses,
+    since,
+    refusedBy,
+    troubles,
+    portTrouble: ports.trouble,
+    follow(servers) {
+      follow(servers);
+      void ports.update(servers);
+    },
+    send: (to, message) => findLink(to)?.send(message),
+    ask: (to, question) =>
+      findLink(to)?.ask(question) ?? Promise.reject(new Error(`${to} is unknown`)),
+    tell: (to, question) => findLink(to)?.tell(question) ?? false,
+    askAll(question) {
+      for (const to of links.keys())
+        findLink(to)
+          ?.ask(question)
+          .catch(() => {});
+    },
+    async close() {
+      for (const link of links.values()) link.close();
+      await ports.close();
+    },
+  };
+}
+
+/** The state of each other server, by name. */
+function createStatusBoard() {
+  const statuses = new Map<string, unknown>();
+  const since = new Map<string, number>();
+  const refusedBy = new Set<string>();
+  const troubles = new Map<string, string>();
+  const onStatus = (of: string, status: unknown): void => {
+    if (statuses.has(of) !== (status !== null)) since.set(of, Date.now());
+    if (status === null) statuses.delete(of);
+    else {
+      statuses.set(of, status);
+      for (const names of [refusedBy, troubles]) names.delete(of);
+    }
+  };
+  const onRefused = (by: string): void => void refusedBy.add(by);
+  const forget = (name: string): void => {
+    for (const names of [statuses, since, refusedBy, troubles]) names.delete(name);
+  };
+  return { statuses, since, refusedBy, troubles, onStatus, onRefused, forget };
+}
+
+function isSameAddress({ address: a }: ClusterServer, { address: b }: ClusterServer): boolean {
+  return a.address === b.address && a.port === b.port;
+}
+
+/** Takes calls of the others. */
+export async function listen(
+  context: () => SecureContext,
+  options: ListenerOptions,
+  isKnown: (name: string) => boolean,
+  callers = new Map<string, TLSSocket>(),
+): Promise<Listener> {
+  /** All connections, and whether each is to end. */
+  const sockets = new Map<TLSSocket, () => boolean>();
+  const server = createServer({
+    minVersion: "TLSv1.3",
+    handshakeTimeout: SILENCE_MS,
+    requestCert: true,
+    rejectUnauthorized: options.onEnrol === undefined,
+    // The only one that the server has: a certificate that was renewed counts for the next connection,
+    // and a client that names no server gets none.
+    SNICallback: (_, done) => done(null, context()),
+  });
+  server.maxConnections = CALLERS_MAX;
+  server.on("tlsClientError", () => {});
+  server.on("secureConnection", (socket) => {
+    socket.on("error", () => {});
+    socket.on("close", () => sockets.delete(socket));
+    if (socket.authorized) {
+      const isSilent = watchSilence(socket);
+      const isRemoved = receiveCalls(socket, options, callers, isKnown);
+      sockets.set(socket, () => isSilent() || isRemoved());
+    } else {
+      sockets.set(socket, () => false);
+      options.onEnrol!(socket);
+    }
+  });
+  const { address: host, port, family } = options.cluster.listen;
+  await new Promise<void>((resolve, reject) => {
+    server.once("error", reject);
+    server.listen({ host, port, ipv6Only: family === 6 && host !== "::" }, () => resolve());
+  })
+    .catch((error) => refuseAddress({ host, port, family }, "TCP, node.cluster", error))
+    .catch((error: Error) => {
+      const message = `${error.message}. \`azimuth move ADDRESS\` gives this server another one`;
+      throw Object.assign(new Error(message), { code: NO_CLUSTER_PORT });
+    });
+  const stopPolling = everySecond(() => {
+    for (const [socket, isOver] of sockets) if (isOver()) socket.destroy();
+  });
+  return {
+    dismissStrangers() {
+      for (const [caller, socket] of callers) if (!isKnown(caller)) dismiss(socket, options);
+    },
+    close: () =>
+      new Promise((resolve) => {
+        stopPolling();
+        server.close(() => resolve());
+        for (const socket of sockets.keys()) socket.destroy();
+      }),
+  };
+}
+
+function dismiss(socket: TLSSocket, { recoveredTerm }: ListenerOptions): void {
+  sendFrame(socket, { kind: "stranger", recoveredTerm: recoveredTerm?.() ?? 0 } satisfies Frame);
+  socket.end();
+}
+
+/** Takes what one server sends. `callers`: the latest connection of each. Gives whether it has left the roster. */
+function receiveCalls(
+  socket: TLSSocket,
+  options: ListenerOptions,
+  callers: Map<string, TLSSocket>,
+  isKnown: (name: string) => boolean,
+): () => boolean {
+  const { roster } = options.cluster;
+  let isListed = (): boolean => true;
+  const { name, onMessage, onCall, onLeft, onQuestion, onFollower } = options;
+  let caller = "";
+  let follower: ReturnType<FollowerBoard["add"]> = null;
+  socket.setNoDelay(true);
+  socket.on("close", () => {
+    if (callers.get(caller) !== socket) return;
+    callers.delete(caller);
+    onLeft(caller);
+  });
+  const greet = (frame: Extract<Frame, { kind: "hello" | "follow" }>): void => {
+    const isItself = checkServerIdentity(frame.name, socket.getPeerCertificate()) === undefined;
+    const key = keyIn(socket.getPeerX509Certificate());
+    isListed = () => roster?.accepts(frame.name, key, frame.kind === "hello") ?? true;
+    const refused = { name: frame.name, key, isVoter: frame.kind === "hello" };
+    if (frame.protocol !== PROTOCOL || frame.name === name || !isItself) socket.destroy();
+    else if (frame.kind === "follow") {
+      if (!isListed()) options.onRefusedCaller?.(refused);
+      follower = isListed() ? onFollower(socket, frame) : null;
+      if (follower === null) socket.destroy();
+    } else if (!isKnown(frame.name) || !isListed()) {
+      if (isListed() && !frame.isDeaf) options.onNewVoter?.(frame.name);
+      options.onRefusedCaller?.(refused);
+      dismiss(socket, options);
+    } else {
+      caller = frame.name;
+      if (frame.isDeaf) return;
+      // C2.
+      callers.get(caller)?.destroy();
+      callers.set(caller, socket);
+      if (typeof frame.movedTo === "string") options.onMoved?.(caller, frame.movedTo);
+      onCall?.(caller);
+    }
+  };
+  receiveFrames(socket, FRAME_MAX, (value) => {
+    const frame = value as Frame;
+    // Of a stranger that was refused.
+    if (!socket.writable) return;
+    if (typeof value !== "object" || value === null) {
+      socket.destroy();
+      return;
+    }
+    if (follower !== null) follower(value as FollowerFrame);
+    else if (frame.kind === "hello" || frame.kind === "follow") greet(frame);
+    else if (caller === "") socket.destroy();
+    else if (frame.kind === "raft") onMessage(frame.message);
+    else if (frame.kind === "tell") onQuestion(caller, frame.question).catch(() => {});
+    else if (frame.kind === "ask") void answer(socket, frame, onQuestion(caller, frame.question));
+  });
+  return () => !isListed();
+}
+
+async function answer(
+  socket: TLSSocket,
+  { id }: Extract<Frame, { kind: "ask" }>,
+  work: Promise<unknown>,
+): Promise<void> {
+  let reply: Frame;
+  try {
+    reply = { kind: "answer", id, value: await work, error: "" };
+  } catch (error) {
+    reply = { kind: "answer", id, value: null, error: (error as Error).message };
+  }
+  if (socket.writable) sendFrame(socket, reply);
+}

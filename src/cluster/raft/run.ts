@@ -1,0 +1,462 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The backend of the cluster thread (../thread/run.ts) with Raft: log, core and connections.
+ *
+ * The cluster has its own thread, because a leader that is late by a third of a second is replaced.
+ *
+ * Founding a cluster: the first server by name founds it, when all others are reachable and none of
+ * them has a log. Before they answer, the others have dropped all messages that the first server
+ * may have sent before a restart (C2 of peers.ts). So there is never a second cluster.
+ */
+
+import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import type { TLSSocket } from "node:tls";
+import { decode } from "@msgpack/msgpack";
+import type { RaftCluster } from "../../config/node/cluster.ts";
+import { lastIndex, membersOf, snapshotAt, termAt } from "../../raft/log.ts";
+import { serverOf } from "../../raft/members.ts";
+import { createRaft, leads } from "../../raft/raft.ts";
+import type { Raft } from "../../raft/state.ts";
+import type { Entry, Message, Timing } from "../../raft/types.ts";
+import { type Command, finishedIndex } from "../../revision/changes.ts";
+import type { Log } from "../../telemetry/log.ts";
+import type { RaftCommand, RaftData } from "../../threads/messages.ts";
+import { type Admission, createAdmission, MEMBERS_QUESTION } from "../identity/admission.ts";
+import { type Enrolling, receiveEnrolment } from "../identity/enrolment.ts";
+import { removalsIn, type WithRoster } from "../identity/roster.ts";
+import { openRaftVault } from "../keys/raft-vault.ts";
+import { type Publishing, publishAsLed } from "../publish/publishing.ts";
+import {
+  createRaftReplica,
+  type RaftReplica,
+  type RaftReplicaOptions,
+} from "../store/raft-replica.ts";
+import { storeStanding } from "../store/replica.ts";
+import { askEach } from "../survey/thread.ts";
+import { type CatchUp, createCatchUp, createDrainFetcher, isBehind } from "../thread/catch-up.ts";
+import type { ChangeService } from "../thread/changes.ts";
+import { createClusterClock, createPeerTime } from "../thread/clock.ts";
+import { createDisk, type Disk } from "../thread/disk.ts";
+import type { Figures } from "../thread/figures.ts";
+import { createKnowledge } from "../thread/knowledge.ts";
+import { createNotifier, createTurns, type Notifier } from "../thread/notifier.ts";
+import { everySecond } from "../thread/pulse.ts";
+import {
+  type Backend,
+  createServices,
+  type OnCommand,
+  type Post,
+  runBackend,
+  type ThreadContext,
+} from "../thread/run.ts";
+import {
+  type ClusterView,
+  clusterDocument,
+  isOutsider,
+  latestNumber,
+  type ServedReport,
+} from "../thread/status.ts";
+import type { Store } from "../thread/store.ts";
+import { createVantageBoard } from "../thread/vantages.ts";
+import { createDriver, type Driver } from "./driver.ts";
+import { createGatherer } from "./gather.ts";
+import { resumePoint } from "./history.ts";
+import { installFrom } from "./install.ts";
+import { createPartJoiner } from "./large-batches.ts";
+import { openLogFile } from "./log-file.ts";
+import { openLogOrigin } from "./log-origin.ts";
+import { changeServer, checkMembers } from "./membership.ts";
+import {
+  type Answering,
+  type AskPeer,
+  answerPeer,
+  leadershipOf,
+  type PeerQuestion,
+} from "./peer-questions.ts";
+import { openPeers, type Peers } from "./peers.ts";
+import { beginAnew, CONNECTED_MS, listFollowers, planRecovery } from "./recover.ts";
+import { createSubmitter, type Submitter } from "./submit.ts";
+
+/**
+ * Milliseconds. `lan`: a silent leader is replaced in 0.4 s; one whose process has ended at once. A
+ * cluster at rest spends most of its time on heartbeats, so there are only two in `electionMs`.
+ */
+const TIMINGS: Readonly<Record<RaftCluster["profile"], Timing>> = {
+  lan: { electionMs: 300, spreadMs: 150, heartbeatMs: 150, snapshotMs: 30_000 },
+  wan: { electionMs: 1000, spreadMs: 1000, heartbeatMs: 150, snapshotMs: 60_000 },
+};
+
+const now = (): number => performance.now();
+
+type Data = RaftData & { readonly cluster: WithRoster<RaftCluster> };
+
+/** Runs until the command `stop`. */
+export async function runRaft(data: Data, post: Post, onCommand: OnCommand): Promise<void> {
+  let handle: ((command: RaftCommand) => void) | null = null;
+  let isStopped = false;
+  // The main thread repeats its reports for each backend that is ready, but not the command to stop.
+  const onOwnCommand: OnCommand = (next) => {
+    const isFirst = handle === null;
+    handle = next;
+    if (isStopped) next({ kind: "stop" });
+    if (!isFirst) return;
+    onCommand((command) => {
+      isStopped ||= command.kind === "stop";
+      handle!(command);
+    });
+  };
+  for (;;) {
+    const recovery = await runBackend(data, post, onOwnCommand, (one) => openBackend(data, one));
+    if (recovery === null) return;
+    handle = () => {};
+    await beginAnew(data.stateFolder, recovery);
+    post({ kind: "store-changed" });
+  }
+}
+
+async function openBackend(data: Data, context: ThreadContext): Promise<Backend> {
+  const { store, log, post } = context;
+  const savedAtStart = store.state.index;
+  const parts = await assemble(data, context);
+  const { services, knowledge, driver, peers, disk, replica, admission } = parts;
+  const { view } = knowledge;
+  const fetchDrains = createDrainFetcher(peers.ask, post, services.rollout.unload);
+  return {
+    ...services,
+    replica,
+    vantages: parts.vantages,
+    vault: parts.vault,
+    publishing: parts.publishing,
+    signers: { statuses: () => view().statuses, ask: peers.ask },
+    others: askEach(peers.ask),
+    sendLoadNote: (note) => peers.askAll({ kind: "load", note } satisfies PeerQuestion),
+    onServed: parts.onServed,
+    document: () => clusterDocument(view()),
+    trouble: () => clusterDocument(view()).trouble,
+    lacksPort: () => peers.portTrouble() !== "",
+    isConnected: () => driver.raft.leader !== "",
+    admission,
+    changeServer: admission?.changeServer ?? ((one) => changeServer(one, services.changes, view())),
+    async planRecovery(revisionMin) {
+      const waitMs = Math.min(view().startedAtMs + CONNECTED_MS - Date.now(), CONNECTED_MS);
+      if (waitMs > 0) await pause(waitMs);
+      const followers = listFollowers(data.cluster.roster, parts.publishing);
+      return { ...planRecovery(view(), revisionMin), followers };
+    },
+    startTimer: everySecond,
+    poll() {
+      const present = view();
+      admission?.poll(peers);
+      if (driver.raft.leader !== "" && !present.portTrouble)
+        knowledge.moves.poll({
+          confirm: replica.confirm,
+          changeServer: services.changes.changeServer,
+        });
+      peers.follow(knowledge.connected(present));
+      knowledge.checkHistory(present);
+      resumeIfLost(driver, present, savedAtStart, log);
+      checkMembers(driver, present, now());
+      replica.poll();
+      if (present.diskTrouble) fetchDrains(present).catch(() => {});
+      return figuresOf(driver, present);
+    },
+    async close(isForGood) {
+      const others = [...view().statuses.values()].map(({ id }) => id);
+      const next = membersOf(driver.raft.log).voters.find((id) => others.includes(id)) ?? null;
+      await driver.stop(next, disk.close);
+      if (isForGood) await applyRest(driver.raft, store, replica);
+      await Promise.all([replica.close(), peers.close()]);
+    },
+  };
+}
+
+/** X1 of recover.ts. */
+async function applyRest({ log }: Raft, store: Store, replica: RaftReplica): Promise<void> {
+  for (const entry of log.entries) {
+    if (entry.kind === "data") await store.apply(entry.index, decode(entry.data) as Command);
+  }
+  await replica.finish(lastIndex(log));
+}
+
+/** Creates all parts; from then on the server takes part in the cluster. */
+async function assemble(data: Data, context: ThreadContext) {
+  const { name, cluster } = data;
+  const { store, storeFile, log, board, post, bulk } = context;
+  const { state } = store;
+  const disk = createDisk(log);
+  const { file, origin, raft } = await openRaft(data, state.index, board.synced, disk);
+  const catchUp = createCatchUp(raft);
+  let peers: Peers | null = null;
+  const present = () => ({
+    peers,
+    vantage: vantages.own(),
+    stage: services.rollout.own(),
+    store: storeStanding(storeFile),
+  });
+  const knowledge = createKnowledge({ ...data, state, raft, origin, log, disk, present });
+  const { view, own, passes } = knowledge;
+  const { files } = cluster;
+  const peerTime = createPeerTime(name, view, () => peers);
+  const clock = createClusterClock(peerTime, post, log);
+  const isRemoved = removalsIn(cluster.roster, storeFile);
+  const publishing = publishAsLed({
+    ...context,
+    name,
+    files,
+    stateFolder: data.stateFolder,
+    raft,
+    clock,
+    isRemoved,
+    peers: () => peers,
+  });
+  const notifier = createNotifier(store, publishing.announce(post), post, () => replica.settled());
+  const inTurn = createTurns();
+  await notifier.begin(true);
+  const later = Promise.withResolvers<Peers>();
+  const driver = createDriver({
+    raft,
+    log: file,
+    now,
+    fail,
+    onLate: board.late,
+    isPaused: () => disk.trouble() !== "",
+    send: (message) => passes(message) && peers?.send(serverOf(message.to), message),
+    finished: (applied) => Math.min(finishedIndex(state, applied), replica.finished()),
+    save: () => replica.save(),
+    apply: (entry) =>
+      inTurn(() => applyEntry(entry, { store, raft, notifier, submitter, disk, catchUp, replica })),
+  });
+  const ask: AskPeer = async (to, question) => (await later.promise).ask(to, question);
+  const vantages = openVantages(view, (question) => peers?.askAll(question), post);
+  const gather = createGatherer(driver);
+  const leadership = leadershipOf(name, { driver, gather }, ask, view);
+  const submitter = createSubmitter(leadership, disk);
+  const replicaParts = { driver, leadership, view, ask, peers: () => peers };
+  const replica: RaftReplica = openReplica(data, context, disk, replicaParts);
+  const services = createServices(data, context, submitter, {
+    clock,
+    notifier,
+    view,
+    raft,
+    decides: () => leads(raft),
+  });
+  const install = async (message: Message): Promise<void> => {
+    const from = (question: unknown) => ask(serverOf(message.from), question as PeerQuestion);
+    await inTurn(() => disk.persist(() => installFrom(from, store).then(notifier.all)));
+    driver.step(message);
+  };
+  // A cluster of one elects itself without a message.
+  resumeIfLost(driver, view(), state.index, log);
+  const takePart = createPartJoiner(gather);
+  const parts = { driver, gather, takePart, store, vantages, view, own, publishing, replica, bulk };
+  const answering = { ...context, ...parts, vault: openRaftVault(data.stateFolder, view, ask) };
+  const joins = openJoins(data, context, { replica, view }, services.changes);
+  const connecting = { ...joins, knowledge, publishing, install, log, catchUp, disk, notifier };
+  peers = await connect(data, answering, connecting);
+  peers.follow(knowledge.connected());
+  later.resolve(peers);
+  const onServed = (served: ServedReport): void => {
+    knowledge.take(served);
+    if (served.kind === "loaded") void inTurn(() => notifier.loaded(served));
+  };
+  return { ...answering, ...joins, services, knowledge, peers, disk, onServed };
+}
+
+/** Empty if the certificates are the operator's. */
+function openJoins(
+  { name, stateFolder, signingSecretFile = "", cluster: { roster } }: Data,
+  { storeFile, log, post }: ThreadContext,
+  parts: { readonly replica: RaftReplica; readonly view: () => ClusterView },
+  changes: ChangeService,
+): Joins {
+  if (roster === undefined) return {};
+  const reader = () => storeFile.reader;
+  const enrolling: Enrolling = {
+    ...parts,
+    name,
+    stateFolder,
+    signingSecretFile,
+    roster,
+    reader,
+    log,
+    audit: (entry) => post({ kind: "cluster-audited", entry }),
+    refusedAtMs: new Map(),
+  };
+  roster.read(reader());
+  return {
+    admission: createAdmission(enrolling, (one) => changeServer(one, changes, parts.view())),
+    onEnrol: (socket) => void receiveEnrolment(enrolling, socket),
+  };
+}
+
+interface Joins {
+  readonly admission?: Admission;
+  readonly onEnrol?: (socket: TLSSocket) => void;
+}
+
+function openReplica(
+  { stateFolder }: Data,
+  { storeFile: file, log }: ThreadContext,
+  { persist }: Disk,
+  parts: Pick<RaftReplicaOptions, "driver" | "leadership" | "view" | "ask" | "peers">,
+): RaftReplica {
+  return createRaftReplica({ ...parts, stateFolder, file, log, persist });
+}
+
+interface Connecting extends Joins {
+  readonly knowledge: ReturnType<typeof createKnowledge>;
+  readonly publishing: Publishing;
+  /** Takes the state of the server that has sent this snapshot. */
+  readonly install: (message: Message) => Promise<void>;
+  readonly log: Log;
+  readonly catchUp: CatchUp;
+  readonly disk: Disk;
+  readonly notifier: Notifier;
+}
+
+/** Listens to the other servers and to followers. */
+async function connect(
+  { name, cluster }: Data,
+  answering: Answering,
+  { knowledge, publishing, install, log, catchUp, disk, notifier, admission, onEnrol }: Connecting,
+): Promise<Peers> {
+  const { driver } = answering;
+  const peers: Peers = await openPeers({
+    name,
+    cluster,
+    onEnrol,
+    onNewVoter: (voter) => admission?.called(voter),
+    onRefusedCaller(caller) {
+      if (!knowledge.shutOut.add(caller)) return;
+      log.warn(
+        { server: caller.name },
+        "a server is shut out since the recovery, and has to join again",
+      );
+      if (!caller.isVoter) publishing.miss(caller.name);
+    },
+    movedTo: () => knowledge.moves.ownAddress(),
+    onMoved(voter, address) {
+      knowledge.moves.add(voter, address);
+      // At once: by way of the old address it could agree on a new one that nobody reaches.
+      peers.follow(knowledge.connected());
+    },
+    onPortTrouble: (text) =>
+      text === "" ? log.info("the port of the cluster is open") : log.error(text),
+    onCall: driver.called,
+    onLeft: driver.left,
+    recoveredTerm: () => answering.store.state.recoveredTerm ?? 0,
+    onRecovered: knowledge.succession.take,
+    statusQuestion: { kind: "status" } satisfies PeerQuestion,
+    onMessage: (message) => {
+      // Others are for an earlier life of this server.
+      if (message.to !== driver.raft.id || !knowledge.passes(message)) return;
+      catchUp.observe(message);
+      if (message.kind !== "snapshot") driver.step(message);
+      else if (disk.trouble() === "")
+        install(message).catch((error) => log.warn(`no state from ${message.from}: ${error}`));
+    },
+    onQuestion: async (from, question) =>
+      (question as typeof MEMBERS_QUESTION).kind === MEMBERS_QUESTION.kind
+        ? [...(cluster.roster?.members.values() ?? [])]
+        : answerPeer(from, question as PeerQuestion, answering),
+    onFollower: (socket, hello) => {
+      const isCurrent = knowledge.belongs() && !notifier.isHeld() && !isBehind(knowledge.view());
+      return isCurrent ? publishing.add(socket, hello) : null;
+    },
+    onTrouble: (to, text) => log.error(`no connection to ${to}: ${text}`),
+  });
+  return peers;
+}
+
+/** The core, as the log on disk has left it. */
+async function openRaft(
+  { name, cluster, stateFolder }: Data,
+  applied: number,
+  onSync: (ms: number) => void,
+  disk: Disk,
+) {
+  const folder = join(stateFolder, "cluster/log");
+  const origin = openLogOrigin(folder);
+  const file = await openLogFile(folder, onSync, origin.suspect, disk.persist);
+  const { incarnation, ...saved } = file.content;
+  const id = `${name}/${incarnation}`;
+  const timing = TIMINGS[cluster.profile];
+  const raft = createRaft({ id, timing, random: Math.random, ...saved, now: now() });
+  // Entries are applied after they are written. An empty log has a new id, which has confirmed nothing.
+  if (lastIndex(raft.log) > 0 && lastIndex(raft.log) < applied) origin.suspect();
+  return { file, origin, raft };
+}
+
+/** H4 of history.ts. */
+function resumeIfLost(driver: Driver, view: ClusterView, savedAtStart: number, log: Log): void {
+  const snapshot = isOutsider(view) ? null : resumePoint(view, savedAtStart);
+  if (snapshot === null) return;
+  log.warn("no server has the lost end of the log; it continues with the saved revisions");
+  driver.resumeAt(snapshot);
+}
+
+/** The probe results of all servers. */
+function openVantages(
+  view: () => ClusterView,
+  askAll: (question: PeerQuestion) => void,
+  post: Post,
+) {
+  return createVantageBoard({
+    count: () => view().servers.length,
+    statuses: () => view().statuses,
+    sendAll: (report) => askAll({ kind: "vantage", report }),
+    notify: (vantages) => post({ kind: "vantages", vantages }),
+  });
+}
+
+/** Carries out an entry of the log that is agreed on. */
+async function applyEntry(entry: Entry, applying: Applying): Promise<void> {
+  const { store, raft, notifier, submitter, disk, catchUp, replica } = applying;
+  const command = entry.kind === "data" ? (decode(entry.data) as Command) : null;
+  // A snapshot may have replaced the log meanwhile; then the state is beyond this entry.
+  const isInLog = termAt(raft.log, entry.index) === entry.term;
+  const snapshot = isInLog ? snapshotAt(raft.log, entry.index) : null;
+  const outcome =
+    command === null ? null : await store.apply(entry.index, command, snapshot, disk.persist);
+  const isLast = catchUp.isLast(entry);
+  if (isLast) replica.committed(entry.index);
+  await disk.persist(() => notifier.after(outcome, isLast));
+  if (outcome !== null) submitter.settle(outcome);
+}
+
+interface Applying {
+  readonly store: Store;
+  readonly raft: Raft;
+  readonly notifier: Notifier;
+  readonly submitter: Submitter;
+  readonly disk: Disk;
+  readonly catchUp: CatchUp;
+  readonly replica: RaftReplica;
+}
+
+function figuresOf(
+  driver: Driver,
+  { servers, raft, state, own, statuses }: ClusterView,
+): Partial<Figures> {
+  return {
+    isLeader: raft.role === "leader" ? 1 : 0,
+    actsForAll: raft.role === "leader" ? 1 : 0,
+    hasLeader: raft.leader === "" ? 0 : 1,
+    term: raft.term,
+    commit: raft.commit,
+    applied: driver.applied(),
+    leaderChanges: driver.leaderChanges(),
+    servers: servers.length,
+    reachable: 1 + statuses.size,
+    revision: latestNumber(state, statuses),
+    inForce: own.revision,
+  };
+}
+
+/** Ends this thread, which begins again with what is on disk (D3 of log-file.ts). */
+function fail(error: unknown): void {
+  setImmediate(() => {
+    throw error;
+  });
+}

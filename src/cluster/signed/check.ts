@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Verifies the DNSKEY and SOA of a received zone. Its sender is trusted, so this guards against accidents:
+ * a server of another cluster with the same authority, or a fault of the program.
+ */
+import type { ZoneInForce } from "../../compile/zone-source.ts";
+import { Type } from "../../dns/iana.ts";
+import { digest } from "../../keys/key-pair.ts";
+import { createSigner } from "../../keys/signer.ts";
+import { isOfKey, verifyAtApex } from "../../sign/batch.ts";
+import { keyOfDnskey } from "../../sign/key-records.ts";
+import { isKeyState, specOf } from "../../sign/key-state.ts";
+import type { SigningSpec } from "../../sign/types.ts";
+import { readKeyRow } from "../../store/key-rows.ts";
+import type { StoreReader } from "../../store/reader.ts";
+import { type BuiltZone, shardOctets } from "../../table/build-zone.ts";
+import { viewsOf } from "../../table/reader.ts";
+import { readShardNode, type ShardNode } from "../../table/shard-nodes.ts";
+import { apexShard, zoneNode } from "../../table/zone-records.ts";
+import { coveredBy } from "../../zone/records.ts";
+
+/** A store that cannot be read must not keep signatures from being renewed. */
+export function specReader(reader: Pick<StoreReader, "get">): (apex: string) => SigningSpec | null {
+  return (apex) => {
+    try {
+      const { state } = readKeyRow(reader, apex) ?? {};
+      return isKeyState(state) ? specOf(state) : null;
+    } catch {
+      return null;
+    }
+  };
+}
+
+/**
+ * Why the zone must not be served; "" if it may. The zone and the row of its keys come by different ways.
+ * While they are of different steps, the zone's own DNSKEY set counts.
+ */
+export function signatureTrouble(
+  built: BuiltZone,
+  inForce: ZoneInForce | null,
+  spec: SigningSpec | null,
+): string {
+  const { step, windows } = built.signing!.facts;
+  const own = spec?.step === step ? spec.keys : null;
+  if (windows.length === 0) return own?.length ? "it is not signed" : "";
+  const node = apexOf(built, inForce);
+  const dnskeys = node?.rrsets.get(Type.DNSKEY)?.rdatas ?? [];
+  const keys = own ?? dnskeys.map((one) => keyOfDnskey(one, digest));
+  const verifier = createSigner(new Map());
+  const isSigned = (type: number): boolean => {
+    const rrset = node?.rrsets.get(type);
+    const rrsigs = node?.signatures.find((one) => coveredBy(one) === type)?.rdatas ?? [];
+    return rrsigs.some((rrsig) =>
+      keys.some((key) => isOfKey(rrsig, key) && verifyAtApex(verifier, key, rrset!, rrsig)),
+    );
+  };
+  if (!isSigned(Type.DNSKEY)) return "no key of the zone has signed its DNSKEY set";
+  return isSigned(Type.SOA) ? "" : "no key of the zone has signed its SOA";
+}
+
+function apexOf(built: BuiltZone, inForce: ZoneInForce | null): ShardNode | null {
+  const { apex, shards } = built;
+  const octets = shardOctets(shards, apexShard(built));
+  if (octets.length > 0) return readShardNode(viewsOf(octets), 0, apex, apex);
+  return inForce && zoneNode(inForce.views, inForce.header, apex);
+}

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The backend of the store in a cluster: the transfer thread's end of it. It keeps one connection to the
+ * socket of the cluster thread, which answers each call when it is done.
+ */
+import { connect, type Socket } from "node:net";
+import { join } from "node:path";
+import { receiveFrames, sendFrame } from "../net/frames.ts";
+import { createPending, type Reply } from "../net/pending.ts";
+import { CLUSTER_SOCKET_NAME } from "../revision/revision.ts";
+import { type StoreBackend, TooLarge } from "../threads/transfer/store-log.ts";
+import { BATCH_SIZE_MAX, encodeBatch } from "./store/batch.ts";
+import type { ReplicaCall, ReplicaQuestion } from "./store/replica.ts";
+import { coalesce, MAY_BE_MADE } from "./store/waiting.ts";
+
+const NOT_RUNNING =
+  "the server has no contact with its cluster, as during a start: try again, or see `azimuth fleet`";
+const MIB = 1024 * 1024;
+
+export function createClusterBackend(stateFolder: string): StoreBackend {
+  const { call, close } = createCaller(join(stateFolder, CLUSTER_SOCKET_NAME));
+  return {
+    async apply(transactions) {
+      const batch = await encodeBatch(transactions);
+      if (batch.length <= BATCH_SIZE_MAX || transactions.some((one) => one.isIndivisible))
+        return call({ method: "apply", batch });
+      const size = `${Math.ceil(batch.length / MIB)} MiB after compression`;
+      throw new TooLarge(
+        `the change has ${size}, and a cluster takes ${BATCH_SIZE_MAX / MIB} MiB at a time: split it`,
+      );
+    },
+    confirm: coalesce(() => call({ method: "confirm" })),
+    // The change is made, so this must not look like a refusal.
+    served: (change) =>
+      call({ method: "served", change }).catch((error: Error) => [
+        { name: "the other servers", reason: error.message, isAbsent: true },
+      ]),
+    close,
+  };
+}
+
+function createCaller(path: string) {
+  const pending = createPending();
+  let socket: Socket | null = null;
+  const open = (): Socket => {
+    const own = connect(path);
+    let wasOpen = false;
+    own.on("connect", () => {
+      wasOpen = true;
+    });
+    own.on("error", () => {});
+    own.on("close", () => {
+      socket = null;
+      pending.settleAll({ value: null, error: wasOpen ? MAY_BE_MADE : NOT_RUNNING });
+    });
+    receiveFrames(own, BATCH_SIZE_MAX, (reply) => pending.settle(reply as Reply));
+    return own;
+  };
+  return {
+    call: (call: ReplicaCall): Promise<never> =>
+      pending
+        .request<never>((id) => {
+          socket ??= open();
+          sendFrame(socket, { kind: "store", id, call } satisfies ReplicaQuestion);
+        })
+        .catch((error: Error) => {
+          const isChange = call.method === "apply";
+          throw error.message === MAY_BE_MADE && !isChange ? new Error(NOT_RUNNING) : error;
+        }),
+    close: (): void => void socket?.destroy(),
+  };
+}

@@ -1,0 +1,245 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The store over etcd (etcd-keys.ts). A watch brings the entries and what the other servers serve.
+ *
+ * Invariants
+ *   X1  A silent watch is no proof that nothing has changed: it is compared with the tip now and then.
+ *   X2  No change is made while another server is known to have later ones than etcd. It writes them back.
+ */
+import { setTimeout as pause } from "node:timers/promises";
+import { decode, encode } from "@msgpack/msgpack";
+import { reasonOf } from "../../base/reason.ts";
+import type { Log } from "../../telemetry/log.ts";
+import type { EtcdClient, EtcdEvent } from "../etcd/client.ts";
+import { stateKey } from "../etcd/state.ts";
+import { diskReason, isDiskError } from "../thread/disk.ts";
+import { createTurns } from "../thread/notifier.ts";
+import type { Served } from "../thread/status.ts";
+import { createEtcdApplier, type EtcdApplier, type EtcdApplierOptions } from "./etcd-applier.ts";
+import { type LogEntry, type StoreKeys, storeKeys, type Tip } from "./etcd-keys.ts";
+import { createEtcdRequests } from "./etcd-requests.ts";
+import { snapshotIfDue } from "./etcd-snapshot.ts";
+import { type StoreFile } from "./file.ts";
+import { absenceOf, type Replica } from "./replica.ts";
+import { createServing, type Report, type Serving } from "./serving.ts";
+import { CHECK_MS, coalesce, REFUSAL_MS, RESULT_MS, stopwatch, unless } from "./waiting.ts";
+
+/** X1. Milliseconds. */
+const BEAT_MS = 3000;
+const RETRY_MS = 1000;
+
+export interface EtcdReplicaOptions extends Pick<EtcdApplierOptions, "onEarlier"> {
+  readonly name: string;
+  readonly stateFolder: string;
+  readonly client: EtcdClient;
+  readonly prefix: string;
+  readonly file: StoreFile;
+  readonly log: Log;
+  /** The other servers, with the status of those that are there. */
+  readonly others: () => ReadonlyMap<string, Served | undefined>;
+  readonly isConnected: () => boolean;
+  /** Why this server keeps its store as it is; "" if it takes part. */
+  readonly removal: () => string;
+}
+
+export interface EtcdReplica extends Replica {
+  /** Why the file cannot be written; "" if it can. */
+  diskTrouble(): string;
+  close(): Promise<void>;
+}
+
+export function createEtcdReplica(options: EtcdReplicaOptions): EtcdReplica {
+  const { file, log } = options;
+  const stopped = new AbortController();
+  const parts = {
+    ...options,
+    keys: storeKeys(options.prefix),
+    stateKey: stateKey(options.prefix),
+    signal: stopped.signal,
+    isInDoubt: () => !options.isConnected(),
+  };
+  let snapshot: Promise<void> | null = null;
+  const applier = createEtcdApplier({
+    ...parts,
+    onResults: (id, results) => requests.onResults(id, results),
+    onReplaced: () => requests.onReplaced(),
+    leaveFork: async () => (await import("./etcd-fork.ts")).leaveFork(parts),
+  });
+  const turns = createFileTurns(options, applier);
+  const requests = createEtcdRequests({
+    ...parts,
+    applier,
+    inTurn: turns.inTurn,
+    onGrown(tip) {
+      snapshot ??= snapshotIfDue(parts, tip)
+        .catch((error) =>
+          log.warn({ reason: reasonOf(error) }, "etcd got no snapshot of the store"),
+        )
+        .finally(() => {
+          snapshot = null;
+        });
+    },
+  });
+  const others = () => new Map([...options.others()].map(([name, one]) => [name, absenceOf(one)]));
+  const serving = createServing({ file, others });
+  const publish = createPublisher(parts, serving);
+  const refresh = async (): Promise<void> => {
+    publish();
+    await turns.inTurn(applier.catchUp);
+  };
+  serving.onChange(publish);
+  const watching = keepWatching(parts, { serving, refresh, take: turns.take }, stopped.signal);
+  return {
+    serving,
+    apply: requests.apply,
+    confirm: () => confirm(parts, applier, turns.inTurn),
+    diskTrouble: turns.diskTrouble,
+    async close() {
+      stopped.abort();
+      await Promise.all([watching, turns.close(), snapshot]);
+    },
+  };
+}
+
+type Parts = EtcdReplicaOptions & { readonly keys: StoreKeys };
+type InTurn = ReturnType<typeof createTurns>;
+
+/** Lets the writes of the file take turns. Each turn begins with the entries that have arrived. */
+function createFileTurns({ file, removal, log }: EtcdReplicaOptions, applier: EtcdApplier) {
+  const next = createTurns();
+  const arrived: LogEntry[] = [];
+  let diskTrouble = "";
+  let isClosed = false;
+  const inTurn: InTurn = (act) =>
+    next(async () => {
+      const entries = arrived.splice(0);
+      if (isClosed || removal() !== "") throw new Error(removal() || "the server stops");
+      try {
+        await file.check();
+        if (!(await applier.take(entries))) await applier.catchUp();
+        const result = await act();
+        if (applier.end() !== null) diskTrouble = "";
+        return result;
+      } catch (error) {
+        if (!isDiskError(error)) throw error;
+        if (diskTrouble === "")
+          log.error(`this server accepts no changes, because ${diskReason(error)}`);
+        diskTrouble = diskReason(error);
+        throw new Error(`this server accepts no changes, because ${diskTrouble}`);
+      }
+    });
+  // What fails is done again with the next beat.
+  const drain = coalesce(() => inTurn(async () => {}).catch(() => {}));
+  return {
+    inTurn,
+    diskTrouble: (): string => diskTrouble,
+    take(entry: LogEntry): void {
+      arrived.push(entry);
+      void drain();
+    },
+    close(): Promise<void> {
+      isClosed = true;
+      return next(async () => {});
+    },
+  };
+}
+
+async function positionInEtcd({ client, keys }: Parts) {
+  const { keys: found, revision } = await client.get(keys.tip);
+  return { position: found[0] ? (decode(found[0].value) as Tip).position : 0, revision };
+}
+
+async function confirm(parts: Parts, applier: EtcdApplier, inTurn: InTurn): Promise<void> {
+  const { file } = parts;
+  const elapsed = stopwatch();
+  const attempt = async (): Promise<void> => {
+    const others = [...parts.others()];
+    const before = file.head().position;
+    const found = await unless(positionInEtcd(parts), () => elapsed() > REFUSAL_MS + 500);
+    if (found === null) throw new Error("etcd does not answer in time");
+    const isThere = (): boolean =>
+      applier.end() !== null && before <= found.position && found.position <= file.head().position;
+    if (parts.removal() !== "" || !isThere()) {
+      const caughtUp = inTurn(async () => (isThere() ? undefined : applier.catchUp()));
+      if ((await unless(caughtUp, () => elapsed() > RESULT_MS)) === null) {
+        throw new Error(`the store of ${parts.name} is not up to date: it is catching up`);
+      }
+    }
+    // X2.
+    const isAhead = (one?: Served): boolean =>
+      one?.store?.isShared === true && one.store.version > file.head().version;
+    const [ahead] = others.find(([, one]) => isAhead(one)) ?? [];
+    if (ahead !== undefined) throw new Error(`etcd lacks changes that ${ahead} has: try again`);
+  };
+  for (; ; await pause(CHECK_MS)) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (elapsed() > REFUSAL_MS) throw error;
+    }
+  }
+}
+
+interface Watcher {
+  readonly serving: Serving;
+  take(entry: LogEntry): void;
+  /** Compares the file with etcd. */
+  refresh(): Promise<void>;
+}
+
+/** Resolves when it is stopped. */
+async function keepWatching(parts: Parts, watcher: Watcher, stopped: AbortSignal): Promise<void> {
+  const { client, keys, log } = parts;
+  let logged = "";
+  let watched = 0;
+  const takeReport = ({ key, value }: Pick<EtcdEvent, "key" | "value">): void =>
+    watcher.serving.take(key.slice(keys.served.length), decode(value) as Report);
+  const onEvents = (events: readonly EtcdEvent[]): void => {
+    for (const { key, value } of events.filter(({ isRemoved }) => !isRemoved)) {
+      if (key === keys.tip) watched = (decode(value) as Tip).position;
+      else if (key.startsWith(keys.log)) watcher.take(decode(value) as LogEntry);
+      else takeReport({ key, value });
+    }
+  };
+  const onFailure = (error: unknown): void => {
+    const reason = reasonOf(error);
+    // The session reports what is wrong with etcd.
+    const isNew = reason !== logged && parts.isConnected() && !stopped.aborted;
+    if (isNew) log.warn({ reason }, "the store is not up to date");
+    logged = reason;
+  };
+  const beat = async (signal: AbortSignal): Promise<void> => {
+    for (let due = 0; watched >= due; await pause(BEAT_MS, null, { signal })) {
+      await watcher.refresh().catch(onFailure);
+      due = parts.file.isShared() ? parts.file.head().position : 0;
+    }
+  };
+  while (!stopped.aborted) {
+    const ended = new AbortController();
+    const signal = AbortSignal.any([stopped, ended.signal]);
+    try {
+      const { position, revision } = await positionInEtcd(parts);
+      watched = position;
+      // A request that changes nothing causes no new reports.
+      for (const one of (await client.list(keys.served)).keys) takeReport(one);
+      await Promise.race([client.watch(keys.live, revision + 1, onEvents, signal), beat(signal)]);
+    } catch {
+      // It begins again.
+    }
+    ended.abort();
+    await pause(RETRY_MS, null, { signal: stopped }).catch(() => {});
+  }
+}
+
+/** Returns the function that writes the own report if it has changed. */
+function createPublisher({ name, client, keys }: Parts, serving: Serving): () => void {
+  let written = serving.own();
+  const write = coalesce(async () => {
+    const report = serving.own();
+    if (report === written || report.progress.version === 0) return;
+    await client.change({ puts: [{ key: `${keys.served}${name}`, value: encode(report) }] });
+    written = report;
+  });
+  // It is written again with the next beat.
+  return () => void write().catch(() => {});
+}

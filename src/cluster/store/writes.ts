@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The writes of the store's file in a cluster, and the thread that makes them. SQLite blocks its thread,
+ * for seconds with a large change or a slow disk, and the cluster thread must go on sending heartbeats.
+ */
+import { existsSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { Worker } from "node:worker_threads";
+import { openForReading } from "../../store/database.ts";
+import type { Head, Result, Row, Transaction } from "../../store/transaction.ts";
+import { type Copy, openStoreWriter } from "../../store/writer.ts";
+import { isMemoryTight, sizeHeap } from "../../system/heap.ts";
+import { type Batch, decodeBatch } from "./batch.ts";
+
+export type Writes = ReturnType<typeof createWrites>;
+
+/** Calls a method of `Writes`. Calls are carried out in their order. */
+export type CallWrites = <M extends keyof Writes>(
+  method: M,
+  ...values: Parameters<Writes[M]>
+) => Promise<ReturnType<Writes[M]>>;
+
+export interface WriteCall {
+  readonly method: keyof Writes;
+  readonly values: readonly unknown[];
+}
+
+/** `errcode`: that of SQLite. */
+export type WriteReply =
+  | { readonly value: unknown }
+  | { readonly error: { readonly message: string; readonly code?: string; errcode?: number } };
+
+/** The log of the cluster is durable, so the file is not forced to disk with each change. */
+export function createWrites(stateFolder: string) {
+  const writer = openStoreWriter(stateFolder, false);
+  let copy: Copy | null = null;
+  return {
+    /** In one SQL transaction. Returns the results of each batch. */
+    apply(batches: readonly Batch[], position: number): Result[][] {
+      const lists = batches.map(({ pieces, revision }) =>
+        decodeBatch(pieces).map((one): Transaction | null =>
+          one.revision === undefined || one.revision === revision ? one : null,
+        ),
+      );
+      const valid = lists.flat().filter((one) => one !== null);
+      const results = writer.apply(valid, position).values();
+      return lists.map((list) =>
+        list.map((one) => (one === null ? { kind: "conflict" } : results.next().value!)),
+      );
+    },
+    merge: (rows: readonly Row[], head: Head, position?: number): boolean =>
+      writer.merge(rows, head, position),
+    beginCopy(): void {
+      copy = writer.beginCopy();
+    },
+    addToCopy: (rows: readonly Row[]): void => copy!.add(rows),
+    finishCopy: (head: Head, position?: number): boolean => copy!.finish(head, position),
+    /** Returns the path of a copy of the file, which no later one overwrites. */
+    setAside(): string {
+      const usual = join(stateFolder, "store.replaced.db");
+      const path = existsSync(usual) ? usual.replace(/db$/, `${Date.now()}.db`) : usual;
+      const aside = join(stateFolder, "store.aside");
+      const connection = openForReading(stateFolder)!;
+      rmSync(aside, { force: true });
+      try {
+        connection.sql("VACUUM INTO ?").run(aside);
+      } finally {
+        connection.close();
+      }
+      renameSync(aside, path);
+      return path;
+    },
+    close: (): void => writer.close(),
+  };
+}
+
+export function answerWrite(writes: Writes, { method, values }: WriteCall): WriteReply {
+  try {
+    return { value: Reflect.apply(writes[method], null, values) };
+  } catch (error) {
+    return { error: { ...(error as object), message: (error as Error).message } };
+  }
+}
+
+/** An idle thread takes 8 MiB, and a new one delays a change by a tenth of a second. Milliseconds. */
+const TIGHT_IDLE_MS = 10_000;
+
+/** `entry`: of the thread. Without it none is used. */
+export function openWrites(stateFolder: string, entry: string | undefined): CallWrites {
+  const send =
+    entry === undefined
+      ? answerWrite.bind(null, createWrites(stateFolder))
+      : openThread(stateFolder, new URL(entry));
+
+  return async (method, ...values) => {
+    const reply = await send({ method, values });
+    if ("error" in reply) throw Object.assign(new Error(), reply.error);
+    return reply.value as never;
+  };
+}
+
+/** The thread starts with the first call. It ends with `close`, or when it is idle and memory is tight. */
+function openThread(stateFolder: string, entry: URL): (call: WriteCall) => Promise<WriteReply> {
+  let thread: ReturnType<typeof startThread> | null = null;
+  let idleTimer: NodeJS.Timeout | undefined;
+  let closed: Promise<WriteReply> | undefined;
+  /** A copy lives in the thread, however long its next rows take. */
+  let isCopying = false;
+  const endsWhenIdle = isMemoryTight();
+
+  const closeIdle = (): void => {
+    if (thread?.isOpen()) closed = thread.send({ method: "close", values: [] });
+  };
+
+  return async (call) => {
+    if (call.method === "beginCopy") isCopying = true;
+    if (call.method === "finishCopy" || call.method === "close") isCopying = false;
+    clearTimeout(idleTimer);
+    if (endsWhenIdle && !isCopying) idleTimer = setTimeout(closeIdle, TIGHT_IDLE_MS).unref();
+
+    // The last thread first finishes its calls, so that the order holds.
+    await closed;
+    if (!thread?.isOpen()) {
+      if (call.method === "close") return { value: undefined };
+      thread = startThread(stateFolder, entry);
+    }
+    return thread.send(call);
+  };
+}
+
+function startThread(stateFolder: string, entry: URL) {
+  const worker = new Worker(entry, {
+    workerData: stateFolder,
+    name: "store",
+    resourceLimits: sizeHeap("light"),
+  });
+  const waiting: ((reply: WriteReply) => void)[] = [];
+  let isOpen = true;
+  let message = "the thread that writes the store has ended";
+  worker.on("message", (reply: WriteReply) => waiting.shift()!(reply));
+  worker.on("error", (error: Error) => {
+    message += `: ${error.message}`;
+  });
+  worker.on("exit", () => {
+    isOpen = false;
+    for (const resolve of waiting.splice(0)) resolve({ error: { message } });
+  });
+  return {
+    isOpen: () => isOpen,
+    send: (call: WriteCall): Promise<WriteReply> =>
+      new Promise((resolve) => {
+        if (call.method === "close") isOpen = false;
+        waiting.push(resolve);
+        worker.postMessage(call);
+      }),
+  };
+}

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Asks one follower over its connection. Earlier versions would fail on that frame, and get none. */
+import type { Duplex } from "node:stream";
+import { sendFrame } from "../../net/frames.ts";
+import { createPending } from "../../net/pending.ts";
+import {
+  type BranchSurvey,
+  EARLIER,
+  FORGOTTEN,
+  LATE,
+  type SurveyReply,
+  UNREACHABLE,
+} from "./messages.ts";
+
+export interface SurveyLink {
+  /** Gets the statuses that the follower reports; the first is its own. */
+  reported(statuses: unknown): void;
+  replied(reply: SurveyReply): void;
+  ask(survey: BranchSurvey): Promise<unknown>;
+}
+
+export function createSurveyLink(socket: Duplex): SurveyLink {
+  const pending = createPending({ timeout: FORGOTTEN });
+  let obstacle = "it has just connected";
+  socket.on("close", () => pending.settleAll({ value: null, error: UNREACHABLE }));
+  return {
+    reported(statuses) {
+      obstacle = Array.isArray(statuses) && statuses[0]?.answersSurveys === true ? "" : EARLIER;
+    },
+    replied: pending.settle,
+    async ask(survey) {
+      if (obstacle !== "") throw new Error(obstacle);
+      // A follower that does not read must not fill the memory.
+      if (!socket.writable || socket.writableNeedDrain) throw new Error(LATE);
+      return pending.request((id) => sendFrame(socket, { ...survey, id }));
+    },
+  };
+}

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Requests of operators: the history of the configuration, its files, and changes.
+ *
+ * Any server accepts a change: first its files, in parts, and then the list of them. After a success
+ * the change can be read on this server.
+ */
+import { randomBytes } from "node:crypto";
+import { assert } from "../../base/assert.ts";
+import {
+  type Command,
+  currentNumber,
+  PART_MAX,
+  type ServerChange,
+} from "../../revision/changes.ts";
+import {
+  type ChangeRequest,
+  type ChangeResult,
+  type ClusterQuestion,
+  type RevisionFiles,
+} from "../../revision/documents.ts";
+import { type FileDigest, parseTree, treeText } from "../../revision/revision.ts";
+import { type RolloutMove, type RolloutPlan, stagesTrouble } from "../../revision/rollout.ts";
+import type { Agreement } from "./agreement.ts";
+import { digestOf } from "./files.ts";
+import type { Store } from "./store.ts";
+
+/** Octets of a part. */
+const PART_OCTETS = 64 * 1024;
+
+/** Questions that need to know the other servers. */
+type KindElsewhere = "fleet" | "server" | "rollout" | "move" | "forced" | "forced-list";
+
+export interface ChangeService {
+  answer(question: Exclude<ClusterQuestion, { readonly kind: KindElsewhere }>): Promise<unknown>;
+  /** Gives a revision to another share of the clients; false if that was changed meanwhile. */
+  moveRollout(move: RolloutMove): Promise<boolean>;
+  /** Resolves when a majority has it, and this server has carried it out. */
+  changeServer(change: ServerChange): Promise<void>;
+}
+
+/** `plan`: how revisions are rolled out in stages, unless a change has its own; null: there are no changes. */
+export function createChangeService(
+  store: Store,
+  { confirmed, submit }: Agreement,
+  plan: RolloutPlan | null,
+): ChangeService {
+  const change = async (options: ChangeRequest): Promise<ChangeResult> => {
+    const request = newRequest();
+    const commands = await commandsFor(store, options, planFor(plan, options), request);
+    const found = await submit(commands, request);
+    if (found.kind === "conflict") return { kind: "conflict", current: found.current };
+    if (found.kind === "busy") {
+      const { number, rollout } = found.rolledOut;
+      return { kind: "busy", revision: number, percent: rollout.percent };
+    }
+    assert(found.kind === "accepted" || found.kind === "repeated");
+    return { kind: "accepted", revision: found.revision };
+  };
+
+  return {
+    async changeServer(change) {
+      const request = newRequest();
+      await submit([{ kind: "server", request, ...change }], request);
+    },
+    async moveRollout(move) {
+      const request = newRequest();
+      return (await submit([{ kind: "rollout", request, ...move }], request)).kind === "moved";
+    },
+    async answer(question) {
+      switch (question.kind) {
+        case "history":
+          return store.state.revisions;
+        case "files":
+          if (question.revision === null) await confirmed();
+          return filesOf(store, question.revision);
+        case "content":
+          return Promise.all(question.digests.map((digest) => store.read(digest)));
+        case "change":
+          return change(question);
+        case "piece": {
+          const { digest, offset } = question;
+          if (!store.has(digest)) throw new Error("no revision has this file");
+          return { offset, ...(await store.piece(digest, offset, PART_MAX)) };
+        }
+        case "keep":
+          await store.keepPart(question.digest, question);
+          return { kind: "done" };
+      }
+    },
+  };
+}
+
+async function filesOf(store: Store, wanted: number | null): Promise<RevisionFiles> {
+  const number = wanted ?? currentNumber(store.state);
+  if (number === 0) return { revision: null, files: [] };
+  const revision = store.state.revisions.find((one) => one.number === number);
+  if (revision === undefined) throw new Error(`there is no revision ${number}`);
+  return { revision, files: [...(await store.treeOf(revision))] };
+}
+
+const newRequest = (): string => randomBytes(8).toString("hex");
+
+/** The entries that make a revision of these files. */
+async function commandsFor(
+  store: Store,
+  options: ChangeRequest,
+  plan: RolloutPlan | undefined,
+  request: string,
+): Promise<readonly Command[]> {
+  const { base, author, reason, isUpgraded } = options;
+  const text = treeText(new Map(options.files));
+  if (parseTree(text) === null) throw new Error("the list of files is not valid");
+  const list = new TextEncoder().encode(text);
+  const given = new Map([...options.contents, list].map((octets) => [digestOf(octets), octets]));
+  const present = new Set(store.state.tree.values());
+  const commands: Command[] = [];
+  for (const digest of new Set([...options.files.map(([, digest]) => digest), digestOf(list)])) {
+    if (present.has(digest)) continue;
+    // A file of an earlier revision is here already.
+    const octets = given.get(digest) ?? (store.has(digest) ? await store.read(digest) : null);
+    if (octets === null) throw new Error(`the file with the digest ${digest} was not sent`);
+    for (const part of partsOf(digest, octets)) commands.push(part);
+  }
+  const origin = { author, reason, atMs: Date.now(), request, ...(isUpgraded && { isUpgraded }) };
+  const staged = plan && { plan };
+  return [...commands, { kind: "change", base, tree: digestOf(list), ...origin, ...staged }];
+}
+
+/** Undefined for a change that all clients get at once. */
+function planFor(
+  defaults: RolloutPlan | null,
+  { base, staged, force }: ChangeRequest,
+): RolloutPlan | undefined {
+  // An undefined value arrives as null.
+  if (defaults === null || (staged ?? null) === null) return undefined;
+  if (base === 0) throw new Error("the first revision cannot be rolled out in stages");
+  const stages = staged?.stages ?? defaults.stages;
+  const stageSecs = staged?.stageSecs ?? defaults.stageMs / 1000;
+  const trouble = stagesTrouble(stages);
+  if (trouble !== "") throw new Error(trouble);
+  const limits: RolloutPlan["limits"] = {
+    ...defaults.limits,
+    ...(staged?.force && { allowsLoss: true }),
+    ...(force && { isForced: true }),
+  };
+  return { stages, stageMs: stageSecs * 1000, limits };
+}
+
+function partsOf(digest: FileDigest, octets: Uint8Array): readonly Command[] {
+  const size = octets.length;
+  const count = Math.max(1, Math.ceil(size / PART_OCTETS));
+  return Array.from({ length: count }, (_, i) => {
+    const at = i * PART_OCTETS;
+    return { kind: "part", digest, at, size, data: octets.subarray(at, at + PART_OCTETS) };
+  });
+}

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Lets the cluster thread wait for a disk that is full or read-only.
+ *
+ * A server that cannot write must not confirm entries, so it takes no part in Raft meanwhile. Its thread
+ * still has work: it exchanges the health of endpoints, takes over drains, and reports the reason to operators.
+ */
+import { setTimeout as pause } from "node:timers/promises";
+import { reasonOf } from "../../base/reason.ts";
+import type { Log } from "../../telemetry/log.ts";
+
+/** Errors that end without a restart, when an operator has made room or repaired the disk. */
+const PASSING = new Set("ENOSPC EDQUOT EFBIG EROFS EIO EACCES EPERM EMFILE ENFILE".split(" "));
+const RETRY_MS = 1000;
+
+/** Repeats `write` until the disk takes it. Other errors are passed on. */
+export type Persist = <T>(write: () => Promise<T>) => Promise<T>;
+
+export interface Disk {
+  readonly persist: Persist;
+  /** Why a write is waiting; "" if none is. */
+  trouble(): string;
+  /** Writes that wait are rejected with their error. */
+  close(): void;
+}
+
+export function isDiskError(error: unknown): boolean {
+  const { code = "", cause } = (error ?? {}) as NodeJS.ErrnoException;
+  return PASSING.has(code) || (cause !== undefined && isDiskError(cause));
+}
+
+export function diskReason(error: unknown): string {
+  return `its state folder cannot be written: ${reasonOf(error)}`;
+}
+
+export function createDisk(log: Pick<Log, "error" | "info">): Disk {
+  const closed = new AbortController();
+  /** By write. */
+  const reasons = new Map<object, string>();
+  return {
+    trouble: () => reasons.values().next().value ?? "",
+    close: () => closed.abort(),
+    async persist(write) {
+      try {
+        for (;;) {
+          try {
+            return await write();
+          } catch (error) {
+            if (!isDiskError(error) || closed.signal.aborted) throw error;
+            const reason = diskReason(error);
+            if (reasons.size === 0) log.error(`this server accepts no changes, because ${reason}`);
+            reasons.set(write, reason);
+            await pause(RETRY_MS, null, { signal: closed.signal }).catch(() => {});
+          }
+        }
+      } finally {
+        const isOver = reasons.delete(write) && reasons.size === 0 && !closed.signal.aborted;
+        if (isOver) log.info("the state folder can be written again");
+      }
+    },
+  };
+}

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The voters and followers that were last seen with a release before 0.4.0. Those merge files with the changes by
+ * API in another way. A server reports no version while it is stopped, so the names are kept in a file.
+ *
+ * A server that has just been upgraded counts all others until it has seen their versions. So does one without the
+ * file, if the last revision was made beside such a release.
+ */
+
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { reasonOf } from "../../base/reason.ts";
+import { sameValue } from "../../base/same-value.ts";
+import type { SavedCluster } from "../../revision/changes.ts";
+import type { ClusterDocument } from "../../revision/documents.ts";
+import { UPGRADED_FILE } from "../../revision/revision.ts";
+import type { Standing } from "../../revision/served.ts";
+import { logProblem, parseRows, stateFile } from "../../state/state-file.ts";
+import { writePieces } from "../../state/write-file.ts";
+import type { Log } from "../../telemetry/log.ts";
+import type { FollowerLists } from "../publish/followers.ts";
+
+const FILE_NAME = "earlier-servers.json";
+const EARLIER = /^0\.[0-3]\./;
+/** For the followers of other voters. Those of a voter that hangs count as they were last seen. Milliseconds. */
+const WAIT_MS = 200;
+
+export interface Earlier {
+  readonly names: readonly string[];
+  /** The last one that such a server may have run with; 0 for none. */
+  readonly revision: number;
+}
+
+const file = stateFile<Earlier>(FILE_NAME, {
+  sizeMax: 4 * 1024 * 1024,
+  parse(document) {
+    const rows = parseRows(document, "servers", ({ name }) =>
+      typeof name === "string" ? name : null,
+    );
+    const revision = Number((document as Partial<Earlier> | null)?.revision) || 0;
+    return { ...rows, value: rows.value && { names: rows.value, revision } };
+  },
+});
+
+export interface EarlierQuestion {
+  readonly kind: "earlier-servers";
+}
+
+export interface EarlierServers {
+  /** A server that a healthy cluster no longer lists is forgotten. */
+  take(cluster: ClusterDocument): void;
+  /** For a sign that such a server has run with this revision. */
+  ranWith(revision: number): void;
+  ask(cluster: Promise<ClusterDocument>): Promise<Earlier>;
+}
+
+export function markUpgraded(stateFolder: string): void {
+  const path = join(stateFolder, UPGRADED_FILE);
+  try {
+    if (!existsSync(path)) writePieces(path, []);
+  } catch {
+    // The next start then counts as an upgrade, which only adds warnings.
+  }
+}
+
+/** `inEtcd`: the followers of other servers, which the document of a server without a port for followers lacks. */
+export function openEarlierServers(
+  stateFolder: string,
+  state: Pick<SavedCluster, "revisions">,
+  log: Log,
+  inEtcd: () => readonly FollowerLists[],
+): EarlierServers {
+  const read = file.read(stateFolder);
+  logProblem(log, FILE_NAME, read);
+  const latest = (): number => state.revisions.at(-1)?.number ?? 0;
+  const wasEarlier = latest() > 0 && !existsSync(join(stateFolder, UPGRADED_FILE));
+  if (!wasEarlier) markUpgraded(stateFolder);
+  const save = createSaver(stateFolder, log);
+  let known = new Set(read.value?.names);
+  let revision = wasEarlier ? latest() : Math.min(read.value?.revision ?? 0, latest());
+  /** Those seen with this release, until the first complete list. */
+  let upgraded = wasEarlier || !read.value ? new Set<string>() : null;
+  const lastMixed = (): number => state.revisions.findLast((one) => !one.isUpgraded)?.number ?? 0;
+  const now = (): Earlier => ({
+    names: [...known].sort(),
+    revision: Math.max(revision, lastMixed()),
+  });
+  const ranWith = (one: number): void => {
+    revision = Math.max(revision, one);
+  };
+  const take = (cluster: ClusterDocument): void => {
+    const servers = serversOf(cluster, inEtcd);
+    const listed = new Set(servers.map(({ name }) => name));
+    const next = new Set([...known].filter((name) => cluster.trouble !== "" || listed.has(name)));
+    const countsUnseen = wasEarlier || (latest() > 0 && lastMixed() === latest());
+    for (const { name, report } of servers) {
+      const version = report?.version ?? report?.digest?.version;
+      if (name === cluster.name || (version && !EARLIER.test(version))) {
+        next.delete(name);
+        upgraded?.add(name);
+      } else if (version || (countsUnseen && upgraded?.has(name) === false)) next.add(name);
+    }
+    known = next;
+    if (known.size > 0) ranWith(latest());
+    if (cluster.trouble === "" && latest() > 0) upgraded = null;
+    if (!upgraded) save(now());
+  };
+  return {
+    take,
+    ranWith,
+    async ask(cluster) {
+      const taken = cluster.then(take);
+      await (upgraded ? taken : Promise.race([taken, pause(WAIT_MS, null, { ref: false })]));
+      return now();
+    },
+  };
+}
+
+function serversOf(
+  { members, subscribers, absentSubscribers = [] }: ClusterDocument,
+  inEtcd: () => readonly FollowerLists[],
+): (Standing & { name: string })[] {
+  const followers = subscribers ?? inEtcd().flatMap((one) => [...one.present, ...one.absent]);
+  return [...members, ...followers, ...absentSubscribers];
+}
+
+/** After a failure the next call tries again. */
+function createSaver(stateFolder: string, log: Log): (earlier: Earlier) => void {
+  let saved: Earlier | null = null;
+  let hasWarned = false;
+  return (earlier) => {
+    if (sameValue(saved, earlier)) return;
+    try {
+      const { names, revision } = earlier;
+      file.write(stateFolder, { servers: names.map((name) => ({ name })), revision });
+      markUpgraded(stateFolder);
+      saved = earlier;
+    } catch (error) {
+      if (!hasWarned) log.warn({ reason: reasonOf(error) }, `${FILE_NAME} cannot be written`);
+      hasWarned = true;
+    }
+  };
+}

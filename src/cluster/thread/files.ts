@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The files of all revisions, each under its digest. They are checked when they are read: a zone file that
+ * was cut short is often a valid, shorter zone.
+ */
+
+import { hash, subtle } from "node:crypto";
+import { readdirSync, rmSync } from "node:fs";
+import { mkdir, open, readFile } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { CHANGE_SIZE_MAX } from "../../revision/changes.ts";
+import type { FilePart } from "../../revision/documents.ts";
+import { type FileDigest, type Tree, treeText, UPGRADED_FILE } from "../../revision/revision.ts";
+import { replaceFile } from "../../state/write-file.ts";
+import { makeFolder } from "../../system/folder.ts";
+
+export interface Files {
+  has(digest: FileDigest): boolean;
+  /** Rejects if it is not there, or damaged; it can then be kept again. */
+  read(digest: FileDigest): Promise<Uint8Array>;
+  /** A part of a file, and how long the whole is. */
+  piece(digest: FileDigest, at: number, size: number): Promise<Piece>;
+  keep(digest: FileDigest, octets: Uint8Array): Promise<void>;
+  /** Takes a file that comes in parts, in order, for a change to come. */
+  keepPart(digest: FileDigest, part: FilePart): Promise<void>;
+  /** Removes all others. */
+  retain(isUsed: (digest: FileDigest) => boolean): void;
+}
+
+export const treeDigest = (tree: Tree): FileDigest => digestOf(Buffer.from(treeText(tree)));
+
+export interface Piece {
+  readonly size: number;
+  readonly data: Uint8Array;
+}
+
+/** Of a file of which some parts are here. */
+const PART_ENDING = ".part";
+
+export function openFiles(folder: string): Files {
+  makeFolder(folder, 0o700);
+  const known = wholeFilesIn(folder);
+  const damaged = new Set<FileDigest>();
+  const has = (digest: FileDigest): boolean => known.has(digest) && !damaged.has(digest);
+  const keep = async (digest: FileDigest, octets: Uint8Array): Promise<void> => {
+    if (has(digest)) return;
+    await writeDurable(join(folder, digest), octets);
+    known.add(digest);
+    damaged.delete(digest);
+  };
+  return {
+    keep,
+    has,
+    async read(digest) {
+      const octets = await readFile(join(folder, digest));
+      if (await hasDigest(octets, digest)) return octets;
+      damaged.add(digest);
+      throw new Error(`${join(folder, digest)} is damaged`);
+    },
+    async keepPart(digest, part) {
+      const octets = has(digest) ? null : await takePart(join(folder, digest), part);
+      if (octets === null) return;
+      if (!(await hasDigest(octets, digest))) throw new Error("the file is not that of its digest");
+      await keep(digest, octets);
+    },
+    piece: (digest, at, size) => readPiece(join(folder, digest), at, size),
+    retain(isUsed) {
+      for (const digest of known) {
+        if (isUsed(digest)) continue;
+        known.delete(digest);
+        rmSync(join(folder, digest), { force: true });
+      }
+    },
+  };
+}
+
+/** Digests of the files that are there; removes parts of others, which come again. */
+function wholeFilesIn(folder: string): Set<FileDigest> {
+  const names = readdirSync(folder).filter((name) => name !== basename(UPGRADED_FILE));
+  for (const name of names) if (name.endsWith(PART_ENDING)) rmSync(join(folder, name));
+  return new Set(names.filter((name) => /^[0-9a-f]{64}$/.test(name)));
+}
+
+async function readPiece(path: string, at: number, size: number): Promise<Piece> {
+  const file = await open(path);
+  try {
+    const data = new Uint8Array(size);
+    const { bytesRead } = await file.read(data, 0, size, at);
+    return { size: (await file.stat()).size, data: data.subarray(0, bytesRead) };
+  } finally {
+    await file.close();
+  }
+}
+
+/** Adds a part to a file that is on its way to `path`; gives the whole with the last one, else null. */
+async function takePart(
+  path: string,
+  { size, offset, data }: FilePart,
+): Promise<Uint8Array | null> {
+  const end = offset + data.length;
+  if (end > size || size > CHANGE_SIZE_MAX) throw new Error("the file is too large");
+  const parts = `${path}${PART_ENDING}`;
+  const file = await open(parts, offset === 0 ? "w" : "r+", 0o600);
+  try {
+    if ((await file.stat()).size !== offset) throw new Error("a part of the file is missing");
+    await file.write(data, 0, data.length, offset);
+  } finally {
+    await file.close();
+  }
+  if (end < size) return null;
+  const octets = await readFile(parts);
+  rmSync(parts);
+  return octets;
+}
+
+/** Without holding up this thread. */
+export async function writeDurable(path: string, octets: Uint8Array): Promise<void> {
+  await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+  await replaceFile(path, 0o600, async (file) => {
+    await file.writeFile(octets);
+    await file.sync();
+  });
+}
+
+/** Forces a file or folder to disk, if it exists. */
+export async function syncPath(path: string): Promise<void> {
+  const handle = await open(path).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== "ENOENT") throw error;
+  });
+  await handle?.sync().finally(() => handle.close());
+}
+
+export function digestOf(octets: Uint8Array): FileDigest {
+  return hash("sha256", octets);
+}
+
+/** In another thread: a large file would delay heartbeats. */
+export async function hasDigest(octets: Uint8Array, digest: FileDigest): Promise<boolean> {
+  return Buffer.from(await subtle.digest("SHA-256", octets)).toString("hex") === digest;
+}

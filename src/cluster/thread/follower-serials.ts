@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Passes on the serials that followers have used for updates of their own (src/features/takeover). */
+import type { FollowerStatus } from "../../revision/followers.ts";
+import type { FollowerSerials } from "../../threads/messages.ts";
+
+const EVERY_MS = 1000;
+/** In one message. The followers repeat theirs until the cluster has passed them. */
+const SERIALS_MAX = 100;
+
+/** Returns the function to call at each tick. */
+export function watchFollowerSerials(
+  followers: () => readonly FollowerStatus[],
+  post: (report: FollowerSerials) => void,
+): () => void {
+  let nextAt = 0;
+  return () => {
+    if (performance.now() < nextAt) return;
+    nextAt = performance.now() + EVERY_MS;
+    const serials = followers().flatMap(({ report }) => report?.serials ?? []);
+    if (serials.length > 0)
+      post({ kind: "follower-serials", serials: serials.slice(0, SERIALS_MAX) });
+  };
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The socket of the cluster in the state folder: every process that can open it may change the
+ * configuration.
+ *
+ * Requests are answered in the order in which they arrive. One with an `id` is answered when it is done.
+ */
+import { once } from "node:events";
+import { chmodSync, rmSync } from "node:fs";
+import { createServer, type Socket } from "node:net";
+import { receiveFrames, sendFrame } from "../../net/frames.ts";
+import { CHANGE_SIZE_MAX } from "../../revision/changes.ts";
+import type { ClusterQuestion } from "../../revision/documents.ts";
+import type { InviteQuestion } from "../identity/invitations.ts";
+import type { VaultQuestion } from "../keys/vault.ts";
+import type { RecoverQuestion } from "../raft/recover.ts";
+import type { ReplicaQuestion } from "../store/replica.ts";
+import { isDiskError } from "./disk.ts";
+import type { EarlierQuestion } from "./earlier-servers.ts";
+
+export type OperatorQuestion =
+  | VaultQuestion
+  | EarlierQuestion
+  | ClusterQuestion
+  | ReplicaQuestion
+  | RecoverQuestion
+  | InviteQuestion;
+
+const RETRY_MS = 5000;
+
+/** Rejects if the socket cannot be had, unless the disk is the reason. Gives the function that closes it. */
+export async function listenToOperators(
+  path: string,
+  answer: (question: unknown) => Promise<unknown>,
+  lacksPort = (): boolean => false,
+): Promise<() => Promise<void>> {
+  const sockets = new Set<Socket>();
+  const server = createServer((socket) => {
+    sockets.add(socket);
+    socket.on("error", () => {});
+    socket.on("close", () => sockets.delete(socket));
+    let last: Promise<void> = Promise.resolve();
+    receiveFrames(socket, 2 * CHANGE_SIZE_MAX, (question) => {
+      const id = (question as { readonly id?: number } | null)?.id;
+      const respond = async (): Promise<void> => {
+        const reply = await answer(question).then(
+          (value) => ({ value, error: "" }),
+          (error: Error) => ({
+            value: null,
+            error: error.message,
+            ...(lacksPort() && { lacksPort: true }),
+          }),
+        );
+        if (socket.writable) sendFrame(socket, id === undefined ? reply : { ...reply, id });
+      };
+      if (id === undefined) last = last.then(respond);
+      else void respond();
+    });
+  });
+  let retry: NodeJS.Timeout | undefined;
+  const listen = async (): Promise<void> => {
+    try {
+      // A leftover of a killed server; the state folder is ours.
+      rmSync(path, { force: true });
+      await once(server.listen(path), "listening");
+      chmodSync(path, 0o600);
+    } catch (error) {
+      if (!isDiskError(error)) throw error;
+      server.close();
+      // Health and drains need no socket. The log has the reason, from the parts that save the state.
+      retry = setTimeout(() => void listen().catch(() => {}), RETRY_MS);
+    }
+  };
+  await listen();
+  return () =>
+    new Promise((resolve) => {
+      clearTimeout(retry);
+      server.close(() => resolve());
+      for (const socket of sockets) socket.destroy();
+    });
+}

@@ -1,0 +1,328 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The cluster thread of a server that votes: its socket for operators, its commands from the main
+ * thread, and its timer. They are the same over Raft (../raft/run.ts) and etcd (../etcd/run.ts).
+ *
+ * DNS answers never wait for this thread: it writes files, and the server loads them as usual.
+ */
+
+import { join } from "node:path";
+import type { EtcdCluster, RaftCluster } from "../../config/node/cluster.ts";
+import type { AuditDocument } from "../../control/documents.ts";
+import type { ClusterDocument, RevisionFiles, ServerOptions } from "../../revision/documents.ts";
+import { CLUSTER_SOCKET_NAME } from "../../revision/revision.ts";
+import { createLog, type Log } from "../../telemetry/log.ts";
+import type { RaftCommand, RaftData, RaftReport } from "../../threads/messages.ts";
+import { openPassing, type PassOn } from "../follow/passed.ts";
+import type { Admission } from "../identity/admission.ts";
+import { isAboutInvitations } from "../identity/invitations.ts";
+import { answerVault, type Vault } from "../keys/vault.ts";
+import { createLoadBoard, type LoadBoard } from "../load/board.ts";
+import type { LoadNote } from "../load/notes.ts";
+import type { FollowersProgress } from "../publish/follower-progress.ts";
+import type { Publishing } from "../publish/publishing.ts";
+import type { RecoverQuestion, Recovery, RecoveryPlan } from "../raft/recover.ts";
+import { openMemberPost, type Signers } from "../signed/thread.ts";
+import { openStoreFile, type StoreFile } from "../store/file.ts";
+import { answerCall, type Replica, storeFigures } from "../store/replica.ts";
+import {
+  deferSurveys,
+  type OtherServers,
+  openMemberSurveys,
+  type Surveys,
+} from "../survey/thread.ts";
+import type { Agreement } from "./agreement.ts";
+import { answerAndAudit } from "./audit.ts";
+import { type AskBulk, askInTurn, openBulkPost } from "./bulk.ts";
+import { type ChangeService, createChangeService } from "./changes.ts";
+import { type EarlierServers, openEarlierServers } from "./earlier-servers.ts";
+import { createFigureBoard, type Figures } from "./figures.ts";
+import { watchFollowerSerials } from "./follower-serials.ts";
+import {
+  createForcedAgreement,
+  type ForcedAgreement,
+  type ForcedAgreementOptions,
+  isAboutForced,
+} from "./forced.ts";
+import { listenToOperators, type OperatorQuestion } from "./operators.ts";
+import { createProposals, type Proposals } from "./proposals.ts";
+import { createRolloutService, type RolloutService } from "./rollout.ts";
+import {
+  ableToSave,
+  rolloutOf,
+  type Served,
+  type ServedReport,
+  type ServerStatus,
+  withDifferences,
+} from "./status.ts";
+import { openStore, type Store } from "./store.ts";
+import type { VantageBoard } from "./vantages.ts";
+
+export type Post = (report: RaftReport) => void;
+export type OnCommand = (handle: (command: RaftCommand) => void) => void;
+
+/** The parts that exist before the backend. */
+export interface ThreadContext {
+  /** The revisions. */
+  readonly store: Store;
+  /** The changes made at run time. */
+  readonly storeFile: StoreFile;
+  readonly onFollowersProgress: (followers: FollowersProgress) => void;
+  /** Notes on load: of another server, and of a follower. */
+  readonly onLoadNote: LoadBoard["take"];
+  readonly onFollowerLoad: LoadBoard["followed"];
+  /** Answers servers that lack signed zones or databases. */
+  readonly bulk: AskBulk;
+  /** Handles the changes that followers pass on. */
+  readonly passOn: PassOn;
+  readonly surveys: Omit<Surveys, "close">;
+  readonly proposals: Proposals;
+  readonly onEarlier: EarlierServers["ranWith"];
+  readonly log: Log;
+  readonly board: ReturnType<typeof createFigureBoard>;
+  readonly post: Post;
+}
+
+/** The services that need nothing of a backend but its `Agreement`. */
+export interface Services {
+  readonly changes: ChangeService;
+  readonly forced: ForcedAgreement;
+  readonly rollout: RolloutService;
+}
+
+/** Raft or etcd, connected to the other servers. */
+export interface Backend extends Services {
+  readonly vantages: VantageBoard;
+  readonly replica: Replica;
+  readonly vault: Vault;
+  /** Null if this server has no port for followers. */
+  readonly publishing: Publishing | null;
+  readonly signers: Signers;
+  /** For surveys. */
+  readonly others: OtherServers;
+  /** Only if the cluster issues its own certificates. */
+  readonly admission?: Admission | undefined;
+  /** To all other servers that can be reached. */
+  sendLoadNote(note: LoadNote): void;
+  /** The cluster for operators, without followers. */
+  document(): ClusterDocument;
+  /** Why nothing can be changed now; "" if changes are accepted. */
+  trouble(): string;
+  /** Only a voter goes on without its port. */
+  readonly lacksPort?: () => boolean;
+  /** There is a leader, or etcd answers. */
+  isConnected(): boolean;
+  changeServer(options: ServerOptions): Promise<unknown>;
+  /** Rejects with the reason if this server must not begin a new cluster. Not given with etcd. */
+  planRecovery?(revisionMin: number): Promise<RecoveryPlan>;
+  onServed(report: ServedReport): void;
+  /** Calls `poll` at the pace of this backend. Returns the function that stops it. */
+  startTimer(poll: () => void): () => void;
+  /** Does its periodic work, and returns its metrics. */
+  poll(): Partial<Figures>;
+  /** `isForGood`: a recovery follows, which needs all that the log has. */
+  close(isForGood: boolean): Promise<void>;
+}
+
+const ETCD_RECOVERY =
+  "with etcd the servers need no recovery: restore etcd or start an empty one, and they write their data back";
+
+/** Runs until the command `stop`, or until an operator orders a recovery, which is then the result. */
+export async function runBackend(
+  data: RaftData,
+  post: Post,
+  onCommand: OnCommand,
+  open: (context: ThreadContext) => Promise<Backend>,
+): Promise<Recovery | null> {
+  const { stateFolder, logLevel, storeEntry } = data;
+  const log = createLog({ thread: "raft", level: logLevel });
+  const store = await openStore(stateFolder);
+  const board = createFigureBoard();
+  const storeFile = openStoreFile({ stateFolder, storeEntry, post, log });
+  // A follower may connect before the backend is complete.
+  const opened = Promise.withResolvers<Backend>();
+  const onFollowersProgress = (followers: FollowersProgress): void =>
+    void opened.promise.then((one) => one.replica.serving.followed(followers));
+  const bulk: AskBulk = (question) => opened.promise.then(() => bulkPost.answer(question));
+  const { load, ...onLoad } = openLoad(data.name, opened.promise, post);
+  const proposals = createProposals(store, post);
+  const context = { store, storeFile, proposals, onFollowersProgress, bulk, log, board, post };
+  const passing = openPassing(stateFolder);
+  const surveys = deferSurveys(opened.promise.then((one) => openMemberSurveys(data, one)));
+  // Before the backend can bring a first revision.
+  const earlier = openEarlierServers(stateFolder, store.state, log, () =>
+    [...backend.signers.statuses().values()].flatMap(({ subscribers }) => subscribers ?? []),
+  );
+  const handlers = { ...onLoad, passOn: passing.handle, onEarlier: earlier.ranWith };
+  const backend: Backend = await open({ ...context, ...handlers, surveys });
+  const zones = openMemberPost(data, backend.signers);
+  const bulkPost = openBulkPost(stateFolder, zones, askInTurn(backend.signers));
+  opened.resolve(backend);
+  const ended = Promise.withResolvers<Recovery | null>();
+  const { replica, vantages, publishing, forced, rollout } = backend;
+  const socket = join(stateFolder, CLUSTER_SOCKET_NAME);
+  const carryOut = async (asked: OperatorQuestion): Promise<unknown> => {
+    const question = await withFiles(backend.changes, asked);
+    if (question.kind === "change") await proposals.prepare(question);
+    return answerOperator(backend, earlier, question, ended.resolve);
+  };
+  const record = (entry: AuditDocument): void => post({ kind: "cluster-audited", entry });
+  const answer = async (asked: unknown): Promise<unknown> => {
+    const { isAudited, ...question } = asked as OperatorQuestion & { readonly isAudited?: true };
+    if (isAudited) return carryOut(question);
+    return answerAndAudit(question, () => carryOut(question), record);
+  };
+  const closeOperators = await listenToOperators(socket, answer, backend.lacksPort);
+  const pollSerials = watchFollowerSerials(() => publishing?.followers() ?? [], post);
+  const stopTimer = backend.startTimer(() => {
+    board.write({
+      ...backend.poll(),
+      ...storeFigures(storeFile, replica.serving),
+      rolloutShare: (rolloutOf(store.state)?.percent ?? 0) / 100,
+      withdrawn: rollout.withdrawn(),
+      subscribers: publishing?.count() ?? 0,
+    });
+    vantages.poll();
+    load((one) => one.poll());
+    forced.poll(backend.isConnected());
+    rollout.poll();
+    pollSerials();
+  });
+  post({ kind: "ready", figures: board.shared });
+  onCommand((command) => {
+    if (command.kind === "stop") ended.resolve(null);
+    else if (command.kind === "revision-prepared") proposals.take(command);
+    else if (command.kind === "promotion-reviewed") proposals.take(command);
+    else if (command.kind === "vantage") vantages.change(command.report);
+    else if (command.kind === "load-update") load((one) => one.change(command));
+    else if (command.kind === "beliefs") publishing?.change(command.beliefs);
+    else if (command.kind === "loaded" || command.kind === "serving") backend.onServed(command);
+    else if (command.kind === "store-progress") replica.serving.progressed(command.progress);
+    else rollout.take(command);
+  });
+  const recovery = await ended.promise;
+  stopTimer();
+  publishing?.close();
+  bulkPost.close();
+  passing.close();
+  surveys.close();
+  await closeOperators();
+  await backend.close(recovery !== null);
+  await storeFile.close();
+  return recovery;
+}
+
+/** Notes may arrive before the backend is complete. */
+function openLoad(name: string, opened: Promise<Backend>, notify: Post) {
+  const board = opened.then(({ isConnected, signers, sendLoadNote, publishing }) =>
+    createLoadBoard({
+      name,
+      now: () => performance.now(),
+      isConnected,
+      others: () => signers.statuses().keys(),
+      sendAll: sendLoadNote,
+      publish: (estimate) => publishing?.estimate(estimate),
+      notify,
+    }),
+  );
+  const load = (act: (board: LoadBoard) => void): void => void board.then(act);
+  return {
+    load,
+    onLoadNote: (from: string, note: unknown) => load((one) => one.take(from, note)),
+    onFollowerLoad: (from: string, note: unknown) => load((one) => one.followed(from, note)),
+  };
+}
+
+/** A rollback names its files by a revision, so that the control thread need not handle their list. */
+async function withFiles(
+  changes: ChangeService,
+  question: OperatorQuestion,
+): Promise<OperatorQuestion> {
+  if (question.kind !== "change" || !question.filesOf) return question;
+  const found = await changes.answer({ kind: "files", revision: question.filesOf });
+  return { ...question, files: (found as RevisionFiles).files };
+}
+
+async function answerRecover(
+  backend: Backend,
+  { order, revisionMin }: RecoverQuestion,
+  begin: (recovery: Recovery) => void,
+): Promise<RecoveryPlan> {
+  if (backend.planRecovery === undefined) throw new Error(ETCD_RECOVERY);
+  const plan = await backend.planRecovery(revisionMin);
+  // After the reply, because the socket is closed for it.
+  if (order) setImmediate(begin, { ...plan, ...order, term: backend.document().term });
+  return plan;
+}
+
+async function answerOperator(
+  backend: Backend,
+  earlier: EarlierServers,
+  question: OperatorQuestion,
+  recover: (recovery: Recovery) => void,
+): Promise<unknown> {
+  const { publishing, document, rollout, admission } = backend;
+  const whole = async () => (await publishing?.withFollowers(document)) ?? document();
+  if (question.kind === "earlier-servers") return earlier.ask(whole());
+  if (question.kind === "store") return answerCall(backend.replica, question.call);
+  if (question.kind === "vault") return answerVault(backend.vault, question);
+  if (question.kind === "recover") return answerRecover(backend, question, recover);
+  if (isAboutInvitations(question))
+    return (
+      admission?.invite(question) ?? Promise.reject(new Error("this cluster has no join tokens"))
+    );
+  if (isAboutForced(question)) return backend.forced.answer(question);
+  switch (question.kind) {
+    case "fleet": {
+      const cluster = await whole();
+      // The list of troubles asks every few seconds.
+      earlier.take(cluster);
+      return withDifferences(cluster);
+    }
+    case "change": {
+      const { names } = await earlier.ask(whole());
+      return backend.changes.answer({ ...question, isUpgraded: names.length === 0 });
+    }
+    case "rollout":
+      return rollout.document(backend.trouble());
+    case "move":
+      return rollout.move(question);
+    case "server":
+      return backend.changeServer(question);
+    default:
+      return backend.changes.answer(question);
+  }
+}
+
+export interface ServicesOptions
+  extends Pick<ForcedAgreementOptions, "clock" | "notifier" | "raft"> {
+  readonly view: () => {
+    readonly own: Served;
+    readonly statuses: ReadonlyMap<string, ServerStatus>;
+  };
+  /** Whether this server moves rollouts now. */
+  readonly decides: () => boolean;
+}
+
+export function createServices(
+  data: RaftData & { readonly cluster: RaftCluster | EtcdCluster },
+  { store, proposals, log, post }: ThreadContext,
+  agreement: Agreement,
+  { decides, ...options }: ServicesOptions,
+): Services {
+  const changes = createChangeService(store, agreement, data.cluster.rollout);
+  const forced = createForcedAgreement(data, agreement, { ...options, store, log });
+  const rollout = createRolloutService({
+    name: data.name,
+    state: store.state,
+    log,
+    now: () => performance.now(),
+    statuses: () => ableToSave(options.view().statuses),
+    decides,
+    confirmed: agreement.confirmed,
+    submit: changes.moveRollout,
+    review: proposals.reviewPromotion,
+    notify: post,
+  });
+  return { changes, forced, rollout };
+}

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { openLine } from "../../../../src/cluster/signed/line.ts";
+
+test("questions go both ways, and those to a thread that has died fail when the next one begins", async (t) => {
+  const alive = setInterval(() => {}, 1000);
+  t.after(() => clearInterval(alive));
+  const one = openLine<number, string>("/folder", (text) => Promise.reject(new Error(text)));
+  const lost = one.ask(1);
+  const other = openLine<string, number>("/folder", async (number) => number + 1);
+  await assert.rejects(lost, /restarted/);
+  assert.equal(await one.ask(2), 3);
+  await assert.rejects(other.ask("why"), /why/);
+  for (const end of [one, other]) end.close();
+});

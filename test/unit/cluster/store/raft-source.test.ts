@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type Other, sourceOf } from "../../../../src/cluster/store/raft-source.ts";
+
+const file = (isShared: boolean, position = 10, version = 3) => ({ isShared, position, version });
+
+function source(states: readonly Other["state"][], isNew = false, leader = "ns1") {
+  const others = states.map((state, i) => ({ name: `ns${i + 2}`, state }));
+  return Object.values(sourceOf({ own: { position: 10, version: 3 }, isNew, leader, others })).join(
+    " ",
+  );
+}
+
+test("a shared store is copied from the server that is furthest ahead, unless all are behind", () => {
+  assert.equal(source([file(true), file(true, 11), "away"]), "copy ns3");
+  assert.equal(source([file(true, 9), "earlier"]), "wait ");
+});
+
+test("O1: no store is begun while a server is away that may have one", () => {
+  assert.equal(source(["away", file(false)]), "wait ns2");
+  assert.equal(source(["away", file(false)], true), "begin");
+  assert.equal(source(["silent", file(false)], true), "wait ns2");
+  assert.equal(source(["earlier", file(false, 9)]), "wait ");
+  assert.equal(source(["earlier", "earlier"]), "begin");
+});
+
+test("the store with the highest version is begun, of equal ones that of the leader", () => {
+  assert.equal(source([file(false, 10, 4)]), "wait ");
+  assert.equal(source([file(false)], false, "ns2"), "wait ");
+  assert.equal(source([file(false, 10, 2)], false, "ns2"), "begin");
+});

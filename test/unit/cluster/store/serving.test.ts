@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+import { createServing } from "../../../../src/cluster/store/serving.ts";
+import { EMPTY_HEAD } from "../../../../src/store/database.ts";
+
+function create(isShared = true) {
+  const others = new Map([
+    ["ns2", ""],
+    ["ns3", "it cannot be reached"],
+  ]);
+  const file = {
+    head: () => ({ ...EMPTY_HEAD, version: 9 }),
+    isShared: () => isShared,
+    onChange() {},
+  };
+  const serving = createServing({ file, others: () => others });
+  const take = (version: number, lagging: { scope: string; since: number }[] = []): void =>
+    serving.take("ns2", { ...serving.own(), progress: { version, lagging } });
+  const named = async (version: number) =>
+    (await serving.served({ version, scopes: ["s"] })).map(({ name }) => name).join();
+  /** What it gives without a wait. */
+  const atOnce = (result: Promise<string>) => Promise.race([result, turn("waits")]);
+  return { serving, take, named, atOnce };
+}
+
+test("a change waits for its own scope on the servers that can be reached", async () => {
+  const { take, named, atOnce } = create();
+  const result = named(5);
+  take(5, [{ scope: "s", since: 5 }]);
+  assert.equal(await atOnce(result), "waits");
+  take(5, [{ scope: "other", since: 4 }]);
+  assert.equal(await atOnce(result), "ns3");
+});
+
+test("G1: a slow server is waited for once, and again when it has caught up", async () => {
+  const { take, named, atOnce } = create();
+  assert.equal(await named(5), "ns2,ns3");
+  assert.equal(await atOnce(named(6)), "ns2,ns3");
+  take(6);
+  const result = named(7);
+  assert.equal(await atOnce(result), "waits");
+  take(7);
+  assert.equal(await result, "ns3");
+});
+
+test("the progress in a store that is not the cluster's is not reported", () => {
+  const versions = [true, false].map((isShared) => {
+    const { serving } = create(isShared);
+    serving.progressed({ version: 4, lagging: [] });
+    return serving.own().progress.version;
+  });
+  assert.deepEqual(versions, [4, 0]);
+});

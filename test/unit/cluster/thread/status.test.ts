@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { withDifferences } from "../../../../src/cluster/thread/status.ts";
+import { progressOf } from "../../../../src/revision/progress.ts";
+
+test("the revision of an earlier cluster is not in force, even if it has the same number", () => {
+  const server = (zones: string, reasons: readonly string[]) => {
+    const digest = { revision: 1, version: "1", zones, steering: "", maps: "", drains: "" };
+    return { revision: 1, refused: 0, reasons, report: { digest, warnings: [] } };
+  };
+  const refusal = ["it refuses configuration: change 3 is older than change 4"];
+  const { subscribers = [] } = withDifferences({
+    revision: 1,
+    members: [server("new", [])],
+    subscribers: [server("old", refusal), server("new", refusal), server("updated", [])],
+  } as never);
+  assert.deepEqual(
+    subscribers.map((one) => progressOf(one, 1)),
+    ["refuses", "serves", "serves"],
+  );
+});
