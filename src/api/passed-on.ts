@@ -3,8 +3,8 @@
  * Requests that a follower passes on to its cluster (src/cluster/follow/passed.ts). The server
  * that gets one admits it like a request from another machine, so it needs a token that is valid there.
  */
+import { getCluster } from "../cluster/access.ts";
 import { type Arrived, openPassedLine, type PassedRequest } from "../cluster/follow/passed.ts";
-import { service as clusterService } from "../features/cluster/service.ts";
 import { problemReply, type Reply } from "../http/problem.ts";
 import type { RouteRow } from "../http/route.ts";
 import { type AppOptions, createAdmission } from "./app.ts";
@@ -42,7 +42,7 @@ export function openPassedOn(
   const line = openPassedLine<PassedRequest>(stateFolder, "request", answer);
   return async ({ id: operation }, { params, body, ifMatch }, token) => {
     // It may be connected to a server that has no majority.
-    if (options.view.get(clusterService).role() === "alone") return null;
+    if (getCluster(options.view).role() === "alone") return null;
     const text = JSON.stringify({ params, body, ifMatch } satisfies Parts);
     const reply = await line.ask({ kind: "request", operation, token, text }).catch(() => null);
     const passed = reply as Reply | null;

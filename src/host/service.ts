@@ -7,7 +7,7 @@
  */
 
 import type { HistoryPoints, ReloadResult, Status, ZoneStatus } from "../control/documents.ts";
-import type { Survey, SurveyPart, SurveyQuestion } from "../control/survey.ts";
+import type { SurveyPart, SurveyQuestion } from "../control/survey.ts";
 import { type Symptoms, warned } from "../control/symptom.ts";
 import type { Memory } from "../dataplane/memory.ts";
 import type { Catalogs } from "../desired/catalogs.ts";
@@ -96,12 +96,6 @@ export interface Reporter {
   reportPart?(): Partial<ServerReport>;
   /** The answer of this server to a survey; null if the topic is not that of this service. */
   surveyPart?(question: SurveyQuestion): SurveyPart | Promise<SurveyPart> | null;
-  /** Of the service of the cluster: a new server has its first revision, and does not serve the store yet. */
-  awaitsFirstRows?(): boolean;
-  /** Of the service of the cluster: asks all servers and followers. Null without a cluster. */
-  survey?(question: SurveyQuestion): Promise<Survey> | null;
-  /** Of the service of the cluster: the voters and followers that were last seen with a release before 0.4.0. */
-  earlierServers?(): Promise<readonly string[]>;
 }
 
 /** Keeps rows in the store. */
@@ -206,18 +200,21 @@ export interface Services extends Required<Omit<Service, "symptoms">> {
 }
 
 export function createServices(): Services {
-  const byKey = new Map<ServiceKey<unknown>, Service>();
+  const byName = new Map<string, Service>();
   let all: readonly Service[] = [];
   let judging = all;
   const each = (call: (service: Service) => void): void => all.forEach(call);
   return {
     open(definitions, host) {
-      for (const definition of definitions) byKey.set(definition, definition.create(host));
-      all = [...byKey.values()];
+      for (const { name, create } of definitions) {
+        if (byName.has(name)) throw new Error(`two services have the name ${name}`);
+        byName.set(name, create(host));
+      }
+      all = [...byName.values()];
       judging = all.filter(({ zoneTrouble }) => zoneTrouble !== undefined);
     },
     get<S>(key: ServiceKey<S>): S {
-      const found = byKey.get(key);
+      const found = byName.get(key.name);
       if (found === undefined) throw new Error(`the service ${key.name} does not exist yet`);
       return found as S;
     },
@@ -244,14 +241,11 @@ export function createServices(): Services {
         null,
       ),
     aliasTargets: () => all.find((one) => one.aliasTargets)?.aliasTargets?.() ?? new Map(),
-    awaitsFirstRows: () => all.some((one) => one.awaitsFirstRows?.()),
     surveyPart: (question) =>
       all.reduce<ReturnType<Services["surveyPart"]>>(
         (found, one) => found ?? one.surveyPart?.(question) ?? null,
         null,
       ),
-    survey: (question) => all.find((one) => one.survey)?.survey?.(question) ?? null,
-    earlierServers: async () => all.find((one) => one.earlierServers)?.earlierServers?.() ?? [],
     reportPart() {
       const parts = all.map((one) => one.reportPart?.());
       return Object.assign({}, ...parts, { warnings: parts.flatMap((one) => one?.warnings ?? []) });

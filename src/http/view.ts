@@ -11,10 +11,10 @@ import type {
 } from "../control/documents.ts";
 import type { AuditQuery } from "../telemetry/audit-file.ts";
 
-/** Identifies a service and carries its type; `defineService` of src/host/service.ts makes one. */
+/** Names a service and carries its type; `defineService` of src/host/service.ts makes one. */
 export interface ServiceKey<S> {
   readonly name: string;
-  readonly create: (host: never) => S;
+  readonly create?: (host: never) => S;
 }
 
 export interface ControlView {

@@ -18,26 +18,18 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   "features/steering": ["features/impact"],
   // The targets of ALIAS records are lookups like any other.
   "features/alias": ["features/discovery"],
-  // One server of a cluster looks up for all. Forced states end with their discovered endpoints.
-  "features/discovery": ["features/cluster", "features/drain"],
-  // One server of a cluster writes the latencies for all. Gains are weighted by traffic.
-  "features/latency": ["features/cluster", "features/impact"],
-  // Leases do not end while the cluster could not renew them.
-  "features/verdicts": ["features/cluster"],
-  // It makes the identity of a server, and edits its configuration as an export does.
-  "features/setup": ["features/cluster", "features/export"],
-  // A backup has the revisions of a cluster, and a recovery is ordered over its socket.
-  // It also has the files of sources, and a restore lists tokens and may change the address.
-  "features/recovery": [
-    "features/cluster",
-    "features/discovery",
-    "features/setup",
-    "features/tokens",
-  ],
-  // Signers exchange keys by way of the cluster thread. A rollover waits for all servers, and for secondaries.
-  "features/dnssec": ["features/cluster", "features/transfers"],
-  // The records of challenges are left out. A server that is behind its cluster warns.
-  "features/export": ["features/acme", "features/cluster"],
+  // Forced states end with their discovered endpoints.
+  "features/discovery": ["features/drain"],
+  // Gains are weighted by traffic.
+  "features/latency": ["features/impact"],
+  // It edits the configuration of a server as an export does.
+  "features/setup": ["features/export"],
+  // A backup has the files of sources, and a restore lists tokens and may change the address.
+  "features/recovery": ["features/discovery", "features/setup", "features/tokens"],
+  // A rollover waits for secondaries.
+  "features/dnssec": ["features/transfers"],
+  // The records of challenges are left out.
+  "features/export": ["features/acme"],
   // An import keeps the records of challenges.
   "features/zones": ["features/acme"],
   // The prefixes are announced only while the server is ready.
@@ -52,8 +44,8 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   "features/compare": ["features/what-if"],
   // An undo is an ordinary change of these.
   "features/undo": ["features/resources", "features/zones"],
-  // A new database is refused if it moves too many clients. Servers of a cluster fetch it from each other.
-  "features/databases": ["features/cluster", "features/what-if"],
+  // A new database is refused if it moves too many clients.
+  "features/databases": ["features/what-if"],
   // The zones, tokens and challenges of a server that joins a cluster are made again there.
   "features/takeover": [
     "features/acme",

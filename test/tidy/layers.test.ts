@@ -44,6 +44,28 @@ test("imports point down", () => {
   assert.equal(wrong.length, 0, list(wrong));
 });
 
+/** The files of src/cluster that the table in its README offers to other folders. */
+function listClusterEntries(): readonly string[] {
+  const firstCells = read("src/cluster/README.md").match(/^\|[^|]*/gm) ?? [];
+  return (firstCells.join("").match(/[\w/-]+\.ts/g) ?? []).map((file) => `src/cluster/${file}`);
+}
+
+test("the cluster is used through its entry files, and each of them is used", () => {
+  const entries = listClusterEntries();
+  const insiders = ["cluster", "features/cluster", "workers"];
+  const uses = imports.filter(
+    (i) => roomOf(i.to) === "cluster" && !insiders.includes(roomOf(i.from)!),
+  );
+
+  const wrong = uses
+    .filter((i) => !entries.includes(i.to))
+    .map((i) => `${place(i)} imports ${i.to}`);
+  assert.equal(wrong.length, 0, `not in the table of src/cluster/README.md:${list(wrong)}`);
+
+  const unused = entries.filter((entry) => !uses.some((i) => i.to === entry));
+  assert.deepEqual(unused, []);
+});
+
 const local = imports.filter((i) => i.local);
 const allImports = Map.groupBy(local, (i) => i.from);
 const runtimeImports = Map.groupBy(

@@ -2,7 +2,7 @@
 /** Connects the parts of the cluster that run in the control thread (control/). */
 
 import { reasonOf } from "../../base/reason.ts";
-import type { VaultQuestion } from "../../cluster/keys/vault.ts";
+import type { Cluster } from "../../cluster/access.ts";
 import type { LoadExchange } from "../../cluster/load/control.ts";
 import { openSignedZones } from "../../cluster/signed/control.ts";
 import { openSurveys } from "../../cluster/survey/control.ts";
@@ -11,7 +11,7 @@ import { createPool } from "../../compile/pool.ts";
 import { type Symptom, warned } from "../../control/symptom.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
 import { watchCertificates } from "../../reload/expiries.ts";
-import type { ClusterQuestion, ClusterReply, PromotionDocument } from "../../revision/documents.ts";
+import type { ClusterReply, PromotionDocument } from "../../revision/documents.ts";
 import type { Tree, TreeChanges } from "../../revision/revision.ts";
 import type { ServerReport } from "../../revision/served.ts";
 import { version } from "../../system/version.ts";
@@ -19,7 +19,7 @@ import type { LastGood } from "../../threads/messages.ts";
 import { service as drainService } from "../drain/service.ts";
 import { service as resourceService } from "../resources/service.ts";
 import { service as strategyService } from "../strategies/service.ts";
-import { createClusterService, type Standing } from "./control/cluster.ts";
+import { createClusterService } from "./control/cluster.ts";
 import { createFirstRows } from "./control/first-rows.ts";
 import type { Previewer } from "./control/preview.ts";
 import { createRevisions, type Revisions } from "./control/revisions.ts";
@@ -27,11 +27,8 @@ import { createStagedRevision } from "./control/staged-revision.ts";
 import { createExportRepair } from "./export-repair/control.ts";
 import type { RevisionJobs, RevisionTask } from "./revision-jobs.ts";
 
-export interface ClusterAccess extends Service {
-  standing(): Standing;
-  role(): Standing;
-  /** Asks the thread of the cluster; "unreachable" without a cluster. */
-  ask(question: ClusterQuestion | VaultQuestion): Promise<ClusterReply>;
+/** What the routes of this feature use. Other features see only `Cluster`. */
+export interface ClusterAccess extends Service, Cluster {
   /** What a revision with these changes would do; the answer is a `PreviewDocument`. */
   preview(changes: TreeChanges): Promise<ClusterReply>;
   /** The same for all files of a revision. */

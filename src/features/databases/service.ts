@@ -14,6 +14,7 @@
 
 import { rm } from "node:fs/promises";
 import { hashLabel, mixHash, NAME_HASH_ROOT } from "../../base/hash.ts";
+import { getCluster } from "../../cluster/access.ts";
 import { builtinFile, packagedFile } from "../../compile/builtin-map.ts";
 import type { DatabaseConfig } from "../../config/node/databases.ts";
 import {
@@ -35,7 +36,6 @@ import type { Log } from "../../telemetry/log.ts";
 import { type Family, family } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
 import type { LastGood } from "../../threads/messages.ts";
-import { service as clusterService } from "../cluster/service.ts";
 import { type DatabaseNote, databaseStamp, databaseStatus, offeredTo, readNote } from "./files.ts";
 import { type ClusterPlace, createSharing, type Sharing } from "./sharing.ts";
 import { type DatabaseOrder, type DatabaseThread, startDatabaseThread } from "./thread.ts";
@@ -90,7 +90,7 @@ export function nextPollAt(
 
 export const service = defineService("databases", (host) => {
   const { data, entries, log, transitions, stateFolder, store } = host;
-  const { role } = host.services.get(clusterService);
+  const { role } = getCluster(host.services);
   const canPublish = (): boolean => role() === "leader" || role() === "member";
   return createDatabases({
     configFile: data.configFile,

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Discovery in the control thread: adds what is looked up to the desired state, and has it looked up. */
+import { getCluster } from "../../cluster/access.ts";
 import { onlyAllowed } from "../../discovery/addresses.ts";
 import { type Failure, lookupKey } from "../../discovery/lookups.ts";
 import type { FindLookup, Lookup } from "../../discovery/types.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
-import { service as clusterService } from "../cluster/service.ts";
 import { type Answers, createAnswers } from "./answers.ts";
 import type { Duty } from "./duty.ts";
 import type { Expansion } from "./expander.ts";
@@ -90,5 +90,5 @@ export const service = defineService("discovery", (host): Discovery => {
 
 function dutyOf({ services, store, joining }: Host, answers: Answers): Duty {
   const isReadable = store.trouble() === "" && answers.trouble() === null && !joining.isHolding();
-  return isReadable ? services.get(clusterService).standing() : "alone";
+  return isReadable ? getCluster(services).standing() : "alone";
 }

@@ -5,8 +5,10 @@
  * Keys are read from their files each time they are needed. So none stays in memory, and a file
  * that is lost is noticed while the server runs, not at its next start.
  */
+
 import type { Fault } from "../../base/faults.ts";
 import { reasonOf, TRANSIENT_RETRY_MS } from "../../base/reason.ts";
+import { getCluster } from "../../cluster/access.ts";
 import { remoteVault } from "../../cluster/keys/vault.ts";
 import type { StoreChanges } from "../../desired/store.ts";
 import type { Host } from "../../host/service.ts";
@@ -26,7 +28,6 @@ import {
 import type { KeyPair } from "../../keys/key-pair.ts";
 import type { PrivateKeys } from "../../sign/types.ts";
 import { apexOfKeyRow, KEY_SCOPES, readKeyRow } from "../../store/key-rows.ts";
-import { service as clusterService } from "../cluster/service.ts";
 import { createKeyKeeper, type KeyKeeper } from "./key-keeper.ts";
 import { clusterFingerprint, createKeySharing, type KeySharing } from "./key-sharing.ts";
 import { isSigner, secretFileOf } from "./signer-role.ts";
@@ -102,7 +103,7 @@ export function openKeyring(host: Host, pollMs = TRANSIENT_RETRY_MS): Keyring {
 
 function openSharing(host: Host): KeySharing {
   const vault = remoteVault(async (question) => {
-    const reply = await host.services.get(clusterService).ask(question);
+    const reply = await getCluster(host.services).ask(question);
     if (reply.kind !== "answer") throw new Error(reply.detail);
     return reply.value;
   });

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Knows the traffic of each region, and predicts what a change would do to it. */
+import { getCluster } from "../../cluster/access.ts";
 import type { Coverage, Scope } from "../../control/survey.ts";
 import { type Traffic, trafficOf } from "../../control/traffic.ts";
 import { createRates } from "../../dataplane/rates.ts";
@@ -22,7 +23,8 @@ export const service = defineService("impact", (host): ImpactService => {
   const rates = createRates(loop.publisher.tallies, readersEnd(data));
   const traffic = (): Traffic => trafficOf(loop.core, rates.read(now()));
   const trafficIn: ImpactService["trafficIn"] = async (scope) => {
-    const survey = scope === "cluster" ? await services.survey({ topic: "regions" }) : null;
+    const survey =
+      scope === "cluster" ? await getCluster(services).survey({ topic: "regions" }) : null;
     if (survey === null) return { traffic: traffic() };
     const all = ratesOfSums(survey.sums, rates.read(now()));
     return { traffic: trafficOf(loop.core, all), coverage: survey.coverage };

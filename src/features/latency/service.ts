@@ -8,6 +8,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { addressText } from "../../base/address.ts";
 import { hashText } from "../../base/hash.ts";
+import { getCluster } from "../../cluster/access.ts";
 import { serverPlace } from "../../config/site.ts";
 import { chooseBrowserTargets } from "../../control/browser-targets.ts";
 import type { LatencyDocument } from "../../control/documents.ts";
@@ -26,7 +27,6 @@ import { scheduleWrites } from "../../state/write-schedule.ts";
 import { TRIAL_ROUND_MS } from "../../steer/trials.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { LocatedReport } from "../../threads/messages.ts";
-import { service as clusterService } from "../cluster/service.ts";
 import { service as impactService } from "../impact/service.ts";
 import { createEstimator, type Estimator } from "./estimator.ts";
 import { LATENCIES_FILE_NAME, readLatencies, writeLatencies } from "./file.ts";
@@ -98,7 +98,7 @@ interface LatencyCluster {
 export const service = defineService("latency", (host) => {
   const userAt = createUserLocator(host.loop.publisher);
   const judging = healthRole(host.data.node);
-  const role = () => host.services.get(clusterService).role();
+  const role = () => getCluster(host.services).role();
   const shared =
     judging === "alone" ? null : createSharedLatencies(leaseHost(host), () => latencies.publish());
   const outbox = createOutbox(host.post);

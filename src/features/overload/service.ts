@@ -8,6 +8,7 @@
  */
 
 import { randomInt } from "node:crypto";
+import { getCluster } from "../../cluster/access.ts";
 import { type OverloadConfig, overloadOf } from "../../config/node.ts";
 import type { BusiestDocument, OverloadStatus } from "../../control/documents.ts";
 import type { Scope } from "../../control/survey.ts";
@@ -41,7 +42,8 @@ export const service = defineService("overload", (host) => {
     surveyPart: ({ topic }) =>
       topic === "busiest" ? { sums: sumsOfBusiest(own.busiest(SHARED_MAX)) } : null,
     async busiestIn(scope: Scope, limit: number): Promise<BusiestDocument> {
-      const survey = scope === "cluster" ? await host.services.survey({ topic: "busiest" }) : null;
+      const survey =
+        scope === "cluster" ? await getCluster(host.services).survey({ topic: "busiest" }) : null;
       return survey === null ? own.busiest(limit) : busiestOfSurvey(survey, limit);
     },
   };

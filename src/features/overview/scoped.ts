@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The documents of the overview with the queries of this server, or of its whole cluster. */
+import { getCluster } from "../../cluster/access.ts";
 import type { HistorySpan } from "../../control/documents.ts";
 import {
   addSum,
@@ -27,11 +28,11 @@ export type Scoped = ReturnType<typeof createScoped>;
 export function createScoped(own: Overview, { data, services }: Host) {
   const { trafficIn } = services.get(impact);
   const isOwn = (scope: Scope): boolean => scope === "server" || !data.node.cluster;
-  const history = createClusterHistory((question) => services.survey(question)!);
+  const history = createClusterHistory((question) => getCluster(services).survey(question)!);
   return {
     async pops(scope: Scope) {
       if (isOwn(scope)) return { value: own.pops() };
-      const { sums, coverage } = await services.survey({ topic: "pops" })!;
+      const { sums, coverage } = await getCluster(services).survey({ topic: "pops" })!;
       const value = own.pops().map((one) => {
         const rate = Math.round(100 * sumOf(sums, one.pop)) / 100;
         return {

@@ -2,6 +2,7 @@
 /** The state of the whole server: health, readiness, status and metrics, with the parts of all services. */
 
 import { errorsOf, type Fault } from "../../base/faults.ts";
+import { getCluster } from "../../cluster/access.ts";
 import type { Condition, EndpointCounts, Status, ThreadStatus } from "../../control/documents.ts";
 import { served } from "../../control/state.ts";
 import { counterBlock } from "../../dataplane/memory.ts";
@@ -56,7 +57,7 @@ export const service = defineService("status", (host): StatusService => {
     isConfigured: () => state.isConfigured,
     awaitsRevision: () => state.loaded.awaitsRevision === true,
     awaitsStore: () => Boolean(data.node.cluster) && host.store.trouble() !== "",
-    awaitsFirstRows: services.awaitsFirstRows,
+    awaitsFirstRows: () => getCluster(services).awaitsFirstRows(),
   });
   return {
     onCommand(command) {

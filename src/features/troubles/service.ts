@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Opens the watch for troubles some seconds after the start, or for the first request. */
+
 import { reasonOf } from "../../base/reason.ts";
+import { getCluster } from "../../cluster/access.ts";
 import { defineService, type Service } from "../../host/service.ts";
 import type { TroublesDocument } from "./schemas.ts";
 import type { Watch } from "./watch.ts";
@@ -37,7 +39,7 @@ export const service = defineService("troubles", (host): TroubleService => {
     list,
     surveyPart: ({ topic }) => (topic === "troubles" ? ownPart() : null),
     async listCluster() {
-      const survey = await host.services.survey({ topic: "troubles" });
+      const survey = await getCluster(host.services).survey({ topic: "troubles" });
       const own = await list(null);
       return survey === null ? own : (await import("./cluster.ts")).withCluster(own, survey);
     },

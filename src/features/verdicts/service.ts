@@ -6,7 +6,9 @@
  * counts everywhere, whichever server got it. A server that is cut off ends no lease, since it would get no
  * renewal: otherwise a lost majority would take out all endpoints that send heartbeats.
  */
+
 import { plainId } from "../../base/staged-id.ts";
+import { getCluster } from "../../cluster/access.ts";
 import { served } from "../../control/state.ts";
 import { isPushed, type Verdict, verdictOn } from "../../health/outside.ts";
 import { probeIdOf, type TargetPlan } from "../../health/targets.ts";
@@ -14,7 +16,6 @@ import type { Outcome, ProbeTarget } from "../../health/types.ts";
 import { createLeases, type Leases, leaseHost } from "../../host/leases.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
 import { type Family, family } from "../../telemetry/metrics.ts";
-import { service as clusterService } from "../cluster/service.ts";
 import { createUnshared, type UnsharedVerdicts } from "./unshared.ts";
 import type { StoredVerdict, Writer, Written } from "./writer.ts";
 
@@ -68,7 +69,7 @@ export const service = defineService("verdicts", (host): VerdictService => {
   const present = createUnshared(leases, host.now);
   const changed = (keys: readonly string[]): void =>
     report(host, present, new Set(keys.flatMap((key) => index.concerned.get(key) ?? [])));
-  const isCutOff = (): boolean => host.services.get(clusterService).role() === "alone";
+  const isCutOff = (): boolean => getCluster(host.services).role() === "alone";
   let opened: Promise<Writer> | undefined;
   let writer: Writer | undefined;
   const openWriter = async (): Promise<Writer> =>

@@ -3,7 +3,9 @@
  * Settings that are valid and stored, and yet do not work on some server, because its own secrets are missing or wrong.
  * The warnings name no file, since the caller may be a customer.
  */
+
 import { listText } from "../../base/list-text.ts";
+import { getCluster } from "../../cluster/access.ts";
 import type { SharedNote, Survey, SurveyPart, SurveyQuestion } from "../../control/survey.ts";
 import type { Host } from "../../host/service.ts";
 import { fingerprintOf } from "../../reload/keyring.ts";
@@ -42,7 +44,7 @@ export async function signingWarnings(
 ): Promise<string[]> {
   const advice = `see \`azimuth dnssec status ${zone}\``;
   if (!host.loop.signing.factsOf(zone)) return [`${zone} is not signed yet: ${advice}`];
-  const survey = isNew ? null : await host.services.survey({ topic: "unsigned", zone });
+  const survey = isNew ? null : await getCluster(host.services).survey({ topic: "unsigned", zone });
   const lack = survey?.notes.get(zone);
   const unsigned = lack ? [`${zone} is not signed on ${serversText([lack])}: ${advice}`] : [];
   return [...unsigned, ...unchecked(`${zone}: its signatures`, survey, absent)];
@@ -57,7 +59,9 @@ export async function secretWarnings(
   const state = host.configuration.desired();
   const named = new Set(keysOf(transfer, state));
   const keys = state.keys.filter(({ id, secret }) => secret === "" && named.has(id));
-  const survey = keys.some(hasFile) ? await host.services.survey({ topic: "secrets" }) : null;
+  const survey = keys.some(hasFile)
+    ? await getCluster(host.services).survey({ topic: "secrets" })
+    : null;
   const here = { servers: [host.data.node.name], count: 1 };
   const faults = keys.flatMap((key) => {
     const reasons = hasFile(key)

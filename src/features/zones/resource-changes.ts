@@ -9,11 +9,13 @@
  *   earlier-servers  Releases before 0.4.0 serve a zone of the files whatever its row says. While the cluster has
  *       one, such a zone is not deleted, created again or given other settings.
  */
+
 import { randomBytes } from "node:crypto";
 import { resolve } from "node:path";
 import { listText } from "../../base/list-text.ts";
 import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
 import { sameValue } from "../../base/same-value.ts";
+import { getCluster } from "../../cluster/access.ts";
 import { signingOf } from "../../config/node/section.ts";
 import {
   afterDeletion,
@@ -220,7 +222,7 @@ async function refuseMixed(
 ): Promise<ZoneFailure | null> {
   if (before && zone && sameValue(describeZone(host, before).settings, resource.settings))
     return null;
-  const names = await host.services.earlierServers();
+  const names = await getCluster(host.services).earlierServers();
   if (names.length === 0) return null;
   return refused(
     `The zone ${resource.zone} is in the files, so servers before version 0.4.0 would ignore this change: upgrade ${listText(names, NAMED_MAX)}, or edit the files and run \`azimuth apply\``,

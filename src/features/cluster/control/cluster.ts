@@ -3,7 +3,9 @@
  * The cluster as the control thread sees it: common forced states, rollouts,
  * and requests to the raft thread. Without `node.cluster` it does nothing.
  */
+
 import { join } from "node:path";
+import type { Cluster, Standing } from "../../../cluster/access.ts";
 import type { VaultQuestion } from "../../../cluster/keys/vault.ts";
 import type { EarlierQuestion } from "../../../cluster/thread/earlier-servers.ts";
 import { clusterFamilies, type Figures, figureOf } from "../../../cluster/thread/figures.ts";
@@ -41,13 +43,7 @@ import { createSharedForced } from "./shared-forced.ts";
 /** How often the figures of a rollout are sent. Milliseconds. */
 const MEASURE_MS = 5000;
 
-/** `leader`: also a single server. `alone`: it does not get the changes of its cluster at the moment. */
-export type Standing = "leader" | "member" | "follower" | "alone";
-
-export interface ClusterService {
-  standing(): Standing;
-  /** The same without regard to a store that lags, so it may be asked at any rate. */
-  role(): Standing;
+export interface ClusterService extends Pick<Cluster, "standing" | "role"> {
   ask(question: ClusterQuestion | VaultQuestion | EarlierQuestion): Promise<ClusterReply>;
   force(request: ForcedRequest): ForcedReply | Promise<ForcedReply>;
   /** False for a command that is about something else. */

@@ -2,6 +2,7 @@
 /** What a review says of the revisions that version 0.3.0 has merged, or may merge. */
 
 import { listText } from "../../../base/list-text.ts";
+import { getCluster } from "../../../cluster/access.ts";
 import { isSameExport } from "../../../config/export-mark.ts";
 import type { Host } from "../../../host/service.ts";
 import type { DesiredState } from "../../../resource/types.ts";
@@ -78,7 +79,7 @@ export async function mixedVersions(
   const { state } = configuration.state.loaded;
   const isNewExport = next?.exportNumber !== undefined && !isSameExport(state, next);
   if (!(isNewExport || isRollback) || store.head().version === 0) return [];
-  const names = await services.earlierServers();
+  const names = await getCluster(services).earlierServers();
   if (names.length === 0) return [];
   return [
     `servers before version 0.4.0 may drop changes by API that an export has taken up, or serve a zone that was deleted since. This review does not show that: upgrade ${listText(names, NAMED_MAX)} first`,

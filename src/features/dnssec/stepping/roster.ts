@@ -5,10 +5,10 @@
  * A cluster forgets an absent follower after a day or a restart, but the follower serves its signatures until
  * they expire. So each follower has a row, and so has each server that an operator has dismissed.
  */
+import { getCluster } from "../../../cluster/access.ts";
 import type { Host } from "../../../host/service.ts";
 import type { ClusterDocument } from "../../../revision/documents.ts";
 import type { Write } from "../../../store/transaction.ts";
-import { service as clusterService } from "../../cluster/service.ts";
 import { OTHER_ZONES_SCOPE } from "../key-book.ts";
 
 export interface RosterEntry {
@@ -45,7 +45,7 @@ export function rosterWrite(name: string, entry: RosterEntry | null): Write {
 /** Null without a cluster. Rejects if its thread does not answer. */
 export async function askFleet(host: Host): Promise<ClusterDocument | null> {
   if (!host.data.node.cluster) return null;
-  const reply = await host.services.get(clusterService).ask({ kind: "fleet" });
+  const reply = await getCluster(host.services).ask({ kind: "fleet" });
   if (reply.kind !== "answer") throw new Error(reply.detail);
   return reply.value as ClusterDocument;
 }
