@@ -6,7 +6,7 @@
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { receiveFrames, sendFrame } from "../net/frames.ts";
-import { createPending, type Reply } from "../net/pending.ts";
+import { createPending, Disconnected, type Reply } from "../net/pending.ts";
 import { CLUSTER_SOCKET_NAME } from "../revision/revision.ts";
 import { type StoreBackend, TooLarge } from "../threads/transfer/store-log.ts";
 import { BATCH_SIZE_MAX, encodeBatch } from "./store/batch.ts";
@@ -51,7 +51,7 @@ function createCaller(path: string) {
     own.on("error", () => {});
     own.on("close", () => {
       socket = null;
-      pending.settleAll({ value: null, error: wasOpen ? MAY_BE_MADE : NOT_RUNNING });
+      pending.rejectAll(wasOpen ? new Disconnected(MAY_BE_MADE) : new Error(NOT_RUNNING));
     });
     receiveFrames(own, BATCH_SIZE_MAX, (reply) => pending.settle(reply as Reply));
     return own;
@@ -65,7 +65,7 @@ function createCaller(path: string) {
         })
         .catch((error: Error) => {
           const isChange = call.method === "apply";
-          throw error.message === MAY_BE_MADE && !isChange ? new Error(NOT_RUNNING) : error;
+          throw error instanceof Disconnected && !isChange ? new Error(NOT_RUNNING) : error;
         }),
     close: (): void => void socket?.destroy(),
   };

@@ -8,6 +8,9 @@ export interface Reply {
   readonly error?: string;
 }
 
+/** A request has failed because its connection is not open. */
+export class Disconnected extends Error {}
+
 export interface Pending {
   /** `send` gets the id that the reply will have. */
   request<T = unknown>(send: (id: number) => void): Promise<T>;
@@ -15,6 +18,8 @@ export interface Pending {
   settle(reply: Reply): void;
   /** For when the other end is gone. */
   settleAll(reply: Omit<Reply, "id">): void;
+  /** The same with an error whose class the caller needs. */
+  rejectAll(error: Error): void;
 }
 
 export interface PendingOptions {
@@ -50,6 +55,13 @@ export function createPending({ timeout, lastId = 0 }: PendingOptions = {}): Pen
       }),
     settleAll(reply) {
       for (const id of [...requests.keys()]) settle({ id, ...reply });
+    },
+    rejectAll(error) {
+      for (const { reject, timer } of requests.values()) {
+        clearTimeout(timer);
+        reject(error);
+      }
+      requests.clear();
     },
   };
 }

@@ -17,15 +17,11 @@ import { CLUSTER_SOCKET_NAME } from "../../revision/revision.ts";
 import { NO_REPORT } from "../../revision/served.ts";
 import { createLog, type Log } from "../../telemetry/log.ts";
 import type { BeliefsReport, RaftCommand, RaftData, RaftReport } from "../../threads/messages.ts";
+import { isUnknownQuestion, REFUSES } from "../fixed-texts.ts";
 import type { WithRoster } from "../identity/roster.ts";
 import { createLoadRelay, type LoadRelay } from "../load/follower.ts";
 import { createIdentity, listenToFollowers } from "../publish/follower-port.ts";
-import {
-  createFollowerBoard,
-  type FollowerBoard,
-  followerDocument,
-  UNKNOWN_FILE,
-} from "../publish/followers.ts";
+import { createFollowerBoard, type FollowerBoard, followerDocument } from "../publish/followers.ts";
 import { createVerifier, identityTrouble } from "../publish/signatures.ts";
 import { openFollowerPost } from "../signed/thread.ts";
 import { openStoreFile } from "../store/file.ts";
@@ -42,7 +38,6 @@ import { createNotifier, createTurns, type Notifier } from "../thread/notifier.t
 import { listenToOperators } from "../thread/operators.ts";
 import type { ThreadContext } from "../thread/run.ts";
 import {
-  REFUSES,
   rolloutOf,
   type Served,
   type ServedReport,
@@ -230,7 +225,7 @@ function openUpward(data: Parameters<typeof runFollow>[0], link: () => FollowLin
     link()?.ask(question) ?? Promise.reject(new Error("the cluster cannot be reached"));
   const bulk = openBulkPost(stateFolder, openFollowerPost(data, link), (question) =>
     ask(question).catch((error: Error) => {
-      const isEarlier = error.message === UNKNOWN_FILE;
+      const isEarlier = isUnknownQuestion(error);
       throw isEarlier ? new Error("the server that it follows runs an earlier version") : error;
     }),
   );

@@ -19,6 +19,7 @@ import { encodeFrame, sendFrame } from "../../net/frames.ts";
 import type { LocalForced } from "../../revision/changes.ts";
 import type { AbsentFollower, FollowerDocument, FollowerStatus } from "../../revision/followers.ts";
 import type { ServerReport, ZoneSerial } from "../../revision/served.ts";
+import { UNKNOWN_FILE } from "../fixed-texts.ts";
 import type {
   FollowerFrame,
   FollowHello,
@@ -46,8 +47,6 @@ export const FOLLOWERS_MAX = 4096;
 const ANSWERS_MAX = 16 * PIECE_SIZE;
 /** Questions of one follower that may be unanswered. */
 const QUESTIONS_MAX = 16;
-/** Also what earlier versions answer to a question that they do not know. */
-export const UNKNOWN_FILE = "no revision has this file";
 /** Statuses of others that a relay may pass on. */
 const REPORTED_MAX = 1000;
 /** Of one of them, and letters of a text. */

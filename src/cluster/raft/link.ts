@@ -5,7 +5,7 @@
  */
 import { connect, type SecureContext, type TLSSocket } from "node:tls";
 import { encodeFrame, receiveFrames, sendFrame } from "../../net/frames.ts";
-import { createPending } from "../../net/pending.ts";
+import { createPending, Disconnected } from "../../net/pending.ts";
 import type { Message } from "../../raft/types.ts";
 import type { FollowHello } from "../follow/frames.ts";
 import { keyIn, NOT_LISTED, type Roster } from "../identity/roster.ts";
@@ -109,12 +109,12 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
   const gone = (): void => {
     // Another link to that server may have replaced this one.
     if (!isClosed) onStatus(name, null);
-    pending.settleAll({ value: null, error: unreachable });
+    pending.rejectAll(new Disconnected(unreachable));
   };
   const ask = (question: unknown): Promise<unknown> =>
     socket?.writable
       ? pending.request((id) => sendFrame(socket!, { kind: "ask", id, question }))
-      : Promise.reject(new Error(unreachable));
+      : Promise.reject(new Disconnected(unreachable));
   const poll = (): void => {
     ask(options.statusQuestion).then(
       (status) => {

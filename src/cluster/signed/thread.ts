@@ -3,13 +3,14 @@
  * The part of the cluster thread that passes signed zones on. It carries questions and answers, and signs or
  * verifies the offers; their digests vouch for the pieces. All else is done in the control thread.
  */
+
 import { decode } from "@msgpack/msgpack";
 import type { FollowCluster } from "../../config/node/follow.ts";
 import type { RaftData } from "../../threads/messages.ts";
+import { isUnknownQuestion } from "../fixed-texts.ts";
 import type { Signed } from "../follow/frames.ts";
 import type { FollowLink } from "../follow/link.ts";
 import type { WithRoster } from "../identity/roster.ts";
-import { UNKNOWN_FILE } from "../publish/followers.ts";
 import { createSigner, createVerifier } from "../publish/signatures.ts";
 import type { BulkQuestion } from "../thread/bulk.ts";
 import type { ServerStatus } from "../thread/status.ts";
@@ -75,7 +76,7 @@ export function openFollowerPost(
     const server = link();
     if (server === null) throw new Error("the cluster cannot be reached");
     return server.ask(question).catch((error: Error) => {
-      const isEarlier = error.message === UNKNOWN_FILE;
+      const isEarlier = isUnknownQuestion(error);
       throw isEarlier ? new Error(`${server.server} runs a version without signed zones`) : error;
     });
   });

@@ -6,11 +6,13 @@
  *   named-or-counted  Each server and follower that this one knows is counted, or missing with a reason.
  *   ends-in-time  Each step down waits less than the one above, so a silent follower hides no other.
  */
+
 import { REST_OF_CLUSTER } from "../../base/coverage-text.ts";
 import type { SurveyPart, SurveyQuestion } from "../../control/survey.ts";
+import { Disconnected } from "../../net/pending.ts";
 import type { ClusterDocument } from "../../revision/documents.ts";
 import type { AbsentFollower } from "../../revision/followers.ts";
-import { UNKNOWN_FILE } from "../publish/followers.ts";
+import { isUnknownQuestion } from "../fixed-texts.ts";
 import { openLine } from "../signed/line.ts";
 import {
   type Asked,
@@ -147,7 +149,7 @@ export function openFollowerSurveys(
     } catch (error) {
       const { message } = error as Error;
       const tally = await own.gather({ kind: "branch-survey", question, waitMs: WAIT_MS });
-      const isEarlier = message === UNKNOWN_FILE;
+      const isEarlier = isUnknownQuestion(error as Error);
       const reason = isEarlier ? `${server.name} follows a server of an earlier version` : message;
       tally.missing.set(REST_OF_CLUSTER, reason);
       return { tally, pauseMs: 0 };
@@ -200,8 +202,8 @@ async function gather(all: readonly Asked[], waitMs: number) {
       mergeTally(tally, decodeTally(sent));
       octets += (sent as Uint8Array).length;
     } catch (error) {
-      const { message } = error as Error;
-      tally.missing.set(name, message === `${name} cannot be reached` ? UNREACHABLE : message);
+      const reason = error instanceof Disconnected ? UNREACHABLE : (error as Error).message;
+      tally.missing.set(name, reason);
       for (const one of behind) tally.missing.set(one, `it follows ${name}, which is missing`);
     }
   };

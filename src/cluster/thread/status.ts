@@ -17,6 +17,7 @@ import {
   type StoreStanding,
 } from "../../revision/served.ts";
 import type { ClusterReport } from "../../threads/messages.ts";
+import { isRefusal } from "../fixed-texts.ts";
 import type { FollowerLists } from "../publish/followers.ts";
 import type { History } from "../raft/history.ts";
 import type { ClusterServer } from "../raft/servers.ts";
@@ -60,9 +61,6 @@ export function standingOf(served: Served, latest: number): Standing & Pick<Serv
   return { ...standing, ...(report && { report }), ...(store && { store }) };
 }
 
-/** How a server that follows the cluster begins the reason for which it refuses messages. */
-export const REFUSES = "it refuses";
-
 /** Marks the servers that serve something else than the others. */
 export function withDifferences(cluster: ClusterDocument): ClusterDocument {
   const { members, subscribers } = cluster;
@@ -72,9 +70,7 @@ export function withDifferences(cluster: ClusterDocument): ClusterDocument {
     // It keeps a revision of an earlier cluster, whose number may by chance be that of the latest one.
     const isAhead = one.revision > cluster.revision && one.reasons.length > 0;
     const isOther =
-      one.revision === cluster.revision &&
-      marked.differs.length > 0 &&
-      one.reasons.some((reason) => reason.startsWith(REFUSES));
+      one.revision === cluster.revision && marked.differs.length > 0 && one.reasons.some(isRefusal);
     return isAhead || isOther ? { ...marked, refused: one.revision } : marked;
   };
   const marked = { ...cluster, members: members.map(mark) };

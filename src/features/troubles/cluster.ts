@@ -3,6 +3,7 @@
  * The troubles of all servers as one list. Those with the same id are one trouble, so the list does not
  * grow with the number of followers, and the queries that they affect are added up.
  */
+import { isClockWarning } from "../../cluster/fixed-texts.ts";
 import {
   addSum,
   type Note,
@@ -72,7 +73,7 @@ export function withCluster(own: TroublesDocument, survey: Survey): TroublesDocu
 /** A server that is counted has its warnings as troubles of their own, except for its clock. */
 function isRepetition({ kind, subject, details }: Trouble, { counted }: Survey): boolean {
   if (kind !== "server-warns" || !counted.has(subject.id)) return false;
-  return !details.some((one) => one.startsWith("its clock"));
+  return !details.some(isClockWarning);
 }
 
 function parseTrouble(text: string): Trouble | null {

@@ -14,6 +14,7 @@
 import { errorsOf, type Fault } from "../../../base/faults.ts";
 import { sameValue } from "../../../base/same-value.ts";
 import { isStagedId } from "../../../base/staged-id.ts";
+import { ITS_CLOCK } from "../../../cluster/fixed-texts.ts";
 import type { SignedZones } from "../../../cluster/signed/control.ts";
 import { sharedCredentialFiles } from "../../../config/load.ts";
 import { localForcedOf } from "../../../control/forced.ts";
@@ -198,7 +199,7 @@ const isOfZoneFiles = ({ zone }: ZoneRecord): boolean => !isSecondary(zone) && !
 function clockLines(offsetMs: number): readonly string[] {
   if (offsetMs === 0) return [];
   const secs = Math.round(Math.abs(offsetMs) / 1000);
-  return [`its clock is ${secs} s ${offsetMs > 0 ? "behind" : "ahead of"} that of the cluster`];
+  return [`${ITS_CLOCK} is ${secs} s ${offsetMs > 0 ? "behind" : "ahead of"} that of the cluster`];
 }
 
 /** `late`: why its zones are not signed. */

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What is wrong with the cluster, its other servers and a rollout, for the list of troubles. */
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { isClockWarning } from "../../../cluster/fixed-texts.ts";
 import { type Symptom, warned } from "../../../control/symptom.ts";
 import type { Host } from "../../../host/service.ts";
 import { zoneCounts } from "../../../host/zone-counts.ts";
@@ -165,7 +167,7 @@ function* serverSymptoms(
   }
   // Of this server only the clock is missing in its own symptoms.
   const details = (report?.warnings ?? []).filter((one) =>
-    isSelf ? one.startsWith("its clock") : !own.warnings().includes(one),
+    isSelf ? isClockWarning(one) : !own.warnings().includes(one),
   );
   if (details.length > 0) yield { kind: "server-warns", subject, details };
 }

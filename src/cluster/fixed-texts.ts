@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Texts that are part of the protocol. Released servers send them without a code, and recognise them by
+ * their words, so they must not be reworded.
+ */
+
+/** The error for a file that a server lacks. Earlier versions also answer an unknown question with it. */
+export const UNKNOWN_FILE = "no revision has this file";
+
+/** Begins the reason for which a follower refuses the messages of its cluster. */
+export const REFUSES = "it refuses";
+
+/** Begins the warning of a server whose clock differs from that of the cluster. */
+export const ITS_CLOCK = "its clock";
+
+/** For the error with which a server has answered a question that is not about a file. */
+export const isUnknownQuestion = (error: Error): boolean => error.message === UNKNOWN_FILE;
+
+export const isRefusal = (reason: string): boolean => reason.startsWith(REFUSES);
+
+export const isClockWarning = (warning: string): boolean => warning.startsWith(ITS_CLOCK);
