@@ -81,6 +81,7 @@ export const SLOW_UNITS: readonly string[] = [
   "unit/loop/served-rows.test.ts",
   "unit/loop/signing.test.ts",
   "unit/loop/simulation.test.ts",
+  "unit/merge/histories.test.ts",
   "unit/mmdb/mmdb.test.ts",
   "unit/net/exchange.test.ts",
   "unit/offline/offline-strategies.test.ts",
