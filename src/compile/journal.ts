@@ -7,11 +7,11 @@
 import { sameOctets } from "../base/octets.ts";
 import { Type } from "../dns/iana.ts";
 import { nameToText } from "../dns/names.ts";
+import { isSignedFile, rrsetsAt, type ScannedFile } from "../merge/records/judge.ts";
 import { readUpdatesFile } from "../state/updates-file.ts";
 import type { OwnerChanges } from "../store/journal-merge.ts";
 import { type FoundJournal, type JournalMark, markOf, stepsTaken } from "../store/journal-rows.ts";
 import type { StoreReader } from "../store/reader.ts";
-import { isSignedFile, rrsetsAt, type ScannedFile } from "../store/zone-rule.ts";
 import { sha256 } from "../system/digest.ts";
 import { condense } from "../transfer/difference.ts";
 import type { TransferRecord, TransferStep } from "../transfer/receive.ts";

@@ -6,6 +6,7 @@ import type { Fault } from "../base/faults.ts";
 import { Type } from "../dns/iana.ts";
 import { nameFromText, nameToText, parentName } from "../dns/names.ts";
 import { digest } from "../keys/key-pair.ts";
+import { rrsetsAt, type ScannedFile } from "../merge/records/judge.ts";
 import { namesIn } from "../resource/steered-names.ts";
 import type { Zone } from "../resource/types.ts";
 import { steeredTypes } from "../review/addresses.ts";
@@ -16,7 +17,6 @@ import { chainEnd, type RecordsAt, withZone, type Zones } from "../review/pointe
 import { isDelegated, isPointer, type RecordHarms } from "../review/records.ts";
 import { resteered, zonesInTable } from "../review/served-names.ts";
 import { type NameTypes, reviewVersion, typesInTable } from "../review/versions.ts";
-import { rrsetsAt, type ScannedFile } from "../store/zone-rule.ts";
 import type { TableViews } from "../table/reader.ts";
 import { sourceZone } from "../table/zone-records.ts";
 import { ownerName, typesAt } from "../zone/owner-index.ts";

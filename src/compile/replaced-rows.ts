@@ -8,12 +8,13 @@ import { hasError, mainFault } from "../base/faults.ts";
 import { mapValues } from "../base/packed-map.ts";
 import { Type } from "../dns/iana.ts";
 import { equalRdata } from "../dns/rdata.ts";
+import { isChallengeName } from "../merge/records/export-line.ts";
+import { isSignedFile, rrsetsAt, type ScannedFile } from "../merge/records/judge.ts";
+import { readZonePast } from "../merge/records/past.ts";
+import { mergeRRset } from "../merge/records/rrset.ts";
 import { packedNames } from "../resource/steered-names.ts";
 import type { Steering, Zone } from "../resource/types.ts";
 import { openStoreReader, type StoreReader } from "../store/reader.ts";
-import { isChallengeName } from "../store/zone-export.ts";
-import { mergeRRset } from "../store/zone-merge.ts";
-import { readZonePast } from "../store/zone-past.ts";
 import {
   baseOf,
   decodeRRset,
@@ -23,7 +24,6 @@ import {
   rowKey,
   zoneScope,
 } from "../store/zone-rows.ts";
-import { isSignedFile, rrsetsAt, type ScannedFile } from "../store/zone-rule.ts";
 import { checkFittedZone } from "../zone/check.ts";
 import { type RRset } from "../zone/records.ts";
 import { refusesStrict } from "../zone/strict.ts";

@@ -8,6 +8,8 @@ import { append } from "../base/append.ts";
 import type { ChainEnd, Repointed } from "../base/chain-end.ts";
 import type { Fault } from "../base/faults.ts";
 import { rdataToText } from "../dns/rdata.ts";
+import { isOverride, judgeRows, overrideText, rrsetText } from "../merge/records/judge.ts";
+import { readZonePast } from "../merge/records/past.ts";
 import { isSecondary } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
 import { addEffects, noEffects } from "../review/aliases.ts";
@@ -16,9 +18,7 @@ import { servedSource, signingFindings } from "../review/signing.ts";
 import type { FileDigest, TreeChanges } from "../revision/revision.ts";
 import { openSource, type Source } from "../sign/source.ts";
 import { openStoreReader, type StoreReader } from "../store/reader.ts";
-import { readZonePast } from "../store/zone-past.ts";
 import { type RRsetRow, readRRsetRows, readZoneHead, zoneScope } from "../store/zone-rows.ts";
-import { isOverride, judgeRows, overrideText, rrsetText } from "../store/zone-rule.ts";
 import { readRegular } from "../system/file.ts";
 import { refusesZone } from "../zone/strict.ts";
 import {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Compares a zone of the revision that is being rolled out, with its rows, to what is served. */
 import { nameToText } from "../dns/names.ts";
+import { isSignedFile } from "../merge/records/judge.ts";
 import { typesInTable } from "../review/versions.ts";
-import { isSignedFile } from "../store/zone-rule.ts";
 import { sourceZone } from "../table/zone-records.ts";
 import { ownerName, typesAt } from "../zone/owner-index.ts";
 import { refusesZone } from "../zone/strict.ts";

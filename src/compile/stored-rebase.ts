@@ -4,10 +4,16 @@
 import type { FaultKey } from "../base/faults.ts";
 import type { Rebase } from "../dataplane/transfer-link.ts";
 import { nameToText } from "../dns/names.ts";
-import { createPacker } from "../store/packed-puts.ts";
-import type { StoreReader } from "../store/reader.ts";
-import type { Put } from "../store/transaction.ts";
-import { staleExportText } from "../store/zone-export.ts";
+import { staleExportText } from "../merge/records/export-line.ts";
+import {
+  isChange,
+  isOverride,
+  judgeRows,
+  overrideText,
+  rrsetsAt,
+  type ScannedFile,
+  type Verdict,
+} from "../merge/records/judge.ts";
 import {
   type ChangedFile,
   decodeTaken,
@@ -18,18 +24,12 @@ import {
   putTtls,
   readZonePast,
   type ZonePast,
-} from "../store/zone-past.ts";
+} from "../merge/records/past.ts";
+import { goneBefore } from "../merge/records/seen.ts";
+import { createPacker } from "../store/packed-puts.ts";
+import type { StoreReader } from "../store/reader.ts";
+import type { Put } from "../store/transaction.ts";
 import { decodeRRset, encodeRRset, type RRsetRow, rowKey } from "../store/zone-rows.ts";
-import {
-  isChange,
-  isOverride,
-  judgeRows,
-  overrideText,
-  rrsetsAt,
-  type ScannedFile,
-  type Verdict,
-} from "../store/zone-rule.ts";
-import { goneBefore } from "../store/zone-seen.ts";
 
 export interface RebaseInput {
   readonly reader: StoreReader;
@@ -104,7 +104,7 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
   };
 }
 
-/** Collects the rows of zone-past.ts beside the changed file. */
+/** Collects the rows of src/merge/records/past.ts beside the changed file. */
 function createNextPast({ reader, scope, file, isFlushed }: RebaseInput, past: ZonePast) {
   /** `after` is encoded without `lacks`, which is known last. An untouched row has none. */
   const drafts = createPacker<[key: string, before: string | null, after?: string | null]>();

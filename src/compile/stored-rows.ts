@@ -5,7 +5,7 @@
  * Invariants
  *   O1  The result depends on the file and on one version of the store, so it is the same on all
  *       servers. Only `floor` is an exception.
- *   O2  Beside the file that they belong to, all rows count. Beside another one src/store/zone-rule.ts
+ *   O2  Beside the file that they belong to, all rows count. Beside another one src/merge/records/judge.ts
  *       decides, and the result says what is to be written to the store (the rebase).
  *   O3  A file of an earlier revision than theirs is no later change, and gives no result. It would take
  *       the next serial, which the cluster uses for other records.
@@ -16,12 +16,7 @@
 import { type Fault, fault } from "../base/faults.ts";
 import type { Rebase, ZoneBasis } from "../dataplane/transfer-link.ts";
 import { Type } from "../dns/iana.ts";
-import { STORE_FILE } from "../store/database.ts";
-import { openServedStore, type StoreReader } from "../store/reader.ts";
-import { nextCount } from "../store/transaction.ts";
-import { isChallengeName } from "../store/zone-export.ts";
-import type { ChangedFile } from "../store/zone-past.ts";
-import { readRRsetRows, readZoneHead, type ZoneHead, zoneScope } from "../store/zone-rows.ts";
+import { isChallengeName } from "../merge/records/export-line.ts";
 import {
   isSignedFile,
   laterSerial,
@@ -29,7 +24,12 @@ import {
   type ScannedFile,
   serialIn,
   serialOf,
-} from "../store/zone-rule.ts";
+} from "../merge/records/judge.ts";
+import type { ChangedFile } from "../merge/records/past.ts";
+import { STORE_FILE } from "../store/database.ts";
+import { openServedStore, type StoreReader } from "../store/reader.ts";
+import { nextCount } from "../store/transaction.ts";
+import { readRRsetRows, readZoneHead, type ZoneHead, zoneScope } from "../store/zone-rows.ts";
 import { isSteeredAway } from "../zone/exclusion.ts";
 import { findRRset, indexZone, rrsetEnd } from "../zone/owner-index.ts";
 import { type RRset, recordOwner, recordType, zoneOfRRsets } from "../zone/records.ts";

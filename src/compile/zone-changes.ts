@@ -11,9 +11,9 @@ import { dirname, join } from "node:path";
 import { type Fault, fault } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import { Type } from "../dns/iana.ts";
+import { mergeJournal } from "../merge/records/journal.ts";
+import { laterSerial, rrsetsAt } from "../merge/records/judge.ts";
 import { STORE_FILE } from "../store/database.ts";
-import { mergeJournal } from "../store/journal-rows.ts";
-import { laterSerial, rrsetsAt } from "../store/zone-rule.ts";
 import { soaSerial } from "../zone/serial.ts";
 import { type ReadJournal, readJournal, restOfJournal } from "./journal.ts";
 import {

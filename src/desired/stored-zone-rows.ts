@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The row of the store that has the settings of a zone of the API. */
+
+import { hasFilePast, type ZoneHome } from "../merge/settings/exported-zones.ts";
 import { packLists, unpackLists } from "../resource/added-lists.ts";
 import type { StoreReader } from "../store/reader.ts";
 import type { Put } from "../store/transaction.ts";
-import { hasFilePast, type ZoneHome } from "./exported-zones.ts";
 
 /** The key of a row is the apex. */
 export const ZONES_SCOPE = "zones";

@@ -5,7 +5,7 @@
  *
  * Invariants
  *   A1  While the files name a zone, its settings are theirs. The API cannot create a zone that they
- *       name. exported-zones.ts has the exceptions.
+ *       name. src/merge/settings/exported-zones.ts has the exceptions.
  *   A2  The work for a changed row does not depend on the number of zones.
  *   A3  A store that cannot be read removes no zone. At a start the zones of the saved table stay,
  *       closed to transfers and updates.
@@ -19,20 +19,7 @@ import { remembered } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
 import { withChanges } from "../base/sorted-list.ts";
 import { isSameExport } from "../config/export-mark.ts";
-import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
-import { savedFile } from "../resource/decode-zones.ts";
-import { lostToRolloutText } from "../resource/staged.ts";
-import type { DesiredState, Zone } from "../resource/types.ts";
-import { canonicalText } from "../resource/written.ts";
-import {
-  type DecodedSettings,
-  decodeSettings,
-  hasPrimaries,
-  type ZoneSettings,
-} from "../resource/zone-settings.ts";
-import type { StoreReader } from "../store/reader.ts";
-import type { Log } from "../telemetry/log.ts";
-import { keysInExport, type LaterZone, zonesAfterExport } from "./after-export.ts";
+import { keysInExport, type LaterZone, zonesAfterExport } from "../merge/after-export.ts";
 import {
   changedFields,
   deletionIn,
@@ -46,7 +33,21 @@ import {
   settleHome,
   withLater,
   zoneOfFiles,
-} from "./exported-zones.ts";
+} from "../merge/settings/exported-zones.ts";
+import { contestedFields, withFields } from "../merge/settings/fields.ts";
+import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
+import { savedFile } from "../resource/decode-zones.ts";
+import { lostToRolloutText } from "../resource/staged.ts";
+import type { DesiredState, Zone } from "../resource/types.ts";
+import { canonicalText } from "../resource/written.ts";
+import {
+  type DecodedSettings,
+  decodeSettings,
+  hasPrimaries,
+  type ZoneSettings,
+} from "../resource/zone-settings.ts";
+import type { StoreReader } from "../store/reader.ts";
+import type { Log } from "../telemetry/log.ts";
 import type { StoreChanges } from "./store.ts";
 import {
   decodeStoredZone,
@@ -54,7 +55,6 @@ import {
   type StoredZone,
   ZONES_SCOPE,
 } from "./stored-zone-rows.ts";
-import { contestedFields, withFields } from "./zone-fields.ts";
 
 /** Below the state folder: what the secondaries among these zones have received. */
 const COPIES_FOLDER = "zones/api";

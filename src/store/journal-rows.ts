@@ -8,15 +8,9 @@
  * continued only the new entries are.
  */
 import { hash } from "node:crypto";
-import { nameFromText } from "../dns/names.ts";
-import { indexZone } from "../zone/owner-index.ts";
-import type { RRset } from "../zone/records.ts";
-import { zoneOfRRsets } from "../zone/records.ts";
-import { type Merged, mergeOwner, type OwnerChanges } from "./journal-merge.ts";
+import type { OwnerChanges } from "./journal-merge.ts";
 import type { StoreReader } from "./reader.ts";
 import type { Key, Write } from "./transaction.ts";
-import { decodeRRset, ownerKeys, type RRsetRow, readZoneHead, zoneScope } from "./zone-rows.ts";
-import { judgeRows } from "./zone-rule.ts";
 
 export const MARK_SCOPE = "journals";
 
@@ -62,30 +56,4 @@ export function stepsTaken(reader: StoreReader, apex: string, octets: Uint8Array
     .map(({ value }): JournalMark => JSON.parse(Buffer.from(value).toString()));
   const fitting = marks.filter(({ digest, size }) => markOf(octets, size, 0).digest === digest);
   return Math.max(0, ...fitting.map(({ steps }) => steps));
-}
-
-/** The rest of a journal beside the rows that the store has now, owner by owner. */
-export function* mergeJournal(
-  reader: StoreReader,
-  { apex, file, owners }: JournalRest,
-  journalWins: boolean,
-): Generator<Merged> {
-  const scope = zoneScope(apex);
-  const name = nameFromText(apex)!;
-  const stored = readZoneHead(reader, scope).file;
-  for (const one of owners) {
-    const all = stored === null ? [] : reader.list(scope, ownerKeys(one.owner)).map(decodeRRset);
-    const rows = stored?.digest === file.digest ? all : counting(name, one.inFile, all);
-    const merged = mergeOwner(name, one, rows, journalWins);
-    // Any change would break the signatures.
-    yield file.isSigned ? { rows: [], lost: [...merged.rows, ...merged.lost] } : merged;
-  }
-}
-
-/** The rows that count beside a changed file. */
-function counting(apex: Uint8Array, inFile: readonly RRset[], rows: RRsetRow[]): RRsetRow[] {
-  if (rows.length === 0) return rows;
-  const value = zoneOfRRsets(apex, inFile);
-  const verdicts = [...judgeRows({ value, index: indexZone(value) }, rows)];
-  return verdicts.flatMap(({ row, fate }) => (fate === "counts" ? row : []));
 }

@@ -6,7 +6,7 @@
  *   serial              a counter: the serial that is served
  *   r <owner> <type>    an RRset, and the digest of what the file said for it (its base)
  *
- * zone-past.ts has further rows, which matter only when the file changes.
+ * src/merge/records/past.ts has further rows, which matter only when the file changes.
  *
  * Invariants
  *   R1  A zone has both `file` and `serial`, or no rows at all.

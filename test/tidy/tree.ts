@@ -20,7 +20,7 @@ export const LAYERS: readonly (readonly string[])[] = [
   ["net", "mmdb", "state", "store"],
   ["config", "telemetry"],
   ["dataplane"],
-  ["keys"],
+  ["keys", "merge"],
   ["compile", "threads"],
   ["failover", "http", "terminal"],
   ["desired"],

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The sections of azimuth.yaml with the steering resources and the zones of the API. */
 
-import { changedFields } from "../../desired/exported-zones.ts";
 import { type Stored } from "../../desired/stored-steering.ts";
 import { nameFromText } from "../../dns/names.ts";
+import { changedFields } from "../../merge/settings/exported-zones.ts";
+import type { Merged } from "../../merge/steering/merge.ts";
+import { isSame } from "../../merge/steering/three-way.ts";
 import { addressId, EXPORTED_REMOTES } from "../../resource/address-remote.ts";
 import { resourceOf } from "../../resource/changes.ts";
 import { canonicalName } from "../../resource/decode-rows.ts";
 import { steeredOwnerText } from "../../resource/decode-zones.ts";
 import { lacksLoad } from "../../resource/overlay/combine.ts";
 import { keyOf } from "../../resource/overlay/keys.ts";
-import type { Merged } from "../../resource/overlay/merge.ts";
-import { isSame } from "../../resource/overlay/three-way.ts";
 import { valueAt } from "../../resource/place.ts";
 import type { TsigKey } from "../../resource/types.ts";
 import { isMapping, type Written, writtenSections } from "../../resource/written.ts";

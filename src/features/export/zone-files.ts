@@ -10,6 +10,13 @@ import { readChangedZone } from "../../compile/zone.ts";
 import { expandFolders, zoneOfFile } from "../../config/folders.ts";
 import { Type } from "../../dns/iana.ts";
 import { nameToText } from "../../dns/names.ts";
+import {
+  EXPORTED_FOLDER,
+  isChallengeName,
+  zoneExportLine,
+  zoneExportOf,
+} from "../../merge/records/export-line.ts";
+import { rrsetsAt } from "../../merge/records/judge.ts";
 import { canonicalName } from "../../resource/decode-rows.ts";
 import { savedFile } from "../../resource/decode-zones.ts";
 import { placeNowhere } from "../../resource/place.ts";
@@ -20,14 +27,7 @@ import { isInside } from "../../revision/revision.ts";
 import { updatesFinder } from "../../state/updates-file.ts";
 import { type StorePoint, versionAt } from "../../store/history-rows.ts";
 import type { StoreReader } from "../../store/reader.ts";
-import {
-  EXPORTED_FOLDER,
-  isChallengeName,
-  zoneExportLine,
-  zoneExportOf,
-} from "../../store/zone-export.ts";
 import { baseOf, readRRsetRows, readZoneHead, zoneScope } from "../../store/zone-rows.ts";
-import { rrsetsAt } from "../../store/zone-rule.ts";
 import { readRegular } from "../../system/file.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 import { lookAhead } from "../../zone/ahead.ts";

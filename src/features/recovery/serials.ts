@@ -9,6 +9,7 @@ import { readZone } from "../../compile/zone.ts";
 import type { Loaded } from "../../config/load.ts";
 import { createStoredZones } from "../../desired/stored-zones.ts";
 import { Type } from "../../dns/iana.ts";
+import { isSignedFile, laterSerial, rrsetsAt, serialOf } from "../../merge/records/judge.ts";
 import { plainState } from "../../resource/changes.ts";
 import { hasOwnFile } from "../../resource/roles.ts";
 import { printServer, type ServerAddress } from "../../resource/server-address.ts";
@@ -24,7 +25,6 @@ import {
   ZONE_SCOPES,
   zoneScope,
 } from "../../store/zone-rows.ts";
-import { isSignedFile, laterSerial, rrsetsAt, serialOf } from "../../store/zone-rule.ts";
 import { serialAdd, serialNewer, soaSerial } from "../../zone/serial.ts";
 import { askSerials, readSerials } from "./known-serials.ts";
 import { replacedFolders } from "./state-files.ts";

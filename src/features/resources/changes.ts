@@ -7,8 +7,9 @@ import { reviewAliasesOfZones } from "../../host/review-aliases.ts";
 import type { ChangedType } from "../../host/review-rollout.ts";
 import type { Host } from "../../host/service.ts";
 import { createTurns } from "../../http/turns.ts";
+import { rrsetText } from "../../merge/records/judge.ts";
+import { isSame } from "../../merge/steering/three-way.ts";
 import { zoneAt } from "../../resource/changes.ts";
-import { isSame } from "../../resource/overlay/three-way.ts";
 import { valueIn } from "../../resource/overlay/view.ts";
 import { namesAt } from "../../resource/steered-names.ts";
 import { steeredTypes } from "../../review/addresses.ts";
@@ -16,7 +17,6 @@ import { type FormerResource, pendingEntry, withHistory } from "../../store/hist
 import type { Unserved } from "../../store/progress.ts";
 import { STEERING_SCOPE } from "../../store/steering-rows.ts";
 import type { Row } from "../../store/transaction.ts";
-import { rrsetText } from "../../store/zone-rule.ts";
 import { attempts } from "../../system/attempts.ts";
 import { isMemoryTight } from "../../system/heap.ts";
 import type { RRset } from "../../zone/records.ts";

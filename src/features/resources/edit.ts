@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Turns the changes of a request into rows. Whether the result is valid is not checked here. */
 import { tagsIn } from "../../http/condition.ts";
+import { type Merged, wholeOf } from "../../merge/steering/merge.ts";
+import { settleRow } from "../../merge/steering/settle.ts";
+import { isSame, mergeValues, rowValueIn } from "../../merge/steering/three-way.ts";
 import { ID_PATTERN } from "../../resource/decode.ts";
 import { decodeName, lacksLoad } from "../../resource/overlay/combine.ts";
 import {
@@ -13,9 +16,6 @@ import {
   type ResourceKey,
   resourceText,
 } from "../../resource/overlay/keys.ts";
-import { type Merged, wholeOf } from "../../resource/overlay/merge.ts";
-import { settleRow } from "../../resource/overlay/settle.ts";
-import { isSame, mergeValues, rowValueIn } from "../../resource/overlay/three-way.ts";
 import {
   baseOf,
   copySections,

@@ -5,8 +5,8 @@
  * Nothing that the cluster serves may break by it, and no name may lose its addresses.
  */
 
+import { type Merged, merge, wantedCopies } from "../../merge/steering/merge.ts";
 import { isChange, keyOf, type Override, type Overrides } from "../../resource/overlay/keys.ts";
-import { type Merged, merge, wantedCopies } from "../../resource/overlay/merge.ts";
 import { RowMap } from "../../resource/overlay/row-map.ts";
 import { valueIn } from "../../resource/overlay/view.ts";
 import { canonicalText } from "../../resource/written.ts";

@@ -5,11 +5,11 @@
  */
 
 import { createFilter } from "../../base/sorted-list.ts";
+import { type Merged, merge } from "../../merge/steering/merge.ts";
 import { apexOf, zoneAt, zoneChanges } from "../../resource/changes.ts";
 import { byCode } from "../../resource/decode-rows.ts";
 import { type CombineContext, type Earlier, withCombined } from "../../resource/overlay/combine.ts";
 import type { Overrides } from "../../resource/overlay/keys.ts";
-import { type Merged, merge } from "../../resource/overlay/merge.ts";
 import { RowMap } from "../../resource/overlay/row-map.ts";
 import { viewOfFiles } from "../../resource/overlay/view.ts";
 import type { DesiredState, Zone } from "../../resource/types.ts";

@@ -4,6 +4,7 @@
 import { lostAddresses, presentHealth, type Version } from "../../control/lost-addresses.ts";
 import type { Memory } from "../../dataplane/memory.ts";
 import { Type } from "../../dns/iana.ts";
+import { type Merged, merge, wantedCopies } from "../../merge/steering/merge.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { withZones, zoneAbove, zoneAt } from "../../resource/changes.ts";
 import {
@@ -19,7 +20,6 @@ import {
   pathOfKey,
   resourceText,
 } from "../../resource/overlay/keys.ts";
-import { type Merged, merge, wantedCopies } from "../../resource/overlay/merge.ts";
 import { type View, valueIn, withOverrides } from "../../resource/overlay/view.ts";
 import { applyPeriods } from "../../resource/periods.ts";
 import { pathText } from "../../resource/place.ts";

@@ -3,16 +3,11 @@
 
 import { listText } from "../../base/list-text.ts";
 import type { NextRevision, RevisionEffects } from "../../host/service.ts";
+import { conflictLines, type Merged, merge } from "../../merge/steering/merge.ts";
+import { isRolledPast } from "../../merge/steering/seen.ts";
 import { isRollback, withZones, zoneAt } from "../../resource/changes.ts";
 import { CombineCache } from "../../resource/overlay/combine.ts";
-import {
-  isChange,
-  isRolledPast,
-  keyOf,
-  type Overrides,
-  resourceText,
-} from "../../resource/overlay/keys.ts";
-import { conflictLines, type Merged, merge } from "../../resource/overlay/merge.ts";
+import { isChange, keyOf, type Overrides, resourceText } from "../../resource/overlay/keys.ts";
 import { viewOfFiles } from "../../resource/overlay/view.ts";
 import type { DesiredState } from "../../resource/types.ts";
 import { writtenRows } from "../../resource/written.ts";

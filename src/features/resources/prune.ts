@@ -9,9 +9,9 @@
  */
 import { isHidden } from "../../base/alias-id.ts";
 import { includesRole, type Role } from "../../control/roles.ts";
+import { wholeOf } from "../../merge/steering/merge.ts";
 import { namedPolicy } from "../../resource/chain.ts";
 import { keyText, type ResourceKey } from "../../resource/overlay/keys.ts";
-import { wholeOf } from "../../resource/overlay/merge.ts";
 import { policiesIn } from "../../resource/steered-names.ts";
 import type { DesiredState, Policy, Pool } from "../../resource/types.ts";
 import type { States } from "./changed-endpoints.ts";

@@ -3,6 +3,8 @@
 
 import { entriesOf, type PackedMap } from "../../base/packed-map.ts";
 import { digestTag } from "../../http/condition.ts";
+import { type Merged, wholeOf } from "../../merge/steering/merge.ts";
+import { isSame } from "../../merge/steering/three-way.ts";
 import { zoneAt } from "../../resource/changes.ts";
 import { byCode } from "../../resource/decode-rows.ts";
 import {
@@ -12,9 +14,7 @@ import {
   type ResourceKey,
   type ResourceKind,
 } from "../../resource/overlay/keys.ts";
-import { type Merged, wholeOf } from "../../resource/overlay/merge.ts";
 import { RowMap } from "../../resource/overlay/row-map.ts";
-import { isSame } from "../../resource/overlay/three-way.ts";
 import { endpointsOf, valueIn } from "../../resource/overlay/view.ts";
 import { packedNames } from "../../resource/steered-names.ts";
 import { canonicalText } from "../../resource/written.ts";

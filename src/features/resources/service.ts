@@ -2,9 +2,9 @@
 /** Steering resources in the control thread: adds those of the store to the desired state, reads and changes them. */
 import { findEndpointsAt } from "../../control/machines.ts";
 import { warned } from "../../control/symptom.ts";
-import { createOverridesAfterExport } from "../../desired/after-export.ts";
 import type { StoreChanges } from "../../desired/store.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
+import { createOverridesAfterExport } from "../../merge/after-export.ts";
 import type { ResourceKey, ResourceKind } from "../../resource/overlay/keys.ts";
 import type { Staged } from "../../resource/staged.ts";
 import { writtenRows } from "../../resource/written.ts";

@@ -9,12 +9,12 @@
 
 import { reasonOf } from "../../base/reason.ts";
 import { signingOf } from "../../config/node/section.ts";
-import { createOverridesAfterExport } from "../../desired/after-export.ts";
 import type { StoreChanges } from "../../desired/store.ts";
 import { combineContext } from "../../desired/stored-steering.ts";
 import type { Host } from "../../host/service.ts";
+import { createOverridesAfterExport } from "../../merge/after-export.ts";
+import type { Merged } from "../../merge/steering/merge.ts";
 import { NO_OVERRIDES, type Overrides } from "../../resource/overlay/keys.ts";
-import type { Merged } from "../../resource/overlay/merge.ts";
 import { RowMap } from "../../resource/overlay/row-map.ts";
 import { viewOfFiles } from "../../resource/overlay/view.ts";
 import type { Staged } from "../../resource/staged.ts";

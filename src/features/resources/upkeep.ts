@@ -4,7 +4,7 @@
  * transaction removes overridden rows and renews the copies. Any server of a cluster may be the first.
  */
 import type { Host } from "../../host/service.ts";
-import { conflictLines, type Merged, wantedCopies } from "../../resource/overlay/merge.ts";
+import { conflictLines, type Merged, wantedCopies } from "../../merge/steering/merge.ts";
 import { STEERING_SCOPE, steeringWrites } from "../../store/steering-rows.ts";
 import type { Stored } from "./stored.ts";
 

@@ -17,16 +17,12 @@ import { basename, dirname, join } from "node:path";
 import { setImmediate as turn } from "node:timers/promises";
 import type { Prepared } from "../../desired/store.ts";
 import type { Host } from "../../host/service.ts";
+import { mergeJournal } from "../../merge/records/journal.ts";
+import { laterSerial, serialOf } from "../../merge/records/judge.ts";
 import { updatesPath } from "../../state/updates-file.ts";
 import { syncFolder } from "../../state/write-file.ts";
 import type { Merged } from "../../store/journal-merge.ts";
-import {
-  type JournalMark,
-  type JournalRest,
-  markKey,
-  mergeJournal,
-  putMark,
-} from "../../store/journal-rows.ts";
+import { type JournalMark, type JournalRest, markKey, putMark } from "../../store/journal-rows.ts";
 import { nextCount, type Write } from "../../store/transaction.ts";
 import {
   FILE_KEY,
@@ -38,7 +34,6 @@ import {
   SERIAL_KEY,
   zoneScope,
 } from "../../store/zone-rows.ts";
-import { laterSerial, serialOf } from "../../store/zone-rule.ts";
 import { makeFolder } from "../../system/folder.ts";
 import { serialNewer } from "../../zone/serial.ts";
 import { rrsetLines, type Unmerged } from "./unmerged.ts";

@@ -4,6 +4,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { createPool } from "../../compile/pool.ts";
 import type { ReplacedRows, ReplacedRowsJob } from "../../compile/replaced-rows.ts";
 import { decodeStoredZone, ZONES_SCOPE } from "../../desired/stored-zone-rows.ts";
+import { laterSerial } from "../../merge/records/judge.ts";
 import { zoneAt } from "../../resource/changes.ts";
 import { isPrimary } from "../../resource/roles.ts";
 import type { DesiredState } from "../../resource/types.ts";
@@ -24,7 +25,6 @@ import {
   ZONE_SCOPES,
   zoneScope,
 } from "../../store/zone-rows.ts";
-import { laterSerial } from "../../store/zone-rule.ts";
 import { serialNewer } from "../../zone/serial.ts";
 import { readStates } from "../catalogs/rows.ts";
 import { batched, type Merge, noteLost, type Step, write } from "./merge.ts";

@@ -2,6 +2,7 @@
 /** The changes of the history in words, and which of them are undone. */
 import { listText } from "../../base/list-text.ts";
 import { rdataToText } from "../../dns/rdata.ts";
+import { rrsetText } from "../../merge/records/judge.ts";
 import { resourceText } from "../../resource/overlay/keys.ts";
 import {
   type FormerResource,
@@ -13,7 +14,6 @@ import {
 } from "../../store/history-rows.ts";
 import type { StoreReader } from "../../store/reader.ts";
 import { nameOfKey } from "../../store/zone-rows.ts";
-import { rrsetText } from "../../store/zone-rule.ts";
 import type { PastChangeDocument } from "./schemas.ts";
 
 export interface Listed extends PastChange {

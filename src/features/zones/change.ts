@@ -17,6 +17,7 @@ import { Class, isMetaType, Rcode, rcodeText, Type, typeText } from "../../dns/i
 import type { ResourceRecord } from "../../dns/message.ts";
 import { equalName, isSubdomain, lowerName, nameToText, parentName } from "../../dns/names.ts";
 import { equalRdata } from "../../dns/rdata.ts";
+import { rrsetText } from "../../merge/records/judge.ts";
 import { changedNames, namesAt, ownersBelow } from "../../resource/steered-names.ts";
 import type { SteeredNames } from "../../resource/types.ts";
 import type { Children } from "../../review/children.ts";
@@ -24,7 +25,6 @@ import { type RecordsAt, withZone, type Zones } from "../../review/pointers.ts";
 import { isDelegated, isPointer, NEEDS_FORCE, reviewRecords } from "../../review/records.ts";
 import { nextCount } from "../../store/transaction.ts";
 import { baseOf } from "../../store/zone-rows.ts";
-import { rrsetText } from "../../store/zone-rule.ts";
 import type { Log } from "../../telemetry/log.ts";
 import { patchRRsets } from "../../transfer/steps.ts";
 import { evaluateUpdate, SIGNER_TYPES, type UpdateView } from "../../transfer/update.ts";

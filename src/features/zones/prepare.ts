@@ -14,6 +14,7 @@ import type { WantedZone, ZoneBasis } from "../../dataplane/transfer-link.ts";
 import { Rcode } from "../../dns/iana.ts";
 import { nameFromText } from "../../dns/names.ts";
 import { digest } from "../../keys/key-pair.ts";
+import { STAGED_KEYS } from "../../merge/records/past.ts";
 import { childrenOf } from "../../review/children.ts";
 import { zonesInTable } from "../../review/served-names.ts";
 import {
@@ -25,7 +26,6 @@ import {
 import { unpackPuts } from "../../store/packed-puts.ts";
 import type { StoreReader } from "../../store/reader.ts";
 import { horizonOf, type Range, type Transaction, type Write } from "../../store/transaction.ts";
-import { STAGED_KEYS } from "../../store/zone-past.ts";
 import {
   FILE_KEY,
   putFile,

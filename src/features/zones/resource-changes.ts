@@ -15,13 +15,6 @@ import { listText } from "../../base/list-text.ts";
 import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { signingOf } from "../../config/node/section.ts";
-import {
-  afterDeletion,
-  changedFields,
-  deletionIn,
-  hasSameRole,
-  withEdit,
-} from "../../desired/exported-zones.ts";
 import type { Committed, Prepared } from "../../desired/store.ts";
 import {
   decodeStoredZone,
@@ -29,12 +22,19 @@ import {
   type StoredZone,
   ZONES_SCOPE,
 } from "../../desired/stored-zone-rows.ts";
-import { withFields } from "../../desired/zone-fields.ts";
 import { nameFromText } from "../../dns/names.ts";
 import type { RecordNote } from "../../formats/records.ts";
 import type { Host } from "../../host/service.ts";
 import { createReadTest } from "../../http/rights.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
+import {
+  afterDeletion,
+  changedFields,
+  deletionIn,
+  hasSameRole,
+  withEdit,
+} from "../../merge/settings/exported-zones.ts";
+import { withFields } from "../../merge/settings/fields.ts";
 import { withZones, zoneAt } from "../../resource/changes.ts";
 import { requirementText } from "../../resource/issues.ts";
 import { keyText } from "../../resource/overlay/keys.ts";

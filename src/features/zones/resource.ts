@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A zone as a resource: where it comes from, its settings, and what a change of it can lead to. */
 import { hash } from "node:crypto";
-import { shownSettings } from "../../desired/exported-zones.ts";
 import type { StoredZone } from "../../desired/stored-zone-rows.ts";
 import type { Converted } from "../../formats/convert.ts";
 import type { RecordNote } from "../../formats/records.ts";
 import type { Host } from "../../host/service.ts";
 import type { Holder } from "../../http/rights.ts";
+import { shownSettings } from "../../merge/settings/exported-zones.ts";
 import { remoteAt } from "../../resource/address-remote.ts";
 import { resourceOf } from "../../resource/changes.ts";
 import { isSecondary } from "../../resource/roles.ts";

@@ -11,9 +11,9 @@ import { ALIAS_TYPES } from "../../base/alias-id.ts";
 import type { ZoneBasis } from "../../dataplane/transfer-link.ts";
 import { Type } from "../../dns/iana.ts";
 import { isSubdomain } from "../../dns/names.ts";
+import { putStaged, putTtls } from "../../merge/records/past.ts";
 import type { StoreReader } from "../../store/reader.ts";
 import type { Put, Range, Write } from "../../store/transaction.ts";
-import { putStaged, putTtls } from "../../store/zone-past.ts";
 import {
   baseOf,
   decodeRRset,

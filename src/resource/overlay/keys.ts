@@ -2,8 +2,6 @@
 /** The names of steering resources, and what is stored of one that was changed by API. */
 
 import type { Path } from "../place.ts";
-import type { DesiredState } from "../types.ts";
-import { crossed, isAside, isBefore, type Uptake } from "../uptake.ts";
 import { canonicalText, writtenSections } from "../written.ts";
 
 export const resourceKinds = [...writtenSections, "endpoints", "names"] as const;
@@ -49,6 +47,13 @@ export interface Change {
   readonly value: unknown;
 }
 
+export interface Uptake {
+  /** The first one that had the change. */
+  readonly revision?: number;
+  /** The revisions that went back past it, and forward again, by turns. Files that were made in between lack it. */
+  readonly crossings?: readonly number[];
+}
+
 export interface TakenChange extends Change, Uptake {
   /** Of the first files that had it; while it is open, of those in force. */
   readonly exportNumber: number;
@@ -58,28 +63,6 @@ export interface TakenChange extends Change, Uptake {
   readonly isAhead?: boolean;
   /** No export has it yet. It is kept for its base, which the files in force lack. */
   readonly isOpen?: boolean;
-}
-
-const isInNumber = (change: TakenChange, { exportNumber = 0 }: DesiredState): boolean =>
-  !change.isOpen && change.exportNumber <= exportNumber;
-
-/** Whether the author of these files has seen a change. */
-export const isInExport = (change: TakenChange, files: DesiredState): boolean =>
-  isInNumber(change, files) && !isRolledPast(change, files);
-
-/** Whether a rollback has led to files from before a change, which their number does not show. */
-export function isRolledPast(change: TakenChange, files: DesiredState): boolean {
-  const hasSameNumber = change.exportNumber === (files.exportNumber ?? 0);
-  return (
-    isInNumber(change, files) &&
-    (isBefore(change, files) || (hasSameNumber && isAside(change, files)))
-  );
-}
-
-/** As it is stored beside these files. */
-export function withCrossing(change: TakenChange, files: DesiredState): TakenChange {
-  const crosses = isInNumber(change, files) && isRolledPast(change, files) !== isAside(change);
-  return crosses ? crossed(change, files) : change;
 }
 
 /** False for a row that says what the files say, and is kept for its note or for a rollback. */

@@ -10,6 +10,7 @@ import { steeredIndex } from "../../../src/compile/steered-owners.ts";
 import { overlayRows } from "../../../src/compile/stored-rows.ts";
 import { readZone } from "../../../src/compile/zone.ts";
 import { keepMergedSerials } from "../../../src/features/zones/rebases.ts";
+import { goneBefore } from "../../../src/merge/records/seen.ts";
 import { pointAt } from "../../../src/store/history-rows.ts";
 import {
   putFile,
@@ -18,7 +19,6 @@ import {
   writesOfNewZone,
   zoneScope,
 } from "../../../src/store/zone-rows.ts";
-import { goneBefore } from "../../../src/store/zone-seen.ts";
 import { until } from "../../support/daemon.ts";
 import { longTest } from "../../support/long.ts";
 import {

@@ -7,24 +7,27 @@ import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { steeredIndex } from "../../../src/compile/steered-owners.ts";
 import { overlayRows } from "../../../src/compile/stored-rows.ts";
-import { createOverridesAfterExport } from "../../../src/desired/after-export.ts";
-import {
-  afterDeletion,
-  deletionIn,
-  shownSettings,
-  withEdit,
-} from "../../../src/desired/exported-zones.ts";
 import { readStored } from "../../../src/desired/stored-steering.ts";
 import { putStoredZone, ZONES_SCOPE } from "../../../src/desired/stored-zone-rows.ts";
 import { createStoredZones } from "../../../src/desired/stored-zones.ts";
 import { Type } from "../../../src/dns/iana.ts";
 import { prepareChange } from "../../../src/features/resources/prepare.ts";
 import { prepare } from "../../../src/features/zones/prepare.ts";
+import { createOverridesAfterExport } from "../../../src/merge/after-export.ts";
+import { zoneExportLine, zoneExportOf } from "../../../src/merge/records/export-line.ts";
+import { rrsetsAt } from "../../../src/merge/records/judge.ts";
+import { putStaged, putTtls } from "../../../src/merge/records/past.ts";
+import {
+  afterDeletion,
+  deletionIn,
+  shownSettings,
+  withEdit,
+} from "../../../src/merge/settings/exported-zones.ts";
+import { conflictLines, merge, wantedCopies } from "../../../src/merge/steering/merge.ts";
+import { isSame } from "../../../src/merge/steering/three-way.ts";
 import { createCore } from "../../../src/reconcile/core.ts";
 import { zoneAt } from "../../../src/resource/changes.ts";
 import { keyOf } from "../../../src/resource/overlay/keys.ts";
-import { conflictLines, merge, wantedCopies } from "../../../src/resource/overlay/merge.ts";
-import { isSame } from "../../../src/resource/overlay/three-way.ts";
 import { valueIn, viewOfFiles } from "../../../src/resource/overlay/view.ts";
 import { lostToRolloutText } from "../../../src/resource/staged.ts";
 import { canonicalText } from "../../../src/resource/written.ts";
@@ -39,8 +42,6 @@ import { openStoreReader } from "../../../src/store/reader.ts";
 import { readOverrides, STEERING_SCOPE, steeringWrites } from "../../../src/store/steering-rows.ts";
 import type { Write } from "../../../src/store/transaction.ts";
 import { openStoreWriter } from "../../../src/store/writer.ts";
-import { zoneExportLine, zoneExportOf } from "../../../src/store/zone-export.ts";
-import { putStaged, putTtls } from "../../../src/store/zone-past.ts";
 import {
   baseOf,
   decodeRRset,
@@ -53,7 +54,6 @@ import {
   writesOfNewZone,
   zoneScope,
 } from "../../../src/store/zone-rows.ts";
-import { rrsetsAt } from "../../../src/store/zone-rule.ts";
 import { indexZone, rrsetsOf } from "../../../src/zone/owner-index.ts";
 import { type RRset, zoneOfRRsets } from "../../../src/zone/records.ts";
 import { name, zoneValue } from "../../support/tables.ts";

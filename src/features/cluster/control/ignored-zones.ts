@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Edits of a next revision that will not be served, because the API has deleted their zone or made it anew. */
 import { sameValue } from "../../../base/same-value.ts";
-import { ignoredZoneText } from "../../../desired/exported-zones.ts";
+import { ignoredZoneText } from "../../../merge/settings/exported-zones.ts";
 import { zoneAt } from "../../../resource/changes.ts";
 import { sameNames } from "../../../resource/steered-names.ts";
 import type { DesiredState } from "../../../resource/types.ts";

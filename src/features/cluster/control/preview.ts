@@ -18,8 +18,6 @@ import {
   type RevisionZonesJob,
 } from "../../../compile/revision-zones.ts";
 import { presentHealth } from "../../../control/lost-addresses.ts";
-import { staleExport } from "../../../desired/after-export.ts";
-import { settleHome, zoneOfFiles } from "../../../desired/exported-zones.ts";
 import { faultLine } from "../../../desired/unserved-text.ts";
 import { resentZones } from "../../../desired/wanted-transfers.ts";
 import { reviewAliases } from "../../../host/review-aliases.ts";
@@ -27,6 +25,8 @@ import { steeredAwayRows } from "../../../host/review-rows.ts";
 import { childZones } from "../../../host/review-signing.ts";
 import { reviewInThread } from "../../../host/review-thread.ts";
 import type { Host, NextRevision } from "../../../host/service.ts";
+import { staleExport } from "../../../merge/after-export.ts";
+import { settleHome, zoneOfFiles } from "../../../merge/settings/exported-zones.ts";
 import { apexOf, zoneAbove, zoneAt, zoneChanges } from "../../../resource/changes.ts";
 import { sameNames } from "../../../resource/steered-names.ts";
 import type { DesiredState } from "../../../resource/types.ts";

@@ -3,7 +3,7 @@
  * Keeps serials from falling with the next revision, as they would with a rollback.
  *
  * Once the store has the serial of a zone, every server serves a changed file with a higher one
- * (src/store/zone-rule.ts). So the serial is put there before the revision is made, if the new file does
+ * (src/merge/records/judge.ts). So the serial is put there before the revision is made, if the new file does
  * not raise it. Clusters whose files always do need no store.
  *
  * A zone that is in the store already is brought up to date with the revision in force. Otherwise two

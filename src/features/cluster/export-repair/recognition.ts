@@ -3,11 +3,11 @@
 
 import { exportMarkOf, isSameExport } from "../../../config/export-mark.ts";
 import { ZONES_SCOPE } from "../../../desired/stored-zone-rows.ts";
+import { EXPORTED_FOLDER, zoneExportOf } from "../../../merge/records/export-line.ts";
 import { EXPORTED_REMOTES } from "../../../resource/address-remote.ts";
 import { resourceOf } from "../../../resource/changes.ts";
 import { SHARED_CONFIG_NAME, treeChanges } from "../../../revision/revision.ts";
 import type { StoreReader } from "../../../store/reader.ts";
-import { EXPORTED_FOLDER, zoneExportOf } from "../../../store/zone-export.ts";
 import { hasRRsetRows, RRSET_KEYS, readZoneHead, zoneScope } from "../../../store/zone-rows.ts";
 import { serialNewer } from "../../../zone/serial.ts";
 import { type Ancestor, firstWith } from "./ancestry.ts";

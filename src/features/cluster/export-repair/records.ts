@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The rows of src/store/zone-past.ts for the exports among the versions of a zone's file. */
+/** The rows of src/merge/records/past.ts for the exports among the versions of a zone's file. */
 
 import { rmSync } from "node:fs";
 import { fetchZone } from "../../../compile/revision-files.ts";
 import { digestOfZoneFile, scanZoneFile } from "../../../compile/zone.ts";
-import { zoneAt } from "../../../resource/changes.ts";
-import { hasOwnFile } from "../../../resource/roles.ts";
-import type { AddDoubt } from "../../../store/doubt-rows.ts";
-import type { StoreReader } from "../../../store/reader.ts";
-import type { Put } from "../../../store/transaction.ts";
-import { zoneExportOf } from "../../../store/zone-export.ts";
+import { zoneExportOf } from "../../../merge/records/export-line.ts";
+import {
+  isChange,
+  rrsetsAt,
+  rrsetText,
+  type ScannedFile,
+  serialIn,
+} from "../../../merge/records/judge.ts";
 import {
   decodeTaken,
   encodeTaken,
@@ -18,7 +20,13 @@ import {
   putTaken,
   putTtls,
   readZonePast,
-} from "../../../store/zone-past.ts";
+} from "../../../merge/records/past.ts";
+import type { Taken } from "../../../merge/records/seen.ts";
+import { zoneAt } from "../../../resource/changes.ts";
+import { hasOwnFile } from "../../../resource/roles.ts";
+import type { AddDoubt } from "../../../store/doubt-rows.ts";
+import type { StoreReader } from "../../../store/reader.ts";
+import type { Put } from "../../../store/transaction.ts";
 import {
   baseOf,
   nameOfKey,
@@ -26,14 +34,6 @@ import {
   readZoneHead,
   zoneScope,
 } from "../../../store/zone-rows.ts";
-import {
-  isChange,
-  rrsetsAt,
-  rrsetText,
-  type ScannedFile,
-  serialIn,
-} from "../../../store/zone-rule.ts";
-import type { Taken } from "../../../store/zone-seen.ts";
 import type { RRset } from "../../../zone/records.ts";
 import { serialNewer } from "../../../zone/serial.ts";
 import { type Ancestor, firstWith } from "./ancestry.ts";

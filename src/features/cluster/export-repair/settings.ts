@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The row of a zone that an export has brought into the files, with the settings that it had there. */
 
-import { settleHome } from "../../../desired/exported-zones.ts";
 import { putStoredZone, type StoredZone, ZONES_SCOPE } from "../../../desired/stored-zone-rows.ts";
-import { exportedSettings } from "../../../desired/zone-fields.ts";
+import { settleHome } from "../../../merge/settings/exported-zones.ts";
+import { exportedSettings } from "../../../merge/settings/fields.ts";
 import { EXPORTED_REMOTES } from "../../../resource/address-remote.ts";
 import { zoneAt } from "../../../resource/changes.ts";
 import { isSecondary } from "../../../resource/roles.ts";

@@ -2,14 +2,14 @@
 /** The steering of exports that other revisions have followed. Until then its rows remain (`rememberEnded`). */
 
 import { readRevisionConfig } from "../../../compile/revision-files.ts";
+import { settleRow } from "../../../merge/steering/settle.ts";
+import { isSame, rowValueIn } from "../../../merge/steering/three-way.ts";
 import {
   keyOf,
   type Override,
   resourceKinds,
   resourceText,
 } from "../../../resource/overlay/keys.ts";
-import { settleRow } from "../../../resource/overlay/settle.ts";
-import { isSame, rowValueIn } from "../../../resource/overlay/three-way.ts";
 import { baseOf, type View, viewOfFiles } from "../../../resource/overlay/view.ts";
 import { writtenRows } from "../../../resource/written.ts";
 import type { HistoryRow } from "../../../revision/documents.ts";

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the store alone says. Without deleted rows, the files may be an export of another cluster. */
 
-import { hasFilePast } from "../../../desired/exported-zones.ts";
 import { type StoredZone, ZONES_SCOPE } from "../../../desired/stored-zone-rows.ts";
 import type { Host } from "../../../host/service.ts";
+import { hasKnownFile } from "../../../merge/records/seen.ts";
+import { hasFilePast } from "../../../merge/settings/exported-zones.ts";
 import { hasOwnFile, isSecondary } from "../../../resource/roles.ts";
 import type { Zone } from "../../../resource/types.ts";
 import type { StoreReader } from "../../../store/reader.ts";
@@ -14,7 +15,6 @@ import {
   readZoneHead,
   zoneScope,
 } from "../../../store/zone-rows.ts";
-import { hasKnownFile } from "../../../store/zone-seen.ts";
 
 export interface Trace {
   readonly apex: string;

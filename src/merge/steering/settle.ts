@@ -8,23 +8,29 @@
  */
 
 import { entriesOf, lookUp, overlaps, type Page } from "../../base/packed-map.ts";
-import { isRollback, zoneAt } from "../changes.ts";
-import { packedNames } from "../steered-names.ts";
-import type { SteeredNames } from "../types.ts";
-import { canonicalText } from "../written.ts";
+import { isRollback, zoneAt } from "../../resource/changes.ts";
 import {
   isChange,
-  isInExport,
   keyOf,
   keyText,
   type Override,
   type ResourceKey,
   resourceText,
-  withCrossing,
-} from "./keys.ts";
-import { RowMap } from "./row-map.ts";
+} from "../../resource/overlay/keys.ts";
+import { RowMap } from "../../resource/overlay/row-map.ts";
+import {
+  baseOf,
+  endpointsOf,
+  settingsOf,
+  type View,
+  valueIn,
+  writtenName,
+} from "../../resource/overlay/view.ts";
+import { packedNames } from "../../resource/steered-names.ts";
+import type { SteeredNames } from "../../resource/types.ts";
+import { canonicalText } from "../../resource/written.ts";
+import { isInExport, withCrossing } from "./seen.ts";
 import { afterRollout, isSame, parseBase, type Rebased, rebase, rowValueIn } from "./three-way.ts";
-import { baseOf, endpointsOf, settingsOf, type View, valueIn, writtenName } from "./view.ts";
 
 export interface Settled {
   /** The rows that count. */

@@ -5,8 +5,7 @@
  *
  * Edits keep the line. So it counts only while the rows belong to a file that the export was made from.
  */
-import { nameToText } from "../dns/names.ts";
-import type { RRset } from "../zone/records.ts";
+import { nameToText } from "../../dns/names.ts";
 import {
   hasGapAfter,
   isOwnPoint,
@@ -14,9 +13,10 @@ import {
   rrsetOf,
   type StorePoint,
   versionAt,
-} from "./history-rows.ts";
-import type { StoreReader } from "./reader.ts";
-import { apexOfScope, NO_FILE, RRSET_KEYS, readZoneHead } from "./zone-rows.ts";
+} from "../../store/history-rows.ts";
+import type { StoreReader } from "../../store/reader.ts";
+import { apexOfScope, NO_FILE, RRSET_KEYS, readZoneHead } from "../../store/zone-rows.ts";
+import type { RRset } from "../../zone/records.ts";
 
 export interface ZoneExport {
   readonly point: StorePoint;

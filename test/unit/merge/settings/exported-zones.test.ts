@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { propertiesShape } from "../../../../src/features/zones/schemas.ts";
 import {
   afterDeletion,
   changedFields,
@@ -11,10 +12,9 @@ import {
   withLater,
   type ZoneHome,
   zoneOfFiles,
-} from "../../../src/desired/exported-zones.ts";
-import { propertiesShape } from "../../../src/features/zones/schemas.ts";
-import { decodeSettings } from "../../../src/resource/zone-settings.ts";
-import { loadFiles } from "../resource/overlay/support.ts";
+} from "../../../../src/merge/settings/exported-zones.ts";
+import { decodeSettings } from "../../../../src/resource/zone-settings.ts";
+import { loadFiles } from "../../resource/overlay/support.ts";
 
 const APEX = "a.example.";
 

@@ -5,10 +5,11 @@
  * A new file is judged by its serial and its first line. The row `files` keeps that result for the last files
  * of a zone, so a file means the same when a rollback brings it into force again.
  */
-import { serialNewer } from "../zone/serial.ts";
-import type { StoreReader } from "./reader.ts";
-import { shortDigest } from "./zone-export.ts";
-import { baseOf, type RRsetRow, type ZoneHead } from "./zone-rows.ts";
+
+import type { StoreReader } from "../../store/reader.ts";
+import { baseOf, type RRsetRow, type ZoneHead } from "../../store/zone-rows.ts";
+import { serialNewer } from "../../zone/serial.ts";
+import { shortDigest } from "./export-line.ts";
 
 export const FILES_KEY = "files";
 /** As many as a cluster keeps revisions, and revision 0. */

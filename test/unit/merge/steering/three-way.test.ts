@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { viewOfFiles } from "../../../../src/resource/overlay/view.ts";
 import { rounds } from "../../../support/long.ts";
 import { createPrng, nextRandom } from "../../../support/prng.ts";
-import { changeOf, createWorld, loadFiles } from "./support.ts";
+import { changeOf, createWorld, loadFiles } from "../../resource/overlay/support.ts";
 
 const KEY = "endpoints edge a";
 const VALUES = { weight: (n) => n, v4: (n) => `192.0.2.${n}`, v6: (n) => `2001:db8::${n}` };

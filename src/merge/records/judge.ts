@@ -10,19 +10,19 @@
  *   seen-is-no-edit  If a file that has seen it then comes again, its edits count again. Only what the API has
  *       changed after the export is merged with it.
  */
-import { Type, typeText } from "../dns/iana.ts";
-import { nameToText } from "../dns/names.ts";
-import { blockAlias, displaces, excludes } from "../zone/exclusion.ts";
-import { rrsetEnd, rrsetValue, type ZoneIndex } from "../zone/owner-index.ts";
-import type { RRset } from "../zone/records.ts";
-import { serialNewer, soaSerial } from "../zone/serial.ts";
-import type { ZoneValue } from "../zone/value.ts";
-import { nextCount } from "./transaction.ts";
-import { mergeRRset, squashRows, withoutTtlChange } from "./zone-merge.ts";
-import { type OwnerRows, rowsByOwner } from "./zone-owners.ts";
-import { areUndone, decodeTaken, NO_PAST, type ZonePast } from "./zone-past.ts";
-import { baseOf, type RRsetRow, rowKey, type ZoneHead } from "./zone-rows.ts";
-import { type FileOrigin, hasSeen, type Taken } from "./zone-seen.ts";
+import { Type, typeText } from "../../dns/iana.ts";
+import { nameToText } from "../../dns/names.ts";
+import { nextCount } from "../../store/transaction.ts";
+import { baseOf, type RRsetRow, rowKey, type ZoneHead } from "../../store/zone-rows.ts";
+import { blockAlias, displaces, excludes } from "../../zone/exclusion.ts";
+import { rrsetEnd, rrsetValue, type ZoneIndex } from "../../zone/owner-index.ts";
+import type { RRset } from "../../zone/records.ts";
+import { serialNewer, soaSerial } from "../../zone/serial.ts";
+import type { ZoneValue } from "../../zone/value.ts";
+import { type OwnerRows, rowsByOwner } from "./owners.ts";
+import { areUndone, decodeTaken, NO_PAST, type ZonePast } from "./past.ts";
+import { mergeRRset, squashRows, withoutTtlChange } from "./rrset.ts";
+import { type FileOrigin, hasSeen, type Taken } from "./seen.ts";
 
 export interface ScannedFile {
   readonly value: ZoneValue;

@@ -4,14 +4,15 @@
  * field, and delete them. With files from before the export they are zones of the API again.
  */
 
-import { sameValue } from "../base/same-value.ts";
-import { isRollback, zoneAt } from "../resource/changes.ts";
-import { hasOwnFile, isSecondary } from "../resource/roles.ts";
-import type { DesiredState, Zone } from "../resource/types.ts";
-import { crossed, isAside, isBefore, type Uptake } from "../resource/uptake.ts";
-import { decodeSettings, hasPrimaries, type ZoneSettings } from "../resource/zone-settings.ts";
-import type { LaterZone } from "./after-export.ts";
-import { FIELDS, type Field, fieldText, isAlike, writtenField } from "./zone-fields.ts";
+import { sameValue } from "../../base/same-value.ts";
+import { isRollback, zoneAt } from "../../resource/changes.ts";
+import type { Uptake } from "../../resource/overlay/keys.ts";
+import { hasOwnFile, isSecondary } from "../../resource/roles.ts";
+import type { DesiredState, Zone } from "../../resource/types.ts";
+import { decodeSettings, hasPrimaries, type ZoneSettings } from "../../resource/zone-settings.ts";
+import type { LaterZone } from "../after-export.ts";
+import { crossed, isAside, isBefore } from "../uptake.ts";
+import { FIELDS, type Field, fieldText, isAlike, writtenField } from "./fields.ts";
 
 /** The part of a zone's row that says where its settings are. */
 export interface ZoneHome {

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { nameToText } from "../../../src/dns/names.ts";
-import { rowsByOwner } from "../../../src/store/zone-owners.ts";
-import { nameOfKey, rowKey } from "../../../src/store/zone-rows.ts";
+import { nameToText } from "../../../../src/dns/names.ts";
+import { rowsByOwner } from "../../../../src/merge/records/owners.ts";
+import { nameOfKey, rowKey } from "../../../../src/store/zone-rows.ts";
 
 const octet = fc.constantFrom(...Buffer.from("a-*. \\!"), 0, 200);
 const label = fc.array(octet, { minLength: 1, maxLength: 2 }).map((one) => [one.length, ...one]);

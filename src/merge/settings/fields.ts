@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The settings of a zone as fields of a merge, whether the files or the API have given them. */
-import { EXPORTED_REMOTES, remoteAt } from "../resource/address-remote.ts";
-import { resourceOf } from "../resource/changes.ts";
-import { printServer } from "../resource/server-address.ts";
-import type { AccessRule, DesiredState, Zone } from "../resource/types.ts";
-import { canonicalText } from "../resource/written.ts";
-import { decodeSettings, type ZoneSettings } from "../resource/zone-settings.ts";
+import { EXPORTED_REMOTES, remoteAt } from "../../resource/address-remote.ts";
+import { resourceOf } from "../../resource/changes.ts";
+import { printServer } from "../../resource/server-address.ts";
+import type { AccessRule, DesiredState, Zone } from "../../resource/types.ts";
+import { canonicalText } from "../../resource/written.ts";
+import { decodeSettings, type ZoneSettings } from "../../resource/zone-settings.ts";
 
 export const FIELDS = [
   "primaries",

@@ -1,10 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { baseOf, type RRsetRow } from "../../../src/store/zone-rows.ts";
-import { isOverride, judgeRows, overrideText, serialOf } from "../../../src/store/zone-rule.ts";
-import { indexZone, rrsetsOf } from "../../../src/zone/owner-index.ts";
-import { zoneValue } from "../../support/tables.ts";
+import {
+  isOverride,
+  judgeRows,
+  overrideText,
+  serialOf,
+} from "../../../../src/merge/records/judge.ts";
+import { baseOf, type RRsetRow } from "../../../../src/store/zone-rows.ts";
+import { indexZone, rrsetsOf } from "../../../../src/zone/owner-index.ts";
+import { zoneValue } from "../../../support/tables.ts";
 
 function fileOf(text: string) {
   const value = zoneValue("example.org.", `$TTL 300\n${text}\n`);

@@ -2,9 +2,9 @@
 /** Files that do not fit the changes by API. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { conflictLines } from "../../../../src/merge/steering/merge.ts";
 import { withCombined } from "../../../../src/resource/overlay/combine.ts";
-import { conflictLines } from "../../../../src/resource/overlay/merge.ts";
-import { changeOf, createWorld, loadFiles } from "./support.ts";
+import { changeOf, createWorld, loadFiles } from "../../resource/overlay/support.ts";
 
 const VIDEO = "names example.org. video.example.org.";
 

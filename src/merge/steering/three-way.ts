@@ -9,18 +9,18 @@
  *   seen-is-no-edit  If that export then comes again, it is the base of the merge: its edits count again,
  *       and later changes stay.
  */
-import { isRollback } from "../changes.ts";
-import { valueAt } from "../place.ts";
-import { canonicalText, isMapping } from "../written.ts";
+import { isRollback } from "../../resource/changes.ts";
 import {
   type Change,
   isChange,
-  isInExport,
   type Override,
   type ResourceKey,
   type TakenChange,
-} from "./keys.ts";
-import { baseOf, settingsOf, type View, valueIn } from "./view.ts";
+} from "../../resource/overlay/keys.ts";
+import { baseOf, settingsOf, type View, valueIn } from "../../resource/overlay/view.ts";
+import { valueAt } from "../../resource/place.ts";
+import { canonicalText, isMapping } from "../../resource/written.ts";
+import { isInExport } from "./seen.ts";
 
 export interface MergedValue {
   /** Null if there is none. */

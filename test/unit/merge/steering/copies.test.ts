@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { changeOf, createWorld } from "./support.ts";
+import { changeOf, createWorld } from "../../resource/overlay/support.ts";
 
 const IDS = ["a", "d", "e"];
 const keyOf = (id: string) => `endpoints edge ${id}`;

@@ -3,8 +3,9 @@
  * Merges two changes of one RRset against what both began with. An RRset has two fields: its TTL and its
  * data. The records are one field, since a mixture of two sets is a set that nobody wrote.
  */
-import type { RRset } from "../zone/records.ts";
-import { baseOf, type RRsetRow } from "./zone-rows.ts";
+
+import { baseOf, type RRsetRow } from "../../store/zone-rows.ts";
+import type { RRset } from "../../zone/records.ts";
 
 export interface MergedRRset {
   /** Without records if it is deleted. */

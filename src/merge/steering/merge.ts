@@ -13,9 +13,13 @@
  *   M1  The result has no errors, and depends neither on earlier states nor on the order of rows.
  */
 import { valuesOf } from "../../base/packed-map.ts";
-import { resourceOf } from "../changes.ts";
-import { canonicalText, isMapping } from "../written.ts";
-import { type CombineContext, type Combined, combine, lacksLoad } from "./combine.ts";
+import { resourceOf } from "../../resource/changes.ts";
+import {
+  type CombineContext,
+  type Combined,
+  combine,
+  lacksLoad,
+} from "../../resource/overlay/combine.ts";
 import {
   keyAt,
   keyOf,
@@ -24,9 +28,16 @@ import {
   type Overrides,
   type ResourceKey,
   resourceText,
-} from "./keys.ts";
+} from "../../resource/overlay/keys.ts";
+import {
+  dependenciesOf,
+  referencesOf,
+  type View,
+  valueIn,
+  withOverrides,
+} from "../../resource/overlay/view.ts";
+import { canonicalText, isMapping } from "../../resource/written.ts";
 import { type Settled, settle } from "./settle.ts";
-import { dependenciesOf, referencesOf, type View, valueIn, withOverrides } from "./view.ts";
 
 export interface Merged extends Combined, Settled {
   readonly files: View;

@@ -3,14 +3,8 @@
  * Files can take up a change by API without a new export number: by hand, or as an export of version 0.3.0. In a
  * cluster the revisions then tell which files have seen it.
  */
-import type { DesiredState } from "./types.ts";
-
-export interface Uptake {
-  /** The first one that had the change. */
-  readonly revision?: number;
-  /** The revisions that went back past it, and forward again, by turns. Files that were made in between lack it. */
-  readonly crossings?: readonly number[];
-}
+import type { Uptake } from "../resource/overlay/keys.ts";
+import type { DesiredState } from "../resource/types.ts";
 
 type Files = Pick<DesiredState, "revision" | "restores">;
 

@@ -19,9 +19,7 @@ import {
   resourceText,
   type TakenChange,
 } from "../resource/overlay/keys.ts";
-import { wholeOf } from "../resource/overlay/merge.ts";
 import { RowMap } from "../resource/overlay/row-map.ts";
-import { isSame, parseBase, rowValueIn } from "../resource/overlay/three-way.ts";
 import { endpointsOf, settingsOf, viewOfFiles } from "../resource/overlay/view.ts";
 import type { DesiredState } from "../resource/types.ts";
 import { canonicalText } from "../resource/written.ts";
@@ -37,7 +35,9 @@ import {
 import type { StoreReader } from "../store/reader.ts";
 import { STEERING_SCOPE, withRows as withStoredRows } from "../store/steering-rows.ts";
 import type { Key } from "../store/transaction.ts";
-import { staleExportText } from "../store/zone-export.ts";
+import { staleExportText } from "./records/export-line.ts";
+import { wholeOf } from "./steering/merge.ts";
+import { isSame, parseBase, rowValueIn } from "./steering/three-way.ts";
 
 interface Later {
   /** The oldest first. */

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Joins the kinds of rows that a merge reads, so that it holds only those of one owner at a time. */
-import type { TakenRow } from "./zone-past.ts";
-import { nameOfKey, type RRsetRow, rowKey } from "./zone-rows.ts";
+
+import { nameOfKey, type RRsetRow, rowKey } from "../../store/zone-rows.ts";
+import type { TakenRow } from "./past.ts";
 
 interface RRsetRows {
   readonly key: string;

@@ -10,15 +10,8 @@
  *   exports                    the last exports that have been in force
  *   files                      the last files, and which of these changes they have seen (zone-seen.ts)
  */
-import type { StoreReader } from "./reader.ts";
-import { type Put, putText } from "./transaction.ts";
-import {
-  type BesideExport,
-  besideExport,
-  NO_EXPORT,
-  shortDigest,
-  type ZoneExport,
-} from "./zone-export.ts";
+import type { StoreReader } from "../../store/reader.ts";
+import { type Put, putText } from "../../store/transaction.ts";
 import {
   decodeRRset,
   encodeRRset,
@@ -26,7 +19,14 @@ import {
   type RRsetRow,
   readInPages,
   readZoneHead,
-} from "./zone-rows.ts";
+} from "../../store/zone-rows.ts";
+import {
+  type BesideExport,
+  besideExport,
+  NO_EXPORT,
+  shortDigest,
+  type ZoneExport,
+} from "./export-line.ts";
 import {
   encodeKnownFiles,
   FILES_KEY,
@@ -34,7 +34,7 @@ import {
   readKnownFiles,
   type Taken,
   withFile,
-} from "./zone-seen.ts";
+} from "./seen.ts";
 
 const TTL_KEYS = "ttl ";
 export const STAGED_KEYS = "staged ";

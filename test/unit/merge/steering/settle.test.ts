@@ -3,9 +3,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { settle } from "../../../../src/resource/overlay/settle.ts";
+import { settle } from "../../../../src/merge/steering/settle.ts";
 import { viewOfFiles } from "../../../../src/resource/overlay/view.ts";
-import { changeOf, createWorld, loadFiles } from "./support.ts";
+import { changeOf, createWorld, loadFiles } from "../../resource/overlay/support.ts";
 
 const A = "endpoints edge a";
 const weighs = (id: string, weight: number) => ({
