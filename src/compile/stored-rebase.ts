@@ -5,15 +5,8 @@ import type { FaultKey } from "../base/faults.ts";
 import type { Rebase } from "../dataplane/transfer-link.ts";
 import { nameToText } from "../dns/names.ts";
 import { staleExportText } from "../merge/records/export-line.ts";
-import {
-  isChange,
-  isOverride,
-  judgeRows,
-  overrideText,
-  rrsetsAt,
-  type ScannedFile,
-  type Verdict,
-} from "../merge/records/judge.ts";
+import { judgeRows, overrideText, rrsetsAt, type ScannedFile } from "../merge/records/judge.ts";
+import { isChange, isOverride, type Verdict } from "../merge/records/judge-rrset.ts";
 import {
   type ChangedFile,
   decodeTaken,

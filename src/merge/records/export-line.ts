@@ -53,21 +53,22 @@ export function zoneExportLine(
 ): string {
   const { file } = readZoneHead(reader, scope);
   if (file === null) return "";
-  const own = new Set([from.digest ?? file.digest, file.digest].map(shortDigest));
-  const sources = [...own, ...(from.earlier?.sources ?? [])].slice(0, SOURCES_MAX);
+  const digests = new Set([from.digest ?? file.digest, file.digest].map(shortDigest));
+  const sources = [...digests, ...(from.earlier?.sources ?? [])].slice(0, SOURCES_MAX);
   return `; azimuth export of ${sources} with the changes up to ${point}: keep this line.\n`;
 }
 
+/** How the rows of a zone relate to an export that comes into force. */
 export interface BesideExport {
-  /** By key: the RRsets that were changed or deleted after it, and what it had, if that is known. */
+  /** By key: the RRsets that were changed or deleted after the export, as it had them; undefined if that is unknown. */
   readonly later: ReadonlyMap<string, RRset | undefined>;
-  /** It was written with all other rows, and has not been in force yet. */
+  /** The export was written with all rows that are not in `later`, and has not been in force yet. */
   readonly hasOthers: boolean;
-  /** The zone was changed after it, in a way that `later` does not tell. */
+  /** The zone has changes after the export that `later` lacks. */
   readonly isStale: boolean;
   /** It is not known which rows it was written with, so a row that it lacks may have been taken out. */
   readonly mayBeEdited?: boolean;
-  /** The version that it has seen, if it is known to be an export of this store. */
+  /** The version of the store that the file has seen, if it is known to be an export of this store. */
   readonly version?: number | undefined;
 }
 
@@ -80,27 +81,32 @@ export const staleExportText = (what: string): string =>
 export function besideExport(
   reader: StoreReader,
   scope: string,
-  made: ZoneExport | undefined,
+  mark: ZoneExport | undefined,
   applied: readonly StorePoint[],
 ): BesideExport {
   const { file, fileVersion } = readZoneHead(reader, scope);
-  if (!made || !file) return NO_EXPORT;
-  const version = versionAt(made.point);
-  if (applied.includes(made.point)) return { ...NO_EXPORT, version };
-  const isOwn = isOwnPoint(reader, made.point);
-  const own = isOwn ? { version } : {};
-  if (!made.sources.includes(shortDigest(file.digest))) {
+  if (!mark || !file) return NO_EXPORT;
+
+  const version = versionAt(mark.point);
+  if (applied.includes(mark.point)) return { ...NO_EXPORT, version };
+
+  const isOwn = isOwnPoint(reader, mark.point);
+  const seen = isOwn ? { version } : {};
+  // Another file has come into force since the export, so the rows no longer show what has changed after it.
+  if (!mark.sources.includes(shortDigest(file.digest))) {
     const isChanged =
       isOwn && readHistory(reader, version).some(({ apex }) => apex === apexOfScope(scope));
-    return { ...NO_EXPORT, ...own, isStale: isChanged || hasGapAfter(reader, version) };
+    return { ...NO_EXPORT, ...seen, isStale: isChanged || hasGapAfter(reader, version) };
   }
+
   const keys = reader.keysBetween(scope, RRSET_KEYS, Math.max(version, fileVersion));
   const later = new Map<string, RRset | undefined>(keys.map((key) => [key, undefined]));
   const hasOthers = fileVersion <= version && isOwn;
-  // The oldest change comes last.
+  // The oldest change comes last, and has replaced what the export had.
   for (const change of hasOthers && keys.length > 0 ? readHistory(reader, version) : [])
     for (const set of change.apex === apexOfScope(scope) ? (change.sets ?? []) : [])
       if (later.has(set[0])) later.set(set[0], rrsetOf(set));
+
   const isStale = keys.length > 0 && hasGapAfter(reader, version);
-  return { ...own, later, hasOthers, isStale, mayBeEdited: !hasOthers };
+  return { ...seen, later, hasOthers, isStale, mayBeEdited: !hasOthers };
 }

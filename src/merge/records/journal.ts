@@ -24,17 +24,17 @@ export function* mergeJournal(
   const scope = zoneScope(apex);
   const name = nameFromText(apex)!;
   const stored = readZoneHead(reader, scope).file;
-  for (const one of owners) {
-    const all = stored === null ? [] : reader.list(scope, ownerKeys(one.owner)).map(decodeRRset);
-    const rows = stored?.digest === file.digest ? all : counting(name, one.inFile, all);
-    const merged = mergeOwner(name, one, rows, journalWins);
+  for (const changes of owners) {
+    const all = stored === null ? [] : reader.list(scope, ownerKeys(changes.owner)).map(decodeRRset);
+    const rows = stored?.digest === file.digest ? all : listCountingRows(name, changes.inFile, all);
+    const merged = mergeOwner(name, changes, rows, journalWins);
     // Any change would break the signatures.
     yield file.isSigned ? { rows: [], lost: [...merged.rows, ...merged.lost] } : merged;
   }
 }
 
 /** The rows that count beside a changed file. */
-function counting(apex: Uint8Array, inFile: readonly RRset[], rows: RRsetRow[]): RRsetRow[] {
+function listCountingRows(apex: Uint8Array, inFile: readonly RRset[], rows: RRsetRow[]): RRsetRow[] {
   if (rows.length === 0) return rows;
   const value = zoneOfRRsets(apex, inFile);
   const verdicts = [...judgeRows({ value, index: indexZone(value) }, rows)];

@@ -34,16 +34,18 @@ export function* rowsByOwner(
     let first: string | null = null;
     for (const { key } of cursors) if (key !== null && (first === null || key < first)) first = key;
     if (first === null) return;
+
     const prefix = first.slice(0, first.lastIndexOf(" ") + 1);
     const found = new Map<string, RRsetRows>();
-    const at = (key: string): RRsetRows => {
+    const entryFor = (key: string): RRsetRows => {
       const type = Number(key.slice(prefix.length));
       if (!found.has(key)) found.set(key, { key, type, stored: undefined, takenText: null });
       return found.get(key)!;
     };
-    for (const [key, row] of cursors[0].take(prefix)) at(key).stored = row;
-    for (const [key, { text }] of cursors[1].take(prefix)) at(key).takenText = text;
-    for (const [key] of cursors[2].take(prefix)) at(key);
+    for (const [key, row] of cursors[0].take(prefix)) entryFor(key).stored = row;
+    for (const [key, { text }] of cursors[1].take(prefix)) entryFor(key).takenText = text;
+    for (const [key] of cursors[2].take(prefix)) entryFor(key);
+
     const rrsets = [...found.values()];
     yield { owner: (rrsets[0]!.stored ?? nameOfKey(first)).owner, rrsets };
   }
@@ -58,7 +60,7 @@ function openCursor<T>(items: Iterable<T>, keyOf: (item: T) => string) {
     return done ? null : keyOf(item);
   };
   return {
-    /** Of the next item. */
+    /** The key of the next item; null at the end. */
     key: advance(),
     take(prefix: string): [key: string, item: T][] {
       const taken: [string, T][] = [];

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a merge with a changed file has to know beside the RRset rows (zone-rule.ts). It has rows of its own in
+ * What a merge with a changed file has to know beside the RRset rows (judge.ts). It has rows of its own in
  * the scope of the zone, which version 0.3.0 ignores.
  *
  *   ttl <seconds>              an uncommon TTL of a base. A base is a digest, so its TTL is found by trying
@@ -8,7 +8,7 @@
  *                              and `baseOf` the RRset before that
  *   taken r <owner> <type>     the changes of this RRset that files have taken up
  *   exports                    the last exports that have been in force
- *   files                      the last files, and which of these changes they have seen (zone-seen.ts)
+ *   files                      the last files, and which of these changes they have seen (seen.ts)
  */
 import type { StoreReader } from "../../store/reader.ts";
 import { type Put, putText } from "../../store/transaction.ts";
@@ -42,14 +42,14 @@ const TAKEN_KEYS = "taken ";
 const EXPORTS_KEY = "exports";
 const EXPORTS_MAX = 16;
 
-/** These need no row, so none may leave the list. They also serve the bases that version 0.3.0 wrote. */
+/** These TTLs get no row, so none may ever leave the list. They are also tried for the bases that version 0.3.0 wrote. */
 const COMMON_TTLS: readonly number[] = [
   3600, 300, 86_400, 60, 0, 1, 5, 10, 15, 20, 30, 120, 180, 600, 900, 1200, 1800, 7200, 10_800,
   14_400, 21_600, 28_800, 38_400, 43_200, 172_800, 259_200, 604_800,
 ];
 
 export interface TakenRow {
-  /** Of the RRset. */
+  /** The key of the RRset. */
   readonly key: string;
   readonly text: string;
 }
@@ -62,21 +62,21 @@ export interface ZonePast {
   readonly exported: BesideExport;
   /** Whether an export leaves this row out. */
   readonly isUnexported: (row: RRsetRow) => boolean;
-  /** In the order of their keys. They are read page by page, since an export may have millions. */
+  /** The remembered changes, in the order of their keys. They are read page by page, since an export may have millions. */
   readonly taken: () => Iterable<TakenRow>;
-  /** Of all these rows, and of those that are undone. Octets. */
+  /** The size of all these rows, and of those that are undone. Octets. */
   readonly takenSizes: () => { readonly all: number; readonly undone: number };
   /** The serial in the file that the rows belong to. Null: so far the zone has had no file. */
   readonly fileSerial: number | null | undefined;
-  /** That file comes first. */
+  /** The files that have been in force, the latest first. */
   readonly files: readonly KnownFile[];
   /** The changed file, if it has been in force before. */
   readonly known: KnownFile | undefined;
-  /** The zone returns to the API, which has no other side to conflict with. */
+  /** The zone returns to the API. Without a file, its changes cannot lose a conflict. */
   readonly losesFile: boolean;
-  /** There a file need not raise its serial. */
+  /** In a cluster a changed file need not raise its serial. */
   readonly isCluster: boolean;
-  /** Of the store: what the changed file takes up gets this version. */
+  /** The version of the store that the changed file has seen. The changes that it takes up get it too. */
   readonly version: number;
 }
 
@@ -116,7 +116,8 @@ export function readZonePast(
   const head = readZoneHead(reader, scope);
   const files = readKnownFiles(reader, scope, head);
   const exported = besideExport(reader, scope, changed?.exported, readApplied(reader, scope));
-  let sizes: ReturnType<typeof sizesOf> | undefined;
+  let sizes: ReturnType<typeof measureTaken> | undefined;
+
   return {
     ttls: [...list(TTL_KEYS).map(({ key }) => Number(key)), ...COMMON_TTLS],
     later: new Map(
@@ -128,7 +129,7 @@ export function readZonePast(
     exported,
     isUnexported: changed?.isUnexported ?? NO_PAST.isUnexported,
     taken: () => list(TAKEN_KEYS),
-    takenSizes: () => (sizes ??= sizesOf(list(TAKEN_KEYS))),
+    takenSizes: () => (sizes ??= measureTaken(list(TAKEN_KEYS))),
     fileSerial: head.file?.digest === NO_FILE ? null : head.file?.serial,
     files,
     losesFile: changed?.digest === NO_FILE,
@@ -138,7 +139,7 @@ export function readZonePast(
   };
 }
 
-function sizesOf(rows: Iterable<TakenRow>): { all: number; undone: number } {
+function measureTaken(rows: Iterable<TakenRow>): { all: number; undone: number } {
   const sizes = { all: 0, undone: 0 };
   for (const { key, text } of rows) {
     sizes.all += key.length + text.length;
@@ -153,13 +154,14 @@ function readApplied(reader: StoreReader, scope: string): string[] {
   return value ? Buffer.from(value).toString().split(" ") : [];
 }
 
+/** Notes that an export has been in force. */
 export function putApplied(reader: StoreReader, scope: string, made?: ZoneExport): Put[] {
   const list = readApplied(reader, scope);
   if (made === undefined || list.includes(made.point)) return [];
   return [putText(scope, EXPORTS_KEY, [made.point, ...list].slice(0, EXPORTS_MAX).join(" "))];
 }
 
-export const areUndone = (taken: readonly Taken[]): boolean => taken.every((one) => one.isUndone);
+export const areUndone = (taken: readonly Taken[]): boolean => taken.every(({ isUndone }) => isUndone);
 
 /** Makes the changed file the first of the known ones. */
 export function putKnownFile(scope: string, past: ZonePast, digest: string, lacks: Lacks): Put {
@@ -185,7 +187,7 @@ export function decodeTaken(key: string, text: string | null, lacks: Lacks): Tak
   });
 }
 
-/** Leaves out what `lacks` of the file in force implies, so that a rollback need not rewrite a whole export. */
+/** Leaves out `isAhead` where `lacks` of the file in force implies it, so that a rollback need not rewrite a whole export. */
 export function encodeTaken(taken: readonly Taken[], lacks: Lacks): string | null {
   const list = taken.map(
     ({ serial, row, version, replaced, isChance, isUndone, isAhead = false, result }) => {
@@ -201,7 +203,7 @@ export function encodeTaken(taken: readonly Taken[], lacks: Lacks): string | nul
 export const putTaken = (scope: string, key: string, text: string | null): Put =>
   putText(scope, TAKEN_KEYS + key, text);
 
-/** For the TTLs of new bases. Most zones need none. */
+/** Notes the uncommon TTLs of new bases. Most zones have none. */
 export function putTtls(reader: StoreReader, scope: string, ttls: Iterable<number>): Put[] {
   return [...new Set(ttls)]
     .filter(
@@ -210,7 +212,7 @@ export function putTtls(reader: StoreReader, scope: string, ttls: Iterable<numbe
     .map((ttl) => putText(scope, TTL_KEYS + ttl, "1"));
 }
 
-/** Goes with the write of an RRset during the rollout of the file with this digest. */
+/** Notes that an RRset is written during the rollout of the file with this digest. Only the first write counts. */
 export function putStaged(
   reader: StoreReader,
   { scope, key }: Put,

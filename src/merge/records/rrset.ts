@@ -24,31 +24,38 @@ export function mergeRRset(
   const [ours, theirs] = [baseOf(row), baseOf(other)];
   if (ours === theirs || ours === row.base) return { rrset: other, conflict: null };
   if (theirs === row.base) return { rrset: row, conflict: null };
+
+  // Both sides have changed something. A base is only a digest, so trying TTLs shows which side has kept the data.
   const won = winner === "row" ? row : other;
   /** The TTL of the base, if this RRset still has its data. */
-  const baseTtlIn = (rrset: RRset): number | undefined =>
+  const findBaseTtl = (rrset: RRset): number | undefined =>
     row.base === ""
       ? undefined
       : [row.ttl, other.ttl, ...ttls].find((ttl) => baseOf({ ...rrset, ttl }) === row.base);
-  const inOther = baseTtlIn(other);
-  if (inOther !== undefined && ours === "") return { rrset: row, conflict: null };
-  const baseTtl = inOther ?? baseTtlIn(row);
+  const baseTtlInOther = findBaseTtl(other);
+  // A deletion does not conflict with a new TTL.
+  if (baseTtlInOther !== undefined && ours === "") return { rrset: row, conflict: null };
+
+  // Both have changed the data, or `other` has deleted what the row has changed.
+  const baseTtl = baseTtlInOther ?? findBaseTtl(row);
   if (baseTtl === undefined || theirs === "") {
     const hasSameData = baseOf({ ...row, ttl: other.ttl }) === theirs;
     return { rrset: won, conflict: hasSameData ? "ttl" : "data" };
   }
-  const changed = new Set([row.ttl, other.ttl].filter((ttl) => ttl !== baseTtl));
-  const [ttl = baseTtl] = changed.size > 1 ? [won.ttl] : changed;
-  const data = inOther === undefined ? other : row;
-  return { rrset: { ...data, ttl }, conflict: changed.size > 1 ? "ttl" : null };
+
+  // At most one side has changed the data.
+  const newTtls = new Set([row.ttl, other.ttl].filter((ttl) => ttl !== baseTtl));
+  const [ttl = baseTtl] = newTtls.size > 1 ? [won.ttl] : newTtls;
+  const data = baseTtlInOther === undefined ? other : row;
+  return { rrset: { ...data, ttl }, conflict: newTtls.size > 1 ? "ttl" : null };
 }
 
-/** With the TTL of its base, if the row has changed nothing else. */
+/** The row with the TTL of its base, if it has changed nothing else. */
 export function withoutTtlChange(row: RRsetRow, ttls: readonly number[]): RRsetRow {
   return { ...row, ttl: ttls.find((ttl) => baseOf({ ...row, ttl }) === row.base) ?? row.ttl };
 }
 
-/** Changes that were made one after the other, as one. What files did between them is left out. */
+/** Joins consecutive changes into one. Edits of the file between them are left out. */
 export function squashRows(rows: readonly RRsetRow[], ttls: readonly number[]): RRsetRow {
   return rows.reduce((sum, row) => ({
     ...mergeRRset(row, sum, ttls, "row").rrset,

@@ -8,6 +8,7 @@
 
 import type { StoreReader } from "../../store/reader.ts";
 import { baseOf, type RRsetRow, type ZoneHead } from "../../store/zone-rows.ts";
+import { assert } from "../../base/assert.ts";
 import { serialNewer } from "../../zone/serial.ts";
 import { shortDigest } from "./export-line.ts";
 
@@ -15,62 +16,106 @@ export const FILES_KEY = "files";
 /** As many as a cluster keeps revisions, and revision 0. */
 const FILES_MAX = 101;
 
-/** A change of one RRset that a file has taken up, or that follows such a change. */
+/** A remembered change of one RRset: a file has taken it up, or it follows such a change. */
 export interface Taken {
   readonly row: RRsetRow;
-  /** As it is written in the first file that had the change. Null: no file has had it yet. */
+  /** The serial that is written in the first file that had the change. Null: no file has had it yet. */
   readonly serial: number | null;
-  /** The version of the store that this file had seen. */
+  /** The version of the store that this first file had seen. */
   readonly version?: number | undefined;
-  /** The serial of the file before that one; null if there was none. Not given: unknown. */
+  /** The serial of the file before that one. Null if there was none, and missing if it is unknown. */
   readonly replaced?: number | null | undefined;
-  /** That file came with a rollback or was staged earlier, and agrees with the change without having seen it. */
+  /**
+   * That first file agrees with the change without having seen it: it came with a rollback, or was staged earlier.
+   *
+   * Example: revision 1 has `www A .1` and revision 2 has `.2`. The API sets `.1`, and a rollback to revision 1 takes
+   * that up by chance. Back at revision 2, `.1` is still served, even if both files have the same serial.
+   */
   readonly isChance?: boolean | undefined;
-  /** A later file has taken the change back. */
+  /**
+   * A later file has taken the change back, so a serial that falls by accident does not restore it.
+   *
+   * Example: the file has serial 1. The API adds `app`, an export with serial 10 takes it up, and an edit removes it.
+   * A file with serial 5 does not bring `app` back. One with serial 1 is from before the export, and does.
+   */
   readonly isUndone?: boolean | undefined;
-  /** The file in force is older, and the change has returned. */
+  /**
+   * The file in force is older than the change, which is served from the store again.
+   *
+   * Example: the API adds `app`, an export with serial 10 takes it up, and the file with serial 1 returns. An edit
+   * of that old file may have serial 11. It has still not seen `app`, which stays.
+   */
   readonly isAhead?: boolean | undefined;
-  /** Of the last one that is ahead: `baseOf` the row that they gave, if that is another. Null: they gave no row. */
+  /**
+   * Only on the last change that is ahead: `baseOf` the row that the merge gave, if it differs from `row`. Null if
+   * the merge gave no row.
+   *
+   * Example: the older file has another TTL, which the merged row gets. Without `result` that TTL would look like a
+   * change by API when the export returns.
+   */
   readonly result?: string | null | undefined;
 }
 
+/** For a list that a merge has just made. `isChance` may come with any of the other flags. */
+export function assertLegalFlags(taken: readonly Taken[]): void {
+  for (const [i, { isAhead, isUndone, result }] of taken.entries()) {
+    if (isAhead) {
+      assert(!isUndone, "a change that is ahead is not undone");
+      assert(result === undefined || i === taken.length - 1, "only the last change has a result");
+    } else {
+      assert(!taken[i - 1]?.isAhead, "changes that are ahead come last");
+      assert(result === undefined, "only a change that is ahead has a result");
+    }
+  }
+}
+
+/** A file that has been in force. */
 export interface KnownFile {
   readonly digest: string;
-  /** Of the store, when the file was exported or first came into force. */
+  /** The version of the store when the file was exported, or first came into force. */
   readonly version: number;
   /** The versions of the changes that were ahead of it. */
   readonly lacks: readonly number[];
 }
 
 export interface FileOrigin {
-  /** As it is written; null for a zone without a file. */
+  /** The serial that is written in the file; null for a zone without a file. */
   readonly serial: number | null;
   readonly known: KnownFile | undefined;
   /** The version in its first line, if it comes from an export of this store. */
   readonly exportedAt: number | undefined;
 }
 
-/** `said`: `baseOf` the RRset in the file. */
-export function hasSeen(file: FileOrigin, change: Taken, said: string): boolean {
+/** `fileDigest`: `baseOf` the RRset in the file. */
+export function hasSeen(file: FileOrigin, change: Taken, fileDigest: string): boolean {
   const { serial, known, exportedAt = 0 } = file;
   const { version = Number.POSITIVE_INFINITY, replaced } = change;
   if (serial === null || change.serial === null) return false;
+
+  // A file that was in force before is judged by the version of the store that it had seen.
   if (known !== undefined && change.version !== undefined) {
     if (version <= known.version) return !known.lacks.includes(version);
-    if (change.isChance) return baseOf(change.row) === said;
-    // An edit that keeps the serial and takes the change back gives an earlier file too.
+    if (change.isChance) return baseOf(change.row) === fileDigest;
+    // With the same serial it may be no rollback: an edit that takes the change back also gives an earlier file.
     if (serial !== change.serial) return false;
   }
+
+  // The file that a rollback has replaced returns, and still has the base of the change.
   const isFromBefore = typeof replaced === "number" && !serialNewer(serial, replaced);
-  if (change.isChance && isFromBefore && serial !== change.serial && change.row.base === said)
-    return false;
-  // A serial may also fall by accident, which must not bring back what was removed.
+  const isReplacedFile = isFromBefore && serial !== change.serial && change.row.base === fileDigest;
+  if (change.isChance && isReplacedFile) return false;
+
+  // A lower serial means an older file. But it may also fall by accident, which must not bring back what was removed.
   if (serialNewer(change.serial, serial)) return change.isUndone === true && !isFromBefore;
-  // An edit of the older file raises the serial too.
-  return !change.isAhead || version <= exportedAt || baseOf(change.row) === said;
+
+  // A higher serial proves nothing for a change that is ahead, since an edit of the older file raises it too.
+  return !change.isAhead || version <= exportedAt || baseOf(change.row) === fileDigest;
 }
 
-/** Tells the RRsets that have come and gone before all known files, once no revision has an older file. */
+/**
+ * Returns a test for RRsets that were added and deleted again before all known files. It finds none until the list of
+ * files is full, since a revision may still have an older file.
+ */
 export function goneBefore(files: readonly KnownFile[]): (changes: readonly Taken[]) => boolean {
   const oldest = files.length < FILES_MAX ? 0 : Math.min(...files.map(({ version }) => version));
   return (changes) =>
@@ -92,7 +137,7 @@ export function hasKnownFile(reader: StoreReader, scope: string, { file }: ZoneH
   return file !== null && readStoredFiles(reader, scope)[0]?.digest === shortDigest(file.digest);
 }
 
-/** The file that the rows belong to comes first. */
+/** The first in the list is the file that the rows belong to. */
 export function readKnownFiles(reader: StoreReader, scope: string, head: ZoneHead): KnownFile[] {
   if (head.file === null) return [];
   const files = readStoredFiles(reader, scope);

@@ -5,13 +5,8 @@ import { rmSync } from "node:fs";
 import { fetchZone } from "../../../compile/revision-files.ts";
 import { digestOfZoneFile, scanZoneFile } from "../../../compile/zone.ts";
 import { zoneExportOf } from "../../../merge/records/export-line.ts";
-import {
-  isChange,
-  rrsetsAt,
-  rrsetText,
-  type ScannedFile,
-  serialIn,
-} from "../../../merge/records/judge.ts";
+import { rrsetsAt, rrsetText, type ScannedFile, serialIn } from "../../../merge/records/judge.ts";
+import { isChange } from "../../../merge/records/judge-rrset.ts";
 import {
   decodeTaken,
   encodeTaken,

@@ -1,12 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  isOverride,
-  judgeRows,
-  overrideText,
-  serialOf,
-} from "../../../../src/merge/records/judge.ts";
+import { judgeRows, overrideText, serialOf } from "../../../../src/merge/records/judge.ts";
+import { isOverride } from "../../../../src/merge/records/judge-rrset.ts";
 import { baseOf, type RRsetRow } from "../../../../src/store/zone-rows.ts";
 import { indexZone, rrsetsOf } from "../../../../src/zone/owner-index.ts";
 import { zoneValue } from "../../../support/tables.ts";
