@@ -9,7 +9,7 @@ import { createEtcdClient } from "../../../../src/cluster/etcd/client.ts";
 import { openStoreReader } from "../../../../src/store/reader.ts";
 import { openStoreWriter } from "../../../../src/store/writer.ts";
 import { putFile, putSerial, readZoneHead, zoneScope } from "../../../../src/store/zone-rows.ts";
-import { serialOf } from "../../../../src/store/zone-rule.ts";
+import { serialOf } from "../../../../src/merge/records/judge.ts";
 import { skipTls } from "../../../support/certificates.ts";
 import { useClusterStore } from "../../../support/cluster-store.ts";
 import { until } from "../../../support/daemon.ts";
