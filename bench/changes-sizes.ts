@@ -3,8 +3,8 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { encodeStoredZone, ZONES_SCOPE } from "../src/desired/stored-zone-rows.ts";
 import { nameFromText } from "../src/dns/names.ts";
+import { encodeStoredZone, ZONES_SCOPE } from "../src/runtime-config/stored-zone-rows.ts";
 import type { Write } from "../src/store/transaction.ts";
 import { openStoreWriter } from "../src/store/writer.ts";
 import { writesOfNewZone } from "../src/store/zone-rows.ts";

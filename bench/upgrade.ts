@@ -11,7 +11,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import type { UpgradeStatus } from "../src/control/documents.ts";
+import type { UpgradeStatus } from "../src/documents/documents.ts";
 import { CONTROL_SOCKET_NAME } from "../src/http/socket.ts";
 import { askServer } from "../src/terminal/client.ts";
 import { inFolder, logLine, median, round, storeResults, tableText } from "./kit.ts";

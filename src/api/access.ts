@@ -15,7 +15,7 @@
  */
 
 import type { TLSSocket } from "node:tls";
-import type { Role } from "../control/roles.ts";
+import type { Role } from "../documents/roles.ts";
 import { ANONYMOUS } from "../http/route.ts";
 import type { Rights } from "../resource/types.ts";
 import type { GuardedRequest } from "./guard.ts";

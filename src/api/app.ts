@@ -20,7 +20,7 @@ import { Readable } from "node:stream";
 import type { TLSSocket, TlsOptions } from "node:tls";
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from "fastify";
 import { Breach } from "../base/assert.ts";
-import { USER_HEADER } from "../control/documents.ts";
+import { USER_HEADER } from "../documents/documents.ts";
 import { dialectRows, discoveryReply, inDialect } from "../features/powerdns/rows.ts";
 import type { SessionService } from "../features/sessions/service.ts";
 import { withRelativeLink } from "../http/paging.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Keeps entries of the audit log while its disk is full or read-only, and writes them afterwards. */
 import { reasonOf } from "../base/reason.ts";
-import type { AuditDocument } from "../control/documents.ts";
+import type { AuditDocument } from "../documents/documents.ts";
 import type { AuditFile } from "../telemetry/audit-file.ts";
 import type { Log } from "../telemetry/log.ts";
 

@@ -5,10 +5,10 @@
  * The client is identified by the name that it claims, and by its token or certificate. The name
  * can be trusted only as far as the token or certificate.
  */
-import type { AuditDocument } from "../control/documents.ts";
-import { isPlainText } from "../control/forced-order.ts";
+import type { AuditDocument } from "../documents/documents.ts";
 import type { Reply } from "../http/problem.ts";
 import { REPORTS } from "../http/route.ts";
+import { isPlainText } from "../planning/forced-order.ts";
 import type { Caller } from "./access.ts";
 
 export interface AuditedRequest {

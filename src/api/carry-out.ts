@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Handles one request, over any protocol, and logs what it changed. */
-import type { AuditDocument } from "../control/documents.ts";
+import type { AuditDocument } from "../documents/documents.ts";
 import { handleIf } from "../http/condition.ts";
 import { problemReply, type Reply } from "../http/problem.ts";
 import { refuseManage, refuseRead } from "../http/rights.ts";

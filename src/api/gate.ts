@@ -12,7 +12,7 @@
  *   T2  A caller with rights passes only to routes that declare that they ask for them. So a new route
  *       is closed to it until somebody has thought about it.
  */
-import { includesRole, type Role } from "../control/roles.ts";
+import { includesRole, type Role } from "../documents/roles.ts";
 import {
   jsonReply,
   PROBLEM_MEDIA,

@@ -19,7 +19,7 @@
  * RFC 9110 §7.2, §7.4; RFC 6454 §7.
  */
 import { addressText } from "../base/address.ts";
-import { SOCKET_HEADER } from "../control/documents.ts";
+import { SOCKET_HEADER } from "../documents/documents.ts";
 import { parseAddress } from "../geo/prefix.ts";
 import { problemReply, type Reply } from "../http/problem.ts";
 

@@ -8,12 +8,12 @@
  */
 
 import * as z from "zod";
-import { includesRole } from "../control/roles.ts";
-import { STILL_COMPILING } from "../desired/unserved-text.ts";
+import { includesRole } from "../documents/roles.ts";
 import { routes as featureRoutes } from "../features/gen/routes.ts";
 import { jsonReply, problemReply, type Reply } from "../http/problem.ts";
 import { list, noQuery, one, type RouteRow, route } from "../http/route.ts";
 import { shapes } from "../http/schemas.ts";
+import { STILL_COMPILING } from "../runtime-config/unserved-text.ts";
 
 /** The default number of entries: two screens. */
 const TRANSITIONS_DEFAULT = 100;

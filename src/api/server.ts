@@ -17,7 +17,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { FastifyInstance } from "fastify";
 import type { Breach } from "../base/assert.ts";
 import { explainListenFailure, reasonOf, TRANSIENT_RETRY_MS } from "../base/reason.ts";
-import type { AuditDocument } from "../control/documents.ts";
+import type { AuditDocument } from "../documents/documents.ts";
 import { freeSocketPath } from "../http/socket.ts";
 import type { ControlView } from "../http/view.ts";
 import { type Access, type AppOptions, createApp } from "./app.ts";

@@ -6,7 +6,7 @@
  * The paths for OpenID Connect are named here too, and served by sign-in-oidc.ts.
  */
 import type { OidcConfig } from "../config/node/api.ts";
-import { includesRole, type Role, roles } from "../control/roles.ts";
+import { includesRole, type Role, roles } from "../documents/roles.ts";
 import { type Reply, textReply } from "../http/problem.ts";
 import type { Caller } from "./access.ts";
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth explain`: by a running server, from the configuration, or from a table of the past. */
 
-import type { ExplainDocument, ExplainQuery } from "../control/documents.ts";
+import type { ExplainDocument, ExplainQuery } from "../documents/documents.ts";
 import { parsePrefix } from "../geo/prefix.ts";
 import { parseMoment } from "../resource/moment.ts";
 import type { Refusal } from "../terminal/actions.ts";

@@ -5,7 +5,7 @@
  * reply.
  */
 import { describeScope } from "../base/scope-text.ts";
-import type { ExplainDocument } from "../control/documents.ts";
+import type { ExplainDocument } from "../documents/documents.ts";
 import {
   type Cell,
   cell,

@@ -13,8 +13,8 @@ import type {
   StatusDocument,
   TransitionDocument,
   XdpDocument,
-} from "../control/documents.ts";
-import type { UpstreamStatus } from "../control/upstreams.ts";
+} from "../documents/documents.ts";
+import type { UpstreamStatus } from "../documents/upstreams.ts";
 import { countsCell, faultLines, state } from "../terminal/state-text.ts";
 import { type Cell, cell, listText, tableText } from "../terminal/table.ts";
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Runs jobs in this thread or in the pool, alone, in batches or in packs. It remembers nothing about a zone:
- * src/loop/queue.ts decides what is to be done.
+ * src/job-loop/queue.ts decides what is to be done.
  *
  * Invariants
  *   one-result     Each build gets one result, and never a throw.

@@ -7,7 +7,7 @@
 import { sameOctets } from "../base/octets.ts";
 import { Type } from "../dns/iana.ts";
 import { nameToText } from "../dns/names.ts";
-import { readUpdatesFile } from "../state/updates-file.ts";
+import { readUpdatesFile } from "../state-files/updates-file.ts";
 import type { OwnerChanges } from "../store/journal-merge.ts";
 import { type FoundJournal, type JournalMark, markOf, stepsTaken } from "../store/journal-rows.ts";
 import type { StoreReader } from "../store/reader.ts";

@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { type Fault, fault } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import { textOf } from "../base/text.ts";
-import { writePieces } from "../state/write-file.ts";
+import { writePieces } from "../state-files/write-file.ts";
 import { readRegular } from "../system/file.ts";
 import { type FileStamp, stampOf } from "./zone.ts";
 

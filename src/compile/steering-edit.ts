@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Puts a few changed steered names into a large zone that has rows in the store. Such a zone has no source
- * (src/loop/edits.ts), so what it was compiled with is kept here.
+ * (src/job-loop/edits.ts), so what it was compiled with is kept here.
  *
  * Invariant
  *   N1  The result is that of a whole compilation: it is made only while the files are as they were read,

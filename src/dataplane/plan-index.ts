@@ -3,8 +3,8 @@
 
 import { hashText, mixHash } from "../base/hash.ts";
 import { getOrCompute, remembered } from "../base/remembered.ts";
-import type { RowContent } from "../control/effect.ts";
-import { isSameRow } from "../control/plan-contents.ts";
+import type { RowContent } from "../planning/effect.ts";
+import { isSameRow } from "../planning/plan-contents.ts";
 import type { PlanRule } from "../table/plans.ts";
 import { regionTally, type TallyRun } from "./tallies.ts";
 

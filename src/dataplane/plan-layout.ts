@@ -3,8 +3,8 @@
 
 import { type Fault, fault } from "../base/faults.ts";
 import { sameValue } from "../base/same-value.ts";
-import type { GroupContent, PlansChange, PolicyPlans } from "../control/effect.ts";
 import { PLAN_INDEX_BASE } from "../layout/limits.ts";
+import type { GroupContent, PlansChange, PolicyPlans } from "../planning/effect.ts";
 import { countPlanRows, isLarge } from "../resource/equal-policies.ts";
 import { isBranch, policyOfBranch } from "../resource/shares.ts";
 import { isFixed } from "../steer/bundles.ts";

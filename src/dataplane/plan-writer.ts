@@ -5,15 +5,15 @@
  */
 
 import { remembered } from "../base/remembered.ts";
+import { PLAN_INDEX_BASE } from "../layout/limits.ts";
 import type {
   GroupChange,
   PlansChange,
   PolicyPlans,
   RowChange,
   RowContent,
-} from "../control/effect.ts";
-import { answerRule } from "../control/plan-contents.ts";
-import { PLAN_INDEX_BASE } from "../layout/limits.ts";
+} from "../planning/effect.ts";
+import { answerRule } from "../planning/plan-contents.ts";
 import { setGroup } from "../table/groups.ts";
 import {
   type EncodedPlan,

@@ -15,8 +15,8 @@
 
 import type { Fault } from "../base/faults.ts";
 import type { Epoch, Ref } from "../base/units.ts";
-import type { PlansChange, PolicyPlans } from "../control/effect.ts";
 import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../layout/gen/control.ts";
+import type { PlansChange, PolicyPlans } from "../planning/effect.ts";
 import { sha256 } from "../system/digest.ts";
 import { type ArenaUse, arenaUse, createArena, reclaim } from "../table/arena.ts";
 import type { BuiltSteering } from "../table/build-steering.ts";

@@ -17,9 +17,9 @@
 import { getOrCompute } from "../base/remembered.ts";
 import { runOf } from "../base/runs.ts";
 import type { Epoch } from "../base/units.ts";
-import type { AnswerCells } from "../control/shares.ts";
 import { COUNTER_STEERED, POLICY_TALLIES_AT } from "../layout/gen/counters.ts";
 import { TALLIES_MAX, TALLY_WORD_BITS } from "../layout/limits.ts";
+import type { AnswerCells } from "../planning/shares.ts";
 import { createSpace, giveRun, type Space, takeRun } from "../table/space.ts";
 import { counterBlock, countReaders, type SharedMemory } from "./memory.ts";
 

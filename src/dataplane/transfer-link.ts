@@ -16,10 +16,10 @@ import type { AliasEffects } from "../base/alias-id.ts";
 import type { Repointed } from "../base/chain-end.ts";
 import type { Fault } from "../base/faults.ts";
 import type { ListChanges, SortedList } from "../base/sorted-list.ts";
-import type { ChangeResult } from "../control/documents.ts";
-import type { UpstreamStatus } from "../control/upstreams.ts";
 import type { ResourceRecord } from "../dns/message.ts";
 import type { TsigAlgorithm } from "../dns/tsig.ts";
+import type { ChangeResult } from "../documents/documents.ts";
+import type { UpstreamStatus } from "../documents/upstreams.ts";
 import type {
   Forwarding,
   Remote,

@@ -7,11 +7,11 @@
  */
 
 import { receiveMessageOnPort } from "node:worker_threads";
-import type { SteeringEvent, Wanted } from "../control/event.ts";
-import type { SteeringCore } from "../control/state.ts";
 import type { PlanLayout } from "../dataplane/plan-layout.ts";
 import type { Unsaved } from "../dataplane/saved/unsaved.ts";
 import type { ProberReport } from "../health/types.ts";
+import type { SteeringEvent, Wanted } from "../planning/event.ts";
+import type { SteeringCore } from "../planning/state.ts";
 import type { FailoverChannel, ProberChannel } from "../threads/messages.ts";
 import type { Membership } from "./cluster-health.ts";
 import type { SentRules } from "./sent-rules.ts";

@@ -3,15 +3,15 @@
 
 import { sameValue } from "../base/same-value.ts";
 import type { NodeConfig } from "../config/node.ts";
-import type { SteeringEvent } from "../control/event.ts";
-import { believedTracks } from "../control/plan.ts";
-import { allProbeLatencies } from "../control/probe-latencies.ts";
-import type { SteeringCore } from "../control/state.ts";
 import { reportOf, targetList } from "../health/agree.ts";
 import { packLatencies, packLoads, regionsOf, statusesOf } from "../health/beliefs.ts";
 import type { Track } from "../health/track.ts";
 import { TrackChanges } from "../health/track-changes.ts";
 import type { TargetList, VantageReport } from "../health/types.ts";
+import type { SteeringEvent } from "../planning/event.ts";
+import { believedTracks } from "../planning/plan.ts";
+import { allProbeLatencies } from "../planning/probe-latencies.ts";
+import type { SteeringCore } from "../planning/state.ts";
 import type { BeliefsReport, ClusterHealth, ClusterReport } from "../threads/messages.ts";
 
 export type Membership = Pick<NodeConfig, "name" | "cluster">;

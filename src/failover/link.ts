@@ -10,16 +10,16 @@
  */
 
 import type { MessagePort } from "node:worker_threads";
-import { createSteeringCore, stepSteering } from "../control/core.ts";
-import type { NoteEffect } from "../control/effect.ts";
-import type { SteeringEvent } from "../control/event.ts";
-import { probedHere } from "../control/following.ts";
-import { plansOf } from "../control/plan-contents.ts";
-import { type SteeringCore, steeringRules } from "../control/state.ts";
 import type { PlanLayout } from "../dataplane/plan-layout.ts";
 import { putPlans } from "../dataplane/plan-writer.ts";
 import { noteRows } from "../dataplane/saved/unsaved.ts";
 import type { ProberReport } from "../health/types.ts";
+import { createSteeringCore, stepSteering } from "../planning/core.ts";
+import type { NoteEffect } from "../planning/effect.ts";
+import type { SteeringEvent } from "../planning/event.ts";
+import { probedHere } from "../planning/following.ts";
+import { plansOf } from "../planning/plan-contents.ts";
+import { type SteeringCore, steeringRules } from "../planning/state.ts";
 import type { ClusterHealth, ControlReport, FailoverChannel } from "../threads/messages.ts";
 import { awaitNews, type News, type Request } from "./channel.ts";
 import { eventOf, healthRole } from "./cluster-health.ts";

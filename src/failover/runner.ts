@@ -2,15 +2,15 @@
 /** Runs health and plans: steps their core, sends the targets to the prober and writes the plans. */
 
 import type { MessagePort } from "node:worker_threads";
-import { stepSteering } from "../control/core.ts";
-import type { NoteEffect } from "../control/effect.ts";
-import type { SteeringEvent } from "../control/event.ts";
-import { probedHere } from "../control/following.ts";
-import { plansOf } from "../control/plan-contents.ts";
-import type { SteeringCore } from "../control/state.ts";
 import type { PlanLayout } from "../dataplane/plan-layout.ts";
 import { type PlanWriter, putPlans, writePlans } from "../dataplane/plan-writer.ts";
 import type { ProberReport, ProbeTarget } from "../health/types.ts";
+import { stepSteering } from "../planning/core.ts";
+import type { NoteEffect } from "../planning/effect.ts";
+import type { SteeringEvent } from "../planning/event.ts";
+import { probedHere } from "../planning/following.ts";
+import { plansOf } from "../planning/plan-contents.ts";
+import type { SteeringCore } from "../planning/state.ts";
 import type { HealthReport } from "../threads/messages.ts";
 import { createHealthReporter, type Membership } from "./cluster-health.ts";
 

@@ -4,7 +4,7 @@
  * index there. That saves the copy, and keeps the object, by which all that was computed from it is found.
  */
 
-import { RULE_PARTS, steeringRules } from "../control/state.ts";
+import { RULE_PARTS, steeringRules } from "../planning/state.ts";
 import { resourceOf } from "../resource/changes.ts";
 import { reusePool } from "../resource/reuse-pool.ts";
 import type { DesiredState } from "../resource/types.ts";

@@ -2,12 +2,12 @@
 /** The work of the failover thread, from a handover to its release. */
 
 import type { MessagePort } from "node:worker_threads";
-import { targetsToRemember } from "../control/earlier.ts";
-import type { SteeringEvent } from "../control/event.ts";
-import { learnedBy } from "../control/learned.ts";
-import { served } from "../control/state.ts";
 import type { PlanWriter } from "../dataplane/plan-writer.ts";
 import { createUnsaved } from "../dataplane/saved/unsaved.ts";
+import { targetsToRemember } from "../planning/earlier.ts";
+import type { SteeringEvent } from "../planning/event.ts";
+import { learnedBy } from "../planning/learned.ts";
+import { served } from "../planning/state.ts";
 import { nowMs } from "../system/clock.ts";
 import type {
   ClusterHealth,

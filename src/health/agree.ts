@@ -255,7 +255,7 @@ function turned(
   const last = before?.track;
   const isTurned = last !== undefined && last.status !== status;
   const since = isTurned ? now : (last?.since ?? own.since);
-  // Before the first look, what is remembered of the time before the start (src/control/earlier.ts).
+  // Before the first look, what is remembered of the time before the start (src/planning/earlier.ts).
   const from = last ?? (own.status === "unknown" || own.provisional ? own : undefined);
   const wasAway = from?.status === "down" || (from?.status === "unknown" && from.fallen);
   // Who was up for one region all the while has not been away.

@@ -13,7 +13,7 @@
  * Steering looks at each family by itself, so that a problem with IPv6 moves no IPv4 client.
  * `status` combines the families for people and metrics: with one family down an endpoint is
  * `degraded`. An unknown family does not count beside one that is up, since a name server without
- * IPv6 knows nothing of any IPv6 address. It is steered like the other one (src/control/families.ts).
+ * IPv6 knows nothing of any IPv6 address. It is steered like the other one (src/planning/families.ts).
  */
 
 import { endpointFlags } from "../layout/table.ts";
@@ -24,7 +24,7 @@ import type { HealthStatus } from "./types.ts";
 
 export type JudgedStatus = "unknown" | "up" | "down";
 
-/** An operator's override of the probes. src/control/forced.ts applies it. */
+/** An operator's override of the probes. src/planning/forced.ts applies it. */
 export interface ForcedState {
   readonly scope: "endpoint" | "pool" | "pop" | "server";
   /** `pool/endpoint`, or the id of the pool or POP; `server` for this server and its anycast prefixes. */

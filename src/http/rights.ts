@@ -6,8 +6,9 @@
  * A zone is given as text, in any case and with or without final dot. Routes ask before they look for
  * the zone, so that a refusal does not reveal whether it exists.
  */
-import { includesRole } from "../control/roles.ts";
+
 import { lowerName, nameFromText, nameToText } from "../dns/names.ts";
+import { includesRole } from "../documents/roles.ts";
 import { rightsIn, type Target, type ZoneRights } from "../resource/rights.ts";
 import { problemReply, type Reply } from "./problem.ts";
 import type { RouteRequest } from "./route.ts";

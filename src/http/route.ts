@@ -2,8 +2,8 @@
 /** The type of a route, and the common check of queries and bodies. */
 
 import * as z from "zod";
-import type { Role } from "../control/roles.ts";
 import { isNameText } from "../dns/names.ts";
+import type { Role } from "../documents/roles.ts";
 import { requirementText } from "../resource/issues.ts";
 import { type Path, valueAt } from "../resource/place.ts";
 import type { Rights } from "../resource/types.ts";

@@ -2,9 +2,9 @@
 /** The documents by their names in OpenAPI, and their readers for the command line. */
 
 import * as z from "zod";
-import { databaseChangeShape, databaseShape } from "../control/schema-databases.ts";
-import { busiestShape, trafficShape } from "../control/schema-traffic.ts";
-import { zoneShape } from "../control/schema-zone.ts";
+import { databaseChangeShape, databaseShape } from "../documents/schema-databases.ts";
+import { busiestShape, trafficShape } from "../documents/schema-traffic.ts";
+import { zoneShape } from "../documents/schema-zone.ts";
 import {
   anycastOrderShape,
   auditShape,
@@ -27,7 +27,7 @@ import {
   transitionShape,
   upgradeShape,
   zoneVersionShape,
-} from "../control/schemas.ts";
+} from "../documents/schemas.ts";
 import {
   clusterShape,
   filePartShape,

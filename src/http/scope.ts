@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** For routes that count the queries of this server, or of its whole cluster. */
 import * as z from "zod";
-import { type Coverage, scopeField } from "../control/survey.ts";
+import { type Coverage, scopeField } from "../documents/survey.ts";
 import type { Reply } from "./problem.ts";
 
 export const scopeQuery = z.strictObject({ scope: scopeField });

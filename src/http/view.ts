@@ -8,10 +8,10 @@ import type {
   Condition,
   ReloadResult,
   TransitionDocument,
-} from "../control/documents.ts";
+} from "../documents/documents.ts";
 import type { AuditQuery } from "../telemetry/audit-file.ts";
 
-/** Identifies a service and carries its type; `defineService` of src/host/service.ts makes one. */
+/** Identifies a service and carries its type; `defineService` of src/service-host/service.ts makes one. */
 export interface ServiceKey<S> {
   readonly name: string;
   readonly create: (host: never) => S;

@@ -17,7 +17,7 @@ import { dirname, join } from "node:path";
 import { type Fault, type FaultKey, fault } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import { textOf } from "../base/text.ts";
-import { syncFolderAsync, writeSynced } from "../state/write-file.ts";
+import { syncFolderAsync, writeSynced } from "../state-files/write-file.ts";
 import { readRegular } from "../system/file.ts";
 import { makeFolder } from "../system/folder.ts";
 import { keyFileText, keyPairIn, privateKeyIn } from "./key-file.ts";

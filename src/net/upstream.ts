@@ -13,7 +13,6 @@
  * RFC 7871 §7.1.3, §7.3 client subnet.
  */
 import { randomBytes, randomInt } from "node:crypto";
-import type { UpstreamStatus } from "../control/upstreams.ts";
 import { composeQuery } from "../dns/compose.ts";
 import { EdnsOption, Rcode, rcodeText } from "../dns/iana.ts";
 import {
@@ -27,6 +26,7 @@ import {
   readClientSubnet,
   readMessage,
 } from "../dns/message.ts";
+import type { UpstreamStatus } from "../documents/upstreams.ts";
 import {
   type Breaker,
   choose,

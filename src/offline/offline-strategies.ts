@@ -9,7 +9,7 @@
 import type { Worker } from "node:worker_threads";
 import { type Fault, fault } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
-import { scoreTable, strategyQuestions } from "../control/strategies.ts";
+import { scoreTable, strategyQuestions } from "../planning/strategies.ts";
 import type { StrategyAnswer, StrategyInput } from "../plugins/strategy.ts";
 import { suggestionText } from "../resource/suggest.ts";
 import { threadEntries } from "../threads/entries.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The whole control plane as one function: an event in, its effects out. Events of health and plans are
- * passed on to src/control/core.ts.
+ * passed on to src/planning/core.ts.
  *
  * Invariants
  *   no-io                The result depends on the core and the event alone: no clock, no I/O, no randomness.
@@ -31,10 +31,10 @@
  *                        a gap, and a saved table serves on while a lost store is fetched.
  */
 
-import { createSteeringCore, isSameSteering, settleTime, stepSteering } from "../control/core.ts";
-import { noteEffect } from "../control/effect.ts";
-import { retimedPolicies } from "../control/retime.ts";
-import { RULE_PARTS } from "../control/state.ts";
+import { createSteeringCore, isSameSteering, settleTime, stepSteering } from "../planning/core.ts";
+import { noteEffect } from "../planning/effect.ts";
+import { retimedPolicies } from "../planning/retime.ts";
+import { RULE_PARTS } from "../planning/state.ts";
 import { parentOf, zoneAbove, zoneChanges } from "../resource/changes.ts";
 import type { DesiredState } from "../resource/types.ts";
 import type { ControlEffect, Steer } from "./effect.ts";

@@ -4,8 +4,8 @@
  * finished: a dependent effect is requested when the event arrives that reports the end of the
  * first.
  */
-import type { PlansChange, SteeringEffect } from "../control/effect.ts";
-import type { SteeringEvent } from "../control/event.ts";
+import type { PlansChange, SteeringEffect } from "../planning/effect.ts";
+import type { SteeringEvent } from "../planning/event.ts";
 import type { DesiredState, GeoMap, Pop, Zone } from "../resource/types.ts";
 import type { BuiltMap } from "../table/build-map.ts";
 import type { ReadyZone } from "../table/packed-zone.ts";

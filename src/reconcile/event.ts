@@ -2,9 +2,9 @@
 /** What can happen to the control plane. Every event carries the time; the core has no clock. */
 
 import type { Fault } from "../base/faults.ts";
-import type { Restored, SteeringEvent } from "../control/event.ts";
 import type { Latency } from "../geo/latency.ts";
 import type { Region } from "../geo/types.ts";
+import type { Restored, SteeringEvent } from "../planning/event.ts";
 import type { DesiredState } from "../resource/types.ts";
 import type { BuiltMap } from "../table/build-map.ts";
 import type { ReadyZone } from "../table/packed-zone.ts";

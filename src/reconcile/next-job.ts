@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Chooses the next job of a zone. Nothing else does: src/loop/queue.ts asks here whenever a wish has come or a
+ * Chooses the next job of a zone. Nothing else does: src/job-loop/queue.ts asks here whenever a wish has come or a
  * job has ended.
  *
  * Invariants

@@ -9,7 +9,7 @@
  */
 import type { Fault } from "../base/faults.ts";
 import { sameOctets } from "../base/octets.ts";
-import { served } from "../control/state.ts";
+import { served } from "../planning/state.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
 import { flattenedVersions } from "../sign/flatten.ts";
 import type { PrivateKeys, SigningSpec } from "../sign/types.ts";

@@ -3,12 +3,12 @@
 
 import { isHidden } from "../base/alias-id.ts";
 import { type Fault, fault } from "../base/faults.ts";
-import { awaitsCluster } from "../control/following.ts";
-import { HANDOVER_MS_MAX, isHandingOver } from "../control/handover.ts";
-import { isAwaitingOutcomes } from "../control/plan.ts";
-import { plansOf } from "../control/plan-contents.ts";
-import { served } from "../control/state.ts";
 import { POLICY_REGIONS_MAX } from "../layout/limits.ts";
+import { awaitsCluster } from "../planning/following.ts";
+import { HANDOVER_MS_MAX, isHandingOver } from "../planning/handover.ts";
+import { isAwaitingOutcomes } from "../planning/plan.ts";
+import { plansOf } from "../planning/plan-contents.ts";
+import { served } from "../planning/state.ts";
 import { resourceOf } from "../resource/changes.ts";
 import { countPlanRows } from "../resource/equal-policies.ts";
 import { isBranch, withBranches } from "../resource/shares.ts";
@@ -123,7 +123,7 @@ function awaitsSources(core: ControlCore, now: number): boolean {
   return core.sourcesBy !== null && now < core.sourcesBy;
 }
 
-/** make-before-break of src/control/handover.ts */
+/** make-before-break of src/planning/handover.ts */
 function awaitsHandover(core: ControlCore, now: number): boolean {
   core.handoverBy = isHandingOver(core) ? (core.handoverBy ?? now + HANDOVER_MS_MAX) : null;
   return core.handoverBy !== null && now < core.handoverBy;

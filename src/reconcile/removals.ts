@@ -12,7 +12,7 @@
  */
 import { type Fault, fault } from "../base/faults.ts";
 import { listText } from "../base/list-text.ts";
-import type { TransitionNote } from "../control/effect.ts";
+import type { TransitionNote } from "../planning/effect.ts";
 import { zoneChanges } from "../resource/changes.ts";
 import type { DesiredState } from "../resource/types.ts";
 

@@ -13,7 +13,7 @@
  */
 import { isHidden } from "../base/alias-id.ts";
 import type { Fault } from "../base/faults.ts";
-import { served } from "../control/state.ts";
+import { served } from "../planning/state.ts";
 import type { DesiredState } from "../resource/types.ts";
 import { policyVersion } from "../sign/variants.ts";
 import type { ReadyZone } from "../table/packed-zone.ts";

@@ -2,8 +2,8 @@
 /** What is wanted of zones and maps, what is compiled, and what is published. */
 
 import type { Fault } from "../base/faults.ts";
-import type { MapFacts, SteeringCore } from "../control/state.ts";
 import type { PlacedPop } from "../geo/types.ts";
+import type { MapFacts, SteeringCore } from "../planning/state.ts";
 import type { DesiredState, GeoMap, Zone } from "../resource/types.ts";
 import type { BuiltMap } from "../table/build-map.ts";
 import type { ReadyZone } from "../table/packed-zone.ts";
@@ -40,7 +40,7 @@ export interface ZoneRecord {
 export interface MapRecord extends MapFacts {
   /** What it was compiled from: the map's own fields, and the places of the POPs. */
   readonly source: readonly [GeoMap, readonly PlacedPop[]];
-  /** Its octets are freed once the table has them (src/loop/publish.ts). */
+  /** Its octets are freed once the table has them (src/job-loop/publish.ts). */
   readonly built: BuiltMap | null;
   readonly faults: readonly Fault[];
   readonly compiling: boolean;
@@ -114,7 +114,7 @@ export interface ControlCore extends SteeringCore {
   settleBy: number | null;
   /** sources-first: the end of the wait; null without one. */
   sourcesBy: number | null;
-  /** The same for the verdicts on endpoints that replace others (src/control/handover.ts). */
+  /** The same for the verdicts on endpoints that replace others (src/planning/handover.ts). */
   handoverBy: number | null;
   /** Policies that a zone may name without new steering. */
   policiesInForce: ReadonlySet<string>;

@@ -4,8 +4,8 @@
 import { isHidden } from "../base/alias-id.ts";
 import { mainFault } from "../base/faults.ts";
 import { sameValue } from "../base/same-value.ts";
-import type { TransitionNote } from "../control/effect.ts";
-import { noteEffect } from "../control/effect.ts";
+import type { TransitionNote } from "../planning/effect.ts";
+import { noteEffect } from "../planning/effect.ts";
 import type { GeoMap, Pop } from "../resource/types.ts";
 import type { ControlEffect } from "./effect.ts";
 import type { MapCompiled } from "./event.ts";

@@ -6,8 +6,8 @@
 
 import { mainFault } from "../base/faults.ts";
 import type { ListChanges } from "../base/sorted-list.ts";
-import type { TransitionNote } from "../control/effect.ts";
-import { noteEffect } from "../control/effect.ts";
+import type { TransitionNote } from "../planning/effect.ts";
+import { noteEffect } from "../planning/effect.ts";
 import { isSecondary } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
 import type { ControlEffect } from "./effect.ts";

@@ -13,7 +13,7 @@ import { isTransient, TRANSIENT_RETRY_MS } from "../base/reason.ts";
 import { sameValue } from "../base/same-value.ts";
 import { type FileStamp, hasGrown, stampOf } from "../compile/zone.ts";
 import { credentialFiles, mapFiles } from "../config/load.ts";
-import type { Loop } from "../loop/loop.ts";
+import type { Loop } from "../job-loop/loop.ts";
 import { zoneChanges } from "../resource/changes.ts";
 import { hasOwnFile, isSecondary } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";

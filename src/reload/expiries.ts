@@ -6,7 +6,7 @@
 import { X509Certificate } from "node:crypto";
 import { type Fault, fault } from "../base/faults.ts";
 import type { NodeConfig } from "../config/node.ts";
-import type { Symptom } from "../control/symptom.ts";
+import type { Symptom } from "../documents/symptom.ts";
 import { PEM_SIZE_MAX } from "../net/tls-files.ts";
 import { readRegular } from "../system/file.ts";
 import type { Log } from "../telemetry/log.ts";

@@ -24,7 +24,7 @@ import { readConfig } from "../config/read-text.ts";
 import { octetsDigest } from "../config/text-digest.ts";
 import { changeState, type StateChanges, stateChanges } from "../resource/changes.ts";
 import { packedZones, unpackedZones } from "../resource/steered-names.ts";
-import { writePieces } from "../state/write-file.ts";
+import { writePieces } from "../state-files/write-file.ts";
 import { defaultCountryFile, movedCountryFile } from "../system/default-country.ts";
 import { readFileStart } from "../system/file.ts";
 import { version } from "../system/version.ts";

@@ -199,7 +199,7 @@ export interface AsnRule {
   readonly longitude: number | null;
 }
 
-/** When the failures that browsers report move clients (src/control/reachability.ts). */
+/** When the failures that browsers report move clients (src/planning/reachability.ts). */
 export interface Reachability {
   readonly failureRatio: number;
   readonly networksMin: number;

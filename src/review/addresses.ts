@@ -4,6 +4,7 @@
 import type { AliasEffects } from "../base/alias-id.ts";
 import type { ChainEnd, Repointed } from "../base/chain-end.ts";
 import type { ListChanges } from "../base/sorted-list.ts";
+import { Type, typeNumber } from "../dns/iana.ts";
 import {
   type AddressType,
   type Answer,
@@ -12,8 +13,7 @@ import {
   type PresentHealth,
   unevenlySteered,
   type Version,
-} from "../control/lost-addresses.ts";
-import { Type, typeNumber } from "../dns/iana.ts";
+} from "../planning/lost-addresses.ts";
 import { parentOf, zoneAbove, zoneAt, zoneChanges } from "../resource/changes.ts";
 import { applyPeriods } from "../resource/periods.ts";
 import { changedNames, namesAt } from "../resource/steered-names.ts";

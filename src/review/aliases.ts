@@ -6,9 +6,9 @@
 import { type AliasEffects, aliasOf } from "../base/alias-id.ts";
 import { type Fault, fault } from "../base/faults.ts";
 import { listText } from "../base/list-text.ts";
-import type { ZoneStatus } from "../control/documents.ts";
 import { Type } from "../dns/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../dns/names.ts";
+import type { ZoneStatus } from "../documents/documents.ts";
 import type { Zone } from "../resource/types.ts";
 import { aliasOwners } from "../table/alias-nodes.ts";
 import type { TableViews } from "../table/reader.ts";

@@ -5,7 +5,7 @@
  * A fault of the publisher, or of what it was told, can report a whole pool as down while its
  * endpoints work. So a table may take out only a part of a pool at once. A real outage can be larger,
  * as when one of two POPs fails: the server then probes the doubted targets by itself, and takes out
- * those that fail (src/control/following.ts).
+ * those that fail (src/planning/following.ts).
  *
  * Invariants
  *   E1  The last endpoint of a pool stays.

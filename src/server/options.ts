@@ -2,7 +2,7 @@
 /** What a server is started with. */
 
 import type { NodeConfig } from "../config/node.ts";
-import type { UpgradeStatus } from "../control/documents.ts";
+import type { UpgradeStatus } from "../documents/documents.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { Entries } from "../threads/entries.ts";
 import type { LastGood } from "../threads/messages.ts";

@@ -13,9 +13,9 @@
  */
 import { execFile } from "node:child_process";
 import { getSystemErrorMessage } from "node:util";
-import type { UpgradeStatus } from "../control/documents.ts";
 import { loadNative, type NativeAddon } from "../dataplane/native.ts";
 import { composeQuery } from "../dns/compose.ts";
+import type { UpgradeStatus } from "../documents/documents.ts";
 import { askUdp } from "../net/ask-udp.ts";
 import type { BoundAddress } from "../system/address.ts";
 

@@ -8,7 +8,7 @@ import { type Memory, withReaders } from "../dataplane/memory.ts";
 import type { LoadedNative } from "../dataplane/native.ts";
 import { loadCurrentNative } from "../dataplane/native-sources.ts";
 import type { TlsReport } from "../dataplane/threads.ts";
-import { chanceSecret, createNodeSettings } from "../host/node-settings.ts";
+import { chanceSecret, createNodeSettings } from "../service-host/node-settings.ts";
 import { engineGivesWay } from "../system/priority.ts";
 import { createSupervisedThreads } from "../threads/supervised-threads.ts";
 import { chooseDataPlane } from "./data-plane.ts";

@@ -23,7 +23,7 @@ import {
   statSync,
 } from "node:fs";
 import { join } from "node:path";
-import type { AuditDocument } from "../control/documents.ts";
+import type { AuditDocument } from "../documents/documents.ts";
 
 /** Which entries of the audit log are wanted; src/api/routes.ts describes the keys. */
 export interface AuditQuery {

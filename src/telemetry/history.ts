@@ -14,7 +14,7 @@ import {
   type HistoryPoints,
   type HistorySpan,
   historySpans,
-} from "../control/documents.ts";
+} from "../documents/documents.ts";
 import { DURATION_BOUNDS_MICROS } from "../layout/counters.ts";
 import {
   addRow,

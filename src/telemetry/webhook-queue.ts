@@ -89,7 +89,7 @@ export function isNotable({ kind, from, to }: Pick<Transition, "kind" | "from" |
   return before !== after && [before, after].some((state) => ZONE_TROUBLE.has(state!));
 }
 
-/** Of phases of zones (src/control/state.ts), which begin the text of their transitions. */
+/** Of phases of zones (src/planning/state.ts), which begin the text of their transitions. */
 const ZONE_TROUBLE: ReadonlySet<string> = new Set(["stale", "failed", "expired"]);
 
 /** Whether a webhook subscribes to this kind, and the transition is notable. */

@@ -7,7 +7,7 @@
  */
 
 import type { Fault } from "../base/faults.ts";
-import type { DatabaseChange, DatabaseStatus } from "../control/databases.ts";
+import type { DatabaseChange, DatabaseStatus } from "../documents/databases.ts";
 import type {
   AuditDocument,
   BusiestDocument,
@@ -23,7 +23,7 @@ import type {
   TransitionDocument,
   UpgradeStatus,
   ZoneStatus,
-} from "../control/documents.ts";
+} from "../documents/documents.ts";
 import type {
   ClusterDocument,
   FilePartDocument,

@@ -1,10 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks of arguments and options that commands of several folders use. */
 
-import { DURATION_WORDS, isPlainText, parseDuration, REASON_MAX } from "../control/forced-order.ts";
 import { typeNumber } from "../dns/iana.ts";
 import { nameFromText } from "../dns/names.ts";
 import { parseAddress } from "../geo/prefix.ts";
+import {
+  DURATION_WORDS,
+  isPlainText,
+  parseDuration,
+  REASON_MAX,
+} from "../planning/forced-order.ts";
 import { parseMoment } from "../resource/moment.ts";
 import { parseServer } from "../resource/server-address.ts";
 import type { Check } from "./verb-rows.ts";

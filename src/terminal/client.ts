@@ -6,7 +6,7 @@
  * code.
  */
 import type { RequestOptions } from "node:https";
-import { SOCKET_HEADER, USER_HEADER } from "../control/documents.ts";
+import { SOCKET_HEADER, USER_HEADER } from "../documents/documents.ts";
 import { readBody, sendRequest } from "../net/http-client.ts";
 
 export type ServerReply =

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { LatencyDocument } from "../../src/control/documents.ts";
+import type { LatencyDocument } from "../../src/documents/documents.ts";
 import { openBrowser, skipBrowser } from "../support/browser.ts";
 import { until } from "../support/daemon.ts";
 import { skipWithout, startNginx } from "../support/load-sources.ts";

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import type { Page } from "playwright-core";
 import * as z from "zod";
 import { explainText } from "../../src/cli/explain-text.ts";
-import { explainShape } from "../../src/control/schemas.ts";
+import { explainShape } from "../../src/documents/schemas.ts";
 import {
   assertSoundEverywhere,
   NASTY,

@@ -4,7 +4,7 @@
  * rhythm in each POP, a drain of lhr, an outage of gru, a flood of random names, and a stop of the server.
  */
 import { mkdirSync } from "node:fs";
-import type { TransitionDocument } from "../../src/control/documents.ts";
+import type { TransitionDocument } from "../../src/documents/documents.ts";
 import { writeRecent } from "../../src/features/overview/file.ts";
 import { pointsOf } from "../../src/features/overview/saved-history.ts";
 import { SAVED_POPS_MAX, writeTraffic } from "../../src/features/overview/traffic-file.ts";

@@ -3,11 +3,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { explain } from "../../src/answer/explain.ts";
-import { chooseBrowserTargets } from "../../src/control/browser-targets.ts";
-import { createLearningReporter } from "../../src/control/learning.ts";
 import { composeQuery } from "../../src/dns/compose.ts";
 import { createLatencyService } from "../../src/features/latency/service.ts";
 import { compileAll } from "../../src/offline/compiled.ts";
+import { chooseBrowserTargets } from "../../src/planning/browser-targets.ts";
+import { createLearningReporter } from "../../src/planning/learning.ts";
 import { tableViews } from "../../src/table/reader.ts";
 import { createLog } from "../../src/telemetry/log.ts";
 import { createFolder } from "../support/control.ts";

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import type { UpgradeStatus } from "../../src/control/documents.ts";
+import type { UpgradeStatus } from "../../src/documents/documents.ts";
 import type { BoundAddress } from "../../src/system/address.ts";
 import {
   createSite,

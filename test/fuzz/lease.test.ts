@@ -5,8 +5,8 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createRowSharer } from "../../src/control/balanced-rows.ts";
-import type { PlannedWith } from "../../src/control/state.ts";
+import { createRowSharer } from "../../src/planning/balanced-rows.ts";
+import type { PlannedWith } from "../../src/planning/state.ts";
 import type { Policy } from "../../src/resource/types.ts";
 import { type Balance, balanceClients } from "../../src/steer/balance.ts";
 import { indexEndpoints } from "../../src/steer/endpoints.ts";

@@ -3,9 +3,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { sameValue } from "../../src/base/same-value.ts";
-import { createQueryCounts } from "../../src/control/answers.ts";
-import { estimateOf } from "../../src/control/estimate.ts";
-import { plansOf } from "../../src/control/plan-contents.ts";
 import {
   lacksSpareRows,
   planRuns,
@@ -16,6 +13,9 @@ import {
 } from "../../src/dataplane/publisher.ts";
 import { composeQuery } from "../../src/dns/compose.ts";
 import { compileAll } from "../../src/offline/compiled.ts";
+import { createQueryCounts } from "../../src/planning/answers.ts";
+import { estimateOf } from "../../src/planning/estimate.ts";
+import { plansOf } from "../../src/planning/plan-contents.ts";
 import { describeOptions } from "../../src/resource/equal-policies.ts";
 import { createPlanners } from "../../src/steer/planner.ts";
 import { planRegion } from "../../src/steer/plans.ts";

@@ -2,13 +2,13 @@
 /** Checks, advice and dry runs skip what a change does not reach, and still give the results of looking at all. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decideForced } from "../../src/control/forced-order.ts";
-import { previewForced } from "../../src/control/preview.ts";
 import { jobOf } from "../../src/features/impact/job.ts";
 import { predict } from "../../src/features/impact/predict.ts";
 import { createComparer } from "../../src/features/what-if/compare.ts";
 import { tryConfig } from "../../src/features/what-if/trial.ts";
-import { adviceOn } from "../../src/loop/advice.ts";
+import { adviceOn } from "../../src/job-loop/advice.ts";
+import { decideForced } from "../../src/planning/forced-order.ts";
+import { previewForced } from "../../src/planning/preview.ts";
 import { CombineCache } from "../../src/resource/overlay/combine.ts";
 import { offersOf } from "../../src/sign/offers.ts";
 import { failoverFaults } from "../../src/steer/failover.ts";

@@ -13,8 +13,8 @@ const SHARED_PROCESSES = {
   cluster: /^unit\/features\/cluster\//,
   features: /^unit\/features\//,
   // The tables of their servers reserve so much memory that Linux starts no program from this process.
-  loop: /^unit\/loop\//,
-  workers: /^unit\/(desired|host|offline|reload|workers)\//,
+  loop: /^unit\/job-loop\//,
+  workers: /^unit\/(offline|reload|runtime-config|service-host|workers)\//,
   // Two halves, since the whole run would wait for a single process.
   "units a-g": /^unit\/[a-g]/,
   "units h-z": /^unit\//,

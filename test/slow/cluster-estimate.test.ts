@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { stringify } from "yaml";
-import type { Status } from "../../src/control/documents.ts";
+import type { Status } from "../../src/documents/documents.ts";
 import { type Cluster, createCluster } from "../support/cluster.ts";
 import { countryMmdb, httpRequest, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import type { Coverage } from "../../src/control/survey.ts";
+import type { Coverage } from "../../src/documents/survey.ts";
 import { skipTls } from "../support/certificates.ts";
 import { httpRequest, until } from "../support/daemon.ts";
 import { earlierProgram, lacksCommit, RELEASES } from "../support/earlier-version.ts";

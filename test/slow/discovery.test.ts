@@ -7,14 +7,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { stringify } from "yaml";
-import type { EndpointStatus } from "../../src/control/documents.ts";
 import { createMemory } from "../../src/dataplane/memory.ts";
 import { createPublisher } from "../../src/dataplane/publisher.ts";
 import { readTableFile } from "../../src/dataplane/saved/read-table.ts";
 import { publishTable } from "../../src/dataplane/saved/saved.ts";
+import type { EndpointStatus } from "../../src/documents/documents.ts";
 import type { SourceStatus } from "../../src/features/discovery/schemas.ts";
-import { findSteering, statesOf } from "../../src/host/saved-steering.ts";
 import { SHARED_CONFIG_NAME } from "../../src/revision/revision.ts";
+import { findSteering, statesOf } from "../../src/service-host/saved-steering.ts";
 import { type Cluster, changeFiles, createCluster, isWhole } from "../support/cluster.ts";
 import {
   createSite,

@@ -6,11 +6,11 @@ import { test } from "node:test";
 import { explain } from "../../src/answer/explain.ts";
 import { getOrCompute } from "../../src/base/remembered.ts";
 import { loadConfigText } from "../../src/config/load.ts";
-import { scoreKey } from "../../src/control/balance.ts";
 import { composeQuery } from "../../src/dns/compose.ts";
-import { kernelOver } from "../../src/host/explainer.ts";
 import { type Compiled, compileLoaded } from "../../src/offline/compiled.ts";
+import { scoreKey } from "../../src/planning/balance.ts";
 import { policyFields } from "../../src/resource/schema.ts";
+import { kernelOver } from "../../src/service-host/explainer.ts";
 import { currentRoot } from "../../src/table/publish.ts";
 
 const POPS = ["a", "b", "c", "d", "e"];

@@ -7,7 +7,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import type { UpgradeStatus } from "../../src/control/documents.ts";
+import type { UpgradeStatus } from "../../src/documents/documents.ts";
 import { startAliasResolver } from "../support/alias-resolver.ts";
 import { skipTls } from "../support/certificates.ts";
 import { isWhole } from "../support/cluster.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A store in memory that several servers share, with a monotonic clock that the test moves. */
 
-import type { ControlStore, StoreChanges } from "../../src/desired/store.ts";
-import type { LeaseHost } from "../../src/host/leases.ts";
+import type { ControlStore, StoreChanges } from "../../src/runtime-config/store.ts";
+import type { LeaseHost } from "../../src/service-host/leases.ts";
 import type { Row } from "../../src/store/transaction.ts";
 import { createLog } from "../../src/telemetry/log.ts";
 

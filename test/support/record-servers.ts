@@ -4,17 +4,17 @@
  * one store, as the members of a cluster have equal ones, and each has a zone file of its own.
  */
 import type { TestContext } from "node:test";
-import { NOTHING_DESIRED } from "../../src/control/state.ts";
 import { createMemory } from "../../src/dataplane/memory.ts";
 import { createPublisher } from "../../src/dataplane/publisher.ts";
-import { createControlStore } from "../../src/desired/store.ts";
-import { wantedOf } from "../../src/desired/wanted-transfers.ts";
 import type { ChangeRequest } from "../../src/features/zones/change.ts";
 import { createCommits } from "../../src/features/zones/commit.ts";
 import { flushZone } from "../../src/features/zones/flush.ts";
-import { waitUntil } from "../../src/host/settled.ts";
-import { createLoop, type Loop } from "../../src/loop/loop.ts";
+import { createLoop, type Loop } from "../../src/job-loop/loop.ts";
+import { NOTHING_DESIRED } from "../../src/planning/state.ts";
 import type { Zone } from "../../src/resource/types.ts";
+import { createControlStore } from "../../src/runtime-config/store.ts";
+import { wantedOf } from "../../src/runtime-config/wanted-transfers.ts";
+import { waitUntil } from "../../src/service-host/settled.ts";
 import { openStoreReader } from "../../src/store/reader.ts";
 import type { Result, Transaction, Write } from "../../src/store/transaction.ts";
 import { openStoreWriter } from "../../src/store/writer.ts";

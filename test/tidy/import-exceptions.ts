@@ -6,7 +6,7 @@ export const corePackages: Readonly<Record<string, readonly string[]>> = {
   // Shapes of resources, and through them the reference page and the editor's schema.
   resource: ["zod"],
   // Schemas of the documents of the API. The core itself uses only their types.
-  control: ["zod"],
+  documents: ["zod"],
   revision: ["zod"],
 };
 

@@ -91,12 +91,12 @@ test("the data plane knows tables, not intentions", () => {
   const hot = sources().filter(
     (path) => roomOf(path) === "answer" || /^workers\/(udp|stream)\//.test(path),
   );
-  assertNeverReaches(hot, ["control", "compile", "resource", "zone", "http", "api"]);
+  assertNeverReaches(hot, ["planning", "documents", "compile", "resource", "zone", "http", "api"]);
 });
 
 test("the control plane is handed its plug-ins and does not fetch them", () => {
   assertNeverReaches(
-    sources().filter((path) => roomOf(path) === "control"),
+    sources().filter((path) => roomOf(path) === "planning"),
     ["plugins"],
   );
 });
@@ -118,7 +118,7 @@ const partOf = (path: string) => /^src\/features\/[^/]+\/(\w+)\.ts$/.exec(path)?
 test("commands load no services, and services neither commands nor routes", () => {
   const isOfApi = (path: string) =>
     partOf(path) === "routes" ||
-    /^(fastify$|src\/(http|control|revision)\/(schema|route))/.test(path);
+    /^(fastify$|src\/(http|documents|revision)\/(schema|route))/.test(path);
   assert.deepEqual(
     loadedWith("commands").filter((path) => isOfApi(path) || partOf(path) === "service"),
     [],

@@ -6,50 +6,22 @@
 
 import { join } from "node:path";
 import { SAVED_ZONES_FOLDER } from "../../src/config/load.ts";
-import type { ReloadResult } from "../../src/control/documents.ts";
-import type { Restored } from "../../src/control/event.ts";
 import { mapMemory } from "../../src/dataplane/memory.ts";
 import { createPublisher } from "../../src/dataplane/publisher.ts";
-import { createCatalogs } from "../../src/desired/catalogs.ts";
-import { createComposer } from "../../src/desired/compose.ts";
-import { removeFormerCopies } from "../../src/desired/former-copies.ts";
-import { createJoining } from "../../src/desired/joining.ts";
-import { createControlStore, withoutPassingLags } from "../../src/desired/store.ts";
-import { withStoredKeys } from "../../src/desired/stored-keys.ts";
-import { createStoredZones, type StoredZones } from "../../src/desired/stored-zones.ts";
-import { createControlTransfer, type TransferHandlers } from "../../src/desired/transfer.ts";
-import { createWants } from "../../src/desired/wanted-transfers.ts";
 import { nameFromText, nameToText } from "../../src/dns/names.ts";
+import type { ReloadResult } from "../../src/documents/documents.ts";
 import { eventOfReport } from "../../src/failover/runner.ts";
 import { service as telemetryService } from "../../src/features/opentelemetry/service.ts";
 import { readHistory } from "../../src/features/overview/saved-history.ts";
 import { service as probeService } from "../../src/features/probes/service.ts";
 import type { ProberReport } from "../../src/health/types.ts";
-import { createExplainer, type Explainer } from "../../src/host/explainer.ts";
-import { createNodeSettings, createZoneKinds } from "../../src/host/node-settings.ts";
-import { createEditReview } from "../../src/host/review-edits.ts";
-import { createRolloutReview } from "../../src/host/review-rollout.ts";
-import {
-  adoptSteering,
-  createRulesKeeper,
-  type RulesKeeper,
-  savedRules,
-  statesOf,
-} from "../../src/host/saved-steering.ts";
-import {
-  createServices,
-  type Host,
-  type ServiceDefinition,
-  type Services,
-  type Sources,
-  type Thread,
-} from "../../src/host/service.ts";
-import { reloadAll } from "../../src/host/settled.ts";
-import { createTransferHandlers } from "../../src/host/transfer-reports.ts";
+import { createKnownZones } from "../../src/job-loop/known-zones.ts";
+import { createLoop, type Loop } from "../../src/job-loop/loop.ts";
+import { createSaver } from "../../src/job-loop/saver.ts";
 import { ZONE_SERIAL } from "../../src/layout/gen/table.ts";
-import { createKnownZones } from "../../src/loop/known-zones.ts";
-import { createLoop, type Loop } from "../../src/loop/loop.ts";
-import { createSaver } from "../../src/loop/saver.ts";
+import { createEditReview } from "../../src/live-review/edits.ts";
+import { createRolloutReview } from "../../src/live-review/rollout.ts";
+import type { Restored } from "../../src/planning/event.ts";
 import { type ChangedFiles, createChangedFiles } from "../../src/reload/changed-files.ts";
 import {
   type Configuration,
@@ -59,6 +31,34 @@ import {
 import { createKeyring } from "../../src/reload/keyring.ts";
 import { createReloads } from "../../src/reload/reloads.ts";
 import { plannedEnds } from "../../src/resource/periods.ts";
+import { createCatalogs } from "../../src/runtime-config/catalogs.ts";
+import { createComposer } from "../../src/runtime-config/compose.ts";
+import { removeFormerCopies } from "../../src/runtime-config/former-copies.ts";
+import { createJoining } from "../../src/runtime-config/joining.ts";
+import { createControlStore, withoutPassingLags } from "../../src/runtime-config/store.ts";
+import { withStoredKeys } from "../../src/runtime-config/stored-keys.ts";
+import { createStoredZones, type StoredZones } from "../../src/runtime-config/stored-zones.ts";
+import { createControlTransfer, type TransferHandlers } from "../../src/runtime-config/transfer.ts";
+import { createWants } from "../../src/runtime-config/wanted-transfers.ts";
+import { createExplainer, type Explainer } from "../../src/service-host/explainer.ts";
+import { createNodeSettings, createZoneKinds } from "../../src/service-host/node-settings.ts";
+import {
+  adoptSteering,
+  createRulesKeeper,
+  type RulesKeeper,
+  savedRules,
+  statesOf,
+} from "../../src/service-host/saved-steering.ts";
+import {
+  createServices,
+  type Host,
+  type ServiceDefinition,
+  type Services,
+  type Sources,
+  type Thread,
+} from "../../src/service-host/service.ts";
+import { reloadAll } from "../../src/service-host/settled.ts";
+import { createTransferHandlers } from "../../src/service-host/transfer-reports.ts";
 import { nowMs as now } from "../../src/system/clock.ts";
 import { makeFolder } from "../../src/system/folder.ts";
 import { apexAt, hasData, headerWord } from "../../src/table/find-zone.ts";

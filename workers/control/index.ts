@@ -12,7 +12,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { isOneBatch } from "../../src/compile/batches.ts";
 import { isQuickMap } from "../../src/compile/folded-file.ts";
 import { beginPool, HELPER_SIZE_MIN } from "../../src/compile/pool.ts";
-import { KNOWN_ZONES_NAME } from "../../src/state/known-zones.ts";
+import { KNOWN_ZONES_NAME } from "../../src/state-files/known-zones.ts";
 import { setKeepPriorities } from "../../src/system/priority.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
 import type {

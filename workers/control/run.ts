@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The life of the control thread: start, ticks, commands, stop. host.ts connects its parts, and the
- * features add theirs as services (src/host/service.ts).
+ * features add theirs as services (src/service-host/service.ts).
  *
  * A restart of this thread costs no query: it finds the table in memory and continues from it. It
  * compiles the configuration again, and equal segments keep their places.
@@ -14,8 +14,8 @@ import { service as apiService, viewOf } from "../../src/api/service.ts";
 import { trimMemory } from "../../src/dataplane/spare-memory.ts";
 import { TICK_MS } from "../../src/failover/runner.ts";
 import { services as featureServices } from "../../src/features/gen/service.ts";
-import { defineService, type Host, type ThreadEntries } from "../../src/host/service.ts";
-import { reloadAll } from "../../src/host/settled.ts";
+import { defineService, type Host, type ThreadEntries } from "../../src/service-host/service.ts";
+import { reloadAll } from "../../src/service-host/settled.ts";
 import { collectAfterBursts, collectWhenCalm } from "../../src/system/garbage.ts";
 import { engineGivesWay, giveWay, NICE_CONTROL, ownTask } from "../../src/system/priority.ts";
 import type { ControlCommand, ControlData, KnownHealth } from "../../src/threads/messages.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Thread database: does one job with one geographic database, reports the result, and ends. */
 import { parentPort, workerData } from "node:worker_threads";
-import type { DatabaseOutcome } from "../../src/control/databases.ts";
+import type { DatabaseOutcome } from "../../src/documents/databases.ts";
 import {
   examineDatabase,
   putDatabase,

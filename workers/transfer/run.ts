@@ -10,9 +10,9 @@
 import type { MessagePort } from "node:worker_threads";
 import { Breach } from "../../src/base/assert.ts";
 import { reasonOf } from "../../src/base/reason.ts";
-import type { ChangeResult } from "../../src/control/documents.ts";
 import { counterBlock, mapMemory } from "../../src/dataplane/memory.ts";
 import type { TransferAction, TransferOrder } from "../../src/dataplane/transfer-link.ts";
+import type { ChangeResult } from "../../src/documents/documents.ts";
 import { openPassedUpdates } from "../../src/features/cluster/follow/passed-updates.ts";
 import { createClusterBackend } from "../../src/features/cluster/store-backend.ts";
 import { openStoreReader } from "../../src/store/reader.ts";

@@ -2,7 +2,7 @@
 /** Decodes the options of the HTTP API: listen addresses and access rights. */
 
 import { type Fault, fault } from "../../base/faults.ts";
-import type { Role } from "../../control/roles.ts";
+import type { Role } from "../../documents/roles.ts";
 import { asciiHost } from "../../resource/host.ts";
 import type { PlaceOf } from "../../resource/place.ts";
 import type { Rights } from "../../resource/types.ts";

@@ -8,7 +8,7 @@
  */
 
 import * as z from "zod";
-import { roles } from "../../control/roles.ts";
+import { roles } from "../../documents/roles.ts";
 import { parseAddress } from "../../geo/prefix.ts";
 import { idField, integer, oneOf, pathField, push } from "../../resource/fields.ts";
 import { asciiHost } from "../../resource/host.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The audit log: who has changed what. The server searches it, since it keeps far more than a page can. */
 import { useMemo, useRef } from "preact/hooks";
-import type { AuditDocument as Entry } from "../../control/documents.ts";
+import type { AuditDocument as Entry } from "../../documents/documents.ts";
 import { useQuery } from "../data/address.ts";
 import { Search, Select, Switch } from "../parts/form.tsx";
 import { Await } from "../parts/problem.tsx";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The changes of state: one row for each cause. */
 import { useMemo } from "preact/hooks";
-import type { TransitionDocument as Change } from "../../control/documents.ts";
+import type { TransitionDocument as Change } from "../../documents/documents.ts";
 import { href, useQuery } from "../data/address.ts";
 import { Search, Select, Switch } from "../parts/form.tsx";
 import { Await } from "../parts/problem.tsx";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Entries of the audit log in words. */
-import type { AuditDocument as Entry } from "../../control/documents.ts";
+import type { AuditDocument as Entry } from "../../documents/documents.ts";
 
 /** By operation. `{name}` is that parameter. */
 const DEEDS: Readonly<Record<string, string>> = {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Puts the changes of state that have one cause together, and finds their headline. */
-import type { TransitionDocument as Change } from "../../control/documents.ts";
+import type { TransitionDocument as Change } from "../../documents/documents.ts";
 import { numberText, type Tone } from "../parts/words.ts";
 
 /** Oldest first; never empty. */

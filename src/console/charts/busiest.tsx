@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The zones, names and networks with the most queries. */
 import { countedText } from "../../base/coverage-text.ts";
-import type { BusiestDocument } from "../../control/documents.ts";
+import type { BusiestDocument } from "../../documents/documents.ts";
 import { href } from "../data/address.ts";
 import { apiPath, CLUSTER } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";

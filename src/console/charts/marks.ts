@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The events that charts mark: those changes of state that can explain a change of the traffic. */
-import type { TransitionDocument } from "../../control/documents.ts";
+import type { TransitionDocument } from "../../documents/documents.ts";
 import { capitalised, type Tone } from "../parts/words.ts";
 import type { Range } from "./series.ts";
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The lines of the charts, with their colours and scales. */
-import type { TrafficDocument } from "../../control/documents.ts";
+import type { TrafficDocument } from "../../documents/documents.ts";
 
 export interface Series {
   readonly name: string;

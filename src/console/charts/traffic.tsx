@@ -3,7 +3,7 @@
 
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { countedText } from "../../base/coverage-text.ts";
-import type { TrafficDocument, TransitionDocument } from "../../control/documents.ts";
+import type { TrafficDocument, TransitionDocument } from "../../documents/documents.ts";
 import { useQuery } from "../data/address.ts";
 import { useMay } from "../data/caller.ts";
 import { apiPath, CLUSTER } from "../data/client.ts";

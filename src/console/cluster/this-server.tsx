@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The card of the server that the console comes from. */
-import type { StatusDocument } from "../../control/documents.ts";
+import type { StatusDocument } from "../../documents/documents.ts";
 import { useMay } from "../data/caller.ts";
 import { apiPath } from "../data/client.ts";
 import { change, useDocument } from "../data/documents.ts";

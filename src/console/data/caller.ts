@@ -2,7 +2,7 @@
 /** What the token of the reader may do. */
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
-import type { CallerDocument } from "../../control/documents.ts";
+import type { CallerDocument } from "../../documents/documents.ts";
 
 export const Caller = createContext<CallerDocument | null>(null);
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The status of one zone, which all parts of its page share. */
-import type { ZoneStatus } from "../../control/documents.ts";
+import type { ZoneStatus } from "../../documents/documents.ts";
 import { apiPath, type Query } from "./client.ts";
 import { type Loaded, useDocument } from "./documents.ts";
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Explains why a client gets its answer. The question is in the address, which can be shared. */
 import { useEffect, useMemo, useState } from "preact/hooks";
-import type { ExplainDocument, FoundName } from "../../control/documents.ts";
+import type { ExplainDocument, FoundName } from "../../documents/documents.ts";
 import { setQuery, useAddress } from "../data/address.ts";
 import { apiPath, type Refusal } from "../data/client.ts";
 import { refresh, useDocument } from "../data/documents.ts";

@@ -2,7 +2,7 @@
 /** The steps from a name to its answer. They have all that `azimuth explain` prints. */
 import type { ComponentChildren } from "preact";
 import { describeScope } from "../../base/scope-text.ts";
-import type { ExplainDocument, SteeringExplanation } from "../../control/documents.ts";
+import type { ExplainDocument, SteeringExplanation } from "../../documents/documents.ts";
 import { href } from "../data/address.ts";
 import { Facts } from "../parts/layout.tsx";
 import { Table } from "../parts/table.tsx";

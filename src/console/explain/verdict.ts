@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The one sentence that answers the question. */
-import type { ExplainDocument, SteeringExplanation } from "../../control/documents.ts";
+import type { ExplainDocument, SteeringExplanation } from "../../documents/documents.ts";
 import { movedTone, targetText } from "../overview/clients.ts";
 import { bareName, numberText, percentText, regionText, type Tone } from "../parts/words.ts";
 

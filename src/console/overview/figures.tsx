@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The row of key figures. */
 import { countedText } from "../../base/coverage-text.ts";
-import type { HistoryPoint, StatusDocument } from "../../control/documents.ts";
-import type { Coverage } from "../../control/survey.ts";
+import type { HistoryPoint, StatusDocument } from "../../documents/documents.ts";
+import type { Coverage } from "../../documents/survey.ts";
 import type { ClusterDocument } from "../../revision/documents.ts";
 import { href } from "../data/address.ts";
 import { apiPath, CLUSTER } from "../data/client.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What measured latencies gain for the policy on the map, region by region. */
 import { describeRegion, formatMs } from "../../base/learning-text.ts";
-import type { LearnedRegion, Learning } from "../../control/schema-learning.ts";
+import type { LearnedRegion, Learning } from "../../documents/schema-learning.ts";
 import { apiPath } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Card } from "../parts/layout.tsx";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Beside the map: the clients that have moved, or the busiest ones, or those of the chosen POP. */
-import type { ForcedStatus } from "../../control/documents.ts";
+import type { ForcedStatus } from "../../documents/documents.ts";
 import { href } from "../data/address.ts";
 import { Badge } from "../parts/values.tsx";
 import { countText, percentText, rateText, whyText } from "../parts/words.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The one word for the state of a POP, which the map, the table and the key figures share. */
-import type { PopStatus } from "../../control/documents.ts";
+import type { PopStatus } from "../../documents/documents.ts";
 import { percentText, type Tone } from "../parts/words.ts";
 
 /** The worst first. */

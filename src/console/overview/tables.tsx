@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The table of POPs, and the table of where clients go. */
 import { useMemo, useState } from "preact/hooks";
-import type { ForcedStatus } from "../../control/documents.ts";
+import type { ForcedStatus } from "../../documents/documents.ts";
 import { href, useQuery } from "../data/address.ts";
 import { Search } from "../parts/form.tsx";
 import { Card } from "../parts/layout.tsx";

@@ -2,7 +2,7 @@
 /** The card under the pointer or the focus: who goes where, and why. */
 import type { ComponentChildren } from "preact";
 import { formatMs } from "../../base/learning-text.ts";
-import type { LearnedRegion } from "../../control/schema-learning.ts";
+import type { LearnedRegion } from "../../documents/schema-learning.ts";
 import { Badge } from "../parts/values.tsx";
 import { countText, numberText, percentText, rateText, whyText } from "../parts/words.ts";
 import type { Size } from "./camera.ts";

@@ -8,8 +8,8 @@ import type {
   PolicyStatus,
   PopStatus,
   StatusDocument,
-} from "../../control/documents.ts";
-import type { Learning } from "../../control/schema-learning.ts";
+} from "../../documents/documents.ts";
+import type { Learning } from "../../documents/schema-learning.ts";
 import { Traffic } from "../charts/traffic.tsx";
 import { setQuery, useQuery } from "../data/address.ts";
 import { apiPath, CLUSTER } from "../data/client.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Names the servers that a figure of the cluster lacks. */
 import { missingText } from "../../base/coverage-text.ts";
-import type { Coverage } from "../../control/survey.ts";
+import type { Coverage } from "../../documents/survey.ts";
 
 /** Draws nothing if all are counted, or without a cluster. */
 export function Missing({ coverage }: { coverage: Coverage | undefined }) {

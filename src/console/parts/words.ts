@@ -2,7 +2,7 @@
 /** Formats numbers, names of regions and states. */
 import { stripProvider } from "../../base/provider-region.ts";
 import { isStagedId, plainId } from "../../base/staged-id.ts";
-import type { Destination, EndpointCounts, ExplainDocument } from "../../control/documents.ts";
+import type { Destination, EndpointCounts, ExplainDocument } from "../../documents/documents.ts";
 
 const plain = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
 const short = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 });

@@ -9,7 +9,7 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { listText } from "../../base/list-text.ts";
-import type { ForcedResult, ForcedStatus } from "../../control/documents.ts";
+import type { ForcedResult, ForcedStatus } from "../../documents/documents.ts";
 import { type Refusal, refusalOf } from "../data/client.ts";
 import { change } from "../data/documents.ts";
 import { openDialog, tell } from "../parts/dialog.tsx";

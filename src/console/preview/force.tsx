@@ -2,7 +2,7 @@
 /** The button and the dialog that drain a POP, a pool, an endpoint or a machine, force it, or end that. */
 import { useState } from "preact/hooks";
 import { plainId } from "../../base/staged-id.ts";
-import type { ForcedStatus } from "../../control/documents.ts";
+import type { ForcedStatus } from "../../documents/documents.ts";
 import { useMay } from "../data/caller.ts";
 import type { Refusal } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What a drain or a change would move, and how full the receivers would be. */
 import { queriesText } from "../../base/coverage-text.ts";
-import type { Impact } from "../../control/documents.ts";
+import type { Impact } from "../../documents/documents.ts";
 import { Missing } from "../parts/coverage.tsx";
 import { Notice } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";

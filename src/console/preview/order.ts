@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Orders that force a state or end it, and the words about them. */
 import { normaliseAddress } from "../../base/address.ts";
-import type { ForcedResult, ForcedStatus } from "../../control/documents.ts";
+import type { ForcedResult, ForcedStatus } from "../../documents/documents.ts";
 import { capitalised, countText, shorten } from "../parts/words.ts";
 
 export type Action = "drain" | "undrain" | "down" | "up" | "auto" | "resume";

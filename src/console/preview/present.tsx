@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The forced states that apply to a subject now, and where each can be ended. */
 
-import type { ForcedStatus } from "../../control/documents.ts";
+import type { ForcedStatus } from "../../documents/documents.ts";
 import { href } from "../data/address.ts";
 import { Notice } from "../parts/layout.tsx";
 import { Ago } from "../parts/values.tsx";

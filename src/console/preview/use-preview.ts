@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Asks for the dry run of an order, again whenever the order changes. */
 import { useEffect, useRef, useState } from "preact/hooks";
-import type { ForcedResult, ForcedStatus } from "../../control/documents.ts";
+import type { ForcedResult, ForcedStatus } from "../../documents/documents.ts";
 import { apiPath, CLUSTER, type Query, type Refusal, refusalOf, request } from "../data/client.ts";
 import type { Action, Order } from "./order.ts";
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The sentences about the impact of a change. */
-import type { Impact } from "../../control/documents.ts";
+import type { Impact } from "../../documents/documents.ts";
 import { countText, numberText, percentText, regionText, type Tone } from "../parts/words.ts";
 
 export type Move = Impact["moves"][number];

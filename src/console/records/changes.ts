@@ -8,7 +8,7 @@
  */
 
 import { useEffect, useState } from "preact/hooks";
-import type { RecordSet, ZoneVersion } from "../../control/documents.ts";
+import type { RecordSet, ZoneVersion } from "../../documents/documents.ts";
 import type { RecordRow } from "../../features/zones/schemas.ts";
 import { Refusal, refusalOf, request } from "../data/client.ts";
 import { change } from "../data/documents.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What is typed into the form of a set, and the set that it stands for. */
-import type { RecordSet } from "../../control/documents.ts";
+import type { RecordSet } from "../../documents/documents.ts";
 import type { FieldError } from "../../http/problem.ts";
 import { ownerName, secondsOf, secondsText, shortName } from "./names.ts";
 import { dataOf, isBlank, newValue, partsOf, type Value, valueOfData } from "./types.ts";

@@ -2,7 +2,7 @@
 /** Records to read: the data of a set, folded if it is long, and two versions of a set side by side. */
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import type { RecordSet } from "../../control/documents.ts";
+import type { RecordSet } from "../../documents/documents.ts";
 import { numberText, shorten } from "../parts/words.ts";
 import { setText } from "./changes.ts";
 import { secondsText } from "./names.ts";

@@ -2,7 +2,7 @@
 /** The page that tries the API: every route of this server with a form, made from its OpenAPI description. */
 import { render } from "preact";
 import { useState } from "preact/hooks";
-import type { CallerDocument } from "../../control/documents.ts";
+import type { CallerDocument } from "../../documents/documents.ts";
 import { apiPath } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Search } from "../parts/form.tsx";

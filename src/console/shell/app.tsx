@@ -2,7 +2,7 @@
 /** What stays around every view: navigation, the name of the server, and its troubles. */
 import type { ComponentChildren } from "preact";
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef } from "preact/hooks";
-import type { CallerDocument } from "../../control/documents.ts";
+import type { CallerDocument } from "../../documents/documents.ts";
 import { href, useAddress } from "../data/address.ts";
 import { Caller } from "../data/caller.ts";
 import { apiPath, type Refusal } from "../data/client.ts";

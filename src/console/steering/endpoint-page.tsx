@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The page of one endpoint: all that is known about it. */
-import type { EndpointStatus } from "../../control/documents.ts";
+import type { EndpointStatus } from "../../documents/documents.ts";
 import { href } from "../data/address.ts";
 import { apiPath } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";

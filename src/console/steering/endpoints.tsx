@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The table of endpoints, for their tab and for the pages of pools and POPs. */
-import type { EndpointStatus, PopStatus } from "../../control/documents.ts";
+import type { EndpointStatus, PopStatus } from "../../documents/documents.ts";
 import { useQuery } from "../data/address.ts";
 import { apiPath } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";

@@ -2,7 +2,7 @@
 /** Adds, replaces, removes and drains a machine, each in one step. A machine is an address in any pools. */
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import type { EndpointStatus } from "../../control/documents.ts";
+import type { EndpointStatus } from "../../documents/documents.ts";
 import type { MachineResult } from "../../features/resources/machine-documents.ts";
 import { useMay } from "../data/caller.ts";
 import { refusalOf } from "../data/client.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Pools and POPs: their lists, and the page of one. */
 import { plainId } from "../../base/staged-id.ts";
-import type { ForcedStatus, PopStatus } from "../../control/documents.ts";
+import type { ForcedStatus, PopStatus } from "../../documents/documents.ts";
 import type { PoolSummary } from "../../features/steering/schemas.ts";
 import { href, useQuery } from "../data/address.ts";
 import { apiPath, CLUSTER } from "../data/client.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the server learns from outside: sources of endpoints, and the targets of ALIAS records. */
-import type { ZoneStatus } from "../../control/documents.ts";
+import type { ZoneStatus } from "../../documents/documents.ts";
 import type { SourceStatus } from "../../features/discovery/schemas.ts";
 import { useQuery } from "../data/address.ts";
 import { useMay } from "../data/caller.ts";

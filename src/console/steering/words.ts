@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Policies and the states of endpoints in words. */
-import type { EndpointCounts, EndpointStatus, ForcedStatus } from "../../control/documents.ts";
+import type { EndpointCounts, EndpointStatus, ForcedStatus } from "../../documents/documents.ts";
 import type { PolicySummary } from "../../features/steering/schemas.ts";
 import { countText, regionText, type Tone, timeText } from "../parts/words.ts";
 

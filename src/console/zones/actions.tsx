@@ -2,7 +2,7 @@
 /** Buttons that ask the server to do something with a zone, and say what came of it. */
 
 import type { ComponentChildren } from "preact";
-import type { Condition, ZoneAction, ZoneStatus } from "../../control/documents.ts";
+import type { Condition, ZoneAction, ZoneStatus } from "../../documents/documents.ts";
 import { useMay } from "../data/caller.ts";
 import { Refusal, refusalOf } from "../data/client.ts";
 import { change } from "../data/documents.ts";

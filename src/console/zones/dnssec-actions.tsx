@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What an operator does about signing: turn it on and off, roll a key, and say what the parent has done. */
-import type { ZoneStatus } from "../../control/documents.ts";
+import type { ZoneStatus } from "../../documents/documents.ts";
 import type { DnssecDocument } from "../../features/dnssec/schemas.ts";
 import type { ResourceDocument } from "../../features/zones/schemas.ts";
 import { change } from "../data/documents.ts";

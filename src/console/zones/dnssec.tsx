@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** How a zone is signed: the step it is in, what comes next and who does it, the DS, and the keys. */
-import type { ZoneStatus } from "../../control/documents.ts";
+import type { ZoneStatus } from "../../documents/documents.ts";
 import type { DnssecDocument } from "../../features/dnssec/schemas.ts";
 import { useDocument } from "../data/documents.ts";
 import { zonePath } from "../data/zone.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The second step of an import: what the dry run has found, and the button that makes the change. */
 import { useLayoutEffect, useRef } from "preact/hooks";
-import type { RecordSet } from "../../control/documents.ts";
+import type { RecordSet } from "../../documents/documents.ts";
 import type { ImportDocument, ResourceDocument } from "../../features/zones/schemas.ts";
 import { go } from "../data/address.ts";
 import { change } from "../data/documents.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The page of one zone: what is wrong with it, its main facts, and its tabs. */
 import type { ComponentType } from "preact";
-import type { ZoneStatus } from "../../control/documents.ts";
+import type { ZoneStatus } from "../../documents/documents.ts";
 import { href } from "../data/address.ts";
 import { urlOf } from "../data/client.ts";
 import { useZone, zonePath } from "../data/zone.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The dialog that deletes a zone: a dry run first, and its name has to be typed. */
 import { useEffect, useState } from "preact/hooks";
-import type { ZoneStatus } from "../../control/documents.ts";
+import type { ZoneStatus } from "../../documents/documents.ts";
 import type { ResourceDocument } from "../../features/zones/schemas.ts";
 import { go } from "../data/address.ts";
 import { refusalOf, request } from "../data/client.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The settings of a zone as they are in force, its file, and its deletion. */
 
-import type { ZoneStatus } from "../../control/documents.ts";
+import type { ZoneStatus } from "../../documents/documents.ts";
 import type { ResourceDocument, TransfersDocument } from "../../features/zones/schemas.ts";
 import { withSharedPaths } from "../cluster/standing.ts";
 import { useMay } from "../data/caller.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A steered name as it is written: the id of a policy, a mapping, or a list of those for different types. */
-import type { ZoneStatus } from "../../control/documents.ts";
+import type { ZoneStatus } from "../../documents/documents.ts";
 
 export type Steered = ZoneStatus["steered"][number];
 type Steering = Pick<Steered, "policy" | "types">;

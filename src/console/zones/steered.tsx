@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The names of a zone that policies answer, and the targets of its ALIAS records. */
-import type { PolicyStatus, ZoneStatus } from "../../control/documents.ts";
+import type { PolicyStatus, ZoneStatus } from "../../documents/documents.ts";
 import type { ResourceDocument } from "../../features/resources/documents.ts";
 import { href, useQuery } from "../data/address.ts";
 import { useMay } from "../data/caller.ts";

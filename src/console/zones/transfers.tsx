@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Where a zone comes from, who gets it from here, and how that has gone. */
-import type { ZoneStatus } from "../../control/documents.ts";
+import type { ZoneStatus } from "../../documents/documents.ts";
 import type { TransfersDocument } from "../../features/zones/schemas.ts";
 import { href } from "../data/address.ts";
 import { useDocument } from "../data/documents.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What is wrong with a zone, at the top of its page: what clients get, why, and what to do. */
-import type { ZoneStatus } from "../../control/documents.ts";
+import type { ZoneStatus } from "../../documents/documents.ts";
 import { href } from "../data/address.ts";
 import { Notice } from "../parts/layout.tsx";
 import { Ago, Marked } from "../parts/values.tsx";

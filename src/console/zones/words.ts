@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Names, kinds, states and findings of zones in words. */
-import type { ZoneStatus } from "../../control/documents.ts";
+import type { ZoneStatus } from "../../documents/documents.ts";
 import { bareName, type Tone } from "../parts/words.ts";
 
 /** International labels in Punycode. What cannot be converted is left for the server to refuse. */

@@ -17,7 +17,7 @@ import { createHash } from "node:crypto";
 import type { BigIntStats } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname } from "node:path";
-import { replaceFile } from "../../state/write-file.ts";
+import { replaceFile } from "../../state-files/write-file.ts";
 import { sha256 } from "../../system/digest.ts";
 import { DIGEST_SIZE } from "../../table/digest.ts";
 import {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands for ACME challenges: `azimuth acme <verb>`. */
 
-import { challengeName } from "../../control/challenge-name.ts";
-import type { ChallengeStatus } from "../../control/documents.ts";
+import { challengeName } from "../../documents/challenge-name.ts";
+import type { ChallengeStatus } from "../../documents/documents.ts";
 import { durationCheck, nameCheck } from "../../terminal/checks.ts";
 import { type Call, type Commands, type Verb, withServer } from "../../terminal/command.ts";
 import { ask, type ServerContext } from "../../terminal/request.ts";

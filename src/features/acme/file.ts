@@ -7,9 +7,9 @@
  * record, which would then stay for ever.
  */
 import { reasonOf } from "../../base/reason.ts";
-import type { Host } from "../../host/service.ts";
-import { logProblem, parseRows, stateFile } from "../../state/state-file.ts";
-import { updatesFinder } from "../../state/updates-file.ts";
+import type { Host } from "../../service-host/service.ts";
+import { logProblem, parseRows, stateFile } from "../../state-files/state-file.ts";
+import { updatesFinder } from "../../state-files/updates-file.ts";
 import {
   CHALLENGE_SCOPE,
   type Challenge,

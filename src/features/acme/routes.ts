@@ -6,10 +6,9 @@
  * Traefik and others also use. So these programs need only the address and a token.
  */
 import * as z from "zod";
-import type { ChallengeReply, ChallengeRequest } from "../../control/documents.ts";
-import { DURATION_WORDS, parseDuration } from "../../control/forced-order.ts";
 import { Type } from "../../dns/iana.ts";
 import { nameFromText } from "../../dns/names.ts";
+import type { ChallengeReply, ChallengeRequest } from "../../documents/documents.ts";
 import { digestTag } from "../../http/condition.ts";
 import {
   fieldReply,
@@ -28,6 +27,7 @@ import {
   type RouteRow,
   routeOf,
 } from "../../http/route.ts";
+import { DURATION_WORDS, parseDuration } from "../../planning/forced-order.ts";
 import { type ChallengeService, service } from "./service.ts";
 
 const route = routeOf(service);

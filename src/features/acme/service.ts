@@ -15,14 +15,18 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { reasonOf } from "../../base/reason.ts";
-import { CHALLENGE_LABEL, challengeName } from "../../control/challenge-name.ts";
-import type { ChallengeReply, ChallengeRequest, ChallengeStatus } from "../../control/documents.ts";
-import type { StoreChanges } from "../../desired/store.ts";
 import type { ResourceRecord } from "../../dns/message.ts";
 import { nameFromText } from "../../dns/names.ts";
-import { changedTypes } from "../../host/review-rollout.ts";
-import { defineService, type Host, type Service } from "../../host/service.ts";
+import { CHALLENGE_LABEL, challengeName } from "../../documents/challenge-name.ts";
+import type {
+  ChallengeReply,
+  ChallengeRequest,
+  ChallengeStatus,
+} from "../../documents/documents.ts";
 import { createTurns } from "../../http/turns.ts";
+import { changedTypes } from "../../live-review/rollout.ts";
+import type { StoreChanges } from "../../runtime-config/store.ts";
+import { defineService, type Host, type Service } from "../../service-host/service.ts";
 import { servingOf } from "../../store/progress.ts";
 import type { Write } from "../../store/transaction.ts";
 import { zoneScope } from "../../store/zone-rows.ts";

@@ -2,10 +2,10 @@
 /** The targets of ALIAS records for the operator: status of a zone, warnings, transitions and metrics. */
 import type { Resolved } from "../../alias/resolve.ts";
 import { aliasOf } from "../../base/alias-id.ts";
-import type { ZoneStatus } from "../../control/documents.ts";
-import type { Host, Service } from "../../host/service.ts";
+import type { ZoneStatus } from "../../documents/documents.ts";
 import type { Ranked } from "../../http/ranked.ts";
-import type { Aliases } from "../../loop/aliases.ts";
+import type { Aliases } from "../../job-loop/aliases.ts";
+import type { Host, Service } from "../../service-host/service.ts";
 import { family } from "../../telemetry/metrics.ts";
 
 type AliasStatus = NonNullable<ZoneStatus["aliases"]>[number];

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The route for the targets of ALIAS records. */
 
-import { aliasShape } from "../../control/schema-aliases.ts";
+import { aliasShape } from "../../documents/schema-aliases.ts";
 import { rankedQuery, rankedReply } from "../../http/ranked.ts";
 import { list, type RouteRow, routeOf } from "../../http/route.ts";
 import { service } from "./service.ts";

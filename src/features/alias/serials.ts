@@ -7,14 +7,14 @@
  * addresses that it stands for: no change is missed across a restart or a change of the leader.
  */
 import { createFilter } from "../../base/sorted-list.ts";
-import { served } from "../../control/state.ts";
-import { transferredAliases } from "../../desired/wanted-transfers.ts";
-import type { Host, OtherRows } from "../../host/service.ts";
-import type { Aliases } from "../../loop/aliases.ts";
+import type { Aliases } from "../../job-loop/aliases.ts";
+import { served } from "../../planning/state.ts";
 import { reachOf } from "../../resource/chain.ts";
 import { apexOf } from "../../resource/changes.ts";
 import { namesIn } from "../../resource/steered-names.ts";
 import type { DesiredState, Pool, Zone } from "../../resource/types.ts";
+import { transferredAliases } from "../../runtime-config/wanted-transfers.ts";
+import type { Host, OtherRows } from "../../service-host/service.ts";
 import { textDigest } from "../../sign/offers.ts";
 import { isFlattened } from "../../steer/flatten.ts";
 

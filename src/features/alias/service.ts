@@ -4,8 +4,8 @@
  * lookups are made and stored by the feature `discovery`.
  */
 import type { Lookup } from "../../discovery/types.ts";
-import { defineService, type Host, type Service } from "../../host/service.ts";
-import { createAliases } from "../../loop/aliases.ts";
+import { createAliases } from "../../job-loop/aliases.ts";
+import { defineService, type Host, type Service } from "../../service-host/service.ts";
 import { zoneScope } from "../../store/zone-rows.ts";
 import { service as discoveryService } from "../discovery/service.ts";
 import { createReport, type Report } from "./report.ts";

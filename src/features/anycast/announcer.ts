@@ -11,7 +11,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { type AgentLog, createTroubles } from "../../agent/log.ts";
 import type { AnycastConfig } from "../../config/node/anycast.ts";
 import type { NodeConfig } from "../../config/node.ts";
-import type { AnycastOrder } from "../../control/documents.ts";
+import type { AnycastOrder } from "../../documents/documents.ts";
 import { CONTROL_SOCKET_NAME } from "../../http/socket.ts";
 import { askServer } from "../../terminal/client.ts";
 import {

@@ -8,7 +8,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { AgentLog } from "../../agent/log.ts";
 import { reasonOf } from "../../base/reason.ts";
-import type { AnycastReport } from "../../control/documents.ts";
+import type { AnycastReport } from "../../documents/documents.ts";
 import type { Holding, Route } from "./daemon.ts";
 import type { Decision } from "./decide.ts";
 

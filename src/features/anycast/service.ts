@@ -10,10 +10,10 @@ import type {
   AnycastReport,
   AnycastStatus,
   ForcedStatus,
-} from "../../control/documents.ts";
-import { warned } from "../../control/symptom.ts";
-import { defineService } from "../../host/service.ts";
+} from "../../documents/documents.ts";
+import { warned } from "../../documents/symptom.ts";
 import type { CoreView } from "../../reconcile/state.ts";
+import { defineService } from "../../service-host/service.ts";
 import { type Family, single } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
 import { service as statusService } from "../status/service.ts";

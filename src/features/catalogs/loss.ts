@@ -5,9 +5,9 @@
  */
 import { reasonOf } from "../../base/reason.ts";
 import { sameValue } from "../../base/same-value.ts";
-import { ZONES_SCOPE } from "../../desired/stored-zone-rows.ts";
-import type { Host } from "../../host/service.ts";
-import { logProblem, parseRows, stateFile } from "../../state/state-file.ts";
+import { ZONES_SCOPE } from "../../runtime-config/stored-zone-rows.ts";
+import type { Host } from "../../service-host/service.ts";
+import { logProblem, parseRows, stateFile } from "../../state-files/state-file.ts";
 import { readStates } from "./rows.ts";
 
 const FILE_NAME = "produced.json";

@@ -14,9 +14,9 @@
  *   P4  One call of `next` looks at a bounded number of zones.
  */
 import { sameValue } from "../../base/same-value.ts";
-import { ZONES_SCOPE } from "../../desired/stored-zone-rows.ts";
 import { apexOf, zoneAt, zoneChanges } from "../../resource/changes.ts";
 import type { DesiredState, ProducedCatalog } from "../../resource/types.ts";
+import { ZONES_SCOPE } from "../../runtime-config/stored-zone-rows.ts";
 import type { StoreReader } from "../../store/reader.ts";
 import { nextCount, type Transaction, type Write } from "../../store/transaction.ts";
 import {

@@ -9,10 +9,10 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { reasonOf } from "../../base/reason.ts";
 import { withChanges } from "../../base/sorted-list.ts";
-import { warned } from "../../control/symptom.ts";
-import { defineService, type Host, type Service } from "../../host/service.ts";
+import { warned } from "../../documents/symptom.ts";
 import { apexOf, zoneAt, zoneChanges } from "../../resource/changes.ts";
 import type { DesiredState, ProducedCatalog, Zone } from "../../resource/types.ts";
+import { defineService, type Host, type Service } from "../../service-host/service.ts";
 import { openLossGuard } from "./loss.ts";
 import { createProducer, type Producer } from "./producer.ts";
 import { CATALOGS_SCOPE, readStates } from "./rows.ts";

@@ -2,7 +2,7 @@
 /** The commands for clusters, which are servers that share one configuration. */
 
 import { isStagedId } from "../../base/staged-id.ts";
-import { parseDuration, parseSubject } from "../../control/forced-order.ts";
+import { parseDuration, parseSubject } from "../../planning/forced-order.ts";
 import type { StagesRequest } from "../../revision/documents.ts";
 import { STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../../revision/rollout.ts";
 import { must, reasonCheck } from "../../terminal/checks.ts";

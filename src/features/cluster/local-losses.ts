@@ -12,14 +12,14 @@ import {
   readRevisionConfig,
 } from "../../compile/revision-files.ts";
 import { readZone } from "../../compile/zone.ts";
-import type { EndpointStatus, ForcedStatus } from "../../control/documents.ts";
-import type { PresentHealth } from "../../control/lost-addresses.ts";
 import { lookupKey } from "../../discovery/lookups.ts";
 import { expandPools } from "../../discovery/pools.ts";
 import type { FindLookup, Found, Target } from "../../discovery/types.ts";
 import { nameFromText } from "../../dns/names.ts";
+import type { EndpointStatus, ForcedStatus } from "../../documents/documents.ts";
 import { addressWithPort } from "../../health/targets.ts";
 import type { ForcedState, JudgedStatus } from "../../health/verdict.ts";
+import type { PresentHealth } from "../../planning/lost-addresses.ts";
 import { zoneAbove } from "../../resource/changes.ts";
 import { hasOwnFile } from "../../resource/roles.ts";
 import { type Answering, ownersToKnow, reviewAddresses } from "../../review/addresses.ts";

@@ -4,7 +4,7 @@
 import { join } from "node:path";
 import { decode, encode } from "@msgpack/msgpack";
 import type { FileDigest } from "../../revision/revision.ts";
-import { writePieces } from "../../state/write-file.ts";
+import { writePieces } from "../../state-files/write-file.ts";
 import { readRegular } from "../../system/file.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 import { type SharedFiles, sharedFiles } from "./client.ts";

@@ -20,7 +20,7 @@ import {
   STAGED_FOLDER,
   STAGED_LOADED,
 } from "../../revision/revision.ts";
-import { writePieces } from "../../state/write-file.ts";
+import { writePieces } from "../../state-files/write-file.ts";
 import { readRegular } from "../../system/file.ts";
 
 /** Gives a line for the log about each damaged file. Does nothing in a folder without a revision. */

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the routes of a cluster share: fields of requests, and replies from answers of its thread. */
 import * as z from "zod";
-import { AUTHOR_MAX, isPlainText, REASON_MAX } from "../../control/forced-order.ts";
 import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
 import { one } from "../../http/route.ts";
+import { AUTHOR_MAX, isPlainText, REASON_MAX } from "../../planning/forced-order.ts";
 import type {
   ChangeResult,
   ClusterAnswers,

@@ -3,12 +3,12 @@
 
 import { reasonOf } from "../../base/reason.ts";
 import { createPool } from "../../compile/pool.ts";
-import { type Symptom, warned } from "../../control/symptom.ts";
-import { defineService, type Host, type Service } from "../../host/service.ts";
+import { type Symptom, warned } from "../../documents/symptom.ts";
 import { watchCertificates } from "../../reload/expiries.ts";
 import type { ClusterQuestion, ClusterReply, PromotionDocument } from "../../revision/documents.ts";
 import type { Tree, TreeChanges } from "../../revision/revision.ts";
 import type { ServerReport } from "../../revision/served.ts";
+import { defineService, type Host, type Service } from "../../service-host/service.ts";
 import { version } from "../../system/version.ts";
 import type { LastGood } from "../../threads/messages.ts";
 import { service as drainService } from "../drain/service.ts";

@@ -3,9 +3,9 @@
 import { policyText } from "../../base/alias-id.ts";
 import { getOrCompute } from "../../base/remembered.ts";
 import { typeText } from "../../dns/iana.ts";
-import { createExplainer } from "../../host/explainer.ts";
 import type { Compiled } from "../../offline/compiled.ts";
 import { resourceOf } from "../../resource/changes.ts";
+import { createExplainer } from "../../service-host/explainer.ts";
 import { type RegionMap, readRegionMap } from "./regions.ts";
 import type { Clients } from "./types.ts";
 

@@ -27,10 +27,10 @@ import {
 import { basename, dirname, join } from "node:path";
 import { builtinFile } from "../../compile/builtin-map.ts";
 import type { DatabaseConfig } from "../../config/node/databases.ts";
-import type { DatabaseStatus } from "../../control/databases.ts";
+import type { DatabaseStatus } from "../../documents/databases.ts";
 import { buildTime } from "../../mmdb/build-time.ts";
 import type { Version } from "../../net/download.ts";
-import { syncFolder, writePieces } from "../../state/write-file.ts";
+import { syncFolder, writePieces } from "../../state-files/write-file.ts";
 import { isRunning } from "../../system/running.ts";
 
 /** The outcome of the last version that was checked. */

@@ -34,7 +34,7 @@ import { builtinFile, packagedFile } from "../../compile/builtin-map.ts";
 import { problemIn } from "../../compile/lists.ts";
 import { GEOFEED } from "../../compile/map.ts";
 import type { DatabaseConfig } from "../../config/node/databases.ts";
-import type { DatabaseOutcome, WhatIfReport } from "../../control/databases.ts";
+import type { DatabaseOutcome, WhatIfReport } from "../../documents/databases.ts";
 import { stateCode } from "../../geo/states.ts";
 import { buildTime } from "../../mmdb/build-time.ts";
 import { readMmdb, walkMmdb } from "../../mmdb/mmdb.ts";
@@ -46,7 +46,7 @@ import {
   type Version,
 } from "../../net/download.ts";
 import { readToken } from "../../net/token-file.ts";
-import { beginFile, syncFolder } from "../../state/write-file.ts";
+import { beginFile, syncFolder } from "../../state-files/write-file.ts";
 import { FILE_SIZE_MAX, readRegular } from "../../system/file.ts";
 import { whatIf } from "../what-if/what-if.ts";
 import { databaseIn } from "./archive.ts";

@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 import { reasonOf } from "../../base/reason.ts";
 import { loadConfig } from "../../config/load.ts";
 import type { DatabaseConfig } from "../../config/node/databases.ts";
-import type { DatabaseOutcome, DatabaseStatus } from "../../control/databases.ts";
+import type { DatabaseOutcome, DatabaseStatus } from "../../documents/databases.ts";
 import { defaultCountryFile } from "../../system/default-country.ts";
 import { readRegular } from "../../system/file.ts";
 import type { Refusal } from "../../terminal/actions.ts";

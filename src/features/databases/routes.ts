@@ -4,7 +4,7 @@
  * request, so that curl is enough. The reply comes when the version is in use or refused.
  */
 import * as z from "zod";
-import type { DatabaseChange, DatabaseReply, DatabaseRequest } from "../../control/databases.ts";
+import type { DatabaseChange, DatabaseReply, DatabaseRequest } from "../../documents/databases.ts";
 import { jsonReply, problemReply, type Reply } from "../../http/problem.ts";
 import { list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
 import { type Databases, service } from "./service.ts";

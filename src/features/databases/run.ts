@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `azimuth database`. */
 import { hash } from "node:crypto";
-import type { DatabaseChange, DatabaseOutcome, DatabaseStatus } from "../../control/databases.ts";
+import type { DatabaseChange, DatabaseOutcome, DatabaseStatus } from "../../documents/databases.ts";
 import { lazy } from "../../terminal/command.ts";
 import { jsonText, printDocument, refuse, type VerbContext } from "../../terminal/context.ts";
 import { ask, fetchDocument, printUnreadable, type ServerContext } from "../../terminal/request.ts";

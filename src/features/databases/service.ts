@@ -23,12 +23,12 @@ import {
   type DatabaseReply,
   type DatabaseRequest,
   type DatabaseStatus,
-} from "../../control/databases.ts";
-import { type Symptom, warned } from "../../control/symptom.ts";
-import type { StoreChanges } from "../../desired/store.ts";
-import { defineService } from "../../host/service.ts";
+} from "../../documents/databases.ts";
+import { type Symptom, warned } from "../../documents/symptom.ts";
 import { buildTime } from "../../mmdb/build-time.ts";
 import type { GeoMap } from "../../resource/types.ts";
+import type { StoreChanges } from "../../runtime-config/store.ts";
+import { defineService } from "../../service-host/service.ts";
 import { defaultCountryFile } from "../../system/default-country.ts";
 import { receiveFile } from "../../system/receive-file.ts";
 import type { Log } from "../../telemetry/log.ts";

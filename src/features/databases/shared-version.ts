@@ -16,7 +16,7 @@ import { hash } from "node:crypto";
 import { basename } from "node:path";
 import { sameValue } from "../../base/same-value.ts";
 import type { DatabaseConfig } from "../../config/node/databases.ts";
-import { DATABASE_SCOPE } from "../../control/databases.ts";
+import { DATABASE_SCOPE } from "../../documents/databases.ts";
 import type { Key } from "../../store/transaction.ts";
 import { type DatabaseNote, noteIn } from "./files.ts";
 

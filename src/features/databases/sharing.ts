@@ -19,9 +19,9 @@ import {
   type DatabaseOutcome,
   type DatabasePiece,
   type DatabaseQuestion,
-} from "../../control/databases.ts";
-import type { ControlStore } from "../../desired/store.ts";
-import { writePieces } from "../../state/write-file.ts";
+} from "../../documents/databases.ts";
+import type { ControlStore } from "../../runtime-config/store.ts";
+import { writePieces } from "../../state-files/write-file.ts";
 import { readRegular } from "../../system/file.ts";
 import { receiveFile } from "../../system/receive-file.ts";
 import { openLine } from "../cluster/signed/line.ts";

@@ -6,7 +6,7 @@
 import { Worker } from "node:worker_threads";
 import { reasonOf } from "../../base/reason.ts";
 import type { DatabaseConfig } from "../../config/node/databases.ts";
-import type { DatabaseOutcome } from "../../control/databases.ts";
+import type { DatabaseOutcome } from "../../documents/databases.ts";
 import { sizeHeap } from "../../system/heap.ts";
 import { noteFailure } from "./files.ts";
 

@@ -9,10 +9,10 @@
  */
 import { reasonOf } from "../../base/reason.ts";
 import { signingOf } from "../../config/node/section.ts";
-import type { StoreChanges } from "../../desired/store.ts";
 import { type Known, sourceOfKey } from "../../discovery/lookups.ts";
-import type { Host } from "../../host/service.ts";
 import type { DesiredState } from "../../resource/types.ts";
+import type { StoreChanges } from "../../runtime-config/store.ts";
+import type { Host } from "../../service-host/service.ts";
 import {
   createLookupBook,
   LOOKUP_SCOPE,

@@ -6,11 +6,11 @@
  * the answer that it was first given, whatever arrives meanwhile.
  */
 import { sameValue } from "../../base/same-value.ts";
-import { type Cut, createLimiter, type Limits } from "../../control/outside-limits.ts";
 import { onlyAllowed } from "../../discovery/addresses.ts";
 import { foundOf, type Known, lookupKey } from "../../discovery/lookups.ts";
 import { expandPools, keepUnanswered } from "../../discovery/pools.ts";
 import type { FindLookup, Found, Lookup } from "../../discovery/types.ts";
+import { type Cut, createLimiter, type Limits } from "../../planning/outside-limits.ts";
 import type { DesiredState } from "../../resource/types.ts";
 
 /** It asks `find` for all that it wants at each call, and keeps the objects that do not change. */

@@ -7,9 +7,9 @@ import { lookupKey } from "../../discovery/lookups.ts";
 import { endpointIdOf, hasMember } from "../../discovery/members.ts";
 import type { Target } from "../../discovery/types.ts";
 import { type Guard, type Probed, reviewHold, type Watch } from "../../discovery/watch.ts";
-import type { Host } from "../../host/service.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import type { DiscoverySource } from "../../resource/types-sources.ts";
+import type { Host } from "../../service-host/service.ts";
 
 export interface Holds {
   /** Of the lookups of all sources. */

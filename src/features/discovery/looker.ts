@@ -11,7 +11,7 @@ import { sameValue } from "../../base/same-value.ts";
 import { foundOf, type Known } from "../../discovery/lookups.ts";
 import type { Lookup } from "../../discovery/types.ts";
 import { createWatch, type SourceReport, takeReport, type Watch } from "../../discovery/watch.ts";
-import type { Host } from "../../host/service.ts";
+import type { Host } from "../../service-host/service.ts";
 import type { LookupBook } from "../../store/lookup-rows.ts";
 import { type Duty, needsHelp, STAND_IN_AFTER_MS, standsIn } from "./duty.ts";
 import { createHolds, type Holds } from "./holds.ts";

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Sources and lookups as documents, warnings, metrics and transitions. */
 
-import type { Cut } from "../../control/outside-limits.ts";
-import type { Symptom } from "../../control/symptom.ts";
 import { allowedPart } from "../../discovery/addresses.ts";
 import { type Known, lookupKey, lookupText } from "../../discovery/lookups.ts";
 import { membersOf } from "../../discovery/members.ts";
 import type { Found, Lookup } from "../../discovery/types.ts";
+import type { Symptom } from "../../documents/symptom.ts";
+import type { Cut } from "../../planning/outside-limits.ts";
 import type { DesiredState } from "../../resource/types.ts";
 import type { DiscoverySource } from "../../resource/types-sources.ts";
 import type { Writer } from "../../store/lookup-rows.ts";

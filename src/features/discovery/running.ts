@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The parts of discovery that only a server with lookups loads: the looker, and all that reports. */
-import { type Symptom, warned } from "../../control/symptom.ts";
+
 import { lookupKey } from "../../discovery/lookups.ts";
-import type { Host } from "../../host/service.ts";
+import { type Symptom, warned } from "../../documents/symptom.ts";
 import { resourceOf } from "../../resource/changes.ts";
+import type { Host } from "../../service-host/service.ts";
 import type { Family } from "../../telemetry/metrics.ts";
 import { service as drainService } from "../drain/service.ts";
 import { acceptList } from "./accept.ts";

@@ -3,7 +3,7 @@
 import { onlyAllowed } from "../../discovery/addresses.ts";
 import { type Failure, lookupKey } from "../../discovery/lookups.ts";
 import type { FindLookup, Lookup } from "../../discovery/types.ts";
-import { defineService, type Host, type Service } from "../../host/service.ts";
+import { defineService, type Host, type Service } from "../../service-host/service.ts";
 import { service as clusterService } from "../cluster/service.ts";
 import { type Answers, createAnswers } from "./answers.ts";
 import type { Duty } from "./duty.ts";

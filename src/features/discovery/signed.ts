@@ -10,8 +10,8 @@
 
 import { isHidden } from "../../base/alias-id.ts";
 import { sameValue } from "../../base/same-value.ts";
-import { served } from "../../control/state.ts";
 import { markPending } from "../../discovery/pools.ts";
+import { served } from "../../planning/state.ts";
 import { uncoveredPolicies, uncoveredZones } from "../../reconcile/signed-zones.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { reachOf } from "../../resource/chain.ts";

@@ -10,7 +10,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { reasonOf } from "../../base/reason.ts";
 import { sameValue } from "../../base/same-value.ts";
 import type { Watch } from "../../discovery/watch.ts";
-import type { Host } from "../../host/service.ts";
+import type { Host } from "../../service-host/service.ts";
 import {
   headWrite,
   LOOKUP_SCOPE,

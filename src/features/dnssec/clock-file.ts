@@ -3,8 +3,8 @@
 import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
 import { reasonOf } from "../../base/reason.ts";
-import type { Host } from "../../host/service.ts";
-import { logProblem, stateFile } from "../../state/state-file.ts";
+import type { Host } from "../../service-host/service.ts";
+import { logProblem, stateFile } from "../../state-files/state-file.ts";
 import { createSigningClock, type SavedClock, type SigningClock } from "./clock.ts";
 
 const NAME = "signing.json";

@@ -7,8 +7,8 @@
  */
 import { type Fault, fault } from "../../base/faults.ts";
 import { reasonOf } from "../../base/reason.ts";
-import type { StoreChanges } from "../../desired/store.ts";
-import type { Host } from "../../host/service.ts";
+import type { StoreChanges } from "../../runtime-config/store.ts";
+import type { Host } from "../../service-host/service.ts";
 import { isKeyState, type KeyState } from "../../sign/key-state.ts";
 import {
   apexOfKeyRow,

@@ -9,9 +9,9 @@
  */
 import { hash } from "node:crypto";
 import { textOf } from "../../base/text.ts";
-import type { ControlStore } from "../../desired/store.ts";
 import { type KeyPair, publicKeyOf } from "../../keys/key-pair.ts";
 import { readSecret, type Secret, seal, unseal } from "../../keys/seal.ts";
+import type { ControlStore } from "../../runtime-config/store.ts";
 import type { PublicKey } from "../../sign/types.ts";
 import type { Vault } from "../cluster/keys/vault.ts";
 

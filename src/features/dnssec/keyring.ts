@@ -7,8 +7,6 @@
  */
 import type { Fault } from "../../base/faults.ts";
 import { reasonOf, TRANSIENT_RETRY_MS } from "../../base/reason.ts";
-import type { StoreChanges } from "../../desired/store.ts";
-import type { Host } from "../../host/service.ts";
 import { createTurns } from "../../http/turns.ts";
 import {
   type FoundKeys,
@@ -23,6 +21,8 @@ import {
   zoneFolder,
 } from "../../keys/key-folder.ts";
 import type { KeyPair } from "../../keys/key-pair.ts";
+import type { StoreChanges } from "../../runtime-config/store.ts";
+import type { Host } from "../../service-host/service.ts";
 import type { PrivateKeys } from "../../sign/types.ts";
 import { apexOfKeyRow, KEY_SCOPES, readKeyRow } from "../../store/key-rows.ts";
 import { remoteVault } from "../cluster/keys/vault.ts";

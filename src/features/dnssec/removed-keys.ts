@@ -12,7 +12,7 @@ import { reasonOf } from "../../base/reason.ts";
 import { signingOf } from "../../config/node/section.ts";
 import { deleteRetiredKeys } from "../../keys/key-folder.ts";
 import { isKeyState } from "../../sign/key-state.ts";
-import { parseRows, stateFile } from "../../state/state-file.ts";
+import { parseRows, stateFile } from "../../state-files/state-file.ts";
 import { keyRowWrite } from "../../store/key-rows.ts";
 import { OWN_DS_SCOPE } from "../../store/own-ds-rows.ts";
 import { putText } from "../../store/transaction.ts";

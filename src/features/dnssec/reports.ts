@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The warnings and metrics of signing. Their number does not grow with that of the zones. */
-import type { Symptom } from "../../control/symptom.ts";
+import type { Symptom } from "../../documents/symptom.ts";
 import type { ServerReport } from "../../revision/served.ts";
 import { dateText } from "../../sign/key-status.ts";
 import { type Family, family, single } from "../../telemetry/metrics.ts";

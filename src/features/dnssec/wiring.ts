@@ -4,13 +4,13 @@
 import type { Fault } from "../../base/faults.ts";
 import type { SortedList } from "../../base/sorted-list.ts";
 import { signingOf } from "../../config/node/section.ts";
-import { warned } from "../../control/symptom.ts";
 import { nameFromText, nameToText } from "../../dns/names.ts";
-import type { Host, Service } from "../../host/service.ts";
+import { warned } from "../../documents/symptom.ts";
 import type { SigningOrder } from "../../reconcile/next-signing.ts";
 import type { ServingView } from "../../reconcile/serving.ts";
 import { apexOf, zoneAt, zoneChanges } from "../../resource/changes.ts";
 import type { Zone } from "../../resource/types.ts";
+import type { Host, Service } from "../../service-host/service.ts";
 import { isKeyState, signingKeyIds } from "../../sign/key-state.ts";
 import { dateText } from "../../sign/key-status.ts";
 import { currentRoot } from "../../table/publish.ts";

@@ -3,15 +3,15 @@
 
 import { normaliseAddress } from "../../base/address.ts";
 import { plainId } from "../../base/staged-id.ts";
-import type { EndpointStatus } from "../../control/documents.ts";
-import { type ForcedSubject, subjectText } from "../../control/forced.ts";
+import type { EndpointStatus } from "../../documents/documents.ts";
+import { type ForcedSubject, subjectText } from "../../planning/forced.ts";
 import {
   type ForcedAction,
   findSubject,
   isSubjectOrAddress,
   parseRate,
   RATE_WORDS,
-} from "../../control/forced-order.ts";
+} from "../../planning/forced-order.ts";
 import { durationCheck, must, reasonCheck } from "../../terminal/checks.ts";
 import { type Call, type Commands, type Verb, withServer } from "../../terminal/command.ts";
 import { jsonText } from "../../terminal/context.ts";

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Adds to the reply of a dry run what applies to its subject now, and the effect on the traffic. */
-import { resumeEndpoints, waitingOf } from "../../control/delays.ts";
-import type { ForcedReply, ForcedRequest, ForcedStatus } from "../../control/documents.ts";
-import { forcedFor, forcedTable, subjectText } from "../../control/forced.ts";
-import { decideForced, type ForcedDecision, listSubjects } from "../../control/forced-order.ts";
-import { served } from "../../control/state.ts";
-import type { Host } from "../../host/service.ts";
+
+import type { ForcedReply, ForcedStatus } from "../../documents/documents.ts";
+import { resumeEndpoints, waitingOf } from "../../planning/delays.ts";
+import { forcedFor, forcedTable, subjectText } from "../../planning/forced.ts";
+import type { ForcedRequest } from "../../planning/forced-order.ts";
+import { decideForced, type ForcedDecision, listSubjects } from "../../planning/forced-order.ts";
+import { served } from "../../planning/state.ts";
 import type { CoreView } from "../../reconcile/state.ts";
+import type { Host } from "../../service-host/service.ts";
 import type { EndpointIndex, IndexedEndpoint } from "../../steer/endpoints.ts";
 import { service as impact } from "../impact/service.ts";
 

@@ -7,12 +7,18 @@
  *
  * Invariants
  *   P1  When `writeForced` returns, the complete file is on the disk.
- *   P2  The valid rows of a damaged file are in force (src/state/state-file.ts).
+ *   P2  The valid rows of a damaged file are in force (src/state-files/state-file.ts).
  */
-import { SERVER, subjectText } from "../../control/forced.ts";
-import { FORCED_MAX, parseSubject, REASON_MAX } from "../../control/forced-order.ts";
+
 import type { ForcedState } from "../../health/verdict.ts";
-import { type Parsed, parseRows, type ReadStatus, stateFile } from "../../state/state-file.ts";
+import { SERVER, subjectText } from "../../planning/forced.ts";
+import { FORCED_MAX, parseSubject, REASON_MAX } from "../../planning/forced-order.ts";
+import {
+  type Parsed,
+  parseRows,
+  type ReadStatus,
+  stateFile,
+} from "../../state-files/state-file.ts";
 
 export const FORCED_FILE_NAME = "forced.json";
 const VERSION = 1;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The load reports of endpoints, as a table below that of their health. */
-import type { EndpointStatus } from "../../control/documents.ts";
+import type { EndpointStatus } from "../../documents/documents.ts";
 import { type Cell, cell, tableText } from "../../terminal/table.ts";
 
 /** Unknown loads that a summary lists. */

@@ -2,6 +2,10 @@
 /** Routes that drain POPs, pools and endpoints, or force them up or down. */
 
 import * as z from "zod";
+import { scopeField } from "../../documents/survey.ts";
+import { digestTag } from "../../http/condition.ts";
+import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
+import { CHANGED, list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
 import {
   AUTHOR_MAX,
   DURATION_WORDS,
@@ -15,11 +19,7 @@ import {
   parseRate,
   RATE_WORDS,
   REASON_MAX,
-} from "../../control/forced-order.ts";
-import { scopeField } from "../../control/survey.ts";
-import { digestTag } from "../../http/condition.ts";
-import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
-import { CHANGED, list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+} from "../../planning/forced-order.ts";
 import { type DrainService, service } from "./service.ts";
 
 const route = routeOf(service);

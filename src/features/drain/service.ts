@@ -19,8 +19,10 @@ import { firstLines } from "../../base/list-text.ts";
 import { reasonOf } from "../../base/reason.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { plainId } from "../../base/staged-id.ts";
-import { resumeEndpoints, waitingOf } from "../../control/delays.ts";
-import type { ForcedReply, ForcedRequest, ForcedStatus } from "../../control/documents.ts";
+import type { ForcedReply, ForcedStatus } from "../../documents/documents.ts";
+import type { ForcedState } from "../../health/verdict.ts";
+import type { Loop } from "../../job-loop/loop.ts";
+import { resumeEndpoints, waitingOf } from "../../planning/delays.ts";
 import {
   configuredDrains,
   expireForced,
@@ -30,7 +32,8 @@ import {
   resumeForced,
   shiftForced,
   subjectText,
-} from "../../control/forced.ts";
+} from "../../planning/forced.ts";
+import type { ForcedRequest } from "../../planning/forced-order.ts";
 import {
   configuredSubjects,
   decideForced,
@@ -38,17 +41,15 @@ import {
   type ForcedRefusal,
   listSubjects,
   nameDecided,
-} from "../../control/forced-order.ts";
-import { warnOfOtherEndpoints } from "../../control/machines.ts";
-import { type Preview, previewForced } from "../../control/preview.ts";
-import { served } from "../../control/state.ts";
-import type { ForcedState } from "../../health/verdict.ts";
-import { defineService, type Service } from "../../host/service.ts";
-import type { Loop } from "../../loop/loop.ts";
+} from "../../planning/forced-order.ts";
+import { warnOfOtherEndpoints } from "../../planning/machines.ts";
+import { type Preview, previewForced } from "../../planning/preview.ts";
+import { served } from "../../planning/state.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { periodsAt } from "../../resource/periods.ts";
 import type { DesiredState, Pool } from "../../resource/types.ts";
-import { logProblem } from "../../state/state-file.ts";
+import { defineService, type Service } from "../../service-host/service.ts";
+import { logProblem } from "../../state-files/state-file.ts";
 import { shownEndpoints } from "../../steer/endpoints.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Forced states for the list of troubles. */
-import type { ForcedStatus } from "../../control/documents.ts";
-import type { Symptom } from "../../control/symptom.ts";
+import type { ForcedStatus } from "../../documents/documents.ts";
+import type { Symptom } from "../../documents/symptom.ts";
 
 const LONG_MS = 86_400_000;
 

@@ -7,9 +7,9 @@
  * only those that are not up are named. A POP that is completely drained or down is one line, not
  * one for each machine. Policies with the same changes share a line too.
  */
-import type { EndpointStatus, ForcedResult, ForcedStatus } from "../../control/documents.ts";
-import { downForText } from "../../control/endpoint-status.ts";
-import { SERVER, sourceText } from "../../control/forced.ts";
+import type { EndpointStatus, ForcedResult, ForcedStatus } from "../../documents/documents.ts";
+import { downForText } from "../../documents/endpoint-status.ts";
+import { SERVER, sourceText } from "../../planning/forced.ts";
 import { countsCell, state } from "../../terminal/state-text.ts";
 import { type Cell, cell, paint, printable, tableText } from "../../terminal/table.ts";
 import { impactText } from "../impact/text.ts";

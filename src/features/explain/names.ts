@@ -2,7 +2,7 @@
 /** Finds some steered names among all zones, in small steps: there may be a million. */
 import { isHidden } from "../../base/alias-id.ts";
 import { valuesOf } from "../../base/packed-map.ts";
-import type { FoundName } from "../../control/documents.ts";
+import type { FoundName } from "../../documents/documents.ts";
 import { isPacked, namesIn } from "../../resource/steered-names.ts";
 import type { SteeredNames, Zone } from "../../resource/types.ts";
 

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Explains an answer from the table in force; src/host/explainer.ts does the work. */
+/** Explains an answer from the table in force; src/service-host/explainer.ts does the work. */
 import type {
   ExplainDocument,
   ExplainQuery,
   ExplainRefusal,
   FoundName,
-} from "../../control/documents.ts";
-import { served } from "../../control/state.ts";
-import { defineService, type Service } from "../../host/service.ts";
+} from "../../documents/documents.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
+import { served } from "../../planning/state.ts";
+import { defineService, type Service } from "../../service-host/service.ts";
 import { currentRoot } from "../../table/publish.ts";
 import { findNames, type NamesQuery } from "./names.ts";
 

@@ -19,8 +19,6 @@ import { type Loaded, loadConfig } from "../../config/load.ts";
 import { readConfig } from "../../config/read-text.ts";
 import { nodeText, sharedStamp, withoutNode } from "../../config/shared.ts";
 import { parseYaml } from "../../config/yaml.ts";
-import { readStored } from "../../desired/stored-steering.ts";
-import { ZONES_SCOPE } from "../../desired/stored-zone-rows.ts";
 import { isChange, keyOf, resourceText } from "../../resource/overlay/keys.ts";
 import { conflictLines } from "../../resource/overlay/merge.ts";
 import { valueAt } from "../../resource/place.ts";
@@ -33,6 +31,8 @@ import {
   SHARED_FOLDER,
   SHARED_INCOMPLETE,
 } from "../../revision/revision.ts";
+import { readStored } from "../../runtime-config/stored-steering.ts";
+import { ZONES_SCOPE } from "../../runtime-config/stored-zone-rows.ts";
 import { HISTORY_SCOPE, pointAt } from "../../store/history-rows.ts";
 import { openStoreReader, type StoreReader } from "../../store/reader.ts";
 import { STEERING_SCOPE } from "../../store/steering-rows.ts";

@@ -4,9 +4,9 @@
  * revisions, and is closed to callers with rights.
  */
 import { errorsOf } from "../../base/faults.ts";
-import { faultLine } from "../../desired/unserved-text.ts";
 import { JSON_MEDIA, problemReply } from "../../http/problem.ts";
 import { ERRORS_MAX, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { faultLine } from "../../runtime-config/unserved-text.ts";
 import { exportShape } from "./document.ts";
 import { service } from "./service.ts";
 

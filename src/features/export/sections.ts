@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The sections of azimuth.yaml with the steering resources and the zones of the API. */
 
-import { changedFields } from "../../desired/exported-zones.ts";
-import { type Stored } from "../../desired/stored-steering.ts";
 import { nameFromText } from "../../dns/names.ts";
 import { addressId, EXPORTED_REMOTES } from "../../resource/address-remote.ts";
 import { resourceOf } from "../../resource/changes.ts";
@@ -16,6 +14,8 @@ import { valueAt } from "../../resource/place.ts";
 import type { TsigKey } from "../../resource/types.ts";
 import { isMapping, type Written, writtenSections } from "../../resource/written.ts";
 import { hasPrimaries, type ZoneSettings } from "../../resource/zone-settings.ts";
+import { changedFields } from "../../runtime-config/exported-zones.ts";
+import { type Stored } from "../../runtime-config/stored-steering.ts";
 
 /** The sections while they are changed. Nothing of the original is modified. */
 export interface Draft {

@@ -17,7 +17,7 @@ import { steeringIn } from "../../resource/steered-names.ts";
 import type { Zone } from "../../resource/types.ts";
 import type { Written } from "../../resource/written.ts";
 import { isInside } from "../../revision/revision.ts";
-import { updatesFinder } from "../../state/updates-file.ts";
+import { updatesFinder } from "../../state-files/updates-file.ts";
 import { type StorePoint, versionAt } from "../../store/history-rows.ts";
 import type { StoreReader } from "../../store/reader.ts";
 import {

@@ -4,10 +4,10 @@
 import { getOrCompute, remembered } from "../../base/remembered.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { compileMap } from "../../compile/map.ts";
-import type { Impact } from "../../control/documents.ts";
-import { roundRate } from "../../control/traffic.ts";
+import type { Impact } from "../../documents/documents.ts";
 import { distanceKm } from "../../geo/distance.ts";
 import type { Region } from "../../geo/types.ts";
+import { roundRate } from "../../planning/traffic.ts";
 import { describeRules, isLarge } from "../../resource/equal-policies.ts";
 import { isBranch, policyOfBranch } from "../../resource/shares.ts";
 import type { DesiredState } from "../../resource/types.ts";

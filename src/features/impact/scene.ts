@@ -3,14 +3,15 @@
  * Where the clients of each region go in one version of the steering, once all slow starts are over.
  * The plans are made by the code that makes those in force, with the present health and demand.
  */
-import { createSteeringCore } from "../../control/core.ts";
-import { rowsInForce } from "../../control/destinations.ts";
-import { forcedTable, overlayForced } from "../../control/forced.ts";
-import { planAll } from "../../control/plan.ts";
-import { createServedFinder, type Served } from "../../control/preview.ts";
-import type { PlanSet, PolicyRecord } from "../../control/state.ts";
+
 import { VERDICT_UNPROBED } from "../../health/verdict.ts";
 import { planStates } from "../../layout/plan.ts";
+import { createSteeringCore } from "../../planning/core.ts";
+import { rowsInForce } from "../../planning/destinations.ts";
+import { forcedTable, overlayForced } from "../../planning/forced.ts";
+import { planAll } from "../../planning/plan.ts";
+import { createServedFinder, type Served } from "../../planning/preview.ts";
+import type { PlanSet, PolicyRecord } from "../../planning/state.ts";
 import { indexEndpoints } from "../../steer/endpoints.ts";
 import type { LearnedBalance } from "../../steer/learned.ts";
 import type { PolicyStructure } from "../../steer/lines.ts";

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Knows the traffic of each region, and predicts what a change would do to it. */
-import type { Coverage, Scope } from "../../control/survey.ts";
-import { type Traffic, trafficOf } from "../../control/traffic.ts";
+
 import { createRates } from "../../dataplane/rates.ts";
 import { readersEnd } from "../../dataplane/reader-counts.ts";
-import { defineService, type Service } from "../../host/service.ts";
+import type { Coverage, Scope } from "../../documents/survey.ts";
 import { createTurns } from "../../http/turns.ts";
+import { type Traffic, trafficOf } from "../../planning/traffic.ts";
+import { defineService, type Service } from "../../service-host/service.ts";
 import { ratesOfSums, sumsOfRates } from "./cluster-traffic.ts";
 import type { Change, Predicted } from "./job.ts";
 

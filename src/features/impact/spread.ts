@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** How plans divide their clients among sites and endpoints. */
 import { getOrCompute, remembered } from "../../base/remembered.ts";
-import { createWeights } from "../../control/destinations.ts";
-import type { PlannedWith } from "../../control/state.ts";
 import { endpointFlags } from "../../layout/table.ts";
+import { createWeights } from "../../planning/destinations.ts";
+import type { PlannedWith } from "../../planning/state.ts";
 import { partsOfBranches } from "../../steer/forks.ts";
 import type { RegionPlan } from "../../steer/region-plan.ts";
 

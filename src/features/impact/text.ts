@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The impact of a change, as the commands print it. */
 import { queriesText } from "../../base/coverage-text.ts";
-import type { Impact } from "../../control/documents.ts";
+import type { Impact } from "../../documents/documents.ts";
 import { type Cell, cell, paint, tableText } from "../../terminal/table.ts";
 
 type Move = Impact["moves"][number];

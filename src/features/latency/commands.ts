@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth learning`: what measured latencies gain, and what trying costs. */
 import { describeGain, describeRegion, formatMs } from "../../base/learning-text.ts";
-import type { LearnedRegion, Learning } from "../../control/schema-learning.ts";
+import type { LearnedRegion, Learning } from "../../documents/schema-learning.ts";
 import { type Call, type Commands, withServer } from "../../terminal/command.ts";
 import { ask } from "../../terminal/request.ts";
 import { cell, paint, printable, tableText } from "../../terminal/table.ts";

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Turns measurements into what steering needs: latencies that may be compared, and the wanted trials. */
-import { findSource } from "../../control/client-latency.ts";
+
+import type { Loop } from "../../job-loop/loop.ts";
+import { Comparisons, type WantedTrials } from "../../learn/comparisons.ts";
+import { findSource } from "../../planning/client-latency.ts";
 import {
   createLatencies,
   findLevel,
@@ -10,9 +13,7 @@ import {
   type ReportOutcome,
   SMOOTHING,
   settleLatencies,
-} from "../../control/latencies.ts";
-import { Comparisons, type WantedTrials } from "../../learn/comparisons.ts";
-import type { Loop } from "../../loop/loop.ts";
+} from "../../planning/latencies.ts";
 import type { LocatedReport } from "../../threads/messages.ts";
 import type { SavedLatencies } from "./file.ts";
 import type { User } from "./users.ts";

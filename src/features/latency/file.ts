@@ -5,9 +5,9 @@
  */
 
 import { isHidden } from "../../base/alias-id.ts";
-import type { MeasuredLatency } from "../../control/latencies.ts";
 import { clientSources } from "../../geo/latency.ts";
-import { parseRows, type ReadStatus, stateFile } from "../../state/state-file.ts";
+import type { MeasuredLatency } from "../../planning/latencies.ts";
+import { parseRows, type ReadStatus, stateFile } from "../../state-files/state-file.ts";
 
 export const LATENCIES_FILE_NAME = "latencies.json";
 const VERSION = 1;

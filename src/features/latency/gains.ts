@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The reports and metrics of the policies that learn. */
 import { isHidden } from "../../base/alias-id.ts";
-import { createLearningReporter } from "../../control/learning.ts";
-import type { Learning } from "../../control/schema-learning.ts";
-import type { SteeringCore } from "../../control/state.ts";
-import type { Traffic } from "../../control/traffic.ts";
+import type { Learning } from "../../documents/schema-learning.ts";
+import { createLearningReporter } from "../../planning/learning.ts";
+import type { SteeringCore } from "../../planning/state.ts";
+import type { Traffic } from "../../planning/traffic.ts";
 import { policyOfBranch } from "../../resource/shares.ts";
 import type { PolicyStructure } from "../../steer/lines.ts";
 import { type Family, family, single } from "../../telemetry/metrics.ts";

@@ -3,8 +3,9 @@
  * Passes the reports of browsers and pushing agents between the servers of a cluster, and from followers to it. They travel
  * with the notes on load, like the other reports that need the role `report`.
  */
-import type { Host } from "../../host/service.ts";
-import type { Loop } from "../../loop/loop.ts";
+
+import type { Loop } from "../../job-loop/loop.ts";
+import type { Host } from "../../service-host/service.ts";
 import type { LocatedReport } from "../../threads/messages.ts";
 import { TAGS } from "./users.ts";
 

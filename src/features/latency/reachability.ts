@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Counts the failed fetches of browsers, and has destinations left out for the regions that cannot reach
- * them. The rules are in src/control/reachability.ts.
+ * them. The rules are in src/planning/reachability.ts.
  *
  * A server writes its summary of suspect regions to the store, and in the same transaction the decision that
  * follows from the summaries of all servers. All servers and followers steer by that one row. Without
@@ -11,6 +11,7 @@
 import { randomUUID } from "node:crypto";
 import { stripProvider } from "../../base/provider-region.ts";
 import { sameValue } from "../../base/same-value.ts";
+import type { Loop } from "../../job-loop/loop.ts";
 import {
   countSample,
   type Decision,
@@ -24,13 +25,12 @@ import {
   summarize,
   suspectRegions,
   type Tallies,
-} from "../../control/reachability.ts";
-import { indexDestinations, inseparable, type Unreached } from "../../control/unreached.ts";
-import type { Prepared } from "../../desired/store.ts";
-import { createLeases, type LeaseHost, type Leases } from "../../host/leases.ts";
-import type { Service } from "../../host/service.ts";
-import type { Loop } from "../../loop/loop.ts";
+} from "../../planning/reachability.ts";
+import { indexDestinations, inseparable, type Unreached } from "../../planning/unreached.ts";
 import type { Reachability } from "../../resource/types.ts";
+import type { Prepared } from "../../runtime-config/store.ts";
+import { createLeases, type LeaseHost, type Leases } from "../../service-host/leases.ts";
+import type { Service } from "../../service-host/service.ts";
 import { type Family, family, single } from "../../telemetry/metrics.ts";
 import type { User } from "./users.ts";
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Learns where the users of resolvers are (src/control/resolvers.ts), and writes it into the list of each map
+ * Learns where the users of resolvers are (src/planning/resolvers.ts), and writes it into the list of each map
  * with `resolvers: learned`. The map is compiled again when its list has changed.
  *
  * The lists survive a restart. An entry is removed RETENTION_DAYS after it was last confirmed.
@@ -9,18 +9,18 @@
 import { existsSync } from "node:fs";
 import { stripProvider } from "../../base/provider-region.ts";
 import { reasonOf } from "../../base/reason.ts";
+import { parseLocation } from "../../geo/location.ts";
+import { printPrefix } from "../../geo/prefix.ts";
+import { networkAround } from "../../geo/resolvers.ts";
+import type { Loop } from "../../job-loop/loop.ts";
 import {
   createResolvers,
   noteName,
   noteUser,
   type ResolverPlace,
   resolverPlaces,
-} from "../../control/resolvers.ts";
-import { parseLocation } from "../../geo/location.ts";
-import { printPrefix } from "../../geo/prefix.ts";
-import { networkAround } from "../../geo/resolvers.ts";
-import type { Loop } from "../../loop/loop.ts";
-import { writePieces } from "../../state/write-file.ts";
+} from "../../planning/resolvers.ts";
+import { writePieces } from "../../state-files/write-file.ts";
 import { readRegular } from "../../system/file.ts";
 import type { Log } from "../../telemetry/log.ts";
 import { createUserLocator } from "./users.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes for latencies between clients and POPs. */
 import * as z from "zod";
-import { learningShape } from "../../control/schema-learning.ts";
+import { learningShape } from "../../documents/schema-learning.ts";
 import { parseAddress } from "../../geo/prefix.ts";
 import { pageQuery, pageReply } from "../../http/paging.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";

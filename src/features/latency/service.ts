@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Receives the measurements of browsers and agents, finds the region of each, and updates the plans
- * with the results (src/control/latencies.ts). The address of a user is discarded as soon as its
+ * with the results (src/planning/latencies.ts). The address of a user is discarded as soon as its
  * region is known.
  */
 
@@ -9,20 +9,20 @@ import { isDeepStrictEqual } from "node:util";
 import { addressText } from "../../base/address.ts";
 import { hashText } from "../../base/hash.ts";
 import { serverPlace } from "../../config/site.ts";
-import { chooseBrowserTargets } from "../../control/browser-targets.ts";
-import type { LatencyDocument } from "../../control/documents.ts";
-import { knownLatencies, measuredPairs, type ReportOutcome } from "../../control/latencies.ts";
-import { probeDocuments, probeLatencies } from "../../control/probe-latencies.ts";
-import { warned } from "../../control/symptom.ts";
+import type { LatencyDocument } from "../../documents/documents.ts";
+import { warned } from "../../documents/symptom.ts";
 import { healthRole } from "../../failover/cluster-health.ts";
 import { parsePrefix } from "../../geo/prefix.ts";
 import type { LoadReading, PlacedLatencies } from "../../health/types.ts";
-import { leaseHost } from "../../host/leases.ts";
-import { defineService, type Service } from "../../host/service.ts";
-import type { Loop } from "../../loop/loop.ts";
+import type { Loop } from "../../job-loop/loop.ts";
+import { chooseBrowserTargets } from "../../planning/browser-targets.ts";
+import { knownLatencies, measuredPairs, type ReportOutcome } from "../../planning/latencies.ts";
+import { probeDocuments, probeLatencies } from "../../planning/probe-latencies.ts";
 import type { DesiredState } from "../../resource/types.ts";
-import { logProblem } from "../../state/state-file.ts";
-import { scheduleWrites } from "../../state/write-schedule.ts";
+import { leaseHost } from "../../service-host/leases.ts";
+import { defineService, type Service } from "../../service-host/service.ts";
+import { logProblem } from "../../state-files/state-file.ts";
+import { scheduleWrites } from "../../state-files/write-schedule.ts";
 import { TRIAL_ROUND_MS } from "../../steer/trials.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { LocatedReport } from "../../threads/messages.ts";

@@ -11,12 +11,12 @@
  */
 
 import { sameValue } from "../../base/same-value.ts";
-import type { LatencyDocument } from "../../control/documents.ts";
-import type { MeasuredLatencies } from "../../control/state.ts";
+import type { LatencyDocument } from "../../documents/documents.ts";
 import { clientSources } from "../../geo/latency.ts";
-import { createLeases, type LeaseHost } from "../../host/leases.ts";
-import type { Service } from "../../host/service.ts";
 import { type WantedTrials } from "../../learn/comparisons.ts";
+import type { MeasuredLatencies } from "../../planning/state.ts";
+import { createLeases, type LeaseHost } from "../../service-host/leases.ts";
+import type { Service } from "../../service-host/service.ts";
 
 const SCOPE = "latencies";
 export const LEASE_MS = 3_600_000;

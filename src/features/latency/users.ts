@@ -9,8 +9,8 @@ import { locate, setClient } from "../../answer/locate.ts";
 import { addressFromText } from "../../base/address.ts";
 import { isHidden } from "../../base/alias-id.ts";
 import { mixHash } from "../../base/hash.ts";
-import { SLOTS } from "../../control/reachability.ts";
 import type { Publisher } from "../../dataplane/publisher.ts";
+import { SLOTS } from "../../planning/reachability.ts";
 import { regionName } from "../../table/map-regions.ts";
 
 /** Thousands of networks have the same tag, so it may be sent to other servers. */

@@ -4,8 +4,8 @@
  * work.
  */
 
-import { otlpOf } from "../../host/node-settings.ts";
-import { defineService, type Service } from "../../host/service.ts";
+import { otlpOf } from "../../service-host/node-settings.ts";
+import { defineService, type Service } from "../../service-host/service.ts";
 import type { Log } from "../../telemetry/log.ts";
 import { type Family, single } from "../../telemetry/metrics.ts";
 import type { OtlpSettings } from "../../telemetry/otlp.ts";

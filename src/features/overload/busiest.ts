@@ -12,10 +12,11 @@
  *   U2  An entry is listed only if its estimate is larger than its margin: a random name that happens
  *       to be a sample of a flood is not.
  */
-import type { BusiestDocument } from "../../control/documents.ts";
+
 import { counterBlock, type Memory } from "../../dataplane/memory.ts";
 import { followSamples, type Network } from "../../dataplane/overload.ts";
 import { queriesOf } from "../../dataplane/reader-counts.ts";
+import type { BusiestDocument } from "../../documents/documents.ts";
 import { COUNTER_DROPPED_LATE } from "../../layout/gen/counters.ts";
 import { currentRoot } from "../../table/publish.ts";
 import { createSampleReader, OTHER } from "./causes.ts";

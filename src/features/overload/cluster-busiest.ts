@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Adds up the busiest zones, names and networks of all servers. */
-import type { BusiestDocument } from "../../control/documents.ts";
-import { addSum, rankedSums, type Sums, type Survey, sumOf } from "../../control/survey.ts";
+import type { BusiestDocument } from "../../documents/documents.ts";
+import { addSum, rankedSums, type Sums, type Survey, sumOf } from "../../documents/survey.ts";
 import { rounded } from "../../telemetry/breakdown.ts";
 
 /** Entries of each list that one server adds. */

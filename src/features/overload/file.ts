@@ -4,7 +4,7 @@
  * no dates, so the time in which the server is stopped does not count.
  */
 import type { Network } from "../../dataplane/overload.ts";
-import { parseRows, type ReadStatus, stateFile } from "../../state/state-file.ts";
+import { parseRows, type ReadStatus, stateFile } from "../../state-files/state-file.ts";
 import { networksOf, networkText } from "./networks.ts";
 import type { Regular } from "./regulars.ts";
 

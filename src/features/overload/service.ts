@@ -9,13 +9,13 @@
 
 import { randomInt } from "node:crypto";
 import { type OverloadConfig, overloadOf } from "../../config/node.ts";
-import type { BusiestDocument, OverloadStatus } from "../../control/documents.ts";
-import type { Scope } from "../../control/survey.ts";
-import type { Symptom } from "../../control/symptom.ts";
 import { writePriority, writeRegulars } from "../../dataplane/overload.ts";
-import { defineService, type Host, type Service } from "../../host/service.ts";
-import { logProblem } from "../../state/state-file.ts";
-import { scheduleWrites } from "../../state/write-schedule.ts";
+import type { BusiestDocument, OverloadStatus } from "../../documents/documents.ts";
+import type { Scope } from "../../documents/survey.ts";
+import type { Symptom } from "../../documents/symptom.ts";
+import { defineService, type Host, type Service } from "../../service-host/service.ts";
+import { logProblem } from "../../state-files/state-file.ts";
+import { scheduleWrites } from "../../state-files/write-schedule.ts";
 import { type Family, family, single } from "../../telemetry/metrics.ts";
 import { watchBusiest } from "./busiest.ts";
 import type { Cause } from "./causes.ts";

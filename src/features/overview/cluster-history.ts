@@ -5,7 +5,7 @@
  *
  * Past steps do not change, so only the last few are asked for again while the same servers answer.
  */
-import { type HistoryPoint, type HistorySpan, historySpans } from "../../control/documents.ts";
+import { type HistoryPoint, type HistorySpan, historySpans } from "../../documents/documents.ts";
 import {
   addSum,
   type Coverage,
@@ -13,7 +13,7 @@ import {
   type Sums,
   type Survey,
   sumOf,
-} from "../../control/survey.ts";
+} from "../../documents/survey.ts";
 import {
   addRow,
   createBreakdown,

@@ -5,7 +5,7 @@ import {
   type HistorySpan,
   historySpans,
   type TrafficDocument,
-} from "../../control/documents.ts";
+} from "../../documents/documents.ts";
 import { largestPops, ranked, rounded } from "../../telemetry/breakdown.ts";
 import { type History, SPAN_MS, type Steps } from "../../telemetry/history.ts";
 

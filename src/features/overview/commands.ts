@@ -6,7 +6,7 @@
  * request, the command ends. If it stops answering later, it may be restarting, and the requests
  * continue.
  */
-import type { HistoryPoint } from "../../control/documents.ts";
+import type { HistoryPoint } from "../../documents/documents.ts";
 import { type Commands, type Verb, withServer } from "../../terminal/command.ts";
 import { jsonText } from "../../terminal/context.ts";
 import { fetchDocument, printUnreadable, type ServerContext } from "../../terminal/request.ts";

@@ -2,7 +2,6 @@
 /** The documents about POPs, policies and rates for the console and `azimuth top`. */
 
 import { isHidden } from "../../base/alias-id.ts";
-import { groupRegions, type RegionGroups, withTraffic } from "../../control/destinations.ts";
 import type {
   Destination,
   HistoryPoint,
@@ -11,10 +10,11 @@ import type {
   PolicyStatus,
   PopStatus,
   TrafficDocument,
-} from "../../control/documents.ts";
-import { summaryOf } from "../../control/endpoint-summary.ts";
-import { served } from "../../control/state.ts";
-import { roundRate, type Traffic, trafficOf } from "../../control/traffic.ts";
+} from "../../documents/documents.ts";
+import { groupRegions, type RegionGroups, withTraffic } from "../../planning/destinations.ts";
+import { summaryOf } from "../../planning/endpoint-summary.ts";
+import { served } from "../../planning/state.ts";
+import { roundRate, type Traffic, trafficOf } from "../../planning/traffic.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { isBranch } from "../../resource/shares.ts";
 import { keyOf } from "../../telemetry/breakdown.ts";

@@ -2,7 +2,7 @@
 /** Routes for an overview: POPs, policies, destinations of clients, and the query rate. */
 
 import * as z from "zod";
-import { historySpans } from "../../control/documents.ts";
+import { historySpans } from "../../documents/documents.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
 import { list, one, type RouteRow, routeOf } from "../../http/route.ts";
 import { MISSING_DOC, scopeQuery, withCoverage } from "../../http/scope.ts";

@@ -5,9 +5,9 @@
  * themselves entries in the history.
  */
 
-import type { HistoryPoints, HistorySpan, TransitionDocument } from "../../control/documents.ts";
-import { logProblem, type StateLog } from "../../state/state-file.ts";
-import { scheduleWrites } from "../../state/write-schedule.ts";
+import type { HistoryPoints, HistorySpan, TransitionDocument } from "../../documents/documents.ts";
+import { logProblem, type StateLog } from "../../state-files/state-file.ts";
+import { scheduleWrites } from "../../state-files/write-schedule.ts";
 import type { SavedBreakdowns } from "../../telemetry/history.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { Transition, TransitionInput } from "../../telemetry/transitions.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The documents of the overview with the queries of this server, or of its whole cluster. */
-import type { HistorySpan } from "../../control/documents.ts";
+import type { HistorySpan } from "../../documents/documents.ts";
 import {
   addSum,
   type Coverage,
@@ -9,8 +9,8 @@ import {
   type SurveyPart,
   type SurveyQuestion,
   sumOf,
-} from "../../control/survey.ts";
-import type { Host } from "../../host/service.ts";
+} from "../../documents/survey.ts";
+import type { Host } from "../../service-host/service.ts";
 import { service as impact } from "../impact/service.ts";
 import { createClusterHistory, sumsOfHistory } from "./cluster-history.ts";
 import { columnsOfSteps, type TrafficQuery } from "./columns.ts";

@@ -9,8 +9,8 @@ import {
   readersEnd,
 } from "../../dataplane/reader-counts.ts";
 import { totalsByPop, watchTallies } from "../../dataplane/tallies.ts";
-import { defineService, type Service } from "../../host/service.ts";
 import { counters } from "../../layout/counters.ts";
+import { defineService, type Service } from "../../service-host/service.ts";
 import { keyOf } from "../../telemetry/breakdown.ts";
 import { service as impact } from "../impact/service.ts";
 import { createOverview } from "./overview.ts";

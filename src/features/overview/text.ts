@@ -9,7 +9,7 @@ import type {
   PopStatus,
   StatusDocument,
   TransitionDocument,
-} from "../../control/documents.ts";
+} from "../../documents/documents.ts";
 import { countsCell, state } from "../../terminal/state-text.ts";
 import { cell, paint, tableText } from "../../terminal/table.ts";
 

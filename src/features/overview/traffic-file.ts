@@ -6,7 +6,7 @@
  * versions would drop what they do not know of that one.
  */
 import * as z from "zod";
-import { stateFile } from "../../state/state-file.ts";
+import { stateFile } from "../../state-files/state-file.ts";
 import { COLUMNS_MAX } from "../../telemetry/breakdown.ts";
 import type { SavedBreakdowns } from "../../telemetry/history.ts";
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What every operation gets, and how it finds its zone. */
 
-import type { Host } from "../../host/service.ts";
 import type { Problem, Reply } from "../../http/problem.ts";
 import { mayRead, refuseManage } from "../../http/rights.ts";
 import type { RouteRequest } from "../../http/route.ts";
+import type { Host } from "../../service-host/service.ts";
 import type { ZoneResource } from "../zones/resource.ts";
 import type { ZoneService } from "../zones/service.ts";
 import { type Fields, nameOfId, Refusal } from "./fields.ts";

@@ -7,7 +7,7 @@
  */
 import { typeText } from "../../dns/iana.ts";
 import { nameFromText, nameToText } from "../../dns/names.ts";
-import type { Host } from "../../host/service.ts";
+import type { Host } from "../../service-host/service.ts";
 import { currentRoot } from "../../table/publish.ts";
 import { copiedRRsets, sourceZone, zoneNode } from "../../table/zone-records.ts";
 import type { RRset } from "../../zone/records.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Limits the memory of replies with large zones: each has a copy of its zone until it is sent. */
 import { nameFromText } from "../../dns/names.ts";
-import type { Host } from "../../host/service.ts";
+import type { Host } from "../../service-host/service.ts";
 import { currentRoot } from "../../table/publish.ts";
 import { sourceZone } from "../../table/zone-records.ts";
 import { Refusal } from "./fields.ts";

@@ -5,10 +5,10 @@
  */
 
 import { parsePrefix } from "../../geo/prefix.ts";
-import type { Host } from "../../host/service.ts";
 import type { Reply } from "../../http/problem.ts";
 import { DEFAULTS } from "../../resource/added-lists.ts";
 import type { ZoneSettings } from "../../resource/zone-settings.ts";
+import type { Host } from "../../service-host/service.ts";
 import type { ZoneProperties } from "../zones/resource.ts";
 import { type Call, zoneOf } from "./call.ts";
 import { quoted, Refusal, textAt, textsAt } from "./fields.ts";

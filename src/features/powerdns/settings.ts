@@ -4,10 +4,10 @@
  * nothing here are kept as attributes of the zone, because tools such as Terraform read them back.
  */
 
-import type { Host } from "../../host/service.ts";
 import { DEFAULTS } from "../../resource/added-lists.ts";
 import { parseServer, printServer } from "../../resource/server-address.ts";
 import type { ZoneSettings } from "../../resource/zone-settings.ts";
+import type { Host } from "../../service-host/service.ts";
 import { serialAdd } from "../../zone/serial.ts";
 import type { ZoneProperties, ZoneResource } from "../zones/resource.ts";
 import {

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Signing, as PowerDNS shows it: `dnssec` and `nsec3param` of a zone, and its `cryptokeys`. */
 import { sameValue } from "../../base/same-value.ts";
-import type { Host } from "../../host/service.ts";
 import { zoneAt } from "../../resource/changes.ts";
 import { DEFAULT_SIGNING, readDnssec } from "../../resource/signing.ts";
 import type { SigningPolicy } from "../../resource/types.ts";
 import type { ZoneSettings } from "../../resource/zone-settings.ts";
+import type { Host } from "../../service-host/service.ts";
 import { DEFAULT_ALGORITHM, isKeyState, type KeyState, specOf } from "../../sign/key-state.ts";
 import { readKeyRow } from "../../store/key-rows.ts";
 import { type Fields, isMissing, Refusal, textAt } from "./fields.ts";

@@ -10,10 +10,10 @@
 import { groupKeys } from "../../base/packed-map.ts";
 import { typeNumber } from "../../dns/iana.ts";
 import { nameFromText, nameToText } from "../../dns/names.ts";
-import type { Host, OtherRows } from "../../host/service.ts";
 import { valueAt } from "../../resource/place.ts";
 import { namesAt, packedNames, withNames } from "../../resource/steered-names.ts";
 import type { SteeredNames, Steering } from "../../resource/types.ts";
+import type { Host, OtherRows } from "../../service-host/service.ts";
 import { type Resources, service as resourceService } from "../resources/service.ts";
 import type { Resource, ResourceChange } from "../resources/types.ts";
 import { dynamicRows, OCTODNS, POP_ROW, policyIdOf, type Surroundings } from "./dynamic-rows.ts";

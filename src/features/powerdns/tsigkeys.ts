@@ -8,12 +8,17 @@
  */
 import { randomBytes } from "node:crypto";
 import { isBase64 } from "../../base/text.ts";
-import { putKey, type StoredKey, storedKeyId, TSIG_SCOPE } from "../../desired/stored-keys.ts";
 import { nameToText } from "../../dns/names.ts";
 import { MAC_SIZES, tsigAlgorithmOf, tsigAlgorithms } from "../../dns/tsig-record.ts";
-import type { Host } from "../../host/service.ts";
 import type { Reply } from "../../http/problem.ts";
 import type { TsigKey, Zone } from "../../resource/types.ts";
+import {
+  putKey,
+  type StoredKey,
+  storedKeyId,
+  TSIG_SCOPE,
+} from "../../runtime-config/stored-keys.ts";
+import type { Host } from "../../service-host/service.ts";
 import type { Write } from "../../store/transaction.ts";
 import { type Call, secretDocument } from "./call.ts";
 import { type Fields, idOf, nameAt, nameOfId, Refusal, textAt } from "./fields.ts";

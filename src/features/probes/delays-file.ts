@@ -7,7 +7,7 @@
  * first probes. An unreadable file does not prevent a start: its endpoints are then treated as new.
  */
 import { type Delay, delayPhases, delayWays, type EndpointDelays } from "../../health/delay.ts";
-import { parseRows, type ReadStatus, stateFile } from "../../state/state-file.ts";
+import { parseRows, type ReadStatus, stateFile } from "../../state-files/state-file.ts";
 
 export const DELAYS_FILE_NAME = "delays.json";
 const VERSION = 1;

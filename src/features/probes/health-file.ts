@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Keeps what is remembered of targets over a restart: `health.json` in the state folder
- * (src/control/earlier.ts).
+ * (src/planning/earlier.ts).
  *
  * A file that cannot be read does not prevent a start: then clients return to endpoints at once.
  */
-import type { EarlierTarget } from "../../control/earlier.ts";
-import { START_MS } from "../../control/starts.ts";
+
 import type { PlaceStatuses } from "../../health/speakers.ts";
-import { parseRows, type ReadStatus, stateFile } from "../../state/state-file.ts";
+import type { EarlierTarget } from "../../planning/earlier.ts";
+import { START_MS } from "../../planning/starts.ts";
+import { parseRows, type ReadStatus, stateFile } from "../../state-files/state-file.ts";
 
 export const HEALTH_FILE_NAME = "health.json";
 const VERSION = 1;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The last states of endpoints, as far as the transitions that are kept tell them. */
-import type { EndpointStatus } from "../../control/documents.ts";
+import type { EndpointStatus } from "../../documents/documents.ts";
 import type { Transition } from "../../telemetry/transitions.ts";
 import { stretchesOf } from "./strip.ts";
 

@@ -8,11 +8,11 @@
  * free text with any number of values.
  */
 
-import { downForOf } from "../../control/endpoint-status.ts";
-import { loadOf, resourcesOf } from "../../control/loads.ts";
-import { served } from "../../control/state.ts";
+import { downForOf } from "../../documents/endpoint-status.ts";
 import type { Track } from "../../health/track.ts";
 import { healthStatuses } from "../../health/types.ts";
+import { loadOf, resourcesOf } from "../../planning/loads.ts";
+import { served } from "../../planning/state.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { shownEndpoints } from "../../steer/endpoints.ts";
 import { type Family, family } from "../../telemetry/metrics.ts";

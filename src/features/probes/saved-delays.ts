@@ -9,11 +9,11 @@
  */
 
 import { sameValue } from "../../base/same-value.ts";
-import type { Delays } from "../../control/delays.ts";
-import { served } from "../../control/state.ts";
-import type { Loop } from "../../loop/loop.ts";
-import { logProblem } from "../../state/state-file.ts";
-import { scheduleWrites } from "../../state/write-schedule.ts";
+import type { Loop } from "../../job-loop/loop.ts";
+import type { Delays } from "../../planning/delays.ts";
+import { served } from "../../planning/state.ts";
+import { logProblem } from "../../state-files/state-file.ts";
+import { scheduleWrites } from "../../state-files/write-schedule.ts";
 import type { Log } from "../../telemetry/log.ts";
 import { DELAYS_FILE_NAME, delayRows, readDelays, writeDelays } from "./delays-file.ts";
 

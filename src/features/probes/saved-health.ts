@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Remembers over a restart which targets are down or have just recovered, and what single regions believe
- * (src/control/earlier.ts). It is read at the start, and written when it changes, at most once a second.
+ * (src/planning/earlier.ts). It is read at the start, and written when it changes, at most once a second.
  * What changes all the time has a file of its own (saved-learned.ts).
  */
 
 import { sameValue } from "../../base/same-value.ts";
-import { type EarlierTarget, targetsToRemember } from "../../control/earlier.ts";
-import { logProblem } from "../../state/state-file.ts";
-import { scheduleWrites } from "../../state/write-schedule.ts";
+import { type EarlierTarget, targetsToRemember } from "../../planning/earlier.ts";
+import { logProblem } from "../../state-files/state-file.ts";
+import { scheduleWrites } from "../../state-files/write-schedule.ts";
 import { HEALTH_FILE_NAME, readHealth, writeHealth } from "./health-file.ts";
 import type { SavedDelaysOptions } from "./saved-delays.ts";
 import { createSavedLearned, type SavedLearned } from "./saved-learned.ts";

@@ -1,23 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The health and load of endpoints in the control thread: their list, metrics and saved state. */
 
-import type { EndpointStatus } from "../../control/documents.ts";
-import { downForOf } from "../../control/endpoint-status.ts";
-import { type DoubtedSite, doubtedSites, doubtText } from "../../control/estimate.ts";
-import type { Restored } from "../../control/event.ts";
-import { subjectText } from "../../control/forced.ts";
-import { loadOf, resourcesOf } from "../../control/loads.ts";
-import { served } from "../../control/state.ts";
-import { warned } from "../../control/symptom.ts";
+import type { EndpointStatus } from "../../documents/documents.ts";
+import { downForOf } from "../../documents/endpoint-status.ts";
+import { warned } from "../../documents/symptom.ts";
 import { delayOf } from "../../health/delay.ts";
 import { addressWithPort, probeIdOf } from "../../health/targets.ts";
 import type { Track } from "../../health/track.ts";
 import type { LoadFigures, ProbeTarget } from "../../health/types.ts";
 import { unresolvedText, unresolvedWarnings } from "../../health/unresolved.ts";
-import { defineService, type Host, type Service } from "../../host/service.ts";
 import type { Ranked } from "../../http/ranked.ts";
+import { type DoubtedSite, doubtedSites, doubtText } from "../../planning/estimate.ts";
+import type { Restored } from "../../planning/event.ts";
+import { subjectText } from "../../planning/forced.ts";
+import { loadOf, resourcesOf } from "../../planning/loads.ts";
+import { served } from "../../planning/state.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import type { Endpoint } from "../../resource/types.ts";
+import { defineService, type Host, type Service } from "../../service-host/service.ts";
 import { shownEndpoints } from "../../steer/endpoints.ts";
 import { forcedStatuses } from "../drain/service.ts";
 import { createHistory, type HistoryOf } from "./history.ts";

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What is wrong with endpoints that are in service: certificates, load reports, probes that observe. */
 
-import { loadOf } from "../../control/loads.ts";
-import { served } from "../../control/state.ts";
-import type { Symptom } from "../../control/symptom.ts";
+import type { Symptom } from "../../documents/symptom.ts";
 import { probeIdOf } from "../../health/targets.ts";
+import { loadOf } from "../../planning/loads.ts";
+import { served } from "../../planning/state.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { warnAtMs } from "../../reload/expiries.ts";
 import { shownEndpoints } from "../../steer/endpoints.ts";

@@ -16,7 +16,7 @@ import { KEYS_FOLDER } from "../../keys/key-folder.ts";
 import { findLastGood } from "../../reload/find-last-good.ts";
 import { hasOwnFile } from "../../resource/roles.ts";
 import { isInside } from "../../revision/revision.ts";
-import { syncFolder } from "../../state/write-file.ts";
+import { syncFolder } from "../../state-files/write-file.ts";
 import { openForReading, STORE_FILE } from "../../store/database.ts";
 import { KEY_SCOPES } from "../../store/key-rows.ts";
 import { openStoreReader } from "../../store/reader.ts";

@@ -7,13 +7,13 @@
 import { existsSync } from "node:fs";
 import { readZone } from "../../compile/zone.ts";
 import type { Loaded } from "../../config/load.ts";
-import { createStoredZones } from "../../desired/stored-zones.ts";
 import { Type } from "../../dns/iana.ts";
 import { plainState } from "../../resource/changes.ts";
 import { hasOwnFile } from "../../resource/roles.ts";
 import { printServer, type ServerAddress } from "../../resource/server-address.ts";
 import type { Zone } from "../../resource/types.ts";
-import { updatesPath } from "../../state/updates-file.ts";
+import { createStoredZones } from "../../runtime-config/stored-zones.ts";
+import { updatesPath } from "../../state-files/updates-file.ts";
 import type { RaisedSerial } from "../../store/raise-serials.ts";
 import { openStoreReader, type StoreReader } from "../../store/reader.ts";
 import { nextCount } from "../../store/transaction.ts";

@@ -17,7 +17,7 @@ import { open } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
 import { reasonOf } from "../../base/reason.ts";
 import { sameValue } from "../../base/same-value.ts";
-import { syncFolder } from "../../state/write-file.ts";
+import { syncFolder } from "../../state-files/write-file.ts";
 import { openForReading } from "../../store/database.ts";
 import { KEYS_FOLDER } from "../../system/credentials.ts";
 import { makeFolder } from "../../system/folder.ts";

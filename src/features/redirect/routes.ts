@@ -9,9 +9,9 @@
  */
 
 import * as z from "zod";
-import type { SelectDocument } from "../../control/documents.ts";
 import { typeNumber } from "../../dns/iana.ts";
 import { isNameText } from "../../dns/names.ts";
+import type { SelectDocument } from "../../documents/documents.ts";
 import { parseAddress } from "../../geo/prefix.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
 import { one, questionName, type RouteRow, routeOf } from "../../http/route.ts";

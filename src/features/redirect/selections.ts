@@ -10,7 +10,7 @@
  */
 
 import { createOrder, type Place, placeOf } from "../../base/order.ts";
-import type { SelectDocument } from "../../control/documents.ts";
+import type { SelectDocument } from "../../documents/documents.ts";
 
 /** Clients of some pages that are busy at the same time; each takes about a kilobyte. */
 const SELECTIONS_MAX = 10_000;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Chooses the endpoints of a client for programs that do not use DNS, with a cache. */
-import type { SelectDocument } from "../../control/documents.ts";
-import { defineService, type Service } from "../../host/service.ts";
+import type { SelectDocument } from "../../documents/documents.ts";
+import { defineService, type Service } from "../../service-host/service.ts";
 import { currentEpoch, currentRoot } from "../../table/publish.ts";
 import { rememberSelections } from "./selections.ts";
 

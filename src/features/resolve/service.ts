@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Status and metrics of the resolvers of forwarded zones, as the transfer thread reports them. */
 
-import { warned } from "../../control/symptom.ts";
-import { type UpstreamStatus, upstreamStatuses } from "../../control/upstreams.ts";
-import { defineService, type Service } from "../../host/service.ts";
+import { warned } from "../../documents/symptom.ts";
+import { type UpstreamStatus, upstreamStatuses } from "../../documents/upstreams.ts";
+import { defineService, type Service } from "../../service-host/service.ts";
 import { type Family, family } from "../../telemetry/metrics.ts";
 
 export const service = defineService("resolve", ({ loop }): Service => {

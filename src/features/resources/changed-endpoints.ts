@@ -5,9 +5,9 @@ import { isHidden } from "../../base/alias-id.ts";
 import { firstLines } from "../../base/list-text.ts";
 import { indexById } from "../../base/remembered.ts";
 import { sameValue } from "../../base/same-value.ts";
-import { subjectText } from "../../control/forced.ts";
-import { listAddresses } from "../../control/machines.ts";
 import type { ForcedState } from "../../health/verdict.ts";
+import { subjectText } from "../../planning/forced.ts";
+import { listAddresses } from "../../planning/machines.ts";
 import type { DesiredState, Endpoint, Pool } from "../../resource/types.ts";
 
 export type States = readonly [before: DesiredState, after: DesiredState];

@@ -2,16 +2,16 @@
 /** Makes or tries changes of steering resources. It is imported at the first one. */
 
 import { listText } from "../../base/list-text.ts";
-import { reflattenedZones } from "../../desired/wanted-transfers.ts";
-import { reviewAliasesOfZones } from "../../host/review-aliases.ts";
-import type { ChangedType } from "../../host/review-rollout.ts";
-import type { Host } from "../../host/service.ts";
 import { createTurns } from "../../http/turns.ts";
+import { reviewAliasesOfZones } from "../../live-review/aliases.ts";
+import type { ChangedType } from "../../live-review/rollout.ts";
 import { zoneAt } from "../../resource/changes.ts";
 import { isSame } from "../../resource/overlay/three-way.ts";
 import { valueIn } from "../../resource/overlay/view.ts";
 import { namesAt } from "../../resource/steered-names.ts";
 import { steeredTypes } from "../../review/addresses.ts";
+import { reflattenedZones } from "../../runtime-config/wanted-transfers.ts";
+import type { Host } from "../../service-host/service.ts";
 import { type FormerResource, pendingEntry, withHistory } from "../../store/history-rows.ts";
 import type { Unserved } from "../../store/progress.ts";
 import { STEERING_SCOPE } from "../../store/steering-rows.ts";

@@ -2,8 +2,8 @@
 /** The documents of the API about steering resources. */
 import * as z from "zod";
 import type { Plain } from "../../base/plain.ts";
-import { databaseChangeShape } from "../../control/schema-databases.ts";
-import { impactShape } from "../../control/schema-impact.ts";
+import { databaseChangeShape } from "../../documents/schema-databases.ts";
+import { impactShape } from "../../documents/schema-impact.ts";
 import { resourceKinds } from "../../resource/overlay/keys.ts";
 
 const text = z.string();

@@ -5,7 +5,7 @@
  */
 import { probeChoiceOf } from "../../base/probe.ts";
 import { sameValue } from "../../base/same-value.ts";
-import { includesRole, type Role } from "../../control/roles.ts";
+import { includesRole, type Role } from "../../documents/roles.ts";
 import { probeFor } from "../../health/endpoint-probe.ts";
 import { planLoads } from "../../health/load-targets.ts";
 import { keyOf, type Override, pathOfKey, type ResourceKind } from "../../resource/overlay/keys.ts";

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Follows changes of steering resources from the store into the table, for `Service.storeLags`. */
 import { errorsOf, type Fault } from "../../base/faults.ts";
-import { NOT_ARRIVED } from "../../desired/unserved-text.ts";
 import type { ServingView } from "../../reconcile/serving.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { keyOf } from "../../resource/overlay/keys.ts";
 import type { Merged } from "../../resource/overlay/merge.ts";
+import { NOT_ARRIVED } from "../../runtime-config/unserved-text.ts";
 import type { Lag } from "../../store/progress.ts";
 import { STEERING_SCOPE } from "../../store/steering-rows.ts";
 import type { Row } from "../../store/transaction.ts";

@@ -8,7 +8,7 @@ import type { PackedMap } from "../../base/packed-map.ts";
 import { NO_OVERRIDES, type Override, type Overrides } from "../../resource/overlay/keys.ts";
 import { RowMap } from "../../resource/overlay/row-map.ts";
 import { RELEASED_NAMES_MAX } from "../../resource/steered-names.ts";
-import { stateFile } from "../../state/state-file.ts";
+import { stateFile } from "../../state-files/state-file.ts";
 
 const rowsFile = stateFile<Overrides>("resources.json", {
   sizeMax: 256 * 1024 * 1024,

@@ -2,7 +2,7 @@
 /** The request that steers a name in one step, and its reply. */
 import * as z from "zod";
 import type { Plain } from "../../base/plain.ts";
-import { destinationShape } from "../../control/schemas.ts";
+import { destinationShape } from "../../documents/schemas.ts";
 import { type ResultDocument, resultShape } from "./documents.ts";
 
 export const NAMES_PATH = "/api/v1/steered-names";

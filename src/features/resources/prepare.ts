@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks a change of steering resources as a whole, and gives its transaction. */
 
-import { lostAddresses, presentHealth, type Version } from "../../control/lost-addresses.ts";
 import type { Memory } from "../../dataplane/memory.ts";
 import { Type } from "../../dns/iana.ts";
+import { lostAddresses, presentHealth, type Version } from "../../planning/lost-addresses.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { withZones, zoneAbove, zoneAt } from "../../resource/changes.ts";
 import {
@@ -143,7 +143,7 @@ function lostToRollout(
   writes: ReturnType<typeof steeringWrites>,
 ): string[] {
   if (staged === null) return [];
-  // The zones of the API are not among these files. host/review-rollout.ts judges the zone of a name.
+  // The zones of the API are not among these files. src/live-review/rollout.ts judges the zone of a name.
   const isKnown = ({ kind, parent }: ResourceChange): boolean =>
     kind !== "names" || zoneAt(staged.files.state, parent) !== undefined;
   const keys = changes.filter((key) => isKnown(key) && !key.reset && valueIn(view, key) !== null);

@@ -2,7 +2,6 @@
 /** What a revision would do to the steering resources that were changed by API. */
 
 import { listText } from "../../base/list-text.ts";
-import type { NextRevision, RevisionEffects } from "../../host/service.ts";
 import { isRollback, withZones, zoneAt } from "../../resource/changes.ts";
 import { CombineCache } from "../../resource/overlay/combine.ts";
 import {
@@ -16,6 +15,7 @@ import { conflictLines, type Merged, merge } from "../../resource/overlay/merge.
 import { viewOfFiles } from "../../resource/overlay/view.ts";
 import type { DesiredState } from "../../resource/types.ts";
 import { writtenRows } from "../../resource/written.ts";
+import type { NextRevision, RevisionEffects } from "../../service-host/service.ts";
 import { type Present, steeredPart } from "./prepare.ts";
 
 /** Not the next number, which a withdrawn rollout may have had: rows win against that revision alone. */

@@ -9,7 +9,7 @@
  */
 import { hasTls, isOutside } from "../../base/probe.ts";
 import { sameValue } from "../../base/same-value.ts";
-import { includesRole, type Role } from "../../control/roles.ts";
+import { includesRole, type Role } from "../../documents/roles.ts";
 import {
   addressWithPort,
   type EndpointTargets,

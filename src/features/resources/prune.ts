@@ -8,7 +8,7 @@
  * Maps stay too: they hold what was learned about clients, and the next name needs one.
  */
 import { isHidden } from "../../base/alias-id.ts";
-import { includesRole, type Role } from "../../control/roles.ts";
+import { includesRole, type Role } from "../../documents/roles.ts";
 import { namedPolicy } from "../../resource/chain.ts";
 import { keyText, type ResourceKey } from "../../resource/overlay/keys.ts";
 import { wholeOf } from "../../resource/overlay/merge.ts";

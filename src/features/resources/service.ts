@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Steering resources in the control thread: adds those of the store to the desired state, reads and changes them. */
-import { findEndpointsAt } from "../../control/machines.ts";
-import { warned } from "../../control/symptom.ts";
-import { createOverridesAfterExport } from "../../desired/after-export.ts";
-import type { StoreChanges } from "../../desired/store.ts";
-import { defineService, type Host, type Service } from "../../host/service.ts";
+
+import { warned } from "../../documents/symptom.ts";
+import { findEndpointsAt } from "../../planning/machines.ts";
 import type { ResourceKey, ResourceKind } from "../../resource/overlay/keys.ts";
 import type { Staged } from "../../resource/staged.ts";
 import { writtenRows } from "../../resource/written.ts";
+import { createOverridesAfterExport } from "../../runtime-config/after-export.ts";
+import type { StoreChanges } from "../../runtime-config/store.ts";
+import { defineService, type Host, type Service } from "../../service-host/service.ts";
 import type { Changes } from "./changes.ts";
 import { createLastRows } from "./last-rows.ts";
 import { previewRevision } from "./preview.ts";

@@ -2,9 +2,9 @@
 /** Who goes where under one policy of a dry run: by region for a map, and by continent for a table. */
 
 import { continents } from "../../base/countries.ts";
-import { groupRegions, type RegionGroups, withTraffic } from "../../control/destinations.ts";
-import type { Destination } from "../../control/documents.ts";
-import type { SteeringCore } from "../../control/state.ts";
+import type { Destination } from "../../documents/documents.ts";
+import { groupRegions, type RegionGroups, withTraffic } from "../../planning/destinations.ts";
+import type { SteeringCore } from "../../planning/state.ts";
 import type { ContinentRow } from "./name-documents.ts";
 
 export interface ShownPolicy {

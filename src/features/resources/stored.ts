@@ -9,16 +9,16 @@
 
 import { reasonOf } from "../../base/reason.ts";
 import { signingOf } from "../../config/node/section.ts";
-import { createOverridesAfterExport } from "../../desired/after-export.ts";
-import type { StoreChanges } from "../../desired/store.ts";
-import { combineContext } from "../../desired/stored-steering.ts";
-import type { Host } from "../../host/service.ts";
 import { NO_OVERRIDES, type Overrides } from "../../resource/overlay/keys.ts";
 import type { Merged } from "../../resource/overlay/merge.ts";
 import { RowMap } from "../../resource/overlay/row-map.ts";
 import { viewOfFiles } from "../../resource/overlay/view.ts";
 import type { Staged } from "../../resource/staged.ts";
 import type { DesiredState } from "../../resource/types.ts";
+import { createOverridesAfterExport } from "../../runtime-config/after-export.ts";
+import type { StoreChanges } from "../../runtime-config/store.ts";
+import { combineContext } from "../../runtime-config/stored-steering.ts";
+import type { Host } from "../../service-host/service.ts";
 import type { Lag } from "../../store/progress.ts";
 import { STEERING_SCOPE, steeringRows, withRows } from "../../store/steering-rows.ts";
 import type { Row } from "../../store/transaction.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Steering resources and their changes, as the service takes and gives them. */
-import type { WhatIfReport } from "../../control/databases.ts";
-import type { Impact } from "../../control/documents.ts";
-import type { Role } from "../../control/roles.ts";
+import type { WhatIfReport } from "../../documents/databases.ts";
+import type { Impact } from "../../documents/documents.ts";
+import type { Role } from "../../documents/roles.ts";
 import type { FieldError } from "../../http/problem.ts";
 import type { ResourceKey } from "../../resource/overlay/keys.ts";
 import type { SteeredNames } from "../../resource/types.ts";

@@ -3,8 +3,9 @@
  * What follows an edit of the files: the log names what it overrides and what does not fit, and a
  * transaction removes overridden rows and renews the copies. Any server of a cluster may be the first.
  */
-import type { Host } from "../../host/service.ts";
+
 import { conflictLines, type Merged, wantedCopies } from "../../resource/overlay/merge.ts";
+import type { Host } from "../../service-host/service.ts";
 import { STEERING_SCOPE, steeringWrites } from "../../store/steering-rows.ts";
 import type { Stored } from "./stored.ts";
 

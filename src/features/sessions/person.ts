@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the name and the groups of a person from the provider's claims, and finds the role of those groups. */
 import type { OidcConfig, Permission } from "../../config/node/api.ts";
-import { isPlainText } from "../../control/forced-order.ts";
-import { roles } from "../../control/roles.ts";
+import { roles } from "../../documents/roles.ts";
+import { isPlainText } from "../../planning/forced-order.ts";
 
 export type Claims = Readonly<Record<string, unknown>> & { readonly sub: string };
 

@@ -8,9 +8,9 @@
  */
 import { randomUUID } from "node:crypto";
 import type { OidcConfig } from "../../config/node/api.ts";
-import type { Committed } from "../../desired/store.ts";
-import { defineService, type Host, type Service } from "../../host/service.ts";
 import { createTokens, readClientSecret } from "../../net/token-file.ts";
+import type { Committed } from "../../runtime-config/store.ts";
+import { defineService, type Host, type Service } from "../../service-host/service.ts";
 import { putText } from "../../store/transaction.ts";
 import type { Person } from "./person.ts";
 import { createSessionTable, type SessionTable } from "./table.ts";

@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
 import { listenText } from "../../config/listen.ts";
-import { parseDuration } from "../../control/forced-order.ts";
+import { parseDuration } from "../../planning/forced-order.ts";
 import type { Member, Role } from "../../store/member-rows.ts";
 import type { Call } from "../../terminal/command.ts";
 import { jsonText } from "../../terminal/context.ts";

@@ -16,7 +16,7 @@ import { dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { CONTROL_SOCKET_NAME } from "../../http/socket.ts";
 import { type ClusterDocument } from "../../revision/documents.ts";
-import { beginFile } from "../../state/write-file.ts";
+import { beginFile } from "../../state-files/write-file.ts";
 import { LOG_NAME } from "../../telemetry/log-file.ts";
 import type { Call } from "../../terminal/command.ts";
 import { request } from "../../terminal/request.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tells operators whose estimate of demand is in use, and which load reports are doubted. */
-import type { Status } from "../../control/documents.ts";
-import { type DoubtedSite, doubtedSites, doubtText } from "../../control/estimate.ts";
+import type { Status } from "../../documents/documents.ts";
+import { type DoubtedSite, doubtedSites, doubtText } from "../../planning/estimate.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { type Family, family, single } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";

@@ -5,6 +5,11 @@
  * overload.
  */
 
+import { counterBlock } from "../../dataplane/memory.ts";
+import { answersByCell, answersByPart, watchTallies } from "../../dataplane/tallies.ts";
+import { type Symptom, warned } from "../../documents/symptom.ts";
+import type { Loop } from "../../job-loop/loop.ts";
+import { COUNTER_DROPPED_LATE } from "../../layout/gen/counters.ts";
 import {
   fadeShares,
   type PopShare,
@@ -12,13 +17,8 @@ import {
   SHARE_STEP_MS,
   type ShareWatch,
   watchShares,
-} from "../../control/shares.ts";
-import { type Symptom, warned } from "../../control/symptom.ts";
-import { counterBlock } from "../../dataplane/memory.ts";
-import { answersByCell, answersByPart, watchTallies } from "../../dataplane/tallies.ts";
-import { defineService, type Service } from "../../host/service.ts";
-import { COUNTER_DROPPED_LATE } from "../../layout/gen/counters.ts";
-import type { Loop } from "../../loop/loop.ts";
+} from "../../planning/shares.ts";
+import { defineService, type Service } from "../../service-host/service.ts";
 import type { MetricName } from "../../telemetry/metric-rows/index.ts";
 import { type Family, family } from "../../telemetry/metrics.ts";
 import type { ControlData } from "../../threads/messages.ts";

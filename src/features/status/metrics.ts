@@ -10,13 +10,13 @@ import { answersByPart, answersByPop, type Tallies } from "../../dataplane/talli
 import type { ThreadReport, XdpStatus } from "../../dataplane/threads.ts";
 import { answersByZone } from "../../dataplane/zone-tallies.ts";
 import { nameToText } from "../../dns/names.ts";
-import type { Host } from "../../host/service.ts";
-import { zoneCounts } from "../../host/zone-counts.ts";
 import { histograms } from "../../layout/counters.ts";
 import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../../layout/gen/control.ts";
 import { HISTOGRAM_ANSWER_TIME } from "../../layout/gen/counters.ts";
 import { refusedFileFamily, refusedFiles } from "../../reload/refused-files.ts";
 import { isBranch, policyOfBranch, wayOfBranch } from "../../resource/shares.ts";
+import type { Host } from "../../service-host/service.ts";
+import { zoneCounts } from "../../service-host/zone-counts.ts";
 import { socketDrops } from "../../system/socket-drops.ts";
 import { version } from "../../system/version.ts";
 import { currentEpoch } from "../../table/publish.ts";

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Whether the server works (`/healthz`) and may take traffic (`/readyz`), and its own warnings. */
 
-import type { Condition } from "../../control/documents.ts";
-import { placeWarnings } from "../../control/places.ts";
 import type { Memory } from "../../dataplane/memory.ts";
 import type { ThreadReport } from "../../dataplane/threads.ts";
-import { JOINING, ONLY_SAVED, refusedText } from "../../desired/unserved-text.ts";
-import type { Host } from "../../host/service.ts";
-import { zoneCounts } from "../../host/zone-counts.ts";
+import type { Condition } from "../../documents/documents.ts";
 import { CONTROL_BLOCK_SIZE, READER_SIZE, READER_STATE } from "../../layout/gen/control.ts";
 import { READER_STATE_SERVING } from "../../layout/gen/enums.ts";
+import { placeWarnings } from "../../planning/places.ts";
 import { refusedFiles, refusedFileWarnings } from "../../reload/refused-files.ts";
+import { JOINING, ONLY_SAVED, refusedText } from "../../runtime-config/unserved-text.ts";
+import type { Host } from "../../service-host/service.ts";
+import { zoneCounts } from "../../service-host/zone-counts.ts";
 import { currentEpoch, OFFLINE, observedBy } from "../../table/publish.ts";
 
 function condition(reasons: readonly string[]): Condition {

@@ -2,7 +2,7 @@
 /** Routes for monitoring: metrics, health, readiness and status. */
 
 import * as z from "zod";
-import type { Condition } from "../../control/documents.ts";
+import type { Condition } from "../../documents/documents.ts";
 import { jsonReply, type Reply, textReply } from "../../http/problem.ts";
 import {
   ANONYMOUS,

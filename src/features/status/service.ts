@@ -2,19 +2,19 @@
 /** The state of the whole server: health, readiness, status and metrics, with the parts of all services. */
 
 import { errorsOf, type Fault } from "../../base/faults.ts";
-import type { Condition, EndpointCounts, Status, ThreadStatus } from "../../control/documents.ts";
-import { served } from "../../control/state.ts";
 import { counterBlock } from "../../dataplane/memory.ts";
 import { tableUse } from "../../dataplane/publisher.ts";
 import { countingReaders, queriesOf } from "../../dataplane/reader-counts.ts";
 import type { ThreadReport, XdpStatus } from "../../dataplane/threads.ts";
-import { faultLine } from "../../desired/unserved-text.ts";
-import { defineService, type Host, type Service } from "../../host/service.ts";
-import { createZoneReadiness } from "../../host/zone-readiness.ts";
+import type { Condition, EndpointCounts, Status, ThreadStatus } from "../../documents/documents.ts";
+import type { Loop } from "../../job-loop/loop.ts";
 import { COUNTER_DROPPED_LATE } from "../../layout/gen/counters.ts";
-import type { Loop } from "../../loop/loop.ts";
+import { served } from "../../planning/state.ts";
 import { phaseOf } from "../../reconcile/serving.ts";
 import { watchCertificates } from "../../reload/expiries.ts";
+import { faultLine } from "../../runtime-config/unserved-text.ts";
+import { defineService, type Host, type Service } from "../../service-host/service.ts";
+import { createZoneReadiness } from "../../service-host/zone-readiness.ts";
 import { shownEndpoints } from "../../steer/endpoints.ts";
 import { socketDrops } from "../../system/socket-drops.ts";
 import { version } from "../../system/version.ts";

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What is wrong with the server itself, for the list of troubles. The feature zones reports the zones. */
 import { type Fault, severityOf } from "../../base/faults.ts";
-import { placeWarnings } from "../../control/places.ts";
-import { type Symptom, warned } from "../../control/symptom.ts";
 import { tableUse } from "../../dataplane/publisher.ts";
-import { faultText, JOINING, ONLY_SAVED, refusedText } from "../../desired/unserved-text.ts";
-import type { Host } from "../../host/service.ts";
+import { type Symptom, warned } from "../../documents/symptom.ts";
+import { placeWarnings } from "../../planning/places.ts";
 import type { ConfigurationState } from "../../reload/configuration.ts";
 import { expiriesOf } from "../../reload/expiries.ts";
 import { refusedFiles } from "../../reload/refused-files.ts";
+import { faultText, JOINING, ONLY_SAVED, refusedText } from "../../runtime-config/unserved-text.ts";
+import type { Host } from "../../service-host/service.ts";
 import { type Reported, staleSince } from "./metrics.ts";
 import { xdpWarnings } from "./xdp.ts";
 import type { RecentXdp } from "./xdp-part.ts";

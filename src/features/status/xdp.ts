@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The status of the XDP program: its interfaces and its counters. */
-import type { XdpDocument } from "../../control/documents.ts";
+
 import { counterBlock, type Memory } from "../../dataplane/memory.ts";
 import type { Readers } from "../../dataplane/reader-counts.ts";
 import type { XdpStatus } from "../../dataplane/threads.ts";
 import { XDP_OUTCOME_WORDS, XDP_OUTCOMES } from "../../dataplane/xdp/program.ts";
+import type { XdpDocument } from "../../documents/documents.ts";
 import { counters } from "../../layout/counters.ts";
 import { COUNTER_QUERIES_UDP, COUNTER_XDP_ANSWERS } from "../../layout/gen/counters.ts";
 import type { Family } from "../../telemetry/metrics.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes for policies and pools as they are served. */
-import { type Scope, scopeField } from "../../control/survey.ts";
+import { type Scope, scopeField } from "../../documents/survey.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
 import { rankedQuery, rankedReply } from "../../http/ranked.ts";
 import { list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";

@@ -2,7 +2,7 @@
 /** The documents of the API about policies and pools as they are served. */
 import * as z from "zod";
 import type { Plain } from "../../base/plain.ts";
-import { countsShape } from "../../control/schemas.ts";
+import { countsShape } from "../../documents/schemas.ts";
 
 const text = z.string();
 const count = z.int().nonnegative();

@@ -4,10 +4,10 @@
 import { isHidden } from "../../base/alias-id.ts";
 import { groupKeys, type PackedMap } from "../../base/packed-map.ts";
 import { remembered } from "../../base/remembered.ts";
-import type { EndpointCounts } from "../../control/documents.ts";
-import { type EndpointSummary, summaryOf } from "../../control/endpoint-summary.ts";
-import { served } from "../../control/state.ts";
+import type { EndpointCounts } from "../../documents/documents.ts";
 import type { Ranked } from "../../http/ranked.ts";
+import { type EndpointSummary, summaryOf } from "../../planning/endpoint-summary.ts";
+import { served } from "../../planning/state.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { namedBy, reachOf } from "../../resource/chain.ts";
 import { stepsOf } from "../../resource/shares.ts";

@@ -5,16 +5,16 @@
  */
 
 import { basename, parse } from "node:path";
+import { type Symptom, warned } from "../../documents/symptom.ts";
+import type { Loop } from "../../job-loop/loop.ts";
 import {
   keepScores,
   mergeScores,
   type StrategyQuestion,
   strategyQuestions,
   wantedStrategies,
-} from "../../control/strategies.ts";
-import { type Symptom, warned } from "../../control/symptom.ts";
-import { defineService } from "../../host/service.ts";
-import type { Loop } from "../../loop/loop.ts";
+} from "../../planning/strategies.ts";
+import { defineService } from "../../service-host/service.ts";
 import type { Log } from "../../telemetry/log.ts";
 import { type Family, family } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";

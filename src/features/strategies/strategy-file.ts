@@ -15,7 +15,7 @@ import { hash } from "node:crypto";
 import { basename } from "node:path";
 import type { Worker } from "node:worker_threads";
 import { reasonOf } from "../../base/reason.ts";
-import type { StrategyQuestion } from "../../control/strategies.ts";
+import type { StrategyQuestion } from "../../planning/strategies.ts";
 import type { StrategyAnswer } from "../../plugins/strategy.ts";
 import { readRegular } from "../../system/file.ts";
 import { type StrategyReport, startStrategyThread } from "../../threads/strategy-thread.ts";

@@ -15,10 +15,10 @@
 import { renameSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { setImmediate as turn } from "node:timers/promises";
-import type { Prepared } from "../../desired/store.ts";
-import type { Host } from "../../host/service.ts";
-import { updatesPath } from "../../state/updates-file.ts";
-import { syncFolder } from "../../state/write-file.ts";
+import type { Prepared } from "../../runtime-config/store.ts";
+import type { Host } from "../../service-host/service.ts";
+import { updatesPath } from "../../state-files/updates-file.ts";
+import { syncFolder } from "../../state-files/write-file.ts";
 import type { Merged } from "../../store/journal-merge.ts";
 import {
   type JournalMark,

@@ -3,10 +3,10 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { createPool } from "../../compile/pool.ts";
 import type { ReplacedRows, ReplacedRowsJob } from "../../compile/replaced-rows.ts";
-import { decodeStoredZone, ZONES_SCOPE } from "../../desired/stored-zone-rows.ts";
 import { zoneAt } from "../../resource/changes.ts";
 import { isPrimary } from "../../resource/roles.ts";
 import type { DesiredState } from "../../resource/types.ts";
+import { decodeStoredZone, ZONES_SCOPE } from "../../runtime-config/stored-zone-rows.ts";
 import type { LiveRow } from "../../store/reader.ts";
 import { decodeCounter, nextCount, type Write } from "../../store/transaction.ts";
 import {

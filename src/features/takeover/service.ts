@@ -6,11 +6,11 @@
 
 import { existsSync } from "node:fs";
 import { reasonOf } from "../../base/reason.ts";
-import { warned } from "../../control/symptom.ts";
-import { defineService, type Host, type Service } from "../../host/service.ts";
+import { warned } from "../../documents/symptom.ts";
 import { hasOwnFile } from "../../resource/roles.ts";
 import type { ZoneSerial } from "../../revision/served.ts";
-import { findJournals, updatesPath } from "../../state/updates-file.ts";
+import { defineService, type Host, type Service } from "../../service-host/service.ts";
+import { findJournals, updatesPath } from "../../state-files/updates-file.ts";
 import { replacedStores } from "../../store/database.ts";
 import { readZoneHead, zoneScope } from "../../store/zone-rows.ts";
 import { serialNewer } from "../../zone/serial.ts";

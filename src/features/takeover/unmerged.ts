@@ -8,7 +8,7 @@ import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { typeText } from "../../dns/iana.ts";
 import { nameToText } from "../../dns/names.ts";
-import { writePieces } from "../../state/write-file.ts";
+import { writePieces } from "../../state-files/write-file.ts";
 import { makeFolder } from "../../system/folder.ts";
 import type { Log } from "../../telemetry/log.ts";
 import { linesOf } from "../../zone/master.ts";

@@ -3,8 +3,8 @@
 import { hash, randomBytes } from "node:crypto";
 import { isLoopback } from "../../config/listen.ts";
 import { NO_ACCESS } from "../../config/node/api.ts";
-import type { Host } from "../../host/service.ts";
 import { jsonReply, problemReply, type Reply } from "../../http/problem.ts";
+import type { Host } from "../../service-host/service.ts";
 import type { Unserved } from "../../store/progress.ts";
 import {
   hasName,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands for tokens: `azimuth token <verb>`. Their handlers are in run.ts. */
-import { roles } from "../../control/roles.ts";
+import { roles } from "../../documents/roles.ts";
 import { durationCheck } from "../../terminal/checks.ts";
 import { type Commands, lazy } from "../../terminal/command.ts";
 import { ofServer } from "../../terminal/verb-rows.ts";

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes that list, make and revoke tokens. */
 import * as z from "zod";
-import { DURATION_WORDS, parseDuration } from "../../control/forced-order.ts";
-import { roles } from "../../control/roles.ts";
+import { roles } from "../../documents/roles.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
 import { list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { DURATION_WORDS, parseDuration } from "../../planning/forced-order.ts";
 import { ID_PATTERN } from "../../resource/decode.ts";
 import { rightsField } from "../../resource/schema-rights.ts";
 import { addToken, listTokens, revokeToken } from "./changes.ts";

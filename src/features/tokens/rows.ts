@@ -5,7 +5,7 @@
  * A revoked token keeps its row. The store forgets deleted rows after a while, and a server that
  * joins with an old copy would then add the token again.
  */
-import { type Role, roles } from "../../control/roles.ts";
+import { type Role, roles } from "../../documents/roles.ts";
 import type { Rights } from "../../resource/types.ts";
 import type { StoreReader } from "../../store/reader.ts";
 import type { Put, Transaction } from "../../store/transaction.ts";

@@ -2,7 +2,7 @@
 /** The documents of tokens. */
 import * as z from "zod";
 import type { Plain } from "../../base/plain.ts";
-import { roles } from "../../control/roles.ts";
+import { roles } from "../../documents/roles.ts";
 
 const text = z.string();
 const texts = z.array(text);

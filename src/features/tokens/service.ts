@@ -7,9 +7,9 @@
  *       says later. If the store has it as valid, as after a restore, it is revoked there again.
  */
 import { reasonOf } from "../../base/reason.ts";
-import { defineService, type Host, type Service } from "../../host/service.ts";
-import { logProblem } from "../../state/state-file.ts";
-import { scheduleWrites } from "../../state/write-schedule.ts";
+import { defineService, type Host, type Service } from "../../service-host/service.ts";
+import { logProblem } from "../../state-files/state-file.ts";
+import { scheduleWrites } from "../../state-files/write-schedule.ts";
 import type { Lag } from "../../store/progress.ts";
 import { REVOKED_FILE_NAME, revokedFile, writeRevoked } from "./file.ts";
 import {

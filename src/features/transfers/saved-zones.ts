@@ -17,8 +17,8 @@ import {
   removeSavedZone,
   type SavedZone,
   writeSavedZone,
-} from "../../state/saved-zone.ts";
-import { writePieces } from "../../state/write-file.ts";
+} from "../../state-files/saved-zone.ts";
+import { writePieces } from "../../state-files/write-file.ts";
 import { sizeOf } from "../../system/file.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { Difference } from "../../zone/appended.ts";

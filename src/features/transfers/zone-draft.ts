@@ -3,7 +3,7 @@
 import { dirname } from "node:path";
 import { reasonOf } from "../../base/reason.ts";
 import type { ReceivedText } from "../../dataplane/transfer-link.ts";
-import { beginFile, type FileWriter, syncFolder } from "../../state/write-file.ts";
+import { beginFile, type FileWriter, syncFolder } from "../../state-files/write-file.ts";
 import { FILE_SIZE_MAX } from "../../system/file.ts";
 
 export interface ZoneDraft {

@@ -17,7 +17,7 @@ import {
   openSync,
   statSync,
 } from "node:fs";
-import type { AppendableFile } from "../../state/saved-zone.ts";
+import type { AppendableFile } from "../../state-files/saved-zone.ts";
 import { sha256 } from "../../system/digest.ts";
 import { FILE_SIZE_MAX } from "../../system/file.ts";
 import { APPENDABLE_SIZE_MIN, type Difference, differenceText } from "../../zone/appended.ts";

@@ -28,7 +28,7 @@ import {
   openJournal,
   sweepJournals,
   type ZoneJournal,
-} from "../../state/journal-file.ts";
+} from "../../state-files/journal-file.ts";
 import { sha256 } from "../../system/digest.ts";
 import { changedZones, findZoneHeader, hasData, headerWord } from "../../table/find-zone.ts";
 import { hasOwnSignatures, isWholeInTable } from "../../table/flattened.ts";

@@ -2,11 +2,11 @@
 /** Whom a trouble of steering affects: countries, where they go now, and steered names. */
 
 import { isHidden } from "../../base/alias-id.ts";
-import { rowsInForce } from "../../control/destinations.ts";
-import { type PolicyRecord, served } from "../../control/state.ts";
-import type { Symptom } from "../../control/symptom.ts";
-import { roundRate, type Traffic } from "../../control/traffic.ts";
+import type { Symptom } from "../../documents/symptom.ts";
 import { planStates } from "../../layout/plan.ts";
+import { rowsInForce } from "../../planning/destinations.ts";
+import { type PolicyRecord, served } from "../../planning/state.ts";
+import { roundRate, type Traffic } from "../../planning/traffic.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { policyOfBranch } from "../../resource/shares.ts";
 import { namesIn } from "../../resource/steered-names.ts";

@@ -11,9 +11,9 @@ import {
   type Survey,
   type SurveyPart,
   sumOf,
-} from "../../control/survey.ts";
-import { roundRate } from "../../control/traffic.ts";
-import { severities } from "../../control/trouble-kinds.ts";
+} from "../../documents/survey.ts";
+import { severities } from "../../documents/trouble-kinds.ts";
+import { roundRate } from "../../planning/traffic.ts";
 import { NAMED_MAX } from "./list.ts";
 import { type Clients, type Trouble, type TroublesDocument, troublesShape } from "./schemas.ts";
 

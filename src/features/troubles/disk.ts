@@ -2,7 +2,7 @@
 /** Finds a full or read-only state folder before a change fails for it. */
 import { access, constants, statfs } from "node:fs/promises";
 import { reasonOf } from "../../base/reason.ts";
-import { type Symptom, warned } from "../../control/symptom.ts";
+import { type Symptom, warned } from "../../documents/symptom.ts";
 
 /** Each call gives the result of the one before, so a disk that hangs holds nothing up. */
 export function watchDisk(folder: string): () => readonly Symptom[] {

@@ -3,8 +3,8 @@
 
 import { isHidden } from "../../base/alias-id.ts";
 import { stripProvider } from "../../base/provider-region.ts";
-import { rowsInForce } from "../../control/destinations.ts";
-import type { Traffic } from "../../control/traffic.ts";
+import { rowsInForce } from "../../planning/destinations.ts";
+import type { Traffic } from "../../planning/traffic.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { isBranch } from "../../resource/shares.ts";
 import type { Rates } from "./onsets.ts";

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads from the plans in force which regions do not get what they would get on a good day. */
-import { createPopWeights, sharedBy } from "../../control/destinations.ts";
-import type { PolicyRecord } from "../../control/state.ts";
+
 import { planStates } from "../../layout/plan.ts";
 import { endpointFlags } from "../../layout/table.ts";
+import { createPopWeights, sharedBy } from "../../planning/destinations.ts";
+import type { PolicyRecord } from "../../planning/state.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import type { Line } from "../../steer/lines.ts";
 import type { RegionPlan } from "../../steer/region-plan.ts";

@@ -3,8 +3,8 @@
 
 import * as z from "zod";
 import type { Plain } from "../../base/plain.ts";
-import { coverageShape } from "../../control/survey.ts";
-import { severities, subjectKinds } from "../../control/trouble-kinds.ts";
+import { coverageShape } from "../../documents/survey.ts";
+import { severities, subjectKinds } from "../../documents/trouble-kinds.ts";
 
 const text = z.string();
 const texts = z.array(text);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Opens the watch for troubles some seconds after the start, or for the first request. */
 import { reasonOf } from "../../base/reason.ts";
-import { defineService, type Service } from "../../host/service.ts";
+import { defineService, type Service } from "../../service-host/service.ts";
 import type { TroublesDocument } from "./schemas.ts";
 import type { Watch } from "./watch.ts";
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The symptoms of POPs, endpoints and policies. What an operator has forced is no failure. */
 import { isHidden } from "../../base/alias-id.ts";
-import { ALL_DOWN, PENDING } from "../../control/destinations.ts";
-import { popsNearTarget } from "../../control/endpoint-summary.ts";
-import { type PolicyRecord, served } from "../../control/state.ts";
-import type { Symptom } from "../../control/symptom.ts";
+import type { Symptom } from "../../documents/symptom.ts";
+import { ALL_DOWN, PENDING } from "../../planning/destinations.ts";
+import { popsNearTarget } from "../../planning/endpoint-summary.ts";
+import { type PolicyRecord, served } from "../../planning/state.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { isBranch } from "../../resource/shares.ts";
 import { shownEndpoints } from "../../steer/endpoints.ts";

@@ -4,12 +4,12 @@
  * These looks only note onsets. Words and the affected clients are made for requests alone.
  */
 import { reasonOf } from "../../base/reason.ts";
-import type { Symptoms } from "../../control/symptom.ts";
-import type { Traffic } from "../../control/traffic.ts";
-import type { Host } from "../../host/service.ts";
+import type { Symptoms } from "../../documents/symptom.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
-import { logProblem } from "../../state/state-file.ts";
-import { scheduleWrites } from "../../state/write-schedule.ts";
+import type { Traffic } from "../../planning/traffic.ts";
+import type { Host } from "../../service-host/service.ts";
+import { logProblem } from "../../state-files/state-file.ts";
+import { scheduleWrites } from "../../state-files/write-schedule.ts";
 import { version } from "../../system/version.ts";
 import { service as impact } from "../impact/service.ts";
 import { clientsOf } from "./clients.ts";

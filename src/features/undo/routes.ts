@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes that list the last changes, and take one back. */
 import * as z from "zod";
-import type { Host } from "../../host/service.ts";
 import { jsonReply, problemReply, type Reply } from "../../http/problem.ts";
 import {
   list,
@@ -11,6 +10,7 @@ import {
   type RouteRow,
   routeOf,
 } from "../../http/route.ts";
+import type { Host } from "../../service-host/service.ts";
 import { apexIn } from "../zones/requests.ts";
 import { concerns, documentOf, isInEffect, listChanges } from "./history.ts";
 import { pastChangeShape } from "./schemas.ts";

@@ -5,9 +5,10 @@
  * Invariant
  *   later-changes-stay   What was changed again since is overwritten only with force.
  */
-import type { Host } from "../../host/service.ts";
+
 import { nameAuthor, type RouteRequest } from "../../http/route.ts";
 import { hasPrimaries } from "../../resource/zone-settings.ts";
+import type { Host } from "../../service-host/service.ts";
 import {
   hasLaterNotes,
   type PastChange,

@@ -6,7 +6,7 @@
  * a while, and the server that answers at the end, old or new, reports the result.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { UPGRADE_WAIT_SECS, type UpgradeStatus } from "../../control/documents.ts";
+import { UPGRADE_WAIT_SECS, type UpgradeStatus } from "../../documents/documents.ts";
 import { must } from "../../terminal/checks.ts";
 import { type Call, type Commands, type Verb, withServer } from "../../terminal/command.ts";
 import { jsonText } from "../../terminal/context.ts";

@@ -2,15 +2,15 @@
 /** Applies the rows of release-changes.ts to what this server serves, and finds the names that each concerns. */
 import { networkInterfaces } from "node:os";
 import { isHidden } from "../../base/alias-id.ts";
-import type { UpgradeDifference } from "../../control/documents.ts";
-import { served } from "../../control/state.ts";
 import { Type } from "../../dns/iana.ts";
 import { nameFromText, nameToText, parentName } from "../../dns/names.ts";
-import type { Host } from "../../host/service.ts";
+import type { UpgradeDifference } from "../../documents/documents.ts";
+import { served } from "../../planning/state.ts";
 import { zoneAt } from "../../resource/changes.ts";
 import { isPrimary } from "../../resource/roles.ts";
 import { namesIn, policiesIn } from "../../resource/steered-names.ts";
 import type { DesiredState, Zone } from "../../resource/types.ts";
+import type { Host } from "../../service-host/service.ts";
 import { isKeyState } from "../../sign/key-state.ts";
 import { KEY_SCOPES, readKeyRow } from "../../store/key-rows.ts";
 import { aliasOwners } from "../../table/alias-nodes.ts";

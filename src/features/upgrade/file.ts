@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `upgrade.json` in the state folder: the last upgrade, and what is treated differently since. */
-import type { UpgradeDifference } from "../../control/documents.ts";
-import { stateFile } from "../../state/state-file.ts";
+import type { UpgradeDifference } from "../../documents/documents.ts";
+import { stateFile } from "../../state-files/state-file.ts";
 
 export const UPGRADE_FILE_NAME = "upgrade.json";
 

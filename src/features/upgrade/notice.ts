@@ -7,10 +7,10 @@
  * have never been treated in another way.
  */
 import { reasonOf } from "../../base/reason.ts";
-import type { UpgradeStatus } from "../../control/documents.ts";
-import type { Symptom } from "../../control/symptom.ts";
-import type { Host } from "../../host/service.ts";
-import { logProblem } from "../../state/state-file.ts";
+import type { UpgradeStatus } from "../../documents/documents.ts";
+import type { Symptom } from "../../documents/symptom.ts";
+import type { Host } from "../../service-host/service.ts";
+import { logProblem } from "../../state-files/state-file.ts";
 import { version } from "../../system/version.ts";
 import { describeDifference } from "./difference-text.ts";
 import { findDifferences } from "./differences.ts";

@@ -3,9 +3,9 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { SAVED_TABLE_NAME } from "../../dataplane/saved/saved-name.ts";
-import { savedRules } from "../../host/saved-steering.ts";
 import { readLastGoodWriter } from "../../reload/last-good.ts";
 import { FILES_FOLDER, UPGRADED_FILE } from "../../revision/revision.ts";
+import { savedRules } from "../../service-host/saved-steering.ts";
 import { readFileStart } from "../../system/file.ts";
 import { IMAGE_HEADER_SIZE, readImageLayout } from "../../table/image.ts";
 import { LAYOUT_OF_CANDIDATES } from "../../table/migrate.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes for upgrades, in which a running server hands over to a new one. */
 import * as z from "zod";
-import { UPGRADE_WAIT_SECS } from "../../control/documents.ts";
+import { UPGRADE_WAIT_SECS } from "../../documents/documents.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
 import { noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
 import { service } from "./service.ts";

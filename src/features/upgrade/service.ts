@@ -2,8 +2,8 @@
 /** Asks the main thread to start a new program (src/server/upgrade), keeps the result, and lists losses and differences. */
 
 import { randomUUID } from "node:crypto";
-import { noUpgrade, type UpgradeRequest, type UpgradeStatus } from "../../control/documents.ts";
-import { defineService, type Service } from "../../host/service.ts";
+import { noUpgrade, type UpgradeRequest, type UpgradeStatus } from "../../documents/documents.ts";
+import { defineService, type Service } from "../../service-host/service.ts";
 import { version } from "../../system/version.ts";
 import type { Ability } from "../../threads/abilities.ts";
 // Not imported later: by then the new program may have replaced the files of this one.

@@ -6,8 +6,8 @@
  */
 import { parse } from "yaml";
 import { reasonOf } from "../../base/reason.ts";
-import { isPlainText, REASON_MAX } from "../../control/forced-order.ts";
 import { subjectOf, type Verdict } from "../../health/outside.ts";
+import { isPlainText, REASON_MAX } from "../../planning/forced-order.ts";
 
 /** By subject. */
 export type Verdicts = ReadonlyMap<string, Verdict>;

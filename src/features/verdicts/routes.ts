@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes for the verdicts of `push` probes. */
 import * as z from "zod";
+import { subjectOf, type Verdict } from "../../health/outside.ts";
+import { pageQuery, pageReply } from "../../http/paging.ts";
+import { jsonReply, problemReply } from "../../http/problem.ts";
+import { errorsReply, list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
 import {
   DURATION_WORDS,
   isPlainText,
   parseDuration,
   REASON_MAX,
-} from "../../control/forced-order.ts";
-import { subjectOf, type Verdict } from "../../health/outside.ts";
-import { pageQuery, pageReply } from "../../http/paging.ts";
-import { jsonReply, problemReply } from "../../http/problem.ts";
-import { errorsReply, list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+} from "../../planning/forced-order.ts";
 import { service } from "./service.ts";
 
 const route = routeOf(service);

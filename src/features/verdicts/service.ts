@@ -7,12 +7,12 @@
  * renewal: otherwise a lost majority would take out all endpoints that send heartbeats.
  */
 import { plainId } from "../../base/staged-id.ts";
-import { served } from "../../control/state.ts";
 import { isPushed, type Verdict, verdictOn } from "../../health/outside.ts";
 import { probeIdOf, type TargetPlan } from "../../health/targets.ts";
 import type { Outcome, ProbeTarget } from "../../health/types.ts";
-import { createLeases, type Leases, leaseHost } from "../../host/leases.ts";
-import { defineService, type Host, type Service } from "../../host/service.ts";
+import { served } from "../../planning/state.ts";
+import { createLeases, type Leases, leaseHost } from "../../service-host/leases.ts";
+import { defineService, type Host, type Service } from "../../service-host/service.ts";
 import { type Family, family } from "../../telemetry/metrics.ts";
 import { service as clusterService } from "../cluster/service.ts";
 import { createUnshared, type UnsharedVerdicts } from "./unshared.ts";

@@ -10,9 +10,9 @@
  *   W3  A waiting renewal is dropped if the verdict was changed or removed meanwhile, on any server.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import type { Committed } from "../../desired/store.ts";
 import type { Verdict } from "../../health/outside.ts";
-import type { Lease, LeaseHost, Leases } from "../../host/leases.ts";
+import type { Committed } from "../../runtime-config/store.ts";
+import type { Lease, LeaseHost, Leases } from "../../service-host/leases.ts";
 
 export interface StoredVerdict extends Verdict {
   /** The token or certificate that has sent it; "" for none. */

@@ -5,10 +5,10 @@
  */
 
 import type { WebhookConfig } from "../../config/node/telemetry.ts";
-import { type Symptom, warned } from "../../control/symptom.ts";
-import { defineService, type Service } from "../../host/service.ts";
+import { type Symptom, warned } from "../../documents/symptom.ts";
 import { createAuthorities } from "../../net/authorities.ts";
 import { readWebhookSecret } from "../../reload/keyring.ts";
+import { defineService, type Service } from "../../service-host/service.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { Family } from "../../telemetry/metrics.ts";
 import type { Transition } from "../../telemetry/transitions.ts";

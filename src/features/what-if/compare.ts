@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Compares what the clients of some names get in two trials. */
 import { getOrCompute, remembered } from "../../base/remembered.ts";
-import type { WhatIfCase, WhatIfMove } from "../../control/databases.ts";
+import type { WhatIfCase, WhatIfMove } from "../../documents/databases.ts";
 import { SITE_REGION } from "../../geo/location.ts";
 import type { SteeredName } from "../../resource/types.ts";
 import type { MapNetworks } from "../../table/map-networks.ts";

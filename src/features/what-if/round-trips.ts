@@ -2,7 +2,7 @@
 /** Judges the choice of POPs by round trips that the operator has measured. */
 import { textOf } from "../../base/text.ts";
 import { LATENCY_SIZE_MAX } from "../../compile/map.ts";
-import type { RoundTrips } from "../../control/databases.ts";
+import type { RoundTrips } from "../../documents/databases.ts";
 import { percentileOf, readMeasurements } from "../../geo/latency.ts";
 import { networkAround } from "../../geo/resolvers.ts";
 import { readRegular } from "../../system/file.ts";

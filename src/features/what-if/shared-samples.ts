@@ -6,7 +6,7 @@
  * clients get other endpoints, but the parts are the same. So the clients of a region ask once for each plan.
  */
 import { getOrCompute } from "../../base/remembered.ts";
-import { rowsInForce, textOf } from "../../control/destinations.ts";
+import { rowsInForce, textOf } from "../../planning/destinations.ts";
 import { namedBy } from "../../resource/chain.ts";
 import type { SteeredName } from "../../resource/types.ts";
 import type { RegionPlan } from "../../steer/region-plan.ts";

@@ -3,7 +3,7 @@
 
 import { policyText } from "../../base/alias-id.ts";
 import { getOrCompute } from "../../base/remembered.ts";
-import type { WhatIfCase, WhatIfReport } from "../../control/databases.ts";
+import type { WhatIfCase, WhatIfReport } from "../../documents/databases.ts";
 import { type Cell, cell, paint, printable, tableText } from "../../terminal/table.ts";
 import type { TestReport } from "./expectations.ts";
 

@@ -14,10 +14,10 @@
  */
 
 import { indexById } from "../../base/remembered.ts";
-import type { WhatIfReport } from "../../control/databases.ts";
-import { lookupWarnings } from "../../desired/stored-lookups.ts";
+import type { WhatIfReport } from "../../documents/databases.ts";
 import { reachOf } from "../../resource/chain.ts";
 import type { SteeredName } from "../../resource/types.ts";
+import { lookupWarnings } from "../../runtime-config/stored-lookups.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 import { type Case, createComparer, type Names, type Pair } from "./compare.ts";
 import { fullness, loadsOf, type Mix, mixOf } from "./fullness.ts";

@@ -3,16 +3,16 @@
 import { realpathSync } from "node:fs";
 import { readFile, stat } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
-import type { Condition, ZoneAction } from "../../control/documents.ts";
-import type { ControlTransfer } from "../../desired/transfer.ts";
-import { faultLine, keylessLines, STILL_COMPILING } from "../../desired/unserved-text.ts";
-import type { EditReview } from "../../host/review-edits.ts";
-import { ORDER_WAIT_MS, waitUntil } from "../../host/settled.ts";
-import type { Loop } from "../../loop/loop.ts";
+import type { Condition, ZoneAction } from "../../documents/documents.ts";
+import type { Loop } from "../../job-loop/loop.ts";
+import type { EditReview } from "../../live-review/edits.ts";
 import { zoneAt } from "../../resource/changes.ts";
 import { isPrimary } from "../../resource/roles.ts";
 import type { DesiredState, Zone } from "../../resource/types.ts";
 import { isInside, SHARED_FOLDER } from "../../revision/revision.ts";
+import type { ControlTransfer } from "../../runtime-config/transfer.ts";
+import { faultLine, keylessLines, STILL_COMPILING } from "../../runtime-config/unserved-text.ts";
+import { ORDER_WAIT_MS, waitUntil } from "../../service-host/settled.ts";
 
 export interface ZoneActions {
   /** See ZoneService.zoneAction. */

@@ -11,12 +11,12 @@
 
 import { ZONE_ALIASES_MAX } from "../../base/alias-id.ts";
 import { steeredIndex, steeredKind, steeredOwner } from "../../compile/steered-owners.ts";
-import type { ChangeResult } from "../../control/documents.ts";
 import type { WantedZone, ZoneChange } from "../../dataplane/transfer-link.ts";
 import { Class, isMetaType, Rcode, rcodeText, Type, typeText } from "../../dns/iana.ts";
 import type { ResourceRecord } from "../../dns/message.ts";
 import { equalName, isSubdomain, lowerName, nameToText, parentName } from "../../dns/names.ts";
 import { equalRdata } from "../../dns/rdata.ts";
+import type { ChangeResult } from "../../documents/documents.ts";
 import { changedNames, namesAt, ownersBelow } from "../../resource/steered-names.ts";
 import type { SteeredNames } from "../../resource/types.ts";
 import type { Children } from "../../review/children.ts";

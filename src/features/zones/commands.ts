@@ -6,7 +6,7 @@
  * read a file, check needs no server, and each has its own exit codes.
  */
 
-import type { ZoneAction } from "../../control/documents.ts";
+import type { ZoneAction } from "../../documents/documents.ts";
 import {
   type Call,
   type Commands,

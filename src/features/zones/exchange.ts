@@ -2,11 +2,11 @@
 /** With which servers a zone is exchanged, and how that has gone. The transfer thread knows the results. */
 import { needsTransfer, type ZoneExchange } from "../../dataplane/transfer-link.ts";
 import { rcodeText } from "../../dns/iana.ts";
-import type { Host } from "../../host/service.ts";
 import { remoteAt } from "../../resource/address-remote.ts";
 import { resourceOf } from "../../resource/changes.ts";
 import { printServer } from "../../resource/server-address.ts";
 import type { AccessRule, Remote, Zone } from "../../resource/types.ts";
+import type { Host } from "../../service-host/service.ts";
 import type { TransfersDocument } from "./schemas.ts";
 
 /** After that the settings are given without results. Milliseconds. */

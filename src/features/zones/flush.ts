@@ -16,7 +16,7 @@ import type { WantedZone } from "../../dataplane/transfer-link.ts";
 import { nameFromText } from "../../dns/names.ts";
 import { COUNTER_UPDATE_FAILED, COUNTER_UPDATE_FLUSHED } from "../../layout/gen/counters.ts";
 import { isPrimary } from "../../resource/roles.ts";
-import { beginFile } from "../../state/write-file.ts";
+import { beginFile } from "../../state-files/write-file.ts";
 import {
   putFile,
   RRSET_KEYS,

@@ -3,10 +3,11 @@
  * Notices when the signatures of zones that were signed elsewhere run out. Only those at the apex are
  * read: a signer that has stopped lets them expire too, and without them nothing of the zone is valid.
  */
-import type { Symptom } from "../../control/symptom.ts";
+
 import type { Memory } from "../../dataplane/memory.ts";
 import { nameToText } from "../../dns/names.ts";
 import { get32 } from "../../dns/sink.ts";
+import type { Symptom } from "../../documents/symptom.ts";
 import { SEGMENT_DIGEST } from "../../layout/gen/table.ts";
 import { zonesSignedElsewhere } from "../../table/find-zone.ts";
 import { currentEpoch, currentRoot } from "../../table/publish.ts";

@@ -14,10 +14,10 @@ import { equalName, lowerName, nameFromText, nameToText } from "../../dns/names.
 import { equalRdata } from "../../dns/rdata.ts";
 import type { Export } from "../../formats/convert.ts";
 import type { RecordNote } from "../../formats/records.ts";
-import type { Host } from "../../host/service.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
 import { namesAt } from "../../resource/steered-names.ts";
 import { givesAddress } from "../../review/records.ts";
+import type { Host } from "../../service-host/service.ts";
 import { baseOf } from "../../store/zone-rows.ts";
 import { currentRoot } from "../../table/publish.ts";
 import { copiedRRsets, sourceZone } from "../../table/zone-records.ts";

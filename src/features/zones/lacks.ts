@@ -4,12 +4,12 @@
  * The warnings name no file, since the caller may be a customer.
  */
 import { listText } from "../../base/list-text.ts";
-import type { SharedNote, Survey, SurveyPart, SurveyQuestion } from "../../control/survey.ts";
-import type { Host } from "../../host/service.ts";
+import type { SharedNote, Survey, SurveyPart, SurveyQuestion } from "../../documents/survey.ts";
 import { fingerprintOf } from "../../reload/keyring.ts";
 import { remoteAt } from "../../resource/address-remote.ts";
 import { resourceOf } from "../../resource/changes.ts";
 import type { DesiredState, TsigKey, Zone, ZoneTransfer } from "../../resource/types.ts";
+import type { Host } from "../../service-host/service.ts";
 
 const NAMED_MAX = 5;
 

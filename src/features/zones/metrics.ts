@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The metrics of single zones and of catalogs. */
 import type { SecondaryStatus } from "../../dataplane/transfer-link.ts";
-import type { CatalogStatus } from "../../desired/catalogs.ts";
 import { nameToText } from "../../dns/names.ts";
-import type { Host } from "../../host/service.ts";
+import type { CatalogStatus } from "../../runtime-config/catalogs.ts";
+import type { Host } from "../../service-host/service.ts";
 import type { MetricName } from "../../telemetry/metric-rows/index.ts";
 import { type Family, family } from "../../telemetry/metrics.ts";
 

@@ -4,7 +4,7 @@
  * committed, and the rows are merged with it. Every member of a cluster tries that, and the
  * first one succeeds. The next change of the zone would do it too (P3 of prepare.ts), but may never come.
  */
-import type { Host } from "../../host/service.ts";
+import type { Host } from "../../service-host/service.ts";
 import { putFile, readZoneHead, zoneScope } from "../../store/zone-rows.ts";
 import { serialNewer } from "../../zone/serial.ts";
 

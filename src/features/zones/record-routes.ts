@@ -10,9 +10,9 @@
  * the client prefers strict handling (RFC 7240 §4.4), as the commands and the console do.
  */
 import * as z from "zod";
-import type { ChangeResult, RecordSet } from "../../control/documents.ts";
 import { Class, Type, typeNumber } from "../../dns/iana.ts";
 import { lowerName, nameFromText } from "../../dns/names.ts";
+import type { ChangeResult, RecordSet } from "../../documents/documents.ts";
 import { pageQuery, partReply } from "../../http/paging.ts";
 import {
   type FieldError,

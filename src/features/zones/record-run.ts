@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The handlers of `azimuth record`. */
 import type * as z from "zod";
-import type { RecordSet } from "../../control/documents.ts";
-import { recordSetShape, zoneVersionShape } from "../../control/schemas.ts";
 import { isSubdomain, labelCount, nameFromText, nameToText } from "../../dns/names.ts";
+import type { RecordSet } from "../../documents/documents.ts";
+import { recordSetShape, zoneVersionShape } from "../../documents/schemas.ts";
 import { type Call, type Outcome, withServer } from "../../terminal/command.ts";
 import { askForChange } from "../../terminal/confirm.ts";
 import { jsonText } from "../../terminal/context.ts";

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** RRsets as clients of the API write them: their shape, and their conversion to octets. */
 import * as z from "zod";
-import type { RecordSet } from "../../control/documents.ts";
 import { Type, typeNumber, typeText } from "../../dns/iana.ts";
 import { isSubdomain, lowerName, nameFromText, nameToText } from "../../dns/names.ts";
 import { equalRdata } from "../../dns/rdata.ts";
+import type { RecordSet } from "../../documents/documents.ts";
 import type { FieldError } from "../../http/problem.ts";
 import { ERRORS_MAX } from "../../http/route.ts";
 import { inSlices } from "../../http/work-queue.ts";

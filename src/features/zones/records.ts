@@ -9,11 +9,11 @@
  */
 
 import { createHash } from "node:crypto";
-import type { RecordPart, RecordSet, RecordsQuery } from "../../control/documents.ts";
 import type { Memory } from "../../dataplane/memory.ts";
 import { typeNumber, typeText } from "../../dns/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
 import { rdataToText } from "../../dns/rdata.ts";
+import type { RecordPart, RecordSet, RecordsQuery } from "../../documents/documents.ts";
 import { isSecondary } from "../../resource/roles.ts";
 import { namesIn } from "../../resource/steered-names.ts";
 import type { SteeredNames, Zone } from "../../resource/types.ts";

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The part of the review of records that needs policies and health, which the transfer thread lacks. */
 import type { Repointed } from "../../base/chain-end.ts";
-import type { ChangeResult } from "../../control/documents.ts";
-import { presentHealth } from "../../control/lost-addresses.ts";
 import type { ZoneChange } from "../../dataplane/transfer-link.ts";
-import type { Host } from "../../host/service.ts";
+import type { ChangeResult } from "../../documents/documents.ts";
+import { presentHealth } from "../../planning/lost-addresses.ts";
 import { withZones, zoneAt } from "../../resource/changes.ts";
 import { reviewRepointed } from "../../review/addresses.ts";
+import type { Host } from "../../service-host/service.ts";
 
 /** A change that was refused only to be judged here is sent again if it does no harm. */
 export async function changeReviewed(

@@ -15,24 +15,8 @@ import { listText } from "../../base/list-text.ts";
 import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { signingOf } from "../../config/node/section.ts";
-import {
-  afterDeletion,
-  changedFields,
-  deletionIn,
-  hasSameRole,
-  withEdit,
-} from "../../desired/exported-zones.ts";
-import type { Committed, Prepared } from "../../desired/store.ts";
-import {
-  decodeStoredZone,
-  putStoredZone,
-  type StoredZone,
-  ZONES_SCOPE,
-} from "../../desired/stored-zone-rows.ts";
-import { withFields } from "../../desired/zone-fields.ts";
 import { nameFromText } from "../../dns/names.ts";
 import type { RecordNote } from "../../formats/records.ts";
-import type { Host } from "../../host/service.ts";
 import { createReadTest } from "../../http/rights.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
 import { withZones, zoneAt } from "../../resource/changes.ts";
@@ -43,6 +27,22 @@ import { isToBeSigned } from "../../resource/signing.ts";
 import type { Zone } from "../../resource/types.ts";
 import { decodeSettings, hasPrimaries } from "../../resource/zone-settings.ts";
 import { type AliasTargets, listAliasTargets } from "../../review/aliases.ts";
+import {
+  afterDeletion,
+  changedFields,
+  deletionIn,
+  hasSameRole,
+  withEdit,
+} from "../../runtime-config/exported-zones.ts";
+import type { Committed, Prepared } from "../../runtime-config/store.ts";
+import {
+  decodeStoredZone,
+  putStoredZone,
+  type StoredZone,
+  ZONES_SCOPE,
+} from "../../runtime-config/stored-zone-rows.ts";
+import { withFields } from "../../runtime-config/zone-fields.ts";
+import type { Host } from "../../service-host/service.ts";
 import { budgetExcess, budgetOf } from "../../sign/budget.ts";
 import { canKeep, withHistory } from "../../store/history-rows.ts";
 import { describeDsOnRemoval } from "../../store/own-ds-rows.ts";

@@ -5,11 +5,10 @@ import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { Type } from "../../dns/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
-import { reviewAliasesOfZones } from "../../host/review-aliases.ts";
-import type { Hidden } from "../../host/review-rollout.ts";
-import type { Host } from "../../host/service.ts";
 import { createReadTest, refuseWrite } from "../../http/rights.ts";
 import { nameAuthor } from "../../http/route.ts";
+import { reviewAliasesOfZones } from "../../live-review/aliases.ts";
+import type { Hidden } from "../../live-review/rollout.ts";
 import { zoneAt } from "../../resource/changes.ts";
 import { keyText, NO_OVERRIDES } from "../../resource/overlay/keys.ts";
 import { writtenName } from "../../resource/overlay/view.ts";
@@ -27,6 +26,7 @@ import {
   reviewZones,
   trustWarnings,
 } from "../../review/zones.ts";
+import type { Host } from "../../service-host/service.ts";
 import {
   type FormerResource,
   formerNotes,

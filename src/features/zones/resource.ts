@@ -1,11 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A zone as a resource: where it comes from, its settings, and what a change of it can lead to. */
 import { hash } from "node:crypto";
-import { shownSettings } from "../../desired/exported-zones.ts";
-import type { StoredZone } from "../../desired/stored-zone-rows.ts";
 import type { Converted } from "../../formats/convert.ts";
 import type { RecordNote } from "../../formats/records.ts";
-import type { Host } from "../../host/service.ts";
 import type { Holder } from "../../http/rights.ts";
 import { remoteAt } from "../../resource/address-remote.ts";
 import { resourceOf } from "../../resource/changes.ts";
@@ -13,6 +10,9 @@ import { isSecondary } from "../../resource/roles.ts";
 import { printServer } from "../../resource/server-address.ts";
 import type { SteeredNames, Zone } from "../../resource/types.ts";
 import type { ZoneSettings } from "../../resource/zone-settings.ts";
+import { shownSettings } from "../../runtime-config/exported-zones.ts";
+import type { StoredZone } from "../../runtime-config/stored-zone-rows.ts";
+import type { Host } from "../../service-host/service.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import type { RRset } from "../../zone/records.ts";
 import type { ResourceDocument } from "./schemas.ts";

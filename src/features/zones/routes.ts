@@ -2,8 +2,8 @@
 /** Routes for zones: their list, their files, and actions on one zone. It collects the other routes too. */
 
 import * as z from "zod";
-import { type ZoneAction, type ZoneStatus, zoneActions } from "../../control/documents.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
+import { type ZoneAction, type ZoneStatus, zoneActions } from "../../documents/documents.ts";
 import { longPageReply, pageQuery } from "../../http/paging.ts";
 import { fieldReply, jsonReply, problemReply, type Reply, textReply } from "../../http/problem.ts";
 import { accessTo, createReadTest, mayCreateZones, mayRead } from "../../http/rights.ts";

@@ -8,7 +8,7 @@
 import { createReadStream } from "node:fs";
 import { hasError } from "../../base/faults.ts";
 import { fileFields } from "../../base/new-zone.ts";
-import type { ZoneAction, ZoneStatus } from "../../control/documents.ts";
+import type { ZoneAction, ZoneStatus } from "../../documents/documents.ts";
 import { jsonText, printFaults, refuse, type VerbContext } from "../../terminal/context.ts";
 import { faultsDocument, reportFaults } from "../../terminal/report.ts";
 import { ask, fetchDocument, printUnreadable, type ServerContext } from "../../terminal/request.ts";

@@ -2,7 +2,7 @@
 /** The settings, attributes and found records of a zone as clients write and read them. */
 import * as z from "zod";
 import type { Plain } from "../../base/plain.ts";
-import { recordSetShape, zoneVersionShape } from "../../control/schemas.ts";
+import { recordSetShape, zoneVersionShape } from "../../documents/schemas.ts";
 import { reference } from "../../resource/fields.ts";
 import { LIST_MAX, transferShape } from "../../resource/schema-transfer.ts";
 

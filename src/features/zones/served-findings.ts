@@ -3,11 +3,11 @@
  * The warnings of `azimuth check` that show only when a change is served, since they need the signer, the settings
  * of the zone or other zones. So a dry run lacks them.
  */
-import { childZones } from "../../host/review-signing.ts";
-import type { Host } from "../../host/service.ts";
+import { childZones } from "../../live-review/signing.ts";
 import { type AliasTargets, failingAliases } from "../../review/aliases.ts";
 import { isSigned, withChildren } from "../../review/signed-zones.ts";
 import { servedSource, signingFindings } from "../../review/signing.ts";
+import type { Host } from "../../service-host/service.ts";
 import { currentRoot } from "../../table/publish.ts";
 
 export function findFailingAliases(

@@ -3,6 +3,7 @@
 
 import type { AliasEffects } from "../../base/alias-id.ts";
 import { rowsAfter } from "../../base/sorted-list.ts";
+import type { SecondaryStatus, ZoneChange } from "../../dataplane/transfer-link.ts";
 import type {
   ChangeResult,
   Condition,
@@ -10,12 +11,10 @@ import type {
   RecordsQuery,
   ZoneAction,
   ZoneStatus,
-} from "../../control/documents.ts";
-import type { SecondaryStatus, ZoneChange } from "../../dataplane/transfer-link.ts";
-import { reviewAliases } from "../../host/review-aliases.ts";
-import { changedTypes } from "../../host/review-rollout.ts";
-import { defineService, type Host, type Service } from "../../host/service.ts";
+} from "../../documents/documents.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
+import { reviewAliases } from "../../live-review/aliases.ts";
+import { changedTypes } from "../../live-review/rollout.ts";
 import { apexOf } from "../../resource/changes.ts";
 import { isSecondary } from "../../resource/roles.ts";
 import { namesIn } from "../../resource/steered-names.ts";
@@ -24,6 +23,7 @@ import { TEMPLATE_TTL_SECS } from "../../resource/zone-settings.ts";
 import { listAliasTargets } from "../../review/aliases.ts";
 import { DANGLING } from "../../review/records.ts";
 import { concernsSigning } from "../../review/signed-zones.ts";
+import { defineService, type Host, type Service } from "../../service-host/service.ts";
 import type { Lag } from "../../store/progress.ts";
 import { zoneScope } from "../../store/zone-rows.ts";
 import { serialAdd } from "../../zone/serial.ts";

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Other settings, such as `dnssec: on`, may have a zone compiled or signed again although no record has changed. */
-import type { StoreChanges } from "../../desired/store.ts";
-import { ZONES_SCOPE } from "../../desired/stored-zone-rows.ts";
-import type { Host } from "../../host/service.ts";
+
 import { isToBeSigned } from "../../resource/signing.ts";
+import type { StoreChanges } from "../../runtime-config/store.ts";
+import { ZONES_SCOPE } from "../../runtime-config/stored-zone-rows.ts";
+import type { Host } from "../../service-host/service.ts";
 import type { Lag } from "../../store/progress.ts";
 
 /** Each report goes to all servers. More zones at once come from an export, for which no request waits. */

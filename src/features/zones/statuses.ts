@@ -2,17 +2,17 @@
 /** The state of a zone, as the list of zones shows it. */
 
 import { errorsFirst } from "../../base/faults.ts";
-import type { ZoneStatus } from "../../control/documents.ts";
 import { readersEnd } from "../../dataplane/reader-counts.ts";
 import type { SecondaryStatus } from "../../dataplane/transfer-link.ts";
 import { answersByZone } from "../../dataplane/zone-tallies.ts";
-import type { CatalogStatus } from "../../desired/catalogs.ts";
-import { faultLine } from "../../desired/unserved-text.ts";
 import { nameToText } from "../../dns/names.ts";
-import type { Host } from "../../host/service.ts";
+import type { ZoneStatus } from "../../documents/documents.ts";
 import { phaseOf } from "../../reconcile/serving.ts";
 import { countNames, namesIn } from "../../resource/steered-names.ts";
 import type { Zone } from "../../resource/types.ts";
+import type { CatalogStatus } from "../../runtime-config/catalogs.ts";
+import { faultLine } from "../../runtime-config/unserved-text.ts";
+import type { Host } from "../../service-host/service.ts";
 import { originOf } from "./resource.ts";
 
 type Secondaries = ReadonlyMap<string, SecondaryStatus>;

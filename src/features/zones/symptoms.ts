@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Zones that are not served as they should be, for the list of troubles. */
 import { mainFault } from "../../base/faults.ts";
-import { type Symptoms, warned } from "../../control/symptom.ts";
 import type { SecondaryStatus } from "../../dataplane/transfer-link.ts";
-import { faultText } from "../../desired/unserved-text.ts";
-import type { Host } from "../../host/service.ts";
+import { type Symptoms, warned } from "../../documents/symptom.ts";
 import { phaseOf } from "../../reconcile/serving.ts";
 import { isAwaited } from "../../reconcile/state.ts";
+import { faultText } from "../../runtime-config/unserved-text.ts";
+import type { Host } from "../../service-host/service.ts";
 
 /** Zones between two pauses. The number of pauses also decides how soon the next look begins. */
 const STEP = 10;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The zones of a running server, all in a table or one in detail, as text for people. */
-import type { ZoneStatus } from "../../control/documents.ts";
+import type { ZoneStatus } from "../../documents/documents.ts";
 import type { ChangeFlags } from "../../terminal/confirm.ts";
 import { faultLines, state } from "../../terminal/state-text.ts";
 import { type Cell, cell, listText, printable, tableText } from "../../terminal/table.ts";

@@ -6,11 +6,12 @@
  * and served (RFC 2136 §3.5). If it is stored and cannot be served now, the client gets SERVFAIL, and the
  * update is served later.
  */
-import type { ChangeResult } from "../../control/documents.ts";
+
 import type { ZoneChange } from "../../dataplane/transfer-link.ts";
 import { Class, Rcode, Type } from "../../dns/iana.ts";
 import type { ResourceRecord } from "../../dns/message.ts";
 import { lowerName, nameToText } from "../../dns/names.ts";
+import type { ChangeResult } from "../../documents/documents.ts";
 import { listAliasTargets } from "../../review/aliases.ts";
 import { concernsSigning } from "../../review/signed-zones.ts";
 import { servedZone } from "../../table/zone-records.ts";

@@ -2,7 +2,7 @@
 /** The search for zones as clients write it, and its result. */
 import * as z from "zod";
 import type { Plain } from "../../base/plain.ts";
-import { zoneShape } from "../../control/schema-zone.ts";
+import { zoneShape } from "../../documents/schema-zone.ts";
 
 const count = z.int().nonnegative();
 const { shape } = zoneShape;

@@ -7,14 +7,14 @@
  */
 import { domainToASCII } from "node:url";
 import { severityOf } from "../../base/faults.ts";
-import type { ZoneStatus } from "../../control/documents.ts";
 import type { SecondaryStatus } from "../../dataplane/transfer-link.ts";
-import { faultLine } from "../../desired/unserved-text.ts";
-import type { Host, ZoneTrouble } from "../../host/service.ts";
+import type { ZoneStatus } from "../../documents/documents.ts";
 import { phaseOf } from "../../reconcile/serving.ts";
 import { isPrimary, isSecondary } from "../../resource/roles.ts";
 import { isToBeSigned } from "../../resource/signing.ts";
 import type { Zone } from "../../resource/types.ts";
+import { faultLine } from "../../runtime-config/unserved-text.ts";
+import type { Host, ZoneTrouble } from "../../service-host/service.ts";
 import { unicodeOf } from "./requests.ts";
 import { createStatuses } from "./statuses.ts";
 import type { FoundZones, SearchQuery } from "./zone-search-shapes.ts";

@@ -26,9 +26,9 @@ import type {
   TlsReport,
 } from "../../dataplane/threads.ts";
 import { TICKET_KEYS_SIZE } from "../../dataplane/threads.ts";
-import { otlpOf } from "../../host/node-settings.ts";
 import { CONTROL_BLOCK_SIZE, READER_SIZE, READER_STATE } from "../../layout/gen/control.ts";
 import { READER_STATE_ABSENT, READER_STATE_STARTING } from "../../layout/gen/enums.ts";
+import { otlpOf } from "../../service-host/node-settings.ts";
 import type { ListenAddress } from "../../system/address.ts";
 import { includesAddress } from "../../system/address.ts";
 import { sizeHeap } from "../../system/heap.ts";

@@ -7,9 +7,9 @@ import { dirname, join, resolve } from "node:path";
 import type { Duplex } from "node:stream";
 import { getSystemErrorName } from "node:util";
 import { reasonOf } from "../../base/reason.ts";
-import type { UpgradeRequest } from "../../control/documents.ts";
 import { loadNative } from "../../dataplane/native.ts";
 import type { OpenSocket } from "../../dataplane/threads.ts";
+import type { UpgradeRequest } from "../../documents/documents.ts";
 import { compileForTrial } from "./fitness.ts";
 import {
   createLink,

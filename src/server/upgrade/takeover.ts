@@ -8,10 +8,10 @@
  */
 import { errorsOf, type Fault, severityOf } from "../../base/faults.ts";
 import { listText } from "../../base/list-text.ts";
-import { faultText } from "../../desired/unserved-text.ts";
 import { refuseRemoval } from "../../reconcile/removals.ts";
 import { fileFaults } from "../../reload/certificates.ts";
 import { findLastGood } from "../../reload/find-last-good.ts";
+import { faultText } from "../../runtime-config/unserved-text.ts";
 import { requireRoom } from "../../threads/claim.ts";
 import type { LastGood } from "../../threads/messages.ts";
 

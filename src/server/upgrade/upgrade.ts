@@ -15,9 +15,9 @@
  */
 import { randomUUID } from "node:crypto";
 import { reasonOf } from "../../base/reason.ts";
-import { noUpgrade, UPGRADE_WAIT_SECS, type UpgradeStatus } from "../../control/documents.ts";
 import { addCounters, readCounters } from "../../dataplane/counter-values.ts";
 import { counterBlock, type Memory } from "../../dataplane/memory.ts";
+import { noUpgrade, UPGRADE_WAIT_SECS, type UpgradeStatus } from "../../documents/documents.ts";
 import { COUNTER_BLOCK_WORDS } from "../../layout/gen/counters.ts";
 import { findVersion, version } from "../../system/version.ts";
 import type { Ability } from "../../threads/abilities.ts";

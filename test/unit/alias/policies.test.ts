@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { addAliases } from "../../../src/alias/policies.ts";
 import type { Resolved } from "../../../src/alias/resolve.ts";
-import { NOTHING_DESIRED } from "../../../src/control/state.ts";
 import { Type } from "../../../src/dns/iana.ts";
 import { ENDPOINTS_MAX } from "../../../src/layout/limits.ts";
+import { NOTHING_DESIRED } from "../../../src/planning/state.ts";
 import { variantsOf } from "../../../src/sign/variants.ts";
 
 const EIGHT = Array.from({ length: 8 }, (_, i) => `192.0.2.${i}`);

@@ -2,10 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentShapes, routes } from "../../../src/api/routes.ts";
-import type { ExplainQuery, ForcedRequest } from "../../../src/control/documents.ts";
+import type { ExplainQuery } from "../../../src/documents/documents.ts";
 import type { Reply } from "../../../src/http/problem.ts";
 import { METRICS_MEDIA } from "../../../src/http/route.ts";
 import type { ControlView } from "../../../src/http/view.ts";
+import type { ForcedRequest } from "../../../src/planning/forced-order.ts";
 import { challenge, records, servicesOf, story, view } from "./sample.ts";
 
 async function call(

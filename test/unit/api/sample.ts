@@ -3,7 +3,7 @@
 
 import { request } from "node:http";
 import type { ApiLog } from "../../../src/api/carry-out.ts";
-import type { DatabaseReply, DatabaseStatus } from "../../../src/control/databases.ts";
+import type { DatabaseReply, DatabaseStatus } from "../../../src/documents/databases.ts";
 import {
   type AnycastOrder,
   type AnycastReport,
@@ -13,7 +13,7 @@ import {
   noUpgrade,
   type RecordSet,
   type ZoneStatus,
-} from "../../../src/control/documents.ts";
+} from "../../../src/documents/documents.ts";
 import type { ChallengeService } from "../../../src/features/acme/service.ts";
 import type { ClusterAccess } from "../../../src/features/cluster/service.ts";
 import type { Databases } from "../../../src/features/databases/service.ts";
@@ -28,9 +28,9 @@ import type { StatusService } from "../../../src/features/status/service.ts";
 import type { UpgradeService } from "../../../src/features/upgrade/service.ts";
 import type { ZoneResource } from "../../../src/features/zones/resource.ts";
 import type { ZoneService } from "../../../src/features/zones/service.ts";
-import type { Service } from "../../../src/host/service.ts";
 import type { ControlView, ServiceKey } from "../../../src/http/view.ts";
 import type { ClusterQuestion, RolloutDocument } from "../../../src/revision/documents.ts";
+import type { Service } from "../../../src/service-host/service.ts";
 
 /** The host of a server without a cluster, as far as the overview uses it. */
 const SINGLE_SERVER = {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fault } from "../../../src/base/faults.ts";
-import type { ExplainQuery } from "../../../src/control/documents.ts";
+import type { ExplainQuery } from "../../../src/documents/documents.ts";
 import { story, view } from "../api/sample.ts";
 import { run as runLine, runnerFor } from "./fake.ts";
 

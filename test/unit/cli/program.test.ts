@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { Breach } from "../../../src/base/assert.ts";
 import { createProgram } from "../../../src/cli/program.ts";
 import { verbs } from "../../../src/cli/verbs.ts";
-import type { ExplainQuery } from "../../../src/control/documents.ts";
+import type { ExplainQuery } from "../../../src/documents/documents.ts";
 import { story } from "../api/sample.ts";
 import { type AllActions, fakeActions, fakeTerminal, run } from "./fake.ts";
 

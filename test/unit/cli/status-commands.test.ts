@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Condition } from "../../../src/control/documents.ts";
+import type { Condition } from "../../../src/documents/documents.ts";
 import { view } from "../api/sample.ts";
 import { runnerFor } from "./fake.ts";
 

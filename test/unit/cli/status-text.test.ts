@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { statusText, transitionsText } from "../../../src/cli/status-text.ts";
-import type { OverloadStatus } from "../../../src/control/documents.ts";
+import type { OverloadStatus } from "../../../src/documents/documents.ts";
 import { view } from "../api/sample.ts";
 
 const v = view();

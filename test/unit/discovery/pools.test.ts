@@ -2,9 +2,9 @@
 /** Pools with sources: their checks, their endpoints, a staged revision, and the limits. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createLimiter } from "../../../src/control/outside-limits.ts";
 import { memberId, membersOf } from "../../../src/discovery/members.ts";
 import { expandPools } from "../../../src/discovery/pools.ts";
+import { createLimiter } from "../../../src/planning/outside-limits.ts";
 import { withStaged } from "../../../src/resource/staged.ts";
 import type { DesiredState } from "../../../src/resource/types.ts";
 import { finder, listOf, load, SECTIONS, stateOf, targets } from "../../support/discovery.ts";

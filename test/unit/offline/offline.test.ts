@@ -8,14 +8,14 @@ import { createPublisher } from "../../../src/dataplane/publisher.ts";
 import { keepTable } from "../../../src/dataplane/saved/history.ts";
 import { readTable } from "../../../src/dataplane/saved/read-table.ts";
 import { verifyTable } from "../../../src/dataplane/saved/verify-table.ts";
-import { createExplainer } from "../../../src/host/explainer.ts";
-import { createLoop } from "../../../src/loop/loop.ts";
+import { createLoop } from "../../../src/job-loop/loop.ts";
 import {
   checkConfig,
   compileConfig,
   explainConfig,
   explainPast,
 } from "../../../src/offline/offline.ts";
+import { createExplainer } from "../../../src/service-host/explainer.ts";
 import { createLog } from "../../../src/telemetry/log.ts";
 import { createTransitionRing } from "../../../src/telemetry/transitions.ts";
 import { CONFIG, createFolder, desiredState } from "../../support/control.ts";

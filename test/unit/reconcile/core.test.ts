@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compileZone } from "../../../src/compile/zone.ts";
-import { served } from "../../../src/control/state.ts";
 import { nameFromText } from "../../../src/dns/names.ts";
 import type { Outcome } from "../../../src/health/types.ts";
+import { served } from "../../../src/planning/state.ts";
 import { createCore, step } from "../../../src/reconcile/core.ts";
 import type { ControlEffect } from "../../../src/reconcile/effect.ts";
 import type { ControlCore } from "../../../src/reconcile/state.ts";

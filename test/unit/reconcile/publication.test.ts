@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { compileZone } from "../../../src/compile/zone.ts";
-import { zoneCounts } from "../../../src/host/zone-counts.ts";
 import { POLICY_REGIONS_MAX } from "../../../src/layout/limits.ts";
 import { createCore, step } from "../../../src/reconcile/core.ts";
 import type { ControlEffect } from "../../../src/reconcile/effect.ts";
 import type { ControlEvent } from "../../../src/reconcile/event.ts";
 import { SOURCES_MS_MAX } from "../../../src/reconcile/publication.ts";
 import { fewerZones } from "../../../src/reconcile/signed-zones.ts";
+import { zoneCounts } from "../../../src/service-host/zone-counts.ts";
 import { CONFIG, createFolder, desiredState, drive, publications } from "../../support/control.ts";
 import { zoneText } from "../../support/daemon.ts";
 

@@ -8,7 +8,7 @@ import { type TestContext, test } from "node:test";
 import { createApiCredentials } from "../../../src/api/credentials.ts";
 import { startApi } from "../../../src/api/server.ts";
 import { NO_ACCESS } from "../../../src/config/node/api.ts";
-import type { AuditDocument } from "../../../src/control/documents.ts";
+import type { AuditDocument } from "../../../src/documents/documents.ts";
 import { makeSelfSigned } from "../../../src/net/self-signed.ts";
 import { openRemote } from "../../../src/server/remote.ts";
 import { askRemote } from "../../../src/terminal/client.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { adviceOn } from "../../../src/loop/advice.ts";
+import { adviceOn } from "../../../src/job-loop/advice.ts";
 import { compileAll } from "../../../src/offline/compiled.ts";
 import { createFolder } from "../../support/control.ts";
 

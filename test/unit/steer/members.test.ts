@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { resumeEndpoints, waitingOf } from "../../../src/control/delays.ts";
-import { forcedFor, forcedTable } from "../../../src/control/forced.ts";
-import { decideForced } from "../../../src/control/forced-order.ts";
 import { expandHosts } from "../../../src/discovery/hosts.ts";
 import { expandPools } from "../../../src/discovery/pools.ts";
 import { RAMP_STEPS } from "../../../src/layout/limits.ts";
 import { endpointFlags } from "../../../src/layout/table.ts";
+import { resumeEndpoints, waitingOf } from "../../../src/planning/delays.ts";
+import { forcedFor, forcedTable } from "../../../src/planning/forced.ts";
+import { decideForced } from "../../../src/planning/forced-order.ts";
 import { createCore, step } from "../../../src/reconcile/core.ts";
 import { indexEndpoints } from "../../../src/steer/endpoints.ts";
 import { createGroups, sectionOf } from "../../../src/steer/groups.ts";

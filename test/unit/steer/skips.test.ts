@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { createRowSharer } from "../../../src/control/balanced-rows.ts";
+import { createRowSharer } from "../../../src/planning/balanced-rows.ts";
 import type { Policy } from "../../../src/resource/types.ts";
 import { type Balance, balanceClients } from "../../../src/steer/balance.ts";
 import { structuresOf } from "../../../src/steer/compose.ts";

@@ -9,7 +9,6 @@ import {
   pathsOf,
   readNextConfig,
 } from "../../../compile/revision-files.ts";
-import type { Host } from "../../../host/service.ts";
 import { zoneAt, zoneChanges } from "../../../resource/changes.ts";
 import { sameNames } from "../../../resource/steered-names.ts";
 import type { DesiredState } from "../../../resource/types.ts";
@@ -19,6 +18,7 @@ import {
   SHARED_FOLDER,
   type TreeChanges,
 } from "../../../revision/revision.ts";
+import type { Host } from "../../../service-host/service.ts";
 import { hasRRsetRows } from "../../../store/zone-rows.ts";
 
 export interface ChangedZone {

@@ -5,13 +5,13 @@
  */
 import { join } from "node:path";
 import type { NodeConfig } from "../../../config/node.ts";
-import type { ForcedReply, ForcedRequest } from "../../../control/documents.ts";
-import { type AnswerTotals, createRolloutMeter } from "../../../control/rollout-figures.ts";
 import { counterBlock } from "../../../dataplane/memory.ts";
 import type { ReaderInfo } from "../../../dataplane/threads.ts";
+import type { ForcedReply } from "../../../documents/documents.ts";
 import { healthRole } from "../../../failover/cluster-health.ts";
 import type { Outcome } from "../../../health/types.ts";
 import { CONTROL_SOCKET_NAME } from "../../../http/socket.ts";
+import type { Loop } from "../../../job-loop/loop.ts";
 import {
   COUNTER_FORMERR,
   COUNTER_NAME_ERROR,
@@ -21,7 +21,8 @@ import {
   COUNTER_SERVFAIL,
   COUNTER_YXDOMAIN,
 } from "../../../layout/gen/counters.ts";
-import type { Loop } from "../../../loop/loop.ts";
+import type { ForcedRequest } from "../../../planning/forced-order.ts";
+import { type AnswerTotals, createRolloutMeter } from "../../../planning/rollout-figures.ts";
 import type { CoreView } from "../../../reconcile/state.ts";
 import type { ClusterQuestion, ClusterReply } from "../../../revision/documents.ts";
 import { type Family, single } from "../../../telemetry/metrics.ts";

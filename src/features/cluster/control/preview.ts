@@ -17,16 +17,11 @@ import {
   type RevisionZones,
   type RevisionZonesJob,
 } from "../../../compile/revision-zones.ts";
-import { presentHealth } from "../../../control/lost-addresses.ts";
-import { staleExport } from "../../../desired/after-export.ts";
-import { settleHome, zoneOfFiles } from "../../../desired/exported-zones.ts";
-import { faultLine } from "../../../desired/unserved-text.ts";
-import { resentZones } from "../../../desired/wanted-transfers.ts";
-import { reviewAliases } from "../../../host/review-aliases.ts";
-import { steeredAwayRows } from "../../../host/review-rows.ts";
-import { childZones } from "../../../host/review-signing.ts";
-import { reviewInThread } from "../../../host/review-thread.ts";
-import type { Host, NextRevision } from "../../../host/service.ts";
+import { reviewAliases } from "../../../live-review/aliases.ts";
+import { steeredAwayRows } from "../../../live-review/rows.ts";
+import { childZones } from "../../../live-review/signing.ts";
+import { reviewInThread } from "../../../live-review/thread.ts";
+import { presentHealth } from "../../../planning/lost-addresses.ts";
 import { apexOf, zoneAbove, zoneAt, zoneChanges } from "../../../resource/changes.ts";
 import { sameNames } from "../../../resource/steered-names.ts";
 import type { DesiredState } from "../../../resource/types.ts";
@@ -64,6 +59,11 @@ import {
   treeChanges,
 } from "../../../revision/revision.ts";
 import { unreviewed } from "../../../revision/rollout.ts";
+import { staleExport } from "../../../runtime-config/after-export.ts";
+import { settleHome, zoneOfFiles } from "../../../runtime-config/exported-zones.ts";
+import { faultLine } from "../../../runtime-config/unserved-text.ts";
+import { resentZones } from "../../../runtime-config/wanted-transfers.ts";
+import type { Host, NextRevision } from "../../../service-host/service.ts";
 import { hasRRsetRows } from "../../../store/zone-rows.ts";
 import { currentRoot } from "../../../table/publish.ts";
 import type { ExportRepair } from "../export-repair/control.ts";

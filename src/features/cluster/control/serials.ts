@@ -13,8 +13,8 @@ import { setTimeout as pause, setImmediate as turn } from "node:timers/promises"
 import { reasonOf } from "../../../base/reason.ts";
 import { Type } from "../../../dns/iana.ts";
 import { nameFromText } from "../../../dns/names.ts";
-import type { Host } from "../../../host/service.ts";
 import { SHARED_CONFIG_NAME } from "../../../revision/revision.ts";
+import type { Host } from "../../../service-host/service.ts";
 import { readZoneHead, zoneScope } from "../../../store/zone-rows.ts";
 import type { RevisionProposed } from "../../../threads/messages.ts";
 import { pushPieces } from "../../../zone/chunks.ts";

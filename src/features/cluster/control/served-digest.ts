@@ -10,10 +10,10 @@
  *   - maps with learned resolvers, paths of files, and the place of the server
  */
 import { createHash, hash } from "node:crypto";
-import { subjectText } from "../../../control/forced.ts";
-import { served } from "../../../control/state.ts";
 import { nameToText } from "../../../dns/names.ts";
 import { SEGMENT_DIGEST, SEGMENT_SIZE } from "../../../layout/gen/table.ts";
+import { subjectText } from "../../../planning/forced.ts";
+import { served } from "../../../planning/state.ts";
 import type { CoreView, MapRecord } from "../../../reconcile/state.ts";
 import { zoneAt, zoneChanges } from "../../../resource/changes.ts";
 import { isSecondary } from "../../../resource/roles.ts";

@@ -11,14 +11,14 @@ import { errorsOf, type Fault, fault, severityOf } from "../../../base/faults.ts
 import type { NextConfig } from "../../../compile/revision-files.ts";
 import { learnFaults, mapFiles } from "../../../config/load.ts";
 import { placeSite } from "../../../config/site.ts";
-import { faultLine } from "../../../desired/unserved-text.ts";
-import type { Host } from "../../../host/service.ts";
 import { fileFaults } from "../../../reload/certificates.ts";
 import { plainState } from "../../../resource/changes.ts";
 import { decodeState } from "../../../resource/decode.ts";
 import { placeNowhere } from "../../../resource/place.ts";
 import type { DesiredState, GeoMap } from "../../../resource/types.ts";
 import { isInside, SHARED_CONFIG_NAME, type Tree } from "../../../revision/revision.ts";
+import { faultLine } from "../../../runtime-config/unserved-text.ts";
+import type { Host } from "../../../service-host/service.ts";
 import { service as strategyService } from "../../strategies/service.ts";
 
 export interface ServerLacks {

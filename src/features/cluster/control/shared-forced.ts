@@ -18,10 +18,11 @@
  *   F7  Times in the common list are by the clock of the cluster (src/features/cluster/thread/clock.ts).
  */
 
-import type { ForcedReply, ForcedRequest } from "../../../control/documents.ts";
-import { expireForced, SERVER, shiftForced, subjectText } from "../../../control/forced.ts";
-import { parseSubject } from "../../../control/forced-order.ts";
+import type { ForcedReply } from "../../../documents/documents.ts";
 import type { ForcedState } from "../../../health/verdict.ts";
+import { expireForced, SERVER, shiftForced, subjectText } from "../../../planning/forced.ts";
+import type { ForcedRequest } from "../../../planning/forced-order.ts";
+import { parseSubject } from "../../../planning/forced-order.ts";
 import type { CoreView } from "../../../reconcile/state.ts";
 import type { LocalForced } from "../../../revision/changes.ts";
 import type {

@@ -7,8 +7,8 @@
  * Loads never rest, and are left out.
  */
 import { hash } from "node:crypto";
-import { followOtherFamily } from "../../../control/families.ts";
-import { type MeasuredLatencies, served } from "../../../control/state.ts";
+import { followOtherFamily } from "../../../planning/families.ts";
+import { type MeasuredLatencies, served } from "../../../planning/state.ts";
 import type { CoreView } from "../../../reconcile/state.ts";
 
 /** Longer than a server needs to learn of a change and to report it, also through a relay. Milliseconds. */

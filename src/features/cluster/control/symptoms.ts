@@ -3,9 +3,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { type Symptom, warned } from "../../../control/symptom.ts";
-import type { Host } from "../../../host/service.ts";
-import { zoneCounts } from "../../../host/zone-counts.ts";
+import { type Symptom, warned } from "../../../documents/symptom.ts";
 import type {
   ClusterDocument,
   ClusterQuestion,
@@ -14,6 +12,8 @@ import type {
 } from "../../../revision/documents.ts";
 import { CLUSTER_NO_PORT_NAME } from "../../../revision/revision.ts";
 import { FEW_COPIES, hasFewCopies, type Standing } from "../../../revision/served.ts";
+import type { Host } from "../../../service-host/service.ts";
+import { zoneCounts } from "../../../service-host/zone-counts.ts";
 
 /** All in milliseconds. The documents are read again after `FRESH_MS`, and `EACH_MS` more for each follower. */
 const [FRESH_MS, EACH_MS] = [1000, 10];

@@ -2,12 +2,12 @@
 /** Looks at all zones after a start, and then at those that change: in a mixed cluster either version may merge them. */
 
 import { reasonOf } from "../../../base/reason.ts";
-import type { StoreChanges } from "../../../desired/store.ts";
-import { ZONES_SCOPE } from "../../../desired/stored-zone-rows.ts";
-import type { Host } from "../../../host/service.ts";
-import { waitUntil } from "../../../host/settled.ts";
 import { apexOf, zoneAt, zoneChanges } from "../../../resource/changes.ts";
 import type { ClusterQuestion, ClusterReply, HistoryRow } from "../../../revision/documents.ts";
+import type { StoreChanges } from "../../../runtime-config/store.ts";
+import { ZONES_SCOPE } from "../../../runtime-config/stored-zone-rows.ts";
+import type { Host } from "../../../service-host/service.ts";
+import { waitUntil } from "../../../service-host/settled.ts";
 import { readEarlierRevision } from "../../../store/doubt-rows.ts";
 import type { Put } from "../../../store/transaction.ts";
 import { apexOfScope, FILE_KEY, zoneScope } from "../../../store/zone-rows.ts";

@@ -2,10 +2,10 @@
 /** Tells the exports of version 0.3.0, which have no mark, from edits. In doubt a revision is an edit. */
 
 import { exportMarkOf, isSameExport } from "../../../config/export-mark.ts";
-import { ZONES_SCOPE } from "../../../desired/stored-zone-rows.ts";
 import { EXPORTED_REMOTES } from "../../../resource/address-remote.ts";
 import { resourceOf } from "../../../resource/changes.ts";
 import { SHARED_CONFIG_NAME, treeChanges } from "../../../revision/revision.ts";
+import { ZONES_SCOPE } from "../../../runtime-config/stored-zone-rows.ts";
 import type { StoreReader } from "../../../store/reader.ts";
 import { EXPORTED_FOLDER, zoneExportOf } from "../../../store/zone-export.ts";
 import { hasRRsetRows, RRSET_KEYS, readZoneHead, zoneScope } from "../../../store/zone-rows.ts";

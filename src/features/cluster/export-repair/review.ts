@@ -3,11 +3,11 @@
 
 import { listText } from "../../../base/list-text.ts";
 import { isSameExport } from "../../../config/export-mark.ts";
-import type { Host } from "../../../host/service.ts";
 import type { DesiredState } from "../../../resource/types.ts";
 import { currentRevision } from "../../../revision/changes.ts";
 import type { HistoryRow } from "../../../revision/documents.ts";
 import { type FileDigest, wasInForce } from "../../../revision/revision.ts";
+import type { Host } from "../../../service-host/service.ts";
 import { DOUBTS_MAX, type Doubts, readDoubts } from "../../../store/doubt-rows.ts";
 import type { StoreReader } from "../../../store/reader.ts";
 import { isOwnTree } from "../own-files.ts";

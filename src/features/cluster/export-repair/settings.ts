@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The row of a zone that an export has brought into the files, with the settings that it had there. */
 
-import { settleHome } from "../../../desired/exported-zones.ts";
-import { putStoredZone, type StoredZone, ZONES_SCOPE } from "../../../desired/stored-zone-rows.ts";
-import { exportedSettings } from "../../../desired/zone-fields.ts";
 import { EXPORTED_REMOTES } from "../../../resource/address-remote.ts";
 import { zoneAt } from "../../../resource/changes.ts";
 import { isSecondary } from "../../../resource/roles.ts";
 import type { Zone } from "../../../resource/types.ts";
+import { settleHome } from "../../../runtime-config/exported-zones.ts";
+import {
+  putStoredZone,
+  type StoredZone,
+  ZONES_SCOPE,
+} from "../../../runtime-config/stored-zone-rows.ts";
+import { exportedSettings } from "../../../runtime-config/zone-fields.ts";
 import type { AddDoubt } from "../../../store/doubt-rows.ts";
 import { versionAt } from "../../../store/history-rows.ts";
 import type { StoreReader } from "../../../store/reader.ts";

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the store alone says. Without deleted rows, the files may be an export of another cluster. */
 
-import { hasFilePast } from "../../../desired/exported-zones.ts";
-import { type StoredZone, ZONES_SCOPE } from "../../../desired/stored-zone-rows.ts";
-import type { Host } from "../../../host/service.ts";
 import { hasOwnFile, isSecondary } from "../../../resource/roles.ts";
 import type { Zone } from "../../../resource/types.ts";
+import { hasFilePast } from "../../../runtime-config/exported-zones.ts";
+import { type StoredZone, ZONES_SCOPE } from "../../../runtime-config/stored-zone-rows.ts";
+import type { Host } from "../../../service-host/service.ts";
 import type { StoreReader } from "../../../store/reader.ts";
 import {
   LAST_SERIALS_SCOPE,

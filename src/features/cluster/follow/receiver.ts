@@ -7,7 +7,7 @@
  *   R2  Neither does one that is older than what was accepted before, also before a restart. The
  *       same one again is ignored: relays and servers send it, too.
  *   R3  A table is announced as it came. Which of its statuses are believed is decided where the
- *       pools are known (src/control/following.ts).
+ *       pools are known (src/planning/following.ts).
  *   R4  A new message is saved before it is marked as accepted: by R2, a server that was killed in between
  *       would not take it again.
  *   R5  A server that passes on health but not the revision, as one with a full disk does, counts as

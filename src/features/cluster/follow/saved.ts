@@ -16,9 +16,9 @@ import { closeSync, existsSync, openSync, readFileSync, writeSync } from "node:f
 import { join } from "node:path";
 import { decode, encode } from "@msgpack/msgpack";
 import { reasonOf } from "../../../base/reason.ts";
-import type { OwnBeliefs } from "../../../control/state.ts";
+import type { OwnBeliefs } from "../../../planning/state.ts";
 import { type Generation, NO_GENERATION } from "../../../revision/generation.ts";
-import { writePieces } from "../../../state/write-file.ts";
+import { writePieces } from "../../../state-files/write-file.ts";
 import type { Signed } from "./frames.ts";
 
 /** The newest accepted positions; older messages are refused. */

@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import type { TLSSocket } from "node:tls";
 import { reasonOf } from "../../../base/reason.ts";
 import { lastAddress, listenText } from "../../../config/listen.ts";
-import type { AuditDocument } from "../../../control/documents.ts";
+import type { AuditDocument } from "../../../documents/documents.ts";
 import { acceptsTcp } from "../../../net/accepts-tcp.ts";
 import { receiveFrames, sendFrame } from "../../../net/frames.ts";
 import {

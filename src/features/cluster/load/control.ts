@@ -6,11 +6,11 @@
 import { deflateRawSync, inflateRawSync } from "node:zlib";
 import { reasonOf } from "../../../base/reason.ts";
 import { sameValue } from "../../../base/same-value.ts";
-import { estimateOf, ownAnswers } from "../../../control/estimate.ts";
-import { sharedEstimateSchema } from "../../../control/estimate-check.ts";
-import type { SharedEstimate } from "../../../control/state.ts";
 import type { LoadReading } from "../../../health/types.ts";
-import type { Host } from "../../../host/service.ts";
+import { estimateOf, ownAnswers } from "../../../planning/estimate.ts";
+import { sharedEstimateSchema } from "../../../planning/estimate-check.ts";
+import type { SharedEstimate } from "../../../planning/state.ts";
+import type { Host } from "../../../service-host/service.ts";
 import type { LoadNews, LoadUpdate, PushedLoad } from "../../../threads/messages.ts";
 import { NOTE_LEASE_MS } from "./notes.ts";
 

@@ -3,8 +3,9 @@
  * What servers and followers tell each other about load, and how it is added up on its way. A note has
  * the same size however many followers are behind its sender.
  */
-import type { GatheredAnswers } from "../../../control/state.ts";
+
 import type { LoadFigures } from "../../../health/types.ts";
+import type { GatheredAnswers } from "../../../planning/state.ts";
 import type { LoadUpdate, LocatedReport, PushedLoad } from "../../../threads/messages.ts";
 
 /** Each part is sent when it is new. Earlier versions ignore notes. */

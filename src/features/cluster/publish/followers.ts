@@ -14,8 +14,8 @@
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { sameValue } from "../../../base/same-value.ts";
-import { LOCAL_FORCED_MAX } from "../../../control/forced.ts";
 import { encodeFrame, sendFrame } from "../../../net/frames.ts";
+import { LOCAL_FORCED_MAX } from "../../../planning/forced.ts";
 import type { LocalForced } from "../../../revision/changes.ts";
 import type {
   AbsentFollower,

@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { reasonOf } from "../../../base/reason.ts";
 import type { AbsentFollower, FollowerStatus } from "../../../revision/followers.ts";
-import { writeSynced } from "../../../state/write-file.ts";
+import { writeSynced } from "../../../state-files/write-file.ts";
 import type { Log } from "../../../telemetry/log.ts";
 import { coalesce } from "../store/waiting.ts";
 import { type Absences, createAbsences } from "./absences.ts";

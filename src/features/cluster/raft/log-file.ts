@@ -23,7 +23,7 @@ import { crc32 } from "node:zlib";
 import { decode, encode } from "@msgpack/msgpack";
 import { NO_SNAPSHOT } from "../../../raft/raft.ts";
 import type { Entry, HardState, Ready, SnapshotMeta } from "../../../raft/types.ts";
-import { type AsyncAppendLog, openAsyncAppendLog } from "../../../state/append-log.ts";
+import { type AsyncAppendLog, openAsyncAppendLog } from "../../../state-files/append-log.ts";
 import { makeFolder } from "../../../system/folder.ts";
 import { isDiskError, type Persist } from "../thread/disk.ts";
 import { syncPath, writeDurable } from "../thread/files.ts";

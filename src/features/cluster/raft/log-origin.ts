@@ -7,7 +7,7 @@
  */
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { writePieces } from "../../../state/write-file.ts";
+import { writePieces } from "../../../state-files/write-file.ts";
 import { makeFolder } from "../../../system/folder.ts";
 import { isDiskError } from "../thread/disk.ts";
 

@@ -8,7 +8,7 @@
 import { reasonOf } from "../../../base/reason.ts";
 import { type NamedAddress, peerAddress } from "../../../config/listen.ts";
 import type { SavedCluster, ServerChange } from "../../../revision/changes.ts";
-import { logProblem, parseRows, stateFile } from "../../../state/state-file.ts";
+import { logProblem, parseRows, stateFile } from "../../../state-files/state-file.ts";
 import type { Log } from "../../../telemetry/log.ts";
 
 const FILE_NAME = "moves.json";

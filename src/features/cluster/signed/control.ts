@@ -3,7 +3,7 @@
  * Signed zones between servers, in the control thread. The code of each side is loaded when it is first needed,
  * so a cluster without signed zones has none of it.
  */
-import type { Host } from "../../../host/service.ts";
+import type { Host } from "../../../service-host/service.ts";
 import { KEY_SCOPES } from "../../../store/key-rows.ts";
 import { servedUpTo } from "../../../store/progress.ts";
 import type { Intake } from "./intake.ts";

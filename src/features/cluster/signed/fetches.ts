@@ -12,9 +12,9 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { fault } from "../../../base/faults.ts";
 import { reasonOf } from "../../../base/reason.ts";
-import { served } from "../../../control/state.ts";
-import type { Loop } from "../../../loop/loop.ts";
-import { signedTable } from "../../../loop/table-zones.ts";
+import type { Loop } from "../../../job-loop/loop.ts";
+import { signedTable } from "../../../job-loop/table-zones.ts";
+import { served } from "../../../planning/state.ts";
 import { canBeServed } from "../../../reconcile/signed-zones.ts";
 import type { SigningSpec } from "../../../sign/types.ts";
 import { joinDigests } from "../../../table/digest.ts";

@@ -6,8 +6,8 @@
 import { randomUUID } from "node:crypto";
 import { errorsFirst } from "../../../base/faults.ts";
 import { sameValue } from "../../../base/same-value.ts";
-import type { Loop } from "../../../loop/loop.ts";
-import { signedTable } from "../../../loop/table-zones.ts";
+import type { Loop } from "../../../job-loop/loop.ts";
+import { signedTable } from "../../../job-loop/table-zones.ts";
 import type { ZoneRecord } from "../../../reconcile/state.ts";
 import { apexOfScope } from "../../../store/zone-rows.ts";
 import { DIGEST_SIZE } from "../../../table/digest.ts";

@@ -3,8 +3,8 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { REST_OF_CLUSTER } from "../../../base/coverage-text.ts";
-import type { Survey, SurveyQuestion } from "../../../control/survey.ts";
-import type { Host } from "../../../host/service.ts";
+import type { Survey, SurveyQuestion } from "../../../documents/survey.ts";
+import type { Host } from "../../../service-host/service.ts";
 import { openLine } from "../signed/line.ts";
 import { SURVEY_LINE } from "./messages.ts";
 import { createTally, tallyOf } from "./tally.ts";

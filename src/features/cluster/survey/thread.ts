@@ -7,7 +7,7 @@
  *   ends-in-time  Each step down waits less than the one above, so a silent follower hides no other.
  */
 import { REST_OF_CLUSTER } from "../../../base/coverage-text.ts";
-import type { SurveyPart, SurveyQuestion } from "../../../control/survey.ts";
+import type { SurveyPart, SurveyQuestion } from "../../../documents/survey.ts";
 import type { ClusterDocument } from "../../../revision/documents.ts";
 import type { AbsentFollower } from "../../../revision/followers.ts";
 import { UNKNOWN_FILE } from "../publish/followers.ts";

@@ -4,7 +4,7 @@
  * Operations and parameters have the names of the routes that do the same.
  */
 import { reasonOf } from "../../../base/reason.ts";
-import type { AuditDocument } from "../../../control/documents.ts";
+import type { AuditDocument } from "../../../documents/documents.ts";
 import type { ChangeResult } from "../../../revision/documents.ts";
 import { createLocalEntry } from "../../../telemetry/audit-file.ts";
 import type { Invited } from "../identity/invitations.ts";

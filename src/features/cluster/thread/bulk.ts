@@ -13,7 +13,7 @@ import {
   DATABASE_LINE,
   type DatabasePiece,
   type DatabaseQuestion,
-} from "../../../control/databases.ts";
+} from "../../../documents/databases.ts";
 import { openLine } from "../signed/line.ts";
 import type { ZonesQuestion } from "../signed/messages.ts";
 import { shareAnswers } from "../signed/shared-answers.ts";

@@ -16,8 +16,8 @@ import type { SavedCluster } from "../../../revision/changes.ts";
 import type { ClusterDocument } from "../../../revision/documents.ts";
 import { UPGRADED_FILE } from "../../../revision/revision.ts";
 import type { Standing } from "../../../revision/served.ts";
-import { logProblem, parseRows, stateFile } from "../../../state/state-file.ts";
-import { writePieces } from "../../../state/write-file.ts";
+import { logProblem, parseRows, stateFile } from "../../../state-files/state-file.ts";
+import { writePieces } from "../../../state-files/write-file.ts";
 import type { Log } from "../../../telemetry/log.ts";
 import type { FollowerLists } from "../publish/followers.ts";
 

@@ -11,7 +11,7 @@ import { basename, dirname, join } from "node:path";
 import { CHANGE_SIZE_MAX } from "../../../revision/changes.ts";
 import type { FilePart } from "../../../revision/documents.ts";
 import { type FileDigest, type Tree, treeText, UPGRADED_FILE } from "../../../revision/revision.ts";
-import { replaceFile } from "../../../state/write-file.ts";
+import { replaceFile } from "../../../state-files/write-file.ts";
 import { makeFolder } from "../../../system/folder.ts";
 
 export interface Files {

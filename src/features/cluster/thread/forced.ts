@@ -10,8 +10,8 @@
  */
 import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
-import { expireForced, shiftForced, subjectText } from "../../../control/forced.ts";
 import type { ForcedState } from "../../../health/verdict.ts";
+import { expireForced, shiftForced, subjectText } from "../../../planning/forced.ts";
 import { lastIndex } from "../../../raft/log.ts";
 import type { Raft } from "../../../raft/state.ts";
 import { type Command, currentNumber } from "../../../revision/changes.ts";

@@ -8,7 +8,7 @@
 
 import { join } from "node:path";
 import type { EtcdCluster, RaftCluster } from "../../../config/node/cluster.ts";
-import type { AuditDocument } from "../../../control/documents.ts";
+import type { AuditDocument } from "../../../documents/documents.ts";
 import type { ClusterDocument, RevisionFiles, ServerOptions } from "../../../revision/documents.ts";
 import { CLUSTER_SOCKET_NAME } from "../../../revision/revision.ts";
 import { createLog, type Log } from "../../../telemetry/log.ts";

@@ -63,7 +63,7 @@ import {
   type Tree,
   treeText,
 } from "../../../revision/revision.ts";
-import { syncFolder, writePieces } from "../../../state/write-file.ts";
+import { syncFolder, writePieces } from "../../../state-files/write-file.ts";
 import { makeFolder } from "../../../system/folder.ts";
 import type { StagedRevision } from "../../../threads/messages.ts";
 import { isDiskError, type Persist } from "./disk.ts";

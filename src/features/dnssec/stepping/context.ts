@@ -2,9 +2,9 @@
 /** What the parts of stepping share, and the one way in which they write. */
 import type { Fault } from "../../../base/faults.ts";
 import type { SortedList } from "../../../base/sorted-list.ts";
-import type { Host } from "../../../host/service.ts";
-import type { Alarms } from "../../../loop/alarms.ts";
+import type { Alarms } from "../../../job-loop/alarms.ts";
 import type { Zone } from "../../../resource/types.ts";
+import type { Host } from "../../../service-host/service.ts";
 import type { KeyState } from "../../../sign/key-state.ts";
 import type { DsConfirmation } from "../../../sign/key-steps.ts";
 import type { Write } from "../../../store/transaction.ts";

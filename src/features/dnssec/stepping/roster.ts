@@ -5,8 +5,9 @@
  * A cluster forgets an absent follower after a day or a restart, but the follower serves its signatures until
  * they expire. So each follower has a row, and so has each server that an operator has dismissed.
  */
-import type { Host } from "../../../host/service.ts";
+
 import type { ClusterDocument } from "../../../revision/documents.ts";
+import type { Host } from "../../../service-host/service.ts";
 import type { Write } from "../../../store/transaction.ts";
 import { service as clusterService } from "../../cluster/service.ts";
 import { OTHER_ZONES_SCOPE } from "../key-book.ts";

@@ -8,8 +8,9 @@
  *   Y2  Nothing that the server has is changed, so a copy can be repeated.
  *   Y3  A signed zone gets a policy that waits for its keys, and is never served unsigned.
  */
-import { storedKeyId } from "../../../desired/stored-keys.ts";
+
 import { DEFAULTS } from "../../../resource/added-lists.ts";
+import { storedKeyId } from "../../../runtime-config/stored-keys.ts";
 import type { ServerReply } from "../../../terminal/client.ts";
 import { SERVER } from "../../powerdns/protocol.ts";
 import {

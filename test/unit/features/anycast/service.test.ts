@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SERVER } from "../../../../src/control/forced.ts";
 import { createAnycastService } from "../../../../src/features/anycast/service.ts";
+import { SERVER } from "../../../../src/planning/forced.ts";
 import { createCore } from "../../../../src/reconcile/core.ts";
 import { createTransitionRing } from "../../../../src/telemetry/transitions.ts";
 

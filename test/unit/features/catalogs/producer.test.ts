@@ -2,11 +2,11 @@
 /** The rows of produced catalogs in a real store, read back as a secondary would. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { ZONES_SCOPE } from "../../../../src/desired/stored-zone-rows.ts";
 import { nameFromText } from "../../../../src/dns/names.ts";
 import { createProducer, type Producer } from "../../../../src/features/catalogs/producer.ts";
 import { readStates, writesOfLaterSerial } from "../../../../src/features/catalogs/rows.ts";
 import type { ProducedCatalog, Zone } from "../../../../src/resource/types.ts";
+import { ZONES_SCOPE } from "../../../../src/runtime-config/stored-zone-rows.ts";
 import { openStoreReader } from "../../../../src/store/reader.ts";
 import { openStoreWriter } from "../../../../src/store/writer.ts";
 import { readRRsetRows, readZoneHead, zoneScope } from "../../../../src/store/zone-rows.ts";

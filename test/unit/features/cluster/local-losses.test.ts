@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SHARED_DENIAL } from "../../../../src/base/scope-text.ts";
-import type { EndpointStatus } from "../../../../src/control/documents.ts";
+import type { EndpointStatus } from "../../../../src/documents/documents.ts";
 import { localLosses } from "../../../../src/features/cluster/local-losses.ts";
 import { zoneText } from "../../../support/daemon.ts";
 

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { createApp } from "../../../../src/api/app.ts";
-import type { DatabaseOffer, DatabaseReply } from "../../../../src/control/databases.ts";
+import type { DatabaseOffer, DatabaseReply } from "../../../../src/documents/databases.ts";
 import { readers } from "../../../../src/http/schemas.ts";
 import { ask, logOf, view } from "../../api/sample.ts";
 

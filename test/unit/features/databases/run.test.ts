@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { test } from "node:test";
 import { startApi } from "../../../../src/api/server.ts";
-import type { DatabaseReply, DatabaseStatus } from "../../../../src/control/databases.ts";
+import type { DatabaseReply, DatabaseStatus } from "../../../../src/documents/databases.ts";
 import type { DatabaseRequest } from "../../../../src/features/databases/install.ts";
 import { logOf, view } from "../../api/sample.ts";
 import { run } from "../../cli/fake.ts";

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { served } from "../../../../src/control/state.ts";
 import {
   createSignedKeeper,
   zonesWithOtherPools,
 } from "../../../../src/features/discovery/signed.ts";
+import { served } from "../../../../src/planning/state.ts";
 import { createChangeWorld } from "../../../support/change-world.ts";
 import { CONFIG, createFolder, desiredState } from "../../../support/control.ts";
 

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OTHER_ZONES_SCOPE, openKeyBook } from "../../../../src/features/dnssec/key-book.ts";
-import type { Host } from "../../../../src/host/service.ts";
+import type { Host } from "../../../../src/service-host/service.ts";
 import { firstState } from "../../../../src/sign/key-state.ts";
 import { keyRowWrite, keyScope } from "../../../../src/store/key-rows.ts";
 import { servingOf } from "../../../../src/store/progress.ts";

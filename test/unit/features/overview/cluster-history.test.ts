@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { HistoryQuestion } from "../../../../src/control/survey.ts";
+import type { HistoryQuestion } from "../../../../src/documents/survey.ts";
 import { createTally, mergeTally, tallyOf } from "../../../../src/features/cluster/survey/tally.ts";
 import {
   createClusterHistory,

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { Learned } from "../../../../src/control/learned.ts";
 import { readLearned, writeLearned } from "../../../../src/features/probes/learned-file.ts";
+import type { Learned } from "../../../../src/planning/learned.ts";
 import { createFolder } from "../../../support/control.ts";
 
 const shares = [{ group: 0, part: 1 }];

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { UpstreamStatus } from "../../../../src/control/upstreams.ts";
 import type { TransferReport, TransferWanted } from "../../../../src/dataplane/transfer-link.ts";
 import { Class, Type } from "../../../../src/dns/iana.ts";
 import { nameFromText } from "../../../../src/dns/names.ts";
+import type { UpstreamStatus } from "../../../../src/documents/upstreams.ts";
 import { createUpstreams } from "../../../../src/features/resolve/upstreams.ts";
 import { firstAnswer } from "../../../../src/net/upstream.ts";
 import type { Log } from "../../../../src/telemetry/log.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import type { Role } from "../../../../src/control/roles.ts";
+import type { Role } from "../../../../src/documents/roles.ts";
 import { listOrphans } from "../../../../src/features/resources/prune.ts";
 import { createFolder, desiredState } from "../../../support/control.ts";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SIGN_OUT_SCOPE, service } from "../../../../src/features/sessions/service.ts";
-import type { Host } from "../../../../src/host/service.ts";
+import type { Host } from "../../../../src/service-host/service.ts";
 import type { Put } from "../../../../src/store/transaction.ts";
 import { CONFIG, describeSignIn } from "./sample.ts";
 

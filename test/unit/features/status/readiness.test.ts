@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { NOTHING_DESIRED } from "../../../../src/control/state.ts";
 import { dataWarnings } from "../../../../src/features/status/readiness.ts";
+import { NOTHING_DESIRED } from "../../../../src/planning/state.ts";
 import { createCore } from "../../../../src/reconcile/core.ts";
 import { createZoneTable, putZone } from "../../../../src/reconcile/zone-table.ts";
 

@@ -13,7 +13,7 @@ import { Opcode, Type } from "../../../../src/dns/iana.ts";
 import { nameToText } from "../../../../src/dns/names.ts";
 import { createSecondaries } from "../../../../src/features/transfers/secondaries.ts";
 import type { Remote } from "../../../../src/resource/types.ts";
-import { peekSavedZone, writeSavedZone } from "../../../../src/state/saved-zone.ts";
+import { peekSavedZone, writeSavedZone } from "../../../../src/state-files/saved-zone.ts";
 import { createQuestions } from "../../../../src/threads/transfer/questions.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Symptom } from "../../../../src/control/symptom.ts";
-import { troubleKinds } from "../../../../src/control/trouble-kinds.ts";
+import type { Symptom } from "../../../../src/documents/symptom.ts";
+import { troubleKinds } from "../../../../src/documents/trouble-kinds.ts";
 import { troublesText } from "../../../../src/features/troubles/commands.ts";
 import { troublesOf } from "../../../../src/features/troubles/list.ts";
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Symptom } from "../../../../src/control/symptom.ts";
+import type { Symptom } from "../../../../src/documents/symptom.ts";
 import { createOnsets, type Onset } from "../../../../src/features/troubles/onsets.ts";
 
 const of = (kind: Symptom["kind"], subject = "", more = {}): Symptom => ({

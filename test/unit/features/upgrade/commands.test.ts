@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { noUpgrade, type UpgradeStatus } from "../../../../src/control/documents.ts";
+import { noUpgrade, type UpgradeStatus } from "../../../../src/documents/documents.ts";
 import { view } from "../../api/sample.ts";
 import { run as runLine, serveView } from "../../cli/fake.ts";
 

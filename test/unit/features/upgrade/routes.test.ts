@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { noUpgrade, type UpgradeRequest } from "../../../../src/control/documents.ts";
+import { noUpgrade, type UpgradeRequest } from "../../../../src/documents/documents.ts";
 import { routes } from "../../../../src/features/upgrade/routes.ts";
 import { view } from "../../api/sample.ts";
 

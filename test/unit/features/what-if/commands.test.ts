@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { WhatIfReport } from "../../../../src/control/databases.ts";
+import type { WhatIfReport } from "../../../../src/documents/databases.ts";
 import { commands } from "../../../../src/features/what-if/commands.ts";
 import { run } from "../../cli/fake.ts";
 

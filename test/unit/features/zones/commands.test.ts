@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { zoneActions } from "../../../../src/control/documents.ts";
+import { zoneActions } from "../../../../src/documents/documents.ts";
 import { commands } from "../../../../src/features/zones/commands.ts";
 import { run } from "../../cli/fake.ts";
 

@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { loadConfigText } from "../../../../src/config/load.ts";
 import type { Memory } from "../../../../src/dataplane/memory.ts";
-import { combineContext } from "../../../../src/desired/stored-steering.ts";
 import { type Present, prepareChange } from "../../../../src/features/resources/prepare.ts";
 import type { ChangeOptions, ResourceChange } from "../../../../src/features/resources/types.ts";
 import { createCore } from "../../../../src/reconcile/core.ts";
@@ -11,6 +10,7 @@ import { keyOf, NO_OVERRIDES } from "../../../../src/resource/overlay/keys.ts";
 import { merge, wantedCopies } from "../../../../src/resource/overlay/merge.ts";
 import { valueIn, viewOfFiles } from "../../../../src/resource/overlay/view.ts";
 import { mergePatch } from "../../../../src/resource/written.ts";
+import { combineContext } from "../../../../src/runtime-config/stored-steering.ts";
 import { type Put, steeringWrites, withRows } from "../../../../src/store/steering-rows.ts";
 
 const FILE = "/etc/azimuth/azimuth.yaml";

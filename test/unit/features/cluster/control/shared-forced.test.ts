@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import type { ForcedReply, ForcedRequest } from "../../../../../src/control/documents.ts";
-import { localForcedOf } from "../../../../../src/control/forced.ts";
+import type { ForcedReply } from "../../../../../src/documents/documents.ts";
 import { createSharedForced } from "../../../../../src/features/cluster/control/shared-forced.ts";
 import { readForced } from "../../../../../src/features/drain/file.ts";
 import { createForcedService } from "../../../../../src/features/drain/service.ts";
+import { localForcedOf } from "../../../../../src/planning/forced.ts";
+import type { ForcedRequest } from "../../../../../src/planning/forced-order.ts";
 import { createCore, step } from "../../../../../src/reconcile/core.ts";
 import { applyCommand, createClusterState } from "../../../../../src/revision/changes.ts";
 import type { ClusterQuestion, ClusterReply } from "../../../../../src/revision/documents.ts";

@@ -8,8 +8,8 @@ import { createSelector } from "../../../../../src/answer/select.ts";
 import { addressFromText } from "../../../../../src/base/address.ts";
 import { loadConfig } from "../../../../../src/config/load.ts";
 import { createMemory } from "../../../../../src/dataplane/memory.ts";
-import { kernelOver } from "../../../../../src/host/explainer.ts";
 import { STAGE_FILE } from "../../../../../src/revision/revision.ts";
+import { kernelOver } from "../../../../../src/service-host/explainer.ts";
 import { currentRoot } from "../../../../../src/table/publish.ts";
 import type {
   ControlData,

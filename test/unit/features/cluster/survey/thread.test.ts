@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { addSum, type Sums, sumOf } from "../../../../../src/control/survey.ts";
+import { addSum, type Sums, sumOf } from "../../../../../src/documents/survey.ts";
 import { openLine } from "../../../../../src/features/cluster/signed/line.ts";
 import { type Asked, SURVEY_LINE } from "../../../../../src/features/cluster/survey/messages.ts";
 import {

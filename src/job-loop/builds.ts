@@ -1,0 +1,259 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The jobs that read the files of a zone, and what their results do.
+ *
+ * Invariants
+ *   known-shards    A job leaves out the shards of the served version only if no other version waits. They are then
+ *                   sure to be in the table when its result is placed.
+ *   repair-passes   A change ends a build that has taken long, so a file that cannot be compiled does not hold back
+ *                   its own repair. Each restart doubles the patience, so a large zone is built in the end.
+ */
+import type { Fault } from "../base/faults.ts";
+import { isTransient, TRANSIENT_RETRY_MS } from "../base/reason.ts";
+import type { CompiledZone } from "../compile/batches.ts";
+import { type Build, textOf, type Wanted } from "../compile/batches.ts";
+import { createCheckedZones } from "../compile/checked.ts";
+import type { BuildOptions } from "../compile/compilers.ts";
+import { HELPER_SIZE_MIN } from "../compile/pool.ts";
+import { compileReceived, compileUnreceived } from "../compile/secondary-zone.ts";
+import { sameFiles, serialFaults } from "../compile/serials.ts";
+import { QUICK_SIZE_MAX, type ZoneJob } from "../compile/zone.ts";
+import { TICK_MS } from "../failover/runner.ts";
+import { isSourceOf } from "../reconcile/next-signing.ts";
+import { lackOf } from "../reconcile/serving.ts";
+import { isAwaited } from "../reconcile/state.ts";
+import { isSameZone } from "../reconcile/zone-table.ts";
+import { type Blocked, NEVER } from "../reconcile/zone-work.ts";
+import { isPrimary, isSecondary } from "../resource/roles.ts";
+import { uncompiledText } from "../runtime-config/unserved-text.ts";
+import { updatesFinder } from "../state-files/updates-file.ts";
+import { PackedZone, type ReadyZone, unpackZone } from "../table/packed-zone.ts";
+import { currentRoot } from "../table/publish.ts";
+import { sourceOf } from "../table/table-image.ts";
+import type { Edits } from "./edits.ts";
+import { logFaults, logOverridden } from "./log-faults.ts";
+import { sourceInForce } from "./parts.ts";
+import { putDraft, type Work } from "./queue.ts";
+import { versionBefore } from "./table-zones.ts";
+import {
+  adoptSavedBasis,
+  commonStoreJob,
+  hasCommonJob,
+  type RowParts,
+  storeJobOf,
+} from "./wanted-rows.ts";
+
+export interface Builds {
+  canEdit(apex: string): boolean;
+  edit(work: Work): void;
+  /** False if the job has to wait. */
+  build(work: Work): boolean;
+  check(work: Work): void;
+  /** Hands the builds and checks since the last call to the compilers. */
+  flush(isUrgent: boolean, backlog: number): void;
+  /** repair-passes */
+  interrupt(work: Work): void;
+  /** By apex: texts of secondaries that could not be saved, and are read in the place of their files. */
+  readonly unsaved: Map<string, Uint8Array>;
+  /** Why a version with these policies must not be served; null if it may. */
+  admit: (apex: string, policies: readonly string[]) => Fault | null;
+  close(): void;
+}
+
+/** How long a first build has taken when a change ends it. Milliseconds. */
+const PATIENCE_MS = 3000;
+/** A zone whose settings change all the time must not hold back new steering for ever. */
+const SUPERSEDED_MAX = 3;
+
+export function createBuilds(s: RowParts, edits: Edits): Builds {
+  const checked = createCheckedZones();
+  const gathered: Build[] = [];
+  const zoneOf = ({ apex }: Work): Wanted => {
+    const { zone } = s.core.zones.get(apex)!;
+    const unsaved = isSecondary(zone) ? builds.unsaved.get(apex) : undefined;
+    return unsaved === undefined ? zone : { ...zone, unsaved };
+  };
+  const take = (work: Work, zone: Wanted, result: CompiledZone): void => {
+    edits.keep(result, zone);
+    takeResult(
+      s,
+      work,
+      zone,
+      result,
+      result.built && builds.admit(work.apex, result.built.policies),
+    );
+  };
+  const builds: Builds = {
+    unsaved: new Map(),
+    admit: () => null,
+    canEdit: (apex) => checked.has(apex) || edits.has(apex),
+    edit(work) {
+      const zone = zoneOf(work);
+      const known = zone.unsaved ? null : checked.take(zone, () => sourceInForce(s, work.apex));
+      const result = known ?? edits.ofFiles(zone);
+      work.isEditRefused = work.isOutdated = result === null;
+      if (result !== null) take(work, zone, result);
+    },
+    build(work) {
+      if (!s.queue.begin(work, "build")) return false;
+      work.isEditRefused = work.isOutdated = false;
+      if (work.blocked !== null) work.blocked.retryAt = NEVER;
+      const zone = zoneOf(work);
+      const done: Build["done"] = (result) => {
+        work.restarts = result === null ? work.restarts + 1 : 0;
+        if (s.queue.end(work) && result !== null) take(work, zone, result);
+      };
+      const unreceived = compileUnreceived(zone);
+      if (unreceived === null) gathered.push({ zone, done });
+      else done(unreceived);
+      return true;
+    },
+    check(work) {
+      const zone = work.checks[0]!;
+      work.checks = work.checks.slice(1);
+      s.queue.begin(work, "check");
+      const done: Build["done"] = (result, job = jobOf(s, zone, null)) => {
+        // A check is never interrupted.
+        if (s.queue.end(work)) checked.keep(job, result!);
+        zone.check!.done(result!);
+      };
+      const edited = edits.has(work.apex) ? edits.ofFiles(zone) : null;
+      const result = edited ?? compileReceived(zone, s.publisher.memory.shared.table.byteLength);
+      if (result === null) gathered.push({ zone, done });
+      else done(result);
+    },
+    flush(isUrgent, backlog) {
+      if (gathered.length > 0)
+        s.compilers.build(gathered.splice(0), optionsOf(s, isUrgent, backlog));
+    },
+    interrupt: ({ apex, restarts }) => s.compilers.interrupt(apex, PATIENCE_MS * 2 ** restarts),
+    close: checked.close,
+  };
+  return builds;
+}
+
+function optionsOf(s: RowParts, isUrgent: boolean, backlog: number): BuildOptions {
+  const updatesOf = updatesFinder(s.stateFolder);
+  const { shared, control } = s.publisher.memory;
+  return {
+    isUrgent,
+    backlog,
+    // Without a table this thread has nothing else to do.
+    ownSizeMax: currentRoot(control) === 0 ? HELPER_SIZE_MIN - 1 : QUICK_SIZE_MAX,
+    jobOf: (zone) => jobOf(s, zone, updatesOf(zone)),
+    common: { ...commonStoreJob(s), tableOctets: shared.table.byteLength },
+    isCommon: (zone) => hasCommonJob(s, zone) && updatesOf(zone) === null,
+  };
+}
+
+function jobOf(s: RowParts, zone: Wanted, updates: string | null): ZoneJob {
+  const { apex, file, steered, aliases, strict = false } = zone;
+  const text = textOf(zone);
+  return {
+    apex,
+    file,
+    steered,
+    aliases,
+    isSecondary: !isPrimary(zone),
+    strict,
+    updates,
+    ...storeJobOf(s, zone),
+    ...(zone.isFromStore ? { isFromStore: true } : {}),
+    ...(typeof text === "string" ? { text } : { octets: text }),
+    received: zone.check?.value,
+    tableOctets: s.publisher.memory.shared.table.byteLength,
+    // known-shards
+    known: sourceInForce(s, apex)?.header.shardDigests ?? null,
+  };
+}
+
+function takeResult(
+  s: RowParts,
+  work: Work,
+  zone: Wanted,
+  result: CompiledZone,
+  refusal: Fault | null,
+): void {
+  const { apex, built } = result;
+  work.blocked = built === null ? blockedBy(s, work, result) : null;
+  const pass = (signed: ReadyZone | null, more: readonly Fault[]): void => {
+    const faults = noteResult(s, work, result, signed, more);
+    const wanted = work.isOutdated ? s.core.zones.get(apex)?.zone : undefined;
+    const isSuperseded = !!wanted && !isSameZone(wanted, zone) && work.superseded < SUPERSEDED_MAX;
+    work.superseded = isSuperseded ? work.superseded + 1 : 0;
+    const found = { apex, built: signed, faults, isSuperseded, isAsSaved: isAsSaved(s, result) };
+    s.feed({ kind: "zone-compiled", now: s.now(), ...found });
+  };
+  if (built === null || refusal !== null) return void pass(null, refusal === null ? [] : [refusal]);
+  if (isPrimary(zone)) reportEdit(s, result, built);
+  putDraft(work, { built, deliver: pass });
+}
+
+/** whole-changes of src/reconcile/core.ts. A start compiles zones that known-zones.ts cannot prove unchanged. */
+function isAsSaved({ core, table }: RowParts, { apex, built }: CompiledZone): boolean {
+  if (core.hasStarted || built === null || !core.zones.awaited.has(apex)) return false;
+  const saved = table.zoneOf(apex);
+  return saved !== null && isSourceOf(saved, unpackZone(built));
+}
+
+function reportEdit(
+  s: RowParts,
+  { apex, files, faults: after }: CompiledZone,
+  built: ReadyZone,
+): void {
+  const readBefore = s.filesRead.zones.get(apex);
+  const record = s.core.zones.get(apex);
+  if (record === undefined || (readBefore !== undefined && sameFiles(readBefore, files))) return;
+  // The first build after a start. Of many zones only those with another serial are worth the time.
+  const isSame = built instanceof PackedZone && built.serial === record.serial;
+  if (readBefore === undefined && (!record.inForce || record.zone.isFromStore || isSame)) return;
+  const served = s.table.zoneOf(apex);
+  if (served === null || served.header.negativeSoa.length === 0) return;
+  const faults = { before: readBefore === undefined ? after : record.faults, after };
+  s.onEdited?.({ before: { ...served, header: sourceOf(served.header) }, built, faults });
+}
+
+function blockedBy({ now }: RowParts, { blocked }: Work, result: CompiledZone): Blocked | null {
+  const lack = lackOf(result);
+  // The watcher does not report a file again that met, say, a lack of descriptors.
+  const mayPass = result.faults.some(({ detail }) => isTransient(detail));
+  const retryAt = mayPass ? now() + TRANSIENT_RETRY_MS : NEVER;
+  if (lack === "revision") return { by: lack, retryAt };
+  if (lack !== "store") return mayPass ? { by: "system", retryAt } : null;
+  // The store may have come back during the job, which only a zone that was blocked before is told.
+  const again = blocked?.by === lack ? blocked.retryAt : now() + TICK_MS;
+  return { by: lack, retryAt: Math.min(again, retryAt) };
+}
+
+/** `built`: that of the result, signed if it is to be. `more`: the findings since it was compiled. */
+function noteResult(
+  s: RowParts,
+  work: Work,
+  result: CompiledZone,
+  built: ReadyZone | null,
+  more: readonly Fault[],
+): readonly Fault[] {
+  const { core, log, bases } = s;
+  const { apex, files, basis } = result;
+  s.last.compilations += 1;
+  const readBefore = s.filesRead.zones.get(apex);
+  const before = readBefore && built ? versionBefore(s.publisher.image, core, apex) : null;
+  const faults = [...more, ...result.faults, ...serialFaults(before, readBefore, result)];
+  s.filesRead.zones.set(apex, files);
+  s.onFiles(files, readBefore ?? []);
+  if (faults.length > 0 && !isAwaited(core, { apex, faults }))
+    logFaults(log, `zone ${apex}`, faults);
+  s.tracer?.()?.compiled(`zone ${apex}`, built === null ? (faults[0]?.detail ?? "refused") : "");
+  // The same file is compiled again until the store has followed it.
+  if (basis?.file !== bases.served.get(apex)?.file) {
+    logOverridden(log, result);
+    if (built && result.overridden?.length) s.overridden.set(apex, result.overridden);
+    else s.overridden.delete(apex);
+  }
+  if (built === null) adoptSavedBasis(s, apex);
+  else bases.expect(apex, basis);
+  if (built && basis?.rebase && s.revision?.() === undefined) bases.floors.note(apex, basis);
+  const hasFailed = built === null && work.blocked?.by !== "revision";
+  if (work.rows !== null) work.rows.failure = hasFailed ? uncompiledText(faults) : null;
+  return faults;
+}

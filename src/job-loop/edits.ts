@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The jobs that put a difference into the served version of a zone, at the cost of that difference. It comes from
+ * the text of a file, from steered names, from rows or from an incremental transfer; src/table/edit-zone.ts applies
+ * all of them. An edit may be refused at any time: the zone is then built, with the same result.
+ *
+ * Invariant
+ *   rows-need-the-file   A zone with rows is not edited by its text, since they must be compared with the file.
+ */
+
+import { Breach } from "../base/assert.ts";
+import type { CompiledZone } from "../compile/batches.ts";
+import { textOf, type Wanted } from "../compile/batches.ts";
+import { editRows, isQuickEdit, type RowEdit } from "../compile/row-edit.ts";
+import { createSteeringEditor, type SteeringEditor } from "../compile/steering-edit.ts";
+import { digestOfFiles, stampOf, type ZoneResult } from "../compile/zone.ts";
+import { createSources, type Sources } from "../compile/zone-source.ts";
+import type { Zone } from "../resource/types.ts";
+import { mayBeOfRows, uncompiledText } from "../runtime-config/unserved-text.ts";
+import { updatesFinder } from "../state-files/updates-file.ts";
+import { sha256 } from "../system/digest.ts";
+import type { BuiltZone } from "../table/build-zone.ts";
+import { reloadZone, sourceInForce, withHold } from "./parts.ts";
+import { putDraft, type Work } from "./queue.ts";
+import { mayHaveRows, type RowParts, settledBasis, storeJobOf } from "./wanted-rows.ts";
+
+export interface Edits {
+  /** Takes each result of a zone, and keeps what later edits need. */
+  keep(result: CompiledZone | ZoneResult, zone: Zone): void;
+  has(apex: string): boolean;
+  /** Drops what is kept of all other zones. */
+  retain(isWanted: (apex: string) => boolean): void;
+  /** What its present text and steered names make of the zone. Null if it has to be built. */
+  ofFiles(zone: Wanted): ZoneResult | null;
+  ofRows(work: Work): void;
+  /** Takes a zone that the transfer thread has edited. */
+  put(apex: string, built: BuiltZone): void;
+}
+
+export function createEdits(s: RowParts): Edits {
+  const [sources, steering] = [createSources(), createSteeringEditor()];
+  return {
+    keep(result, zone) {
+      const whole = "source" in result ? result : null;
+      sources.keep(zone.apex, whole?.source ?? null);
+      steering.keep(zone, whole);
+    },
+    has: (apex) => sources.has(apex) || steering.has(apex),
+    retain(isWanted) {
+      sources.retain(isWanted);
+      steering.retain(isWanted);
+    },
+    ofFiles(zone) {
+      try {
+        return editByFiles(s, sources, steering, zone);
+      } catch (error) {
+        if (error instanceof Breach) throw error;
+        // Such as a lack of memory. The build reports it if it lasts.
+        sources.keep(zone.apex, null);
+        return null;
+      }
+    },
+    ofRows(work) {
+      sources.keep(work.apex, null);
+      editByRows(s, work);
+    },
+    put(apex, built) {
+      sources.keep(apex, null);
+      s.queue.want([apex], (work) => putEdited(s, work, built, () => {}));
+    },
+  };
+}
+
+function editByFiles(
+  s: RowParts,
+  sources: Sources,
+  steering: SteeringEditor,
+  zone: Wanted,
+): ZoneResult | null {
+  const [{ apex, file }, text] = [zone, textOf(zone)];
+  if (typeof text !== "string" || updatesFinder(s.stateFolder)(zone) !== null) return null;
+  const inForce = () => sourceInForce(s, apex);
+  // rows-need-the-file
+  if (mayHaveRows(s, zone)) return steering.edit(zone, inForce, settledBasis(s));
+  const files = [{ file, stamp: stampOf(text) }];
+  const edit = sources.edit({ ...zone, text }, inForce);
+  if (edit === null) return null;
+  const result = { apex, ...edit, faults: [], files, recordCount: edit.source.recordCount };
+  if (storeJobOf(s, zone).updatable !== true) return result;
+  const digest = digestOfFiles([sha256(edit.source.text.octets)]);
+  const { serial } = edit.built;
+  return { ...result, basis: { file: digest, version: 0, resets: 0, counter: null, serial } };
+}
+
+function editByRows(s: RowParts, work: Work): void {
+  const { apex } = work;
+  const [rows, basis, inForce] = [work.rows!, s.bases.served.get(apex)!, sourceInForce(s, apex)];
+  const take = takeRowEdit.bind(null, s, work, rows.version);
+  if (inForce === null) return void take(null);
+  for (const [key, { version }] of rows.changed)
+    if (version <= basis.version) rows.changed.delete(key);
+  const children = s.bases.children.get(apex) ?? { counts: null };
+  // The edit changes them, also if its result is dropped.
+  s.bases.children.delete(apex);
+  const job = { inForce, basis, rows: rows.changed, children };
+  let edit: RowEdit | null | undefined = null;
+  try {
+    edit = isQuickEdit(job) ? editRows(job) : undefined;
+  } catch {
+    // The build reports the damaged row.
+  }
+  if (edit !== undefined) return void take(edit);
+  rows.failure = null;
+  s.queue.begin(work, "edit-rows");
+  const copy = { ...job, rows: new Map(job.rows) };
+  void withHold(s, () => s.compilers.editRows(copy, work.isUrgent))
+    .catch(() => null)
+    .then((done) => {
+      // A build that is wanted meanwhile reads all rows by itself.
+      if (s.queue.end(work) && work.rows === rows && !work.isOutdated) take(done);
+    });
+}
+
+function takeRowEdit(s: RowParts, work: Work, attempted: number, edit: RowEdit | null): void {
+  const { apex } = work;
+  const { bases } = s;
+  // An edit that brings no later version would be repeated for ever.
+  work.isEditRefused = edit === null || edit.basis.version <= bases.served.get(apex)!.version;
+  if (edit === null || work.isEditRefused) return;
+  const basis = { ...edit.basis, resets: s.store.head().resets };
+  const keep = (how: typeof bases.serve): void => {
+    how(apex, basis);
+    bases.children.set(apex, edit.children);
+  };
+  work.rows!.failure = null;
+  if (edit.built === null) return void keep(bases.serve);
+  putEdited(s, work, edit.built, (failure) => {
+    if (failure === null) keep(bases.expect);
+    else if (work.rows !== null) Object.assign(work.rows, { attempted, failure });
+  });
+  // The change may have removed what the file or the steering was refused for.
+  if (s.core.zones.get(apex)?.faults.some(mayBeOfRows)) reloadZone(s, apex);
+}
+
+function putEdited(
+  s: RowParts,
+  work: Work,
+  edited: BuiltZone,
+  onSigned: (failure: string | null) => void,
+): void {
+  s.last.compilations += 1;
+  putDraft(work, {
+    built: edited,
+    deliver(built, faults) {
+      const updated = built !== null;
+      onSigned(updated ? null : uncompiledText(faults));
+      s.feed({ kind: "zone-compiled", now: s.now(), apex: work.apex, built, faults, updated });
+    },
+  });
+}

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Compares zone files with the table in a thread of its own, so that no build waits for it. */
+import { createPool } from "../compile/pool.ts";
+import type { Memory } from "../dataplane/memory.ts";
+import { releaseHold, takeHold } from "../dataplane/publisher.ts";
+import type { Loop } from "../job-loop/loop.ts";
+import { currentRoot } from "../table/publish.ts";
+
+export interface ReviewHost {
+  readonly entries: { readonly compiler: URL };
+  readonly loop: Loop;
+  readonly memory: Memory;
+  readonly stateFolder: string;
+}
+
+/** `name`: an export of workers/compiler.ts. It gets `job` with `stateFolder` and `served`. */
+export function reviewInThread<T>(
+  { entries, loop, memory, stateFolder }: ReviewHost,
+  name: "revisionZones" | "stagedZone",
+  job: object,
+): Promise<T> {
+  const [pool, hold] = [createPool(entries.compiler), takeHold(loop.publisher)];
+  const served = { views: memory.table, root: currentRoot(memory.control) };
+  return pool.run({ ...job, stateFolder, served }, { name }).finally(() => {
+    releaseHold(loop.publisher, hold);
+    void pool.destroy();
+  });
+}

@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What measured latencies give a policy: the fastest POP of each region, the gain, and the cost of trying. */
+
+import { SLOW_MS } from "../base/learning-text.ts";
+import type { LearnedRegion, Learning } from "../documents/schema-learning.ts";
+import { TRIAL_BUCKETS } from "../layout/limits.ts";
+import type { Balance } from "../steer/balance.ts";
+import { findBalancedId } from "../steer/merged-lines.ts";
+import { candidatesOf, isBalanced, isScored } from "../steer/preferences.ts";
+import { rowAt, siteLoads } from "../steer/rows.ts";
+import { type Candidate, latenciesOf, scorers } from "../steer/score.ts";
+import { inputOf } from "./balance.ts";
+import { findSource } from "./client-latency.ts";
+import type { PolicyRecord, SteeringCore } from "./state.ts";
+import type { Traffic } from "./traffic.ts";
+
+const round = (value: number, digits = 2): number => Number(value.toFixed(digits));
+
+/** The reporter takes the id of a policy in force. Regions with the most traffic come first. */
+export function createLearningReporter(
+  core: SteeringCore,
+  traffic: Pick<Traffic, "byRegion">,
+): (policy: string) => Learning {
+  const { balance } = core.planned;
+  const describeRegion = balance && createRegionDescriber(core, balance);
+
+  return (policy) => {
+    const record = core.policies.get(policy)!;
+    const { structure } = record;
+    const weights = weighRegions(record, traffic.byRegion(policy));
+    const regions = structure.regions
+      .flatMap((_, region) => describeRegion?.(record, region, weights[region]!) ?? [])
+      .sort((a, b) => b.trafficRatio - a.trafficRatio);
+    const sum = (read: (region: LearnedRegion) => number): number =>
+      regions.reduce((total, region) => total + region.trafficRatio * read(region), 0);
+
+    const policies = [structure.policy, ...(structure.named ?? [])];
+    const isInForce = policies.some(isScored);
+    const gainMs = sum(({ gainMs, movedRatio }) => (gainMs ?? 0) * (isInForce ? movedRatio : 1));
+    return {
+      policy,
+      learn: policies.find(({ learn }) => learn)?.learn ?? "off",
+      isInForce,
+      gainMs: round(gainMs),
+      trialCostMs: round(sum(({ trialCostMs }) => trialCostMs)),
+      comparedRatio: round(sum(({ gainMs }) => (gainMs === null ? 0 : 1))),
+      popsWithoutAgent: listPopsWithoutAgent(core, record),
+      regions,
+    };
+  };
+}
+
+/** Parts of the queries, or of the addresses while there are no queries. */
+function weighRegions({ structure }: PolicyRecord, rates: Float64Array | null): readonly number[] {
+  const weights = rates?.some((rate) => rate > 0)
+    ? [...rates]
+    : structure.regions.map(({ addresses }) => addresses || 1);
+  const total = weights.reduce((sum, weight) => sum + weight, 0);
+  return weights.map((weight) => weight / total);
+}
+
+function listPopsWithoutAgent({ measured }: SteeringCore, { structure }: PolicyRecord): string[] {
+  const reporting = measured.trials?.pops ?? [];
+  if (reporting.length === 0) return [];
+
+  const sections = structure.lines.flatMap(({ own }) => own);
+  const pops = sections.flatMap(({ groups }) =>
+    groups.flatMap((group) => structure.groups[group]!.pop?.id ?? []),
+  );
+  return [...new Set(pops)].filter((pop) => !reporting.includes(pop)).sort();
+}
+
+function createRegionDescriber(core: SteeringCore, { rows, shares }: Balance) {
+  const input = inputOf(core, core.planned, [...core.policies.values()]);
+  const loads = siteLoads(input, rows);
+  const places = new Map(input.policies.map(({ structure }, i) => [structure.policy.id, i]));
+  const findPop = ({ site }: Candidate): string => rows.sites.sites[site]!.pop.id;
+
+  return (record: PolicyRecord, region: number, trafficRatio: number): LearnedRegion | null => {
+    const { policy, regions, lineOf } = record.structure;
+    const { name, parent = name } = regions[region]!;
+    if (![name, parent].some((place) => findSource(core, policy.map, place, 1))) return null;
+
+    // The branches of a region with shares are policies of their own.
+    const { entries, branches, trials = [], by = policy } = record.rows[region]!;
+    // The options of the policy that names the pool count, and not those of one around it.
+    if (policy.learn !== undefined && !isBalanced(by)) return null;
+
+    const place = places.get(findBalancedId(rows.merging, policy.id, lineOf[region]!));
+    if (place === undefined || entries.length === 0 || branches !== undefined) return null;
+
+    const row = rows.first[place]! + region;
+    const sites = candidatesOf(input, rows, loads, rowAt(input, rows, row));
+    if (sites.every(({ rttMs }) => rttMs === null)) return null;
+
+    const [ms, scores] = [latenciesOf(sites), scorers.rtt(sites)];
+    const [served, tried] = [entries[0], trials[0]].map((entry) =>
+      sites.findIndex(({ site }) => site === rows.sites.ofGroup[entry?.group ?? -1]),
+    ) as [number, number];
+    const best = scores.indexOf(Math.max(...scores));
+    const comparedCount = sites.filter(({ rttMs }) => rttMs !== null).length;
+    const isCompared = comparedCount > 1 && sites[0]!.rttMs !== null && sites[best]!.rttMs !== null;
+    const atBest = shares[row]!.find(({ group }) => group === sites[best]!.site)?.part ?? 0;
+    const detourMs = tried < 0 || served < 0 ? 0 : ms[tried]! - ms[served]!;
+    return {
+      region: name,
+      trafficRatio: round(trafficRatio, 5),
+      mapPop: findPop(sites[0]!),
+      bestPop: findPop(sites[best]!),
+      bestMs: round(ms[best]!),
+      gainMs: isCompared ? round(ms[0]! - ms[best]!) : null,
+      movedRatio: best === 0 ? 0 : round(atBest),
+      triedPop: tried < 0 ? null : findPop(sites[tried]!),
+      trialCostMs: round((detourMs * trials.length) / TRIAL_BUCKETS),
+      isSlow: Math.min(...ms) >= SLOW_MS,
+    };
+  };
+}

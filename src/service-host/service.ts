@@ -1,0 +1,280 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The interface between the control thread and its services. The thread creates the services of the
+ * registry (src/features/index.ts) in order, and calls each hook on all of them in that order.
+ *
+ * A service is created before the first table, so its file imports no large library.
+ */
+
+import type { Memory } from "../dataplane/memory.ts";
+import type { HistoryPoints, ReloadResult, Status, ZoneStatus } from "../documents/documents.ts";
+import type { Survey, SurveyPart, SurveyQuestion } from "../documents/survey.ts";
+import { type Symptoms, warned } from "../documents/symptom.ts";
+import type { ProberReport } from "../health/types.ts";
+import type { ServiceKey } from "../http/view.ts";
+import type { Loop } from "../job-loop/loop.ts";
+import type { EditReview } from "../live-review/edits.ts";
+import type { RolloutReview } from "../live-review/rollout.ts";
+import type { Configuration } from "../reload/configuration.ts";
+import type { DesiredState } from "../resource/types.ts";
+import type { ServerReport } from "../revision/served.ts";
+import type { Catalogs } from "../runtime-config/catalogs.ts";
+import type { Composer } from "../runtime-config/compose.ts";
+import type { Joining } from "../runtime-config/joining.ts";
+import type { ControlStore, StoreUser } from "../runtime-config/store.ts";
+import type { StoredZones } from "../runtime-config/stored-zones.ts";
+import type { ControlTransfer, TransferNotice } from "../runtime-config/transfer.ts";
+import type { Transaction } from "../store/transaction.ts";
+import type { Log } from "../telemetry/log.ts";
+import type { Family } from "../telemetry/metrics.ts";
+import type { Transition, TransitionRing } from "../telemetry/transitions.ts";
+import type { ControlCommand, ControlData, ControlReport, LastGood } from "../threads/messages.ts";
+import type { Explainer } from "./explainer.ts";
+
+/** A revision of a cluster that is not made yet, without the changes of the store. */
+export interface NextRevision {
+  readonly state: DesiredState;
+  /** Its sections as they are written. */
+  readonly raw: Readonly<Record<string, unknown>>;
+}
+
+/** What a revision would do to changes that were made at run time, as lines for people. */
+export interface RevisionEffects {
+  /** Changes that give way to its files. */
+  readonly overridden: readonly string[];
+  /** Changes that stay, and cannot be served with it. */
+  readonly broken: readonly string[];
+  /** They never need `force`. */
+  readonly warnings?: readonly string[];
+  /** Steering before and after, with those changes. Not given: there are none. */
+  readonly steering?: readonly [before: DesiredState, after: DesiredState] | undefined;
+}
+
+export type OtherRows = Pick<Transaction, "reads" | "writes">;
+
+/** Follows the life of the control thread. */
+export interface Lifecycle {
+  /** A configuration has come into force. `state` has the zones of the store and of catalogs too. */
+  configured?(loaded: LastGood, state: DesiredState): void;
+  /** An operator has reloaded, and thereby confirms removals that were held back. */
+  confirmed?(): void;
+  /** Called four times a second, from when the API listens. */
+  tick?(): void;
+  /** The thread begins to stop. The core still takes events, and the API requests. */
+  stopping?(): void;
+  /** The API is closed: ends threads and timers, and saves. */
+  close?(): void | Promise<void>;
+}
+
+/** Hears what other threads report. */
+export interface Listener {
+  /** A message of the main thread. */
+  onCommand?(command: ControlCommand): void;
+  /** A report of the prober, or a load that was pushed. The core may have it already. */
+  onProbes?(report: ProberReport): void;
+  /** A report of the transfer thread; the core gets it afterwards. */
+  onTransfer?(report: TransferNotice): void;
+  onTransition?(transition: Transition): void;
+}
+
+/** Adds to what the server says about itself. None of these changes anything. */
+export interface Reporter {
+  metrics?(): readonly Family[];
+  /** For `/readyz` and the status: problems that are no reason to take the server out of service. */
+  warnings?(): readonly string[];
+  /** For the list of troubles, every few seconds: all that `warnings` has, and what else is wrong. */
+  symptoms?(): Symptoms | Promise<Symptoms>;
+  /** Its fields of the status document. */
+  statusPart?(): Partial<Status>;
+  /** Its fields of the status of a zone. */
+  zonePart?(apex: string): Partial<ZoneStatus>;
+  /** What it finds wrong with a zone. A search asks this for every zone, so it must be quick. */
+  zoneTrouble?(apex: string): ZoneTrouble | null;
+  /** For the review, by target: the apexes of the zones that have an ALIAS with it. */
+  aliasTargets?(): ReadonlyMap<string, ReadonlySet<string>>;
+  /** Its fields of what this server reports to its cluster, for `azimuth fleet`. */
+  reportPart?(): Partial<ServerReport>;
+  /** The answer of this server to a survey; null if the topic is not that of this service. */
+  surveyPart?(question: SurveyQuestion): SurveyPart | Promise<SurveyPart> | null;
+  /** Of the service of the cluster: a new server has its first revision, and does not serve the store yet. */
+  awaitsFirstRows?(): boolean;
+  /** Of the service of the cluster: asks all servers and followers. Null without a cluster. */
+  survey?(question: SurveyQuestion): Promise<Survey> | null;
+  /** Of the service of the cluster: the voters and followers that were last seen with a release before 0.4.0. */
+  earlierServers?(): Promise<readonly string[]>;
+}
+
+/** Keeps rows in the store. */
+export interface RowOwner extends StoreUser {
+  /** For the preview of `apply` and `rollback`, if they change the configuration. Changes nothing. */
+  previewRevision?(next: NextRevision): RevisionEffects | Promise<RevisionEffects>;
+  /** What goes with a zone that is deleted, in the same transaction. */
+  rowsOfDeletion?(apex: string): Promise<OtherRows>;
+}
+
+/** A service has the roles that it needs; all hooks are optional. Its routes call its other methods. */
+export interface Service extends Lifecycle, Listener, Reporter, RowOwner {}
+
+/** Threads that the control thread starts. */
+export interface ThreadEntries {
+  readonly compiler: URL;
+  readonly strategy: URL;
+  readonly database: URL;
+  readonly trial: URL;
+  readonly impact: URL;
+  readonly discovery: URL;
+}
+
+/** The thread that a service runs in. */
+export interface Thread {
+  /** As at the start of the thread; `configuration` has later changes. */
+  readonly data: ControlData;
+  readonly entries: ThreadEntries;
+  readonly stateFolder: string;
+  readonly log: Log;
+  readonly services: Services;
+  /** Sends a message to the main thread. */
+  readonly post: (report: ControlReport) => void;
+  /** Milliseconds of the monotonic clock, which the loop uses. */
+  readonly now: () => number;
+  /** A time of that clock in ISO 8601. */
+  readonly timeText: (instant: number) => string;
+}
+
+/** What is wanted, and where it comes from. */
+export interface Sources {
+  readonly configuration: Configuration;
+  readonly composer: Composer;
+  readonly catalogs: Catalogs;
+  readonly storedZones: StoredZones;
+  readonly store: ControlStore;
+  readonly joining: Joining;
+  readonly transfer: ControlTransfer;
+  readonly review: EditReview;
+  readonly rollout: RolloutReview;
+  /** Reads all files again; resolves when they are in force or refused. */
+  readonly reloadFiles: () => Promise<ReloadResult>;
+  /** The same for an operator, who thereby confirms that catalogs remove most zones. */
+  readonly reload: () => Promise<ReloadResult>;
+}
+
+/** What is served, and what has happened to it. */
+export interface Results {
+  readonly memory: Memory;
+  readonly loop: Loop;
+  readonly transitions: TransitionRing;
+  /** Query rates and answer times of the last run; saved in one file with its transitions. */
+  readonly earlierPoints: HistoryPoints | null;
+  /** Created at its first use, since it has a kernel of its own. */
+  readonly explainer: () => Explainer;
+  /** Why the state folder cannot be written; null if it can. */
+  readonly unsaved: () => string | null;
+  /** Passes a report to the services and to the core. */
+  readonly reportProbes: (report: ProberReport) => void;
+}
+
+/** The parts of the control thread that a service may use. */
+export interface Host extends Thread, Sources, Results {}
+
+export interface ServiceDefinition<S extends Service = Service> extends ServiceKey<S> {
+  readonly create: (host: Host) => S;
+}
+
+export interface ZoneTrouble {
+  /** `error`: clients get no answer, or will soon. */
+  readonly severity: "error" | "warning";
+  readonly text: string;
+}
+
+/** For `export const service` in the `service.ts` of a feature. `name` is that of its folder. */
+export function defineService<S extends Service>(
+  name: string,
+  create: (host: Host) => S,
+): ServiceDefinition<S> {
+  return { name, create };
+}
+
+/** All services as one: each hook calls that of every service. */
+export interface Services extends Required<Omit<Service, "symptoms">> {
+  /** One list for each service. Of a service without that hook, its warnings. */
+  symptoms(): Promise<readonly Symptoms[]>;
+  /** Creates the services. Hooks reach none of them until all exist. */
+  open(definitions: readonly ServiceDefinition[], host: Host): void;
+  /** During its creation a service can get only those before it in the list. */
+  get<S>(service: ServiceKey<S>): S;
+  close(): Promise<void>;
+}
+
+export function createServices(): Services {
+  const byKey = new Map<ServiceKey<unknown>, Service>();
+  let all: readonly Service[] = [];
+  let judging = all;
+  const each = (call: (service: Service) => void): void => all.forEach(call);
+  return {
+    open(definitions, host) {
+      for (const definition of definitions) byKey.set(definition, definition.create(host));
+      all = [...byKey.values()];
+      judging = all.filter(({ zoneTrouble }) => zoneTrouble !== undefined);
+    },
+    get<S>(key: ServiceKey<S>): S {
+      const found = byKey.get(key);
+      if (found === undefined) throw new Error(`the service ${key.name} does not exist yet`);
+      return found as S;
+    },
+    configured: (loaded, state) => each((one) => one.configured?.(loaded, state)),
+    confirmed: () => each((one) => one.confirmed?.()),
+    tick: () => each((one) => one.tick?.()),
+    onCommand: (command) => each((one) => one.onCommand?.(command)),
+    onProbes: (report) => each((one) => one.onProbes?.(report)),
+    onTransfer: (report) => each((one) => one.onTransfer?.(report)),
+    onStore: (changes) => each((one) => one.onStore?.(changes)),
+    storeLags: () => all.flatMap((one) => one.storeLags?.() ?? []),
+    onTransition: (transition) => each((one) => one.onTransition?.(transition)),
+    metrics: () => all.flatMap((one) => one.metrics?.() ?? []),
+    warnings: () => all.flatMap((one) => one.warnings?.() ?? []),
+    symptoms: () =>
+      Promise.all(
+        all.map(async (one) => one.symptoms?.() ?? warned("other", one.warnings?.() ?? [])),
+      ),
+    statusPart: () => Object.assign({}, ...all.map((one) => one.statusPart?.())),
+    zonePart: (apex) => Object.assign({}, ...all.map((one) => one.zonePart?.(apex))),
+    zoneTrouble: (apex) =>
+      judging.reduce<ZoneTrouble | null>(
+        (worst, one) => (worst?.severity === "error" ? worst : (one.zoneTrouble!(apex) ?? worst)),
+        null,
+      ),
+    aliasTargets: () => all.find((one) => one.aliasTargets)?.aliasTargets?.() ?? new Map(),
+    awaitsFirstRows: () => all.some((one) => one.awaitsFirstRows?.()),
+    surveyPart: (question) =>
+      all.reduce<ReturnType<Services["surveyPart"]>>(
+        (found, one) => found ?? one.surveyPart?.(question) ?? null,
+        null,
+      ),
+    survey: (question) => all.find((one) => one.survey)?.survey?.(question) ?? null,
+    earlierServers: async () => all.find((one) => one.earlierServers)?.earlierServers?.() ?? [],
+    reportPart() {
+      const parts = all.map((one) => one.reportPart?.());
+      return Object.assign({}, ...parts, { warnings: parts.flatMap((one) => one?.warnings ?? []) });
+    },
+    async previewRevision(next) {
+      const effects = await Promise.all(all.map((one) => one.previewRevision?.(next)));
+      return {
+        overridden: effects.flatMap((one) => one?.overridden ?? []),
+        broken: effects.flatMap((one) => one?.broken ?? []),
+        warnings: effects.flatMap((one) => one?.warnings ?? []),
+        steering: effects.find((one) => one?.steering)?.steering,
+      };
+    },
+    async rowsOfDeletion(apex) {
+      const parts = await Promise.all(all.map((one) => one.rowsOfDeletion?.(apex)));
+      return {
+        reads: parts.flatMap((one) => one?.reads ?? []),
+        writes: parts.flatMap((one) => one?.writes ?? []),
+      };
+    },
+    stopping: () => each((one) => one.stopping?.()),
+    async close() {
+      await Promise.all(all.map((one) => one.close?.()));
+    },
+  };
+}

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { createCore } from "../../../src/reconcile/core.ts";
+import { reloadAll } from "../../../src/service-host/settled.ts";
+
+test("a reload is no success while zones are unsigned because their keys are late", async () => {
+  const missed = ["a.example.", "b.example.", "c.example."];
+  const state = {
+    loaded: { node: {} },
+    isConfigured: true,
+    faults: [],
+    credentialFaults: [],
+    unapplied: [],
+  };
+  const parts = {
+    configuration: { state, reload: () => true },
+    review: { take: async () => [] },
+    files: { check() {}, isChecking: () => false },
+    loop: {
+      core: createCore(),
+      serving: { awaited: () => null, hasNewSteering: () => false, leaving: new Set() },
+      overridden: new Map(),
+      signing: { keys: { missed: () => missed, whyUnsaved: () => null } },
+    },
+  };
+  const { ok, reasons } = await reloadAll(parts);
+  assert.equal(ok, false);
+  assert.match(reasons[0]!, /^a\.example\. and 2 more zones have no keys yet/);
+  missed.length = 0;
+  assert.equal((await reloadAll(parts)).ok, true);
+});
+
+test("without the watcher, a reload waits for the last step of a rebase", async () => {
+  const loaded = { node: { watch: false } };
+  const state = { loaded, isConfigured: true, faults: [], credentialFaults: [], unapplied: [] };
+  const rows = { unsettled: new Set(), rebasing: new Set(["a.example."]) };
+  const parts = {
+    configuration: { state, reload: () => true },
+    review: { take: async () => [] },
+    files: { check() {}, isChecking: () => false },
+    loop: {
+      core: createCore(),
+      serving: { awaited: () => null, hasNewSteering: () => false, leaving: new Set() },
+      overridden: new Map(),
+      signing: { keys: { missed: () => [], whyUnsaved: () => null } },
+      rows,
+    },
+  };
+  setImmediate(() => rows.rebasing.clear());
+  await reloadAll(parts);
+  assert.equal(rows.rebasing.size, 0);
+});
