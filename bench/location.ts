@@ -13,7 +13,7 @@ import { hash } from "node:crypto";
 import { compileMap } from "../src/compile/map.ts";
 import { loadConfigText } from "../src/config/load.ts";
 import type { Region } from "../src/geo/types.ts";
-import { policyFields } from "../src/resource/schema.ts";
+import { policyFields } from "../src/resource/schema/schema.ts";
 import { indexEndpoints } from "../src/steer/endpoints.ts";
 import { createGroups } from "../src/steer/groups.ts";
 import { structureOf } from "../src/steer/lines.ts";

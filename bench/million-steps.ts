@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { nameFromText } from "../src/dns/names.ts";
 import { sha256 } from "../src/system/digest.ts";
 import { createArena } from "../src/table/arena.ts";
-import { buildZone } from "../src/table/build-zone.ts";
+import { buildZone } from "../src/table/build/build-zone.ts";
 import { applyChange } from "../src/table/patch.ts";
 import { createImage } from "../src/table/table-image.ts";
 import { checkZone } from "../src/zone/check.ts";

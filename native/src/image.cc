@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/table/open.ts: the walk from the root, and what every segment says of itself. Ends at
+// Twin of src/table/open/open.ts: the walk from the root, and what every segment says of itself. Ends at
 // the first fault, where the reference collects a hundred.
 #include "src/image.hh"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Verifies a table once, so that a kernel may trust it ever after: what src/table/open.ts does,
+// Verifies a table once, so that a kernel may trust it ever after: what src/table/open/open.ts does,
 // check by check and in the same order, with the same verdict.
 //
 // What a second opener is for. A kernel looks at no bound of the table it reads; what it trusts is
@@ -12,7 +12,7 @@
 //   O1  No octets make it read outside of the table, loop or allocate; the answer is a verdict.
 //   O2  A table that it accepts answers every question without a read out of bounds.
 //   O3  Work is linear in the memory: a segment that is reached twice is a fault, not a second walk.
-//   O4  The verdict is the first fault of src/table/open.ts, at the same place: test/fuzz/native.
+//   O4  The verdict is the first fault of src/table/open/open.ts, at the same place: test/fuzz/native.
 //
 // Digests are not looked at: SHA-256 is the caller's, as it is there.
 //

@@ -7,8 +7,8 @@
 //                                └── again for every alias ──┘
 //
 // Why the functions are few lines of arithmetic on octets and not on objects: a table is read in
-// place, and what is read was verified once (src/table/open.ts O2), as was the plan memory
-// (src/table/open-plans.ts). A bound is checked here where what is followed comes from a packet or
+// place, and what is read was verified once (src/table/open/open.ts O2), as was the plan memory
+// (src/table/open/open-plans.ts). A bound is checked here where what is followed comes from a packet or
 // from words that somebody writes while we read.
 //
 // Invariants

@@ -7,7 +7,7 @@
  * bound.
  *
  * Invariants
- *   C1  The networks of a map partition the space (opened once, src/table/open.ts), so there is
+ *   C1  The networks of a map partition the space (opened once, src/table/open/open.ts), so there is
  *       exactly one leaf for every address.
  *   C2  An IPv6 address that embeds an IPv4 address is looked up as that address, if the source
  *       prefix covers all bits before it. `scopeBase` converts the scope back.

@@ -20,7 +20,7 @@ import type { Result } from "../base/result.ts";
 import { trimMemory } from "../dataplane/spare-memory.ts";
 import type { Zone } from "../resource/types.ts";
 import { collectIfLarge } from "../system/garbage.ts";
-import type { BuiltZone } from "../table/build-zone.ts";
+import type { BuiltZone } from "../table/build/build-zone.ts";
 import { type Batch, type Build, batches, isMuch, type Wanted } from "./batches.ts";
 import { buildPacks, type PackOptions } from "./bulk.ts";
 import { isQuickMap } from "./folded-file.ts";

@@ -13,7 +13,7 @@ import { readMmdb } from "../mmdb/mmdb.ts";
 import type { GeoMap, Pop } from "../resource/types.ts";
 import { sha256 } from "../system/digest.ts";
 import { freeBuffers } from "../system/garbage.ts";
-import { type BuiltMap, buildMap } from "../table/build-map.ts";
+import { type BuiltMap, buildMap } from "../table/build/build-map.ts";
 import { builtinFile, downloadedFile } from "./builtin-map.ts";
 import { comesFolded, readFolded } from "./folded-file.ts";
 import { type Found, type ListKind, readList, savedListFile } from "./lists.ts";

@@ -7,7 +7,7 @@
  */
 import type { NativeAddon } from "../dataplane/native.ts";
 import { currentAddon } from "../dataplane/native-sources.ts";
-import { reserve, type Writer } from "../table/writer.ts";
+import { reserve, type Writer } from "../table/build/writer.ts";
 
 /** Each appends a zone in the form of PackedZones, or leaves the writer as it was. */
 export interface NativeZones {

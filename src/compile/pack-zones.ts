@@ -14,12 +14,12 @@ import { SEGMENT_SIZE, ZONE_DENIALS, ZONE_SHARDS } from "../layout/gen/table.ts"
 import { SEGMENT_ALIGN } from "../layout/limits.ts";
 import { sha256 } from "../system/digest.ts";
 import { sizeOf } from "../system/file.ts";
-import { buildZoneHeader } from "../table/build-directory.ts";
-import { type BuiltZone, shardOctets } from "../table/build-zone.ts";
+import { buildZoneHeader } from "../table/build/build-directory.ts";
+import { type BuiltZone, shardOctets } from "../table/build/build-zone.ts";
+import { align, createWriter, put32, putOctets, skip, type Writer } from "../table/build/writer.ts";
 import { joinDigests } from "../table/digest.ts";
-import { openSegment } from "../table/open.ts";
+import { openSegment } from "../table/open/open.ts";
 import { viewsOf } from "../table/reader.ts";
-import { align, createWriter, put32, putOctets, skip, type Writer } from "../table/writer.ts";
 import { loadNativeZones, type NativeZones } from "./native-zones.ts";
 import type { StoreJob } from "./stored-rows.ts";
 import { readStoredTexts, type StoredText } from "./stored-texts.ts";

@@ -17,9 +17,9 @@ import {
   SERIAL_KEY,
 } from "../store/zone-rows.ts";
 import { sha256 } from "../system/digest.ts";
-import type { BuiltZone } from "../table/build-zone.ts";
-import type { Children } from "../table/edit-tree.ts";
-import { editZone, withVerifiedShards } from "../table/edit-zone.ts";
+import type { BuiltZone } from "../table/build/build-zone.ts";
+import type { Children } from "../table/edit/edit-tree.ts";
+import { editZone, withVerifiedShards } from "../table/edit/edit-zone.ts";
 import { wholeNode, zoneNode, zoneSoa } from "../table/zone-records.ts";
 import { diffOfPairs } from "../zone/diff.ts";
 import { isSteeredAway } from "../zone/exclusion.ts";
@@ -56,7 +56,7 @@ export function isQuickEdit({ inForce, rows, children }: RowsJob): boolean {
   return ![...rows.values()].some(mayCountChildren);
 }
 
-/** A name may go, or hide those below it (src/table/edit-tree.ts). */
+/** A name may go, or hide those below it (src/table/edit/edit-tree.ts). */
 function mayCountChildren({ key, value }: Row): boolean {
   if (!key.startsWith(RRSET_KEYS)) return false;
   if (value === null) return true;

@@ -11,9 +11,9 @@ import { fault } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import { SEGMENT_ALIGN } from "../layout/limits.ts";
 import { isSecondary } from "../resource/roles.ts";
+import { createWriter, skip, type Writer } from "../table/build/writer.ts";
 import { PackedZone } from "../table/packed-zone.ts";
 import { viewsOf } from "../table/reader.ts";
-import { createWriter, skip, type Writer } from "../table/writer.ts";
 import type { CompiledZone, Wanted } from "./batches.ts";
 import { loadNativeZones } from "./native-zones.ts";
 

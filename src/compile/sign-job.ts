@@ -11,7 +11,7 @@ import { type SignedPart, type SignWork, signPart } from "../sign/parts.ts";
 import type { PrivateKeys } from "../sign/types.ts";
 import { type Finish, prepareSigning, type SignInput } from "../sign/zone.ts";
 import { sha256 } from "../system/digest.ts";
-import type { BuiltZone } from "../table/build-zone.ts";
+import type { BuiltZone } from "../table/build/build-zone.ts";
 import { type DoPart, doParts, type WorkLink } from "./shared-work.ts";
 
 /** Plain data, for any thread. The caller holds the table meanwhile. */

@@ -5,7 +5,7 @@ import type { Fault } from "../base/faults.ts";
 import type { Result } from "../base/result.ts";
 import { trimMemory } from "../dataplane/spare-memory.ts";
 import { collectIfLarge } from "../system/garbage.ts";
-import type { BuiltZone } from "../table/build-zone.ts";
+import type { BuiltZone } from "../table/build/build-zone.ts";
 import { keptZone } from "../table/kept-zone.ts";
 import type { SignedFacts } from "../table/signed-facts.ts";
 import { sourceOf } from "../table/table-image.ts";

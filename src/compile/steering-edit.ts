@@ -10,8 +10,8 @@
 import type { ZoneBasis } from "../dataplane/transfer-link.ts";
 import type { Zone } from "../resource/types.ts";
 import { sha256 } from "../system/digest.ts";
-import type { Children } from "../table/edit-tree.ts";
-import { editZone } from "../table/edit-zone.ts";
+import type { Children } from "../table/edit/edit-tree.ts";
+import { editZone } from "../table/edit/edit-zone.ts";
 import { stampOf } from "./stamps.ts";
 import type { ZoneResult } from "./zone.ts";
 import { steeringEdits, type ZoneInForce } from "./zone-source.ts";

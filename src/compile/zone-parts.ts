@@ -14,9 +14,9 @@
 
 import type { Fault } from "../base/faults.ts";
 import { sha256 } from "../system/digest.ts";
-import { buildRange, roomFor, type ShardRange } from "../table/build-shard.ts";
-import { prepareZone } from "../table/build-zone.ts";
-import { type DealtNodes, dealNodes, type ZoneDraft } from "../table/zone-draft.ts";
+import { buildRange, roomFor, type ShardRange } from "../table/build/build-shard.ts";
+import { prepareZone } from "../table/build/build-zone.ts";
+import { type DealtNodes, dealNodes, type ZoneDraft } from "../table/build/zone-draft.ts";
 import { checkFittedZone } from "../zone/check.ts";
 import {
   type ChunkMemory,

@@ -20,12 +20,12 @@ import { changedNames, isPacked, policiesIn } from "../resource/steered-names.ts
 import type { SteeredNames } from "../resource/types.ts";
 import { sha256 } from "../system/digest.ts";
 import { openRegular } from "../system/file.ts";
-import type { BuiltZone } from "../table/build-zone.ts";
-import type { Children } from "../table/edit-tree.ts";
-import { editZone, type SteeringEdit } from "../table/edit-zone.ts";
+import type { BuiltZone } from "../table/build/build-zone.ts";
+import { steeredTypes } from "../table/build/zone-nodes.ts";
+import type { Children } from "../table/edit/edit-tree.ts";
+import { editZone, type SteeringEdit } from "../table/edit/edit-zone.ts";
 import type { ZoneInTable } from "../table/kept-zone.ts";
 import { apexKey } from "../table/table-image.ts";
-import { steeredTypes } from "../table/zone-nodes.ts";
 import { APPENDABLE_SIZE_MIN, DIFFERENCE_MARK } from "../zone/appended.ts";
 import { isSoundKind } from "../zone/check-steered.ts";
 import {

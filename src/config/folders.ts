@@ -12,7 +12,7 @@ import { append } from "../base/append.ts";
 import { type Fault, fault, type Place } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import { arrayWithChanges } from "../base/sorted-list.ts";
-import type { FoundZone } from "../resource/decode-zones.ts";
+import type { FoundZone } from "../resource/decode/decode-zones.ts";
 import { check } from "../resource/issues.ts";
 import { type PlaceOf, placeNowhere } from "../resource/place.ts";
 import { zoneFolderFields } from "./schema.ts";

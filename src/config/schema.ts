@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The schema of `azimuth.yaml`: the options of this node, zone folders, and the sections of the
- * resources, which are defined in src/resource/schema.ts.
+ * resources, which are defined in src/resource/schema/schema.ts.
  *
  * An option is one row: key, type, default, bounds, unit, meaning. The JSON schema of editors, the
  * reference page and the sample are generated from the rows (scripts/gen/config.ts), so a default
@@ -20,10 +20,10 @@ import {
   push,
   text,
 } from "../resource/fields.ts";
-import { sectionDocs, sections } from "../resource/schema.ts";
-import { allowAddressesField } from "../resource/schema-sources.ts";
-import { zoneTemplateFields } from "../resource/schema-template.ts";
-import { serverAddress, zoneDefaultsFields } from "../resource/schema-transfer.ts";
+import { sectionDocs, sections } from "../resource/schema/schema.ts";
+import { allowAddressesField } from "../resource/schema/schema-sources.ts";
+import { zoneTemplateFields } from "../resource/schema/schema-template.ts";
+import { serverAddress, zoneDefaultsFields } from "../resource/schema/schema-transfer.ts";
 import { parseListen } from "./listen.ts";
 import { anycastFields } from "./node/schema-anycast.ts";
 import { apiAccessFields } from "./node/schema-api.ts";

@@ -7,7 +7,7 @@
  */
 import { type Fault, fault } from "../base/faults.ts";
 import { placeOfPop } from "../geo/places.ts";
-import type { Decoded } from "../resource/decode.ts";
+import type { Decoded } from "../resource/decode/decode.ts";
 import { locationRefusal } from "../resource/location.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import { suggestionText } from "../resource/suggest.ts";

@@ -11,7 +11,7 @@
  *       zone, lacks its dot, or stands for the same owner as another key.
  */
 import { lookUp, type PackedMap, packEntries, valuesOf, withEntries } from "../base/packed-map.ts";
-import type { KeyReader } from "../resource/decode-zones.ts";
+import type { KeyReader } from "../resource/decode/decode-zones.ts";
 
 export interface SteerEntry {
   /** Offsets of its lines in the block. */

@@ -12,7 +12,7 @@ import type { Fault, Place } from "../base/faults.ts";
 import { mapValues } from "../base/packed-map.ts";
 import { lowerName, nameFromText, nameToText } from "../dns/names.ts";
 import { changeState, zoneAt } from "../resource/changes.ts";
-import { createKeyReader, type KeyReader } from "../resource/decode-zones.ts";
+import { createKeyReader, type KeyReader } from "../resource/decode/decode-zones.ts";
 import { compactNames, namesIn, withNames } from "../resource/steered-names.ts";
 import type { PlainState, SteeredNames, Steering } from "../resource/types.ts";
 import { collectIfLarge } from "../system/garbage.ts";

@@ -81,7 +81,7 @@ export interface NativeAddon extends StreamClasses<NativeKernelHandle> {
   readonly sendNotice: (path: string, text: string) => number;
   /** For src/dataplane/icmp.ts. */
   readonly IcmpSocket: new () => NativeIcmpHandle;
-  /** The twin of src/table/open-image.ts. `fault` is 0 for a sound table. */
+  /** The twin of src/table/open/open-image.ts. `fault` is 0 for a sound table. */
   readonly verifyImage: (
     table: Uint8Array,
     plans: Int32Array,

@@ -8,7 +8,7 @@ import type { GroupContent, PlansChange, PolicyPlans } from "../planning/effect.
 import { countPlanRows, isLarge } from "../resource/equal-policies.ts";
 import { isBranch, policyOfBranch } from "../resource/shares.ts";
 import { isFixed } from "../steer/bundles.ts";
-import type { BuiltSteering } from "../table/build-steering.ts";
+import type { BuiltSteering } from "../table/build/build-steering.ts";
 import { formGroup, type GroupForm, groupWords, shapeGroup } from "../table/groups.ts";
 import {
   allocateRows,

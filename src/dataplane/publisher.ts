@@ -19,7 +19,7 @@ import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../layout/gen/control.ts";
 import type { PlansChange, PolicyPlans } from "../planning/effect.ts";
 import { sha256 } from "../system/digest.ts";
 import { type ArenaUse, arenaUse, createArena, reclaim } from "../table/arena.ts";
-import type { BuiltSteering } from "../table/build-steering.ts";
+import type { BuiltSteering } from "../table/build/build-steering.ts";
 import { sharesRows } from "../table/image.ts";
 import { applyChange, retireAll, type TableChange } from "../table/patch.ts";
 import {

@@ -32,7 +32,7 @@ import type { Author } from "../store/history-rows.ts";
 import type { FoundJournal } from "../store/journal-rows.ts";
 import type { Made, Progress, Unserved } from "../store/progress.ts";
 import type { Result, Transaction } from "../store/transaction.ts";
-import type { BuiltZone } from "../table/build-zone.ts";
+import type { BuiltZone } from "../table/build/build-zone.ts";
 import type { ZoneHeader } from "../table/table-image.ts";
 import type { Flattened } from "../transfer/hints.ts";
 import type { NotifyTask } from "../transfer/notify.ts";

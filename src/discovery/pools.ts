@@ -13,7 +13,7 @@ import { isOutside } from "../base/probe.ts";
 import { sameValue } from "../base/same-value.ts";
 import { reachOf } from "../resource/chain.ts";
 import { resourceOf } from "../resource/changes.ts";
-import { byCode } from "../resource/decode-rows.ts";
+import { byCode } from "../resource/decode/decode-rows.ts";
 import type { DesiredState, Endpoint, Policy, Pool } from "../resource/types.ts";
 import { onlyAllowed } from "./addresses.ts";
 import { expandHosts } from "./hosts.ts";

@@ -14,7 +14,7 @@ import { getOrCompute, indexById } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
 import type { ControlCore, MapRecord } from "../reconcile/state.ts";
 import { findChangedPolicies, innerPolicies, reachOf } from "../resource/chain.ts";
-import { checkPlanRows } from "../resource/check.ts";
+import { checkPlanRows } from "../resource/check/check.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import { steeringIn } from "../resource/steered-names.ts";
 import type { DesiredState, Policy } from "../resource/types.ts";

@@ -3,7 +3,7 @@
 import type { ZoneBasis } from "../dataplane/transfer-link.ts";
 import type { CoreView } from "../reconcile/state.ts";
 import { isPrimary } from "../resource/roles.ts";
-import type { Children } from "../table/edit-tree.ts";
+import type { Children } from "../table/edit/edit-tree.ts";
 import { openSerialFloors, type SerialFloors } from "./serial-floors.ts";
 
 export interface Bases {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The jobs that put a difference into the served version of a zone, at the cost of that difference. It comes from
- * the text of a file, from steered names, from rows or from an incremental transfer; src/table/edit-zone.ts applies
+ * the text of a file, from steered names, from rows or from an incremental transfer; src/table/edit/edit-zone.ts applies
  * all of them. An edit may be refused at any time: the zone is then built, with the same result.
  *
  * Invariant
@@ -19,7 +19,7 @@ import type { Zone } from "../resource/types.ts";
 import { mayBeOfRows, uncompiledText } from "../runtime-config/unserved-text.ts";
 import { updatesFinder } from "../state-files/updates-file.ts";
 import { sha256 } from "../system/digest.ts";
-import type { BuiltZone } from "../table/build-zone.ts";
+import type { BuiltZone } from "../table/build/build-zone.ts";
 import { reloadZone, sourceInForce, withHold } from "./parts.ts";
 import { putDraft, type Work } from "./queue.ts";
 import { mayHaveRows, type RowParts, settledBasis, storeJobOf } from "./wanted-rows.ts";

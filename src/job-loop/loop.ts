@@ -35,7 +35,7 @@ import type { KnownZone } from "../state-files/known-zones.ts";
 import { peekSavedZone } from "../state-files/saved-zone.ts";
 import { EMPTY_HEAD } from "../store/database.ts";
 import { openStoreReader } from "../store/reader.ts";
-import type { BuiltZone } from "../table/build-zone.ts";
+import type { BuiltZone } from "../table/build/build-zone.ts";
 import type { TransitionRing } from "../telemetry/transitions.ts";
 import type { ReceivedValue } from "../zone/received.ts";
 import { type Adviser, createAdviser } from "./advice.ts";

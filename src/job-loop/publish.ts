@@ -10,7 +10,7 @@ import { bySize } from "../reconcile/signed-zones.ts";
 import type { ZoneRecord } from "../reconcile/state.ts";
 import { sha256 } from "../system/digest.ts";
 import { freeBuffers } from "../system/garbage.ts";
-import { buildSteering } from "../table/build-steering.ts";
+import { buildSteering } from "../table/build/build-steering.ts";
 import { digestText } from "../table/digest.ts";
 import { currentEpoch } from "../table/publish.ts";
 import { logFaults } from "./log-faults.ts";

@@ -9,7 +9,7 @@ import type { ZoneBasis } from "../dataplane/transfer-link.ts";
 import { isAwaited as isFirstTransfer } from "../reconcile/state.ts";
 import type { Zone } from "../resource/types.ts";
 import type { Lag } from "../store/progress.ts";
-import type { BuiltZone } from "../table/build-zone.ts";
+import type { BuiltZone } from "../table/build/build-zone.ts";
 import { keptZone } from "../table/kept-zone.ts";
 import { logFaults } from "./log-faults.ts";
 import type { LoopParts } from "./parts.ts";

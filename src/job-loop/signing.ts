@@ -16,7 +16,7 @@ import type { Sign, SigningJob, SigningOrder } from "../reconcile/next-signing.t
 import type { Jobs } from "../reconcile/serving.ts";
 import { NEVER, retrySigning, type SigningTrouble, wantReview } from "../reconcile/zone-work.ts";
 import type { Zone } from "../resource/types.ts";
-import type { BuiltZone } from "../table/build-zone.ts";
+import type { BuiltZone } from "../table/build/build-zone.ts";
 import type { ReadyZone } from "../table/packed-zone.ts";
 import type { SignedFacts } from "../table/signed-facts.ts";
 import { type Alarms, createAlarms } from "./alarms.ts";

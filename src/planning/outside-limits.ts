@@ -11,7 +11,7 @@ import { createFilter } from "../base/sorted-list.ts";
 import { ENDPOINTS_MAX } from "../layout/limits.ts";
 import { reachOf } from "../resource/chain.ts";
 import { apexOf } from "../resource/changes.ts";
-import { byCode } from "../resource/decode-rows.ts";
+import { byCode } from "../resource/decode/decode-rows.ts";
 import { isToBeSigned } from "../resource/signing.ts";
 import { policiesIn } from "../resource/steered-names.ts";
 import type { DesiredState, Endpoint, Pool, Zone } from "../resource/types.ts";

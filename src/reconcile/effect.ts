@@ -7,7 +7,7 @@
 import type { PlansChange, SteeringEffect } from "../planning/effect.ts";
 import type { SteeringEvent } from "../planning/event.ts";
 import type { DesiredState, GeoMap, Pop, Zone } from "../resource/types.ts";
-import type { BuiltMap } from "../table/build-map.ts";
+import type { BuiltMap } from "../table/build/build-map.ts";
 import type { ReadyZone } from "../table/packed-zone.ts";
 
 /** Steering that is to be in force: all maps, and all policies with their plans. */

@@ -6,7 +6,7 @@ import type { Latency } from "../geo/latency.ts";
 import type { Region } from "../geo/types.ts";
 import type { Restored, SteeringEvent } from "../planning/event.ts";
 import type { DesiredState } from "../resource/types.ts";
-import type { BuiltMap } from "../table/build-map.ts";
+import type { BuiltMap } from "../table/build/build-map.ts";
 import type { ReadyZone } from "../table/packed-zone.ts";
 
 /** A new configuration, complete and checked. */

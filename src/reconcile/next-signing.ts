@@ -16,7 +16,7 @@ import type { PrivateKeys, SigningSpec } from "../sign/types.ts";
 import { policyVersion } from "../sign/variants.ts";
 import { isDue, nextRenewal } from "../sign/windows.ts";
 import { sendsFlattened } from "../steer/flatten.ts";
-import type { BuiltZone } from "../table/build-zone.ts";
+import type { BuiltZone } from "../table/build/build-zone.ts";
 import type { ZoneInTable } from "../table/kept-zone.ts";
 import { unpackZone } from "../table/packed-zone.ts";
 import type { SignedFacts } from "../table/signed-facts.ts";

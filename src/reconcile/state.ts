@@ -5,7 +5,7 @@ import type { Fault } from "../base/faults.ts";
 import type { PlacedPop } from "../geo/types.ts";
 import type { MapFacts, SteeringCore } from "../planning/state.ts";
 import type { DesiredState, GeoMap, Zone } from "../resource/types.ts";
-import type { BuiltMap } from "../table/build-map.ts";
+import type { BuiltMap } from "../table/build/build-map.ts";
 import type { ReadyZone } from "../table/packed-zone.ts";
 import type { SignedFacts } from "../table/signed-facts.ts";
 

@@ -8,7 +8,7 @@
  *       settings agree with it, so a change by 0.3.0 stands.
  */
 import { sameValue } from "../base/same-value.ts";
-import type { ZoneDefaultsFields } from "./schema-transfer.ts";
+import type { ZoneDefaultsFields } from "./schema/schema-transfer.ts";
 
 /** Stands for all entries of the same list in `zoneDefaults`. No id or address looks like it. */
 export const DEFAULTS = "+defaults";

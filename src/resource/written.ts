@@ -3,7 +3,7 @@
  * The steering resources as the operator has written them. The API shows and changes this form, and
  * decoded values cannot be turned back into it. They are kept as JSON, which takes little memory.
  */
-import { byCode } from "./decode-rows.ts";
+import { byCode } from "./decode/decode-rows.ts";
 import type { WrittenRow } from "./types.ts";
 
 export const writtenSections = ["pops", "probes", "maps", "pools", "policies"] as const;

@@ -5,8 +5,8 @@
  */
 import type { Fault } from "../base/faults.ts";
 import { addressId } from "./address-remote.ts";
-import { decodeDefaults, decodeTransfer, type TransferContext } from "./decode-transfer.ts";
-import type { ZoneDefaultsFields } from "./schema-transfer.ts";
+import { decodeDefaults, decodeTransfer, type TransferContext } from "./decode/decode-transfer.ts";
+import type { ZoneDefaultsFields } from "./schema/schema-transfer.ts";
 import { type Dnssec, readDnssec } from "./signing.ts";
 import { suggestionText } from "./suggest.ts";
 import type { DesiredState, ZoneTransfer } from "./types.ts";

@@ -9,7 +9,7 @@ import { Type } from "../dns/iana.ts";
 import { equalName, nameFromText, nameToText } from "../dns/names.ts";
 import { NODE_FLAG_CUT, NODE_FLAG_OCCLUDED, RRSET_FLAG_STEERED } from "../layout/gen/enums.ts";
 import * as layout from "../layout/gen/table.ts";
-import { type BuiltZone, shardOctets } from "../table/build-zone.ts";
+import { type BuiltZone, shardOctets } from "../table/build/build-zone.ts";
 import { DIGEST_SIZE } from "../table/digest.ts";
 import { type TableViews, viewsOf } from "../table/reader.ts";
 import { findNode, readNames, readRRset } from "../table/shard-nodes.ts";

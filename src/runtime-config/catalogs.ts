@@ -28,7 +28,7 @@ import { createFilter, type SortedList, withChanges } from "../base/sorted-list.
 import { nameFromText } from "../dns/names.ts";
 import { countGuarded, massRemoval } from "../reconcile/removals.ts";
 import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
-import { savedFile } from "../resource/decode-zones.ts";
+import { savedFile } from "../resource/decode/decode-zones.ts";
 import { dnssecOf } from "../resource/signing.ts";
 import type { CatalogTemplates, DesiredState, MemberTemplate, Zone } from "../resource/types.ts";
 import { removeSavedZone } from "../state-files/saved-zone.ts";

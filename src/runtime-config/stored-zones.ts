@@ -20,7 +20,7 @@ import { sameValue } from "../base/same-value.ts";
 import { withChanges } from "../base/sorted-list.ts";
 import { isSameExport } from "../config/export-mark.ts";
 import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
-import { savedFile } from "../resource/decode-zones.ts";
+import { savedFile } from "../resource/decode/decode-zones.ts";
 import { lostToRolloutText } from "../resource/staged.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
 import { canonicalText } from "../resource/written.ts";

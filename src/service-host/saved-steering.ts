@@ -28,7 +28,7 @@ import { writeSynced } from "../state-files/write-file.ts";
 import { indexEndpoints } from "../steer/endpoints.ts";
 import { sha256 } from "../system/digest.ts";
 import { version } from "../system/version.ts";
-import { type BuiltSteering, buildSteering } from "../table/build-steering.ts";
+import { type BuiltSteering, buildSteering } from "../table/build/build-steering.ts";
 import { equalDigests } from "../table/digest.ts";
 import { regionsOf } from "../table/map-regions.ts";
 import type { TableImage } from "../table/table-image.ts";

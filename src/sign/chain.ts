@@ -13,12 +13,12 @@ import { Type } from "../dns/iana.ts";
 import { NAME_SIZE_MAX } from "../dns/names.ts";
 import { NODE_FLAG_OCCLUDED } from "../layout/gen/enums.ts";
 import { DENIAL_KEY_SIZE_MAX } from "../layout/limits.ts";
-import { sortKeys } from "../table/build-denial.ts";
+import { sortKeys } from "../table/build/build-denial.ts";
+import { createWriter, putOctets } from "../table/build/writer.ts";
 import { entryCount, entryKey, placeOfKey } from "../table/denial-entries.ts";
 import { putNameKey } from "../table/denial-key.ts";
 import type { TableViews } from "../table/reader.ts";
 import { apexKey } from "../table/table-image.ts";
-import { createWriter, putOctets } from "../table/writer.ts";
 import { NSEC3_PARAMETERS } from "./apex.ts";
 import type { SigningSpec } from "./types.ts";
 

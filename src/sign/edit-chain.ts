@@ -3,12 +3,12 @@
 import { assert } from "../base/assert.ts";
 import { sameOctets } from "../base/octets.ts";
 import { Type } from "../dns/iana.ts";
+import type { BuiltSegment } from "../table/build/writer.ts";
 import { entryCount, entryKey } from "../table/denial-entries.ts";
 import { DIGEST_SIZE, equalDigests } from "../table/digest.ts";
-import { editDenial } from "../table/edit-denial.ts";
+import { editDenial } from "../table/edit/edit-denial.ts";
 import { viewsOf } from "../table/reader.ts";
 import { apexKey } from "../table/table-image.ts";
-import type { BuiltSegment } from "../table/writer.ts";
 import type { RRset } from "../zone/records.ts";
 import { createBatch, signBatch } from "./batch.ts";
 import { isLink, keyNumbered, keyOfName, NSEC3_BITMAP_AT, nameOfKey } from "./chain.ts";

@@ -3,12 +3,12 @@
  * A zone after `dnssec: off`: its source, with the offset that signing has added to its serial. Without
  * the offset, secondaries would keep the last signed version.
  */
-import type { BuiltZone } from "../table/build-zone.ts";
+import type { BuiltZone } from "../table/build/build-zone.ts";
+import type { BuiltSegment } from "../table/build/writer.ts";
 import { DIGEST_SIZE, type Digest, equalDigests } from "../table/digest.ts";
+import { editShard } from "../table/edit/write-nodes.ts";
 import type { ShardNode } from "../table/shard-nodes.ts";
 import type { ZoneHeader } from "../table/table-image.ts";
-import { editShard } from "../table/write-nodes.ts";
-import type { BuiltSegment } from "../table/writer.ts";
 import { placesOf } from "./edit-chain.ts";
 import { COST, type Spend } from "./effort.ts";
 import { verifiedShard } from "./parts.ts";

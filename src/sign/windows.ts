@@ -14,8 +14,8 @@
  */
 import { mixHash, nameHash } from "../base/hash.ts";
 import { SHARD_OWNERS_MAX } from "../layout/limits.ts";
+import { bitsFor } from "../table/build/writer.ts";
 import type { SignedFacts, Window } from "../table/signed-facts.ts";
-import { bitsFor } from "../table/writer.ts";
 import { textDigest } from "./offers.ts";
 import type { Schedule, SigningSpec } from "./types.ts";
 

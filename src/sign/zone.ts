@@ -17,19 +17,19 @@ import { sameOctets } from "../base/octets.ts";
 import { bad, good, type Result } from "../base/result.ts";
 import { Type } from "../dns/iana.ts";
 import { nameToText } from "../dns/names.ts";
-import { beginsSegment, cutKeys, NO_DENIAL } from "../table/build-denial.ts";
+import { beginsSegment, cutKeys, NO_DENIAL } from "../table/build/build-denial.ts";
 import {
   type BuiltShards,
   type BuiltZone,
   type SoaFields,
   soaFields,
-} from "../table/build-zone.ts";
+} from "../table/build/build-zone.ts";
+import type { BuiltSegment } from "../table/build/writer.ts";
 import { DIGEST_SIZE, equalDigests } from "../table/digest.ts";
 import { viewsOf } from "../table/reader.ts";
 import { readShardNode, type ShardNode } from "../table/shard-nodes.ts";
 import type { SignedFacts } from "../table/signed-facts.ts";
 import type { ZoneHeader } from "../table/table-image.ts";
-import type { BuiltSegment } from "../table/writer.ts";
 import { zoneNode } from "../table/zone-records.ts";
 import { coveredBy } from "../zone/records.ts";
 import { checkSpec, denialTtlOf, keysThat, servedApex } from "./apex.ts";

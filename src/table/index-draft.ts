@@ -5,11 +5,11 @@
 import { mixHash } from "../base/hash.ts";
 import { SEGMENT_SIZE, ZONE_APEX_LABELS } from "../layout/gen/table.ts";
 import { INDEX_ZONES_MAX } from "../layout/limits.ts";
-import type { IndexZones } from "./build-directory.ts";
+import type { IndexZones } from "./build/build-directory.ts";
+import { bitsFor } from "./build/writer.ts";
 import { forEachSlot, hasApex } from "./find-zone.ts";
 import { shardOf } from "./slots.ts";
 import { headerOf, nameHashOf, type TableImage } from "./table-image.ts";
-import { bitsFor } from "./writer.ts";
 
 export interface IndexDraft {
   readonly image: TableImage;

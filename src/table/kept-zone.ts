@@ -2,7 +2,7 @@
 /**
  * A zone of the table in the form that compilers give, so that it can be put there again.
  */
-import type { BuiltZone } from "./build-zone.ts";
+import type { BuiltZone } from "./build/build-zone.ts";
 import { DIGEST_SIZE } from "./digest.ts";
 import { segmentLength, type TableViews } from "./reader.ts";
 import type { ZoneHeader } from "./table-image.ts";

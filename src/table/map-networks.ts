@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists the networks of a map in the table, for tools that examine all clients at once. */
 import * as layout from "../layout/gen/table.ts";
-import { MAP_BUCKETS } from "./build-map.ts";
+import { MAP_BUCKETS } from "./build/build-map.ts";
 import { readText, type TableViews } from "./reader.ts";
 
 export interface MapNetworks {

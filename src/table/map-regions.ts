@@ -7,7 +7,7 @@ import { stripProvider } from "../base/provider-region.ts";
 import { withSizes } from "../geo/sizes.ts";
 import type { Region } from "../geo/types.ts";
 import * as layout from "../layout/gen/table.ts";
-import { DEGREES_UNKNOWN, SUBDIVISION_DEPTH } from "./build-map.ts";
+import { DEGREES_UNKNOWN, SUBDIVISION_DEPTH } from "./build/build-map.ts";
 import { networksOf } from "./map-networks.ts";
 import { readText, segmentLength, type TableViews } from "./reader.ts";
 

@@ -3,7 +3,7 @@
 import { type Prefix, v4Octets } from "../geo/prefix.ts";
 import * as layout from "../layout/gen/table.ts";
 import { leafLayers } from "../layout/table.ts";
-import { MAP_BUCKETS } from "./build-map.ts";
+import { MAP_BUCKETS } from "./build/build-map.ts";
 import { regionName } from "./map-regions.ts";
 import { readText, type TableViews } from "./reader.ts";
 

@@ -14,8 +14,8 @@ import { sameOctets } from "../base/octets.ts";
 import { concat } from "../dns/message.ts";
 import * as layout from "../layout/gen/table.ts";
 import type { RRset } from "../zone/records.ts";
+import { align, put8, put16, put32, putOctets, skip, type Writer } from "./build/writer.ts";
 import { segmentLength, type TableViews } from "./reader.ts";
-import { align, put8, put16, put32, putOctets, skip, type Writer } from "./writer.ts";
 
 /** No node begins with it: it has unknown flags. */
 const OVERFLOW_MARK = 0xffff_ffff;

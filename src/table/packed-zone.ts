@@ -5,7 +5,7 @@
  * headers have nothing that only the table can give but the refs and the tally.
  */
 import { ZONE_OWNER_COUNT, ZONE_SERIAL } from "../layout/gen/table.ts";
-import type { BuiltZone } from "./build-zone.ts";
+import type { BuiltZone } from "./build/build-zone.ts";
 import { headerWord } from "./find-zone.ts";
 import { copiedZone } from "./kept-zone.ts";
 import type { TableViews } from "./reader.ts";

@@ -30,10 +30,11 @@ import {
   type PlacedSegment,
   resealZoneHeader,
   type ZoneHeaderInput,
-} from "./build-directory.ts";
-import type { BuiltMap } from "./build-map.ts";
-import type { BuiltSteering } from "./build-steering.ts";
-import { type BuiltZone, buildEmptyZone, shardOctets } from "./build-zone.ts";
+} from "./build/build-directory.ts";
+import type { BuiltMap } from "./build/build-map.ts";
+import type { BuiltSteering } from "./build/build-steering.ts";
+import { type BuiltZone, buildEmptyZone, shardOctets } from "./build/build-zone.ts";
+import type { BuiltSegment } from "./build/writer.ts";
 import { DIGEST_SIZE, type Digest, equalDigests, joinDigests } from "./digest.ts";
 import {
   apexAt,
@@ -52,7 +53,7 @@ import {
   dropHeader,
   type IndexDraft,
 } from "./index-draft.ts";
-import { openSegment } from "./open.ts";
+import { openSegment } from "./open/open.ts";
 import { PackedZone, type ReadyZone } from "./packed-zone.ts";
 import { segmentLength } from "./reader.ts";
 import {
@@ -65,7 +66,6 @@ import {
   type TableImage,
   type ZoneHeader,
 } from "./table-image.ts";
-import type { BuiltSegment } from "./writer.ts";
 
 /** The counter of each zone (`Zone.tally`). */
 export interface TallySource {

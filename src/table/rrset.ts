@@ -42,8 +42,8 @@ import {
   recordType,
 } from "../zone/records.ts";
 import type { ZoneValue } from "../zone/value.ts";
-import { createNameEnds, placeOfEnd, rememberEnd } from "./name-ends.ts";
-import { align, put16, putOctets, reserve, skip, type Writer } from "./writer.ts";
+import { createNameEnds, placeOfEnd, rememberEnd } from "./build/name-ends.ts";
+import { align, put16, putOctets, reserve, skip, type Writer } from "./build/writer.ts";
 
 /** Octets of an RR in a template in front of its RDATA: pointer, type, class, TTL, RDLENGTH. */
 export const RR_FIXED_SIZE = 12;

@@ -18,12 +18,12 @@ import * as enums from "../layout/gen/enums.ts";
 import * as layout from "../layout/gen/table.ts";
 import { NAME_SIZE_MAX } from "../layout/limits.ts";
 import type { RRset } from "../zone/records.ts";
-import { copyEnd } from "./name-ends.ts";
+import { copyEnd } from "./build/name-ends.ts";
+import { NO_POLICY, type SteeredType } from "./build/zone-nodes.ts";
 import { readOverflow } from "./overflow.ts";
 import { signaturesAt, type TableViews, variantsAt } from "./reader.ts";
 import { RR_FIXED_SIZE } from "./rrset.ts";
 import { apexKey } from "./table-image.ts";
-import { NO_POLICY, type SteeredType } from "./zone-nodes.ts";
 
 /** A node with its records; without any and without steered types it is an empty non-terminal. */
 export interface ShardNode {

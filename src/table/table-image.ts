@@ -20,7 +20,7 @@ import {
 } from "../layout/gen/enums.ts";
 import * as layout from "../layout/gen/table.ts";
 import { type Arena, createArena, type Extent } from "./arena.ts";
-import type { Nsec3Form, PlacedSegment } from "./build-directory.ts";
+import type { Nsec3Form, PlacedSegment } from "./build/build-directory.ts";
 import { DIGEST_SIZE, digestText } from "./digest.ts";
 import {
   apexAt,

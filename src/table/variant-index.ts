@@ -14,8 +14,8 @@
  */
 import { assert } from "../base/assert.ts";
 import { mixHash } from "../base/hash.ts";
+import { bitsFor } from "./build/writer.ts";
 import { addRecord, placeOf } from "./variant-key.ts";
-import { bitsFor } from "./writer.ts";
 
 /** RRsets, no two of them equal. */
 export interface VariantSets {

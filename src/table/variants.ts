@@ -12,12 +12,12 @@ import { assert } from "../base/assert.ts";
 import { Type } from "../dns/iana.ts";
 import * as layout from "../layout/gen/table.ts";
 import { NSEC3_HASH_SIZE, RRSIG_FIELDS_SIZE } from "../layout/limits.ts";
+import { createWriter, put16, put32, putWords, skip, type Writer } from "./build/writer.ts";
 import { signaturesAt, type TableViews, viewsOf } from "./reader.ts";
 import { putWholeRRset } from "./rrset.ts";
 import { readRRset } from "./shard-nodes.ts";
 import { hashVariants, type VariantIndex } from "./variant-index.ts";
 import { addRecord, findEntry } from "./variant-key.ts";
-import { createWriter, put16, put32, putWords, skip, type Writer } from "./writer.ts";
 
 export { indexVariants, type VariantIndex, type VariantSets } from "./variant-index.ts";
 

@@ -6,9 +6,9 @@
 import { nameHash } from "../base/hash.ts";
 import { SEGMENT_KIND_DENIAL, SEGMENT_KIND_ZONE_SHARD } from "../layout/gen/enums.ts";
 import * as layout from "../layout/gen/table.ts";
-import type { BuiltZone } from "./build-zone.ts";
+import type { BuiltZone } from "./build/build-zone.ts";
 import { DIGEST_SIZE, type Digest, equalDigests, leafDigest } from "./digest.ts";
-import { checkShard } from "./open-zone.ts";
+import { checkShard } from "./open/open-zone.ts";
 import { viewsOf } from "./reader.ts";
 import { decodeFacts, encodeFacts } from "./signed-facts.ts";
 import { segmentRefs, sourceOf, type ZoneHeader } from "./table-image.ts";

@@ -13,11 +13,11 @@
  */
 import { Type } from "../dns/iana.ts";
 import { nsec3NotIn } from "../table/denial-entries.ts";
+import { nodesNotIn } from "../table/edit/splice-shard.ts";
 import { transferredOf } from "../table/flattened.ts";
 import { readOverflow } from "../table/overflow.ts";
 import type { TableViews } from "../table/reader.ts";
 import { readNode, readShard } from "../table/shard-nodes.ts";
-import { nodesNotIn } from "../table/splice-shard.ts";
 import { type ZonePlace, zoneRRsets } from "../table/zone-records.ts";
 import type { RRset } from "../zone/records.ts";
 import { recordsOf } from "./outgoing.ts";

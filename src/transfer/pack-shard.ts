@@ -31,7 +31,7 @@ import {
   PACK_PLACE_SLOT,
 } from "../layout/gen/transfer.ts";
 import { HEADER_SIZE, NAME_SIZE_MAX, TCP_SIZE_MAX } from "../layout/limits.ts";
-import { copyEnd } from "../table/name-ends.ts";
+import { copyEnd } from "../table/build/name-ends.ts";
 import { signaturesAt, type TableViews } from "../table/reader.ts";
 import { RR_FIXED_SIZE } from "../table/rrset.ts";
 

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Puts the difference of an incremental transfer straight into the zone in the table
- * (src/table/edit-zone.ts), with work that depends on the difference and not on the zone.
+ * (src/table/edit/edit-zone.ts), with work that depends on the difference and not on the zone.
  *
  * Null is not an error: the new version is then written, checked and compiled as a whole. That is
  * also the way of a difference that changes the findings of the zone, so only one check reports them.
  */
 import { isSubdomain } from "../dns/names.ts";
-import type { BuiltZone } from "../table/build-zone.ts";
+import type { BuiltZone } from "../table/build/build-zone.ts";
 import type { Digest } from "../table/digest.ts";
-import { denialFormOf } from "../table/edit-denial.ts";
-import type { Children } from "../table/edit-tree.ts";
-import { editZone, withVerifiedShards } from "../table/edit-zone.ts";
+import { denialFormOf } from "../table/edit/edit-denial.ts";
+import type { Children } from "../table/edit/edit-tree.ts";
+import { editZone, withVerifiedShards } from "../table/edit/edit-zone.ts";
 import type { TableViews } from "../table/reader.ts";
 import { apexKey, type ZoneHeader } from "../table/table-image.ts";
 import { ownerRRsets } from "../table/zone-records.ts";

@@ -14,7 +14,7 @@ import { Class, Type } from "../../src/dns/iana.ts";
 import { nameFromText, nameToText } from "../../src/dns/names.ts";
 import { rdataFromText } from "../../src/dns/rdata-text.ts";
 import { makeSelfSigned } from "../../src/net/self-signed.ts";
-import { verifyImage } from "../../src/table/open-image.ts";
+import { verifyImage } from "../../src/table/open/open-image.ts";
 import {
   createSite,
   type Sections,

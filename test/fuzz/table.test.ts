@@ -10,7 +10,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { DIRECTORY_REVISION_LOW, SEGMENT_SIZE, ZONE_TALLY } from "../../src/layout/gen/table.ts";
-import { openSegment, openTable } from "../../src/table/open.ts";
+import { openSegment, openTable } from "../../src/table/open/open.ts";
 import { type TableViews, viewsOf } from "../../src/table/reader.ts";
 import { allHeaders, liveExtents, restoreImage } from "../../src/table/table-image.ts";
 import { soundTable } from "../support/broken.ts";

@@ -14,7 +14,7 @@ import { importGdnsd } from "../../src/features/import/gdnsd/convert.ts";
 import { importKnot } from "../../src/features/import/knot/convert.ts";
 import { importNsd } from "../../src/features/import/nsd/convert.ts";
 import { parseQueryList } from "../../src/features/what-if/query-list.ts";
-import { readRecordData } from "../../src/features/zones/record-data.ts";
+import { readRecordData } from "../../src/features/zones/records/record-data.ts";
 import { readLatencies } from "../../src/geo/latency.ts";
 import { parseLocation } from "../../src/geo/location.ts";
 import { parseLogged, parsePrefix } from "../../src/geo/prefix.ts";

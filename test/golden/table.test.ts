@@ -11,7 +11,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { test } from "node:test";
 import { IMAGE_HEADER_SIZE, readImageHeader } from "../../src/table/image.ts";
-import { openTable } from "../../src/table/open.ts";
+import { openTable } from "../../src/table/open/open.ts";
 import { PLAN_ROW_WORDS } from "../../src/table/plans.ts";
 import { viewsOf } from "../../src/table/reader.ts";
 import { dumpTable } from "../support/dump.ts";

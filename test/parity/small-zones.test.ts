@@ -8,7 +8,7 @@ import { createNativeZones } from "../../src/compile/native-zones.ts";
 import { packZones } from "../../src/compile/pack-zones.ts";
 import { compileZone } from "../../src/compile/zone.ts";
 import { SEGMENT_ALIGN } from "../../src/layout/limits.ts";
-import { createWriter } from "../../src/table/writer.ts";
+import { createWriter } from "../../src/table/build/writer.ts";
 import { createFolder } from "../support/control.ts";
 import { isLong, rounds } from "../support/long.ts";
 import { nativeForTests } from "../support/native.ts";

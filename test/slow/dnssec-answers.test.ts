@@ -18,7 +18,7 @@ import { COUNTER_VARIANTS_MISSING } from "../../src/layout/gen/counters.ts";
 import { VARIANTS_COUNT, VARIANTS_LENGTH } from "../../src/layout/gen/table.ts";
 import { BATCH_MAX, UDP_SIZE_MAX } from "../../src/layout/limits.ts";
 import { FLAGS_KSK } from "../../src/sign/key-records.ts";
-import { checkShard } from "../../src/table/open-zone.ts";
+import { checkShard } from "../../src/table/open/open-zone.ts";
 import { segmentLength, variantsAt } from "../../src/table/reader.ts";
 import { sitesOf } from "../support/broken.ts";
 import { bend, createGrammar, writeRequest } from "../support/grammar.ts";

@@ -9,7 +9,7 @@ import { loadConfigText } from "../../src/config/load.ts";
 import { composeQuery } from "../../src/dns/compose.ts";
 import { type Compiled, compileLoaded } from "../../src/offline/compiled.ts";
 import { scoreKey } from "../../src/planning/balance.ts";
-import { policyFields } from "../../src/resource/schema.ts";
+import { policyFields } from "../../src/resource/schema/schema.ts";
 import { kernelOver } from "../../src/service-host/explainer.ts";
 import { currentRoot } from "../../src/table/publish.ts";
 

@@ -2,7 +2,7 @@
 /** What editors of records use: the sorted search, the version of a zone, and conditions on single sets. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { whileWanted } from "../../src/features/zones/search-routes.ts";
+import { whileWanted } from "../../src/features/zones/records/search-routes.ts";
 import { createSite, runAzimuth, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 

@@ -9,8 +9,8 @@ import { addressFromText } from "../../src/base/address.ts";
 import type { FoldedMap } from "../../src/geo/types.ts";
 import { RAMP_STEPS } from "../../src/layout/limits.ts";
 import type { DesiredState } from "../../src/resource/types.ts";
-import { buildMap } from "../../src/table/build-map.ts";
-import { buildSteering } from "../../src/table/build-steering.ts";
+import { buildMap } from "../../src/table/build/build-map.ts";
+import { buildSteering } from "../../src/table/build/build-steering.ts";
 import {
   formGroup,
   type GroupMember,

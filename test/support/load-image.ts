@@ -3,7 +3,7 @@
 import type { Fault } from "../../src/base/faults.ts";
 import type { Digest } from "../../src/table/digest.ts";
 import { checkImage, type ImageHeader, imageFits, planOctets } from "../../src/table/image.ts";
-import { verifyImage } from "../../src/table/open-image.ts";
+import { verifyImage } from "../../src/table/open/open-image.ts";
 import type { TableViews } from "../../src/table/reader.ts";
 
 /**

@@ -6,9 +6,9 @@
 import type { TestContext } from "node:test";
 import { createMemory } from "../../src/dataplane/memory.ts";
 import { createPublisher } from "../../src/dataplane/publisher.ts";
-import type { ChangeRequest } from "../../src/features/zones/change.ts";
-import { createCommits } from "../../src/features/zones/commit.ts";
-import { flushZone } from "../../src/features/zones/flush.ts";
+import type { ChangeRequest } from "../../src/features/zones/changes/change.ts";
+import { createCommits } from "../../src/features/zones/changes/commit.ts";
+import { flushZone } from "../../src/features/zones/changes/flush.ts";
 import { createLoop, type Loop } from "../../src/job-loop/loop.ts";
 import { NOTHING_DESIRED } from "../../src/planning/state.ts";
 import type { Zone } from "../../src/resource/types.ts";

@@ -15,7 +15,7 @@ import { generateKey, type KeyPair } from "../../src/keys/key-pair.ts";
 import type { SigningOrder } from "../../src/reconcile/next-signing.ts";
 import type { SigningSpec } from "../../src/sign/types.ts";
 import { sha256 } from "../../src/system/digest.ts";
-import { openTable } from "../../src/table/open.ts";
+import { openTable } from "../../src/table/open/open.ts";
 import { createLog } from "../../src/telemetry/log.ts";
 import { createTransitionRing } from "../../src/telemetry/transitions.ts";
 import { createFolder, desiredState } from "./control.ts";

@@ -11,7 +11,7 @@ import { signPart } from "../../src/sign/parts.ts";
 import type { ZoneInTable } from "../../src/sign/source.ts";
 import type { KeyUse, PublicKey, Signer, SigningSpec } from "../../src/sign/types.ts";
 import { prepareSigning, type SignInput } from "../../src/sign/zone.ts";
-import type { BuiltZone } from "../../src/table/build-zone.ts";
+import type { BuiltZone } from "../../src/table/build/build-zone.ts";
 import { retireAll } from "../../src/table/patch.ts";
 import { findZone, readZoneHeader } from "../../src/table/table-image.ts";
 import { zoneRRsets } from "../../src/table/zone-records.ts";

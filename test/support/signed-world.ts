@@ -7,7 +7,7 @@ import { type KeyPair, publicKeyOf } from "../../src/keys/key-pair.ts";
 import { FLAGS_KSK } from "../../src/sign/key-records.ts";
 import type { PoolsAndPolicies } from "../../src/sign/offers.ts";
 import type { SigningSpec } from "../../src/sign/types.ts";
-import type { BuiltZone } from "../../src/table/build-zone.ts";
+import type { BuiltZone } from "../../src/table/build/build-zone.ts";
 import { currentRoot } from "../../src/table/publish.ts";
 import { stateOfWorld } from "./random-steering.ts";
 import type { World } from "./world.ts";

@@ -8,7 +8,7 @@ import type { Endpoint } from "../../src/resource/types.ts";
 import type { PoolsAndPolicies } from "../../src/sign/offers.ts";
 import type { SigningSpec } from "../../src/sign/types.ts";
 import { nextRenewal, SERIAL_STEP, serialOffsetAt } from "../../src/sign/windows.ts";
-import { openTable } from "../../src/table/open.ts";
+import { openTable } from "../../src/table/open/open.ts";
 import { createPrng, nextRandom, type Prng } from "./prng.ts";
 import { one } from "./random-zone.ts";
 import { APEX, DAY, hostLines, madeUpKey, NOW, signedTable, specWith } from "./signed-table.ts";

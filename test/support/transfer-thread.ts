@@ -32,7 +32,7 @@ import { recordToText } from "../../src/dns/text.ts";
 import { TRANSPORT_TCP } from "../../src/layout/gen/enums.ts";
 import type { ZoneTransfer } from "../../src/resource/types.ts";
 import { writeAddress } from "../../src/system/address.ts";
-import type { BuiltZone } from "../../src/table/build-zone.ts";
+import type { BuiltZone } from "../../src/table/build/build-zone.ts";
 import type { TransferData } from "../../src/threads/messages.ts";
 import { parse } from "./daemon-client.ts";
 import { NO_TRANSFER } from "./no-transfer.ts";

@@ -9,7 +9,7 @@ import { Type, typeText } from "../../src/dns/iana.ts";
 import { compareNames, labelCount, nameFromText, nameToText } from "../../src/dns/names.ts";
 import { get32 } from "../../src/dns/sink.ts";
 import { NODE_FLAG_CUT, NODE_FLAG_OCCLUDED } from "../../src/layout/gen/enums.ts";
-import { gatherNodes, poolOf } from "../../src/table/zone-nodes.ts";
+import { gatherNodes, poolOf } from "../../src/table/build/zone-nodes.ts";
 import {
   findRRset,
   indexZone,

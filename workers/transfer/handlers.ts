@@ -10,7 +10,7 @@ import { createOutgoing } from "../../src/features/transfers/out.ts";
 import { createSecondaries } from "../../src/features/transfers/secondaries.ts";
 import { createSentLog } from "../../src/features/transfers/sent-log.ts";
 import { createZoneVersions } from "../../src/features/transfers/zone-versions.ts";
-import { createUpdates } from "../../src/features/zones/update-in.ts";
+import { createUpdates } from "../../src/features/zones/changes/update-in.ts";
 import {
   COUNTER_TSIG_BAD_KEY,
   COUNTER_TSIG_BAD_SIG,

@@ -12,7 +12,7 @@ import { roles } from "../../documents/roles.ts";
 import { parseAddress } from "../../geo/prefix.ts";
 import { idField, integer, oneOf, pathField, push } from "../../resource/fields.ts";
 import { asciiHost } from "../../resource/host.ts";
-import { rightsField } from "../../resource/schema-rights.ts";
+import { rightsField } from "../../resource/schema/schema-rights.ts";
 import { oidcFields } from "./schema-oidc.ts";
 
 /** Each includes those before it. */

@@ -2,7 +2,7 @@
 /** The schema for sign-in by OpenID Connect. Changes come into force with a reload. */
 import * as z from "zod";
 import { integer, oneOf, pathField, pattern, text } from "../../resource/fields.ts";
-import { rightsField } from "../../resource/schema-rights.ts";
+import { rightsField } from "../../resource/schema/schema-rights.ts";
 import { urlField } from "./schema-telemetry.ts";
 
 // `verdicts` is for programs: it cannot open the console.

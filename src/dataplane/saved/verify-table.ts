@@ -4,7 +4,7 @@
  */
 import type { Fault } from "../../base/faults.ts";
 import type { ImageHeader } from "../../table/image.ts";
-import { verifyImage } from "../../table/open-image.ts";
+import { verifyImage } from "../../table/open/open-image.ts";
 import type { Memory } from "../memory.ts";
 import { currentAddon } from "../native-sources.ts";
 

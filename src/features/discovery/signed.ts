@@ -16,7 +16,7 @@ import { uncoveredPolicies, uncoveredZones } from "../../reconcile/signed-zones.
 import type { CoreView } from "../../reconcile/state.ts";
 import { reachOf } from "../../resource/chain.ts";
 import { resourceOf } from "../../resource/changes.ts";
-import { byCode } from "../../resource/decode-rows.ts";
+import { byCode } from "../../resource/decode/decode-rows.ts";
 import { policiesIn } from "../../resource/steered-names.ts";
 import type { DesiredState, Endpoint, Pool } from "../../resource/types.ts";
 

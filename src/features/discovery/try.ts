@@ -6,7 +6,7 @@ import { allowedPart } from "../../discovery/addresses.ts";
 import { membersOf } from "../../discovery/members.ts";
 import type { SourceReport } from "../../discovery/watch.ts";
 import { resourceOf } from "../../resource/changes.ts";
-import { byCode } from "../../resource/decode-rows.ts";
+import { byCode } from "../../resource/decode/decode-rows.ts";
 import type { Endpoint } from "../../resource/types.ts";
 import { defaultCountryFile } from "../../system/default-country.ts";
 import type { Refusal } from "../../terminal/actions.ts";

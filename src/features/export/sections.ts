@@ -4,8 +4,8 @@
 import { nameFromText } from "../../dns/names.ts";
 import { addressId, EXPORTED_REMOTES } from "../../resource/address-remote.ts";
 import { resourceOf } from "../../resource/changes.ts";
-import { canonicalName } from "../../resource/decode-rows.ts";
-import { steeredOwnerText } from "../../resource/decode-zones.ts";
+import { canonicalName } from "../../resource/decode/decode-rows.ts";
+import { steeredOwnerText } from "../../resource/decode/decode-zones.ts";
 import { lacksLoad } from "../../resource/overlay/combine.ts";
 import { keyOf } from "../../resource/overlay/keys.ts";
 import type { Merged } from "../../resource/overlay/merge.ts";

@@ -16,7 +16,7 @@ import { dirname, resolve } from "node:path";
 import { Document, isPair, isScalar, visit, type YAMLMap, type YAMLSeq } from "yaml";
 import { tsigAlgorithmOf } from "../../dns/tsig-record.ts";
 import { parseAddress, parsePrefix } from "../../geo/prefix.ts";
-import { LIST_MAX } from "../../resource/schema-transfer.ts";
+import { LIST_MAX } from "../../resource/schema/schema-transfer.ts";
 import { parseServer } from "../../resource/server-address.ts";
 import { rightsOf, type ZoneRule } from "./rights.ts";
 

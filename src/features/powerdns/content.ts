@@ -7,7 +7,7 @@ import { Type } from "../../dns/iana.ts";
 import { nameFromText, nameToText } from "../../dns/names.ts";
 import { rdataNames } from "../../dns/rdata.ts";
 import { rdataFromText } from "../../dns/rdata-text.ts";
-import { readRecordData } from "../zones/record-data.ts";
+import { readRecordData } from "../zones/records/record-data.ts";
 
 /** With any other origin than the root, a relative name is longer. */
 const OTHER_ORIGIN = nameFromText("x.")!;

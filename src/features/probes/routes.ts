@@ -5,7 +5,7 @@ import * as z from "zod";
 import { jsonReply, problemReply } from "../../http/problem.ts";
 import { rankedQuery, rankedReply } from "../../http/ranked.ts";
 import { list, one, type RouteRow, routeOf } from "../../http/route.ts";
-import { RESOURCES_MAX, resourceName } from "../../resource/schema-load.ts";
+import { RESOURCES_MAX, resourceName } from "../../resource/schema/schema-load.ts";
 import { service } from "./service.ts";
 
 const route = routeOf(service);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Turns the changes of a request into rows. Whether the result is valid is not checked here. */
 import { tagsIn } from "../../http/condition.ts";
-import { ID_PATTERN } from "../../resource/decode.ts";
+import { ID_PATTERN } from "../../resource/decode/decode.ts";
 import { decodeName, lacksLoad } from "../../resource/overlay/combine.ts";
 import {
   isChange,

@@ -14,7 +14,7 @@ import { PROVIDERS_MAX } from "../../geo/providers.ts";
 import type { FieldError } from "../../http/problem.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { resourceOf, zoneAt } from "../../resource/changes.ts";
-import { checkPlanRows } from "../../resource/check.ts";
+import { checkPlanRows } from "../../resource/check/check.ts";
 import { pathOfKey, type ResourceKey } from "../../resource/overlay/keys.ts";
 import { pathText, placeNowhere } from "../../resource/place.ts";
 import { namesAt } from "../../resource/steered-names.ts";

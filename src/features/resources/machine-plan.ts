@@ -8,7 +8,7 @@
  */
 import { normaliseAddress } from "../../base/address.ts";
 import { firstLines } from "../../base/list-text.ts";
-import { byCode } from "../../resource/decode-rows.ts";
+import { byCode } from "../../resource/decode/decode-rows.ts";
 import { fullId, type ResourceKey } from "../../resource/overlay/keys.ts";
 import { endpointsOf } from "../../resource/overlay/view.ts";
 import type { Written } from "../../resource/written.ts";

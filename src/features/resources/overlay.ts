@@ -6,7 +6,7 @@
 
 import { createFilter } from "../../base/sorted-list.ts";
 import { apexOf, zoneAt, zoneChanges } from "../../resource/changes.ts";
-import { byCode } from "../../resource/decode-rows.ts";
+import { byCode } from "../../resource/decode/decode-rows.ts";
 import { type CombineContext, type Earlier, withCombined } from "../../resource/overlay/combine.ts";
 import type { Overrides } from "../../resource/overlay/keys.ts";
 import { type Merged, merge } from "../../resource/overlay/merge.ts";

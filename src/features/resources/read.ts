@@ -4,7 +4,7 @@
 import { entriesOf, type PackedMap } from "../../base/packed-map.ts";
 import { digestTag } from "../../http/condition.ts";
 import { zoneAt } from "../../resource/changes.ts";
-import { byCode } from "../../resource/decode-rows.ts";
+import { byCode } from "../../resource/decode/decode-rows.ts";
 import {
   isChange,
   keyOf,

@@ -26,7 +26,7 @@ import { ZONE_FLAG_NSEC3 } from "../../layout/gen/enums.ts";
 import { CUT_SHORT, type ZoneServer } from "../../net/exchange.ts";
 import { CLIENT_LIMITS, fetchZone } from "../../net/zone-client.ts";
 import { sha256 } from "../../system/digest.ts";
-import type { Children } from "../../table/edit-tree.ts";
+import type { Children } from "../../table/edit/edit-tree.ts";
 import type { TableViews } from "../../table/reader.ts";
 import type { ZoneHeader } from "../../table/table-image.ts";
 import { sourceZone, zoneRRsets } from "../../table/zone-records.ts";

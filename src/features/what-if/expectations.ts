@@ -28,7 +28,7 @@ import { resourceOf } from "../../resource/changes.ts";
 import { momentField, nameField, recordTypeField } from "../../resource/fields.ts";
 import { check } from "../../resource/issues.ts";
 import { parseMoment } from "../../resource/moment.ts";
-import { resourceName } from "../../resource/schema-load.ts";
+import { resourceName } from "../../resource/schema/schema-load.ts";
 import { suggestionText } from "../../resource/suggest.ts";
 import type { SteeredName } from "../../resource/types.ts";
 import { lookupWarnings } from "../../runtime-config/stored-lookups.ts";

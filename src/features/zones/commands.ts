@@ -24,7 +24,7 @@ import {
   ofServer,
 } from "../../terminal/verb-rows.ts";
 import type { MasterFile } from "./offline.ts";
-import { recordGroup, recordVerbs } from "./record-commands.ts";
+import { recordGroup, recordVerbs } from "./records/record-commands.ts";
 import { apex, resourceVerbs } from "./resource-commands.ts";
 import {
   ownActions,

@@ -12,7 +12,7 @@ import { indexZone, rrsetsOf } from "../../zone/owner-index.ts";
 import { type RRset, recordLine } from "../../zone/records.ts";
 import { scanZone } from "../../zone/scan.ts";
 import { refusesZone } from "../../zone/strict.ts";
-import { limitWarnings } from "./findings.ts";
+import { limitWarnings } from "./changes/findings.ts";
 import { type NewZone, refused, type ZoneFailure } from "./resource.ts";
 
 /** Their signatures would not survive the first change. */

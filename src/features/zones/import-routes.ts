@@ -12,10 +12,10 @@ import {
   type RouteRow,
   routeOf,
 } from "../../http/route.ts";
-import { NAMESERVERS_MAX } from "../../resource/schema-template.ts";
+import { NAMESERVERS_MAX } from "../../resource/schema/schema-template.ts";
 import { attempts } from "../../system/attempts.ts";
-import { changing, doneReply, STATUSES } from "./record-routes.ts";
-import { domainName } from "./record-sets.ts";
+import { changing, doneReply, STATUSES } from "./records/record-routes.ts";
+import { domainName } from "./records/record-sets.ts";
 import { type changeQuery, serialOf, textFields, withApex, zoneParam } from "./requests.ts";
 import { failureReply } from "./resource-routes.ts";
 import { importDocument } from "./schemas.ts";

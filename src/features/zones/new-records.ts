@@ -9,7 +9,7 @@ import { isMetaType, Type, typeText } from "../../dns/iana.ts";
 import { equalName, nameFromText, nameToText, ROOT_NAME } from "../../dns/names.ts";
 import { rdataFromText } from "../../dns/rdata-text.ts";
 import type { RecordNote } from "../../formats/records.ts";
-import { zoneTemplateFields } from "../../resource/schema-template.ts";
+import { zoneTemplateFields } from "../../resource/schema/schema-template.ts";
 import type { ZoneTemplate } from "../../resource/types.ts";
 import { nextCount } from "../../store/transaction.ts";
 import { AS_NAMED, AS_STORED, checkRecords } from "../../zone/check-records.ts";
@@ -18,7 +18,7 @@ import { indexZone, rrsetsOf } from "../../zone/owner-index.ts";
 import { equalRecords, type RRset, zoneOfRRsets } from "../../zone/records.ts";
 import { serialNewer, soaSerial, soaWithSerial } from "../../zone/serial.ts";
 import { givenRecords, INVALID, refusalOf, warningsOf } from "./given-records.ts";
-import { isAscii, notAscii } from "./record-data.ts";
+import { isAscii, notAscii } from "./records/record-data.ts";
 import { type NewZone, refused, type ZoneFailure } from "./resource.ts";
 
 const LINES_MAX = 200;

@@ -60,7 +60,7 @@ import { currentRoot } from "../../table/publish.ts";
 import { copiedRRsets, sourceZone } from "../../table/zone-records.ts";
 import type { RRset } from "../../zone/records.ts";
 import { serialNewer } from "../../zone/serial.ts";
-import { limitWarnings } from "./findings.ts";
+import { limitWarnings } from "./changes/findings.ts";
 import { secretWarnings, signingWarnings } from "./lacks.ts";
 import { contentsOf, DEFAULT_TEMPLATE, newRecordSteps, newRecords } from "./new-records.ts";
 import {

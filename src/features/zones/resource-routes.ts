@@ -20,10 +20,10 @@ import {
   type RouteRow,
   routeOf,
 } from "../../http/route.ts";
-import { NAMESERVERS_MAX } from "../../resource/schema-template.ts";
+import { NAMESERVERS_MAX } from "../../resource/schema/schema-template.ts";
 import type { ZoneSettings } from "../../resource/zone-settings.ts";
-import { isAscii, notAscii } from "./record-data.ts";
-import { dataShape, domainName, namedShape, readSets } from "./record-sets.ts";
+import { isAscii, notAscii } from "./records/record-data.ts";
+import { dataShape, domainName, namedShape, readSets } from "./records/record-sets.ts";
 import {
   apexIn,
   changeQuery,

@@ -7,7 +7,7 @@ import { askForChange } from "../../terminal/confirm.ts";
 import { ask, type Question } from "../../terminal/request.ts";
 import { cell, listText, printable } from "../../terminal/table.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
-import { differenceText } from "./record-run.ts";
+import { differenceText } from "./records/record-run.ts";
 import { type ZoneActions, zonePath } from "./run.ts";
 import {
   type ImportDocument,

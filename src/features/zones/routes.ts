@@ -21,11 +21,11 @@ import { createTurns } from "../../http/turns.ts";
 import { inSlices } from "../../http/work-queue.ts";
 import type { SteeredName } from "../../resource/types.ts";
 import { importRoutes } from "./import-routes.ts";
-import { recordRoutes } from "./record-routes.ts";
+import { recordRoutes } from "./records/record-routes.ts";
+import { searchRoutes } from "./records/search-routes.ts";
 import { NO_ZONE, unicodeOf, withApex, zoneParam } from "./requests.ts";
 import { resourceRoutes } from "./resource-routes.ts";
 import { transfersDocument } from "./schemas.ts";
-import { searchRoutes } from "./search-routes.ts";
 import { service, type ZoneService } from "./service.ts";
 import { searchDocument, searchQuery, steeredDocument } from "./zone-search-shapes.ts";
 

@@ -4,7 +4,7 @@ import * as z from "zod";
 import type { Plain } from "../../base/plain.ts";
 import { recordSetShape, zoneVersionShape } from "../../documents/schemas.ts";
 import { reference } from "../../resource/fields.ts";
-import { LIST_MAX, transferShape } from "../../resource/schema-transfer.ts";
+import { LIST_MAX, transferShape } from "../../resource/schema/schema-transfer.ts";
 
 const ATTRIBUTES_MAX = 64;
 

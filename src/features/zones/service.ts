@@ -35,8 +35,8 @@ import type { ImportPlan, ImportRequest } from "./import-plan.ts";
 import { lacksPart } from "./lacks.ts";
 import { catalogFamilies, zoneFamilies } from "./metrics.ts";
 import { createRebases } from "./rebases.ts";
-import type { Found, Search } from "./record-search.ts";
-import { readRecords, recordState, zoneFile } from "./records.ts";
+import type { Found, Search } from "./records/record-search.ts";
+import { readRecords, recordState, zoneFile } from "./records/records.ts";
 import { changeReviewed, logRepointed } from "./repointed.ts";
 import {
   describeZone,
@@ -242,7 +242,7 @@ function recordReaders({ memory, loop, configuration, data }: Host) {
     defaultTtl,
     records: (zone, query) => readRecords(memory, zone, query),
     searchRecords: async (search) =>
-      (await import("./record-search.ts")).searchRecords(memory, search),
+      (await import("./records/record-search.ts")).searchRecords(memory, search),
     recordState(apex) {
       const zone = loop.core.zones.get(apex)?.zone;
       const state = zone && recordState(memory, zone);

@@ -10,14 +10,14 @@ import { differences, groupKeys, lookUp, mapValues } from "../../base/packed-map
 import { indexById, remembered } from "../../base/remembered.ts";
 import { withChanges } from "../../base/sorted-list.ts";
 import { apexOf, resourceOf, zoneAt, zoneChanges } from "../changes.ts";
-import { checkChanged, keepPassed, type PassedChecks } from "../check.ts";
-import { type Decoded, type DecodeOptions, decodeState } from "../decode.ts";
-import { byCode } from "../decode-rows.ts";
-import type { WrittenSteer } from "../decode-zones.ts";
+import { checkChanged, keepPassed, type PassedChecks } from "../check/check.ts";
+import { type Decoded, type DecodeOptions, decodeState } from "../decode/decode.ts";
+import { byCode } from "../decode/decode-rows.ts";
+import type { WrittenSteer } from "../decode/decode-zones.ts";
 import { markLearningMaps } from "../learning-maps.ts";
 import { type Path, type PlaceOf, pathText, valueAt } from "../place.ts";
 import { reusePool } from "../reuse-pool.ts";
-import { sections as allSections } from "../schema.ts";
+import { sections as allSections } from "../schema/schema.ts";
 import { isPacked, packedNames, rowsOf } from "../steered-names.ts";
 import type {
   DesiredState,

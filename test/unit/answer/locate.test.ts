@@ -8,7 +8,7 @@ import { addressFromText } from "../../../src/base/address.ts";
 import { foldMap } from "../../../src/geo/build.ts";
 import type { FoldedMap } from "../../../src/geo/types.ts";
 import { sha256 } from "../../../src/system/digest.ts";
-import { buildMap } from "../../../src/table/build-map.ts";
+import { buildMap } from "../../../src/table/build/build-map.ts";
 import { tableViews } from "../../../src/table/reader.ts";
 import { findEmbedded } from "../../support/embedded.ts";
 import { disjoint, mapRules, network, prefixArbitrary } from "../../support/geo.ts";

@@ -4,7 +4,7 @@ import { utimesSync } from "node:fs";
 import { test } from "node:test";
 import { createNativeZones } from "../../../src/compile/native-zones.ts";
 import { stampOf } from "../../../src/compile/stamps.ts";
-import { createWriter } from "../../../src/table/writer.ts";
+import { createWriter } from "../../../src/table/build/writer.ts";
 import { createFolder } from "../../support/control.ts";
 import { zoneText } from "../../support/daemon.ts";
 import { nativeForTests } from "../../support/native.ts";

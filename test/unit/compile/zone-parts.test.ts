@@ -7,7 +7,7 @@ import {
   examineZone,
   scanChunks,
 } from "../../../src/compile/zone-parts.ts";
-import { joinRanges } from "../../../src/table/build-zone.ts";
+import { joinRanges } from "../../../src/table/build/build-zone.ts";
 import { cutZone, joinChunks } from "../../../src/zone/chunks.ts";
 import { indexZone } from "../../../src/zone/owner-index.ts";
 import { builtZone, name } from "../../support/tables.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { fileFields, nodeFields, zoneFolderFields } from "../../../src/config/schema.ts";
 import { limits } from "../../../src/layout/limits.ts";
-import { sections } from "../../../src/resource/schema.ts";
+import { sections } from "../../../src/resource/schema/schema.ts";
 
 test("a node without options is a node with defaults", () => {
   assert.deepEqual(nodeFields.parse({}), {

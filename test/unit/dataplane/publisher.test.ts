@@ -17,7 +17,7 @@ import { nameFromText } from "../../../src/dns/names.ts";
 import { pickers } from "../../../src/layout/plan.ts";
 import { createCore } from "../../../src/reconcile/core.ts";
 import { sha256 } from "../../../src/system/digest.ts";
-import { buildSteering } from "../../../src/table/build-steering.ts";
+import { buildSteering } from "../../../src/table/build/build-steering.ts";
 import { readPlan } from "../../../src/table/plans.ts";
 import { currentEpoch, currentRoot, goOffline, observeRoot } from "../../../src/table/publish.ts";
 import { createFolder, desiredState, drive, publications } from "../../support/control.ts";

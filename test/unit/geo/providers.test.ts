@@ -10,7 +10,7 @@ import { withSizes } from "../../../src/geo/sizes.ts";
 import { browsersPlace } from "../../../src/health/verdict.ts";
 import { editPolicies } from "../../../src/resource/edit.ts";
 import { absentAt } from "../../../src/steer/absent.ts";
-import { buildMap } from "../../../src/table/build-map.ts";
+import { buildMap } from "../../../src/table/build/build-map.ts";
 import { regionsOf } from "../../../src/table/map-regions.ts";
 import { viewsOf } from "../../../src/table/reader.ts";
 import { CONFIG, createFolder, desiredState } from "../../support/control.ts";

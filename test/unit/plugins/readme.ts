@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { parse } from "yaml";
 import type { ProbePlugin } from "../../../src/plugins/probe.ts";
-import { PROBE_KEY_KINDS, probeFields } from "../../../src/resource/schema-probes.ts";
+import { PROBE_KEY_KINDS, probeFields } from "../../../src/resource/schema/schema-probes.ts";
 
 /** Its table has the options of its kinds; examples are valid probes of its kinds, of each at least one. */
 export function assertReadme(plugin: ProbePlugin): void {

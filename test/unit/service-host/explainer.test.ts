@@ -16,7 +16,7 @@ import { TCP_SIZE_MAX, UDP_SIZE_MAX } from "../../../src/layout/limits.ts";
 import { createCore } from "../../../src/reconcile/core.ts";
 import { createExplainer } from "../../../src/service-host/explainer.ts";
 import { sha256 } from "../../../src/system/digest.ts";
-import { buildSteering } from "../../../src/table/build-steering.ts";
+import { buildSteering } from "../../../src/table/build/build-steering.ts";
 import { currentRoot } from "../../../src/table/publish.ts";
 import { tableViews } from "../../../src/table/reader.ts";
 import { CONFIG, createFolder, desiredState, drive, publications } from "../../support/control.ts";

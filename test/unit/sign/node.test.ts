@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Type } from "../../../src/dns/iana.ts";
-import { buildZone } from "../../../src/table/build-zone.ts";
+import { buildZone } from "../../../src/table/build/build-zone.ts";
 import { zoneRRsets } from "../../../src/table/zone-records.ts";
 import { checkZone } from "../../../src/zone/check.ts";
 import { indexZone } from "../../../src/zone/owner-index.ts";

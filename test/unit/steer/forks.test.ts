@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createSelector } from "../../../src/answer/select.ts";
 import { planStates } from "../../../src/layout/plan.ts";
-import { decodeSteps } from "../../../src/resource/schema-shares.ts";
+import { decodeSteps } from "../../../src/resource/schema/schema-shares.ts";
 import type { Policy } from "../../../src/resource/types.ts";
 import { partsOfBranches } from "../../../src/steer/forks.ts";
 import type { RegionPlan } from "../../../src/steer/region-plan.ts";

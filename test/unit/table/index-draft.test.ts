@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { buildEmptyZone } from "../../../src/table/build-zone.ts";
+import { buildEmptyZone } from "../../../src/table/build/build-zone.ts";
 import { findZone, nameHashOf } from "../../../src/table/table-image.ts";
 import { applied, digest, name, newImage } from "../../support/tables.ts";
 

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { withSizes } from "../../../src/geo/sizes.ts";
 import type { Region } from "../../../src/geo/types.ts";
 import * as layout from "../../../src/layout/gen/table.ts";
-import { buildMap } from "../../../src/table/build-map.ts";
+import { buildMap } from "../../../src/table/build/build-map.ts";
 import { regionsOf } from "../../../src/table/map-regions.ts";
 import { viewsOf } from "../../../src/table/reader.ts";
 import { digest, leaf, worldMap } from "../../support/tables.ts";

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { printPrefix } from "../../../src/geo/prefix.ts";
 import { leafLayers } from "../../../src/layout/table.ts";
 import { sha256 } from "../../../src/system/digest.ts";
-import { buildMap } from "../../../src/table/build-map.ts";
+import { buildMap } from "../../../src/table/build/build-map.ts";
 import { largestNetwork, regionNames } from "../../../src/table/map-search.ts";
 import { tableViews } from "../../../src/table/reader.ts";
 

@@ -12,7 +12,7 @@ import { TABLE_FINGERPRINT } from "../../../src/layout/gen/enums.ts";
 import { readGroup } from "../../../src/table/groups.ts";
 import { IMAGE_HEADER_SIZE, readImageHeader } from "../../../src/table/image.ts";
 import { EARLIER_LAYOUTS, migrateTable } from "../../../src/table/migrate.ts";
-import { verifyImage } from "../../../src/table/open-image.ts";
+import { verifyImage } from "../../../src/table/open/open-image.ts";
 import { PLAN_ROW_WORDS, readPlan } from "../../../src/table/plans.ts";
 import { tableViews } from "../../../src/table/reader.ts";
 import { allHeaders, readZoneHeader, restoreImage } from "../../../src/table/table-image.ts";

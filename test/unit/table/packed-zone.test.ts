@@ -4,7 +4,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { packZones } from "../../../src/compile/pack-zones.ts";
 import { arenaUse, reclaim } from "../../../src/table/arena.ts";
-import { openTable } from "../../../src/table/open.ts";
+import { openTable } from "../../../src/table/open/open.ts";
 import { PackedZone, shardDigestsOf } from "../../../src/table/packed-zone.ts";
 import { applyChange, retireAll } from "../../../src/table/patch.ts";
 import { OFFLINE } from "../../../src/table/publish.ts";

@@ -4,8 +4,8 @@ import { test } from "node:test";
 import fc from "fast-check";
 import type { Epoch } from "../../../src/base/units.ts";
 import { arenaUse, createArena, POISON, reclaim } from "../../../src/table/arena.ts";
-import { type BuiltZone, buildEmptyZone } from "../../../src/table/build-zone.ts";
-import { openTable } from "../../../src/table/open.ts";
+import { type BuiltZone, buildEmptyZone } from "../../../src/table/build/build-zone.ts";
+import { openTable } from "../../../src/table/open/open.ts";
 import { applyChange, retireAll, type TableChange } from "../../../src/table/patch.ts";
 import { OFFLINE } from "../../../src/table/publish.ts";
 import {

@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Type } from "../../../src/dns/iana.ts";
-import { buildShard } from "../../../src/table/build-shard.ts";
-import { checkShard } from "../../../src/table/open-zone.ts";
+import { buildShard } from "../../../src/table/build/build-shard.ts";
+import { gatherNodes, NO_POLICY } from "../../../src/table/build/zone-nodes.ts";
+import { spliceShard } from "../../../src/table/edit/splice-shard.ts";
+import { checkShard } from "../../../src/table/open/open-zone.ts";
 import { viewsOf } from "../../../src/table/reader.ts";
 import { readShard, readShardNode } from "../../../src/table/shard-nodes.ts";
-import { spliceShard } from "../../../src/table/splice-shard.ts";
 import { buildVariants, indexVariants, readVariants } from "../../../src/table/variants.ts";
-import { gatherNodes, NO_POLICY } from "../../../src/table/zone-nodes.ts";
 import { indexZone } from "../../../src/zone/owner-index.ts";
 import { apexText, digest, name, steeredOwners, zoneValue } from "../../support/tables.ts";
 import { subsetsOf, variantSets } from "../../support/variant-sets.ts";

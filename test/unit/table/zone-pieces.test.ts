@@ -6,13 +6,13 @@ import { Type } from "../../../src/dns/iana.ts";
 import { SEGMENT_DIGEST } from "../../../src/layout/gen/table.ts";
 import { policyVersion } from "../../../src/sign/variants.ts";
 import { createArena } from "../../../src/table/arena.ts";
-import { buildSteering } from "../../../src/table/build-steering.ts";
-import { openTable } from "../../../src/table/open.ts";
+import { buildSteering } from "../../../src/table/build/build-steering.ts";
+import { writeShard } from "../../../src/table/edit/write-nodes.ts";
+import { openTable } from "../../../src/table/open/open.ts";
 import { applyChange } from "../../../src/table/patch.ts";
 import { readShard } from "../../../src/table/shard-nodes.ts";
 import { createImage, headerOf, readZoneHeader } from "../../../src/table/table-image.ts";
 import { readVariants } from "../../../src/table/variants.ts";
-import { writeShard } from "../../../src/table/write-nodes.ts";
 import {
   isPiece,
   joinPieces,

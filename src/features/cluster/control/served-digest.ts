@@ -20,7 +20,7 @@ import { isSecondary } from "../../../resource/roles.ts";
 import { unpackedZones } from "../../../resource/steered-names.ts";
 import type { DesiredState } from "../../../resource/types.ts";
 import type { ServedPart } from "../../../revision/served.ts";
-import type { PlacedSegment } from "../../../table/build-directory.ts";
+import type { PlacedSegment } from "../../../table/build/build-directory.ts";
 import { DIGEST_SIZE, digestText } from "../../../table/digest.ts";
 import { apexAt, headersIn } from "../../../table/find-zone.ts";
 import { segmentLength } from "../../../table/reader.ts";

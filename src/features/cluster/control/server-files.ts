@@ -13,7 +13,7 @@ import { learnFaults, mapFiles } from "../../../config/load.ts";
 import { placeSite } from "../../../config/site.ts";
 import { fileFaults } from "../../../reload/certificates.ts";
 import { plainState } from "../../../resource/changes.ts";
-import { decodeState } from "../../../resource/decode.ts";
+import { decodeState } from "../../../resource/decode/decode.ts";
 import { placeNowhere } from "../../../resource/place.ts";
 import type { DesiredState, GeoMap } from "../../../resource/types.ts";
 import { isInside, SHARED_CONFIG_NAME, type Tree } from "../../../revision/revision.ts";

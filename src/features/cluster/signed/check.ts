@@ -13,7 +13,7 @@ import { isKeyState, specOf } from "../../../sign/key-state.ts";
 import type { SigningSpec } from "../../../sign/types.ts";
 import { readKeyRow } from "../../../store/key-rows.ts";
 import type { StoreReader } from "../../../store/reader.ts";
-import { type BuiltZone, shardOctets } from "../../../table/build-zone.ts";
+import { type BuiltZone, shardOctets } from "../../../table/build/build-zone.ts";
 import { viewsOf } from "../../../table/reader.ts";
 import { readShardNode, type ShardNode } from "../../../table/shard-nodes.ts";
 import { apexShard, zoneNode } from "../../../table/zone-records.ts";

@@ -243,7 +243,7 @@ function idOf({ writing, route, style }: Outer, tier: Tier, hint: string): strin
   return `policy:${policyOf(writing, own, inner)}`;
 }
 
-/** Of one step (src/resource/schema-shares.ts). */
+/** Of one step (src/resource/schema/schema-shares.ts). */
 const STEP_BRANCHES_MAX = 16;
 
 function sharesOf(outer: Outer, shares: Shares, hint: string): Entry {

@@ -13,7 +13,7 @@ import {
   policyFields,
   poolFields,
   popFields,
-} from "../../../../src/resource/schema.ts";
+} from "../../../../src/resource/schema/schema.ts";
 
 test("each field is a key of the configuration, with its default", () => {
   const schemas = {

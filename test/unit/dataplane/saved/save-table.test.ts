@@ -16,7 +16,7 @@ import { saveTable } from "../../../../src/dataplane/saved/save-table.ts";
 import { SAVED_TABLE_NAME } from "../../../../src/dataplane/saved/saved-name.ts";
 import { sha256 } from "../../../../src/system/digest.ts";
 import { digestText } from "../../../../src/table/digest.ts";
-import { openTable } from "../../../../src/table/open.ts";
+import { openTable } from "../../../../src/table/open/open.ts";
 import { currentRoot } from "../../../../src/table/publish.ts";
 import { createFolder } from "../../../support/control.ts";
 import { zoneText } from "../../../support/daemon.ts";

@@ -20,7 +20,7 @@ import { createTableFile } from "../../../../src/dataplane/saved/table-file.ts";
 import { nameFromText } from "../../../../src/dns/names.ts";
 import { createCore } from "../../../../src/reconcile/core.ts";
 import { sha256 } from "../../../../src/system/digest.ts";
-import { buildSteering } from "../../../../src/table/build-steering.ts";
+import { buildSteering } from "../../../../src/table/build/build-steering.ts";
 import { PLAN_ROW_SIZE } from "../../../../src/table/plans.ts";
 import { currentRoot } from "../../../../src/table/publish.ts";
 import { liveExtents } from "../../../../src/table/table-image.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openGazetteer } from "../../../../src/features/resources/gazetteer.ts";
 import { changesOf, wishOf } from "../../../../src/features/resources/name-plan.ts";
-import { ID_PATTERN } from "../../../../src/resource/decode.ts";
+import { ID_PATTERN } from "../../../../src/resource/decode/decode.ts";
 import { copySections } from "../../../../src/resource/overlay/view.ts";
 
 const gazetteer = await openGazetteer();

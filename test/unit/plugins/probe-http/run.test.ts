@@ -12,7 +12,7 @@ import { gzipSync } from "node:zlib";
 import type { ProbeTarget } from "../../../../src/health/types.ts";
 import { probeHttp } from "../../../../src/plugins/probe-http/index.ts";
 import { BODY_SIZE_MAX } from "../../../../src/plugins/probe-http/run.ts";
-import { probeFields } from "../../../../src/resource/schema-probes.ts";
+import { probeFields } from "../../../../src/resource/schema/schema-probes.ts";
 import {
   newCertificate,
   newExpiredCertificate,

@@ -9,7 +9,7 @@ import {
   tableUse,
 } from "../../../../../src/dataplane/publisher.ts";
 import { createKeptPieces } from "../../../../../src/features/cluster/signed/kept-pieces.ts";
-import { shardOctets } from "../../../../../src/table/build-zone.ts";
+import { shardOctets } from "../../../../../src/table/build/build-zone.ts";
 import { pieceKey } from "../../../../../src/table/zone-pieces.ts";
 import { apexText, builtZone } from "../../../../support/tables.ts";
 

@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * A zone as the next change sees it: the table, the rows of the store on top of it, and on top of those
+ * the changes that are about to be committed. It notes what was read, so that a transaction conflicts only
+ * with changes that matter to it.
+ *
+ * The table may lack the latest rows. But an RRset without a row is in the table as the file has it, so
+ * the two together are exact, and no change waits for the publication of the one before.
+ */
+import { ALIAS_TYPES } from "../../../base/alias-id.ts";
+import type { ZoneBasis } from "../../../dataplane/transfer-link.ts";
+import { Type } from "../../../dns/iana.ts";
+import { isSubdomain } from "../../../dns/names.ts";
+import type { StoreReader } from "../../../store/reader.ts";
+import type { Put, Range, Write } from "../../../store/transaction.ts";
+import { putStaged, putTtls } from "../../../store/zone-past.ts";
+import {
+  baseOf,
+  decodeRRset,
+  FILE_KEY,
+  nameOfKey,
+  ownerKeys,
+  putRRset,
+  rowKey,
+  SERIAL_KEY,
+  type ZoneHead,
+} from "../../../store/zone-rows.ts";
+import type { TableViews } from "../../../table/reader.ts";
+import { readNames } from "../../../table/shard-nodes.ts";
+import type { ZoneHeader } from "../../../table/table-image.ts";
+import { wholeNode, zoneNode, zoneRRsets } from "../../../table/zone-records.ts";
+import type { UpdateView } from "../../../transfer/update.ts";
+import type { ZoneDiff } from "../../../zone/diff.ts";
+import type { RRset } from "../../../zone/records.ts";
+import { soaSerial, soaWithSerial } from "../../../zone/serial.ts";
+
+/** Thrown if the table has to catch up with the store first. */
+export class TableBehind extends Error {}
+
+export interface StoredZone extends UpdateView {
+  serial(): number;
+  /** No fewer than its different ALIAS records, but for those that the table does not have yet. */
+  aliasesAtMost(): number;
+  /** Whether the table has this name, or names below it. */
+  hasNode(owner: Uint8Array): boolean;
+  /** All RRsets. Like `below`, it reads the whole zone. */
+  all(): Iterable<RRset>;
+  /** The result depends on the serial, and so on every change of the zone. */
+  readSerial(): void;
+  readonly isSerialRead: boolean;
+  /** Later reads see this difference. */
+  apply(diff: ZoneDiff): void;
+  reads(): Range[];
+  /** Of the RRsets, and what a later merge has to know of them. */
+  writes(): Write[];
+}
+
+export interface StoredZoneInput {
+  readonly table: TableViews;
+  readonly header: ZoneHeader & { readonly aliases?: readonly string[] | undefined };
+  readonly store: StoreReader;
+  readonly scope: string;
+  readonly head: ZoneHead;
+  /** The table has this version of the zone, or a later one. */
+  readonly basis: Pick<ZoneBasis, "version" | "staged">;
+}
+
+/** The RRsets of one name, by type. */
+interface Owner {
+  readonly name: Uint8Array;
+  /** As the table and the store have them. */
+  readonly stored: ReadonlyMap<number, RRset>;
+  readonly now: Map<number, RRset>;
+  /** Of those that have a row. */
+  readonly bases: ReadonlyMap<number, string>;
+  readonly changed: Set<number>;
+  /** Types that were looked up; Type.ANY if all were. */
+  readonly read: Set<number>;
+}
+
+export function openStoredZone(input: StoredZoneInput): StoredZone {
+  const { table, header, scope, head, basis } = input;
+  const { apex } = header;
+  const owners = new Map<string, Owner>();
+  const at = (name: Uint8Array, type: number): Owner => {
+    const prefix = ownerKeys(name);
+    const owner = owners.get(prefix) ?? readOwner(input, name, prefix);
+    owners.set(prefix, owner);
+    owner.read.add(type);
+    return owner;
+  };
+  let isSerialRead = false;
+  let aliasesAdded = 0;
+  const readWhole = (): void => {
+    if (basis.version !== head.version) throw new TableBehind();
+    isSerialRead = true;
+  };
+  return {
+    apex,
+    rrset: (name, type) => at(name, type).now.get(type) ?? null,
+    types: (name) => [...at(name, Type.ANY).now.keys()],
+    serial: () => soaSerial(at(apex, Type.SOA).now.get(Type.SOA)!.rdatas[0]!),
+    aliasesAtMost: () => (header.aliases?.length ?? 0) / ALIAS_TYPES.length + aliasesAdded,
+    hasNode: (owner) => zoneNode(table, header, owner) !== null,
+    *below(top) {
+      readWhole();
+      const isBelow = (name: Uint8Array): boolean =>
+        name.length > top.length && isSubdomain(name, top);
+      yield* [...owners.values()].map(({ name }) => name).filter(isBelow);
+      for (const ref of header.shardRefs) {
+        for (const labels of readNames(table, ref)) {
+          const name = new Uint8Array([...labels, ...apex]);
+          if (isBelow(name)) yield name;
+        }
+      }
+    },
+    *all() {
+      readWhole();
+      for (const one of zoneRRsets(table, header)) if (!owners.has(ownerKeys(one.owner))) yield one;
+      for (const { now } of owners.values()) yield* now.values();
+    },
+    readSerial() {
+      isSerialRead = true;
+    },
+    get isSerialRead() {
+      return isSerialRead;
+    },
+    apply({ removed, added }) {
+      aliasesAdded += added.filter(({ type }) => type === Type.ALIAS).length;
+      for (const { owner, type } of [...removed, ...added]) at(owner, type).changed.add(type);
+      for (const { owner, type } of removed) at(owner, type).now.delete(type);
+      for (const rrset of added) at(rrset.owner, rrset.type).now.set(rrset.type, rrset);
+    },
+    reads: () => [
+      { scope, key: FILE_KEY },
+      ...(isSerialRead ? [{ scope, key: SERIAL_KEY }] : readsOf(scope, owners)),
+    ],
+    writes: () => allWrites(input, [...owners.values()]),
+  };
+}
+
+function readOwner(input: StoredZoneInput, name: Uint8Array, prefix: string): Owner {
+  const { table, header, store, scope, head, basis } = input;
+  const stored = new Map(wholeNode(table, header, name)?.rrsets);
+  const bases = new Map<number, string>();
+  for (const { key, value, version } of head.version === 0 ? [] : store.range(scope, prefix)) {
+    // R3 of zone-rows.ts: only the table knows what the file says instead.
+    if (value === null && version <= head.fileVersion) {
+      if (version > basis.version) throw new TableBehind();
+      continue;
+    }
+    const { base, ...rrset } =
+      value === null
+        ? { ...nameOfKey(key), ttl: 0, rdatas: [], base: "" }
+        : decodeRRset({ key, value });
+    bases.set(rrset.type, base);
+    if (rrset.rdatas.length === 0) stored.delete(rrset.type);
+    else stored.set(rrset.type, rrset);
+  }
+  const soa = stored.get(Type.SOA);
+  if (soa !== undefined && head.file !== null) {
+    stored.set(Type.SOA, { ...soa, rdatas: [soaWithSerial(soa.rdatas[0]!, head.serial)] });
+  }
+  return { name, stored, now: new Map(stored), bases, changed: new Set(), read: new Set() };
+}
+
+function readsOf(scope: string, owners: ReadonlyMap<string, Owner>): Range[] {
+  return [...owners].flatMap(([prefix, { name: owner, read }]): Range[] =>
+    read.has(Type.ANY)
+      ? [{ scope, prefix }]
+      : [...read].map((type) => ({ scope, key: rowKey({ owner, type }) })),
+  );
+}
+
+function allWrites(input: StoredZoneInput, owners: readonly Owner[]): Write[] {
+  const puts = owners.flatMap((owner) => writesOf(input, owner));
+  if (puts.length === 0) return [];
+  const baseTtls = owners.flatMap(({ changed, bases, stored }) =>
+    [...changed].flatMap((type) => (bases.has(type) ? [] : (stored.get(type)?.ttl ?? []))),
+  );
+  return [...puts, ...putTtls(input.store, input.scope, baseTtls)];
+}
+
+function writesOf(
+  { store, scope, basis: { staged } }: StoredZoneInput,
+  { name: owner, stored, now, bases, changed }: Owner,
+): Put[] {
+  return [...changed].flatMap((type) => {
+    const before = stored.get(type) ?? null;
+    const after = now.get(type) ?? null;
+    // The serial has a row of its own.
+    if ((type === Type.SOA || after === null) && baseOf(before) === baseOf(after)) return [];
+    const base = bases.get(type) ?? baseOf(before);
+    const put = putRRset(scope, { ...(after ?? { owner, type, ttl: 0, rdatas: [] }), base });
+    return staged === undefined ? put : [put, ...putStaged(store, put, staged, baseOf(before))];
+  });
+}

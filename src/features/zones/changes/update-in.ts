@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Handles UPDATE (RFC 2136) from clients with a key that the zone allows (RFC 3007).
+ *
+ * An update takes the same way as a change over the API (commit.ts). NOERROR is sent when it is stored
+ * and served (RFC 2136 §3.5). If it is stored and cannot be served now, the client gets SERVFAIL, and the
+ * update is served later.
+ */
+
+import type { ZoneChange } from "../../../dataplane/transfer-link.ts";
+import { Class, Rcode, Type } from "../../../dns/iana.ts";
+import type { ResourceRecord } from "../../../dns/message.ts";
+import { lowerName, nameToText } from "../../../dns/names.ts";
+import type { ChangeResult } from "../../../documents/documents.ts";
+import { listAliasTargets } from "../../../review/aliases.ts";
+import { concernsSigning } from "../../../review/signed-zones.ts";
+import { servedZone } from "../../../table/zone-records.ts";
+import { addressOf, askerOf, mayAsk } from "../../../threads/transfer/asker.ts";
+import type { TransferContext } from "../../../threads/transfer/context.ts";
+import type { Asked, Handler } from "../../../threads/transfer/requests.ts";
+import { soaSerial, soaWithSerial } from "../../../zone/serial.ts";
+import type { ChangeRequest } from "./change.ts";
+import { type Commits, createCommits } from "./commit.ts";
+import { flushZone } from "./flush.ts";
+import { guardOf } from "./update-rights.ts";
+
+/** Extended error "Prohibited" (RFC 8914 §4.19). */
+const PROHIBITED = 18;
+/** Two names and five numbers. */
+const SOA_SIZE_MIN = 22;
+
+export interface Updates {
+  readonly handle: Handler;
+  /** A change that came over the API; resolves when it is served, or refused. */
+  change(apex: string, change: ZoneChange): Promise<ChangeResult>;
+  /** Writes the updates of a zone to its master file; why not, in words, or null. */
+  flush(apex: string): Promise<string | null>;
+}
+
+export function createUpdates(context: TransferContext): Updates {
+  const commits = createCommits(context);
+  return {
+    handle: createUpdateHandler(context, commits),
+    async change(apex, { by, ...change }) {
+      const request = { ...change, prerequisites: [], isStrict: true, by: { by } };
+      const { rcode: _rcode, isChange: _isChange, ...result } = await commits.commit(apex, request);
+      return result;
+    },
+    flush: (apex) => flushZone(context, commits, apex),
+  };
+}
+
+function createUpdateHandler(context: TransferContext, { commit }: Commits): Handler {
+  return async (asked) => {
+    const { message, refuse } = asked;
+    const [zoneAsked] = message.questions;
+    // RFC 2136 §3.1.1
+    const sound = message.questions.length === 1 && zoneAsked!.type === Type.SOA;
+    if (!sound || zoneAsked!.class !== Class.IN) {
+      await refuse(Rcode.FORMERR);
+      return;
+    }
+    const apex = nameToText(lowerName(zoneAsked!.name));
+    const zone = context.zoneOf(apex);
+    if (zone === undefined) {
+      await refuse(Rcode.NOTAUTH);
+      return;
+    }
+    if (asked.key === null || !mayAsk(context, zone.transfer.allowUpdate, asked)) {
+      context.log.info({ zone: apex, from: addressOf(asked) }, "UPDATE refused");
+      await refuse(Rcode.REFUSED, PROHIBITED);
+      return;
+    }
+    // RFC 2136 §6. The reply of the cluster is signed for the client already.
+    const passed = context.passUpdate && (await context.passUpdate(asked.job.request.octets));
+    if (passed) return void (await asked.job.send(passed, true));
+    const { guard, reportDenial } = guardOf(context, asked, apex);
+    const { rcode, diff } = await commit(apex, { ...requestOf(context, asked), guard });
+    if (diff && [...diff.removed, ...diff.added].some(concernsSigning))
+      context.report({ kind: "updated", apex, targets: listAliasTargets(diff.added) });
+    const denial = reportDenial();
+    await (denial === null ? refuse(rcode) : refuse(Rcode.REFUSED, PROHIBITED, denial));
+  };
+}
+
+function requestOf(context: TransferContext, asked: Asked): ChangeRequest {
+  const { answers, authorities } = asked.message;
+  const by = { key: askerOf(context, asked).key, from: addressOf(asked) };
+  const any = { serial: null, sets: [], isStrict: false, author: { by: `key ${by.key}` } };
+  const ofSource = (record: ResourceRecord) => withSourceSerial(context, record);
+  return { ...any, prerequisites: answers.map(ofSource), records: authorities.map(ofSource), by };
+}
+
+/** Clients know the serial that is served, which in a signed zone is ahead of that of its records. */
+function withSourceSerial(
+  { watch, memory }: TransferContext,
+  record: ResourceRecord,
+): ResourceRecord {
+  const { owner, type, rdata } = record;
+  if (type !== Type.SOA || rdata.length < SOA_SIZE_MIN) return record;
+  const offset = watch.read(
+    (root) => servedZone(memory.table, root, lowerName(owner))?.signing?.facts.serialOffset,
+  );
+  if (!offset) return record;
+  return {
+    ...record,
+    rdata: soaWithSerial(Uint8Array.from(rdata), (soaSerial(rdata) - offset) >>> 0),
+  };
+}

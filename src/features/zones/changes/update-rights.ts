@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Applies the rights of a key to an UPDATE (RFC 3007 §3.1).
+ *
+ * As in BIND and Knot, only the update section is judged, and before the prerequisites: these may test
+ * any name, since a query could do so too.
+ */
+import type { ResourceRecord } from "../../../dns/message.ts";
+import { isSubdomain, nameFromText } from "../../../dns/names.ts";
+import { rightsIn } from "../../../resource/rights.ts";
+import type { Rights } from "../../../resource/types.ts";
+import { addressOf, askerOf } from "../../../threads/transfer/asker.ts";
+import type { TransferContext } from "../../../threads/transfer/context.ts";
+import type { Asked } from "../../../threads/transfer/requests.ts";
+import type { UpdateView } from "../../../transfer/update.ts";
+
+/**
+ * For one signed request. The commit calls `guard` at each attempt, since the types of a name may change
+ * between them. `reportDenial` logs the last result if that was a refusal, and gives it.
+ */
+export function guardOf(context: TransferContext, asked: Asked, apex: string) {
+  const id = askerOf(context, asked).key!;
+  const rights = context.wanted().keys.find((one) => one.id === id)?.rights;
+  let reason: string | null = null;
+  return {
+    guard(view: UpdateView): string | null {
+      if (rights) reason = whyDenied({ id, rights }, apex, asked.message.authorities, view);
+      return reason;
+    },
+    reportDenial(): string | null {
+      if (reason === null) return null;
+      const denial = { key: id, from: addressOf(asked), reason };
+      context.log.info({ zone: apex, ...denial }, "UPDATE refused");
+      context.report({ kind: "update-denied", apex, ...denial });
+      return reason;
+    },
+  };
+}
+
+/** Why the key may not make these changes in the zone as it is; null if it may. */
+export function whyDenied(
+  key: { readonly id: string; readonly rights: Rights },
+  zone: string,
+  changes: readonly Pick<ResourceRecord, "owner" | "type">[],
+  view: Pick<UpdateView, "types">,
+): string | null {
+  const apex = nameFromText(zone)!;
+  const rights = rightsIn(key.rights, apex);
+  // The others get NOTZONE.
+  const inZone = changes.filter(({ owner }) => isSubdomain(owner, apex));
+  const denied = rights.firstDenied(inZone, (owner) => view.types(owner));
+  if (denied !== null) return `The key ${key.id} may not change ${denied} in the zone ${zone}`;
+  return rights.mayRead ? null : `The key ${key.id} has no rights in the zone ${zone}`;
+}

@@ -1,0 +1,388 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Records of zones, read and changed as RRsets. A change is handled like a dynamic update: it is
+ * checked, stored and sent to secondaries in the same way.
+ *
+ * The serial of the zone is the ETag of its records. With `If-Match` a change is made only if the
+ * zone has not changed since (RFC 9110 §13.1.1). With `ifTag` only the set itself must be unchanged.
+ *
+ * Release 0.2.0 accepted likely mistakes in whole sets, such as a relative name. So they are warnings, unless
+ * the client prefers strict handling (RFC 7240 §4.4), as the commands and the console do.
+ */
+import * as z from "zod";
+import { Class, Type, typeNumber } from "../../../dns/iana.ts";
+import { lowerName, nameFromText } from "../../../dns/names.ts";
+import type { ChangeResult, RecordSet } from "../../../documents/documents.ts";
+import { pageQuery, partReply } from "../../../http/paging.ts";
+import {
+  type FieldError,
+  fieldReply,
+  jsonReply,
+  problemReply,
+  type Reply,
+} from "../../../http/problem.ts";
+import { createReadTest, refuseWrite } from "../../../http/rights.ts";
+import {
+  ERRORS_MAX,
+  errorsReply,
+  list,
+  nameAuthor,
+  noQuery,
+  one,
+  type RouteRequest,
+  type RouteRow,
+  routeOf,
+} from "../../../http/route.ts";
+import { inSlices } from "../../../http/work-queue.ts";
+import { baseOf } from "../../../store/zone-rows.ts";
+import { type RRset, rrsetKey } from "../../../zone/records.ts";
+import { apexIn, changeQuery, NO_ZONE, serialOf, withApex, zoneParam } from "../requests.ts";
+import type { Imported } from "../schemas.ts";
+import { type RecordsChange, service, type ZoneService } from "../service.ts";
+import {
+  dataShape,
+  domainName,
+  namedShape,
+  readSets,
+  SINGLE_TYPES,
+  typeName,
+} from "./record-sets.ts";
+import { setOf } from "./records.ts";
+
+const route = routeOf(service);
+
+/** Sets of one part, unless the query has another limit. */
+const LIMIT_DEFAULT = 1000;
+/** Changes of one request: they are published together. */
+const CHANGES_MAX = 10_000;
+
+const STRICT = /(?:^|,)\s*handling\s*=\s*"?strict\b/i;
+
+const recordsQuery = pageQuery.extend({
+  name: domainName.optional().describe("Only the records of this name."),
+  type: typeName
+    .optional()
+    .describe(
+      "Only the records of this type. A part may then be short or empty, and not the last.",
+    ),
+});
+
+const ifTag = z
+  .string()
+  .max(64)
+  .optional()
+  .describe(
+    "Nothing changes unless the set has this `tag` now, as the search gives it; empty for a set that does not exist. A SOA with it needs no newer serial.",
+  );
+
+const changesBody = z.strictObject({
+  changes: z
+    .array(dataShape.extend(namedShape.shape).extend({ ifTag }))
+    .min(1)
+    .max(CHANGES_MAX)
+    .describe("RRsets as they are to be. One with empty `data` is deleted."),
+});
+
+const valuesBody = z.strictObject({ data: dataShape.shape.data.min(1) });
+
+const ttlOfSet = dataShape.shape.ttl
+  .optional()
+  .describe(
+    "Seconds, for all records of the set. If not given, it keeps its TTL; a new one gets that of `zoneTemplate`.",
+  );
+
+const addBody = valuesBody.extend({ ttl: ttlOfSet });
+
+const SET_PATH = "/api/v1/zones/:zone/records/:name/:type";
+
+const setParams = {
+  ...zoneParam,
+  name: "Name of the records, absolute; the final dot may be left out.",
+  type: "Mnemonic of an RR type, or TYPEnnn.",
+};
+
+const reading = { method: "GET", role: "read", rights: "read", tagOf: "own" } as const;
+
+export const changing = {
+  role: "operate",
+  rights: "read",
+  tagOf: "own",
+  query: changeQuery,
+  replies: [
+    one("ZoneVersion", "The change is served. `serial` and the header ETag have the new serial."),
+    NO_ZONE,
+    one(
+      "Problem",
+      "`If-Match` is not the serial of the zone, `ifTag` is not that of a set, or a set exists and `If-None-Match` is `*`.",
+      412,
+    ),
+    one("Problem", "This change is not possible, see `detail`. Nothing has changed.", 422),
+    one("Problem", "The zone cannot be changed at the moment. Try again.", 503),
+  ],
+} as const;
+
+export const recordRoutes: readonly RouteRow[] = [
+  route({
+    ...reading,
+    id: "listRecords",
+    path: "/api/v1/zones/:zone/records",
+    doc: "The records that are served, by name and type. Steered names are not among them.",
+    params: zoneParam,
+    query: recordsQuery,
+    replies: [
+      list("RecordSet", "The records. The header ETag has the serial of the zone."),
+      one("Problem", "There is no such zone, or it has no data.", 404),
+    ],
+    handle(zones, { name, type, cursor, limit = LIMIT_DEFAULT }, { params }) {
+      const zone = params["zone"] ?? "";
+      const apex = apexIn(zone);
+      const found = apex && zones.records(apex, { name: name ?? null, type, cursor, limit });
+      if (!found) return problemReply(404, `There is no zone ${zone}.`);
+      const path = `/api/v1/zones/${encodeURIComponent(zone)}/records`;
+      const reply = partReply(found.sets, found.next, { path, limit, name, type });
+      return { ...reply, headers: { ...reply.headers, etag: `"${found.serial}"` } };
+    },
+  }),
+  route({
+    ...changing,
+    id: "changeRecords",
+    needsMember: true,
+    method: "POST",
+    path: "/api/v1/zones/:zone/records",
+    doc: "Replaces and deletes RRsets atomically. The reply is sent when the change is served.",
+    params: zoneParam,
+    canCreateOnly: true,
+    body: changesBody,
+    handle: (zones, query, request, { changes }) =>
+      change({ zones, query, request }, changes, (index, field) => `changes.${index}.${field}`),
+  }),
+  route({
+    ...changing,
+    id: "putRecords",
+    needsMember: true,
+    method: "PUT",
+    path: SET_PATH,
+    doc: "Replaces the records of a name and type, or adds them.",
+    params: setParams,
+    canCreateOnly: true,
+    body: dataShape.extend({ ttl: ttlOfSet }),
+    handle: (zones, query, request, { ttl, data }) =>
+      withSet(request, (named, apex) =>
+        change({ zones, query, request }, [
+          { ...named, ttl: ttl ?? ttlOf(zones, apex, named), data },
+        ]),
+      ),
+  }),
+  route({
+    ...changing,
+    id: "deleteRecords",
+    needsMember: true,
+    method: "DELETE",
+    path: SET_PATH,
+    doc: "Deletes the records of a name and type.",
+    params: setParams,
+    canCreateOnly: true,
+    handle: (zones, query, request) =>
+      withSet(request, (named) =>
+        change({ zones, query, request }, [{ ...named, ttl: 0, data: [] }]),
+      ),
+  }),
+  route({
+    ...reading,
+    id: "getRecords",
+    path: SET_PATH,
+    doc: "The records of a name and type.",
+    params: setParams,
+    query: noQuery,
+    replies: [
+      one("RecordSet", "The records. The header ETag has the serial of the zone."),
+      one("Problem", "There is no such zone, or it has no such records.", 404),
+    ],
+    handle: (zones, _, request) =>
+      withSet(request, (named, apex) => {
+        const found = zones.records(apex, { ...named, cursor: "", limit: 1 });
+        if (found === null) return problemReply(404, `There is no zone ${apex}`);
+        const [set] = found.sets;
+        if (set === undefined)
+          return problemReply(404, `${named.name} has no ${named.type} records.`);
+        return { ...jsonReply(set), headers: { etag: `"${found.serial}"` } };
+      }),
+  }),
+  route({
+    ...changing,
+    id: "addRecords",
+    needsMember: true,
+    method: "POST",
+    path: `${SET_PATH}/add`,
+    doc: "Adds records to those of a name and type. Concurrent additions do not overwrite each other.",
+    params: setParams,
+    body: addBody,
+    handle: (zones, query, request, body) =>
+      withSet(request, (named, apex) =>
+        add({ zones, query, request }, apex, { ...named, ...body }),
+      ),
+  }),
+  route({
+    ...changing,
+    id: "removeRecords",
+    needsMember: true,
+    method: "POST",
+    path: `${SET_PATH}/remove`,
+    doc: "Removes some of the records of a name and type, and keeps the others.",
+    params: setParams,
+    body: valuesBody,
+    handle: (zones, query, request, { data }) =>
+      withSet(request, (named) =>
+        change({ zones, query, request }, [{ ...named, ttl: 0, data }], plainField, Class.NONE),
+      ),
+  }),
+];
+
+interface Asked {
+  readonly zones: ZoneService;
+  readonly query: z.infer<typeof changeQuery>;
+  readonly request: RouteRequest;
+}
+
+type Change = RecordSet & { readonly ifTag?: string | undefined };
+
+type Named = z.infer<typeof namedShape>;
+
+/** Calls `handle` with the parameters of SET_PATH, if they are valid. */
+function withSet<R>(request: RouteRequest, handle: (named: Named, apex: string) => R): R | Reply {
+  const { name = "", type = "" } = request.params;
+  const named = namedShape.safeParse({ name, type });
+  if (named.success) return withApex(request, (apex) => handle(named.data, apex));
+  const [issue] = named.error.issues;
+  return fieldReply(issue!.path.join("."), issue!.message);
+}
+
+function add(
+  asked: Asked,
+  apex: string,
+  set: Named & z.infer<typeof addBody>,
+): Reply | Promise<Reply> {
+  const { type } = set;
+  if (SINGLE_TYPES.has(typeNumber(type))) {
+    return fieldReply("type", `A name has only one ${type}, so it cannot be added to: set it.`);
+  }
+  const ttl = set.ttl ?? ttlOf(asked.zones, apex, set);
+  return change(asked, [{ ...set, ttl }], plainField, Class.IN);
+}
+
+function ttlOf(zones: ZoneService, apex: string, { name, type }: Named): number {
+  const present = zones.records(apex, { name, type, cursor: "", limit: 1 })?.sets[0];
+  return present?.ttl ?? zones.defaultTtl();
+}
+
+const plainField = (_: number, field: string): string => field;
+
+/**
+ * `fieldOf` names a part of a change as the request has it. With `singly`, the records are added or
+ * removed one by one, by their class as in an UPDATE (RFC 2136 §2.5).
+ */
+function change(
+  { zones, query, request }: Asked,
+  changes: readonly Change[],
+  fieldOf = plainField,
+  singly?: number,
+): Reply | Promise<Reply> {
+  return withApex(request, async (apex) => {
+    const serial = serialOf(request.ifMatch);
+    if (typeof serial === "object") return serial;
+    const isLenient = singly === undefined && !STRICT.test(request.prefer ?? "");
+    const read = await readSets(changes, nameFromText(apex)!, fieldOf, isLenient);
+    if ("errors" in read) return errorsReply("A record is not valid.", read.errors);
+    const forbidden = refuseWrite(request, apex, read.sets);
+    if (forbidden !== null) return forbidden;
+    const expected = changes.flatMap((one) =>
+      one.ifTag === undefined ? [] : { ...keyOf(one), tag: one.ifTag },
+    );
+    const dryRun = query.dryRun === "true";
+    const done = await zones.changeRecords(
+      apex,
+      {
+        ...(singly === undefined ? { sets: read.sets } : recordsOf(read.sets, singly)),
+        serial: serial ?? null,
+        expected,
+        anySerial: expected.some(({ type }) => type === Type.SOA),
+        onlyNew: request.ifNoneMatch !== undefined,
+        by: nameAuthor(request),
+        dryRun,
+        allowsHidden: isLenient,
+        refusesHarm: zones.refusesHarm(query.force === "true", request.prefer),
+      },
+      createReadTest(request),
+    );
+    if (done === null) return problemReply(404, `There is no zone ${request.params["zone"]}.`);
+    const hasTags = expected.length > 0 && (done.outcome === "done" || done.isSaved);
+    const tags = hasTags ? await tagsOf(changes, read.sets) : undefined;
+    if (done.outcome === "done") {
+      const doubts = read.warnings.slice(0, ERRORS_MAX).map((one) => `${one.field} ${one.detail}`);
+      const warnings = [...doubts, ...(done.warnings ?? [])];
+      return doneReply(zones, apex, { ...done, tags, warnings }, dryRun);
+    }
+    const harms = done.warnings?.map((detail) => ({ field: "force", detail }));
+    if (harms !== undefined) return errorsReply(`${done.reason}.`, harms, 422);
+    const errors = errorsOf(done, changes, fieldOf);
+    return problemReply(STATUSES[done.outcome], `${done.reason}.`, undefined, errors, tags);
+  });
+}
+
+function keyOf({ name, type }: Named): Pick<RRset, "owner" | "type"> {
+  return { owner: lowerName(nameFromText(name)!), type: typeNumber(type) };
+}
+
+/** The field that a refusal is about, if it is about one. */
+function errorsOf(
+  { about, reason }: ChangeResult,
+  changes: readonly Change[],
+  fieldOf: typeof plainField,
+): readonly FieldError[] | undefined {
+  if (about === undefined) return undefined;
+  const key = about.set && rrsetKey(about.set);
+  const isMeant = (one: Change): boolean =>
+    key === undefined ? one.data.length > 0 : rrsetKey(keyOf(one)) === key;
+  const index = changes.findLastIndex(isMeant);
+  const isSure = index >= 0 && (key !== undefined || changes.findIndex(isMeant) === index);
+  return isSure ? [{ field: fieldOf(index, about.field), detail: reason }] : undefined;
+}
+
+async function tagsOf(changes: readonly Change[], sets: readonly RRset[]): Promise<string[]> {
+  const tags = new Map<string, string>();
+  await inSlices(sets, (set) => void tags.set(rrsetKey(set), baseOf(set)));
+  return changes.map((one) => tags.get(rrsetKey(keyOf(one)))!);
+}
+
+function recordsOf(sets: readonly RRset[], cls: number): Pick<RecordsChange, "sets" | "records"> {
+  const records = sets.flatMap(({ rdatas, ...set }) =>
+    rdatas.map((rdata) => ({ ...set, class: cls, rdata })),
+  );
+  return { sets: [], records };
+}
+
+export const STATUSES = { conflict: 412, refused: 422, unavailable: 503 } as const;
+
+export function doneReply(
+  zones: ZoneService,
+  zone: string,
+  done: ChangeResult & {
+    readonly tags?: readonly string[] | undefined;
+    readonly imported?: Imported;
+  },
+  dryRun: boolean,
+): Reply {
+  const { serial, unserved = [], diff: { removed, added } = { removed: [], added: [] } } = done;
+  const reply = jsonReply({
+    zone,
+    serial,
+    servedSerial: zones.servedSerial(zone, serial),
+    ...(removed.length + added.length === 0 && { unchanged: true }),
+    ...(unserved.length > 0 && { absent: unserved.map(({ name }) => name) }),
+    ...(dryRun && { removed: removed.map(setOf), added: added.map(setOf) }),
+    tags: done.tags,
+    imported: done.imported,
+    ...(done.warnings?.length && { warnings: done.warnings }),
+  });
+  return dryRun ? reply : { ...reply, headers: { etag: `"${serial}"` } };
+}

@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reads the records of a zone in parts from the table in force.
+ *
+ * A zone may have millions of records, so only the shards of the requested part are read. The
+ * records are ordered by shard, and by name within each shard. A cursor consists of the shard and
+ * the last name and type of the previous part. If a zone has grown and was divided into other
+ * shards, the order changes, and an old cursor starts from the beginning.
+ */
+
+import { createHash } from "node:crypto";
+import type { Memory } from "../../../dataplane/memory.ts";
+import { typeNumber, typeText } from "../../../dns/iana.ts";
+import { lowerName, nameFromText, nameToText } from "../../../dns/names.ts";
+import { rdataToText } from "../../../dns/rdata.ts";
+import type { RecordPart, RecordSet, RecordsQuery } from "../../../documents/documents.ts";
+import { isSecondary } from "../../../resource/roles.ts";
+import { namesIn } from "../../../resource/steered-names.ts";
+import type { SteeredNames, Zone } from "../../../resource/types.ts";
+import { policyIds, writtenNode } from "../../../table/alias-nodes.ts";
+import { currentRoot } from "../../../table/publish.ts";
+import { readShard } from "../../../table/shard-nodes.ts";
+import { sourceOf } from "../../../table/table-image.ts";
+import {
+  copiedRRsets,
+  servedZone,
+  sourceZone,
+  zoneNode,
+  zoneSoa,
+} from "../../../table/zone-records.ts";
+import { masterFile } from "../../../zone/master.ts";
+import type { RRset } from "../../../zone/records.ts";
+import type { RecordState } from "../schemas.ts";
+
+/** A part ends after so many names, however few of them have the type that is asked for. */
+const FILTERED_NAMES_MAX = 10_000;
+
+/** Null if the zone has no data. */
+export function readRecords(
+  { table, control }: Pick<Memory, "table" | "control">,
+  zone: string,
+  { name, type, cursor, limit }: RecordsQuery,
+): RecordPart | null {
+  const header = sourceZone(table, currentRoot(control), nameFromText(zone)!);
+  if (header === null) return null;
+  const { serial, shardRefs, shardBits, apex } = header;
+  const wanted = type === undefined ? null : typeNumber(type);
+  const isWanted = (rrset: RRset): boolean => wanted === null || rrset.type === wanted;
+  if (name !== null) {
+    const node = zoneNode(table, header, lowerName(nameFromText(name)!));
+    return {
+      serial,
+      sets: [...(node?.rrsets.values() ?? [])].filter(isWanted).map(setOf),
+      next: null,
+    };
+  }
+  const [bits, shard, after = ""] = cursor.split(" ", 3);
+  const isKnown = Number(bits) === shardBits && cursor !== "";
+  const sets: RecordSet[] = [];
+  const first = isKnown ? Number(shard) : 0;
+  let read = 0;
+  for (let i = first; i < shardRefs.length; i += 1) {
+    if (wanted !== null && read >= FILTERED_NAMES_MAX)
+      return { serial, sets, next: `${shardBits} ${i} ` };
+    const nodes = [...readShard(table, shardRefs[i]!, apex).values()];
+    read += nodes.length;
+    const keyed = nodes
+      .flatMap((node) => [...writtenNode(node, header.aliases).rrsets.values()])
+      .filter(isWanted)
+      .map((rrset) => ({ key: `${nameToText(rrset.owner)}/${rrset.type}`, rrset }))
+      .filter(({ key }) => !isKnown || i > first || key > after)
+      .sort((a, b) => (a.key < b.key ? -1 : 1));
+    for (const { key, rrset } of keyed) {
+      sets.push(setOf(rrset));
+      if (sets.length === limit) return { serial, sets, next: `${shardBits} ${i} ${key}` };
+    }
+  }
+  return { serial, sets, next: null };
+}
+
+/** Null if the zone has no data. */
+export function recordState(
+  { table, control }: Pick<Memory, "table" | "control">,
+  zone: Zone,
+): Omit<RecordState, "defaultTtl"> | null {
+  const root = currentRoot(control);
+  const served = servedZone(table, root, nameFromText(zone.apex)!);
+  if (served === null) return null;
+  const { serial, signed: isSignedElsewhere } = sourceOf(served);
+  const policies = policyIds(table, root, served.policies).join();
+  const digest = createHash("sha256").update(served.shardDigests).update(policies).digest("hex");
+  const state = { serial, digest: digest.slice(0, 16), signed: served.signed };
+  if (isSecondary(zone)) return { ...state, readOnly: "secondary" };
+  if (zone.transfer.isProduced) return { ...state, readOnly: "catalog" };
+  return isSignedElsewhere ? { ...state, readOnly: "signed-elsewhere" } : state;
+}
+
+/** The zone as it is now, as pieces of a master file that can be read later; null without data. */
+export function zoneFile(
+  { table, control }: Pick<Memory, "table" | "control">,
+  zone: string,
+  steered: SteeredNames = [],
+): Iterable<string> | null {
+  const header = sourceZone(table, currentRoot(control), nameFromText(zone)!);
+  if (header === null) return null;
+  const records = masterFile(zoneSoa(table, header), copiedRRsets(table, header));
+  return (function* () {
+    yield* records;
+    for (const { owner, types, policy } of namesIn(steered)) {
+      yield `; ${owner} ${types.join(" ")}: answered by policy ${policy}\n`;
+    }
+  })();
+}
+
+export function setOf({ owner, type, ttl, rdatas }: RRset): RecordSet {
+  const data = rdatas.map((rdata) => rdataToText(type, rdata));
+  return { name: nameToText(owner), type: typeText(type), ttl, data };
+}

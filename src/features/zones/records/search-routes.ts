@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Routes for editors of records: a sorted page with a search, and the small document that they poll. */
+import * as z from "zod";
+import { typeNumber } from "../../../dns/iana.ts";
+import { isSubdomain, lowerName, nameFromText, nameToText } from "../../../dns/names.ts";
+import { pageQuery, partReply } from "../../../http/paging.ts";
+import { fieldReply, jsonReply, problemReply, type Reply } from "../../../http/problem.ts";
+import { refuseWrite } from "../../../http/rights.ts";
+import {
+  list,
+  noQuery,
+  one,
+  type RouteRequest,
+  type RouteRow,
+  routeOf,
+} from "../../../http/route.ts";
+import { finishInSlices } from "../../../http/work-queue.ts";
+import { unicodeOf, withApex, zoneParam } from "../requests.ts";
+import { type RecordRow, recordRowDocument, recordStateDocument } from "../schemas.ts";
+import { service, type ZoneService } from "../service.ts";
+import type { SetKey } from "./record-search.ts";
+import { domainName, typeName } from "./record-sets.ts";
+
+const route = routeOf(service);
+
+const LIMIT_DEFAULT = 100;
+/** The reply is made in one piece. */
+const LIMIT_MAX = 1000;
+
+const searchQuery = pageQuery.extend({
+  limit: pageQuery.shape.limit
+    .unwrap()
+    .max(LIMIT_MAX)
+    .default(LIMIT_DEFAULT)
+    .describe("Number of sets to return. The header Link leads to the next ones."),
+  find: z
+    .string()
+    .max(1024)
+    .optional()
+    .describe("Only sets with this text in their name, data or policy, in any case."),
+  name: domainName.optional().describe("Only the sets of this name."),
+  type: typeName.optional().describe("Only the sets of this type."),
+  dnssec: z
+    .enum(["true", "false"])
+    .optional()
+    .describe("Also the records that signing makes: keys, signatures, NSEC and NSEC3."),
+});
+
+const reading = { method: "GET", role: "read", rights: "read", params: zoneParam } as const;
+const NO_DATA = one("Problem", "There is no such zone, or it has no data.", 404);
+
+export const searchRoutes: readonly RouteRow[] = [
+  route({
+    ...reading,
+    id: "searchRecords",
+    path: "/api/v1/zones/:zone/search",
+    doc: "The records and steered names of a zone, sorted by name, with a search. Each page reads the whole zone.",
+    query: searchQuery,
+    replies: [list(recordRowDocument, "The sets. The header ETag has the serial."), NO_DATA],
+    handle: (zones, query, request) =>
+      withApex(request, (zone) => searchReply(zones, zone, query, request)),
+  }),
+  route({
+    ...reading,
+    id: "getRecordState",
+    path: "/api/v1/zones/:zone/version",
+    doc: "The version of the records of a zone, and whether they can be changed. Cheap to poll.",
+    query: noQuery,
+    replies: [one(recordStateDocument, "The version."), NO_DATA],
+    handle: (zones, _, request) =>
+      withApex(request, (zone) => {
+        const state = zones.recordState(zone);
+        return state === null ? noZone(zone) : jsonReply(state);
+      }),
+  }),
+];
+
+const noZone = (zone: string): Reply => problemReply(404, `There is no zone ${zone}`);
+
+async function searchReply(
+  zones: ZoneService,
+  zone: string,
+  { cursor, ...query }: z.infer<typeof searchQuery>,
+  request: RouteRequest,
+): Promise<Reply> {
+  const apex = nameFromText(zone)!;
+  const name = query.name === undefined ? null : lowerName(nameFromText(query.name)!);
+  if (name !== null && !isSubdomain(name, apex))
+    return fieldReply("name", `is not in the zone ${zone}`);
+  const after = keyIn(cursor, apex);
+  if (after === null && cursor !== "") return fieldReply("cursor", "is not one of this zone");
+  const search = await zones.searchRecords({
+    apex,
+    name,
+    after,
+    limit: query.limit,
+    find: query.find ?? "",
+    type: query.type === undefined ? null : typeNumber(query.type),
+    dnssec: query.dnssec === "true",
+  });
+  const found = await finishInSlices(whileWanted(search, request));
+  if (found === null) return noZone(zone);
+  const next = found.next && `${found.next.type} ${nameToText(found.next.owner)}`;
+  const path = `/api/v1/zones/${zone === "." ? "@" : encodeURIComponent(zone)}/search`;
+  const rows = found.rows.map((row) => forCaller(row, zone, request));
+  const reply = partReply(rows, next, { path, ...query });
+  return { ...reply, headers: { ...reply.headers, etag: `"${found.serial}"` } };
+}
+
+/** Somebody who types sends a search with each word, and drops the one before. */
+export function* whileWanted<T>(
+  work: Generator<void, T>,
+  { isGone }: Pick<RouteRequest, "isGone">,
+): Generator<void, T | null> {
+  while (!isGone?.()) {
+    const step = work.next();
+    if (step.done) return step.value;
+    yield;
+  }
+  return null;
+}
+
+function keyIn(cursor: string, apex: Uint8Array): SetKey | null {
+  const [, type, name = ""] = /^(\d{1,5}) (.+)$/.exec(cursor) ?? [];
+  const owner = nameFromText(name);
+  return owner && isSubdomain(owner, apex) ? { owner: lowerName(owner), type: Number(type) } : null;
+}
+
+function forCaller(row: RecordRow, zone: string, request: RouteRequest): RecordRow {
+  const set = { owner: nameFromText(row.name)!, type: typeNumber(row.type) };
+  const isDenied = refuseWrite(request, zone, [set]) !== null;
+  return { ...row, unicode: unicodeOf(row.name), ...(isDenied && { denied: true }) };
+}

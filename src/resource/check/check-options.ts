@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Warns of options of a policy that its scorer or its other options make useless. The checks read decoded values, so a policy
+ * without such options costs a few comparisons.
+ */
+import { namedBy } from "../chain.ts";
+import { valueAt } from "../place.ts";
+import { policyFields } from "../schema/schema.ts";
+import type { Policy } from "../types.ts";
+import { addAtKey, type CheckContext } from "./check-context.ts";
+
+const TOLERANCE_DEFAULT = policyFields.shape.toleranceRatio.parse(undefined);
+/** With shorter prefixes, a region has too few networks for a small part of them to try another POP. */
+const LEARN_BITS_MIN = 12;
+
+export function checkOptions(policy: Policy, context: CheckContext): void {
+  const warn = (key: string, text: string): void => {
+    const detail = `policy ${policy.id}: ${text}`;
+    addAtKey(context, "CONFIG_NO_EFFECT", ["policies", policy.id, key], detail);
+  };
+
+  const obstacle = findLearnObstacle(policy);
+  if (obstacle !== null) warn("learn", obstacle);
+
+  const named = policy.learn === undefined ? [] : namedBy(policy);
+  const unlearning = named.find((id) => context.policies.get(id)?.learn === undefined);
+  if (unlearning !== undefined)
+    warn("learn", `learn has no effect on the pools of policy ${unlearning}; set it there too`);
+
+  // With order: weight, check-policies.ts has reported all of the following.
+  const chooser = policy.order === "weight" ? null : nameChooser(policy);
+  if (chooser === null) return;
+
+  const isWritten = (key: string): boolean =>
+    valueAt(context.raw, ["policies", policy.id, key]) !== undefined;
+  const why = `has no effect with ${chooser}; it needs ${chooser === "learn: on" ? "learn: off" : "preset: nearest"}`;
+  if (policy.spread > 1) warn("spread", `spread ${why}`);
+  if (policy.toleranceRatio !== TOLERANCE_DEFAULT) warn("toleranceRatio", `toleranceRatio ${why}`);
+  if (["scorer", "allocator", "preset"].every(isWritten))
+    warn("preset", "preset has no effect if both scorer and allocator are given");
+}
+
+/** What chooses the POPs in place of their distance; null if nothing does. */
+function nameChooser({
+  strategy,
+  scorer = "distance",
+  allocator = "water-fill",
+  learn,
+}: Policy): string | null {
+  if (strategy !== undefined) return "a strategy";
+  if (learn === "on" && scorer === "rtt") return "learn: on";
+  if (scorer !== "distance") return `the scorer ${scorer}`;
+  return allocator === "water-fill" ? null : `the allocator ${allocator}`;
+}
+
+function findLearnObstacle(policy: Policy): string | null {
+  const { learn, scorer = "distance" } = policy;
+  if (learn === undefined) return null;
+  if (policy.order === "weight") return "learn has no effect with order: weight";
+  if (policy.skip)
+    return "learn cannot try other POPs with skip; set it in the policy without skip";
+  if (policy.stickyV4Bits < LEARN_BITS_MIN)
+    return `learn cannot try other POPs with sticky.v4 below ${LEARN_BITS_MIN}`;
+
+  // A strategy may or may not use latencies.
+  if (policy.strategy !== undefined) return null;
+  if (learn === "on" && !usesLatency(policy))
+    return `learn: on moves no region, because the scorer ${scorer} ignores latency here; use preset: fastest`;
+  if (learn === "preview" && usesLatency(policy))
+    return `learn: preview does not keep regions in place, because the scorer ${scorer} follows latency; use preset: nearest`;
+  return null;
+}
+
+function usesLatency({ scorer = "distance", latencyWeight }: Policy): boolean {
+  if (scorer === "geo-latency-inverse") return latencyWeight !== 0;
+  return scorer !== "distance" && scorer !== "static";
+}

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The key `aliases` of a zone: its schema. */
+import * as z from "zod";
+import { prefixField, reference, text } from "../fields.ts";
+
+/** Each is one more question to the resolver for each target. */
+const REGIONS_MAX = 64;
+
+const region = text({ max: 256, doc: "A location, `net/<name>` or `asn/<name>`, as in `match`." });
+
+const regionFields = z
+  .strictObject({
+    region,
+    subnet: prefixField.meta({ description: "The client subnet to ask with for this region." }),
+  })
+  .meta({ description: "A region with its subnet. The region alone is the short form." });
+
+const aliasFields = z
+  .strictObject({
+    map: reference("Map that places the clients."),
+    regions: z
+      .array(z.union([region, regionFields]))
+      .min(1)
+      .max(REGIONS_MAX)
+      .meta({
+        description:
+          "Regions for which the target is asked separately, each with a client subnet from the map or the given one.",
+      }),
+  })
+  .meta({ description: "The regions of an ALIAS record." });
+
+export const aliasesField = z
+  .record(text({ max: 1024, doc: "Owner." }), aliasFields)
+  .optional()
+  .meta({
+    description:
+      "Owners of ALIAS records whose targets answer differently by region. Names are written as in `steer`.",
+  });

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The schema of `rights`, which tokens, client certificates and TSIG keys share. */
+import * as z from "zod";
+import { isMetaType, RR_TYPES, Type, typeNumber } from "../../dns/iana.ts";
+import { flag, push } from "../fields.ts";
+import { parsePattern } from "../name-pattern.ts";
+import { suggestionText } from "../suggest.ts";
+
+const patternField = z.string().check((context) => {
+  const pattern = parsePattern(context.value);
+  if (typeof pattern === "string") push(context, "CONFIG_NAME", pattern);
+});
+
+export const patternList = (doc: string) =>
+  z
+    .array(patternField)
+    .min(1)
+    .register(z.globalRegistry, { description: doc, "x-type": "list of name patterns" });
+
+const typeField = z.string().check((context) => {
+  const type = typeNumber(context.value);
+  if (type === Type.ANY || (type > 0 && !isMetaType(type))) return;
+  const known = RR_TYPES.map(({ mnemonic }) => mnemonic);
+  const meant = type < 0 ? suggestionText(context.value.toUpperCase(), known) : "";
+  push(context, "CONFIG_VALUE", `not a record type${meant}`);
+});
+
+const typeList = (doc: string) =>
+  z
+    .array(typeField)
+    .min(1)
+    .register(z.globalRegistry, { description: doc, "x-type": "list of record types" });
+
+const ruleFields = z
+  .strictObject({
+    zones: patternList(
+      "Zones of the rule. The label `*` stands for one label, and `**` for any number.",
+    ),
+    names: patternList(
+      "Names of the rule, with the same wildcards; all if not given. A name is relative, absolute (with a final dot, or ending in the zone's name), or @ for the apex.",
+    ).optional(),
+    types: typeList("Record types of the rule; all if not given.").optional(),
+    exceptTypes: typeList("Record types that the rule leaves to later rules.").optional(),
+    deny: flag("Refuse what the rule matches.").optional(),
+    manage: flag("Also create and delete these zones, and change their settings.").optional(),
+  })
+  .check(({ value, issues }) => {
+    const { names, types = [], exceptTypes = [], deny, manage } = value;
+    const refuse = (field: string, message: string): void => {
+      const params = { fault: "CONFIG_VALUE" };
+      issues.push({ code: "custom", input: value, path: [field], message, params });
+    };
+    if (manage && (deny || names !== undefined || types.length + exceptTypes.length > 0)) {
+      refuse("manage", "it includes all records, so the rule can have no names, types or deny");
+    }
+    const isAny = (text: string): boolean => typeNumber(text) === Type.ANY;
+    if (!deny && types.some(isAny)) refuse("types", "ANY can only be denied; omit types for all");
+    if (exceptTypes.some(isAny)) refuse("exceptTypes", "ANY can only be denied");
+  })
+  .register(z.globalRegistry, { description: "A rule. A record must meet all its conditions." });
+
+export const rightsField = (doc: string) =>
+  z
+    .array(ruleFields)
+    .optional()
+    .register(z.globalRegistry, {
+      description: `${doc} The first rule that matches decides, and everything else is refused.`,
+    });
