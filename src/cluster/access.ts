@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The cluster as other services of the control thread see it. src/features/cluster/service.ts implements it. */
-import type { Survey, SurveyQuestion } from "../control/survey.ts";
+import type { Survey, SurveyQuestion } from "../documents/survey.ts";
 import type { ControlView, ServiceKey } from "../http/view.ts";
 import type { ClusterQuestion, ClusterReply } from "../revision/documents.ts";
 import type { VaultQuestion } from "./keys/vault.ts";

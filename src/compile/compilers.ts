@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Runs jobs in this thread or in the pool, alone, in batches or in packs. It remembers nothing about a zone:
- * src/loop/queue.ts decides what is to be done.
+ * src/job-loop/queue.ts decides what is to be done.
  *
  * Invariants
  *   one-result     Each build gets one result, and never a throw.
@@ -20,7 +20,7 @@ import type { Result } from "../base/result.ts";
 import { trimMemory } from "../dataplane/spare-memory.ts";
 import type { Zone } from "../resource/types.ts";
 import { collectIfLarge } from "../system/garbage.ts";
-import type { BuiltZone } from "../table/build-zone.ts";
+import type { BuiltZone } from "../table/build/build-zone.ts";
 import { type Batch, type Build, batches, isMuch, type Wanted } from "./batches.ts";
 import { buildPacks, type PackOptions } from "./bulk.ts";
 import { isQuickMap } from "./folded-file.ts";

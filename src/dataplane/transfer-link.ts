@@ -16,10 +16,10 @@ import type { AliasEffects } from "../base/alias-id.ts";
 import type { Repointed } from "../base/chain-end.ts";
 import type { Fault } from "../base/faults.ts";
 import type { ListChanges, SortedList } from "../base/sorted-list.ts";
-import type { ChangeResult } from "../control/documents.ts";
-import type { UpstreamStatus } from "../control/upstreams.ts";
 import type { ResourceRecord } from "../dns/message.ts";
 import type { TsigAlgorithm } from "../dns/tsig.ts";
+import type { ChangeResult } from "../documents/documents.ts";
+import type { UpstreamStatus } from "../documents/upstreams.ts";
 import type {
   Forwarding,
   Remote,
@@ -32,7 +32,7 @@ import type { Author } from "../store/history-rows.ts";
 import type { FoundJournal } from "../store/journal-rows.ts";
 import type { Made, Progress, Unserved } from "../store/progress.ts";
 import type { Result, Transaction } from "../store/transaction.ts";
-import type { BuiltZone } from "../table/build-zone.ts";
+import type { BuiltZone } from "../table/build/build-zone.ts";
 import type { ZoneHeader } from "../table/table-image.ts";
 import type { Flattened } from "../transfer/hints.ts";
 import type { NotifyTask } from "../transfer/notify.ts";

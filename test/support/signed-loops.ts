@@ -9,13 +9,13 @@ import type { OwnQuestion, ZonesQuestion } from "../../src/cluster/signed/messag
 import { createOffers } from "../../src/cluster/signed/offers.ts";
 import { createMemory } from "../../src/dataplane/memory.ts";
 import { createPublisher } from "../../src/dataplane/publisher.ts";
+import { createLoop } from "../../src/job-loop/loop.ts";
+import { signedTable } from "../../src/job-loop/table-zones.ts";
 import { generateKey, type KeyPair } from "../../src/keys/key-pair.ts";
-import { createLoop } from "../../src/loop/loop.ts";
-import { signedTable } from "../../src/loop/table-zones.ts";
 import type { SigningOrder } from "../../src/reconcile/next-signing.ts";
 import type { SigningSpec } from "../../src/sign/types.ts";
 import { sha256 } from "../../src/system/digest.ts";
-import { openTable } from "../../src/table/open.ts";
+import { openTable } from "../../src/table/open/open.ts";
 import { createLog } from "../../src/telemetry/log.ts";
 import { createTransitionRing } from "../../src/telemetry/transitions.ts";
 import { createFolder, desiredState } from "./control.ts";

@@ -8,7 +8,7 @@
  */
 
 import { REST_OF_CLUSTER } from "../../base/coverage-text.ts";
-import type { SurveyPart, SurveyQuestion } from "../../control/survey.ts";
+import type { SurveyPart, SurveyQuestion } from "../../documents/survey.ts";
 import { Disconnected } from "../../net/pending.ts";
 import type { ClusterDocument } from "../../revision/documents.ts";
 import type { AbsentFollower } from "../../revision/followers.ts";

@@ -10,13 +10,13 @@
  */
 import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
-import { expireForced, shiftForced, subjectText } from "../../control/forced.ts";
 import type { ForcedState } from "../../health/verdict.ts";
+import { expireForced, shiftForced, subjectText } from "../../planning/forced.ts";
 import { lastIndex } from "../../raft/log.ts";
 import type { Raft } from "../../raft/state.ts";
 import { type Command, currentNumber } from "../../revision/changes.ts";
 import type { ClusterAnswers, ClusterQuestion } from "../../revision/documents.ts";
-import { peekForced } from "../../state/forced-file.ts";
+import { peekForced } from "../../state-files/forced-file.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { Agreement } from "./agreement.ts";
 import type { ClusterClock } from "./clock.ts";

@@ -8,11 +8,11 @@
  */
 
 import * as z from "zod";
-import { roles } from "../../control/roles.ts";
+import { roles } from "../../documents/roles.ts";
 import { parseAddress } from "../../geo/prefix.ts";
 import { idField, integer, oneOf, pathField, push } from "../../resource/fields.ts";
 import { asciiHost } from "../../resource/host.ts";
-import { rightsField } from "../../resource/schema-rights.ts";
+import { rightsField } from "../../resource/schema/schema-rights.ts";
 import { oidcFields } from "./schema-oidc.ts";
 
 /** Each includes those before it. */

@@ -6,7 +6,7 @@ import { decode, encode } from "@msgpack/msgpack";
 import { type SharedFiles, sharedFiles } from "../../cluster/client.ts";
 import { treeDigest } from "../../cluster/thread/files.ts";
 import type { FileDigest } from "../../revision/revision.ts";
-import { writePieces } from "../../state/write-file.ts";
+import { writePieces } from "../../state-files/write-file.ts";
 import { readRegular } from "../../system/file.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 

@@ -4,7 +4,7 @@ import { getCluster } from "../../cluster/access.ts";
 import { onlyAllowed } from "../../discovery/addresses.ts";
 import { type Failure, lookupKey } from "../../discovery/lookups.ts";
 import type { FindLookup, Lookup } from "../../discovery/types.ts";
-import { defineService, type Host, type Service } from "../../host/service.ts";
+import { defineService, type Host, type Service } from "../../service-host/service.ts";
 import { type Answers, createAnswers } from "./answers.ts";
 import type { Duty } from "./duty.ts";
 import type { Expansion } from "./expander.ts";

@@ -10,13 +10,13 @@
 
 import { isHidden } from "../../base/alias-id.ts";
 import { sameValue } from "../../base/same-value.ts";
-import { served } from "../../control/state.ts";
 import { markPending } from "../../discovery/pools.ts";
+import { served } from "../../planning/state.ts";
 import { uncoveredPolicies, uncoveredZones } from "../../reconcile/signed-zones.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { reachOf } from "../../resource/chain.ts";
 import { resourceOf } from "../../resource/changes.ts";
-import { byCode } from "../../resource/decode-rows.ts";
+import { byCode } from "../../resource/decode/decode-rows.ts";
 import { policiesIn } from "../../resource/steered-names.ts";
 import type { DesiredState, Endpoint, Pool } from "../../resource/types.ts";
 

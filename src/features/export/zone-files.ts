@@ -17,14 +17,14 @@ import {
   zoneExportOf,
 } from "../../merge/records/export-line.ts";
 import { rrsetsAt } from "../../merge/records/judge.ts";
-import { canonicalName } from "../../resource/decode-rows.ts";
-import { savedFile } from "../../resource/decode-zones.ts";
+import { canonicalName } from "../../resource/decode/decode-rows.ts";
+import { savedFile } from "../../resource/decode/decode-zones.ts";
 import { placeNowhere } from "../../resource/place.ts";
 import { steeringIn } from "../../resource/steered-names.ts";
 import type { Zone } from "../../resource/types.ts";
 import type { Written } from "../../resource/written.ts";
 import { isInside } from "../../revision/revision.ts";
-import { updatesFinder } from "../../state/updates-file.ts";
+import { updatesFinder } from "../../state-files/updates-file.ts";
 import { type StorePoint, versionAt } from "../../store/history-rows.ts";
 import type { StoreReader } from "../../store/reader.ts";
 import { baseOf, readRRsetRows, readZoneHead, zoneScope } from "../../store/zone-rows.ts";

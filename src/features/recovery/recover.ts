@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `azimuth fleet recover`: the side of the command. The server does the work (../cluster/raft/recover.ts). */
+/** `azimuth fleet recover`: the side of the command. The server does the work (../../cluster/raft/recover.ts). */
 
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";

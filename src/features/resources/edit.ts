@@ -4,7 +4,7 @@ import { tagsIn } from "../../http/condition.ts";
 import { type Merged, wholeOf } from "../../merge/steering/merge.ts";
 import { settleRow } from "../../merge/steering/settle.ts";
 import { isSame, mergeValues, rowValueIn } from "../../merge/steering/three-way.ts";
-import { ID_PATTERN } from "../../resource/decode.ts";
+import { ID_PATTERN } from "../../resource/decode/decode.ts";
 import { decodeName, lacksLoad } from "../../resource/overlay/combine.ts";
 import {
   isChange,

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks a change of steering resources as a whole, and gives its transaction. */
 
-import { lostAddresses, presentHealth, type Version } from "../../control/lost-addresses.ts";
 import type { Memory } from "../../dataplane/memory.ts";
 import { Type } from "../../dns/iana.ts";
 import { type Merged, merge, wantedCopies } from "../../merge/steering/merge.ts";
+import { lostAddresses, presentHealth, type Version } from "../../planning/lost-addresses.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { withZones, zoneAbove, zoneAt } from "../../resource/changes.ts";
 import {

@@ -6,7 +6,7 @@ import { digestTag } from "../../http/condition.ts";
 import { type Merged, wholeOf } from "../../merge/steering/merge.ts";
 import { isSame } from "../../merge/steering/three-way.ts";
 import { zoneAt } from "../../resource/changes.ts";
-import { byCode } from "../../resource/decode-rows.ts";
+import { byCode } from "../../resource/decode/decode-rows.ts";
 import {
   isChange,
   keyOf,

@@ -9,9 +9,6 @@
 
 import { reasonOf } from "../../base/reason.ts";
 import { signingOf } from "../../config/node/section.ts";
-import type { StoreChanges } from "../../desired/store.ts";
-import { combineContext } from "../../desired/stored-steering.ts";
-import type { Host } from "../../host/service.ts";
 import { createOverridesAfterExport } from "../../merge/after-export.ts";
 import type { Merged } from "../../merge/steering/merge.ts";
 import { NO_OVERRIDES, type Overrides } from "../../resource/overlay/keys.ts";
@@ -19,6 +16,9 @@ import { RowMap } from "../../resource/overlay/row-map.ts";
 import { viewOfFiles } from "../../resource/overlay/view.ts";
 import type { Staged } from "../../resource/staged.ts";
 import type { DesiredState } from "../../resource/types.ts";
+import type { StoreChanges } from "../../runtime-config/store.ts";
+import { combineContext } from "../../runtime-config/stored-steering.ts";
+import type { Host } from "../../service-host/service.ts";
 import type { Lag } from "../../store/progress.ts";
 import { STEERING_SCOPE, steeringRows, withRows } from "../../store/steering-rows.ts";
 import type { Row } from "../../store/transaction.ts";

@@ -11,7 +11,7 @@ import { isIssued } from "../../cluster/identity/files.ts";
 import type { Invited } from "../../cluster/identity/invitations.ts";
 import { membersText } from "../../cluster/identity/roster.ts";
 import { listenText } from "../../config/listen.ts";
-import { parseDuration } from "../../control/forced-order.ts";
+import { parseDuration } from "../../planning/forced-order.ts";
 import type { Member, Role } from "../../store/member-rows.ts";
 import type { Call } from "../../terminal/command.ts";
 import { jsonText } from "../../terminal/context.ts";

@@ -17,7 +17,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { askCluster } from "../../cluster/client.ts";
 import { CONTROL_SOCKET_NAME } from "../../http/socket.ts";
 import { type ClusterDocument } from "../../revision/documents.ts";
-import { beginFile } from "../../state/write-file.ts";
+import { beginFile } from "../../state-files/write-file.ts";
 import { LOG_NAME } from "../../telemetry/log-file.ts";
 import type { Call } from "../../terminal/command.ts";
 import { request } from "../../terminal/request.ts";

@@ -15,12 +15,12 @@
 import { renameSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { setImmediate as turn } from "node:timers/promises";
-import type { Prepared } from "../../desired/store.ts";
-import type { Host } from "../../host/service.ts";
 import { mergeJournal } from "../../merge/records/journal.ts";
 import { laterSerial, serialOf } from "../../merge/records/judge.ts";
-import { updatesPath } from "../../state/updates-file.ts";
-import { syncFolder } from "../../state/write-file.ts";
+import type { Prepared } from "../../runtime-config/store.ts";
+import type { Host } from "../../service-host/service.ts";
+import { updatesPath } from "../../state-files/updates-file.ts";
+import { syncFolder } from "../../state-files/write-file.ts";
 import type { Merged } from "../../store/journal-merge.ts";
 import { type JournalMark, type JournalRest, markKey, putMark } from "../../store/journal-rows.ts";
 import { nextCount, type Write } from "../../store/transaction.ts";

@@ -3,7 +3,7 @@
 
 import { reasonOf } from "../../base/reason.ts";
 import { getCluster } from "../../cluster/access.ts";
-import { defineService, type Service } from "../../host/service.ts";
+import { defineService, type Service } from "../../service-host/service.ts";
 import type { TroublesDocument } from "./schemas.ts";
 import type { Watch } from "./watch.ts";
 

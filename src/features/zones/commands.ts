@@ -6,7 +6,7 @@
  * read a file, check needs no server, and each has its own exit codes.
  */
 
-import type { ZoneAction } from "../../control/documents.ts";
+import type { ZoneAction } from "../../documents/documents.ts";
 import {
   type Call,
   type Commands,
@@ -24,7 +24,7 @@ import {
   ofServer,
 } from "../../terminal/verb-rows.ts";
 import type { MasterFile } from "./offline.ts";
-import { recordGroup, recordVerbs } from "./record-commands.ts";
+import { recordGroup, recordVerbs } from "./records/record-commands.ts";
 import { apex, resourceVerbs } from "./resource-commands.ts";
 import {
   ownActions,

@@ -7,9 +7,9 @@
  * settings stay: a mistake in the files can be taken back, and the zone returns whole.
  */
 
-import { putStoredZone } from "../../desired/stored-zone-rows.ts";
-import type { Host } from "../../host/service.ts";
 import { zoneAt } from "../../resource/changes.ts";
+import { putStoredZone } from "../../runtime-config/stored-zone-rows.ts";
+import type { Host } from "../../service-host/service.ts";
 
 /** Zones of one transaction. */
 const BATCH_MAX = 2000;

@@ -17,16 +17,8 @@ import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { getCluster } from "../../cluster/access.ts";
 import { signingOf } from "../../config/node/section.ts";
-import type { Committed, Prepared } from "../../desired/store.ts";
-import {
-  decodeStoredZone,
-  putStoredZone,
-  type StoredZone,
-  ZONES_SCOPE,
-} from "../../desired/stored-zone-rows.ts";
 import { nameFromText } from "../../dns/names.ts";
 import type { RecordNote } from "../../formats/records.ts";
-import type { Host } from "../../host/service.ts";
 import { createReadTest } from "../../http/rights.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
 import {
@@ -45,6 +37,14 @@ import { isToBeSigned } from "../../resource/signing.ts";
 import type { Zone } from "../../resource/types.ts";
 import { decodeSettings, hasPrimaries } from "../../resource/zone-settings.ts";
 import { type AliasTargets, listAliasTargets } from "../../review/aliases.ts";
+import type { Committed, Prepared } from "../../runtime-config/store.ts";
+import {
+  decodeStoredZone,
+  putStoredZone,
+  type StoredZone,
+  ZONES_SCOPE,
+} from "../../runtime-config/stored-zone-rows.ts";
+import type { Host } from "../../service-host/service.ts";
 import { budgetExcess, budgetOf } from "../../sign/budget.ts";
 import { canKeep, withHistory } from "../../store/history-rows.ts";
 import { describeDsOnRemoval } from "../../store/own-ds-rows.ts";
@@ -62,7 +62,7 @@ import { currentRoot } from "../../table/publish.ts";
 import { copiedRRsets, sourceZone } from "../../table/zone-records.ts";
 import type { RRset } from "../../zone/records.ts";
 import { serialNewer } from "../../zone/serial.ts";
-import { limitWarnings } from "./findings.ts";
+import { limitWarnings } from "./changes/findings.ts";
 import { secretWarnings, signingWarnings } from "./lacks.ts";
 import { contentsOf, DEFAULT_TEMPLATE, newRecordSteps, newRecords } from "./new-records.ts";
 import {

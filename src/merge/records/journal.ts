@@ -25,7 +25,8 @@ export function* mergeJournal(
   const name = nameFromText(apex)!;
   const stored = readZoneHead(reader, scope).file;
   for (const changes of owners) {
-    const all = stored === null ? [] : reader.list(scope, ownerKeys(changes.owner)).map(decodeRRset);
+    const all =
+      stored === null ? [] : reader.list(scope, ownerKeys(changes.owner)).map(decodeRRset);
     const rows = stored?.digest === file.digest ? all : listCountingRows(name, changes.inFile, all);
     const merged = mergeOwner(name, changes, rows, journalWins);
     // Any change would break the signatures.
@@ -34,7 +35,11 @@ export function* mergeJournal(
 }
 
 /** The rows that count beside a changed file. */
-function listCountingRows(apex: Uint8Array, inFile: readonly RRset[], rows: RRsetRow[]): RRsetRow[] {
+function listCountingRows(
+  apex: Uint8Array,
+  inFile: readonly RRset[],
+  rows: RRsetRow[],
+): RRsetRow[] {
   if (rows.length === 0) return rows;
   const value = zoneOfRRsets(apex, inFile);
   const verdicts = [...judgeRows({ value, index: indexZone(value) }, rows)];

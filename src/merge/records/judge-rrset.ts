@@ -252,7 +252,8 @@ function judgeChanges(
 
   const isOlderFile = unseen.length > 0 || (losesFile && change.base !== "");
   // A row that has won against a staged file has that file as its base. Its earlier bases would conflict with it.
-  const hadConflict = verdict.fate === "overridden" || (isFromRollout && change.base !== fileDigest);
+  const hadConflict =
+    verdict.fate === "overridden" || (isFromRollout && change.base !== fileDigest);
   const ahead = isOlderFile && !hadConflict ? markAhead(context, changes, verdict) : [];
   return { ...verdict, taken: [...withinLimit(seen, ttls), ...ahead] };
 }

@@ -16,7 +16,13 @@ import { rrsetEnd, rrsetValue, type ZoneIndex } from "../../zone/owner-index.ts"
 import type { RRset } from "../../zone/records.ts";
 import { serialNewer, soaSerial } from "../../zone/serial.ts";
 import type { ZoneValue } from "../../zone/value.ts";
-import { isChange, judgeRRset, type MergeContext, type Verdict, withoutAhead } from "./judge-rrset.ts";
+import {
+  isChange,
+  judgeRRset,
+  type MergeContext,
+  type Verdict,
+  withoutAhead,
+} from "./judge-rrset.ts";
 import { type OwnerRows, rowsByOwner } from "./owners.ts";
 import { decodeTaken, NO_PAST } from "./past.ts";
 

@@ -161,7 +161,8 @@ export function putApplied(reader: StoreReader, scope: string, made?: ZoneExport
   return [putText(scope, EXPORTS_KEY, [made.point, ...list].slice(0, EXPORTS_MAX).join(" "))];
 }
 
-export const areUndone = (taken: readonly Taken[]): boolean => taken.every(({ isUndone }) => isUndone);
+export const areUndone = (taken: readonly Taken[]): boolean =>
+  taken.every(({ isUndone }) => isUndone);
 
 /** Makes the changed file the first of the known ones. */
 export function putKnownFile(scope: string, past: ZonePast, digest: string, lacks: Lacks): Put {

@@ -6,9 +6,9 @@
  * of a zone, so a file means the same when a rollback brings it into force again.
  */
 
+import { assert } from "../../base/assert.ts";
 import type { StoreReader } from "../../store/reader.ts";
 import { baseOf, type RRsetRow, type ZoneHead } from "../../store/zone-rows.ts";
-import { assert } from "../../base/assert.ts";
 import { serialNewer } from "../../zone/serial.ts";
 import { shortDigest } from "./export-line.ts";
 

@@ -7,12 +7,9 @@ import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { steeredIndex } from "../../../src/compile/steered-owners.ts";
 import { overlayRows } from "../../../src/compile/stored-rows.ts";
-import { readStored } from "../../../src/desired/stored-steering.ts";
-import { putStoredZone, ZONES_SCOPE } from "../../../src/desired/stored-zone-rows.ts";
-import { createStoredZones } from "../../../src/desired/stored-zones.ts";
 import { Type } from "../../../src/dns/iana.ts";
 import { prepareChange } from "../../../src/features/resources/prepare.ts";
-import { prepare } from "../../../src/features/zones/prepare.ts";
+import { prepare } from "../../../src/features/zones/changes/prepare.ts";
 import { createOverridesAfterExport } from "../../../src/merge/after-export.ts";
 import { zoneExportLine, zoneExportOf } from "../../../src/merge/records/export-line.ts";
 import { rrsetsAt } from "../../../src/merge/records/judge.ts";
@@ -32,6 +29,9 @@ import { valueIn, viewOfFiles } from "../../../src/resource/overlay/view.ts";
 import { lostToRolloutText } from "../../../src/resource/staged.ts";
 import { canonicalText } from "../../../src/resource/written.ts";
 import { decodeSettings } from "../../../src/resource/zone-settings.ts";
+import { readStored } from "../../../src/runtime-config/stored-steering.ts";
+import { putStoredZone, ZONES_SCOPE } from "../../../src/runtime-config/stored-zone-rows.ts";
+import { createStoredZones } from "../../../src/runtime-config/stored-zones.ts";
 import {
   formerSets,
   type HistoryEntry,
@@ -167,7 +167,7 @@ export function createRecordEngine(store: Store, seed: number): Engine<ZoneSourc
         const rrset = findRRset(item);
         return rrset ? joinFields(rrset.rdatas[0]![3]!, rrset.ttl === TTLS[1]) : 0;
       }),
-    // As src/features/zones/stored-zone.ts does.
+    // As src/features/zones/changes/stored-zone.ts does.
     change(item, to) {
       const [host, isOtherTtl] = splitNumber(variant, to);
       const after = {

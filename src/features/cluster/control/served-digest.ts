@@ -10,17 +10,17 @@
  *   - maps with learned resolvers, paths of files, and the place of the server
  */
 import { createHash, hash } from "node:crypto";
-import { subjectText } from "../../../control/forced.ts";
-import { served } from "../../../control/state.ts";
 import { nameToText } from "../../../dns/names.ts";
 import { SEGMENT_DIGEST, SEGMENT_SIZE } from "../../../layout/gen/table.ts";
+import { subjectText } from "../../../planning/forced.ts";
+import { served } from "../../../planning/state.ts";
 import type { CoreView, MapRecord } from "../../../reconcile/state.ts";
 import { zoneAt, zoneChanges } from "../../../resource/changes.ts";
 import { isSecondary } from "../../../resource/roles.ts";
 import { unpackedZones } from "../../../resource/steered-names.ts";
 import type { DesiredState } from "../../../resource/types.ts";
 import type { ServedPart } from "../../../revision/served.ts";
-import type { PlacedSegment } from "../../../table/build-directory.ts";
+import type { PlacedSegment } from "../../../table/build/build-directory.ts";
 import { DIGEST_SIZE, digestText } from "../../../table/digest.ts";
 import { apexAt, headersIn } from "../../../table/find-zone.ts";
 import { segmentLength } from "../../../table/reader.ts";

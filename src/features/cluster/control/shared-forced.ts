@@ -19,10 +19,10 @@
  */
 
 import { createTurns } from "../../../cluster/thread/notifier.ts";
-import type { ForcedReply, ForcedRequest } from "../../../control/documents.ts";
-import { expireForced, SERVER, shiftForced, subjectText } from "../../../control/forced.ts";
-import { parseSubject } from "../../../control/forced-order.ts";
+import type { ForcedReply, ForcedRequest } from "../../../documents/documents.ts";
 import type { ForcedState } from "../../../health/verdict.ts";
+import { expireForced, SERVER, shiftForced, subjectText } from "../../../planning/forced.ts";
+import { parseSubject } from "../../../planning/forced-order.ts";
 import type { CoreView } from "../../../reconcile/state.ts";
 import type { LocalForced } from "../../../revision/changes.ts";
 import type {

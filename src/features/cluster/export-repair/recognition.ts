@@ -2,11 +2,11 @@
 /** Tells the exports of version 0.3.0, which have no mark, from edits. In doubt a revision is an edit. */
 
 import { exportMarkOf, isSameExport } from "../../../config/export-mark.ts";
-import { ZONES_SCOPE } from "../../../desired/stored-zone-rows.ts";
 import { EXPORTED_FOLDER, zoneExportOf } from "../../../merge/records/export-line.ts";
 import { EXPORTED_REMOTES } from "../../../resource/address-remote.ts";
 import { resourceOf } from "../../../resource/changes.ts";
 import { SHARED_CONFIG_NAME, treeChanges } from "../../../revision/revision.ts";
+import { ZONES_SCOPE } from "../../../runtime-config/stored-zone-rows.ts";
 import type { StoreReader } from "../../../store/reader.ts";
 import { hasRRsetRows, RRSET_KEYS, readZoneHead, zoneScope } from "../../../store/zone-rows.ts";
 import { serialNewer } from "../../../zone/serial.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createTally, mergeTally, tallyOf } from "../../../../src/cluster/survey/tally.ts";
-import type { HistoryQuestion } from "../../../../src/control/survey.ts";
+import type { HistoryQuestion } from "../../../../src/documents/survey.ts";
 import {
   createClusterHistory,
   sumsOfHistory,

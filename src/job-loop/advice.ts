@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Warnings that need a configuration and its compiled maps: missing failover, idle POPs, limits
+ * that are almost reached.
+ *
+ * `azimuth check` reports all of them. A server logs each one once, so that a reload does not
+ * repeat known warnings. It does so some time after a publication, because neither the first answer
+ * nor the verdicts of probes should wait for advice.
+ */
+
+import { isHidden } from "../base/alias-id.ts";
+import type { Fault, Place } from "../base/faults.ts";
+import { getOrCompute, indexById } from "../base/remembered.ts";
+import { sameValue } from "../base/same-value.ts";
+import type { ControlCore, MapRecord } from "../reconcile/state.ts";
+import { findChangedPolicies, innerPolicies, reachOf } from "../resource/chain.ts";
+import { checkPlanRows } from "../resource/check/check.ts";
+import type { PlaceOf } from "../resource/place.ts";
+import { steeringIn } from "../resource/steered-names.ts";
+import type { DesiredState, Policy } from "../resource/types.ts";
+import { type FailoverInput, failoverFaults } from "../steer/failover.ts";
+import { familyFaults } from "../steer/families.ts";
+import { unusedRowFaults } from "../steer/unused-rows.ts";
+
+type Maps = ReadonlyMap<string, Pick<MapRecord, "regions">>;
+
+const given = new WeakMap<
+  DesiredState,
+  { readonly maps: Maps; readonly faults: readonly Fault[] }
+>();
+
+/** All warnings about `state`. The log and the reloads before and after a change ask for the same, so they are kept. */
+export function adviceOn(state: DesiredState, maps: Maps, placeOf: PlaceOf): readonly Fault[] {
+  const known = given.get(state);
+  const isSame =
+    known?.maps.size === maps.size &&
+    maps.entries().every(([id, { regions }]) => known.maps.get(id)?.regions === regions);
+  if (isSame) return known.faults;
+  const faults = findAdvice(state, maps, placeOf);
+  // The records of maps change in place.
+  const copies = new Map(maps.entries().map(([id, { regions }]) => [id, { regions }]));
+  given.set(state, { maps: copies, faults });
+  return faults;
+}
+
+function findAdvice(whole: DesiredState, maps: Maps, placeOf: PlaceOf): readonly Fault[] {
+  const isShown = ({ id }: { readonly id: string }): boolean => !isHidden(id);
+  const [pops, pools] = [whole.pops.filter(isShown), whole.pools.filter(isShown)];
+  const state = { ...whole, pops, pools, policies: whole.policies.filter(isShown) };
+  const regions = new Map([...maps].map(([id, map]) => [id, map.regions]));
+  const counts = new Map([...regions].map(([id, list]) => [id, list.length]));
+  return [
+    ...checkPlanRows(state.policies, counts, placeOf),
+    ...adviseOnFailover({ state, regions, placeOf }),
+    ...unusedRowFaults(state.policies, regions, placeOf),
+    ...familyFaults(state, placeOf),
+  ];
+}
+
+/** An edit moves the lines of warnings that stay, so they keep their path instead. */
+type UnresolvedPlace = Place & { readonly at: Parameters<PlaceOf> };
+
+interface Examined extends Pick<DesiredState, "pools" | "policies"> {
+  /** What the warnings of all policies depend on. */
+  readonly common: readonly unknown[];
+  readonly byPolicy: Map<string, Fault[]>;
+}
+
+let examined: Examined | null = null;
+
+/** Each policy is followed through all regions, so only those that have changed since the last call are examined. */
+function adviseOnFailover({ state, regions, placeOf }: FailoverInput): readonly Fault[] {
+  const { pops, pools, policies } = state;
+  const inner = innerPolicies(state);
+  const usedPops = new Set(pools.flatMap(({ endpoints }) => endpoints.map(({ pop }) => pop)));
+  const common = [pops, usedPops.size, [...regions], [...inner]];
+  const last = sameValue(examined?.common, common) ? examined : null;
+  const changed = findChangedPolicies(last ?? { pools: [], policies: [] }, state);
+
+  const byId = indexById(policies);
+  const reach = (policy: Policy) => [...reachOf(policy, byId).policies];
+  const due = new Set(
+    policies.filter(({ id }) => changed.has(id) && !inner.has(id)).flatMap(reach),
+  );
+  const found = failoverFaults({
+    state: { ...state, policies: [...due] },
+    regions,
+    placeOf: (...at): UnresolvedPlace => ({ file: "", line: 0, column: 0, at }),
+  });
+
+  const locate = ({ place }: Fault) => (place as UnresolvedPlace).at;
+  const byPolicy = last?.byPolicy ?? new Map<string, Fault[]>();
+  for (const id of changed) byPolicy.delete(id);
+  for (const warning of found) {
+    const [path] = locate(warning);
+    const id = String(path[1]);
+    if (changed.has(id)) getOrCompute(byPolicy, id, () => []).push(warning);
+  }
+  examined = { pools, policies, common, byPolicy };
+
+  // Names change without their policies, so this part is not kept.
+  let askedForIpv6: ReadonlySet<string> | undefined;
+  const applies = ({ key }: Fault, id: string): boolean => {
+    if (key !== "STEER_IPV6_DENIAL") return true;
+    askedForIpv6 ??= listAskedForIpv6(state);
+    return askedForIpv6.has(id);
+  };
+
+  return policies
+    .flatMap(({ id }) => byPolicy.get(id)?.filter((warning) => applies(warning, id)) ?? [])
+    .map((warning) => ({ ...warning, place: placeOf(...locate(warning)) }));
+}
+
+function listAskedForIpv6({ zones }: Pick<DesiredState, "zones">): ReadonlySet<string> {
+  const steering = [...zones].flatMap(({ steered }) => steeringIn(steered));
+  return new Set(steering.flatMap(({ policy, types }) => (types.includes("AAAA") ? policy : [])));
+}
+
+export interface Adviser {
+  /** Steering was published: new advice is reported soon. */
+  published(core: ControlCore): void;
+  close(): void;
+}
+
+/** After the last of several publications: a start compiles its maps one after the other. */
+const DELAY_MS = 2000;
+
+export function createAdviser(
+  report: (faults: readonly Fault[]) => void,
+  /** Of the configuration in force. */
+  places: () => PlaceOf,
+  delayMs = DELAY_MS,
+): Adviser {
+  let reported: ReadonlySet<string> = new Set();
+  let timer: NodeJS.Timeout | undefined;
+  const check = (core: ControlCore): void => {
+    const faults = adviceOn(core.desired, core.maps, places());
+    const fresh = faults.filter(({ detail }) => !reported.has(detail));
+    reported = new Set(faults.map(({ detail }) => detail));
+    if (fresh.length > 0) report(fresh);
+  };
+  return {
+    published(core) {
+      clearTimeout(timer);
+      timer = setTimeout(check, delayMs, core);
+    },
+    close: () => clearTimeout(timer),
+  };
+}

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Puts what the core wants published into the table. */
+import type { Fault } from "../base/faults.ts";
+import type { PlanLayout } from "../dataplane/plan-layout.ts";
+import { type Publisher, publish } from "../dataplane/publisher.ts";
+import { nameFromText } from "../dns/names.ts";
+import type { PublishEffect } from "../reconcile/effect.ts";
+import type { PublicationDone } from "../reconcile/event.ts";
+import { bySize } from "../reconcile/signed-zones.ts";
+import type { ZoneRecord } from "../reconcile/state.ts";
+import { sha256 } from "../system/digest.ts";
+import { freeBuffers } from "../system/garbage.ts";
+import { buildSteering } from "../table/build/build-steering.ts";
+import { digestText } from "../table/digest.ts";
+import { currentEpoch } from "../table/publish.ts";
+import { logFaults } from "./log-faults.ts";
+import type { LoopParts } from "./parts.ts";
+import { zonesBeyond } from "./table-zones.ts";
+
+export type PublicationReport = Pick<PublicationDone, "faults" | "unchanged">;
+
+/** `fill` writes the plans of new steering, before the new root is in force. */
+export function publishTable(
+  s: LoopParts,
+  effect: PublishEffect,
+  fill: (layout: PlanLayout) => void,
+): PublicationReport {
+  const { publisher, log, onTableChanged } = s;
+  const { steering, revision, put } = effect;
+  const epochBefore = currentEpoch(publisher.memory.control);
+  const done = publishEffect(publisher, effect, { remove: zonesToRemove(s, effect), fill });
+  if (!("epoch" in done)) {
+    s.last.refused += 1;
+    const faults = done.map((one) => withLargestZone(one, s.core.publishing?.put ?? []));
+    logFaults(log, "publication refused", faults);
+    return { faults };
+  }
+  freeMaps(effect);
+  if (done.epoch === epochBefore) {
+    // Rows that were kept may have other plans.
+    if (steering !== null) onTableChanged();
+    return { faults: [], unchanged: true };
+  }
+  const { epoch, placedOctets: octets } = done;
+  s.last.publications += 1;
+  s.last.placedOctets = octets;
+  const digest = digestText(done.digest);
+  const { zoneCount: zones } = publisher.image;
+  log.info({ epoch, revision, digest, zones, changed: put.length, octets }, "table published");
+  onTableChanged();
+  return { faults: [] };
+}
+
+/** A map has megabytes, and later publications find it in the table by its digest. */
+export function freeMaps({ steering }: PublishEffect): void {
+  for (const { octets } of steering?.maps ?? []) freeBuffers(octets);
+}
+
+/** The table only knows the last piece that it has found no room for. */
+function withLargestZone(fault: Fault, put: readonly ZoneRecord[]): Fault {
+  const largest = fault.key === "TABLE_FULL" ? bySize(put).at(-1) : undefined;
+  if (largest === undefined) return fault;
+  const zone = `${largest.record.zone.apex} with ${Math.ceil(largest.size / 1024)} KiB`;
+  return { ...fault, detail: `${fault.detail}; the largest zone that waits is ${zone}` };
+}
+
+/** Also for commands without a server. */
+export function publishEffect(
+  publisher: Publisher,
+  { steering, revision, put, hold }: PublishEffect,
+  more: Pick<Parameters<typeof publish>[1], "remove" | "fill"> = {},
+): ReturnType<typeof publish> {
+  const zones = { ...more, revision, put, hold: hold.flatMap((apex) => nameFromText(apex) ?? []) };
+  if (steering === null) return publish(publisher, zones);
+  const { state, maps, ...plans } = steering;
+  const { value, faults } = buildSteering(state, maps, sha256);
+  if (value === null) return faults;
+  return publish(publisher, { ...zones, maps, steering: value, plans });
+}
+
+/** Their apexes in wire form. */
+function zonesToRemove(
+  { core, publisher: { image } }: LoopParts,
+  { keep, remove }: PublishEffect,
+): readonly Uint8Array[] {
+  if (keep === null) return remove.flatMap((apex) => nameFromText(apex) ?? []);
+  // All zones but the absent ones are in the table. If it has no more, a million need not be compared.
+  const hasOthers = image.zoneCount !== core.zones.size - core.zones.absent.size;
+  return hasOthers ? zonesBeyond(image, new Set(keep)) : [];
+}
