@@ -66,19 +66,35 @@ function replaceScalars(text: string, next: InlineSecrets): string {
 }
 
 const NOT_SHOWN = "(not shown)";
-const SECRET_FIELD = /(\bsecret["']?\s*:\s*)[^\s,}]+/g;
+const SECRET_FIELD = /(\bsecret["']?\s*:\s*)([^\s,}]+)/g;
 /** A shorter secret may be an ordinary word too. Characters. */
 const SEARCHED_MIN = 16;
+const LIKE_A_SECRET = new RegExp(`[A-Za-z\\d+/=]{${SEARCHED_MIN},}`);
+
+/** For a checkout. Comments may have secrets too, such as that of a former key. */
+export function withoutSecrets(text: string): string {
+  const secrets = readInlineSecrets(text);
+  const kept = new Map([...secrets.keys()].map((id) => [id, KEPT_SECRET]));
+  // Prose such as "secret: ask the partner" stays.
+  const mask = createMask([...secrets.values()], (found) =>
+    found.replace(LIKE_A_SECRET, KEPT_SECRET),
+  );
+  return replaceInlineSecrets(text, kept).replace(/#.*/g, mask);
+}
 
 /** Gives a function that removes secrets from the lines of these configurations. */
 export function createSecretMask(texts: readonly string[]): (line: string) => string {
-  const secrets = texts
-    .flatMap((text) => [...readInlineSecrets(text).values()])
-    .filter((secret) => secret.length >= SEARCHED_MIN);
+  const secrets = texts.flatMap((text) => [...readInlineSecrets(text).values()]);
+  return createMask(secrets, () => NOT_SHOWN);
+}
 
-  return (line) => {
-    let masked = line.replace(SECRET_FIELD, `$1${NOT_SHOWN}`);
-    for (const secret of secrets) masked = masked.replaceAll(secret, NOT_SHOWN);
+/** `hide` gets the value of each field `secret` in a line, and each known secret elsewhere in it. */
+function createMask(known: readonly string[], hide: (found: string) => string) {
+  const searched = known.filter((secret) => secret.length >= SEARCHED_MIN);
+
+  return (line: string): string => {
+    let masked = line.replace(SECRET_FIELD, (_, field, value) => field + hide(value));
+    for (const secret of searched) masked = masked.replaceAll(secret, hide);
     return masked;
   };
 }

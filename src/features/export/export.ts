@@ -12,10 +12,11 @@ import { existsSync, readdirSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { textOf } from "../../base/text.ts";
-import { KEPT_SECRET, withCheckoutLine } from "../../config/checkout.ts";
+import { withCheckoutLine } from "../../config/checkout.ts";
 import { withExportMark } from "../../config/export-mark.ts";
-import { readInlineSecrets, replaceInlineSecrets } from "../../config/inline-secrets.ts";
+import { readInlineSecrets, withoutSecrets } from "../../config/inline-secrets.ts";
 import { type Loaded, loadConfig } from "../../config/load.ts";
+import { stateFolderOf } from "../../config/node/written.ts";
 import { readConfig } from "../../config/read-text.ts";
 import { nodeText, sharedStamp, withoutNode } from "../../config/shared.ts";
 import { parseYaml } from "../../config/yaml.ts";
@@ -44,6 +45,7 @@ import { serverIn } from "../../threads/claim.ts";
 import { whyBehind } from "./behind.ts";
 import {
   type ExportContent,
+  findNamedState,
   linkFiles,
   refuseFullFolder,
   writeCheckout,
@@ -66,8 +68,11 @@ export interface ExportReport {
   readonly warnings: readonly string[];
 }
 
-/** `whole`: with section `node`. `by-server`: whole for a single server, else a checkout. */
-type Form = "whole" | "checkout" | "by-server";
+/**
+ * `by-server`: with section `node` for a single server, else a checkout.
+ * `nodeFrom`: the same, but a cluster's export gets the section `node` of that file.
+ */
+type Form = "checkout" | "by-server" | { readonly nodeFrom: string };
 
 interface Export extends ExportContent, Omit<ExportReport, "config" | "links"> {
   readonly loaded: Loaded;
@@ -109,9 +114,11 @@ export function exportFiles(
 
   const file = resolve(config);
   const target = resolve(folder, basename(file));
-  // A server of a cluster must keep its own section node.
+  // A file that names the same state folder may be the server's own, or an export of release 0.4.0 by which
+  // scripts find the server. Both need their section node.
   const isOwnFile = [file, target].every(existsSync) && realpathSync(file) === realpathSync(target);
-  const content = readExport(config, isOwnFile ? "whole" : "by-server", needsMerged);
+  const keepsNode = isOwnFile || namesSameState(file, target);
+  const content = readExport(config, keepsNode ? { nodeFrom: target } : "by-server", needsMerged);
   if ("error" in content) return content;
 
   const { loaded, revision, resources, zones, warnings } = content;
@@ -122,12 +129,17 @@ export function exportFiles(
     if (!loaded.node.cluster || readInlineSecrets(content.text).size === 0)
       return { ...report, links };
 
-    const warning = `${target} keeps its section node and has TSIG secrets: for git, name the server's own file with --config, and another folder`;
+    const warning = `${target} keeps its section node and has TSIG secrets: for git, export into a folder without that section`;
     return { ...report, links, warnings: [...warnings, warning] };
   }
 
-  const written = writeCheckout(target, content, loaded.node.stateFolder);
+  const written = writeCheckout(target, content);
   return "error" in written ? written : { ...report, warnings: [...warnings, ...written.warnings] };
+}
+
+function namesSameState(file: string, other: string): boolean {
+  const stateFolder = findNamedState(other);
+  return stateFolder !== null && stateFolder === stateFolderOf(file);
 }
 
 export function readExport(config: string, form: Form, needsMerged: boolean): Export | Refusal {
@@ -141,12 +153,13 @@ export function readExport(config: string, form: Form, needsMerged: boolean): Ex
 
   const { stateFolder, cluster } = loaded.node;
   const isCheckout = form === "checkout" || (form === "by-server" && Boolean(cluster));
+  const nodeFile = typeof form === "object" && cluster ? form.nodeFrom : file;
   // Throws for a user who may not read it, who would otherwise export the files alone.
   if (existsSync(stateFolder)) readdirSync(stateFolder);
   const reader = openStoreReader(stateFolder);
   let content: ReturnType<typeof readContent>;
   try {
-    content = reader.consistently(() => readContent(file, loaded, reader, isCheckout));
+    content = reader.consistently(() => readContent(file, loaded, reader, isCheckout ? null : nodeFile));
   } finally {
     reader.close();
   }
@@ -165,14 +178,16 @@ function hasOtherRevision({ node: { stateFolder }, revision }: Loaded): boolean 
   return loadedNumbers(sharedStamp(stateFolder)).revision !== revision;
 }
 
-function readContent(file: string, loaded: Loaded, reader: StoreReader, isCheckout: boolean) {
+/** `nodeFile`: the configuration whose section `node` it gets; null for a checkout. */
+function readContent(file: string, loaded: Loaded, reader: StoreReader, nodeFile: string | null) {
+  const isCheckout = nodeFile === null;
   const { stateFolder } = loaded.node;
   const isShared = loaded.revision !== undefined;
   const folder = isShared ? join(stateFolder, SHARED_FOLDER) : dirname(file);
   const own = textOf(readConfig(file));
   const shared = isShared ? textOf(readConfig(join(folder, SHARED_CONFIG_NAME))) : null;
-  const whole = (): string => (shared === null ? own : nodeText(own) + shared);
-  const before = isCheckout ? (shared ?? withoutNode(own)) : whole();
+  const node = isCheckout ? "" : nodeText(textOf(readConfig(nodeFile)));
+  const before = shared === null && nodeFile === file ? own : node + (shared ?? withoutNode(own));
   const { value, faults } = parseYaml(file, Buffer.from(before));
   // Long lists of steered names, which a server reads without the parser.
   if (value === null && faults.length > 0)
@@ -211,7 +226,7 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader, isChecko
     .map((zone) => relative(folder, zone.file))
     .filter((path) => isInside(path) && !files.has(path));
   return {
-    text: withExportMark(isCheckout ? toCheckoutText(edited) : edited, mark),
+    text: withExportMark(isCheckout ? withCheckoutLine(withoutSecrets(edited)) : edited, mark),
     files,
     removed,
     resources,
@@ -247,14 +262,4 @@ function readFeeds({ state, node }: Loaded, folder: string): [string, Uint8Array
       const octets = isInside(path) && !downloaded.has(file) ? readRegular(file) : "";
       return typeof octets === "string" ? [] : [[path, octets]];
     });
-}
-
-/** Such as that of a key that is commented out. */
-const SECRET_IN_COMMENT = /(#.*\bsecret["']?\s*:\s*["']?)[A-Za-z\d+/=]{16,}/g;
-
-/** X2 */
-function toCheckoutText(text: string): string {
-  const ids = [...readInlineSecrets(text).keys()];
-  const replaced = replaceInlineSecrets(text, new Map(ids.map((id) => [id, KEPT_SECRET])));
-  return withCheckoutLine(replaced.replace(SECRET_IN_COMMENT, `$1${KEPT_SECRET}`));
 }

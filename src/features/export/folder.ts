@@ -22,7 +22,6 @@ import { type Loaded, loadConfig } from "../../config/load.ts";
 import { stateFolderOf, writtenNode } from "../../config/node/written.ts";
 import { isInside } from "../../revision/revision.ts";
 import type { Refusal } from "../../terminal/actions.ts";
-import { CONFIG_PLACES } from "../../terminal/verb-rows.ts";
 
 export interface ExportContent {
   /** The configuration. */
@@ -45,44 +44,61 @@ export function writeExport(config: string, content: ExportContent, mode: number
   write(config, Buffer.from(content.text), mode);
 }
 
-/**
- * The same without section `node`. `exportedState`: the state folder of the exporting server, if that is on this
- * machine. An export of release 0.4.0 names it too.
- */
+/** The same without section `node`. Paths come from another machine and links from git, so both are checked first. */
 export function writeCheckout(
   config: string,
   content: ExportContent,
-  exportedState: string | null,
 ): Refusal | { readonly warnings: readonly string[] } {
   const folder = dirname(config);
-  const hasNode = existsSync(config) && writtenNode(config, readFileSync(config)).isWhole;
-  const stateFolder = hasNode ? stateFolderOf(config) : null;
-  const mayBeLive =
-    stateFolder !== exportedState ||
-    config === CONFIG_PLACES[1] ||
-    (stateFolder !== null && isInside(relative(folder, stateFolder)));
-  if (mayBeLive && isUsedStateFolder(stateFolder)) {
+  const stateFolder = findNamedState(config);
+  if (isUsedStateFolder(stateFolder)) {
     return {
       error: `${config} has the section node of a server on this machine: name another folder, or remove that section`,
     };
   }
 
+  const hasNode = stateFolder !== null;
   const links = hasNode ? findEarlierLinks(config) : [];
+  for (const path of [basename(config), ...content.files.keys(), ...content.removed]) {
+    const obstacle = findObstacle(folder, path, links);
+    if (obstacle !== null) return { error: `nothing was written, because ${obstacle}` };
+  }
+
   for (const link of links) unlinkSync(link);
   writeExport(config, content, 0o644);
-  for (const path of content.removed) removeInside(folder, path);
+  for (const path of content.removed) rmSync(join(folder, path), { force: true });
 
   const removal = `section node of ${config} was removed${links.length > 0 ? ", with the links to a server's files" : ""}`;
   return { warnings: hasNode ? [removal] : [] };
 }
 
-/** A link may lead to a folder of other files. */
-function removeInside(folder: string, path: string): void {
-  const file = join(folder, path);
-  if (!existsSync(dirname(file))) return;
+/** The state folder of a configuration; null if there is no such file, or it has no section `node`. */
+export function findNamedState(config: string): string | null {
+  const hasNode = existsSync(config) && writtenNode(config, readFileSync(config)).isWhole;
+  return hasNode ? stateFolderOf(config) : null;
+}
 
-  const real = join(realpathSync(dirname(file)), basename(file));
-  if (isInside(relative(realpathSync(folder), real))) rmSync(real, { force: true });
+/** `obsolete`: links that are removed before anything is written. */
+function findObstacle(folder: string, path: string, obsolete: readonly string[]): string | null {
+  if (!isWorkingPath(path))
+    return `the export has the path ${JSON.stringify(path)}: give that file another one`;
+
+  let place = folder;
+  for (const part of path.split("/")) {
+    place = join(place, part);
+    if (obsolete.includes(place)) return null;
+    if (!lstatSync(place, { throwIfNoEntry: false })?.isSymbolicLink()) continue;
+
+    const staysInside =
+      existsSync(place) && isWorkingPath(relative(realpathSync(folder), realpathSync(place)));
+    if (!staysInside) return `${place} is a link that leads out of the checkout: remove it`;
+  }
+  return null;
+}
+
+/** A file in .git could make git run a program. */
+function isWorkingPath(path: string): boolean {
+  return isInside(path) && !path.toLowerCase().split("/").includes(".git");
 }
 
 /** Those that `linkFiles` has made, as it did for clusters in release 0.4.0. */

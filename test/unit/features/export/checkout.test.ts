@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, symlinkSync, unlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { sharedFiles } from "../../../../src/cluster/client.ts";
 import { withCheckoutLine } from "../../../../src/config/checkout.ts";
 import { saveDownload } from "../../../../src/features/export/download.ts";
 import { exportFiles } from "../../../../src/features/export/export.ts";
-import { writeCheckout } from "../../../../src/features/export/folder.ts";
 import { loadedText, treeText } from "../../../../src/revision/revision.ts";
 import { chooseServerConfig } from "../../../../src/terminal/config-path.ts";
 import { createFolder } from "../../../support/control.ts";
@@ -98,38 +97,62 @@ test("in a checkout, commands find the installed server, or ask for one", (t) =>
   );
 });
 
-test("an export follows no link to write aside or to remove a file", (t) => {
+test("a local export follows only links that stay in the checkout", (t) => {
   const { folder, write } = createFolder(t);
-  const outside = write("outside/file", "untouched");
-  const config = write("out/azimuth.yaml", "");
-  symlinkSync(outside, join(folder, "out/.azimuth.yaml.tmp"));
-  symlinkSync(join(folder, "outside"), join(folder, "out/zones"));
+  const config = write("azimuth.yaml", `${NODE}zones: { a.example: { file: zones/a } }\n`);
+  write("zones/a", ZONE);
+  const [outside, inside] = [write("outside/a", "untouched"), write("out/dns/a", "")];
+  const [out, link] = [join(folder, "out"), join(folder, "out/zones")];
+  symlinkSync(outside, join(out, ".azimuth.yaml.tmp"));
 
-  writeCheckout(config, { text: "zones: {}\n", files: new Map(), removed: ["zones/file"] }, null);
-  assert.equal(readFileSync(config, "utf8"), "zones: {}\n");
+  symlinkSync("../outside", link);
+  assert.match(exportFiles(config, out, true).error, /nothing was written.*zones is a link/);
+  assert.ok(!existsSync(join(out, "azimuth.yaml")));
+
+  unlinkSync(link);
+  symlinkSync("dns", link);
+  assert.ok("config" in exportFiles(config, out, true));
+  assert.equal(readFileSync(inside, "utf8"), ZONE);
   assert.equal(readFileSync(outside, "utf8"), "untouched");
 });
 
-test("an export by a copy of the configuration leaves the server's own alone", (t) => {
+test("a download replaces the link to a geofeed that release 0.4.0 has made", (t) => {
   const { folder, write } = createFolder(t);
-  const text = `${NODE}  state: ${join(folder, "live/state")}\nzones: {}\n`;
-  const live = write("live/azimuth.yaml", text);
-  write("live/state/azimuth.log", "");
+  const feed = write("server/feed.csv", "untouched");
+  write("out/azimuth.yaml", `${NODE}maps: { w: { default: EU, geofeeds: [feed.csv] } }\nzones: {}\n`);
+  symlinkSync(feed, join(folder, "out/feed.csv"));
 
-  const report = exportFiles(write("copy/azimuth.yaml", text), join(folder, "live"), true);
-  assert.match(report.error, /a server on this machine/);
+  assert.ok("config" in saveDownload(createDownload({ "feed.csv": "new" }), join(folder, "out")));
+  assert.equal(readFileSync(join(folder, "out/feed.csv"), "utf8"), "new");
+  assert.equal(readFileSync(feed, "utf8"), "untouched");
+});
+
+test("an export keeps the section node of a file that names the server's state folder", (t) => {
+  const { folder, write } = createFolder(t);
+  const node = `${NODE}  state: ${join(folder, "state")}\n`;
+  const text = `${node}  requireForce: true\nzones: {}\n`;
+  const live = write("live/azimuth.yaml", text);
+  write("state/azimuth.log", "");
+
+  const copy = write("copy/azimuth.yaml", `${node}zones: {}\n`);
+  assert.ok("config" in exportFiles(copy, join(folder, "live"), true));
+  assert.equal(readFileSync(live, "utf8"), text);
+
+  const other = write("other/azimuth.yaml", `${NODE}zones: {}\n`);
+  assert.match(exportFiles(other, join(folder, "live"), true).error, /a server on this machine/);
   assert.equal(readFileSync(live, "utf8"), text);
 });
 
 test("secrets stay out of a checkout, also in comments, and a whole export warns of them", (t) => {
   const { folder, write } = createFolder(t);
   const [present, former] = ["present", "former"].map((word) => btoa(word.repeat(6)));
-  const keys = `keys:\n  k: { name: k.example, algorithm: hmac-sha256, secret: "${present}" }\n  # old: { secret: "${former}" }\n`;
+  const keys = `keys:\n  k: { name: k.example, algorithm: hmac-sha256, secret: "${present}" }\n  # old: { secret: "${former}" }, older: { secret: ${former} }\n  # Sent as ${present}. The secret: ask us.\n`;
   const config = write("azimuth.yaml", `${NODE}${keys}zones: {}\n`);
 
   const report = exportFiles(config, join(folder, "out"), false);
   assert.ok("config" in report, JSON.stringify(report));
   const checkout = readFileSync(report.config, "utf8");
   assert.deepEqual([checkout.includes(present), checkout.includes(former)], [false, false]);
+  assert.match(checkout, /The secret: ask us/);
   assert.match(String(exportFiles(config, folder, true).warnings), /has TSIG secrets/);
 });
