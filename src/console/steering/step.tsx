@@ -40,12 +40,13 @@ export async function makeStep<Result extends Pick<ResultDocument, "change" | "a
 ): Promise<Result> {
   const { data } = await change<Result>(method, apiPath(path, { force: needsForce }), { body });
   close();
-
-  const id = data.change;
-  const undo =
-    id === undefined ? undefined : () => change("POST", apiPath(["changes", id, "undo"]));
-  tell(`${describe(data)}${absentText(data.absent)}`, undo);
+  tell(`${describe(data)}${absentText(data.absent)}`, createUndo(data));
   return data;
+}
+
+/** Takes the whole change back; undefined if the result does not name it. */
+export function createUndo({ change: id }: Pick<ResultDocument, "change">) {
+  return id === undefined ? undefined : () => change("POST", apiPath(["changes", id, "undo"]));
 }
 
 /** The message of the server repeats its first error, and has the remedy of the command line. */

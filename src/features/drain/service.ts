@@ -19,7 +19,7 @@ import { firstLines } from "../../base/list-text.ts";
 import { reasonOf } from "../../base/reason.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { plainId } from "../../base/staged-id.ts";
-import type { ForcedReply, ForcedRequest, ForcedStatus } from "../../documents/documents.ts";
+import type { ForcedReply, ForcedStatus } from "../../documents/documents.ts";
 import type { ForcedState } from "../../health/verdict.ts";
 import type { Loop } from "../../job-loop/loop.ts";
 import { resumeEndpoints, waitingOf } from "../../planning/delays.ts";
@@ -33,6 +33,7 @@ import {
   shiftForced,
   subjectText,
 } from "../../planning/forced.ts";
+import type { ForcedRequest } from "../../planning/forced-order.ts";
 import {
   configuredSubjects,
   decideForced,

@@ -12,7 +12,7 @@ import { clusterFamilies, type Figures, figureOf } from "../../../cluster/thread
 import type { NodeConfig } from "../../../config/node.ts";
 import { counterBlock } from "../../../dataplane/memory.ts";
 import type { ReaderInfo } from "../../../dataplane/threads.ts";
-import type { ForcedReply, ForcedRequest } from "../../../documents/documents.ts";
+import type { ForcedReply } from "../../../documents/documents.ts";
 import { healthRole } from "../../../failover/cluster-health.ts";
 import type { Outcome } from "../../../health/types.ts";
 import { CONTROL_SOCKET_NAME } from "../../../http/socket.ts";
@@ -26,6 +26,7 @@ import {
   COUNTER_SERVFAIL,
   COUNTER_YXDOMAIN,
 } from "../../../layout/gen/counters.ts";
+import type { ForcedRequest } from "../../../planning/forced-order.ts";
 import { type AnswerTotals, createRolloutMeter } from "../../../planning/rollout-figures.ts";
 import type { CoreView } from "../../../reconcile/state.ts";
 import type { ClusterQuestion, ClusterReply } from "../../../revision/documents.ts";

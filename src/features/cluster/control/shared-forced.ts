@@ -19,9 +19,10 @@
  */
 
 import { createTurns } from "../../../cluster/thread/notifier.ts";
-import type { ForcedReply, ForcedRequest } from "../../../documents/documents.ts";
+import type { ForcedReply } from "../../../documents/documents.ts";
 import type { ForcedState } from "../../../health/verdict.ts";
 import { expireForced, SERVER, shiftForced, subjectText } from "../../../planning/forced.ts";
+import type { ForcedRequest } from "../../../planning/forced-order.ts";
 import { parseSubject } from "../../../planning/forced-order.ts";
 import type { CoreView } from "../../../reconcile/state.ts";
 import type { LocalForced } from "../../../revision/changes.ts";
