@@ -7,6 +7,8 @@ export const corePackages: Readonly<Record<string, readonly string[]>> = {
   resource: ["zod"],
   // Schemas of the documents of the API. The core itself uses only their types.
   documents: ["zod"],
+  // Checks the estimate of demand that another server sends.
+  planning: ["zod"],
   revision: ["zod"],
 };
 

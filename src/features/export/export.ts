@@ -159,7 +159,9 @@ export function readExport(config: string, form: Form, needsMerged: boolean): Ex
   const reader = openStoreReader(stateFolder);
   let content: ReturnType<typeof readContent>;
   try {
-    content = reader.consistently(() => readContent(file, loaded, reader, isCheckout ? null : nodeFile));
+    content = reader.consistently(() =>
+      readContent(file, loaded, reader, isCheckout ? null : nodeFile),
+    );
   } finally {
     reader.close();
   }

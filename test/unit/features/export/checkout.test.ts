@@ -119,7 +119,10 @@ test("a local export follows only links that stay in the checkout", (t) => {
 test("a download replaces the link to a geofeed that release 0.4.0 has made", (t) => {
   const { folder, write } = createFolder(t);
   const feed = write("server/feed.csv", "untouched");
-  write("out/azimuth.yaml", `${NODE}maps: { w: { default: EU, geofeeds: [feed.csv] } }\nzones: {}\n`);
+  write(
+    "out/azimuth.yaml",
+    `${NODE}maps: { w: { default: EU, geofeeds: [feed.csv] } }\nzones: {}\n`,
+  );
   symlinkSync(feed, join(folder, "out/feed.csv"));
 
   assert.ok("config" in saveDownload(createDownload({ "feed.csv": "new" }), join(folder, "out")));
