@@ -52,13 +52,15 @@ export function askCluster(
   const path = join(dirname(controlSocket), CLUSTER_SOCKET_NAME);
   return new Promise((done) => {
     const socket = connect(path);
-    socket.setTimeout(waitMs, () => socket.destroy(new Error("it does not answer")));
+    socket.setTimeout(waitMs, () => socket.destroy(new Error("the server does not answer")));
     socket.on("error", (error: NodeJS.ErrnoException) => {
       const isMissing = error.code === "ENOENT" || error.code === "ECONNREFUSED";
       const why = isMissing ? absenceIn(dirname(path)) : reasonOf(error);
       done({ kind: "unreachable", detail: `${path}: ${why}` });
     });
-    socket.on("close", () => done({ kind: "unreachable", detail: `${path}: it has ended` }));
+    socket.on("close", () =>
+      done({ kind: "unreachable", detail: `${path}: the server closed the connection` }),
+    );
     socket.on("connect", () => sendFrame(socket, question));
     receiveFrames(socket, 2 * CHANGE_SIZE_MAX, (reply) => {
       const { value, error, lacksPort } = reply as {
@@ -111,7 +113,9 @@ export function sharedFiles(config: string): SharedFiles | Refusal {
     const path = relative(folder, one);
     if (files.has(path)) continue;
     if (!isInside(path) || isAbsolute(path)) {
-      return { error: `${one}: move it below ${folder}, whose files all servers get` };
+      return {
+        error: `${one}: move it below ${folder}, because only files in that folder are sent to the other servers`,
+      };
     }
     const read = readRegular(one);
     if (typeof read === "string") return { error: `${one}: ${read}` };

@@ -19,3 +19,6 @@ export const isUnknownQuestion = (error: Error): boolean => error.message === UN
 export const isRefusal = (reason: string): boolean => reason.startsWith(REFUSES);
 
 export const isClockWarning = (warning: string): boolean => warning.startsWith(ITS_CLOCK);
+
+/** Release 0.3.0 refuses an upgrade with "FILE has errors; `azimuth check` lists them", and names no error. */
+export const isUnexplainedRefusal = (reason: string): boolean => reason.endsWith("lists them");

@@ -52,7 +52,7 @@ function repair(file: string, copy: string, digest: string, path: string): strin
     sizeOf(at) >= 0 && octetsDigest(octets) === digest;
   if (isWhole(file, present)) return isWhole(copy, whole) ? null : write(copy, present);
   if (!isWhole(copy, whole))
-    return `${file} may be damaged, and ${copy} is: copy both from another server`;
+    return `${copy} is damaged, and ${file} may be damaged too: copy both from another server`;
   // Other differences of a zone file stay: `azimuth zone flush` of release 0.2.0 wrote updates there.
   const isCut = Buffer.compare(present, whole.subarray(0, present.length)) === 0;
   return isCut || isConfig ? write(file, whole) : null;

@@ -62,7 +62,10 @@ export function appendEntries(log: Log, entries: readonly Entry[]): void {
   const first = entries[0];
   if (first === undefined) return;
   const { snapshot } = log;
-  assert(first.index > snapshot.index && first.index <= lastIndex(log) + 1, "a gap in the log");
+  assert(
+    first.index > snapshot.index && first.index <= lastIndex(log) + 1,
+    "the entries would leave a gap in the Raft log",
+  );
   if (first.index <= lastIndex(log)) log.epoch += 1;
   log.entries.length = first.index - snapshot.index - 1;
   log.changes = log.changes.filter(({ index }) => index < first.index);
@@ -93,7 +96,10 @@ const ENTRY_OCTETS = 32;
 /** What a snapshot of the state at `index` is called. */
 export function snapshotAt(log: Log, index: number): SnapshotMeta {
   const term = termAt(log, index);
-  assert(term !== null && index <= log.stable, "a snapshot of what is not in the log");
+  assert(
+    term !== null && index <= log.stable,
+    "the snapshot covers entries that are not in the Raft log",
+  );
   const last = log.changes.findLast((one) => one.index <= index);
   return { index, term, members: last?.members ?? log.snapshot.members };
 }

@@ -189,7 +189,7 @@ export function propose(raft: Raft, data: Uint8Array, now: number, isLast = true
 
 /** Changes the members; returns the reason if that is not possible now. */
 export function proposeMembers(raft: Raft, members: Members, now: number): string | null {
-  if (raft.role !== "leader") return "this server does not lead";
+  if (raft.role !== "leader") return "this server is not the leader";
   const refusal = refuseMembers(raft, members);
   if (refusal === null) appendOwn(raft, { kind: "members", members }, now);
   return refusal;
@@ -248,14 +248,17 @@ export function persisted(raft: Raft, { index, epoch }: Ready["written"], now: n
  * log goes on behind that state.
  */
 export function resumeAt(raft: Raft, snapshot: SnapshotMeta, now: number): void {
-  assert(snapshot.index > lastIndex(raft.log), "the log has these entries");
+  assert(
+    snapshot.index > lastIndex(raft.log),
+    "the Raft log already has the entries of the snapshot",
+  );
   becomeFollower(raft, Math.max(raft.term, snapshot.term), "", now);
   restoreSnapshot(raft, snapshot);
 }
 
 /** The state at `index` is saved: entries up to there are not needed any more. */
 export function compact(raft: Raft, index: number): void {
-  assert(index <= raft.applied, "only what is applied can be compacted");
+  assert(index <= raft.applied, "only applied entries can be compacted");
   // A newer state may have come from the leader while this one was written.
   if (index > raft.log.snapshot.index) compactLog(raft.log, index);
 }

@@ -255,7 +255,7 @@ function advanceReads(raft: Raft): void {
 export function refuseMembers(raft: Raft, next: Members): string | null {
   const { log, commit } = raft;
   if (membersIndex(log) > commit) return "another change of members is under way";
-  if (termAt(log, commit) !== raft.term) return "the leader has just begun";
+  if (termAt(log, commit) !== raft.term) return "the leader was just elected";
   const now = membersOf(log).voters;
   const others = now.filter((id) => !next.voters.includes(id)).length;
   const added = next.voters.filter((id) => !now.includes(id)).length;

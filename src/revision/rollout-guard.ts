@@ -114,7 +114,7 @@ function loadOf({ load }: StageFigures, { loadMaxRatio }: GuardLimits): GuardRes
   const { endpoint, ratio, before } = load;
   // An endpoint that was full before is no reason to withdraw the revision.
   const holds = ratio <= Math.max(loadMaxRatio, before);
-  const text = `${endpoint} has ${percentText(ratio)} of its capacity`;
+  const text = `${endpoint} is at ${percentText(ratio)} of its capacity`;
   return { guard: "load", holds, text };
 }
 

@@ -10,27 +10,31 @@ const time = z.string().describe("ISO 8601 in UTC.");
 const texts = z.array(text);
 const percent = z.int().min(0).max(100);
 
-const inForce = count.describe("The last revision that it has served whole; 0 for none.");
+const inForce = count.describe(
+  "The last revision that the server has served completely; 0 for none.",
+);
 
 const report = z
   .looseObject({
     digest: z
       .looseObject({
-        revision: count.describe("Of the configuration that the digests are of."),
-        version: text.describe("Of the program. Only equal versions are compared."),
+        revision: count.describe("The revision that the digests describe."),
+        version: text.describe(
+          "Version of Azimuth. Only servers of the same version are compared.",
+        ),
         zones: text.describe("Records and options of zones, without serials and secondary zones."),
         steering: text.describe("POPs, pools, endpoints, probes, maps and policies."),
         maps: text.describe("The regions of clients, as compiled from the databases."),
         drains: text.describe("Forced states of the whole cluster."),
         signals: text
           .optional()
-          .describe(
-            "Failed endpoints, drains of agents, and latencies. Not given while they change.",
-          ),
-        storeVersion: count.optional().describe("Of the store that the digests are of."),
+          .describe("Failed endpoints, drains of agents, and latencies. Absent while they change."),
+        storeVersion: count
+          .optional()
+          .describe("The version of the store that the digests describe."),
       })
       .nullable()
-      .describe("Of what it serves. Null while it compiles, and without a revision."),
+      .describe("Digests of the served data. Null during a compilation, and without a revision."),
     warnings: texts.describe("What needs attention on this machine."),
     localForced: z
       .array(z.looseObject({ subject: text, state: z.enum(["draining", "down", "up"]) }))
@@ -46,34 +50,36 @@ const report = z
       .enum(["signer", "receiver"])
       .optional()
       .describe(
-        "Whether it has the keys of signed zones. Not given if it cannot serve such zones.",
+        "Whether the server has the keys of signed zones. Absent if it cannot serve such zones.",
       ),
     signedUntil: text.optional().describe("When the first of its signatures expires. ISO 8601."),
-    cannotAddKeys: z.boolean().optional().describe("It has failed to save a new key."),
+    cannotAddKeys: z.boolean().optional().describe("The server has failed to save a new key."),
     ownZones: texts
       .optional()
       .describe("Before the first revision: up to 100 zones of its own files."),
     ended: texts.optional().describe("What its first revision removed from its own files."),
-    version: text.optional().describe("Of the program. Before 0.4.0 only `digest` has it."),
+    version: text.optional().describe("Version of Azimuth. Before 0.4.0 it is only in `digest`."),
   })
   .optional()
-  .describe("Not given by earlier versions.");
+  .describe("Earlier versions omit it.");
 
 const standing = {
-  refused: count.optional().describe("The revision that it refuses, whole or in part; 0 for none."),
+  refused: count
+    .optional()
+    .describe("The revision that the server refuses, completely or in part; 0 for none."),
   report,
   differs: z
     .array(z.enum(comparedParts))
     .optional()
-    .describe("What it serves differently from most of the others."),
+    .describe("The kinds of data in which the server differs from most of the others."),
   store: z
     .looseObject({
-      version: count.describe("It rises with each change."),
-      digest: text.describe("Of all that it contains."),
-      isShared: z.boolean().describe("False while it has to be copied from another server."),
+      version: count.describe("Version of the store. It rises with each change."),
+      digest: text.describe("Digest of the contents of the store."),
+      isShared: z.boolean().describe("False while the store has to be copied from another server."),
     })
     .optional()
-    .describe("Its copy of the changes made at run time. Not given by earlier versions."),
+    .describe("Its copy of the changes made at run time. Earlier versions omit it."),
   progress: z
     .enum(["serves", "refuses", "pending", "unreachable"])
     .optional()
@@ -94,23 +100,28 @@ export const clusterShape = z.looseObject({
       since: time.nullable(),
       revision: inForce,
       revisionSince: time.nullable(),
-      reasons: texts.describe("Why it does not serve the latest revision."),
+      reasons: texts.describe("Why the server does not serve the latest revision."),
       ...standing,
     }),
   ),
   rollout: z
-    .looseObject({ revision: count, percent: percent.describe("Of the clients.") })
+    .looseObject({
+      revision: count,
+      percent: percent.describe("Percentage of the clients that get it."),
+    })
     .nullish()
     .describe("A revision that only some clients get."),
   subscribers: z
     .array(
       z.looseObject({
         name: text,
-        follows: text.describe("The server that it is connected to."),
+        follows: text.describe("The server that the follower is connected to."),
         revision: inForce,
-        since: time.describe("When it began to serve that."),
-        generation: text.describe("Of the last health of endpoints that it has accepted."),
-        reasons: texts.describe("Why it lacks something, or refuses it."),
+        since: time.describe("When the follower began to serve that revision."),
+        generation: text.describe(
+          "Generation of the last health data that the follower has accepted.",
+        ),
+        reasons: texts.describe("Why the follower lacks or refuses data of the cluster."),
         ...standing,
       }),
     )
@@ -124,14 +135,18 @@ export const clusterShape = z.looseObject({
     ),
   following: z
     .looseObject({
-      server: text.nullable().describe("Null while it reaches none."),
-      generation: text.describe("Of the last health of endpoints that it has accepted."),
-      ageSecs: count.nullable().describe("How old that is; null if there is none."),
+      server: text
+        .nullable()
+        .describe("The server that it follows; null while it cannot reach any."),
+      generation: text.describe(
+        "Generation of the last health data that the follower has accepted.",
+      ),
+      ageSecs: count.nullable().describe("Age of that health data; null if there is none."),
       doubted: count.describe("Failures that it has not confirmed yet, and probes itself."),
       refused: count.describe("Messages that it has refused since its start."),
       refusal: text.describe("Why it refuses them now; empty if it does not."),
       inForce: inForce.optional(),
-      reasons: texts.optional().describe("Why it does not serve the latest revision."),
+      reasons: texts.optional().describe("Why the server does not serve the latest revision."),
       report,
       servers: texts.optional().describe("The servers of the cluster, where changes are made."),
     })
@@ -141,12 +156,12 @@ export const clusterShape = z.looseObject({
   followers: z
     .looseObject({
       connected: count,
-      serving: count.describe("Of those, how many serve the latest revision."),
+      serving: count.describe("Number of followers that serve the latest revision."),
       absent: count,
       next: text.describe("The cursor of the next followers; empty after the last one."),
     })
     .optional()
-    .describe("Of all followers, including those that the query leaves out."),
+    .describe("Counts of all followers, including those that the query leaves out."),
   shutOut: texts
     .optional()
     .describe("Servers that are refused since a recovery, and answer with old data."),
@@ -158,14 +173,16 @@ export const clusterShape = z.looseObject({
 
 export const rolloutShape = z.looseObject({
   revision: count.describe("0 if there was no rollout yet."),
-  author: text.describe("Of the revision."),
-  reason: text.describe("Of the revision."),
+  author: text.describe("Author of the revision."),
+  reason: text.describe("Reason for the revision."),
   /** ISO 8601. */
   at: time.nullable(),
-  percent: percent.describe("Clients that get it. 100: it is in force. 0: it was withdrawn."),
+  percent: percent.describe(
+    "Percentage of the clients that get the revision. 100: it is in force. 0: it was withdrawn.",
+  ),
   since: time.nullable(),
-  movedBy: text.describe("Who decided on this share; empty for a server."),
-  why: text.describe("Reason for this share; empty if the stage before it was over."),
+  movedBy: text.describe("The operator who set this percentage; empty if a server did."),
+  why: text.describe("Reason for this percentage; empty if the stage before it was over."),
   stages: z.array(percent),
   stageSecs: count,
   next: z
@@ -175,7 +192,7 @@ export const rolloutShape = z.looseObject({
   policies: texts
     .optional()
     .describe(
-      "Policies that it changes, as soon as a server serves them. All else in it waits for the last stage.",
+      "Policies that the revision changes, once a server serves them. Its other changes wait for the last stage.",
     ),
   obstacles: texts.describe(
     "What the next stage waits for, in addition to the time. After a withdrawal: the servers that still serve the revision.",
@@ -187,7 +204,7 @@ export const rolloutShape = z.looseObject({
   servers: z.array(
     z.looseObject({
       name: text,
-      percent: percent.describe("What the server gives to its clients."),
+      percent: percent.describe("Percentage of its clients that the server gives the revision to."),
       guards: z.array(
         z.looseObject({
           guard: z.enum(guardNames),
@@ -212,7 +229,9 @@ export const revisionShape = z.looseObject({
   reason: text,
   rollout: z
     .looseObject({
-      percent: percent.describe("Clients that got it. 100: all of them. 0: it was withdrawn."),
+      percent: percent.describe(
+        "Percentage of the clients that got the revision. 100: all of them. 0: it was withdrawn.",
+      ),
       why: text,
     })
     .optional()
@@ -233,7 +252,9 @@ export const filePartShape = z.looseObject({
 });
 
 export const previewShape = z.looseObject({
-  overridden: texts.describe("Changes that were made at run time, and give way to the new files."),
+  overridden: texts.describe(
+    "Changes that were made at run time, and that the new files override.",
+  ),
   broken: texts.describe("Changes that were made at run time, and cannot be served with them."),
   harms: texts
     .optional()
@@ -258,8 +279,8 @@ const diffLineShape = z.looseObject({
     "`-` removed, `+` added, a space unchanged, `@` for lines that are left out.",
   ),
   text,
-  before: count.describe("Its number in the revision `from`; 0 if it is not there."),
-  after: count.describe("Its number in the revision `to`; 0 if it is not there."),
+  before: count.describe("Line number in the revision `from`; 0 if it is not there."),
+  after: count.describe("Line number in the revision `to`; 0 if it is not there."),
 });
 
 export const changesShape = z.looseObject({

@@ -65,7 +65,8 @@ function logChange(log: Log, before: ListeningReport, now: ListeningReport): voi
     all.filter((one) => !others.includes(one));
   for (const reason of without(now.missing, before.missing)) log.error(reason);
   const [added, removed] = [without(now.listen, before.listen), without(before.listen, now.listen)];
-  if (added.length + removed.length > 0) log.info({ added, removed }, "addresses have changed");
+  if (added.length + removed.length > 0)
+    log.info({ added, removed }, "the addresses that the server listens on have changed");
 }
 
 function addressText({ host, port }: BoundAddress): string {

@@ -103,7 +103,7 @@ export async function withdraw(loading: Loading, header: ImageHeader): Promise<v
   const epoch = publishRoot(memory.control, 0 as Ref);
   const deadline = performance.now() + LEAVE_MS_MAX;
   while (minObserved(memory.control) < epoch) {
-    if (performance.now() > deadline) throw new Error("a thread does not leave the damaged table");
+    if (performance.now() > deadline) throw new Error("a thread is still using the damaged table");
     await pause(1);
   }
   clearTable(memory, header);

@@ -140,7 +140,10 @@ function releaseFolder({ node, log }: DaemonOptions, { claim }: Wiring): void {
   try {
     if (claim.isTaken()) checkpointStore(node.stateFolder);
   } catch (error) {
-    log.warn({ reason: reasonOf(error) }, "a part of the store stays in store.db-wal");
+    log.warn(
+      { reason: reasonOf(error) },
+      "the checkpoint of the store failed; recent changes stay in store.db-wal, so do not remove that file",
+    );
   }
   claim.giveBack();
 }

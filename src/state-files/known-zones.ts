@@ -104,7 +104,7 @@ function zoneOf(line: string): KnownZone {
     Number.isSafeInteger(owners) &&
     Array.isArray(faults) &&
     files.every(({ file }) => typeof file === "string");
-  if (!isSound) throw new Error("a damaged row");
+  if (!isSound) throw new Error("the file has a damaged row");
   return { apex, digest, settings, owners, faults, files };
 }
 

@@ -78,7 +78,8 @@ function parse(document: unknown): Parsed<SavedState> {
   const { size, modifiedMs, baseSize, latest } = (document ?? {}) as Record<string, unknown>;
   const first = timersOf(document);
   const last = latest === undefined ? first : timersOf(latest);
-  if (first === null || last === null) return { value: null, problem: "it has another form" };
+  if (first === null || last === null)
+    return { value: null, problem: "the file has an unknown format" };
   if (typeof size !== "number" || typeof modifiedMs !== "number") {
     return { value: last, problem: null };
   }

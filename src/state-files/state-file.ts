@@ -157,7 +157,7 @@ function load<T>(path: string, { sizeMax, parse }: StateSchema<T>): Parsed<T> & 
   let problem = "the file is not complete JSON";
   try {
     const document: unknown = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(octets));
-    problem = "it has another form";
+    problem = "the file has an unknown format";
     const parsed = parse(document);
     return { ...parsed, isDamaged: parsed.problem !== null };
   } catch {

@@ -134,7 +134,7 @@ export function createSupervisedThreads(
       await Promise.all(all.filter((one) => !isFirst(one)).map((one) => stopOne(log, one)));
     },
     throwIfStopping() {
-      if (state.stopping) throw new Error("the server is ending");
+      if (state.stopping) throw new Error("the server is stopping");
     },
     async terminate() {
       state.stopping = true;

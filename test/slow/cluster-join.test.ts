@@ -136,7 +136,7 @@ async function member(world: World): Promise<void> {
     const lost = await world.hasJoined("ns2");
     assert.match(
       lost,
-      /^www\.a\.example\. \d+ IN A 192\.0\.2\.45\n; the zone own\.example\. ends.*\n; steering endpoints spare c: .*9.*\n$/m,
+      /^www\.a\.example\. \d+ IN A 192\.0\.2\.45\n; the zone own\.example\. is no longer served.*\n; steering endpoints spare c: .*9.*\n$/m,
     );
     await until("the cluster has it all", () => check("ns1").then(() => true));
   };

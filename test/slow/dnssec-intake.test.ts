@@ -131,7 +131,7 @@ test("a signer that is behind, and a page that is played again, take nothing bac
   await signer.edit(zoneText(2, "b A 192.0.2.11"));
   await same();
   edge.connect(async () => old);
-  await until(() => /not the one that was asked for/.test(edge.intake!.trouble()), 1000);
+  await until(() => /different list of signed zones/.test(edge.intake!.trouble()), 1000);
   edge.connect(late.answer);
   await until(() => edge.intake!.trouble() === "");
   edge.revision = signer.revision = late.revision = late.settled = 2;

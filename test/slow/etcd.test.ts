@@ -180,7 +180,10 @@ test("errors name a common name in the certificate, and a missing gateway", { sk
   const secure = await startEtcd(t, true);
   const { ca, certificate, key } = secure.config;
   const config = requireUser(secure, [`--cacert=${ca}`, `--cert=${certificate}`, `--key=${key}`]);
-  await assert.rejects(openClient(t, config).get("/a"), /no `certificate` with a common name/);
+  await assert.rejects(
+    openClient(t, config).get("/a"),
+    /rejects a `certificate` with a common name/,
+  );
 
   const plain = await startEtcd(t);
   await plain.kill();

@@ -87,7 +87,7 @@ async function mixVersions(t: TestContext, etcd?: string): Promise<void> {
     for (const name of ["a", "edge"]) cluster.start(name);
     await untilPasses("the removal is possible", () => review(REMOVE));
     assert.doesNotMatch(await review(rollback(1)), /upgrade .* first/);
-    assert.match(await review(rollback(1)), /taken up by revision 3 may be dropped/);
+    assert.match(await review(rollback(1)), /up to revision 3 may be dropped/);
     await cluster.end("a", "SIGTERM");
     await run(REMOVE);
     await serve(["b", "c", "edge"], { "www.shop": "" });

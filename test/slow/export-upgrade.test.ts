@@ -39,7 +39,7 @@ const skip = lacksCommit(RELEASES["0.3.0"]);
 const recovered = (review: () => Promise<string>): Promise<string> =>
   until("the exports are recovered", async () => {
     const text = await review();
-    return !text.includes("not recovered yet") && text;
+    return !text.includes("not prepared for a rollback yet") && text;
   });
 
 /** `earlier`: the voters that begin with 0.3.0. */
@@ -247,7 +247,7 @@ longTest(
   },
 );
 
-const DROPPED = /taken up by revision (\d+) may be dropped/;
+const DROPPED = /up to revision (\d+) may be dropped/;
 
 longTest(
   "a rollback past an export with only steering warns, and a later one does not",

@@ -149,7 +149,8 @@ test("the workflow of the manual runs on another machine", { skip }, async (t) =
     const edit = `echo 'late 60 A 192.0.2.8' >>${ZONE}\n${COMMIT}\n`;
     await inCi(edit);
     await onServer("azimuth zone remove example.org --force");
-    if (isLong) assert.match(await inCi(APPLY, 1), /do not count, because it was deleted by API/);
+    if (isLong)
+      assert.match(await inCi(APPLY, 1), /are ignored, because the zone was deleted by API/);
 
     await onServer("azimuth undo --yes");
     assert.match(await inCi(APPLY, 1), /belongs to the API.*nothing was changed/s);

@@ -164,7 +164,7 @@ suite("setting up", { concurrency: 3 }, () => {
       (await one.run("invite follower -q")).replace("follower", "voter"),
       /is for a follower/,
     );
-    await refuses(token, /has another server ns1: use --name/, " --name ns1");
+    await refuses(token, /already has a server named ns1: use --name/, " --name ns1");
     await refuses(
       token,
       /another program uses this address.*--address/,

@@ -142,7 +142,7 @@ test("0.2.0 and back", { skip }, async (t) => {
   assert.match(second, /zones made by API b\.test\. /);
   assert.match(second, /changes by API of endpoint good\/one /);
   assert.match(second, /ALIAS records for new\.a\.test\. /);
-  assert.match(second, /refuses in the files \(\S+azimuth\.yaml:\d+: zoneTemplate is unknown/);
+  assert.match(second, /files that it rejects \(\S+azimuth\.yaml:\d+: zoneTemplate is unknown/);
 
   await change("DELETE", "/zones/b.test/records/b.test/ALIAS");
   await verb("export exported");

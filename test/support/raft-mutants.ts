@@ -125,7 +125,7 @@ export const mutants: readonly Mutant[] = [
   {
     what: "changes members before it has committed anything",
     file: "replication.ts",
-    right: 'if (termAt(log, commit) !== raft.term) return "the leader has just begun";',
+    right: 'if (termAt(log, commit) !== raft.term) return "the leader was just elected";',
     wrong: "",
   },
   {

@@ -222,7 +222,7 @@ export const scenarios: Readonly<Record<string, (core: RaftCore) => void>> = {
     table.pass("b", "a");
     assert.equal(leader.role, "leader");
     const without = { voters: ["a/1", "b/1"], learners: [] };
-    assert.equal(core.proposeMembers(leader, without, 1), "the leader has just begun");
+    assert.equal(core.proposeMembers(leader, without, 1), "the leader was just elected");
     table.settle("abc");
     const two = { voters: ["a/1"], learners: [] };
     assert.equal(core.proposeMembers(leader, two, 1), "only one voter can change at a time");

@@ -372,7 +372,7 @@ function answerOf(text: string, status = 0): Answer {
   }
   if (status === 200 && (answer?.header ?? answer?.result) !== undefined) return answer!;
   if (status === 400 && /CommonName/.test(text)) {
-    throw new Error("it accepts no `certificate` with a common name (CN): make one without");
+    throw new Error("etcd rejects a `certificate` with a common name (CN): use one without it");
   }
   const hint =
     status === 404 ? "; set `enable-grpc-gateway: true` in the configuration of etcd" : "";

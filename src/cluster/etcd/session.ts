@@ -77,7 +77,7 @@ export function openEtcdSession(options: EtcdSessionOptions): EtcdSession {
   const publisher = createPublisher(options, `${shared}alive/${name}`, fail);
   const stopped = new AbortController();
   const { signal } = stopped;
-  let trouble = "etcd is being asked";
+  let trouble = "waiting for the first reply from etcd";
   let lastGoodAt = performance.now();
   const report = (text: string): void => {
     if (text !== trouble) onTrouble(text);

@@ -154,7 +154,7 @@ export function createEtcdState(options: EtcdStateOptions): EtcdState {
   };
 }
 
-const BUSY = "it kept conflicting with other changes in etcd: try again";
+const BUSY = "the change kept conflicting with other changes in etcd: try again";
 
 type EtcdFiles = ReturnType<typeof createEtcdFiles>;
 

@@ -85,7 +85,7 @@ export function openFollowLink(
   receiveFrames(socket, FRAME_MAX, (value) => {
     hasAnswered = true;
     if (typeof value !== "object" || value === null) {
-      socket.destroy(new Error("not a message"));
+      socket.destroy(new Error("it sent a malformed message"));
       return;
     }
     const frame = value as PublisherFrame;

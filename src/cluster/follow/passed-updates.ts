@@ -29,7 +29,7 @@ async function answer(
   const address = addressFromText(from.replace(/^::ffff:(?=.*\.)/, ""));
   // The same handler would also transfer zones.
   if (message === null || !isMessage(message) || message.opcode !== Opcode.UPDATE || !address)
-    throw new Error("this is no UPDATE");
+    throw new Error("the forwarded message is not a DNS UPDATE");
   const client = new Uint8Array(16);
   client.set(address);
   const source = { client, family: address.length === 4 ? 4 : 6, port: 0 };

@@ -45,7 +45,8 @@ export function openPassedLine<T extends Passed>(
 /** The ends in the cluster thread. `upward`: of a follower. */
 export function openPassing(
   stateFolder: string,
-  upward: (change: Passed) => Promise<unknown> = () => Promise.reject(new Error("no follower")),
+  upward: (change: Passed) => Promise<unknown> = () =>
+    Promise.reject(new Error("this server is not a follower")),
 ): { readonly handle: PassOn; close(): void } {
   const open = (kind: Passed["kind"]) => openPassedLine<Passed>(stateFolder, kind, upward);
   const lines = { request: open("request"), update: open("update") };

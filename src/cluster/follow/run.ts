@@ -120,7 +120,7 @@ async function openFollowedStore(stateFolder: string, log: Log): Promise<Store> 
   } catch (error) {
     if (!(error instanceof StoreDamaged)) throw error;
     log.warn(
-      `revisions on disk are damaged, and are taken over again: ${join(stateFolder, "cluster")}`,
+      `revisions on disk are damaged, and are fetched from the cluster again: ${join(stateFolder, "cluster")}`,
     );
     forgetRevisions(stateFolder);
     return openStore(stateFolder);
@@ -276,7 +276,7 @@ function openRows(
     ...parts,
     file,
     verify: createVerifier({ authors, ca: cluster.files.ca, roster }, "page"),
-    onTrouble: (text) => (text === "" ? log.info("changes are saved again") : log.error(text)),
+    onTrouble: (text) => (text === "" ? log.info("changes can be saved again") : log.error(text)),
   });
 }
 
@@ -299,7 +299,7 @@ function openReceiver(
 }
 
 function logTrouble(log: Log, store: Store, text: string): void {
-  if (text === "") log.info("the cluster publishes again");
+  if (text === "") log.info("updates from the cluster arrive again");
   else log.warn(`${text}${staysText(store.state)}`);
 }
 
@@ -331,7 +331,7 @@ function statusOf(
   saved: SavedState,
   rows: Rows,
 ): FollowerStatus {
-  const doubts = `it doubts ${doubted} failures, and probes these endpoints itself`;
+  const doubts = `it has not confirmed ${doubted} failures that the cluster reports, and probes these endpoints itself`;
   const reasons = [
     ...served.reasons,
     ...(refusal === "" ? [] : [`${REFUSES} ${refusal}`]),

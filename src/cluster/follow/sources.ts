@@ -101,7 +101,7 @@ export function openSources(options: SourcesOptions): Sources {
     relayCheck.poll(options.relays.length > 0 && at >= options.relays.length);
     if (link === null || performance.now() - updatedAt <= waits.silentMs) return;
     if (at === order.length - 1) waits.silentMs = Math.min(waits.silentMs * 2, SILENT_MS.max);
-    leave("it publishes nothing", 0);
+    leave("it sends no updates", 0);
   }, POLL_MS);
   open();
   return {
@@ -125,7 +125,7 @@ function troubleText(order: readonly NamedAddress[], reasons: ReadonlyMap<string
   const names = order.map(({ name }) => name).filter((name) => reasons.has(name));
   const byReason = Map.groupBy(names.sort(), (name) => reasons.get(name));
   const parts = Array.from(byReason, ([why, servers]) => `${servers.join(", ")}: ${why}`);
-  return `no server sends anything new; ${parts.join("; ")}`;
+  return `no server of the cluster sends updates; ${parts.join("; ")}`;
 }
 
 function shortestWaits(): { silentMs: number; againMs: number } {

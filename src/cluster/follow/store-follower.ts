@@ -189,7 +189,7 @@ async function fetchPage(
   const page = openPage({ ...(answer as Signed) }, options);
   if (page === null) throw new NoPage();
   if (sameValue(page.after, question.after) && page.head.version >= question.atLeast) return page;
-  options.onRefused("a page is not the one that was asked for");
+  options.onRefused("it received a different page of the store than it requested");
   throw new NoPage();
 }
 

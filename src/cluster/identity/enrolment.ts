@@ -185,7 +185,7 @@ function memberFor(e: Enrolling, join: Join): Member {
   const voter = servers.find((one) => one.name === name);
   if (known?.isRemoved || (known?.isPending && isOther) ? voter !== undefined : isOther)
     throw new Error(
-      `the cluster has another server ${name}: use --name, or \`azimuth fleet remove ${name}\``,
+      `the cluster already has a server named ${name}: use --name, or \`azimuth fleet remove ${name}\``,
     );
   const rival = servers.find((one) => one !== voter && listenText(one.address) === join.address);
   if (rival) throw new Error(`${rival.name} has the address ${join.address}: use --address`);

@@ -35,7 +35,7 @@ export function keepRenewed(renewing: Renewing): void {
           ? await certify(stateFolder, member)
           : await fetch(renewing, member);
       if (keyIn(new X509Certificate(certificate)) !== member.key)
-        throw new Error("it is for another key");
+        throw new Error("the new certificate is not for the key of this server");
       writeIdentity(stateFolder, { certificate });
       log.info("the certificate of this server was renewed");
       logged = "";

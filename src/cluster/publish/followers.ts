@@ -213,18 +213,25 @@ async function answer(
   const find = (): Promise<unknown> => {
     if (question.kind === "survey-reply") return Promise.resolve(one.surveys.replied(question));
     if (question.kind !== "piece" && one.questions > QUESTIONS_MAX)
-      throw new Error("too many questions at once");
+      throw new Error("too many requests at once");
     if (question.kind === "page")
-      return page?.(question) ?? Promise.reject(new Error("there is no store"));
+      return page?.(question) ?? Promise.reject(new Error("the upstream server has no store"));
     if (question.kind === "survey")
-      return survey?.(question) ?? Promise.reject(new Error("it makes no surveys"));
+      return (
+        survey?.(question) ??
+        Promise.reject(new Error("the upstream server does not collect reports from other servers"))
+      );
     if (isBulkQuestion(question))
       return (
-        bulk?.(question) ?? Promise.reject(new Error("there are no signed zones or databases"))
+        bulk?.(question) ??
+        Promise.reject(new Error("the upstream server offers no signed zones or databases"))
       );
     if (isPassed(question)) {
       const from = (socket as Socket).remoteAddress ?? "";
-      return passOn?.({ ...question, from }) ?? Promise.reject(new Error("it accepts no changes"));
+      return (
+        passOn?.({ ...question, from }) ??
+        Promise.reject(new Error("the upstream server accepts no changes"))
+      );
     }
     if (!store.has(question.digest)) throw new Error(UNKNOWN_FILE);
     return store.piece(question.digest, question.at, PIECE_SIZE);

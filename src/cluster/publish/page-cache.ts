@@ -45,7 +45,8 @@ export function createPageCache(
 }
 
 function checked({ after, atLeast }: PageQuestion): PageQuestion {
-  if (!Number.isSafeInteger(atLeast)) throw new Error("not a question for a page");
+  if (!Number.isSafeInteger(atLeast))
+    throw new Error("the request for a page of the store has an invalid version");
   return { kind: "page", after: cursorOf(after), atLeast };
 }
 
@@ -55,5 +56,5 @@ function cursorOf(after: Cursor): Cursor {
   if (Number.isSafeInteger(version) && typeof scope === "string" && typeof key === "string") {
     return { version, scope, key };
   }
-  throw new Error("not a place in the store");
+  throw new Error("the request for a page of the store has an invalid cursor");
 }

@@ -112,7 +112,9 @@ export function createPublishing(options: PublishingOptions): Publishing {
       if (!["revision", "forced", "staged"].includes(report.kind)) return;
       // Rows that were written under the revision before go first.
       if (board.count() > 0) feed.send();
-      sendRevision().catch((error) => log.warn(`subscribers do not get the revision: ${error}`));
+      sendRevision().catch((error) =>
+        log.warn(`the revision could not be sent to the followers: ${error}`),
+      );
     },
     async withFollowers(document) {
       const others = await options.others();

@@ -61,7 +61,8 @@ export function createStoreFeed({ source, sign, board, log }: StoreFeedOptions):
       sent = page.head;
       trouble = "";
     } catch (error) {
-      if (trouble === "") log.warn(`followers do not get the changes: ${reasonOf(error)}`);
+      if (trouble === "")
+        log.warn(`changes could not be sent to the followers: ${reasonOf(error)}`);
       trouble = reasonOf(error);
     }
   };

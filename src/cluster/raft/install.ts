@@ -52,11 +52,13 @@ export async function fetchFile(
   for (let at = 0; at === 0 || at < octets.length; at += PIECE_SIZE) {
     const { size, data } = (await ask({ kind: "piece", digest, at })) as Piece;
     if (at === 0) {
-      if (!(size >= 0 && size <= CHANGE_SIZE_MAX)) throw new Error(`a file of ${size} bytes`);
+      if (!(size >= 0 && size <= CHANGE_SIZE_MAX))
+        throw new Error(`a file of the snapshot has an invalid size: ${size} bytes`);
       octets = new Uint8Array(size);
     }
     octets.set(data, at);
   }
-  if (!(await hasDigest(octets, digest))) throw new Error(`the file ${digest} came damaged`);
+  if (!(await hasDigest(octets, digest)))
+    throw new Error(`the file ${digest} was damaged in transfer`);
   return octets;
 }

@@ -230,7 +230,8 @@ export function parseLog(octets: Buffer, path: string, onTorn: () => void): LogC
     const value = decode(read.payload);
     if (content === null) {
       content = value as LogContent & { readonly format: number };
-      if (content.format !== FORMAT) throw new LogDamaged(`${path} is of another version`);
+      if (content.format !== FORMAT)
+        throw new LogDamaged(`${path} has a format that this version cannot read`);
     } else for (const write of value as LogWrite[]) content = after(content, write);
     sum = read.sum;
     at += HEAD + read.payload.length;

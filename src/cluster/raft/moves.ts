@@ -88,7 +88,12 @@ export class Moves {
 
     this.#isProposing = true;
     this.#settle(proposing)
-      .catch((error) => this.#options.log.debug({ reason: reasonOf(error) }, "a move has to wait"))
+      .catch((error) =>
+        this.#options.log.debug(
+          { reason: reasonOf(error) },
+          "the new address of a server could not be recorded yet",
+        ),
+      )
       .finally(() => void (this.#isProposing = false));
   }
 

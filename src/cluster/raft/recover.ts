@@ -99,11 +99,13 @@ function refusalOf(view: ClusterView): string {
     return `the cluster has a majority (${names.join(", ")}), and needs no recovery. \`azimuth fleet remove\` removes a server that is gone`;
   }
   if (!own.isMember && state.index === 0) {
-    return `${name} has nothing of the cluster: run this on a server that has, or restore a backup first`;
+    return `${name} has no data of the cluster: run this command on a server that has the data, or restore a backup first`;
   }
   const reached = Math.max(own.history?.committed.index ?? 0, state.index);
   const ahead = members.find(([, one]) => (one.history?.committed.index ?? 0) > reached);
-  return ahead === undefined ? "" : `${ahead[0]} has later changes than ${name}: run this there`;
+  return ahead === undefined
+    ? ""
+    : `${ahead[0]} has later changes than ${name}: run this command on ${ahead[0]}`;
 }
 
 /** X2. Nothing else may use the folder meanwhile. */

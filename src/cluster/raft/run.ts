@@ -331,7 +331,7 @@ async function connect(
       if (!knowledge.shutOut.add(caller)) return;
       log.warn(
         { server: caller.name },
-        "a server is shut out since the recovery, and has to join again",
+        "a server that the recovery left out was refused; it has to join again",
       );
       if (!caller.isVoter) publishing.miss(caller.name);
     },
@@ -354,7 +354,9 @@ async function connect(
       catchUp.observe(message);
       if (message.kind !== "snapshot") driver.step(message);
       else if (disk.trouble() === "")
-        install(message).catch((error) => log.warn(`no state from ${message.from}: ${error}`));
+        install(message).catch((error) =>
+          log.warn(`the snapshot from ${message.from} could not be installed: ${error}`),
+        );
     },
     onQuestion: async (from, question) =>
       (question as typeof MEMBERS_QUESTION).kind === MEMBERS_QUESTION.kind
@@ -392,7 +394,9 @@ async function openRaft(
 function resumeIfLost(driver: Driver, view: ClusterView, savedAtStart: number, log: Log): void {
   const snapshot = isOutsider(view) ? null : resumePoint(view, savedAtStart);
   if (snapshot === null) return;
-  log.warn("no server has the lost end of the log; it continues with the saved revisions");
+  log.warn(
+    "the end of the Raft log is lost on all servers; the cluster continues with the saved revisions",
+  );
   driver.resumeAt(snapshot);
 }
 

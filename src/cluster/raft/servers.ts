@@ -89,6 +89,6 @@ function refuseLoss(name: string, { raft, reachable }: Present): void {
   const missing = rest.filter((one) => !reachable.has(one));
   if ((rest.length - missing.length) * 2 > rest.length) return;
   throw new Error(
-    `without ${name} nothing could be changed any more, because ${missing.join(", ")} cannot be reached. Start it first, or remove it instead`,
+    `without ${name} the cluster would have no majority, because ${missing.join(", ")} cannot be reached. Start it first, or remove it instead`,
   );
 }

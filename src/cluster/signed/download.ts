@@ -60,4 +60,4 @@ export function fill(
   return true;
 }
 
-const DAMAGED = "a piece is not the one that was offered";
+const DAMAGED = "a received part of the zone is not the one that was offered";

@@ -100,7 +100,7 @@ const TURN_MS = 10;
 /** In one question. */
 const PIECES_MAX = 512;
 const SOUND: OfferStatus = { faults: [] };
-const GONE = "its server does not send it";
+const GONE = "the server that offered the zone does not send it";
 
 export function createFetches(options: FetchesOptions): Fetches {
   const { loop, own } = options;
@@ -138,7 +138,8 @@ export function createFetches(options: FetchesOptions): Fetches {
     obstacle() {
       const [apex, job] = wanted().find(([, { obstacle }]) => obstacle !== "") ?? [];
       const { revision } = own();
-      if (s.page.revision < revision) return `their signer has not loaded revision ${revision}`;
+      if (s.page.revision < revision)
+        return `the signing server has not loaded revision ${revision}`;
       return job ? `${apex}: ${job.obstacle}` : "no server offers the latest changes";
     },
     tick() {
@@ -296,7 +297,8 @@ function complete(s: State, job: Job, outline: Outline) {
 /** F3 */
 function obstacleOf(s: State, { offer, life }: Job, { basis }: OfferStatus): string {
   const { apex, outline, sequence } = offer;
-  if (!isWanted(s, apex)) return "it is not wanted";
+  if (!isWanted(s, apex))
+    return "this server does not expect a signed copy of the zone, or the zone has expired";
   if (outline === null) return "";
   const facts = decodeFacts(outline.facts);
   const isOwn = life === s.page.life;
@@ -338,7 +340,8 @@ async function download(s: State, batch: readonly Job[]): Promise<void> {
   });
   const at = batch[0]!.download!.cut?.at ?? 0;
   const answer = await s.ask({ kind: "zone-pieces", zones, at });
-  if (!Array.isArray(answer) || answer.length === 0) throw new Error("no pieces are sent");
+  if (!Array.isArray(answer) || answer.length === 0)
+    throw new Error("the other server sent no zone data");
   let from = 0;
   for (const [i, job] of batch.entries()) {
     const parts = answer.slice(from, from + asked[i]!.length);

@@ -186,7 +186,8 @@ async function readOffers(s: State): Promise<void> {
 
 function checked(page: OfferPage, after: Cursor): OfferPage {
   if (page.format > PIECES_FORMAT) throw new Error("they have a later format: upgrade this server");
-  if (!sameValue(page.after, after)) throw new Error("an offer is not the one that was asked for");
+  if (!sameValue(page.after, after))
+    throw new Error("the other server sent a different list of signed zones than was requested");
   return page;
 }
 

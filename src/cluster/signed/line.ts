@@ -29,7 +29,7 @@ export function openLine<Own, Other>(
 ): Line<Own> {
   const channel = new BroadcastChannel(`${subject} of ${stateFolder}`);
   const pending = createPending({
-    timeout: { ms: ANSWER_MS, error: "there is no answer" },
+    timeout: { ms: ANSWER_MS, error: "the other thread did not answer in time" },
     // A late answer to the thread before this one must not fit.
     lastId: Math.floor(Math.random() * 2 ** 48),
   });
@@ -44,7 +44,12 @@ export function openLine<Own, Other>(
     try {
       send({ kind: "answer", id, value: await answer(frame.question as Other) });
     } catch (error) {
-      send({ kind: "answer", id, value: null, error: (error as Error).message || "it has failed" });
+      send({
+        kind: "answer",
+        id,
+        value: null,
+        error: (error as Error).message || "the request failed in the other thread",
+      });
     }
   };
   channel.unref();

@@ -99,7 +99,7 @@ export function createOffers(options: OffersOptions): Offers {
       }
       const { life, sequence } = question.after;
       if (typeof life !== "string" || !Number.isSafeInteger(sequence))
-        throw new Error("not a place in the offers");
+        throw new Error("the request for the list of signed zones has an invalid cursor");
       return new Promise((resolve) => {
         s.waiting.add({ after: { life, sequence }, resolve });
         s.answerSoon();

@@ -73,7 +73,10 @@ export function createEtcdReplica(options: EtcdReplicaOptions): EtcdReplica {
     onGrown(tip) {
       snapshot ??= snapshotIfDue(parts, tip)
         .catch((error) =>
-          log.warn({ reason: reasonOf(error) }, "etcd got no snapshot of the store"),
+          log.warn(
+            { reason: reasonOf(error) },
+            "a snapshot of the store could not be written to etcd",
+          ),
         )
         .finally(() => {
           snapshot = null;
@@ -113,7 +116,7 @@ function createFileTurns({ file, removal, log }: EtcdReplicaOptions, applier: Et
   const inTurn: InTurn = (act) =>
     next(async () => {
       const entries = arrived.splice(0);
-      if (isClosed || removal() !== "") throw new Error(removal() || "the server stops");
+      if (isClosed || removal() !== "") throw new Error(removal() || "the server is stopping");
       try {
         await file.check();
         if (!(await applier.take(entries))) await applier.catchUp();

@@ -99,7 +99,7 @@ export function openStoreFile(options: StoreFileOptions): StoreFile {
     aside = `${version} ${digest}`;
     options.log.warn(
       { path },
-      "the store has changes that the cluster may lack; they are set aside",
+      "the store has changes that the cluster may lack; they are saved in a separate file",
     );
   };
   const isOwn = (): boolean => state.head().position === 0 && state.head().version > 0;

@@ -55,7 +55,7 @@ export function createSeeker(options: SeekerOptions, applier: Applier) {
   const copy = async (from: string, isClosed: () => boolean): Promise<void> => {
     let place = applier.place();
     const source = async (after: Cursor): Promise<Page> => {
-      if (isClosed()) throw new Error("the server stops");
+      if (isClosed()) throw new Error("the server is stopping");
       const page = (await ask(from, { kind: "store-page", after })) as PlacedPage;
       place = page.place;
       return page;
@@ -73,7 +73,11 @@ export function createSeeker(options: SeekerOptions, applier: Applier) {
     // A single server brings its store along, which no other has seen.
     const isFirst = (applier.isNew() && position === 0) || !applier.hadChanges();
     const next = isFirst ? version : raisedVersion(version);
-    if (!isFirst) log.warn({ version }, "no store matches the log; the one of this server is used");
+    if (!isFirst)
+      log.warn(
+        { version },
+        "no server has a store that matches the Raft log; the store of this server is used",
+      );
     const elapsed = stopwatch();
     const entry = beginEntry({ seen, head: { version, digest }, version: next });
     await unless(leadership.propose(leader, [entry]), () => elapsed() > REFUSAL_MS);

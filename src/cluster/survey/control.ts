@@ -28,7 +28,7 @@ export function openSurveys({ data, stateFolder, services }: Host) {
   const alone = async (question: SurveyQuestion): Promise<Surveyed> => {
     const part = await services.surveyPart(question);
     const tally = part === null ? createTally() : tallyOf(data.node.name, part);
-    tally.missing.set(REST_OF_CLUSTER, "the thread of the cluster does not answer");
+    tally.missing.set(REST_OF_CLUSTER, "the cluster thread does not answer");
     return { tally, pauseMs: 0 };
   };
   const run = async (question: SurveyQuestion): Promise<Survey> => {

@@ -38,7 +38,8 @@ export function mergeTally(into: Tally, part: Tally): void {
   for (const [name, reason] of part.missing)
     if (!into.missing.has(name)) into.missing.set(name, reason);
   if (part.counted.values().some((name) => into.counted.has(name))) {
-    for (const name of part.counted) into.missing.set(name, "followers are changing their server");
+    for (const name of part.counted)
+      into.missing.set(name, "followers are switching to another server");
     return;
   }
   for (const name of part.counted) into.counted.add(name);

@@ -101,7 +101,7 @@ export function openMemberSurveys(
   return {
     ...own,
     async whole({ question }) {
-      if (running >= RUNNING_MAX) throw new Error(`${server.name} gets too many questions at once`);
+      if (running >= RUNNING_MAX) throw new Error(`${server.name} gets too many requests at once`);
       running += 1;
       const { tally } = await whole(question).finally(() => (running -= 1));
       return encodeTally(tally);

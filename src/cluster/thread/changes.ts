@@ -21,6 +21,7 @@ import {
 } from "../../revision/documents.ts";
 import { type FileDigest, parseTree, treeText } from "../../revision/revision.ts";
 import { type RolloutMove, type RolloutPlan, stagesTrouble } from "../../revision/rollout.ts";
+import { UNKNOWN_FILE } from "../fixed-texts.ts";
 import type { Agreement } from "./agreement.ts";
 import { digestOf } from "./files.ts";
 import type { Store } from "./store.ts";
@@ -80,7 +81,7 @@ export function createChangeService(
           return change(question);
         case "piece": {
           const { digest, offset } = question;
-          if (!store.has(digest)) throw new Error("no revision has this file");
+          if (!store.has(digest)) throw new Error(UNKNOWN_FILE);
           return { offset, ...(await store.piece(digest, offset, PART_MAX)) };
         }
         case "keep":

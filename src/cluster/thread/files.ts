@@ -60,7 +60,7 @@ export function openFiles(folder: string): Files {
     async keepPart(digest, part) {
       const octets = has(digest) ? null : await takePart(join(folder, digest), part);
       if (octets === null) return;
-      if (!(await hasDigest(octets, digest))) throw new Error("the file is not that of its digest");
+      if (!(await hasDigest(octets, digest))) throw new Error("the file does not match its digest");
       await keep(digest, octets);
     },
     piece: (digest, at, size) => readPiece(join(folder, digest), at, size),

@@ -122,7 +122,10 @@ async function adopt(
   );
   if (commands.length > 0) {
     await agreement.submit(commands, commands.at(-1)!.request);
-    log.info({ count: commands.length }, "the new cluster has the forced states of this server");
+    log.info(
+      { count: commands.length },
+      "the forced states of this server were copied to the new cluster",
+    );
   }
   notifier.forced();
 }

@@ -157,7 +157,8 @@ async function moveByServer(
   const move = refusals.length > 0 ? { percent: 0, reason: refusalText(refusals) } : decided;
   const origin = { author: "", atMs: Date.now() };
   const isMade = await submit({ revision: number, step: rollout.step, ...move, ...origin });
-  if (isMade && warnings.length > 0) log.warn({ warnings }, `the review of revision ${number}`);
+  if (isMade && warnings.length > 0)
+    log.warn({ warnings }, `the review of revision ${number} has warnings`);
 }
 
 /** Gives the warnings of its review. */
@@ -175,7 +176,7 @@ async function moveByOperator(
   const { warnings, refusals } = percent === 100 ? await review() : NO_FINDINGS;
   if (refusals.length > 0 && !request.force) {
     throw new Error(
-      `revision ${number} stays at ${rollout.percent} % unless you use force, because ${refusalText(refusals)}`,
+      `revision ${number} stays at ${rollout.percent} % unless you use --force (API: force=true), because ${refusalText(refusals)}`,
     );
   }
   const origin = { author: request.author, reason: request.reason, atMs: Date.now() };

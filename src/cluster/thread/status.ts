@@ -197,7 +197,10 @@ function raftMember(
   const role = raft.leader === status?.id ? "leader" : isVoter ? "follower" : "learner";
   const member = memberOf(about, role, status, sinceMs, currentNumber(state));
   if (!foreign.includes(server.name)) return member;
-  return { ...member, reasons: [`its state folder is of another cluster than that of ${name}`] };
+  return {
+    ...member,
+    reasons: [`its state folder belongs to another cluster than that of ${name}`],
+  };
 }
 
 /** `status` null: it cannot be reached. */
@@ -236,7 +239,7 @@ export function historyTrouble(view: ClusterView): string {
     return `the cluster was recovered without ${name}, and continues with ${view.successor}. To join it, stop ${name}, move the folder cluster out of its state folder, and use \`azimuth join\`. With your own certificates, start it instead, and run \`azimuth fleet add ${name}\` there`;
   }
   if (isOutsider(view)) {
-    return `the state folder of ${name} is of another cluster than that of ${foreign.toSorted().join(", ")}. To join them, stop ${name}, move the folder cluster out of its state folder, and start it again`;
+    return `the state folder of ${name} belongs to another cluster than that of ${foreign.toSorted().join(", ")}. To join them, stop ${name}, move the folder cluster out of its state folder, and start it again`;
   }
   if (view.isSuspect && raft.leader === "" && statuses.size + 1 < servers.length) {
     return `the log of ${name} is a copy or has lost its end, and may lack changes that it has confirmed. It votes when it reaches all servers or a leader. If the others are gone for good, remove cluster/log/origin in its state folder`;
@@ -247,7 +250,7 @@ export function historyTrouble(view: ClusterView): string {
   const isNew = all.length === servers.length && all.every(([, one]) => !one.isMember);
   const old = all.filter(([, one]) => isNew && one.history?.hasState).map(([of]) => of);
   if (old.length === 0) return "";
-  return `no server has a log, but there are revisions of an earlier cluster on ${old.sort().join(", ")}. \`azimuth fleet recover\` on the one with the latest continues that cluster`;
+  return `no server has a log, but there are revisions of an earlier cluster on ${old.sort().join(", ")}. \`azimuth fleet recover\` on the server with the latest revision continues that cluster`;
 }
 
 /** Why there is no leader, and what that means. */
@@ -271,7 +274,7 @@ export function troubleOf(view: ClusterView): string {
     return `${name} has no log, and does not reach ${list}${stays}. If the others are lost for good, run \`azimuth fleet recover\``;
   }
   if (membersOf(raft.log).voters.length === 0) {
-    return `the cluster begins when all its servers can be reached; ${list === "" ? "they are being asked" : `${name} does not reach ${list}`}`;
+    return `the cluster begins when all its servers can be reached; ${list === "" ? "waiting for their replies" : `${name} does not reach ${list}`}`;
   }
   return list === ""
     ? `a leader is being elected: try again in a moment${stays}`

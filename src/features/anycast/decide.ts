@@ -97,7 +97,7 @@ export function decide(
   const left = `${others} other ${others === 1 ? "site is" : "sites are"} announced`;
   if (announced) {
     if (isEnough && isOwnTurn) return { announced: false, reason: why };
-    const rest = isEnough ? "waiting for its turn to leave" : `but only ${left}`;
+    const rest = isEnough ? "waiting for its turn to withdraw" : `but only ${left}`;
     return { announced: true, reason: `${why}, ${rest}` };
   }
   const canReturn = finding.kind === "sound" || wasWell;
@@ -107,7 +107,7 @@ export function decide(
 
 function reasonOf({ kind, reason }: Finding, forced: Forced): string {
   if (forced === "draining") return "drained";
-  return kind === "sound" ? "works again, but not for long enough" : reason;
+  return kind === "sound" ? "healthy again, but not yet for long enough" : reason;
 }
 
 /**

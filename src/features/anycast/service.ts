@@ -96,7 +96,7 @@ export function createAnycastService(options: AnycastServiceOptions): AnycastSer
   };
 }
 
-const SILENT = "`azimuth announce` does not report";
+const SILENT = "`azimuth announce` does not report: check that it is running";
 
 function forcedState({ forced }: Pick<CoreView, "forced">): ForcedStatus["state"] | null {
   return forced.find(({ scope }) => scope === "server")?.state ?? null;

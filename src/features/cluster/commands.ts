@@ -43,7 +43,7 @@ const keepAddresses: OptionRow = {
 };
 const force: OptionRow = {
   flags: "--force",
-  doc: "Proceed even if names lose addresses, or resources of the API lose what they use.",
+  doc: "Proceed even if names lose addresses, or resources made by API would break.",
 };
 
 const numberCheck = must(
@@ -105,7 +105,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
       force,
       {
         flags: "--staged",
-        doc: "Give it to some clients first. `azimuth rollout` shows how it proceeds.",
+        doc: "Roll the change out in stages, to some clients first. `azimuth rollout` shows the progress.",
       },
       {
         flags: "--stages <percentages>",
@@ -156,7 +156,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
   {
     name: "rollout",
     summary: "show the progress of a staged rollout",
-    doc: "Prints how many clients have it, when the next stage begins, and what the guards of each server measure. Without a rollout, prints how the last one ended.",
+    doc: "Prints how many clients get the new revision, when the next stage begins, and what the guards of each server measure. Without a rollout, prints how the last one ended.",
     arguments: [],
     options: ofServer,
     negative: "the last revision was withdrawn",
@@ -180,17 +180,17 @@ const verbs: readonly Verb<ClusterActions>[] = [
       {
         flags: "--after <percentage>",
         check: must((text) => /^[1-9]\d?$/.test(text), "It must be a percentage, 1 to 99."),
-        doc: "Percentage that `azimuth rollout` has shown. If the rollout is elsewhere by now, nothing changes.",
+        doc: "Percentage that `azimuth rollout` has shown. If the rollout is at another stage by now, nothing changes.",
       },
       {
         flags: "--force",
-        doc: "Give it to all clients without asking, whatever its review finds.",
+        doc: "Give the revision to all clients without asking, even if its review finds harm.",
       },
       reason,
       ...ofServer,
     ],
     negative:
-      "there is no rollout, it is not where --after says, its review refuses it, or no majority of the servers can be reached",
+      "there is no rollout, its stage is not that of --after, the review refuses the revision, or no majority of the servers can be reached",
     examples: [
       { line: "azimuth rollout promote --after 5", doc: "begin the stage after that of 5 %" },
       { line: "azimuth rollout promote --to 100", doc: "bring it into force now" },

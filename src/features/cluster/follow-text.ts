@@ -62,12 +62,15 @@ export function followingText(
   { server, generation, ageSecs, doubted, refused, inForce }: FollowingDocument,
   revision: number,
 ): string {
-  const whom = server === null ? "reaches no server that it could follow" : `follows ${server}`;
+  const whom = server === null ? "cannot reach any server to follow" : `follows ${server}`;
   const health =
     ageSecs === null
       ? "It has no health data yet."
       : `The health data is ${ageSecs} s old (generation ${generation}).`;
-  const doubts = doubted === 0 ? "" : `It doubts ${doubted} failures, and probes them itself.\n`;
+  const doubts =
+    doubted === 0
+      ? ""
+      : `It has not confirmed ${doubted} failures that the cluster reports, and probes these endpoints itself.\n`;
   const refusals = refused === 0 ? "" : `It has refused ${refused} messages since its start.\n`;
   const has = (inForce ?? revision) === revision ? "has" : "does not serve all of";
   return `${name} ${whom}, and ${has} revision ${revision}.\n${health}\n${doubts}${refusals}`;

@@ -35,10 +35,10 @@ const changesQuery = z.strictObject({
     .optional()
     .describe("The revision to compare with; 0 has no files. Default: the one that it replaced."),
   find: z.string().max(4096).default("").describe("Only files whose path contains this."),
-  limit: z.coerce.number().int().min(1).max(1000).default(50).describe("Files at most."),
+  limit: z.coerce.number().int().min(1).max(1000).default(50).describe("Maximum number of files."),
   cursor: z
     .string()
-    .regex(/^\d{0,9}$/, "is not `next` of a reply")
+    .regex(/^\d{0,9}$/, "must be the value of `next` from the previous reply")
     .default("")
     .describe("Where to continue: `next` of the previous reply."),
 });
@@ -82,7 +82,7 @@ export const historyRoutes: readonly RouteRow[] = [
     method: "GET",
     role: "admin",
     path: "/api/v1/revisions/:revision/rollback",
-    doc: "What a return to this revision would override, break and withdraw.",
+    doc: "What a rollback to this revision would override, break and withdraw.",
     params,
     query: noQuery,
     replies: [
@@ -113,7 +113,7 @@ export const historyRoutes: readonly RouteRow[] = [
       one("Revision", "The revision that is in force now."),
       noCluster,
       one("Problem", "A revision is being rolled out, and `withdraws` does not name it.", 409),
-      one("Problem", "Another revision is in force than that of `If-Match`.", 412),
+      one("Problem", "The revision in force is not the one in `If-Match`.", 412),
       one("Problem", "The files would break changes by API, see `errors`.", 422),
       noMajority,
     ],

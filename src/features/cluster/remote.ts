@@ -119,7 +119,10 @@ function read<T>(reply: ServerReply, reader: (value: unknown) => T | null): T {
   }
   const document = reader(reply.document);
   if (document !== null) return document;
-  throw new Refused({ kind: "refused", detail: "the server has another version" });
+  throw new Refused({
+    kind: "refused",
+    detail: "the reply cannot be read: use the same version of azimuth as the server",
+  });
 }
 
 function revisionOf({ number, at, author, reason }: RevisionDocument): Revision {

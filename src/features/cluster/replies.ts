@@ -31,7 +31,7 @@ export const reason = z
 
 export const noCluster = one(
   "Problem",
-  "This server has no cluster, or there is no such thing.",
+  "This server has no cluster, or the requested item does not exist.",
   404,
 );
 export const noMajority = one(

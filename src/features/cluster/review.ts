@@ -46,7 +46,8 @@ export async function confirmReview(
   for (;;) {
     const preview = await askPreview(context, revisions);
     if (sameValue(preview, confirmed)) return verdict;
-    if (confirmed !== undefined) terminal.err("azimuth: the review has changed meanwhile\n");
+    if (confirmed !== undefined)
+      terminal.err("azimuth: the effects of the change are different now; check them again\n");
     verdict = await showReview(context, revisions, preview, options, printed);
     if (verdict === null || options.question === null) return verdict;
     if (!(await isConfirmed(terminal, options.question))) return null;
@@ -85,7 +86,9 @@ async function showReview(
     return refuse(", because --keep-addresses cannot be checked");
   if (force) return broken.length > 0 || typeof preview === "string" ? { force } : {};
   if (isCheckPartial && known?.unusable?.length)
-    return refuse(", because the server lacks what the files name. Add it there, or use --force");
+    return refuse(
+      ", because the server lacks a secret, database or option that the files need. Add it there, or use --force",
+    );
   if (losses.length > 0 && (keepAddresses || staged))
     return refuse(", because names would lose addresses. If this is intended, use --force");
   return broken.length > 0 ? refuse(". If this is intended, use --force") : {};
@@ -153,5 +156,5 @@ async function askPreview(
       if (kept.kind !== "answer") return kept.detail;
     }
   }
-  return "the server does not keep the files";
+  return "the server keeps reporting files as missing after they were sent";
 }

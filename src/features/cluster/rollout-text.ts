@@ -45,12 +45,12 @@ function momentText({ since, movedBy, why }: RolloutDocument, word: "at" | "sinc
 /** The command names the share that its reader sees, so it skips no stage if somebody else was faster. */
 function nextText({ next, percent: now }: RolloutDocument): string {
   const command = `\`azimuth rollout promote --after ${now}\``;
-  if (next === null) return `It stays so until ${command}.`;
+  if (next === null) return `It stays at this stage until you run ${command}.`;
   const { percent, inSecs } = next;
   const share = percent === 100 ? "All clients" : `${percent} %`;
   const wait =
     inSecs === 0
-      ? "as soon as nothing stands in the way"
+      ? "as soon as all servers and guards allow it"
       : `in ${durationText(inSecs)} at the earliest`;
   return `${share} get it ${wait}, or now by ${command}.`;
 }

@@ -52,7 +52,7 @@ const serverBody = z.strictObject({
     .max(260)
     .default("")
     .describe(
-      "Address or host name, with the port, where the others reach it. Without it, the one that it had.",
+      "Address or host name, with the port, where the others reach it. Default: its previous address.",
     ),
   author,
 });
@@ -68,7 +68,7 @@ const stagedBody = z
     force: z.boolean().optional().describe("Proceed even if steered names lose addresses."),
   })
   .describe(
-    "Roll the revision out in stages. What is not given is in `node.cluster.rollout` of the server.",
+    "Roll the revision out in stages. Defaults come from `node.cluster.rollout` of the server.",
   );
 
 const SEEN =
@@ -103,10 +103,13 @@ const moveBody = z.strictObject({
     .max(99)
     .optional()
     .describe(
-      "Percentage of the clients that you have seen. If another one has the revision now, nothing changes, and the status is 422.",
+      "Percentage of the clients that you have seen. If the rollout is at another stage by now, nothing changes, and the status is 422.",
     ),
   revision: z.int().min(1).optional().describe(SEEN),
-  force: z.boolean().optional().describe("Give it to all clients even if its review has refusals."),
+  force: z
+    .boolean()
+    .optional()
+    .describe("Give the revision to all clients even if its review lists `refusals`."),
 });
 
 const revisionBody = z.strictObject({
@@ -124,7 +127,7 @@ const previewBody = z.strictObject({
   files: z
     .array(z.strictObject({ path: z.string().min(1).max(4096), digest }))
     .describe("Files that are new or changed. Those of the revision in force need not be named."),
-  removed: z.array(z.string().max(4096)).default([]).describe("Paths of files that go."),
+  removed: z.array(z.string().max(4096)).default([]).describe("Paths of files to remove."),
 });
 
 const partBody = z.strictObject({
@@ -162,7 +165,11 @@ const stagedRoutes: readonly RouteRow[] = [
     doc: "Gives the revision to more clients. At 100 percent it is in force.",
     query: noQuery,
     body: moveBody,
-    replies: [one("Rollout", "The servers have agreed."), noCluster, refused],
+    replies: [
+      one("Rollout", "A majority of the servers has accepted the change."),
+      noCluster,
+      refused,
+    ],
     handle: (cluster, _, { caller }, { percent = null, ...given }) =>
       moveRollout(cluster, caller, { percent, ...given }),
   }),
@@ -190,7 +197,11 @@ const stagedRoutes: readonly RouteRow[] = [
       reason,
       revision: z.coerce.number().int().min(1).optional().describe(SEEN),
     }),
-    replies: [one("Rollout", "The servers have agreed."), noCluster, refused],
+    replies: [
+      one("Rollout", "A majority of the servers has accepted the change."),
+      noCluster,
+      refused,
+    ],
     handle: (cluster, given, { caller }) => moveRollout(cluster, caller, { percent: 0, ...given }),
   }),
 ];
@@ -217,7 +228,11 @@ export const routes: readonly RouteRow[] = [
     params: serverParam,
     query: noQuery,
     body: serverBody,
-    replies: [one("Condition", "The servers have agreed."), noCluster, refused],
+    replies: [
+      one("Condition", "A majority of the servers has accepted the change."),
+      noCluster,
+      refused,
+    ],
     handle: (cluster, _, { params, caller }, { address, ...given }) =>
       changeServer(cluster, params["server"]!, {
         address,
@@ -234,7 +249,11 @@ export const routes: readonly RouteRow[] = [
     doc: "Removes a server from the cluster. It keeps answering with its last revision.",
     params: serverParam,
     query: z.strictObject({ author }),
-    replies: [one("Condition", "The servers have agreed."), noCluster, refused],
+    replies: [
+      one("Condition", "A majority of the servers has accepted the change."),
+      noCluster,
+      refused,
+    ],
     handle: (cluster, query, { params, caller }) =>
       changeServer(cluster, params["server"]!, {
         address: "",

@@ -122,7 +122,7 @@ export function runRollback(
     const ends = rollout.percent > 0 && rollout.percent < 100 ? rollout : null;
     if (ends?.revision === revision) {
       context.terminal.err(
-        `azimuth: revision ${revision} is being rolled out. \`azimuth rollout promote --to 100\` gives it to all clients, \`azimuth rollout abort\` to none\n`,
+        `azimuth: revision ${revision} is being rolled out. \`azimuth rollout promote --to 100\` gives it to all clients, \`azimuth rollout abort\` withdraws it\n`,
       );
       return exitCodes.NEGATIVE;
     }
@@ -135,7 +135,11 @@ async function earlierFiles(context: ClusterContext, revision: number) {
     const { files } = await ask(context, { kind: "files", revision });
     return { files, contents: new Map() };
   }
-  if (context.remote) return { error: "revision 0 is on each server alone: run the command there" };
+  if (context.remote)
+    return {
+      error:
+        "each server keeps its own revision 0: run the command on that server, without --server",
+    };
   const own = await context.actions.readOwnFiles(dirname(context.socketPath));
   return "error" in own ? own : proposed(own);
 }
@@ -440,7 +444,9 @@ async function watchFirstStage(context: ClusterContext, revision: number): Promi
   }
   if (!context.json) {
     const { percent, policies } = rollout;
-    terminal.out(`${percent} % of the clients get it now. \`azimuth rollout\` shows the rest.\n`);
+    terminal.out(
+      `${percent} % of the clients get it now. \`azimuth rollout\` shows the progress.\n`,
+    );
     if (policies?.length === 0) terminal.out(`${NOT_STAGED}\n`);
   }
   return exitCodes.GOOD;

@@ -84,7 +84,7 @@ export function commonWarningLines({
       revision > 0 && (report === undefined || (report.digest?.version ?? version) !== version),
   );
   const isMixed = version !== undefined && others.length > 0;
-  const mixed = `Not compared with ${name}, because of another version: ${namesText(others)}`;
+  const mixed = `Not compared with ${name}, because they run another version: ${namesText(others)}`;
   const reached = members.map((one) => (one.role === "unreachable" ? undefined : one));
   const hasEtcd = members.some(({ role }) => role === "member");
   return [

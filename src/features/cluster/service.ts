@@ -178,7 +178,7 @@ function keepOwnFiles({ data, log }: Host, compare: ClusterAccess["compare"]) {
       compare("keepOwn", data.configFile).catch((error) =>
         log.warn(
           { reason: reasonOf(error) },
-          "the files from before the first revision were not kept",
+          "the files from before the first revision could not be saved for `azimuth rollback 0`",
         ),
       );
     }

@@ -181,7 +181,7 @@ async function isGzip(file: string): Promise<boolean> {
 function memberOf({ name, type, size = 0, mode = 0, uid = 0, gid = 0 }: tar.Header): Member {
   const area = AREAS.find((one) => name.startsWith(`${one}/`));
   if (area === undefined || !isInside(name)) {
-    throw new BadArchive(`it has the path ${name}, which no backup has`);
+    throw new BadArchive(`it contains the path ${name}, which is not valid in a backup`);
   }
   if (type !== "file") throw new BadArchive(`${name} is not a regular file`);
   return { area, path: name.slice(area.length + 1), size, mode: mode & 0o777, uid, gid };

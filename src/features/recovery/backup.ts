@@ -62,7 +62,9 @@ export async function makeBackup(
     const { value, faults } = loadConfig(config, options);
     const sources = value ?? findLastGood(config);
     if (sources === null) return { error: `${config} has errors`, faults };
-    const warnings = value ? [] : [`${config} has errors: a restored server needs it corrected`];
+    const warnings = value
+      ? []
+      : [`${config} has errors: correct them before you start a server from this backup`];
     try {
       return await writeBackup(config, file, sources, warnings);
     } catch (error) {
@@ -158,7 +160,7 @@ function createCollector(folder: string, stateFolder: string, add: AddMember, co
   /** Takes `content` as that of `file`, with the rights of that file. */
   const put = (file: string, size: number, content: Parameters<AddMember>[1]): Promise<void> => {
     const stats = statSync(file, { throwIfNoEntry: false });
-    if (stats === undefined) throw new Moved(`${file} has vanished`);
+    if (stats === undefined) throw new Moved(`${file} was removed during the backup`);
     taken.add(file);
     noteFolders(file);
     const { mode, uid, gid } = stats;
@@ -259,5 +261,6 @@ async function addConfiguration(
   }
 
   for (const file of optional) await take(file, true);
-  for (const file of volatile) leaveOut(file, "has verdicts that would be outdated");
+  for (const file of volatile)
+    leaveOut(file, "holds health results that would be outdated after a restore");
 }

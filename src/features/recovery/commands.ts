@@ -41,7 +41,7 @@ function serialRows(step: number): readonly OptionRow[] {
         (text) => serversIn(text).every((one) => typeof one !== "string"),
         "It must be IP addresses separated by commas, such as 192.0.2.1,192.0.2.2:5353.",
       ),
-      doc: "Name servers that may have later serials, besides those that the zones notify. Each zone continues above them.",
+      doc: "Name servers that may have later serials, besides those that the zones notify. Each zone gets a higher serial than they have.",
     },
     {
       flags: "--raise-serials <number>",
@@ -65,7 +65,7 @@ const verbs: readonly Verb[] = [
     ],
     options: [{ flags: "--force", doc: "Replace the file if it exists." }, config, json, color],
     negative: "the file exists or cannot be written, or a file of the server cannot be read",
-    examples: [{ line: "azimuth backup ns1.tar.gz", doc: "all that this server needs" }],
+    examples: [{ line: "azimuth backup ns1.tar.gz", doc: "back up this server" }],
     run: backup,
   },
   {
@@ -74,7 +74,7 @@ const verbs: readonly Verb[] = [
     doc: "Checks the whole backup, and then writes the configuration, the zone files and the state. The server must be stopped. On a single server, serials continue above those that it and its secondaries have served since.",
     arguments: [{ name: "file", required: true, doc: "File that `azimuth backup` has written." }],
     options: [
-      { flags: "--force", doc: "Replace what is there. It is kept in the state folder." },
+      { flags: "--force", doc: "Replace existing files. They are kept in the state folder." },
       {
         flags: "--outside",
         doc: "Also write files outside the folders of the configuration and the state, at the paths that they had.",

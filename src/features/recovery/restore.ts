@@ -185,8 +185,8 @@ function findReasonToSkip(
   if (file.startsWith(CREDENTIALS))
     return `systemd replaces it at each start. Give the unit this credential; the backup has it as ${name}`;
   if (!isOptional) return "";
-  if (needsOutside(name, file, options)) return "--outside writes it";
-  return existsSync(file) && !options.overwrites ? "--force replaces the one that is there" : "";
+  if (needsOutside(name, file, options)) return "use --outside to write it";
+  return existsSync(file) && !options.overwrites ? "use --force to replace the existing file" : "";
 }
 
 function needsOutside(name: string, file: string, options: RestoreOptions): boolean {
@@ -223,13 +223,13 @@ function obstacleOf({ stateFolder, targets }: Placement, options: RestoreOptions
       outside.map(([, file]) => file),
       NAMED_MAX,
     );
-    return `the backup has files outside the folders of the configuration and the state: ${list}. --outside writes them`;
+    return `the backup has files outside the folders of the configuration and the state: ${list}. Use --outside to write them`;
   }
   const state = namesIn(stateFolder).filter(isReplaced);
   const files = [...targets.values()].filter((file) => existsSync(file));
   const present = [...new Set([...files, ...state.map((name) => join(stateFolder, name))])];
   if (present.length === 0 || options.overwrites) return "";
-  return `it would replace ${listText(present, NAMED_MAX)}. --force does that, and keeps them in the state folder`;
+  return `it would replace ${listText(present, NAMED_MAX)}. Use --force to replace them; the old files are kept in the state folder`;
 }
 
 async function restore(

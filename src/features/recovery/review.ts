@@ -53,7 +53,8 @@ export async function reviewRestore(
   if (!statSync(join(stateFolder, SAVED_TABLE_NAME), { throwIfNoEntry: false })) return [];
   const options = { defaultCountryFile: defaultCountryFile() };
   const present = loadConfig(config, options).value ?? readLastGood(stateFolder, config);
-  if (present === null) throw new Error("there is no good configuration to compare it with");
+  if (present === null)
+    throw new Error("there is no valid configuration to compare the backup with");
   if (present.node.cluster) return [];
   const memory = createMemory(present.node.limits.tableMiB);
   const root = readTable(memory, stateFolder).header?.root;

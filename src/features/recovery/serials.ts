@@ -128,18 +128,21 @@ function presentOf(
   if (zone === null) return { ...stored, obstacle: "" };
   const { zone: scanned, digest } = readZone({ apex, file: zone.file, steered: zone.steered });
   if (scanned === null) {
-    return { ...stored, obstacle: head.file ? "" : "its file has errors: give it a higher one" };
+    return {
+      ...stored,
+      obstacle: head.file ? "" : "its file has errors: correct them, and give it a higher serial",
+    };
   }
   const soa = rrsetsAt(scanned, scanned.value.apex).find(({ type }) => type === Type.SOA)!;
   const written = { digest, serial: soaSerial(soa.rdatas[0]!) };
   const file = revision === undefined ? written : { ...written, revision };
   if (isSignedFile(scanned)) {
-    return { serial: file.serial, file, obstacle: "is signed: sign it again with a higher one" };
+    return { serial: file.serial, file, obstacle: "is signed: sign it again with a higher serial" };
   }
   // Rows would take the place of the journal.
   const hasJournal = head.file === null && existsSync(updatesPath(node.stateFolder, apex));
   const obstacle = hasJournal
-    ? "has updates of an earlier version: give its file a higher one"
+    ? "has updates of an earlier version: give its file a higher serial"
     : "";
   return { serial: serialOf(head, file), file, obstacle };
 }

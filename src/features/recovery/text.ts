@@ -42,7 +42,7 @@ export function restoreText(report: RestoreReport, isDryRun: boolean): string {
     return linesText([`${what} is complete. It would write ${where}.`, ...report.moved]);
   return linesText([
     `${what} is restored: ${where}.`,
-    replaced !== null && `What was there before is in ${replaced}.`,
+    replaced !== null && `The replaced files are in ${replaced}.`,
     raised > 0 && `The serial is raised in ${count(raised, "zone")}.`,
     ...report.moved,
     ...listAccessLines(report),
@@ -56,7 +56,7 @@ function listAccessLines({ tokens, joinTokens }: Access): readonly (string | fal
   return [
     names !== "" &&
       `Valid API tokens: ${names}. If one was revoked since, repeat \`azimuth token revoke\`.`,
-    joinTokens > 0 && `Valid join tokens: ${joinTokens}. \`azimuth invite --revoke\` ends them.`,
+    joinTokens > 0 && `Valid join tokens: ${joinTokens}. \`azimuth invite --revoke\` revokes them.`,
   ];
 }
 
@@ -66,7 +66,8 @@ export function planText(plan: RecoveryPlan, raised: number): string {
   const { name, revision, lost } = plan;
   return linesText([
     `${name} begins a new cluster with its history, records and drains.`,
-    lost.length > 0 && `Removed, with any change that only they have: ${namesOf(plan)}.`,
+    lost.length > 0 &&
+      `These servers are removed, and changes that only they have are lost: ${namesOf(plan)}.`,
     revision > 0 && `The configuration in force becomes revision ${revision}.`,
     raised > 0 && `The serial is raised in ${count(raised, "zone")}.`,
   ]);

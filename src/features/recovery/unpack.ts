@@ -99,7 +99,8 @@ export async function unpack(
       if (error instanceof BadArchive) throw error;
       throw new Error(`nothing was restored: ${reasonOf(error)}`);
     });
-    if (!sameValue(manifest.digests, digests)) throw new BadArchive("it has changed meanwhile");
+    if (!sameValue(manifest.digests, digests))
+      throw new BadArchive("the backup changed while it was being read");
     checkStore(aside);
     return { replaced: replaceAll(stateFolder, moves), owner };
   } finally {

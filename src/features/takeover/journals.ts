@@ -67,7 +67,10 @@ export async function takeJournal(t: Takeover, apex: string): Promise<boolean> {
   renameSync(path, join(folder, basename(path)));
   syncFolder(dirname(path));
   t.shown.delete(apex);
-  host.log.info({ zone: apex, updates: mark.steps }, "the journal of updates was taken over");
+  host.log.info(
+    { zone: apex, updates: mark.steps },
+    "the journal of updates was imported into the store",
+  );
   if (rest !== null)
     host.loop.feed({ kind: "files-changed", now: host.now(), zones: [apex], maps: [] });
   return true;

@@ -68,7 +68,10 @@ export async function takeStore(t: Takeover, name: string): Promise<boolean> {
   }
   for (const end of ["", "-wal", "-shm"])
     rmSync(join(host.stateFolder, name + end), { force: true });
-  host.log.info({ unmerged: lost.length }, "the earlier store of this server was taken over");
+  host.log.info(
+    { unmerged: lost.length },
+    "the earlier store of this server was merged into that of the cluster",
+  );
   return true;
 }
 
@@ -83,7 +86,7 @@ async function takeAll(m: Merge): Promise<void> {
   const { state, merged } = read();
   for (const { apex } of host.configuration.state.loaded.state.zones) {
     if (!zoneAt(state, apex))
-      m.lost.push(`; the zone ${apex} ends: the files of the cluster lack it\n`);
+      m.lost.push(`; the zone ${apex} is no longer served: the files of the cluster lack it\n`);
   }
   await takeSteering(m, merged?.files.state ?? state);
   if (!isFollower) await takeCatalogs(m, state);

@@ -87,7 +87,8 @@ async function copyZones(m: Merge, state: DesiredState): Promise<ReadonlySet<str
   for (const step of batched(steps())) {
     await write(m, () => {
       const isTaken = step.reads.some((key) => "key" in key && reader.get(key)?.value);
-      if (isTaken) throw new Error("the cluster has got one of these zones meanwhile");
+      if (isTaken)
+        throw new Error("one of these zones was created in the cluster at the same time");
       return step;
     });
   }

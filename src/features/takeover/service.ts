@@ -48,7 +48,11 @@ export const service = defineService("takeover", (host): Service => {
     }
   };
   const ended = (reason: string): void => {
-    if (reason !== trouble && reason !== "") host.log.warn({ reason }, "earlier changes must wait");
+    if (reason !== trouble && reason !== "")
+      host.log.warn(
+        { reason },
+        "changes from before the upgrade or join cannot be imported into the store yet",
+      );
     trouble = reason;
     nextTryAt = reason === "" ? 0 : performance.now() + RETRY_MS;
   };

@@ -76,7 +76,7 @@ export function openUnmerged(stateFolder: string, log: Log): Unmerged {
 }
 
 function warningOf(path: string): string {
-  return `some earlier changes could not be taken over: read ${path}, and then remove it`;
+  return `some earlier changes could not be imported: read ${path}, and then remove it`;
 }
 
 /** As in a zone file. */

@@ -83,7 +83,7 @@ async function runUpgrade(context: ServerContext, waitSecs: number): Promise<num
       terminal.err(`azimuth: ${printable(line)}\n`);
     return exitCodes.GOOD;
   }
-  terminal.err(`azimuth: ${printable(`${reason}. Version ${from} goes on`)}.\n`);
+  terminal.err(`azimuth: ${printable(`${reason}. Version ${from} keeps running`)}.\n`);
   return exitCodes.NEGATIVE;
 }
 

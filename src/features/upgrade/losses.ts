@@ -40,7 +40,7 @@ export function findLosses(host: Host, missing: readonly Ability[]): readonly st
         names.length === 0 ? [] : `${what} ${listText(names, NAMED_MAX)} (${remedy})`,
       );
     } catch (error) {
-      return `all that needs the ability "${ability}", which cannot be listed: ${reasonOf(error)}`;
+      return `everything that needs the feature "${ability}", which cannot be listed: ${reasonOf(error)}`;
     }
   });
 }

@@ -43,12 +43,12 @@ export const routes: readonly RouteRow[] = [
     replies: [
       one("Upgrade", "The new program is being started."),
       one("Problem", "An upgrade is under way.", 409),
-      one("Problem", "Only the control socket takes the path of a program.", 422),
+      one("Problem", "The path of a program is accepted only on the control socket.", 422),
     ],
     handle: (upgrades, { program = null, node = null, waitSecs }, { peer }) => {
       // A user of the socket can start programs as the same user anyway.
       if (peer !== null && (program ?? node) !== null) {
-        return problemReply(422, "The path of a program is only taken over the control socket.");
+        return problemReply(422, "The path of a program is accepted only on the control socket.");
       }
       const begun = upgrades.begin({ program, node, waitMs: waitSecs * 1000 });
       return begun === null ? problemReply(409, "An upgrade is under way.") : jsonReply(begun);
@@ -59,9 +59,9 @@ export const routes: readonly RouteRow[] = [
     method: "GET",
     role: "read",
     path: "/api/v1/upgrade",
-    doc: "The last upgrade: of this program, or to it.",
+    doc: "The last upgrade from this program, or to it.",
     query: noQuery,
-    replies: [one("Upgrade", "How it fares.")],
+    replies: [one("Upgrade", "The state of the upgrade.")],
     handle: (upgrades) => jsonReply(upgrades.last()),
   }),
 ];

@@ -88,13 +88,13 @@ export async function compileForTrial(trial: Trial): Promise<readonly string[]> 
   const report = await new Promise<string>((resolve, reject) => {
     execFile(node!, words, options, (error, out) => {
       if (error === null || typeof error.code === "number") return resolve(out);
-      const reason = error.killed ? `was not done within ${timeout / 1000} s` : "was ended";
-      reject(new Error(`the new program compiled the files for a trial, and ${reason}`));
+      const reason = error.killed ? `did not finish within ${timeout / 1000} s` : "was killed";
+      reject(new Error(`the trial compilation of the files by the new program ${reason}`));
     });
   }).finally(() => rmSync(table, { force: true }));
   const errors = errorsIn(report);
   if (errors.length === 0) return [];
-  return [`what it refuses in the files (${listText(errors, ERRORS_NAMED_MAX, "; ")})`];
+  return [`the parts of the files that it rejects (${listText(errors, ERRORS_NAMED_MAX, "; ")})`];
 }
 
 interface Finding {

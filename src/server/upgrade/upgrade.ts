@@ -13,8 +13,10 @@
  *   U5  Nothing is handed to a program that would serve less (fitness.ts). That is asked before any thread
  *       is ended, and once more when nothing can change any more.
  */
+
 import { randomUUID } from "node:crypto";
 import { reasonOf } from "../../base/reason.ts";
+import { isUnexplainedRefusal } from "../../cluster/fixed-texts.ts";
 import { addCounters, readCounters } from "../../dataplane/counter-values.ts";
 import { counterBlock, type Memory } from "../../dataplane/memory.ts";
 import { noUpgrade, UPGRADE_WAIT_SECS, type UpgradeStatus } from "../../documents/documents.ts";
@@ -197,7 +199,7 @@ async function prepare({ link, receive, tryFiles }: Successor, offer: Offer): Pr
     return await receive("prepared");
   } catch (error) {
     // Release 0.3.0 does not name the errors.
-    if (reasonOf(error).endsWith("lists them")) refuseLosses(await tryFiles(offer.stateFolder));
+    if (isUnexplainedRefusal(reasonOf(error))) refuseLosses(await tryFiles(offer.stateFolder));
     throw error;
   }
 }
@@ -236,7 +238,7 @@ async function goOn({ node, log }: DaemonOptions, { claim, supervised }: Estate)
   } catch (error) {
     log.error(
       { reason: reasonOf(error) },
-      "only the table in force is served: restart this server",
+      "after the failed upgrade this server still answers queries, but cannot load changes: restart it",
     );
   }
 }

@@ -51,7 +51,7 @@ export function serveReader(
       if (running.ended || running.gone) return;
       void job.send(onFailure(request, error), true);
     };
-    handle(job).then(() => end(new Error("no last word")), end);
+    handle(job).then(() => end(new Error("the handler ended without a final reply")), end);
   };
 
   const leave = (running: Running | undefined): void => {

@@ -17,7 +17,12 @@ test("a server of release 0.2.0 refuses a part if it lists an error beside the r
   const of = (reason: string) => progressOf({ revision: 5, reasons: [reason] }, 5);
   assert.equal(of("/zone error ZONE_UPDATES_EDITED the file has serial 1"), "refuses");
   assert.equal(of("/zones/example.net error FILE_UNREADABLE no such file"), "serves");
-  assert.equal(of("it doubts 2 failures, and probes these endpoints itself"), "serves");
+  assert.equal(
+    of(
+      "it has not confirmed 2 failures that the cluster reports, and probes these endpoints itself",
+    ),
+    "serves",
+  );
 });
 
 test("servers differ by drains of their own, unless all have the same", () => {

@@ -45,7 +45,10 @@ test("S1, S2: a damaged file is set aside by its owner, and not by other readers
 
 test("S1: a schema that throws makes the file damaged", (t) => {
   const strict = stateFile("a.json", { sizeMax: 100, parse: () => assert.fail() });
-  assert.match(strict.read(folderWith(t, "{}").folder).problem!, /^it has another form; /);
+  assert.match(
+    strict.read(folderWith(t, "{}").folder).problem!,
+    /^the file has an unknown format; /,
+  );
 });
 
 test("S2: valid rows also survive the next start, with their unknown keys", (t) => {

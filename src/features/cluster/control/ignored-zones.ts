@@ -47,4 +47,4 @@ export function reviewIgnoredZones(
 }
 
 const deletedZoneText = (apex: string): string =>
-  `${apex}: its file and settings in the new revision do not count, because it was deleted by API. Export again, and add it to that export if you want it back`;
+  `${apex}: its file and settings in the new revision are ignored, because the zone was deleted by API. To get it back, run \`azimuth export\` again and add the zone to that export`;

@@ -46,7 +46,10 @@ export async function keepSerials(host: Host, proposal: RevisionProposed): Promi
       await turn();
     }
   } catch (error) {
-    host.log.error({ reason: reasonOf(error) }, "serials may fall with the next revision");
+    host.log.error(
+      { reason: reasonOf(error) },
+      "serials could not be checked, and may decrease with the next revision",
+    );
   }
   host.post({ kind: "revision-prepared", id: proposal.id, refusal });
 }

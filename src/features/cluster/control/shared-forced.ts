@@ -269,7 +269,7 @@ async function orderFollowing(context: Context, request: ForcedRequest): Promise
 /** F1, F2. */
 function orderAlone(context: Context, request: ForcedRequest, trouble: string): ForcedReply {
   if (isEnd(request))
-    return endAlone(context, request, trouble, `they cannot agree on its end: ${trouble}`);
+    return endAlone(context, request, trouble, `they cannot agree to end it: ${trouble}`);
   const why = `${trouble}. Repeat the command later for all servers`;
   return countsHere(context, context.forced.order(request), why);
 }
@@ -292,7 +292,9 @@ function endAlone(
     );
   }
   if (meant.length === 0 && trouble !== "") {
-    return refuse(`${name} has no such state, but cannot tell whether the cluster has: ${trouble}`);
+    return refuse(
+      `${name} has no such state, and cannot check whether the cluster has it: ${trouble}`,
+    );
   }
   if (meant.length > 0) forced.replace(plan.states, `ended by ${request.author}`);
   return trouble === "" ? plan.reply() : countsHere(context, plan.reply(), trouble);

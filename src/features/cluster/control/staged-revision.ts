@@ -180,7 +180,8 @@ function saved(options: StagedRevisionOptions, file: string): Current | null {
     return "staged" in found ? found : null;
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    if (code !== "ENOENT") options.log.warn({ reason: reasonOf(error) }, `${file} is left out`);
+    if (code !== "ENOENT")
+      options.log.warn({ reason: reasonOf(error) }, `${file} cannot be read, and is ignored`);
     return null;
   }
 }

@@ -23,7 +23,7 @@ const [FRESH_MS, EACH_MS] = [1000, 10];
 const [WAIT_MS, SILENT_MS] = [1000, 5000];
 const WITHDRAWAL_SHOWN_MS = 3_600_000;
 
-const SILENT = warned("no-leader", ["the thread of the cluster does not answer"]);
+const SILENT = warned("no-leader", ["the cluster thread does not answer"]);
 
 const classifyTrouble = (lacksPort = false) => (lacksPort ? "cluster-port" : "no-leader");
 

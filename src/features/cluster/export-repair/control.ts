@@ -78,7 +78,7 @@ export function createExportRepair(host: Repairer): ExportRepair | null {
     const level = failures === QUIET_FAILURES ? "warn" : "debug";
     log[level](
       { reason: reasonOf(error) },
-      "what version 0.3.0 has exported cannot be recovered yet",
+      "exports of version 0.3.0 cannot be prepared for a rollback yet",
     );
     unchecked = null;
     nextAt = now() + Math.min(RETRY_MS * 2 ** failures, RETRY_MAX_MS);
@@ -136,6 +136,8 @@ async function repair(host: Repairer, traces: readonly Trace[], isFirst: boolean
       : { transaction: { reads, writes, revision, isIndivisible: true } };
   });
   if (result.kind !== "done")
-    throw new Error(result.kind === "declined" ? "they have changed meanwhile" : result.reason);
-  log.info({ rows: writes.length }, "what version 0.3.0 has exported is prepared for a rollback");
+    throw new Error(
+      result.kind === "declined" ? "the store was changed at the same time" : result.reason,
+    );
+  log.info({ rows: writes.length }, "exports of version 0.3.0 were prepared for a rollback");
 }

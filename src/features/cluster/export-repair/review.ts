@@ -19,16 +19,16 @@ import type { ExportRepair } from "./control.ts";
 const NAMED_MAX = 10;
 
 const REASONS: Readonly<Record<keyof Doubts, string>> = {
-  kept: "kept as exported, with any edits that you made to them in that export. Version 0.3.0 has deleted the API's own values",
+  kept: "kept as exported, with any edits that you made to them in that export. Version 0.3.0 deleted the values that were set by API",
   reverted:
-    "taken back, but the change may be the API's. Version 0.3.0 has not recorded whether it was exported or edited",
+    "taken back, but the change may have been made by API. Version 0.3.0 did not record whether it was exported or edited",
 };
 
 const UNRECOVERED =
-  "what version 0.3.0 has exported is not recovered yet, so a rollback now may drop changes by API";
+  "exports of version 0.3.0 are not prepared for a rollback yet, so a rollback now may drop changes by API";
 
 const lossText = (revision: number): string =>
-  `changes by API that the files had taken up by revision ${revision} may be dropped: a server before version 0.4.0 may have deleted them from the store. Check the differences of the files`;
+  `changes by API that were exported to the files up to revision ${revision} may be dropped: a server before version 0.4.0 may have deleted them from the store. Check the differences of the files`;
 
 /** For files that the cluster has had before. The harm does not depend on what the recovery has found. */
 export async function reviewReturn(
@@ -82,6 +82,6 @@ export async function mixedVersions(
   const names = await getCluster(services).earlierServers();
   if (names.length === 0) return [];
   return [
-    `servers before version 0.4.0 may drop changes by API that an export has taken up, or serve a zone that was deleted since. This review does not show that: upgrade ${listText(names, NAMED_MAX)} first`,
+    `servers before version 0.4.0 may drop changes by API that were exported to the files, or serve a zone that was deleted since. This review does not show that: upgrade ${listText(names, NAMED_MAX)} first`,
   ];
 }

@@ -87,7 +87,7 @@ test("a silent relay is left for the cluster; without both there is a reason", {
   assert.deepEqual(troubles, []);
   await Promise.all([relay.close(), ns1.close()]);
   await until("nobody can be reached", () => troubles.length > 0);
-  assert.match(troubles[0]!, /no server sends anything new; ns1(, |: .*; )relay: /);
+  assert.match(troubles[0]!, /no server of the cluster sends updates; ns1(, |: .*; )relay: /);
   assert.equal(sources.link(), null);
 });
 

@@ -16,6 +16,6 @@ test("a page is fetched once for all who ask, and again for one who needs a late
   assert.equal((await ask({ ...question, atLeast: 6 })).author, "v6");
   assert.equal((await ask({ ...question, after: 3 })).author, "v7");
   for (const after of [null, "x", 1.5, { version: 1, scope: [], key: "" }]) {
-    await assert.rejects(ask({ ...question, after } as never), /not a place/);
+    await assert.rejects(ask({ ...question, after } as never), /invalid cursor/);
   }
 });

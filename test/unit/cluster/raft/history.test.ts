@@ -176,7 +176,7 @@ const cases: Record<string, (t: TestContext) => Promise<void>> = {
     for (const name of theirs.names) await theirs.stop(name);
     await ours.restore("ns3", theirs.at("ns3"));
     await ours.says("ns3", /another cluster than that of ns1, ns2\. To join them, stop ns3/);
-    await ours.says("ns1", /its state folder is of another cluster/);
+    await ours.says("ns1", /its state folder belongs to another cluster/);
     await ours.agree(["ns1", "ns2"]);
     await ours.change("ns1", 1, "two");
     assert.equal(ours.textOn("ns3"), "theirs");
@@ -186,7 +186,7 @@ const cases: Record<string, (t: TestContext) => Promise<void>> = {
     await ours.says("ns1", /^(?!.*another cluster)/);
     rmSync(ours.at("ns3", "log"), { recursive: true });
     ours.start("ns3");
-    await ours.says("ns1", /its state folder is of another cluster/);
+    await ours.says("ns1", /its state folder belongs to another cluster/);
     await ours.restore("ns3", null);
     await ours.has("ns3", "two");
   },

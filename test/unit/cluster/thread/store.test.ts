@@ -109,7 +109,7 @@ test("a file that was cut short is neither read nor copied, and can be sent agai
     const { digest: wanted } = question as { digest?: string };
     return wanted === undefined ? savedOf(store.state) : store.piece(wanted, 0, 1000);
   };
-  await assert.rejects(installFrom(ask, other), /came damaged/);
+  await assert.rejects(installFrom(ask, other), /damaged in transfer/);
   assert.deepEqual(other.state.revisions, []);
 
   await change(store, { "azimuth.yaml": "first" });

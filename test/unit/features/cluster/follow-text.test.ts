@@ -41,7 +41,7 @@ test("a follower shows its source, and how old its health is", () => {
     false,
   );
   assert.match(text, /^edge1 follows ns2, and has revision 12\.\n/);
-  assert.match(text, /is 1 s old \(generation 12\.3\.456\)\.\nIt doubts 2 failures/);
+  assert.match(text, /is 1 s old \(generation 12\.3\.456\)\.\nIt has not confirmed 2 failures/);
   const alone = {
     server: null,
     generation: "",
@@ -51,7 +51,7 @@ test("a follower shows its source, and how old its health is", () => {
     refusal: "",
   };
   const lost = clusterText({ ...FLEET, name: "edge1", following: alone }, false);
-  assert.match(lost, /reaches no server.*\nIt has no health data yet\.\nIt has refused 3/);
+  assert.match(lost, /cannot reach any server.*\nIt has no health data yet\.\nIt has refused 3/);
 });
 
 test("a revision that is served but for one zone is shown as served in part", () => {

@@ -55,10 +55,16 @@ test("it shows which policies differ, and that other changes wait", () => {
 test("the next stage is named as what it is", () => {
   const second = (next: RolloutDocument["next"]): string | undefined =>
     rolloutText({ ...rollout, next }, false).split("\n")[1];
-  assert.equal(second(null), "It stays so until `azimuth rollout promote --after 5`.");
+  assert.equal(
+    second(null),
+    "It stays at this stage until you run `azimuth rollout promote --after 5`.",
+  );
   assert.match(
     second({ percent: 100, inSecs: 59 })!,
     /^All clients get it in 59s at the earliest,/,
   );
-  assert.match(second({ percent: 30, inSecs: 0 })!, /^30 % get it as soon as nothing stands/);
+  assert.match(
+    second({ percent: 30, inSecs: 0 })!,
+    /^30 % get it as soon as all servers and guards/,
+  );
 });

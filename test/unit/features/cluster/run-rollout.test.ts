@@ -29,7 +29,10 @@ test("a change goes to some clients first, and is promoted or withdrawn", async 
   const shown = await run("rollout --socket s", actions);
   assert.match(shown.out, /^Revision 9 is in force for 10 % .*\n50 % get it in 2m at the earliest/);
   const promoted = await run("rollout promote --socket s", actions);
-  assert.match(promoted.out, /^Revision 9 is in force for 50 % .* by ops\.\nIt stays so until/);
+  assert.match(
+    promoted.out,
+    /^Revision 9 is in force for 50 % .* by ops\.\nIt stays at this stage until/,
+  );
   const aborted = await run("rollout abort --reason slow --socket s", actions);
   assert.equal(aborted.out, "Revision 9 was withdrawn, by ops: slow.\n");
   // A script learns from the exit code how the last one has ended.

@@ -83,7 +83,7 @@ test("paths that lead elsewhere, and links, are refused", async (t) => {
     pack.finalize();
     await refuses(
       write("odd", await buffer(pack as never)),
-      /which no backup has|not a regular file/,
+      /not valid in a backup|not a regular file/,
     );
   }
 });

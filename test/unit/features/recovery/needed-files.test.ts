@@ -68,7 +68,7 @@ test("programs and the files of sources come back, and the last line names the r
 
   const report = await restore(false);
   for (const name of FILES) assert.ok(existsSync(join(fresh, name)), name);
-  assert.deepEqual(report.warnings, [`${program} is not restored: --outside writes it`]);
+  assert.deepEqual(report.warnings, [`${program} is not restored: use --outside to write it`]);
   assert.match(restoreText(report, false), /still needs \S+check, \S+gone\.pem, \S+verdicts\.\n$/);
 
   await restore(true);

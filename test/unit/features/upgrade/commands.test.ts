@@ -46,7 +46,7 @@ test("upgrade names its own program, waits for the outcome and prints it", async
   assert.deepEqual(await run("upgrade"), {
     code: 1,
     out: "",
-    err: "azimuth: the new program was not ready within 5 s. Version 0.1.0 goes on.\n",
+    err: "azimuth: the new program was not ready within 5 s. Version 0.1.0 keeps running.\n",
   });
   said = [];
   assert.equal((await run("upgrade")).err, "azimuth: An upgrade is under way.\n");
