@@ -23,7 +23,7 @@ import type { RRset } from "../../zone/records.ts";
 import { service as impact } from "../impact/service.ts";
 import { runTrial, trialJob } from "./dry-run.ts";
 import { setsInTheWay } from "./fit.ts";
-import { NOT_COMBINED, standingOf } from "./lags.ts";
+import { listFailures, NOT_COMBINED } from "./lags.ts";
 import { type Checked, type Present, prepareChange } from "./prepare.ts";
 import { tryProbes } from "./probe-trial.ts";
 import { listOrphans } from "./prune.ts";
@@ -271,7 +271,7 @@ function unservedOf(
   reported: readonly Unserved[],
 ): readonly Unserved[] {
   const failuresOf = (keys: Iterable<string>): readonly string[] =>
-    standingOf(loop.core, now?.merged ?? null, new Set(keys), loop.serving).failures;
+    listFailures(loop.core, now?.merged ?? null, new Set(keys), loop.serving);
   const [reason] = failuresOf(rows.map(({ key }) => key));
   if (reason !== undefined) return [{ name: data.node.name, reason, isAbsent: false }];
   if (reported.every(({ isAbsent }) => isAbsent)) return reported;

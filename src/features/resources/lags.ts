@@ -23,68 +23,121 @@ export const NOT_COMBINED = "the server has no usable configuration or store, se
 const KEYS_MAX = 20_000;
 const OWNER = /^(names \S+ ).*/;
 
+/**
+ * A lag holds for all changes from its version on. So a failure is reported from the first change that has
+ * failed, and earlier changes keep their own result. Example: version 3 adds a POP, and version 4 adds a map that
+ * cannot be compiled. Until the POP is published there are two lags: since 3 without a reason, and since 4 with one.
+ */
 export function createLags(view: ServingView): Lags {
-  let pending: { since: number; keys: Set<string>; reason?: string } | null = null;
+  /** By key: the first version that has changed the row and is not known to be served. */
+  const versions = new Map<string, number>();
+  /** The version from which the last report had a failure. */
+  let failedSince: number | null = null;
+
   return {
     note(rows) {
-      // A failure that was reported is none of the next change.
-      if (pending === null || pending.reason !== undefined) {
-        pending = { since: Number.POSITIVE_INFINITY, keys: new Set() };
+      // Otherwise the next change would get the failure of an earlier one.
+      if (failedSince !== null) {
+        for (const [key, version] of versions) if (version >= failedSince) versions.delete(key);
+        failedSince = null;
       }
+
       for (const { key, version } of rows) {
-        pending.since = Math.min(pending.since, version);
-        pending.keys.add(pending.keys.size < KEYS_MAX ? key : key.replace(OWNER, "$1"));
+        const followed = versions.size < KEYS_MAX ? key : key.replace(OWNER, "$1");
+        versions.set(followed, Math.min(version, versions.get(followed) ?? version));
       }
     },
     list(core, merged) {
-      if (pending === null) return [];
-      const serving = servingOf(core, merged(), pending.keys, view);
-      const { since, keys } = pending;
-      const reason = typeof serving === "string" ? { reason: serving } : {};
-      pending = serving === true ? null : { since, keys, ...reason };
-      return serving === true ? [] : [{ scope: STEERING_SCOPE, since, ...reason }];
+      if (versions.size === 0) return [];
+
+      const present = merged();
+      const since = versions.values().reduce((least, version) => Math.min(least, version));
+      const late = { scope: STEERING_SCOPE, since };
+      const { failures, isLate } = judgeRows(core, present, versions, view);
+
+      const failure = findFirstFailure(failures, versions, since);
+      failedSince = failure?.since ?? null;
+      if (failure === null) {
+        if (!isLate) versions.clear();
+        return isLate ? [late] : [];
+      }
+
+      const earlier = new Set(versions.keys().filter((key) => versions.get(key)! < failure.since));
+      // The lowest version comes last: `narrowed` of src/cluster/publish/follower-progress.ts goes by the last lag.
+      if (earlier.size > 0 && judgeRows(core, present, earlier, view).isLate)
+        return [failure, late];
+      for (const key of earlier) versions.delete(key);
+      return [failure];
     },
   };
 }
 
-/** True if they are served, false if they are not yet, or the reason why they will not be. */
-function servingOf(
-  core: CoreView,
-  merged: Pick<Merged, "suspended" | "early"> | null,
-  keys: ReadonlySet<string>,
-  view: ServingView,
-): boolean | string {
-  const { failures, isLate } = standingOf(core, merged, keys, view);
-  return failures[0] ?? !isLate;
+interface Failure {
+  /** Of the row. Null if no change of steering can be served. */
+  readonly key: string | null;
+  readonly reason: string;
 }
 
-/** `failures`: why rows with these keys will not be served. */
-export function standingOf(
+/** `since`: the lowest of `versions`. */
+function findFirstFailure(
+  failures: readonly Failure[],
+  versions: ReadonlyMap<string, number>,
+  since: number,
+): Lag | null {
+  const isGeneral = failures.some(({ key }) => key === null);
+  let first: Lag | null = null;
+
+  for (const { key, reason } of failures) {
+    const version = isGeneral ? since : versions.get(key!)!;
+    if (first === null || version < first.since)
+      first = { scope: STEERING_SCOPE, since: version, reason };
+  }
+  return first;
+}
+
+/** Why the rows with these keys will not be served. */
+export function listFailures(
   core: CoreView,
   merged: Pick<Merged, "suspended" | "early"> | null,
   keys: ReadonlySet<string>,
   view: ServingView,
-): { readonly failures: readonly string[]; readonly isLate: boolean } {
-  if (merged === null) return { failures: [NOT_COMBINED], isLate: false };
+): readonly string[] {
+  return judgeRows(core, merged, keys, view).failures.map(({ reason }) => reason);
+}
+
+function judgeRows(
+  core: CoreView,
+  merged: Pick<Merged, "suspended" | "early"> | null,
+  rows: Pick<ReadonlySet<string>, "has"> & { keys(): Iterable<string> },
+  view: ServingView,
+): { readonly failures: readonly Failure[]; readonly isLate: boolean } {
+  if (merged === null) return { failures: [{ key: null, reason: NOT_COMBINED }], isLate: false };
+
   const steering = view.ofSteering();
-  let isLate = steering.kind === "pending" || merged.early.some((text) => keys.has(text));
-  const failures: (string | undefined)[] = [];
-  for (const text of keys) {
-    const { kind, parent, id } = keyOf(text);
-    failures.push(merged.suspended.get(text)?.reason);
+  let isLate = steering.kind === "pending" || merged.early.some((key) => rows.has(key));
+  const failures: Failure[] = [];
+  const fail = (key: string | null, reason: string | undefined): void => {
+    if (reason !== undefined) failures.push({ key, reason });
+  };
+
+  for (const key of rows.keys()) {
+    const { kind, parent, id } = keyOf(key);
+    fail(key, merged.suspended.get(key)?.reason);
     const map = kind === "maps" ? core.maps.get(id) : undefined;
-    if (map?.compiling === false) failures.push(errorsOf(map.faults)[0]?.detail);
-    // Such a zone stands as the steering does, which is dear to find out for each.
+    if (map?.compiling === false) fail(key, errorsOf(map.faults)[0]?.detail);
+
+    // A zone that waits for the steering has the same result, and asking for each zone is slow.
     if (kind !== "names" || (steering.kind !== "served" && core.zones.waiting.has(parent)))
       continue;
     const zone = view.ofZone(parent);
     if (zone.kind === "pending") isLate = true;
-    else if (zone.kind === "served") failures.push(leftOutIn(core.zones.get(parent)?.faults, id));
+    else if (zone.kind === "served") fail(key, leftOutIn(core.zones.get(parent)?.faults, id));
     else if (zone.faults[0]?.detail.endsWith(NOT_ARRIVED)) isLate = true;
-    else failures.push(zone.faults[0]?.detail ?? `the zone ${parent} has no data`);
+    else fail(key, zone.faults[0]?.detail ?? `the zone ${parent} has no data`);
   }
-  if (steering.kind === "failed") failures.push(steering.faults[0]?.detail ?? "a map is missing");
-  return { failures: failures.filter((one) => one !== undefined), isLate };
+
+  if (steering.kind === "failed") fail(null, steering.faults[0]?.detail ?? "a map is missing");
+  return { failures, isLate };
 }
 
 function leftOutIn(faults: readonly Fault[] | undefined, owner: string): string | undefined {

@@ -3,10 +3,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fault } from "../../../../src/base/faults.ts";
+import { narrowed } from "../../../../src/cluster/publish/follower-progress.ts";
 import { createLags } from "../../../../src/features/resources/lags.ts";
 import { createCore } from "../../../../src/reconcile/core.ts";
 import { createServingView } from "../../../../src/reconcile/serving.ts";
 import { putZone } from "../../../../src/reconcile/zone-table.ts";
+import { servingOf } from "../../../../src/store/progress.ts";
 
 const fitting = () => ({ suspended: new Map(), early: [] });
 const lag = (since: number, reason?: string) => [
@@ -42,6 +44,28 @@ test("a row that this server suspends fails its own change, and no later one", (
   assert.deepEqual(lags.list(core, merged), lag(3, "no location"));
   lags.note([{ key: "pops  fra", version: 4 }]);
   assert.deepEqual(lags.list(core, merged), []);
+});
+
+test("a change does not get the failure of a later one, and still waits for its own publication", () => {
+  const [core, lags] = open();
+  const row = { value: {}, base: "" };
+  const suspended = new Map([["policies  site", { row, reason: "no location" }]]);
+  const results = (...versions: number[]) => {
+    const progress = { version: 9, lagging: lags.list(core, () => ({ suspended, early: [] })) };
+    assert.deepEqual(narrowed(progress, progress), progress, "also as the report of a follower");
+    return versions.map((version) => servingOf(progress, { version, scopes: ["steering"] }));
+  };
+  core.steeringDirty = true;
+  lags.note([{ key: "pops  fra", version: 3 }]);
+  lags.note([{ key: "policies  site", version: 4 }]);
+  assert.deepEqual(results(3, 4), [false, "no location"]);
+
+  lags.note([{ key: "pops  ams", version: 5 }]);
+  assert.deepEqual(results(3, 5), [false, false]);
+
+  lags.note([{ key: "policies  site", version: 6 }]);
+  core.steeringDirty = false;
+  assert.deepEqual(results(3, 5, 6), [true, true, "no location"]);
 });
 
 test("a name lags while a second compilation of its zone follows the first", () => {
