@@ -42,6 +42,7 @@ import type { Configured, ControlEvent, FilesChanged, PublicationDone } from "./
 import {
   callAgain,
   hasServedZones,
+  mustDelaySteering,
   onTurnEnded,
   publishFewer,
   publishIfReady,
@@ -81,6 +82,7 @@ export function createCore(): ControlCore {
     settleBy: null,
     sourcesBy: null,
     handoverBy: null,
+    isSteeringDelayed: false,
     policiesInForce: new Set(),
     publishing: null,
     publishedAt: Number.NEGATIVE_INFINITY,
@@ -184,9 +186,15 @@ function differsInZonesOnly(before: DesiredState, state: DesiredState): boolean 
   return before.zones !== state.zones && RULE_PARTS.every((part) => before[part] === state[part]);
 }
 
-/** What waited for outcomes or for sources. A refusal is tried again only after a change. */
+/**
+ * Publishes what has waited for outcomes, sources or a handover. A refused publication is tried again only after a
+ * change, but steering that came after it must still get its first attempt.
+ */
 function publishWhatWaited(core: ControlCore, now: number, steer: Steer): readonly ControlEffect[] {
-  return core.refusal.length > 0 ? [] : publishIfReady(core, now, steer);
+  if (core.refusal.length === 0) return publishIfReady(core, now, steer);
+
+  const hasDelayEnded = core.isSteeringDelayed && !mustDelaySteering(core, now);
+  return hasDelayEnded ? publishIfReady(core, now, steer) : [];
 }
 
 /** A server has committed already, before it put the new root in force (src/failover/README.md). */

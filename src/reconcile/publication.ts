@@ -29,7 +29,8 @@ export function isCompiling(core: CoreView): boolean {
 /** Something is compiled, or waits to be published. */
 export function isBusy(core: ControlCore): boolean {
   // A publication that is due may end an earlier refusal.
-  if (core.zones.compiling.size > 0 || core.isPublishScheduled) return true;
+  if (core.zones.compiling.size > 0 || core.isPublishScheduled || core.isSteeringDelayed)
+    return true;
   for (const { zone } of core.zones.waiting.values()) {
     const held = core.steeringDirty && !mapsComplete(core) && zone.steered.length > 0;
     if (core.refusal.length === 0 && !held) return true;
@@ -69,6 +70,7 @@ export function mapsCompiling(core: CoreView): boolean {
  */
 export function publishIfReady(core: ControlCore, now: number, steer: Steer): ControlEffect[] {
   const { steeringDirty } = core;
+  core.isSteeringDelayed = false;
   if (core.zones.waiting.size === 0 && !steeringDirty && !areZonesOthers(core)) return [];
   // A first table has all zones.
   if (steeringDirty && !core.hasStarted && isCompiling(core) && !hasServedZones(core)) return [];
@@ -85,7 +87,8 @@ export function publishIfReady(core: ControlCore, now: number, steer: Steer): Co
   const unsigned = unsignedSteering(core);
   const ready = waiting.filter((record) => hasAliases(core, record));
   const isEarly = unsigned === "signing" || (ready.length < waiting.length && dropsPolicy(core));
-  const isAwaiting = awaitsSources(core, now) || !settled(core, now) || awaitsHandover(core, now);
+  const isAwaiting = mustDelaySteering(core, now);
+  core.isSteeringDelayed = isAwaiting && mapsComplete(core);
   if (isAwaiting || !mapsComplete(core) || isEarly) return publishUnsteered(core, now);
   const refusal = refusePlans(core) ?? unsigned;
   const isLeftOut = ({ waiting, zone, isWithSteering }: ZoneRecord): boolean =>
@@ -104,6 +107,11 @@ export function publishIfReady(core: ControlCore, now: number, steer: Steer): Co
   core.refusal = [refusal];
   const notes = isNew ? refusalNote(core.refusal) : [];
   return [...notes, ...publishUnsteered(core, now)];
+}
+
+/** sources-first, outcomes-first, make-before-break. Also begins and ends these waits. */
+export function mustDelaySteering(core: ControlCore, now: number): boolean {
+  return awaitsSources(core, now) || !settled(core, now) || awaitsHandover(core, now);
 }
 
 /** It has no address until a source or a host name has answered. */

@@ -126,7 +126,7 @@ function ofSteering(core: ControlCore, jobs: Jobs): Serving {
   // Until then a refusal is that of an earlier attempt.
   if (isSteeringHeldBack(core) || uncoveredZones(core).some((apex) => jobs.isRunning(apex)))
     return AWAITS_JOB;
-  if (core.isPublishScheduled) return AWAITS_PUBLICATION;
+  if (core.isPublishScheduled || core.isSteeringDelayed) return AWAITS_PUBLICATION;
   if (core.refusal.length > 0) return failed(core.refusal);
   return mapsComplete(core) ? AWAITS_PUBLICATION : failed(mapFaults(core));
 }

@@ -116,6 +116,8 @@ export interface ControlCore extends SteeringCore {
   sourcesBy: number | null;
   /** The same for the verdicts on endpoints that replace others (src/planning/handover.ts). */
   handoverBy: number | null;
+  /** New steering is ready, and waits for sources, first outcomes or a handover. It has not been tried yet. */
+  isSteeringDelayed: boolean;
   /** Policies that a zone may name without new steering. */
   policiesInForce: ReadonlySet<string>;
   /** By apex: the versions of policies that the signed zones in the table cover (signed-zones.ts). */

@@ -7,6 +7,7 @@ import { createCore, step } from "../../../src/reconcile/core.ts";
 import type { ControlEffect } from "../../../src/reconcile/effect.ts";
 import type { ControlEvent } from "../../../src/reconcile/event.ts";
 import { SOURCES_MS_MAX } from "../../../src/reconcile/publication.ts";
+import { createServingView } from "../../../src/reconcile/serving.ts";
 import { fewerZones } from "../../../src/reconcile/signed-zones.ts";
 import { zoneCounts } from "../../../src/service-host/zone-counts.ts";
 import { CONFIG, createFolder, desiredState, drive, publications } from "../../support/control.ts";
@@ -73,6 +74,40 @@ test("sources-first: a pool that changes over to a source waits for its answer, 
     [0, 0, 1],
   );
 });
+
+for (const refused of ["steering", "zone"]) {
+  test(`own-result: steering that has to wait is not failed or blocked by an earlier refused ${refused}`, (t) => {
+    const { folder, write } = createFolder(t);
+    const written = desiredState(folder);
+    const core = createCore();
+    const view = createServingView(core, { isRunning: () => false, awaitsKeys: () => false });
+    drive(core, configured(written));
+
+    if (refused === "steering") {
+      const moved = desiredState(folder, CONFIG.replace("192.0.2.1", "192.0.2.9"));
+      drive(core, configured(moved), { refuse: () => true });
+    } else {
+      write("plain.example.zone", zoneText(7));
+      const edit = { kind: "files-changed", now: 0, zones: ["plain.example."], maps: [] } as const;
+      drive(core, edit, { refuse: () => true });
+    }
+    assert.equal(core.refusal[0]?.key, "TABLE_FULL");
+
+    const options = { refuse: ({ put }) => put.some(({ serial }) => serial === 7) };
+    const pending = {
+      ...written,
+      pools: written.pools.map((pool) => ({ ...pool, endpoints: [], isPending: true as const })),
+      policies: written.policies.map((policy) => ({ ...policy, isPending: true as const })),
+    };
+    drive(core, configured(pending), options);
+    assert.deepEqual([view.ofSteering().kind, view.awaited()], ["pending", "job"]);
+
+    const tick = (now: number) => publications(drive(core, { kind: "tick", now }, options));
+    assert.deepEqual(tick(SOURCES_MS_MAX - 1), [], "no attempt while it waits");
+    assert.notEqual(tick(SOURCES_MS_MAX)[0]?.steering ?? null, null);
+    assert.equal(view.ofSteering().kind, "served");
+  });
+}
 
 test("saved-table-follows: a saved table keeps its own rules if others are wanted before its first plans", (t) => {
   const state = desiredState(createFolder(t).folder);
