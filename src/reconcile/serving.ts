@@ -1,14 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The answer to "is it served?", for a zone and for the steering.
- * Replies, exit codes and the reports to a cluster are made from it.
+ * Decides whether a zone or the steering is served, pending or failed, and which zones a start still waits for.
+ * Replies, exit codes, readiness and the reports to a cluster are made from these answers.
  *
  * Invariants
  *   served-is-true    `served` means that the table has what is wanted at this moment.
  *   pending-ends      `pending` ends without a further change. What may wait for ever is `failed`.
  *   own-work-only     A zone is pending only for its own jobs, and for the steering that it needs.
+ *   own-result       Steering that is still compiled or delayed is pending, whatever was refused before it.
+ *
+ * Example: a reload adds a policy and steers a name of example.org with it. While the zone is compiled, the zone and
+ * the steering are pending, and all other zones are served. If the table then has no room, both have failed with
+ * TABLE_FULL, and their previous versions stay in service.
  */
 import { errorsOf, type Fault, type FaultKey } from "../base/faults.ts";
+import { isPrimary, isSecondary } from "../resource/roles.ts";
 import { isBusy, isSteeringHeldBack, mapsCompiling, mapsComplete } from "./publication.ts";
 import { uncoveredZones } from "./signed-zones.ts";
 import type { ControlCore, CoreView, ZoneRecord } from "./state.ts";
@@ -22,7 +28,7 @@ export type Serving =
 /** Something that other servers send. The zone is tried again when it has come. */
 type Lack = "revision" | "store" | "keys" | "signatures";
 
-/** The work outside of the core. Without an apex: for any zone. */
+/** The work that runs outside the core. Without an apex, each method answers for any zone. */
 export interface Jobs {
   /** The core counts a zone as compiled after the first result, even if another one follows. */
   isRunning(apex?: string): boolean;
@@ -34,18 +40,44 @@ export interface ServingView extends Jobs {
   ofZone(apex: string): Serving;
   /** POPs, pools, maps and policies. */
   ofSteering(): Serving;
-  /** What any zone or the steering still waits for. `errorsOfAll` has what has failed. */
+  /** What any zone or the steering still waits for. `errorsOfAll` lists the failures. */
   awaited(): "job" | "keys" | null;
   /** Why the table has refused the version of the zone that is ready; empty if it has not. */
   refusalOf(apex: string): readonly Fault[];
-  /** Other POPs, pools, maps or policies are wanted than the table has. */
+  /** The wanted POPs, pools, maps or policies differ from those in the table. */
   hasNewSteering(): boolean;
   /** New steering waits for a source or a host name to answer. */
   awaitsSources(): boolean;
   /** Zones that are not configured any more, and still in the table. */
   readonly leaving: ReadonlySet<string>;
-  /** Zones that are compiled, and wait to be served for the first time. Not those that may wait for ever. */
-  countComing(): number;
+  /** The zone is pending because it is read again or has an unpublished version, not just for a job on its rows. */
+  awaitsVersion(apex: string): boolean;
+  /** Secondaries of the API that the table still lacks, and `leaving`. Empty if more than `max` zones come or go. */
+  listAddedOrLeaving(max: number): string[];
+  /** The first reason why a server that starts is not ready; null if no zone is awaited. */
+  findStartWait(start: StartFacts): StartWait | null;
+}
+
+/** What the core does not know about a start. */
+export interface StartFacts {
+  /** The server has started without a saved table. */
+  readonly isFirstTable: boolean;
+  /** `away`: the store is lost, and the cluster will send it. `back`: it has done so since the start. */
+  readonly store: "kept" | "away" | "back";
+  /** The zones that another server signs. */
+  readonly received:
+    | {
+        any(): boolean;
+        has(apex: string): boolean;
+        isSigned(apex: string): boolean;
+        isUnsigned(apex: string): boolean;
+      }
+    | undefined;
+}
+
+export interface StartWait {
+  readonly awaits: "store" | "signatures" | "keys" | "publication";
+  readonly zoneCount: number;
 }
 
 const SERVED: Serving = { kind: "served" };
@@ -63,14 +95,19 @@ const LACKS: Partial<Record<FaultKey, Lack>> = {
 export function createServingView(core: ControlCore, jobs: Jobs): ServingView {
   return {
     ...jobs,
-    ofZone: (apex) => ofZone(core, jobs, apex),
-    ofSteering: () => ofSteering(core, jobs),
+    ofZone: (apex) => judgeZone(core, jobs, apex),
+    ofSteering: () => judgeSteering(core, jobs),
     refusalOf: (apex) => refusalOf(core, apex),
     hasNewSteering: () => core.steeringDirty,
     awaitsSources: () => core.sourcesBy !== null,
     leaving: core.removed,
-    countComing: () =>
-      isBusy(core) ? [...core.zones.waiting.values()].filter(({ inForce }) => !inForce).length : 0,
+    awaitsVersion(apex) {
+      const record = core.zones.get(apex);
+      const hasNewVersion = record !== undefined && (record.compiling || record.waiting !== null);
+      return hasNewVersion && judgeZone(core, jobs, apex).kind === "pending";
+    },
+    listAddedOrLeaving: (max) => listAddedOrLeaving(core, max),
+    findStartWait: (start) => findStartWait(core, start),
     awaited() {
       if (isBusy(core) || jobs.isRunning()) return "job";
       return jobs.awaitsKeys() ? "keys" : null;
@@ -78,63 +115,159 @@ export function createServingView(core: ControlCore, jobs: Jobs): ServingView {
   };
 }
 
-/** A publication that is due may end the refusal. */
+/** Why the table has refused the waiting version. Empty while a publication is due, since that may succeed. */
 export function refusalOf(core: ControlCore, apex: string): readonly Fault[] {
   return core.zones.waiting.has(apex) && !core.isPublishScheduled ? core.refusal : [];
 }
 
-/** For the status and the console. A version that the table refuses, as for want of room, leaves an older one in force, or none. */
+/**
+ * The phase that the status and the console show. A zone that has compiled counts as `stale` or `failed` while the
+ * table refuses it, for example because it is full.
+ */
 export function phaseOf(
   core: CoreView,
   { phase, waiting, inForce }: ZoneRecord,
 ): ZoneRecord["phase"] {
-  if (phase !== "loaded" || waiting === null || core.refusal.length === 0) return phase;
+  const isRefused = phase === "loaded" && waiting !== null && core.refusal.length > 0;
+  if (!isRefused) return phase;
   return inForce ? "stale" : "failed";
 }
 
+/** What the zone still needs from other servers, going by its faults. */
 export function lackOf({ faults }: Pick<ZoneRecord, "faults">): Lack | undefined {
   return faults.map(({ key }) => LACKS[key]).find((lack) => lack !== undefined);
 }
 
-const failed = (faults: readonly Fault[]): Serving => ({
-  kind: "failed",
-  faults: errorsOf(faults),
-});
-const mapFaults = ({ maps }: CoreView): Fault[] => [...maps.values()].flatMap((m) => m.faults);
-
-function ofZone(core: ControlCore, jobs: Jobs, apex: string): Serving {
-  const record = core.zones.get(apex);
-  if (record === undefined) return core.removed.has(apex) ? unpublished(core, jobs, false) : SERVED;
-  if (record.compiling || jobs.isRunning(apex)) return AWAITS_JOB;
-  if (record.waiting !== null) return unpublished(core, jobs, record.waiting.policies.length > 0);
-  if (jobs.awaitsKeys(apex)) return AWAITS_KEYS;
-  return record.phase === "loaded" ? SERVED : failed(record.faults);
+function failWith(faults: readonly Fault[]): Serving {
+  return { kind: "failed", faults: errorsOf(faults) };
 }
 
-/** For what is ready, and not in the table. */
-function unpublished(core: ControlCore, jobs: Jobs, isSteered: boolean): Serving {
+function listMapFaults({ maps }: CoreView): Fault[] {
+  return [...maps.values()].flatMap((map) => map.faults);
+}
+
+function judgeZone(core: ControlCore, jobs: Jobs, apex: string): Serving {
+  const record = core.zones.get(apex);
+  if (record === undefined)
+    return core.removed.has(apex) ? judgeUnpublished(core, jobs, false) : SERVED;
+
+  if (record.compiling || jobs.isRunning(apex)) return AWAITS_JOB;
+  if (record.waiting !== null)
+    return judgeUnpublished(core, jobs, record.waiting.policies.length > 0);
+  if (jobs.awaitsKeys(apex)) return AWAITS_KEYS;
+
+  return record.phase === "loaded" ? SERVED : failWith(record.faults);
+}
+
+/** For a version or a removal that is ready, and not in the table yet. */
+function judgeUnpublished(core: ControlCore, jobs: Jobs, isSteered: boolean): Serving {
   if (core.isPublishScheduled) return AWAITS_PUBLICATION;
-  const steering = core.steeringDirty ? ofSteering(core, jobs) : SERVED;
+
+  // The publication of new steering takes the zone along.
+  const steering = core.steeringDirty ? judgeSteering(core, jobs) : SERVED;
   if (steering.kind === "pending") return AWAITS_PUBLICATION;
   if (steering.kind === "failed" && isSteered) return steering;
-  return core.refusal.length > 0 ? failed(core.refusal) : AWAITS_PUBLICATION;
+
+  return core.refusal.length > 0 ? failWith(core.refusal) : AWAITS_PUBLICATION;
 }
 
-function ofSteering(core: ControlCore, jobs: Jobs): Serving {
+function judgeSteering(core: ControlCore, jobs: Jobs): Serving {
   if (mapsCompiling(core)) return AWAITS_JOB;
   if (!core.steeringDirty) return SERVED;
-  // Until then a refusal is that of an earlier attempt.
-  if (isSteeringHeldBack(core) || uncoveredZones(core).some((apex) => jobs.isRunning(apex)))
-    return AWAITS_JOB;
+
+  // own-result: during these waits, `core.refusal` belongs to an earlier attempt.
+  if (isSteeringHeldBack(core)) return AWAITS_JOB;
+  if (uncoveredZones(core).some((apex) => jobs.isRunning(apex))) return AWAITS_JOB;
   if (core.isPublishScheduled || core.isSteeringDelayed) return AWAITS_PUBLICATION;
-  if (core.refusal.length > 0) return failed(core.refusal);
-  return mapsComplete(core) ? AWAITS_PUBLICATION : failed(mapFaults(core));
+
+  if (core.refusal.length > 0) return failWith(core.refusal);
+  return mapsComplete(core) ? AWAITS_PUBLICATION : failWith(listMapFaults(core));
 }
 
-/** The errors that are known so far, also while something is pending. */
+function listAddedOrLeaving({ zones: { absent }, removed }: ControlCore, max: number): string[] {
+  if (absent.size + removed.size > max) return [];
+
+  const added = [...absent.values()].filter(({ zone }) => zone.isFromApi && isSecondary(zone));
+  return [...added.map(({ zone }) => zone.apex), ...removed];
+}
+
+/** The errors that are known so far, also while something is pending. `counts` selects the zones. */
 export function errorsOfAll(core: CoreView, counts: (record: ZoneRecord) => boolean): Fault[] {
-  const zones = core.zones.unsettled
+  const zoneFaults = core.zones.unsettled
     .values()
-    .filter((one) => one.phase !== "loaded" && counts(one));
-  return errorsOf([...core.refusal, ...zones.flatMap(({ faults }) => faults), ...mapFaults(core)]);
+    .filter((record) => record.phase !== "loaded" && counts(record))
+    .flatMap(({ faults }) => faults);
+  return errorsOf([...core.refusal, ...zoneFaults, ...listMapFaults(core)]);
+}
+
+/** False if the table has refused new steering or a removal. A refused zone is like one with errors: the rest is served. */
+export function isConfigurationInForce(
+  core: CoreView,
+  view: Pick<ServingView, "hasNewSteering" | "leaving">,
+): boolean {
+  const isUnpublished = view.hasNewSteering() || view.leaving.size > 0;
+  return core.refusal.length === 0 || !isUnpublished;
+}
+
+/** Whether any configured zone has data in the table. */
+export function hasZoneInForce({ zones }: CoreView): boolean {
+  for (const { inForce } of zones.values()) if (inForce) return true;
+  return false;
+}
+
+const START_WAITS = [
+  ["store", countWithoutStore],
+  ["signatures", countWithoutSignatures],
+  ["keys", countWithoutKeys],
+  ["publication", countUnpublished],
+] as const;
+
+function findStartWait(core: ControlCore, start: StartFacts): StartWait | null {
+  for (const [awaits, count] of START_WAITS) {
+    const zoneCount = count(core, start);
+    if (zoneCount > 0) return { awaits, zoneCount };
+  }
+  return null;
+}
+
+/** Zones that the saved table lacks, until they have been compiled with the store. */
+function countWithoutStore({ zones }: CoreView, { store }: StartFacts): number {
+  if (store === "kept") return 0;
+
+  // A job that began before the store was back fails later, and is repeated with the next tick.
+  const isComing = (record: ZoneRecord): boolean =>
+    record.compiling || record.waiting !== null || lackOf(record) === "store";
+  return [...zones.unsettled.values()].filter(
+    (record) => isPrimary(record.zone) && !record.inForce && (store === "away" || isComing(record)),
+  ).length;
+}
+
+/** Zones whose signer has sent no signed version yet. A zone with an error of its own does not count. */
+function countWithoutSignatures({ zones }: CoreView, { received }: StartFacts): number {
+  if (!received?.any()) return 0;
+
+  const isAwaited = (record: ZoneRecord): boolean =>
+    (record.compiling || lackOf(record) === "signatures") &&
+    received.has(record.zone.apex) &&
+    !received.isSigned(record.zone.apex);
+  const records = new Set([...zones.compiling.values(), ...zones.unsettled.values()]);
+  return [...records].filter(isAwaited).length;
+}
+
+/** Zones that a signer cannot serve until it has fetched their keys from the cluster. */
+function countWithoutKeys({ zones }: CoreView): number {
+  const isAwaited = (record: ZoneRecord): boolean => !record.inForce && lackOf(record) === "keys";
+  return [...zones.faulty.values()].filter(isAwaited).length;
+}
+
+/** Zones that will be served for the first time. Others that are published ahead of them do not make a server ready. */
+function countUnpublished(core: ControlCore, { isFirstTable, received }: StartFacts): number {
+  // If the core is idle, a compiled zone was refused, and may wait for ever.
+  const compiled = isBusy(core)
+    ? [...core.zones.waiting.values()].filter(({ inForce }) => !inForce)
+    : [];
+
+  const isAwaited = ({ zone, inForce, waiting }: ZoneRecord): boolean =>
+    !inForce && !waiting && (isFirstTable ? isPrimary(zone) : !!received?.isUnsigned(zone.apex));
+  return compiled.length + [...core.zones.compiling.values().filter(isAwaited)].length;
 }

@@ -1,5 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Waits until a requested change is compiled and published, and reports the result of a reload. */
+/**
+ * Carries out `azimuth reload`: reads all files, waits until they are compiled and published, and reports the result.
+ *
+ * Errors of the configuration are those of this reload. Errors of zones, maps and the table are those that
+ * src/reconcile/serving.ts has when no work is left, so they include changes that were made during the wait.
+ */
 
 import { setTimeout as pause } from "node:timers/promises";
 import { errorsOf, type Fault } from "../base/faults.ts";
@@ -8,8 +13,8 @@ import type { ReloadResult } from "../documents/documents.ts";
 import type { Loop } from "../job-loop/loop.ts";
 import type { EditReview } from "../live-review/edits.ts";
 import { isCompiling } from "../reconcile/publication.ts";
-import { errorsOfAll } from "../reconcile/serving.ts";
-import { isAwaited, type ZoneRecord } from "../reconcile/state.ts";
+import { errorsOfAll, isConfigurationInForce } from "../reconcile/serving.ts";
+import { type CoreView, isAwaited, type ZoneRecord } from "../reconcile/state.ts";
 import type { ChangedFiles } from "../reload/changed-files.ts";
 import { type Configuration, NEEDS_RESTART } from "../reload/configuration.ts";
 import { changedMembers, hasLargeFolders } from "../reload/large-folders.ts";
@@ -28,7 +33,7 @@ export const ORDER_WAIT_MS = 30_000;
 const MERGE_WAIT_MS = 2000;
 const POLL_MS = { min: 10, max: 500 };
 
-/** False if it does not hold in time. Without `ref` the wait keeps no stopped thread alive. */
+/** Polls `holds`; false if it is not true in time. With `ref: false` the wait keeps no stopped thread alive. */
 export async function waitUntil(
   holds: () => boolean,
   { ms = ORDER_WAIT_MS, ref = true } = {},
@@ -58,57 +63,75 @@ export async function reloadAll({
 }: Reloading): Promise<ReloadResult> {
   const { state } = configuration;
   const { core } = loop;
+
   const members = hasLargeFolders(state.loaded) ? await changedMembers(state.loaded) : null;
   const isGood = configuration.reload(true, members);
   // The watcher cannot tell whether a job that runs now has read a file before or after its edit.
   const wasCompiling = isCompiling(core);
   files.check();
+
   if (!isGood) return { ok: false, inForce: false, reasons: state.faults.map(faultLine) };
   if (state.isHeld) return { ok: false, inForce: false, reasons: [JOINING] };
   if (!state.isConfigured) return { ok: false, inForce: false, reasons: [ONLY_SAVED] };
-  // Another reload may replace these meanwhile.
+
+  // Another reload may replace these during the wait.
   const { loaded, faults, credentialFaults, unapplied } = state;
+  const hasCluster = Boolean(loaded.node.cluster);
   const isSettled = (): boolean => {
     if (files.isChecking()) return false;
     const awaited = loop.serving.awaited();
-    // In a cluster the report of the revision waits for keys: no signer makes any before this has ended.
-    return awaited === null || (awaited === "keys" && Boolean(loaded.node.cluster));
+    // In a cluster no signer makes keys before this reload has ended. The report of the revision waits for them.
+    return awaited === null || (awaited === "keys" && hasCluster);
   };
+
   let isDone = await waitUntil(isSettled);
   if (isDone && wasCompiling) {
     files.check();
     isDone = await waitUntil(isSettled);
   }
+
   // Storing a merge reads the file again. After the reply, that could load half of a script's next edit.
   const isMerged = (): boolean => loop.rows.unsettled.size + loop.rows.rebasing.size === 0;
-  if (isDone && loaded.node.watch === false && !loaded.node.cluster)
+  if (isDone && loaded.node.watch === false && !hasCluster)
     await waitUntil(() => isMerged() && isSettled(), { ms: MERGE_WAIT_MS });
-  const isEmpty = ({ zone: { apex }, faults, phase }: ZoneRecord): boolean =>
-    phase !== "expired" && faults.length > 0 && isAwaited(core, { apex, faults });
-  const isOfFiles = (record: ZoneRecord): boolean =>
-    !record.zone.isFromApi && !isEmpty(record) && !hasOldSignatures(record);
-  const errors = errorsOf([...faults, ...credentialFaults, ...errorsOfAll(core, isOfFiles)]);
-  const empty = [...core.zones.faulty.values()].filter(
-    (one) => !one.inForce && !one.zone.isFromApi && isEmpty(one),
-  );
-  const keyless = loaded.node.cluster ? [] : keylessLines(loop.signing.keys);
+
+  const errors = errorsOf([...faults, ...credentialFaults, ...listErrorsOfFiles(core)]);
+  const keyless = hasCluster ? [] : keylessLines(loop.signing.keys);
   const reasons = [...(isDone ? [] : [STILL_COMPILING]), ...keyless, ...errors.map(faultLine)];
+
   const warnings = [
     ...(unapplied.length === 0 ? [] : [`${unapplied.join(", ")}: ${NEEDS_RESTART}`]),
-    ...(empty.length === 0
-      ? []
-      : [`secondary zones that wait for their first transfer: ${empty.length}`]),
-    ...resignedLater(core),
+    ...warnOfEmptySecondaries(core),
+    ...warnOfOldSignatures(core),
     ...(await review.take()),
     ...takeOverridden(loop),
-    ...revisionNotes(loaded.revision, faults),
+    ...describeRevision(loaded.revision, faults),
   ];
-  // A zone that the table refuses is like one with errors: the rest is served.
-  const isHeld = loop.serving.hasNewSteering() || loop.serving.leaving.size > 0;
-  const inForce = core.refusal.length === 0 || !isHeld;
+  const inForce = isConfigurationInForce(core, loop.serving);
   return { ok: reasons.length === 0, inForce, reasons, warnings };
 }
 
+/** Leaves out what no edit of the files can repair: zones of the API, and secondaries that wait for a transfer. */
+function listErrorsOfFiles(core: CoreView): Fault[] {
+  return errorsOfAll(
+    core,
+    (record) =>
+      !record.zone.isFromApi && !awaitsFirstTransfer(core, record) && !hasOldSignatures(record),
+  );
+}
+
+function awaitsFirstTransfer(core: CoreView, { zone, faults, phase }: ZoneRecord): boolean {
+  return phase !== "expired" && faults.length > 0 && isAwaited(core, { apex: zone.apex, faults });
+}
+
+function warnOfEmptySecondaries(core: CoreView): string[] {
+  const { length } = [...core.zones.faulty.values()].filter(
+    (record) => !record.inForce && !record.zone.isFromApi && awaitsFirstTransfer(core, record),
+  );
+  return length === 0 ? [] : [`secondary zones that wait for their first transfer: ${length}`];
+}
+
+/** A warning names at most so many zones or changes. */
 const NAMED_MAX = 20;
 
 /** `replaceSignatures` takes effect with a transfer, and a reload waits for none. */
@@ -121,12 +144,13 @@ function hasOldSignatures({ zone, faults }: Pick<ZoneRecord, "zone" | "faults">)
   );
 }
 
-function resignedLater({ zones, signingFaults }: Loop["core"]): string[] {
+function warnOfOldSignatures({ zones, signingFaults }: CoreView): string[] {
   // A version that was served before its signing began has no faults of its own.
   const served = [...signingFaults].flatMap(([apex, fault]) => {
     const zone = zones.get(apex)?.zone;
     return zone ? { zone, faults: [fault] } : [];
   });
+
   const found = [...zones.unsettled.values(), ...served].filter(hasOldSignatures);
   const apexes = [...new Set(found.map(({ zone }) => zone.apex))];
   const note = "the signatures of the primary are replaced after the next transfer";
@@ -141,8 +165,8 @@ function takeOverridden({ overridden }: Reloading["loop"]): string[] {
     : [`The files override changes made at run time: ${listText(all, NAMED_MAX)}`];
 }
 
-/** In a cluster an operator may expect more of a reload than it does. */
-function revisionNotes(revision: number | undefined, faults: readonly Fault[]): string[] {
+/** In a cluster a reload does not load edited zones or steering, which an operator may not expect. */
+function describeRevision(revision: number | undefined, faults: readonly Fault[]): string[] {
   if (revision === undefined) return [];
   const differing = faults.find(({ key }) => key === "CONFIG_SHARED")?.place.file;
   return [

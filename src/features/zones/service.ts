@@ -16,7 +16,6 @@ import { finishInSlices } from "../../http/work-queue.ts";
 import { reviewAliases } from "../../live-review/aliases.ts";
 import { changedTypes } from "../../live-review/rollout.ts";
 import { apexOf } from "../../resource/changes.ts";
-import { isSecondary } from "../../resource/roles.ts";
 import { namesIn } from "../../resource/steered-names.ts";
 import type { SteeredName } from "../../resource/types.ts";
 import { TEMPLATE_TTL_SECS } from "../../resource/zone-settings.ts";
@@ -256,10 +255,7 @@ function recordReaders({ memory, loop, configuration, data }: Host) {
 const UNPUBLISHED_MAX = 1000;
 
 /** Zones that came or went and that the table does not show yet. A secondary has no rows to wait for. */
-function unpublished({ loop: { core, serving } }: Host): readonly Lag[] {
-  const { absent } = core.zones;
-  if (absent.size + serving.leaving.size > UNPUBLISHED_MAX) return [];
-  const added = [...absent.values()].filter(({ zone }) => zone.isFromApi && isSecondary(zone));
-  const apexes = [...added.map(({ zone }) => zone.apex), ...serving.leaving];
+function unpublished({ loop: { serving } }: Host): readonly Lag[] {
+  const apexes = serving.listAddedOrLeaving(UNPUBLISHED_MAX);
   return apexes.map((apex) => ({ scope: zoneScope(apex), since: 1 }));
 }

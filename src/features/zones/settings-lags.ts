@@ -26,8 +26,7 @@ export function createSettingsLags({ loop, now }: Pick<Host, "loop" | "now">) {
       isToBeSigned(record.zone) && !signing.factsOf(apex) && !signing.faultOf(apex);
     if (isUnsigned && now() < atMs + KEYS_MS) return true;
     // Jobs alone may be those of changed records, and need not end.
-    const isOpen = isUnsigned || record.compiling || record.waiting !== null;
-    return isOpen && serving.ofZone(apex).kind === "pending";
+    return isUnsigned ? serving.ofZone(apex).kind === "pending" : serving.awaitsVersion(apex);
   };
   return {
     note(changes: StoreChanges): void {
