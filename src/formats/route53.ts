@@ -10,7 +10,6 @@ import {
   absolute,
   escapeOf,
   number,
-  parseJson,
   shaped,
   Unreadable,
   withAbsoluteNames,
@@ -98,10 +97,7 @@ const listShape = z.object({
   NextRecordName: z.string().nullish(),
 });
 
-/** Throws `Unreadable`. */
-export const readRoute53 = (json: string): Route53Set[] => route53Sets(parseJson(json));
-
-/** The same for a parsed document. `--query ResourceRecordSets` gives the bare list. */
+/** Reads a parsed document, or the bare list that `--query ResourceRecordSets` prints. Throws `Unreadable`. */
 export function route53Sets(document: unknown): Route53Set[] {
   const whole = Array.isArray(document) ? { ResourceRecordSets: document } : document;
   const list = shaped(listShape, whole, "a list of Route 53");

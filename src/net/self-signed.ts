@@ -2,9 +2,8 @@
 /**
  * Makes a self-signed certificate for an API that has no other one.
  *
- * Why not a package: packages that write certificates have a dozen dependencies. The server needs
- * one certificate in its life, in which only the names vary. OpenSSL, curl and Node can read the
- * result.
+ * It does not use @peculiar/x509, as the cluster does: once loaded, that library keeps about 25 MiB, which is
+ * a sixth of a small server. Only the names vary in this certificate, and nothing is parsed here.
  *
  * RFC 5280 §4.1, §4.2.1; RFC 5758 §3.2.
  */

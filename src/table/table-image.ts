@@ -295,15 +295,11 @@ export function restoreImage(
     revision: word(layout.DIRECTORY_REVISION_LOW) + word(layout.DIRECTORY_REVISION_HIGH) * 2 ** 32,
     directory,
   };
-  return { ...image, arena: createArena(memory, { ...options, live: extentsInOrder(image) }) };
+  return { ...image, arena: createArena(memory, { ...options, live: liveExtents(image) }) };
 }
 
 /** The places of all segments that the root reaches, in ascending order. */
-export function liveExtents(image: TableImage): Extent[] {
-  return [...extentsInOrder(image)];
-}
-
-function* extentsInOrder(image: TableImage): Generator<Extent> {
+export function* liveExtents(image: TableImage): Generator<Extent> {
   const { views } = image;
   const refs: number[] = ownExtents(image).map(({ ref }) => ref);
   for (const { ref } of image.index) forEachSegment(views, ref, (one) => refs.push(one));

@@ -75,14 +75,6 @@ function* rrsetsNotIn(views: TableViews, a: ZonePlace, b: ZonePlace): Generator<
   yield* nsec3NotIn(views, apex, a.denialRefs, b.denialRefs);
 }
 
-/** The step from some records to others, without those that are in both; null without two SOAs. */
-export function stepOfRecords(
-  gone: Iterable<TransferRecord>,
-  come: Iterable<TransferRecord>,
-): TransferStep | null {
-  return stepOf(withoutCommon(gone, come));
-}
-
 function withoutCommon(gone: Iterable<TransferRecord>, come: Iterable<TransferRecord>): Changed {
   const removed = new Map<string, TransferRecord>();
   for (const record of gone) removed.set(recordKey(record), record);

@@ -29,8 +29,8 @@ import "../support/seeded.ts";
 const image = soundTable("steered");
 const root = image.directory!.ref;
 // The map is half a megabyte of buckets: mutate the rest.
-const targets = liveExtents(image).filter((one) => one.ref !== image.maps[0]!.ref);
-const end = liveExtents(image).reduce((most, one) => Math.max(most, one.ref + one.size), 0);
+const targets = [...liveExtents(image)].filter((one) => one.ref !== image.maps[0]!.ref);
+const end = [...liveExtents(image)].reduce((most, one) => Math.max(most, one.ref + one.size), 0);
 const sound = image.views.u8.slice(0, Math.ceil(end / 16) * 16);
 const views = viewsOf(sound.slice());
 

@@ -21,7 +21,7 @@ import "../support/seeded.ts";
 
 const image = soundTable("plain");
 const root = image.directory!.ref;
-const end = liveExtents(image).reduce((most, one) => Math.max(most, one.ref + one.size), 0);
+const end = [...liveExtents(image)].reduce((most, one) => Math.max(most, one.ref + one.size), 0);
 const used = Math.ceil(end / 16) * 16;
 const sound = image.views.u8.slice(0, used);
 
@@ -87,7 +87,7 @@ test("with digests any mutation is refused, but for what each process numbers it
     fc.property(mutation, (one) => {
       const views = mutated([one]);
       for (const { at, size } of own) views.u8.set(sound.subarray(at, at + size), at);
-      const ranges = liveExtents(image);
+      const ranges = [...liveExtents(image)];
       const changed = ranges.some(({ ref, size }) =>
         Buffer.compare(views.u8.subarray(ref, ref + size), sound.subarray(ref, ref + size)),
       );

@@ -134,7 +134,7 @@ function story(
   // A picture is drawn of memory that ends at a whole unit of space.
   const memory = new Uint8Array(Math.ceil(image.views.u8.length / 16) * 16);
   memory.set(image.views.u8);
-  const extents = liveExtents(restoreImage(memory, image.root))
+  const extents = [...liveExtents(restoreImage(memory, image.root))]
     .filter(({ ref }) => kind === 0 || image.views.u32[ref >> 2] === kind)
     .map(({ ref, size }): readonly [number, number] => [ref, size]);
   const plansAt = image.views.u8.length;

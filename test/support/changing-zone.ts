@@ -7,7 +7,6 @@ import { createHash } from "node:crypto";
 import { Class, typeNumber, typeText } from "../../src/dns/iana.ts";
 import type { ResourceRecord } from "../../src/dns/message.ts";
 import { compareNames, nameFromText, nameToText } from "../../src/dns/names.ts";
-import { stepOfRecords } from "../../src/transfer/difference.ts";
 import type { TransferStep } from "../../src/transfer/receive.ts";
 import { hashOfName } from "../../src/zone/check-signed.ts";
 import { recordOwner, recordRdata, recordTtl, recordType } from "../../src/zone/records.ts";
@@ -93,5 +92,13 @@ export function recordsOfLines(lines: readonly string[]): ResourceRecord[] {
 export function stepOfLines(before: readonly string[], after: readonly string[]): TransferStep {
   const only = (a: readonly string[], b: ReadonlySet<string>) =>
     recordsOfLines(a.filter((line) => !b.has(line)));
-  return stepOfRecords(only(before, new Set(after)), only(after, new Set(before)))!;
+  const removed = only(before, new Set(after));
+  const added = only(after, new Set(before));
+  const isSoa = ({ type }: ResourceRecord) => type === typeNumber("SOA");
+  return {
+    from: removed.find(isSoa)!,
+    to: added.find(isSoa)!,
+    removed: removed.filter((record) => !isSoa(record)),
+    added: added.filter((record) => !isSoa(record)),
+  };
 }

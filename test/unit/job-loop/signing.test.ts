@@ -40,7 +40,7 @@ function createScene(t: TestContext, first = SIGNED) {
     edit: (text: string, apex = APEX) => server.edit(text, apex).then(settle),
     /** Changes the order that signs, or gives one of another kind. */
     change: (fields: object) => server.change({ ...SIGNED, ...fields }).then(settle),
-    extents: () => liveExtents(loop.publisher.image).length,
+    extents: () => [...liveExtents(loop.publisher.image)].length,
   };
 }
 

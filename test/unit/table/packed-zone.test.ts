@@ -60,7 +60,7 @@ test("C2, C3: any changes with packed zones give the table of built ones, and lo
       assert.deepEqual(patch.digest, expected.digest);
       assert.deepEqual(openTable(image.views, patch.root, { digest }), []);
       const { total, free } = arenaUse(image.arena);
-      const sizes = liveExtents(image).map(({ size }) => Math.ceil(size / 16) * 16);
+      const sizes = [...liveExtents(image)].map(({ size }) => Math.ceil(size / 16) * 16);
       assert.equal(
         total - free,
         sizes.reduce((sum, size) => sum + size),

@@ -56,7 +56,7 @@ test("a header that is read has the parts that it was made of", () => {
 
 test("every segment is counted once", () => {
   const image = soundTable("steered");
-  const refs = liveExtents(image).map((one) => one.ref as Ref);
+  const refs = [...liveExtents(image)].map((one) => one.ref as Ref);
   // Directory, steering, map, index shard, two headers, two shards.
   assert.equal(refs.length, 8);
   assert.equal(new Set(refs).size, 8);

@@ -64,7 +64,7 @@ function setUp(t: TestContext) {
     const [table, plans] = memoriesOf(memory);
     return Buffer.concat([
       Buffer.from(`${currentRoot(memory.control)}`),
-      ...liveExtents(publisher.image).map(({ ref, size }) => table.subarray(ref, ref + size)),
+      ...[...liveExtents(publisher.image)].map(({ ref, size }) => table.subarray(ref, ref + size)),
       ...planRuns(publisher).map(({ row, count }) =>
         plans.subarray(row * PLAN_ROW_SIZE, (row + count) * PLAN_ROW_SIZE),
       ),
