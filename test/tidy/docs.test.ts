@@ -123,6 +123,15 @@ test("the index of the manual lists every page", () => {
   assert.deepEqual(wrong, ["docs/reference/gen/memory.md"]);
 });
 
+test("the manual explains every alert", () => {
+  const page = read("docs/monitor.md");
+  const alerts = read("deploy/prometheus-alerts.yaml").match(/(?<=alert: Azimuth)\w+/g)!;
+  assert.deepEqual(
+    alerts.filter((name) => !page.includes(`\`${name}\``)),
+    [],
+  );
+});
+
 test("every result that a page cites is there", () => {
   const cited = pages.flatMap(
     (page) => read(page).match(/\b\d{4}-\d\d-\d\dT\d{6}-[\w-]+\.json\b/g) ?? [],
