@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Health and plans as the control thread has them. It runs them itself until it can hand them to the
- * failover thread, and again if that thread dies.
+ * The control thread's link to the failover thread. The control thread computes health and plans
+ * itself until that thread has started, and again if it dies.
  *
  * Invariants
  *   one-writer  Plans are written by the failover thread from the handover until it is released or has ended.
- *   exact-copy  Meanwhile the core here gets the same events in the same order, so it has the same state.
- *   never-waits  The failover thread waits for nothing here. Its news queue up while this thread is busy.
+ *   exact-copy  Meanwhile this thread replays the same events in the same order, so the API shows the same state.
+ *   never-waits  The failover thread never waits for this one. Its messages queue up while this thread is busy.
  */
 
 import type { MessagePort } from "node:worker_threads";
@@ -33,18 +33,18 @@ import {
 import { packRules } from "./sent-rules.ts";
 
 export interface Failover {
-  /** When it returns, the plans have followed the event. It gives the notes, and those of events before it. */
+  /** Applies the event, and blocks until the plans are written. Returns its notes and those of earlier events. */
   steer(event: SteeringEvent, layout?: PlanLayout): readonly NoteEffect[];
-  /** The failover thread runs them, with ticks of its own. */
+  /** The failover thread writes the plans, with its own timer. */
   isHandedOver(): boolean;
-  /** That thread is asked for, and has not come yet. */
+  /** The failover thread was requested, and has not started yet. */
   isAwaited(): boolean;
   /** How long that thread has had no event; 0 without one. Milliseconds. */
   silentMs(): number;
   handOver(channel: FailoverChannel): void;
   setProber(port: MessagePort): void;
   take(news: ClusterHealth): void;
-  /** Takes them back, and ends the prober. */
+  /** Releases the failover thread, and ends the prober. */
   close(): void;
 }
 
@@ -63,9 +63,9 @@ interface Link {
   latest: number;
   handedAt: number;
   isClosed: boolean;
-  /** Of events that were replayed. */
+  /** Notes of replayed events that are not yet passed on. */
   readonly notes: NoteEffect[];
-  /** By kind: the last since the handover. A thread that dies may not have passed it on. */
+  /** The latest health message of each kind from the cluster. It is replayed if the failover thread dies. */
   readonly clusterNews: Map<ClusterHealth["kind"], ClusterHealth>;
   /** The main thread was asked for the failover thread. */
   isAsked: boolean;
@@ -84,7 +84,7 @@ export function createFailover(options: FailoverOptions): Failover {
     clusterNews: new Map(),
     isAsked: false,
   };
-  // Before there is a configuration: nothing of it is to be probed here.
+  // A follower must know its role before the first configuration, or it would start to probe everything.
   if (healthRole(node) === "follows") steer(link, { kind: "followed", now: now(), followed: null });
   return {
     steer: (event, layout) => steer(link, event, layout),
@@ -134,16 +134,19 @@ function take(link: Link, news: ClusterHealth): void {
 
 function steer(link: Link, event: SteeringEvent, layout?: PlanLayout): readonly NoteEffect[] {
   const { channel } = link;
-  const notes = channel === null ? link.runner.step(event, layout) : call(link, event, layout);
+  const notes = channel === null ? link.runner.step(event, layout) : stepInThread(link, event, layout);
   const { core, post } = link.options;
-  if (!link.isAsked && core.probed.size + core.loadTable.plan.targets.size > 0) {
+
+  const hasTargets = core.probed.size + core.loadTable.plan.targets.size > 0;
+  if (!link.isAsked && hasTargets) {
     link.isAsked = true;
     post({ kind: "needs-failover" });
   }
   return notes;
 }
 
-function call(link: Link, event: SteeringEvent, layout?: PlanLayout): readonly NoteEffect[] {
+/** Sends the event to the failover thread. If that has died, this thread takes over. */
+function stepInThread(link: Link, event: SteeringEvent, layout?: PlanLayout): readonly NoteEffect[] {
   const { channel, options } = link;
   const sent =
     event.kind === "wanted"
@@ -154,14 +157,15 @@ function call(link: Link, event: SteeringEvent, layout?: PlanLayout): readonly N
     takeBack(link);
     return [...link.notes.splice(0), ...link.runner.step(notBefore(event, link.latest), layout)];
   }
-  // Both threads compute it at the same time.
+
+  // Both threads compute the step at the same time, so the copy adds no delay.
   replay(link, notBefore(event, link.latest));
   if (layout !== undefined) options.writer.layout = layout;
   if (!replayUntil(link, "done")) takeBack(link);
   return link.notes.splice(0);
 }
 
-/** False if the failover thread has ended before. */
+/** Handles messages until one of this kind arrives. Returns false if the failover thread ends first. */
 function replayUntil(link: Link, kind: News["kind"]): boolean {
   for (let news = awaitNews(link.channel!); news !== null; news = awaitNews(link.channel!)) {
     if (news.kind === kind) return true;
@@ -177,7 +181,7 @@ function onNews(link: Link, news: News): void {
     link.latest = news.now;
     const event = eventOfReport(news.report, news.now);
     if (event !== null) replay(link, event);
-    // Not at once: this may be in the middle of a step, and a service may feed another event.
+    // Deferred, because this may run in the middle of a step, and the callback may start another one.
     queueMicrotask(() => onProbes(news.report));
   } else if (news.kind === "written") {
     writer.unsaved.isAll ||= news.unsaved.isAll;
@@ -195,8 +199,9 @@ function replay(link: Link, event: SteeringEvent): void {
 
 function handOver(link: Link, channel: FailoverChannel): void {
   const { node, core, writer, onNotes } = link.options;
-  // The main thread sends another channel only after the end of the thread before.
+  // The main thread sends a new channel only after the previous failover thread has ended.
   if (link.channel !== null && !replayUntil(link, "done")) takeBack(link);
+
   const { name, cluster } = node;
   const state = { core: withoutZones(core), layout: writer.layout, words: writer.plans.words };
   channel.port.postMessage({
@@ -207,6 +212,7 @@ function handOver(link: Link, channel: FailoverChannel): void {
   link.channel = channel;
   link.latest = Number.NEGATIVE_INFINITY;
   link.handedAt = link.options.now();
+
   const prober = link.runner.releaseProber();
   if (prober !== null) passProber(channel, prober);
   channel.port.on("message", (news: News) => {
@@ -224,18 +230,19 @@ function passProber({ port: to }: FailoverChannel, port: MessagePort): void {
   try {
     to.postMessage({ kind: "prober", port } satisfies Request, [port]);
   } catch {
-    // The prober has ended, and its port is closed. The next one brings its own.
+    // The prober has ended, and its port is closed. Its successor gets a new port.
   }
 }
 
-/** The thread may have died between two words, or before it could report what it had written. */
+/** Takes over from a dead failover thread. All plans are rewritten, since it may have died in the middle of one. */
 function takeBack(link: Link): void {
   const { core, writer, node, now, onWritten, post } = link.options;
   link.channel = null;
   link.runner = openRunner(link.options, () => link);
   writer.written.clear();
   writer.unsaved.isAll = true;
-  const news = [...link.clusterNews.values()].flatMap((one) => eventOf(node, one, now()) ?? []);
+
+  const news = [...link.clusterNews.values()].flatMap((sent) => eventOf(node, sent, now()) ?? []);
   link.clusterNews.clear();
   for (const event of [...news, { kind: "tick", now: now() } as const]) replay(link, event);
   if (probedHere(core).length > 0) post({ kind: "probes" });
@@ -244,7 +251,7 @@ function takeBack(link: Link): void {
   onWritten(0);
 }
 
-/** The fields of health and plans. A million zones must not be copied with them. */
+/** Copies only the fields of health and plans, since a million zones must not be sent to the thread. */
 function withoutZones(core: SteeringCore): SteeringCore {
   const { desired, serving, saved } = core;
   const names = Object.keys(createSteeringCore()) as (keyof SteeringCore)[];

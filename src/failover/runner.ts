@@ -18,7 +18,7 @@ import { createHealthReporter, type Membership } from "./cluster-health.ts";
 export const TICK_MS = 250;
 
 export interface Runner {
-  /** `layout`: new rows for all plans, as with a `commit`. */
+  /** With a `layout`, as for a `commit`, all plans are written to their new rows. */
   step(event: SteeringEvent, layout?: PlanLayout): readonly NoteEffect[];
   /** Takes the channel to a prober, and sends it the targets. */
   setProber(port: MessagePort): void;
@@ -33,7 +33,7 @@ export interface RunnerOptions {
   /** To the main thread. */
   readonly post: (report: HealthReport) => void;
   readonly onProbes: (report: ProberReport) => void;
-  /** Plans in force have changed in so many words. */
+  /** Called with the number of words that have changed in the published plans. */
   readonly onWritten: (words: number) => void;
 }
 
@@ -53,7 +53,7 @@ export function createRunner(options: RunnerOptions): Runner {
   return {
     step(event, layout) {
       const effects = stepSteering(core, event);
-      // Also what has turned since `prepare`: rows that stay in use must not go back for a moment.
+      // Writes the present plans, not the prepared ones: rows in use must not revert, even briefly.
       if (layout !== undefined) putPlans(writer, layout, plansOf(core));
       for (const effect of effects) {
         if (effect.kind === "probe") sendTargets(effect.targets);
@@ -81,7 +81,7 @@ export function eventOfReport(report: ProberReport, now: number): SteeringEvent 
     : null;
 }
 
-/** An event of the control thread may be older than one that the failover thread has had meanwhile. */
+/** Keeps time from running backwards: the control thread's event may be older than the last tick. */
 export function notBefore(event: SteeringEvent, now: number): SteeringEvent {
   if (event.now >= now) return event;
   if (event.kind !== "forced") return { ...event, now };

@@ -24,19 +24,19 @@ export interface Session {
   take(news: ClusterHealth): void;
   /** For a prober that has started during the session: it must not wait for the control thread. */
   setProber(port: MessagePort): void;
-  /** Writes no plan from now on. Null if it had nothing, or was released before. */
+  /** Stops writing plans, and returns the health for a successor; null before a handover or after a release. */
   end(): KnownHealth | null;
 }
 
-/** It goes on when the control thread has died, until the next one ends it. */
+/** A session continues after the control thread has died, until the next control thread ends it. */
 export function openSession(
   channel: FailoverChannel,
   post: (report: HealthReport) => void,
 ): Session {
   let running: Running | null = null;
-  /** What came before the handover. */
+  /** Messages of the cluster that arrived before the handover. */
   const early: ClusterHealth[] = [];
-  /** From the main thread, and so newer than any that the control thread may still pass on. */
+  /** This port comes from the main thread, so it is newer than any that the control thread may still pass on. */
   let prober: MessagePort | null = null;
   const end = (): KnownHealth | null => {
     const known = running?.stop() ?? null;
@@ -45,6 +45,7 @@ export function openSession(
     channel.port.off("message", onRequest);
     return known;
   };
+
   function onRequest(request: Request): void {
     if (request.kind === "handover") {
       running = run(channel, request, post);
@@ -57,6 +58,7 @@ export function openSession(
     else if (prober === null) running!.setProber(request.port);
     else request.port.close();
   }
+
   channel.port.on("message", onRequest);
   let isOpen = true;
   channel.port.once("close", () => {
@@ -107,7 +109,8 @@ function run(
       sendNews(channel, { kind: "probed", report, now: latest });
     },
   });
-  // Sent afterwards, so that the API never shows what the answers do not have yet.
+
+  // The control thread is informed after the step, so that the API is never ahead of the answers.
   const stepOwn = (event: SteeringEvent | null): void => {
     if (event === null) return;
     latest = event.now;

@@ -8,7 +8,7 @@
  * them evenly, and is the same before and after a restart. `seed` is different on each server, so
  * that they do not all probe a target at the same moment. Only the first round of a new target is
  * early, because until then its status is unknown. A few new targets are probed together: an endpoint
- * that is up takes the clients of those that are still unknown, wherever they are.
+ * that came up first would take the clients of all those that are still unknown.
  *
  * Invariants
  *   S1  After its first round a target is due at phase + n·interval, whatever happens: the work
@@ -36,13 +36,13 @@ export interface Schedule {
   slots: ReadonlyMap<string, Slot>;
   /** Binary heap by `at`. */
   heap: Slot[];
-  /** Keys of the targets whose round runs, also of those that have left the set meanwhile. */
+  /** Keys of the targets that are being probed, including those that were removed meanwhile. */
   readonly running: Set<string>;
   /** Rounds skipped (S2), since the schedule was made. */
   late: number;
 }
 
-/** New targets are asked within this time, or within their interval if that is shorter. */
+/** New targets are probed within this time, or within their interval if that is shorter. */
 export const FIRST_ROUND_MS = 1000;
 /** The first rounds of new targets are this far apart on average, if FIRST_ROUND_MS has room. */
 const FIRST_ROUND_GAP_MS = 1;
@@ -67,8 +67,8 @@ export function setTargets(schedule: Schedule, targets: readonly ProbeTarget[], 
 }
 
 /**
- * Takes at most `max` targets whose round is due at `now`, earliest first. Each must be given back
- * with `finishRound`. What does not fit stays due.
+ * Takes at most `max` targets whose round is due at `now`, earliest first. The caller must
+ * call `finishRound` for each. Targets beyond the limits stay due.
  */
 export function takeDue(schedule: Schedule, now: number, max: number): ProbeTarget[] {
   const taken: ProbeTarget[] = [];
@@ -76,23 +76,27 @@ export function takeDue(schedule: Schedule, now: number, max: number): ProbeTarg
   for (;;) {
     const slot = heap[0];
     if (slot === undefined || slot.at > now) return taken;
+
     const { key, probe } = slot.target;
     const missed = Math.floor((now - slot.at) / probe.intervalMs);
     schedule.late += missed;
     slot.at += missed * probe.intervalMs;
-    const busy = running.has(key);
-    if (!busy && (taken.length >= max || running.size >= schedule.inFlightMax)) {
-      // It keeps its time, now less than an interval ago, and goes when there is room.
+
+    const isRunning = running.has(key);
+    const isFull = taken.length >= max || running.size >= schedule.inFlightMax;
+    if (!isRunning && isFull) {
+      // The slot stays due. Its time may have grown by the missed rounds, so the heap is restored.
       siftDown(heap);
       return taken;
     }
-    if (busy) {
+
+    if (isRunning) {
       schedule.late += 1;
     } else {
       running.add(key);
       taken.push(slot.target);
     }
-    slot.at = slot.fresh ? gridAfter(slot, schedule.seed) : slot.at + probe.intervalMs;
+    slot.at = slot.fresh ? findSecondRound(slot, schedule.seed) : slot.at + probe.intervalMs;
     slot.fresh = false;
     siftDown(heap);
   }
@@ -108,24 +112,24 @@ export function nextAt(schedule: Schedule): number | null {
   return schedule.heap[0]?.at ?? null;
 }
 
-/** Where in its interval a target is asked: milliseconds, from the hash of its key. */
-export function phaseOf(target: ProbeTarget, seed: number): number {
-  return Math.floor(fractionOf(target.key, seed) * target.probe.intervalMs);
+/** The offset of a target's rounds within its interval, in milliseconds, from the hash of its key. */
+export function computePhaseMs(target: ProbeTarget, seed: number): number {
+  return Math.floor(hashToFraction(target.key, seed) * target.probe.intervalMs);
 }
 
 function newSlot(target: ProbeTarget, seed: number, now: number, spreadMs: number): Slot {
-  const delayMs = fractionOf(target.key, seed) * Math.min(spreadMs, target.probe.intervalMs);
+  const delayMs = hashToFraction(target.key, seed) * Math.min(spreadMs, target.probe.intervalMs);
   return { target, at: now + Math.floor(delayMs), fresh: true };
 }
 
-/** The first time of the target's grid that is at least half an interval after its first round. */
-function gridAfter(slot: Slot, seed: number): number {
+/** The first time `phase + n·interval` that is at least half an interval after the first round. */
+function findSecondRound(slot: Slot, seed: number): number {
   const { intervalMs } = slot.target.probe;
-  const phaseMs = phaseOf(slot.target, seed);
+  const phaseMs = computePhaseMs(slot.target, seed);
   return Math.ceil((slot.at - phaseMs) / intervalMs + 0.5) * intervalMs + phaseMs;
 }
 
-function fractionOf(key: string, seed: number): number {
+function hashToFraction(key: string, seed: number): number {
   const octets = new TextEncoder().encode(key);
   return mixHash(hashLabel(NAME_HASH_ROOT ^ seed, octets, 0, octets.length)) / 2 ** 32;
 }

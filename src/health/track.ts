@@ -3,22 +3,26 @@
  * Combines probe outcomes into a track: the status of one target as this server sees it.
  *
  * Invariants
- *   K1  The first outcome decides at once, so that a start need not wait out the thresholds.
- *   K2  After it, only an unbroken run of opposite outcomes changes the status.
+ *   K1  The first outcome sets the status at once, so that a start does not wait for the thresholds.
+ *   K2  After that, only consecutive opposite outcomes change the status. With `fall: 3`, the outcomes
+ *       fail, fail, pass, fail leave a target up.
  *   K3  Without outcomes a target becomes unknown, never down: a dead prober must not take
  *       endpoints out of service.
  *   K4  A flapping target needs a longer run to recover: each change to down within FLAP_LEAK_MS of
  *       the last doubles the run that is needed, up to RISE_MAX. A single failure has no such
- *       effect.
+ *       effect. With `rise: 2`, a target that has gone down three times in a minute needs 8 passes.
  *   K5  A provisional track, which has its status from before a change of the configuration
  *       (inherit.ts), is decided by its first outcome like a new one.
- *   K6  While a living prober fails its control targets, statuses stay as they were: it knows that it
- *       is cut off, and neither a healthy endpoint nor a dead one changes by that.
- *   K7  A verdict from outside has no RTT, and K4 does not apply: its sender has judged. When it ends, the
- *       target is unknown at once.
+ *   K6  While the prober cannot reach its control targets, statuses stay as they were. The server
+ *       itself is cut off then, which shows nothing about the endpoints.
+ *   K7  An external verdict (by API, file or command) has no RTT, and K4 does not apply, because its
+ *       sender has its own thresholds. When it expires, the target is unknown at once.
  *   inherited-down  A "down" from before a start or an edit has no lease, and lasts until a probe passes. On a
  *       busy machine the first rounds can take longer than the lease, and an unknown endpoint gets clients.
- *       A prober that abstains starts the lease, because it may never be able to ask.
+ *       The lease starts if the prober abstains, because it may never be able to probe the target.
+ *
+ * The lease is the time for which an outcome stays valid. A prober abstains when it cannot send a
+ * probe, for example to an IPv6 address from a server without IPv6.
  *
  * The RTT is smoothed by the time that passed and not by the count of samples, so that a missed
  * round does not give old samples more weight:
@@ -27,10 +31,10 @@
 import { isOutside } from "../base/probe.ts";
 import type { CertificateDates, Outcome, ProbeSettings, Thresholds } from "./types.ts";
 
-/** What one vantage believes of one target. */
+/** The health of one target as one server sees it. */
 export interface Track {
   readonly status: "unknown" | "up" | "down";
-  /** Outcomes in a row that disagree with the status. */
+  /** Number of consecutive outcomes that disagree with the status. */
   readonly against: number;
   /** When the status began; of a new track, when it was made. */
   readonly since: number;
@@ -40,21 +44,21 @@ export interface Track {
   readonly reason: string;
   /** Smoothed RTT of the outcomes that passed; null before the first. */
   readonly rttMs: number | null;
-  /** It was down after it had last been up, and has not been up since. */
+  /** The target went down and has not been up since; it may be unknown now. */
   readonly fallen: boolean;
   /** When it last came up after having been down; null if it never did. */
   readonly recoveredAt: number | null;
-  /** Falls that are not yet forgotten, as of `since`. */
+  /** K4: recent changes to down, counted at `since`. The count decays with time. */
   readonly falls: number;
   /** K5: no outcome of its own yet. */
   readonly provisional: boolean;
-  /** inherited-down */
+  /** The status "down" is from before a start or an edit; see inherited-down above. */
   readonly isInheritedDown?: boolean;
-  /** The prober could not ask the last time. */
+  /** The prober could not send the last probe. */
   readonly abstained: boolean;
   /** It is unknown by K7, and not for lack of outcomes. */
   readonly noVerdict?: boolean;
-  /** Of the certificate that was shown last; null if none was. */
+  /** Validity of the last TLS certificate that the target sent; null if it sent none. */
   readonly certificate: CertificateDates | null;
 }
 
@@ -63,7 +67,7 @@ export const RTT_LAMBDA = 0.85;
 export const RTT_INTERVAL_MS = 3000;
 /** One fall is forgotten in this time. */
 export const FLAP_LEAK_MS = 300_000;
-/** Longest run that K4 may ask for. */
+/** K4 never requires more consecutive passes than this. */
 export const RISE_MAX = 16;
 /** A track without an outcome for this many periods is unknown. */
 const LEASE_PERIODS = 3;
@@ -97,67 +101,73 @@ export function observeOutcome(
   rule: Thresholds & Partial<Pick<ProbeSettings, "kind">>,
 ): Track {
   if (track.seenAt !== null && outcome.at < track.seenAt) return track;
-  if (outcome.abstained === true) {
-    if (track.isInheritedDown) {
-      const { at: seenAt, reason } = outcome;
-      return { ...track, isInheritedDown: false, abstained: true, reason, seenAt };
-    }
-    // The lease runs on: who is not asked for long is unknown (K3). K6 is the exception.
-    const seenAt = outcome.holds === true && track.seenAt !== null ? outcome.at : track.seenAt;
-    return { ...track, abstained: true, reason: outcome.reason, seenAt };
-  }
+  if (outcome.abstained === true) return recordAbstention(track, outcome);
+
   const seen = outcome.passed ? "up" : "down";
-  const isTold = rule.kind !== undefined && isOutside(rule.kind);
+  const isExternal = rule.kind !== undefined && isOutside(rule.kind);
   const next: Track = {
     ...track,
     against: 0,
     seenAt: outcome.at,
     reason: outcome.reason,
-    rttMs: outcome.passed && !isTold ? smoothRtt(track, outcome) : track.rttMs,
+    rttMs: outcome.passed && !isExternal ? smoothRtt(track, outcome) : track.rttMs,
     abstained: false,
     certificate: outcome.certificate ?? track.certificate,
     ...(track.noVerdict && { noVerdict: false }),
     ...(track.isInheritedDown && { isInheritedDown: !outcome.passed && !outcome.noVerdict }),
   };
+
   if (outcome.noVerdict) {
     const since = track.status === "unknown" ? track.since : outcome.at;
     return { ...next, status: "unknown", since, provisional: false, noVerdict: true };
   }
   if (track.status === seen) return track.provisional ? { ...next, provisional: false } : next;
-  if (track.status === "unknown" || track.provisional) return turn(next, seen, outcome.at);
+  if (track.status === "unknown" || track.provisional) return changeStatus(next, seen, outcome.at);
 
   const against = track.against + 1;
-  const rise = isTold ? rule.rise : riseNeeded(track, rule, outcome.at);
+  const rise = isExternal ? rule.rise : riseNeeded(track, rule, outcome.at);
   const needed = outcome.passed ? rise : rule.fall;
-  if (against >= needed) return turn(next, seen, outcome.at);
+  if (against >= needed) return changeStatus(next, seen, outcome.at);
   if (!outcome.passed) return { ...next, against };
+
   // "down (status 200)" alone would look like a mistake.
   const lacking = `${needed - against} more good round${needed - against === 1 ? "" : "s"}`;
   return { ...next, against, reason: `${outcome.reason}, up after ${lacking}` };
 }
 
+function recordAbstention(track: Track, { at, reason, holds }: Outcome): Track {
+  if (track.isInheritedDown) {
+    return { ...track, isInheritedDown: false, abstained: true, reason, seenAt: at };
+  }
+
+  // The lease is not renewed, so a target that cannot be probed becomes unknown (K3), except under K6.
+  const renewsLease = holds === true && track.seenAt !== null;
+  return { ...track, abstained: true, reason, seenAt: renewsLease ? at : track.seenAt };
+}
+
 /**
- * The longest time between two outcomes of a target that is asked as it should be: its interval, or
- * the length of a round in which every attempt runs into its timeout. Counting intervals alone
- * would let the lease of a hanging endpoint run out before it could be called down.
+ * The longest normal time between two outcomes of a target: its interval, or the length of a round
+ * in which every attempt times out. If only intervals counted, a hanging endpoint would become
+ * unknown before it could be marked down.
  */
-export function periodOf(probe: ProbeSettings): number {
-  // It has an outcome only when its verdict changes.
+export function computeRoundPeriod(probe: ProbeSettings): number {
+  // A pushed verdict has an outcome only when it changes.
   if (probe.kind === "push") return Number.POSITIVE_INFINITY;
   const { intervalMs, timeoutMs, retries } = probe;
   const roundMs = (1 + retries) * timeoutMs + retries * RETRY_GAP_MAX_MS;
-  // A round that is still running when the next is due makes that one skip.
+  // A round is skipped while the previous one still runs.
   return intervalMs * Math.max(1, Math.ceil(roundMs / intervalMs));
 }
 
 /**
  * The track as it stands at `now`: unknown, if the lease of the last outcome has run out (K3).
- * `periodMs` comes from `periodOf`.
+ * `periodMs` comes from `computeRoundPeriod`.
  */
 export function expireTrack(track: Track, now: number, periodMs: number): Track {
   if (track.status === "unknown" || track.seenAt === null || track.isInheritedDown) return track;
   if (now - track.seenAt <= LEASE_PERIODS * periodMs) return track;
-  const falls = fallsAt(track, now);
+
+  const falls = countRecentFalls(track, now);
   return {
     ...track,
     status: "unknown",
@@ -169,20 +179,19 @@ export function expireTrack(track: Track, now: number, periodMs: number): Track 
   };
 }
 
-/** The unbroken run of passed rounds that would turn a fallen track up at `at`. */
+/** K4: how many consecutive passes a target that is down needs at the time `at`. */
 export function riseNeeded(track: Track, rule: Thresholds, at: number): number {
-  const extra = Math.max(0, Math.ceil(fallsAt(track, at)) - 1);
+  const extra = Math.max(0, Math.ceil(countRecentFalls(track, at)) - 1);
   return Math.max(rule.rise, Math.min(RISE_MAX, rule.rise * 2 ** extra));
 }
 
-/** One more round of the kind that is against it may turn the track down. */
+/** The target is still up, but its last round failed. */
 export function isSuspect(track: Track): boolean {
   return track.status === "up" && track.against > 0;
 }
 
 /**
- * The tracks of `keys`: kept where there are some, else inherited, else new. Of others nothing
- * remains.
+ * Returns a track for each of `keys`: the existing one, else an inherited one, else a new one.
  */
 export function keepTracks(
   tracks: ReadonlyMap<string, Track>,
@@ -197,19 +206,20 @@ export function keepTracks(
   return kept;
 }
 
-function turn(track: Track, status: "up" | "down", at: number): Track {
-  const falls = fallsAt(track, at);
+function changeStatus(track: Track, status: "up" | "down", at: number): Track {
+  const falls = countRecentFalls(track, at);
   const turned = { ...track, status, since: at, provisional: false };
   if (status === "up") {
     const recoveredAt = track.fallen ? at : track.recoveredAt;
     return { ...turned, fallen: false, recoveredAt, falls };
   }
-  // Only who was up can fall: the first outcome of a target that is dead anyway is no flap.
+
+  // Only a change from up counts as a flap, not the first outcome of a target that was never up.
   const fell = track.status === "up" && !track.provisional ? 1 : 0;
   return { ...turned, fallen: true, falls: Math.min(FALLS_MAX, falls + fell) };
 }
 
-function fallsAt(track: Track, at: number): number {
+function countRecentFalls(track: Track, at: number): number {
   return Math.max(0, track.falls - Math.max(0, at - track.since) / FLAP_LEAK_MS);
 }
 

@@ -50,18 +50,18 @@ export interface ForcedState {
   readonly shared?: true;
 }
 
-/** From when on clients leave, and how long it takes until the last of them has another endpoint. */
+/** A gradual drain: when it starts, and how long it takes until the last client has another endpoint. */
 export interface Leaving {
   /** Milliseconds; UNIX time in a forced state, else the clock of this process. */
   readonly from: number;
   readonly ms: number;
 }
 
-/** What is the matter with an endpoint in the regions of one place (speakers.ts). */
+/** How an endpoint fails for the regions of one place, which some servers probe for (speakers.ts). */
 export interface PlaceDown {
   /** endpointFlags in which it is down there, though it serves others. */
   readonly families: number;
-  /** The servers that report it; none: it is down by the common status. */
+  /** The servers that report the failure; empty if it follows from the status of the whole cluster. */
   readonly servers: readonly string[];
 }
 
@@ -83,31 +83,31 @@ export interface EndpointVerdict {
   readonly recoveredAt: number | null;
   /** When it began to serve again after having served in no family; null if it never did. */
   readonly returnedAt: number | null;
-  /** A run of failures has begun that has not turned any target yet. */
+  /** A probe has failed, but not often enough to mark its target down. */
   readonly suspect: boolean;
-  /** Since when all of its targets that are up are up; not given: it is not probed. */
+  /** The latest time at which one of its healthy targets came up; undefined if it is not probed. */
   readonly upSince?: number;
-  /** When it will be out of service by its schedule; not given: never. */
+  /** When its schedule takes it out of service; undefined if never. */
   readonly endsAt?: number;
-  /** Its clients are leaving; its families have their own status until then. Not given: they are not. */
+  /** Set during a gradual drain. `v4` and `v6` keep the status of the probes until it ends. */
   readonly leaving?: Leaving;
-  /** They came back, or are coming, over this time instead of the slow start of the policy. */
+  /** Clients return over this time, instead of the slow start of the policy. */
   readonly returnMs?: number;
-  /** endpointFlags in which it is down (delay.ts L1) or leaving, and has clients yet; not given: none. */
+  /** Families (endpointFlags) in which it still has clients, though it is down (delay.ts L1) or leaving. */
   readonly lingers?: number;
-  /** endpointFlags that are unknown because they cannot be probed from here; not given: none. */
+  /** Families (endpointFlags) that are unknown because this server cannot probe them. */
   readonly unprobed?: number;
-  /** By place, all of them; not given: it is the same for all regions. */
+  /** Its state in every place; undefined if that is the same for all regions. */
   readonly downFor?: Readonly<Record<string, PlaceDown>>;
-  /** It is being added or removed by its source, so it is not missed; not given: it is in service. */
+  /** Its source is adding or removing it, so its absence is no failure. */
   readonly phase?: "starting" | "leaving";
-  /** Why it is not up: the reason of the first target that is not; "" if all are. */
+  /** The reason of the first target that is not up; "" if the endpoint is up. */
   readonly reason: string;
   /** The forced state that decides instead of the probes; null if they do. */
   readonly forced: ForcedState | null;
 }
 
-/** The verdict on an endpoint that nobody probes. */
+/** The verdict on an endpoint without probes. */
 export const VERDICT_UNPROBED: EndpointVerdict = {
   status: "up",
   v4: null,
@@ -126,8 +126,8 @@ interface Judgement {
 }
 
 /**
- * Judges one endpoint by the tracks of its targets. A missing track counts as unknown. The verdict stays
- * the same object while outcomes only confirm them: a change of the configuration judges all endpoints.
+ * Judges one endpoint by the tracks of its targets. A missing track counts as unknown. Returns the previous
+ * object while the tracks are unchanged, because every change of the configuration judges all endpoints.
  */
 export const judgeEndpoint = createEndpointJudge();
 
@@ -144,6 +144,7 @@ function judgeIfChanged(
   const last = lastJudgements.get(targets);
   if (last?.keys.every((key, i) => areTracksAlike(tracks.get(key), last.tracks[i])))
     return last.verdict;
+
   const keys = last?.keys ?? [...(targets.v4 ?? []), ...(targets.v6 ?? []), ...targets.whole];
   const verdict = judgeAnew(targets, tracks);
   lastJudgements.set(targets, { keys, tracks: keys.map((key) => tracks.get(key)), verdict });
@@ -154,21 +155,23 @@ function judgeAnew(targets: EndpointTargets, tracks: ReadonlyMap<string, Track>)
   const { whole, upMin, addresses, unresolved } = targets;
   if (unresolved !== undefined && unresolved.status !== "up")
     return { ...VERDICT_UNPROBED, ...unresolved };
-  const judgeFamily = (own: readonly string[] | null): Way | null =>
-    own === null ? null : judgeWay([...own, ...whole], upMin, tracks);
-  const [ofV4, ofV6] = [judgeFamily(targets.v4), judgeFamily(targets.v6)];
-  const ways = [ofV4, ofV6].filter((way) => way !== null);
+
+  const judgeFamily = (own: readonly string[] | null): AddressHealth | null =>
+    own === null ? null : judgeAddress([...own, ...whole], upMin, tracks);
+  const [v4Health, v6Health] = [judgeFamily(targets.v4), judgeFamily(targets.v6)];
+  const ways = [v4Health, v6Health].filter((way) => way !== null);
   // Neither family: a CNAME target.
   if (ways.length === 0) {
-    ways.push(addresses ? judgeName(addresses, upMin, tracks) : judgeWay(whole, upMin, tracks));
+    ways.push(addresses ? judgeName(addresses, upMin, tracks) : judgeAddress(whole, upMin, tracks));
   }
 
-  // Who serves in one family all the while has not been away.
+  // An endpoint that served in one family throughout has not returned, and needs no slow start.
   const up = ways.filter((way) => way.status === "up");
-  const since = up.map((way) => recoveryOf(way.decisive, tracks));
-  const returnedAt = since.length === 0 ? recoveryOf(whole, tracks) : since.reduce(earlier);
+  const since = up.map((way) => findLastRecovery(way.decisive, tracks));
+  const returnedAt = since.length === 0 ? findLastRecovery(whole, tracks) : since.reduce(earlier);
   const keys = ways.flatMap((way) => way.decisive);
-  const recoveredAt = recoveryOf(keys, tracks);
+  const recoveredAt = findLastRecovery(keys, tracks);
+
   let suspect = false;
   let reason = addresses?.length === 0 ? "its name has no address that can be probed" : "";
   let upSince = Number.NEGATIVE_INFINITY;
@@ -179,18 +182,19 @@ function judgeAnew(targets: EndpointTargets, tracks: ReadonlyMap<string, Track>)
     if (track.status === "up") upSince = Math.max(upSince, track.since);
     if (reason === "" && track.status !== "up") reason = track.reason;
   }
+
   const status = combineFamilies(ways.map((way) => way.status));
-  // An unknown family does not matter to one that is up.
+  // An unknown family is not reported while the other one is up.
   if (status === "up") reason = "";
-  const [v4, v6] = [ofV4?.status ?? null, ofV6?.status ?? null];
+  const [v4, v6] = [v4Health?.status ?? null, v6Health?.status ?? null];
   const unprobed =
-    (isUnprobed(ofV4, tracks) ? endpointFlags.V4 : 0) |
-    (isUnprobed(ofV6, tracks) ? endpointFlags.V6 : 0);
+    (isUnprobed(v4Health, tracks) ? endpointFlags.V4 : 0) |
+    (isUnprobed(v6Health, tracks) ? endpointFlags.V6 : 0);
   const times = { recoveredAt, returnedAt, upSince };
   return { status, v4, v6, ...times, suspect, reason, forced: null, ...(unprobed && { unprobed }) };
 }
 
-function isUnprobed(way: Way | null, tracks: ReadonlyMap<string, Track>): boolean {
+function isUnprobed(way: AddressHealth | null, tracks: ReadonlyMap<string, Track>): boolean {
   if (way?.status !== "unknown") return false;
   return way.decisive.some((key) => {
     const track = tracks.get(key);
@@ -198,18 +202,18 @@ function isUnprobed(way: Way | null, tracks: ReadonlyMap<string, Track>): boolea
   });
 }
 
-/** One address of an endpoint, or its name. */
-interface Way {
+/** The health of one address of an endpoint, or of its CNAME target. */
+interface AddressHealth {
   readonly status: JudgedStatus;
-  /** Keys of the targets that it has its status from. Trouble of spare ones moves no clients. */
+  /** Keys of the targets that determine the status. If 2 of 3 probes suffice, the third moves no clients. */
   readonly decisive: readonly string[];
 }
 
-function judgeWay(
+function judgeAddress(
   keys: readonly string[],
   upMin: number | undefined,
   tracks: ReadonlyMap<string, Track>,
-): Way {
+): AddressHealth {
   const needed = Math.min(upMin ?? keys.length, keys.length);
   let up = 0;
   let down = 0;
@@ -218,51 +222,57 @@ function judgeWay(
     if (status === "up") up += 1;
     else if (status === "down") down += 1;
   }
+
   if (up < needed) {
     return { status: keys.length - down < needed ? "down" : "unknown", decisive: keys };
   }
   if (needed === keys.length) return { status: "up", decisive: keys };
+
   const passing = keys.filter((key) => tracks.get(key)?.status === "up");
   passing.sort((a, b) => bySteadiness([a], [b], tracks));
   return { status: "up", decisive: passing.slice(0, needed) };
 }
 
-/** One family that is down suffices, because a server without IPv6 never learns about the other. */
+/**
+ * Judges a CNAME target by its addresses. It is down if none is up and all of one family are down:
+ * a server without IPv6 would otherwise wait for ever for the results of the other family.
+ */
 function judgeName(
   addresses: NonNullable<EndpointTargets["addresses"]>,
   upMin: number | undefined,
   tracks: ReadonlyMap<string, Track>,
-): Way {
-  const ways = addresses.map(({ family, keys }) => ({ family, ...judgeWay(keys, upMin, tracks) }));
+): AddressHealth {
+  const ways = addresses.map(({ family, keys }) => ({ family, ...judgeAddress(keys, upMin, tracks) }));
   const up = ways.filter(({ status }) => status === "up");
   if (up.length > 0) return up.sort((a, b) => bySteadiness(a.decisive, b.decisive, tracks))[0]!;
+
   const families = [...Map.groupBy(ways, ({ family }) => family).values()];
   const lost = families.find((all) => all.every(({ status }) => status === "down"));
   const decisive = (lost ?? ways).flatMap((way) => way.decisive);
   return { status: lost === undefined ? "unknown" : "down", decisive };
 }
 
-/** First the targets that have been up for longer, then those without a run of failures. */
+/** Sorts first the targets that have been up for longer, then those without recent failures. */
 function bySteadiness(
   a: readonly string[],
   b: readonly string[],
   tracks: ReadonlyMap<string, Track>,
 ): number {
-  const [first, second] = [recoveryOf(a, tracks), recoveryOf(b, tracks)];
+  const [first, second] = [findLastRecovery(a, tracks), findLastRecovery(b, tracks)];
   if (first !== second) return earlier(first, second) === first ? -1 : 1;
   const suspects = (keys: readonly string[]) => keys.filter((key) => isSuspect(tracks.get(key)!));
   return suspects(a).length - suspects(b).length;
 }
 
 /** When the last of these targets recovered; null if none ever did. */
-function recoveryOf(keys: readonly string[], tracks: ReadonlyMap<string, Track>): number | null {
+function findLastRecovery(keys: readonly string[], tracks: ReadonlyMap<string, Track>): number | null {
   return keys.reduce<number | null>((last, key) => {
     const at = tracks.get(key)?.recoveredAt ?? null;
     return at === null ? last : Math.max(last ?? at, at);
   }, null);
 }
 
-/** Null is before all. */
+/** The earlier of two times, where null means "since the start". */
 export function earlier(a: number | null, b: number | null): number | null {
   return a === null || b === null ? null : Math.min(a, b);
 }

@@ -1,18 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Health and plans as one function: an event in, its effects out.
+ * The state machine of health and plans. `stepSteering` takes one event, such as a probe result, a
+ * tick or a new configuration, and returns the effects: probes to send, plans to write, notes to log.
+ *
+ * A new configuration passes three events. `wanted` starts its probes, `prepare` computes its plans,
+ * and `commit` puts them in force. Until then the previous one is kept in `core.serving`.
  *
  * Invariants
  *   same-events-same-state  The result depends on the state and the event alone: no clock, no I/O, no
- *       randomness. The control thread relies on this for its copy of what the failover thread has.
+ *       randomness. The control thread relies on this to keep a copy of the failover thread's state.
  *   plans-keep-numbers  Plans in force keep the endpoint numbers that they were published with, until
  *       others are committed.
- *   probe-what-serves  Endpoints in service are probed and judged until others replace them, beside
- *       those of a configuration whose steering is not published yet, or was refused.
- *   first-round  Until each target of a start has an outcome, but no longer than `settleTime`, those that
- *       are up count as unknown like the others. Otherwise all clients would go to the first one.
- *   saved-table-follows  After the first round the rows of a saved table are planned in place, by its own
- *       rules and on the regions of its own maps. That waits for no configuration and no publication.
+ *   probe-what-serves  The endpoints in service are still probed while a new configuration is
+ *       unpublished or refused. Otherwise failover would stop during that time.
+ *   first-round  After a start, healthy targets count as unknown until all have an outcome, but no
+ *       longer than `settleTime`. Otherwise all clients would go to the first one that passes.
+ *   saved-table-follows  After the first round, the plans of a saved table are updated in place, by its
+ *       own rules and maps. So failover works even if the configuration takes long to compile, or fails.
  */
 
 import { unreachable } from "../base/assert.ts";
@@ -43,7 +47,7 @@ import { isFirstRound, judgeAll, noteOverload, planAll, replan, retime } from ".
 import { noteStarts } from "./starts.ts";
 import { NOTHING_DESIRED, type SavedSteering, type SteeringCore, served } from "./state.ts";
 
-/** Beyond a round of probes: spread of first rounds and the way of the message. Milliseconds. */
+/** Added to the length of a round: first rounds are spread over a second, and their results take time. */
 const SETTLE_SLACK_MS = 1500;
 /** A probe that may take minutes must not keep a changed policy waiting for minutes. */
 const SETTLE_MS_MAX = 5000;
@@ -159,92 +163,102 @@ function onWanted(core: SteeringCore, event: Wanted): readonly SteeringEffect[] 
   const before = core.desired;
   const inherited = takeWanted(core, state, change === "structure", now);
   const isFirst = before === NOTHING_DESIRED;
-  const beliefs = isFirst ? recallTargets(core, event.earlier ?? [], now) : inherited;
+  const initialTracks = isFirst ? recallTargets(core, event.earlier ?? [], now) : inherited;
   const saved = isFirst ? event.saved : null;
   if (saved) takeSaved(core, saved, !isSameSteering(saved.state, state));
   core.ends = event.ends;
   core.verdicts = [];
-  const effects = [probe(core, now, beliefs)];
+
+  const effects = [updateTargets(core, now, initialTracks)];
   if (isFirst && event.recalled) recallLearned(core, event.recalled, event.earlier ?? [], now);
   effects.push(...followCluster(core, now));
-  // What serves may have turned since the last tick.
+
+  // Endpoints in service may have changed their status since the last tick.
   effects.push(...noteEffect(judgeAll(core, now)));
   if (isFirst) core.firstRoundBy = settleTime(core, now);
+
   const forcedBefore = forcedTable(before, core.forced);
   const forced = forcedTable(state, core.forced);
   effects.push(...noteEffect(noteForced(forcedBefore, forced, "no longer configured")));
+
+  // A new structure is planned by `prepare`. A list names the policies in which only TTLs have changed.
   if (change === "structure" || change.length === 0) return effects;
   return [...effects, ...planEffects(retime(core, now, change))];
 }
 
 /**
- * probe-what-serves: takes the configuration that is wanted, and sets aside the one that serves if its steering
- * `isOther`. Gives what is believed of new targets because of what was asked before.
+ * probe-what-serves: stores the new configuration, and keeps the one in service in `core.serving` if the
+ * steering differs. Returns the tracks that new targets inherit from their predecessors.
  */
 function takeWanted(
   core: SteeringCore,
   state: DesiredState,
-  isOther: boolean,
+  hasOtherSteering: boolean,
   now: number,
 ): ReadonlyMap<string, Track> {
   const { desired, endpoints, targets, judged, verdicts, returns } = core;
   const next = { configuration: state, plan: planTargets(state, targets) };
-  // What serves goes last: it was judged for longer than what was refused.
-  const beliefs = [...new Set([core, served(core)])].flatMap((old) => {
+  // The configuration in service comes last, and so wins: it has been probed for longer than a refused one.
+  const inherited = [...new Set([core, served(core)])].flatMap((old) => {
     const before = { configuration: old.desired, plan: old.targets };
     return [...inheritTracks(before, core.tracks, next, now)];
   });
+
   if (core.serving === null) {
     const { byProbes, delays, drains, ends } = core;
     const kept = { desired, endpoints, targets, byProbes, judged, verdicts, delays, drains, ends };
     const before = { ...kept, returns: new Map(returns) };
-    // A saved table serves before it has plans here.
-    if (isOther && (core.policies.size > 0 || core.saved !== null)) core.serving = before;
+    // A saved table is in service even before `core.policies` has its plans.
+    if (hasOtherSteering && (core.policies.size > 0 || core.saved !== null)) core.serving = before;
   } else if (isSameSteering(core.serving.desired, state)) {
+    // The edit was taken back before its publication.
     core.returns = core.serving.returns;
     core.delays = core.serving.delays;
     core.serving = null;
   }
+
   core.desired = state;
   core.endpoints = indexEndpoints(state);
   core.delays = inheritStates(core.delays, core.endpoints);
   core.returns = new Map(inheritStates(core.returns, core.endpoints));
   core.targets = next.plan;
   noteStarts(core, { desired, endpoints, verdicts }, now);
-  return new Map([...replacingDown(core, core.tracks, now), ...beliefs]);
+  return new Map([...replacingDown(core, core.tracks, now), ...inherited]);
 }
 
-/** probe-what-serves: has everything asked that is wanted or serves, and forgets what was known of others. */
-function probe(
+/** probe-what-serves: probes the targets of both configurations, and drops the tracks of all others. */
+function updateTargets(
   core: SteeringCore,
   now: number,
-  beliefs?: ReadonlyMap<string, Track>,
+  initialTracks?: ReadonlyMap<string, Track>,
 ): SteeringEffect {
   const probed = new Map<string, ProbeTarget>();
   for (const { targets } of new Set([served(core), core])) {
     for (const target of targets.targets) probed.set(target.key, target);
   }
   core.probed = probed;
+
   for (const key of core.tracks.keys()) if (!probed.has(key)) core.tracks.delete(key);
   const added = probed.keys().filter((key) => !core.tracks.has(key));
-  for (const [key, track] of keepTracks(core.tracks, added, now, beliefs))
+  for (const [key, track] of keepTracks(core.tracks, added, now, initialTracks))
     core.tracks.set(key, track);
-  // What is wanted goes first: an endpoint has one load.
+
+  // An endpoint has only one load. If both configurations ask for it, the new one decides how.
   wantLoads(core.loadTable, [core.desired, served(core).desired], now);
   return { kind: "probe", targets: probedHere(core) };
 }
 
-/** A drain changes words of plans and no structure. */
+/** Ignores drains and phases, which change only plans and need no new table. */
 export function isSameSteering(before: DesiredState, state: DesiredState): boolean {
   if (before === NOTHING_DESIRED) return false;
   const parts = ["pops", "pools", "maps", "policies"] as const;
   return parts.every((part) => sameValue(before[part], state[part], "drain", "phase"));
 }
 
-/** `isOther`: something else is wanted by now, and what serves is judged beside it. */
-function takeSaved(core: SteeringCore, saved: SavedSteering, isOther: boolean): void {
+/** `hasOtherSteering`: the configuration differs from the saved table, so both must be probed. */
+function takeSaved(core: SteeringCore, saved: SavedSteering, hasOtherSteering: boolean): void {
   core.saved = saved;
-  if (!isOther) return;
+  if (!hasOtherSteering) return;
   const { delays, drains } = core;
   core.serving = {
     desired: saved.state,
@@ -260,7 +274,7 @@ function takeSaved(core: SteeringCore, saved: SavedSteering, isOther: boolean): 
   };
 }
 
-/** The latest time at which the first outcome of every target should be there. */
+/** The time by which every target should have its first outcome; null without targets. */
 export function settleTime(core: SteeringCore, now: number): number | null {
   let longest = 0;
   for (const { probe } of core.targets.targets) {
@@ -289,12 +303,13 @@ function onCommit(core: SteeringCore, now: number): readonly SteeringEffect[] {
   core.prepared = null;
   core.saved = null;
   core.serving = null;
-  // Endpoints may have turned since they were prepared.
-  const turned = planEffects(replan(core, now));
-  return serving === null ? turned : [probe(core, now), ...turned];
+
+  // Endpoints may have changed their status since `prepare`.
+  const effects = planEffects(replan(core, now));
+  return serving === null ? effects : [updateTargets(core, now), ...effects];
 }
 
-/** In force at once: the verb that asked for it reports what is so. */
+/** Updates the plans without waiting for a tick, so that the command's reply is already true. */
 function onForced(core: SteeringCore, event: Forced): readonly SteeringEffect[] {
   const { states, why, now, unixMs } = event;
   core.unixOffsetMs = unixMs - now;
@@ -320,14 +335,14 @@ function onLoadReported(core: SteeringCore, event: LoadReported): readonly Steer
   return noteEffect(reportLoads(core.loadTable, event.readings, event.now));
 }
 
-/** Leases, verdicts, plans. */
+/** Expires old outcomes and loads, judges the endpoints, and updates the plans that depend on them. */
 function onTick(core: SteeringCore, now: number): readonly SteeringEffect[] {
   const effects = followCluster(core, now);
   const notes = [...ageLoads(core.loadTable, now), ...judgeAll(core, now)];
   return [...effects, ...planEffects(planSaved(core, now) ?? replan(core, now), notes)];
 }
 
-/** first-round: that of a follower begins when it has waited for its cluster in vain, and starts to probe. */
+/** The first round of a follower begins only when it gives up waiting for its cluster, and probes by itself. */
 function followCluster(core: SteeringCore, now: number): readonly SteeringEffect[] {
   const wasWaiting = awaitsCluster(core);
   const effects = follow(core, now);
@@ -335,7 +350,7 @@ function followCluster(core: SteeringCore, now: number): readonly SteeringEffect
   return effects;
 }
 
-/** saved-table-follows. Gives all groups and rows, once. */
+/** saved-table-follows: returns all groups and rows of the saved table, once; else null. */
 function planSaved(core: SteeringCore, now: number): ReturnType<typeof replan> | null {
   const { saved } = core;
   if (saved === null || isFirstRound(core, now) || awaitsCluster(core)) return null;
@@ -350,7 +365,7 @@ function planSaved(core: SteeringCore, now: number): ReturnType<typeof replan> |
   };
 }
 
-/** The notes of the plans follow `earlier` ones. */
+/** Converts changed plans to effects. Their notes are logged after the `earlier` ones. */
 function planEffects(
   { groups, rows, notes }: ReturnType<typeof replan>,
   earlier: readonly TransitionNote[] = [],

@@ -2,8 +2,8 @@
 /**
  * Computes plans from health: verdicts → rows, and which rows changed.
  *
- * Level, not edge: each time, everything that may have changed is computed from the present state
- * and compared with the previous result. A lost message costs a tick, never correctness.
+ * Each tick computes everything that may have changed from the present state, and compares it with
+ * the previous result. So a lost message delays a change by one tick, and never leaves a wrong plan.
  */
 import { remembered } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
@@ -11,7 +11,7 @@ import { downForOf, isRoutine, regionText } from "../documents/endpoint-status.t
 import type { Region } from "../geo/types.ts";
 import { agreeOnTracks, listAgreedTracks, speakersOf, targetList } from "../health/agree.ts";
 import { alignReports, rememberList } from "../health/recent-lists.ts";
-import { expireTrack, periodOf, type Track } from "../health/track.ts";
+import { expireTrack, computeRoundPeriod, type Track } from "../health/track.ts";
 import type { HealthStatus } from "../health/types.ts";
 import { type EndpointVerdict, VERDICT_UNPROBED } from "../health/verdict.ts";
 import type { Policy } from "../resource/types.ts";
@@ -44,30 +44,32 @@ import {
 } from "./state.ts";
 import { judgeUnreached } from "./unreached.ts";
 
-/** Lets leases run out and judges every endpoint again; gives notes on those that turned. */
+/** Expires old outcomes and judges every endpoint again. Returns a note for each change of status. */
 export function judgeAll(core: SteeringCore, now: number): readonly TransitionNote[] {
-  // What a cluster has said holds until it says something else (W1 of following.ts).
+  // On a follower, the health from the cluster does not expire (W1 of following.ts).
   if (core.following === null) expireTracks(core, now);
-  const tracks = tracksOfAll(core, now);
+  const tracks = combineTracks(core, now);
   const wanted = judge(core, core, tracks, now);
   if (core.serving === null) return wanted;
+
+  // An endpoint of both configurations is reported once, by the one in service.
   const { at } = core.serving.endpoints;
-  const isOther = ({ subject, name }: TransitionNote) => subject === "endpoint" && !at.has(name);
-  return [...judge(core.serving, core, tracks, now), ...wanted.filter(isOther)];
+  const isNewEndpoint = ({ subject, name }: TransitionNote) => subject === "endpoint" && !at.has(name);
+  return [...judge(core.serving, core, tracks, now), ...wanted.filter(isNewEndpoint)];
 }
 
 const findShortestPeriod = remembered((probed: SteeringCore["probed"]) =>
   probed
     .values()
-    .reduce((ms, { probe }) => Math.min(ms, periodOf(probe)), Number.POSITIVE_INFINITY),
+    .reduce((ms, { probe }) => Math.min(ms, computeRoundPeriod(probe)), Number.POSITIVE_INFINITY),
 );
 
 function expireTracks({ tracks, probed }: SteeringCore, now: number): void {
   const shortestMs = findShortestPeriod(probed);
   tracks.forEach((track, key) => {
-    // Most tracks are recent by any probe, and need no lookup of their own.
+    // A track that is recent even by the shortest period needs no lookup of its probe.
     if (expireTrack(track, now, shortestMs) === track) return;
-    tracks.set(key, expireTrack(track, now, periodOf(probed.get(key)!.probe)));
+    tracks.set(key, expireTrack(track, now, computeRoundPeriod(probed.get(key)!.probe)));
   });
 }
 
@@ -87,7 +89,7 @@ export function isFirstRound(core: SteeringCore, now: number): boolean {
   return false;
 }
 
-/** What steering goes by. */
+/** The verdicts that plans use: an unknown family follows the other one, and first-round applies. */
 function settledVerdicts(
   core: SteeringCore,
   endpoints: Judged["endpoints"],
@@ -97,20 +99,22 @@ function settledVerdicts(
   const verdicts = followOtherFamily(endpoints, judged);
   if (!isFirstRound(core, now)) return verdicts;
   const settle = <T>(status: T): T | "unknown" => (status === "up" ? "unknown" : status);
-  return verdicts.map((one) => {
-    // Nobody probes it, or an operator has decided.
-    if (one.upSince === undefined || one.forced !== null) return one;
-    return { ...one, status: settle(one.status), v4: settle(one.v4), v6: settle(one.v6) };
+  return verdicts.map((verdict) => {
+    const isDecidedByProbes = verdict.upSince !== undefined && verdict.forced === null;
+    if (!isDecidedByProbes) return verdict;
+    const { status, v4, v6 } = verdict;
+    return { ...verdict, status: settle(status), v4: settle(v4), v6: settle(v6) };
   });
 }
 
-/** What is believed of targets, by all servers of a cluster together. */
-function tracksOfAll(core: SteeringCore, now: number): ReadonlyMap<string, Track> {
+/** Combines this server's tracks with the reports of the other servers, if there are any. */
+function combineTracks(core: SteeringCore, now: number): ReadonlyMap<string, Track> {
   const { tracks, recentLists } = core;
   if (core.vantages === null) {
     agreeWithFollowed(core);
     return tracks;
   }
+
   const list = rememberList(recentLists, targetList(core.probed));
   const vantages = alignReports(core.vantages, list, recentLists);
   const speakers = speakersOf(list, vantages);
@@ -123,7 +127,7 @@ function tracksOfAll(core: SteeringCore, now: number): ReadonlyMap<string, Track
   return believedTracks(core);
 }
 
-/** What counts of the tracks: those that the servers have agreed on, or the own ones. */
+/** The tracks that decide: those that the servers have agreed on, or without a cluster this server's. */
 export function believedTracks({
   agreed,
   tracks,
@@ -132,7 +136,10 @@ export function believedTracks({
   return vantages === null ? tracks : listAgreedTracks(agreed);
 }
 
-/** The same for the endpoints of one configuration. */
+/**
+ * Judges the endpoints of one configuration. The steps build on each other: probes, health by region,
+ * new endpoints, delays, reports of browsers, forced states, schedules.
+ */
 function judge(
   of: Judged,
   core: SteeringCore,
@@ -150,20 +157,26 @@ function judge(
   const clock = { now, unixOffsetMs: core.unixOffsetMs };
   const after = withEnds(of, handOver(of, forceVerdicts(of, core.forced, clock)));
   of.verdicts = after;
+  return noteTransitions(of, before);
+}
+
+function noteTransitions(judged: Judged, before: Judged["verdicts"]): readonly TransitionNote[] {
+  const after = judged.verdicts;
   const notes: TransitionNote[] = [];
   if (before === after || before.length !== after.length) return notes;
-  of.endpoints.endpoints.forEach(({ id, endpoint }, i) => {
+
+  judged.endpoints.endpoints.forEach(({ id, endpoint }, i) => {
     if (before[i] === after[i]) return;
     const { lingers = 0 } = before[i]!;
     const { reason, lingers: left = 0 } = after[i]!;
     const [from, status] = [statusText(before[i]!), statusText(after[i]!)];
-    // Its clients leave later than it went down.
+    // With a failover delay, an endpoint first goes down and only later loses its clients.
     const to = from === "down" && status === "down" && left < lingers ? "out of service" : status;
-    // Endpoints from outside may arrive by the hundred, and would push all else out of the history.
+    // Discovered endpoints come and go by the hundred, and would push everything else out of the history.
     if (from === to || (endpoint.from && isRoutine(before[i]!, after[i]!))) return;
     notes.push({ subject: "endpoint", name: id, from, to, reason: reason || "probes pass" });
   });
-  return notes.length === 0 ? notes : [...notes, ...notePops(of, before)];
+  return notes.length === 0 ? notes : [...notes, ...notePops(judged, before)];
 }
 
 /** `up`, `down for EU`. */
@@ -184,7 +197,7 @@ function withEnds(
   });
 }
 
-/** One note for a POP, however many of its endpoints have turned. */
+/** One note for each POP whose status has changed. */
 function notePops({ endpoints, verdicts }: Judged, before: Judged["verdicts"]): TransitionNote[] {
   const written = endpoints.endpoints
     .keys()
@@ -203,14 +216,17 @@ function notePops({ endpoints, verdicts }: Judged, before: Judged["verdicts"]): 
   });
 }
 
-/** The status of a POP; if all its endpoints are down for the same regions, that. */
+/** The status of a POP, or `down for EU` if all its endpoints are down for the same regions. */
 function popText(endpoints: readonly EndpointVerdict[]): string {
   const [text, ...others] = new Set(endpoints.map(statusText));
   const isDivided = others.length === 0 && endpoints[0]!.downFor !== undefined;
   return isDivided ? text! : popStatus(endpoints.map(({ status }) => status));
 }
 
-/** Up if all its endpoints are that are known, degraded if some are not, else what keeps them out. */
+/**
+ * A POP with serving endpoints is up, or degraded if any is down, degraded or draining. Without
+ * serving ones it is unknown, down or draining, in this order.
+ */
 export function popStatus(endpoints: readonly HealthStatus[]): HealthStatus {
   const is = (status: HealthStatus): boolean => endpoints.includes(status);
   const isOut = is("down") || is("draining");
@@ -264,14 +280,15 @@ function hasSameRules(a: PolicyStructure, b: PolicyStructure): boolean {
   return a.regions === b.regions && sameValue(a.policy, b.policy) && sameValue(a.named, b.named);
 }
 
-/** Verdicts by the numbers of the policies in force; an endpoint that is gone keeps its last one. */
+/** The verdicts, indexed as in the published plans. A removed endpoint keeps its last verdict. */
 function plannedVerdicts(core: SteeringCore): readonly EndpointVerdict[] {
   const { endpoints, verdicts } = core.planned;
-  const now = served(core);
-  if (endpoints === now.endpoints) return now.verdicts;
+  const serving = served(core);
+  if (endpoints === serving.endpoints) return serving.verdicts;
+
   return endpoints.endpoints.map(({ id }, i) => {
-    const at = now.endpoints.at.get(id);
-    return (at === undefined ? undefined : now.verdicts[at]) ?? verdicts[i] ?? VERDICT_UNPROBED;
+    const at = serving.endpoints.at.get(id);
+    return (at === undefined ? undefined : serving.verdicts[at]) ?? verdicts[i] ?? VERDICT_UNPROBED;
   });
 }
 
@@ -297,7 +314,7 @@ function sameVerdict(a: EndpointVerdict | undefined, b: EndpointVerdict): boolea
 }
 
 /** Brings the strengths up to date, and returns the changes of each group. */
-function restrengthen(
+function updateStrengths(
   core: SteeringCore,
   now: number,
 ): { readonly groups: readonly GroupChange[]; readonly changed: Uint8Array } {
@@ -311,6 +328,7 @@ function restrengthen(
     strength.nextStepAt <= now ||
     (!hasSameFacts &&
       group.endpoints.some((endpoint) => hasTurned(endpoint) || isRelieved(endpoint)));
+
   const changed = new Uint8Array(groups.length);
   const changes: GroupChange[] = [];
   const strengths = groups.map((group, i) => {
@@ -321,7 +339,8 @@ function restrengthen(
     if (!sameShares(old, next)) changes.push({ group: i, shares: next.shares });
     return next;
   });
-  const isSame = changed.every((one) => one === 0);
+
+  const isSame = changed.every((change) => change === 0);
   core.planned = { ...core.planned, verdicts, relief, strengths: isSame ? before : strengths };
   return { groups: changes, changed };
 }
@@ -333,7 +352,7 @@ function sameShares(a: Strength, b: Strength): boolean {
   });
 }
 
-/** Takes in that the server is overloaded since then, or not (null); the TTLs follow with the next plans. */
+/** Records the start of an overload, or its end (null). The next tick adjusts the TTLs. */
 export function noteOverload(core: SteeringCore, since: number | null): TransitionNote {
   core.overloadedSince = since;
   const about = { subject: "table", name: "queries" } as const;
@@ -343,9 +362,9 @@ export function noteOverload(core: SteeringCore, since: number | null): Transiti
 }
 
 /**
- * Computes the strengths and rows that facts or time may have changed; gives what differs. A row is
- * looked at only if a group that it depends on has changed, or its own time has come: the death of a
- * machine costs one group, that of a POP the regions that it served.
+ * Recomputes the strengths and rows that may have changed, and returns the differences. A row is
+ * visited only if one of its groups has changed, or its timer is due. So a failed machine costs one
+ * group, and a failed POP the regions that it served.
  */
 export function replan(
   core: SteeringCore,
@@ -355,28 +374,28 @@ export function replan(
   readonly rows: readonly RowChange[];
   readonly notes: readonly TransitionNote[];
 } {
-  const { groups, changed } = restrengthen(core, now);
+  const { groups, changed } = updateStrengths(core, now);
   const { strengths } = core.planned;
   const { overloadedSince } = core;
-  const isOtherwise = overloadedSince !== core.planned.overloadedSince;
-  const anything = isOtherwise || changed.some((one) => one !== 0);
-  if (!anything && isAtRest(core, now)) return { groups, rows: [], notes: [] };
+  const hasOverloadChanged = overloadedSince !== core.planned.overloadedSince;
+  const hasChanges = hasOverloadChanged || changed.some((change) => change !== 0);
+  if (!hasChanges && isAtRest(core, now)) return { groups, rows: [], notes: [] };
 
   const update = createRecordUpdater(
     { strengths, overloadedSince },
-    isOtherwise ? null : changed,
+    hasOverloadChanged ? null : changed,
     now,
   );
   const present = [...core.policies.values()];
   const records = present.map((record) => update(record.structure, record));
   const balance = balanceOf(core, core.planned, records, now);
-  const isAll = anything || balance !== core.planned.balance;
+  const isAll = hasChanges || balance !== core.planned.balance;
   core.planned = { ...core.planned, balance, overloadedSince };
   const due = isAll ? records : records.filter((record, i) => record !== present[i]);
-  return { groups, ...putRecords(core, due, now, anything) };
+  return { groups, ...putRecords(core, due, now, hasChanges) };
 }
 
-/** Neither time nor a balance can change a plan. Most ticks end here, and look at no policy. */
+/** True if no timer is due and load sharing is steady. Most ticks end here, without visiting a policy. */
 function isAtRest(core: SteeringCore, now: number): boolean {
   const { balance, nextChangeAt } = core.planned;
   if (balance === null ? core.loads.size > 0 : !isBalanced(core, balance, now)) return false;
@@ -387,7 +406,7 @@ function isAtRest(core: SteeringCore, now: number): boolean {
   return now < next;
 }
 
-/** Plans these policies anew for their other TTLs (retime.ts), and looks at no other. */
+/** Recomputes the plans of the policies whose TTLs have changed (retime.ts). */
 export function retime(
   core: SteeringCore,
   now: number,

@@ -39,12 +39,12 @@ export interface FailoverInput {
   readonly placeOf: PlaceOf;
 }
 
-/** What the regions of the map have shown of one line. */
+/** The POPs and regions of one line of a policy. */
 interface RowRecord {
   readonly location: string;
   /** POPs where its clients can be served, as indices into EndpointIndex.pops; null if unknown. */
   readonly pops: readonly number[] | null;
-  /** Those of the pool that serves while all is well. */
+  /** The POPs of its first pool, which serves while all endpoints are healthy. */
   readonly first: readonly number[];
   regionCount: number;
   example: string;
@@ -69,42 +69,43 @@ export function failoverFaults(input: FailoverInput): readonly Fault[] {
   const { state, regions } = input;
   const table = createGroups(indexEndpoints(state));
   const { pops, endpoints } = table.index;
-  // With one POP there is nowhere to go, which its operator knows.
+  // An operator with a single POP needs no warning that there is no failover.
   if (new Set(endpoints.map(({ pop }) => pop)).size < 2) return [];
+
   const unknown = new Set(state.pools.filter(hasUnknownPlaces).map(({ id }) => id));
-  const homes = Map.groupBy(pops.keys(), (i) => homeOf(pops[i]!));
+  const homes = Map.groupBy(pops.keys(), (i) => findHomeCountry(pops[i]!));
   const examine = createExaminer(table, unknown, homes);
   const records = new Map<string, PolicyRecord>();
   const known = state.policies.filter(({ map }) => regions.has(map));
   const structures = structuresOf(known, (map) => regions.get(map)!, table);
-  // Where their clients go next is for the policies to say that name them.
+  // A policy that others refer to is not checked, because the outer policies provide its failover.
   const inner = innerPolicies(state);
   return structures.flatMap((structure) => {
     const { policy } = structure;
     if (inner.has(policy.id)) return [];
     const record = getOrCompute(records, describeRules(policy), () => examine(structure));
     return [
-      ...onePopFaults(policy, record, input, pops),
-      ...passedFaults(policy, record, input, pops),
+      ...findOnePopFaults(policy, record, input, pops),
+      ...findPassedPopFaults(policy, record, input, pops),
       ...findDenialFaults(structure, indexById(state.pools), input.placeOf),
     ];
   });
 }
 
 /** The location path of a POP's country; "" if it is not set. */
-function homeOf({ country }: Pop): string {
+function findHomeCountry({ country }: Pop): string {
   const continent = continentOf(country);
   return continent === null ? "" : `${continent}/${country}`;
 }
 
-/** Behind a name may be any number of places. So may behind sources, before they have answered or without a server. */
+/** A host name may stand for any number of places. So may a source whose endpoints are not known yet. */
 function hasUnknownPlaces({ endpoints, discover, isPending }: Pool): boolean {
   if (endpoints.some(({ target, host }) => (target ?? host) !== undefined)) return true;
   return discover !== undefined && (isPending || endpoints.every(({ from }) => from === undefined));
 }
 
 /** `unknown`: pools whose places are not known. */
-function rowOf(
+function describeLine(
   { location, own, others }: Line,
   { index }: GroupTable,
   unknown: ReadonlySet<string>,
@@ -131,7 +132,7 @@ function createExaminer(table: GroupTable, unknown: ReadonlySet<string>, homes: 
   return (structure: PolicyStructure): PolicyRecord => {
     const { policy, lines, lineOf, regions } = structure;
     const rows = lines.map((line) => ({
-      ...getOrCompute(rowsBySections, listSections(line), () => rowOf(line, table, unknown)),
+      ...getOrCompute(rowsBySections, listSections(line), () => describeLine(line, table, unknown)),
       location: line.location,
     }));
     const marksByLine = lines.map(({ own: [first] }) => {
@@ -165,7 +166,7 @@ function listSections({ own, others }: Line): string {
 function markPops(structure: PolicyStructure, region: number, row: RowRecord, homes: Homes): Marks {
   const section = structure.lines[structure.lineOf[region]!]!.own[0]!;
   const groups = nextRank(structure, region, section, newWalk())!;
-  // Clients without a place go to all POPs, and are at home nowhere.
+  // Clients without a location go to all POPs, and have no home country.
   if (structure.groups[groups[0]!]!.pop === null)
     return row.first.map((pop) => ({ pop, mark: CHOSEN }));
 
@@ -179,7 +180,7 @@ function markPops(structure: PolicyStructure, region: number, row: RowRecord, ho
   return marks;
 }
 
-function onePopFaults(
+function findOnePopFaults(
   policy: Policy,
   { rows }: PolicyRecord,
   input: FailoverInput,
@@ -202,7 +203,7 @@ function onePopFaults(
   });
 }
 
-function passedFaults(
+function findPassedPopFaults(
   policy: Policy,
   record: PolicyRecord,
   input: FailoverInput,

@@ -4,7 +4,7 @@
  * steering, delays, guards and the other servers of a cluster never see them.
  */
 import { addressWithPort, probeIdOf, type TargetPlan } from "../../health/targets.ts";
-import { expireTrack, newTrack, observeOutcome, periodOf, type Track } from "../../health/track.ts";
+import { expireTrack, newTrack, observeOutcome, computeRoundPeriod, type Track } from "../../health/track.ts";
 import type { Outcome, ProbeTarget } from "../../health/types.ts";
 import { type Family, family } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
@@ -44,7 +44,7 @@ export function createObserved({ plan, transitions, now, wallTime }: ObservedOpt
   const of = (endpoint: string): readonly Observation[] =>
     (plan().endpoints.get(endpoint)?.observed ?? []).map((key) => {
       const { target, track } = present().get(key)!;
-      return { target, track: expireTrack(track, now(), periodOf(target.probe)) };
+      return { target, track: expireTrack(track, now(), computeRoundPeriod(target.probe)) };
     });
   return {
     take(outcomes) {

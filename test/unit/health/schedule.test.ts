@@ -7,7 +7,7 @@ import {
   finishRound,
   newSchedule,
   nextAt,
-  phaseOf,
+  computePhaseMs,
   type Schedule,
   setTargets,
   takeDue,
@@ -61,7 +61,7 @@ test("new targets are asked soon, and after that once in an interval, on their p
     const times = rounds.filter(([, k]) => k === key).map(([at]) => at);
     assert.ok(times[0]! < 10_000 + FIRST_ROUND_MS);
     assert.ok(times[1]! - times[0]! >= 1500 && times[1]! - times[0]! <= 4500);
-    for (const at of times.slice(1)) assert.equal(at % 3000, phaseOf(target(key), 0));
+    for (const at of times.slice(1)) assert.equal(at % 3000, computePhaseMs(target(key), 0));
     for (let i = 2; i < times.length; i += 1) assert.equal(times[i]! - times[i - 1]!, 3000);
   }
   assert.equal(schedule.late, 0);
@@ -82,9 +82,9 @@ test("a few new targets are probed together, and thousands over a second", () =>
 
 test("phases are spread evenly, and differ between vantages", () => {
   const buckets = new Array<number>(10).fill(0);
-  for (const t of many(2000)) buckets[Math.floor(phaseOf(t, 7) / 300)]! += 1;
+  for (const t of many(2000)) buckets[Math.floor(computePhaseMs(t, 7) / 300)]! += 1;
   for (const count of buckets) assert.ok(count > 140 && count < 260, String(buckets));
-  const equal = many(200).filter((t) => phaseOf(t, 1) === phaseOf(t, 2));
+  const equal = many(200).filter((t) => computePhaseMs(t, 1) === computePhaseMs(t, 2));
   assert.ok(equal.length < 10);
 });
 

@@ -9,7 +9,7 @@ import {
   keepTracks,
   newTrack,
   observeOutcome,
-  periodOf,
+  computeRoundPeriod,
   RISE_MAX,
   RTT_INTERVAL_MS,
   RTT_LAMBDA,
@@ -101,7 +101,7 @@ test("the lease leaves time for a round in which every attempt times out", () =>
     ...rule,
   } as const;
   const period = (intervalMs: number, timeoutMs: number, retries: number) =>
-    periodOf({ ...probe, intervalMs, timeoutMs, retries });
+    computeRoundPeriod({ ...probe, intervalMs, timeoutMs, retries });
   assert.equal(period(3000, 500, 2), 3000);
   assert.equal(period(1000, 500, 2), 2000);
   assert.equal(period(100, 1000, 0), 1000);
