@@ -4,7 +4,7 @@ import * as z from "zod";
 
 const region = z.looseObject({
   region: z.string(),
-  subnet: z.string().nullable().describe("The client subnet that it is asked with."),
+  subnet: z.string().nullable().describe("The client subnet that is sent with the lookup."),
   addresses: z.array(z.string()),
 });
 
@@ -18,7 +18,7 @@ export const aliasShape = z.looseObject({
     .enum(["ok", "waiting", "stale", "failed"])
     .describe("`waiting` and `failed` give SERVFAIL, `stale` the last addresses."),
   ttlSecs: z.int().nonnegative(),
-  policy: z.string().nullable().describe("Of a steered target."),
+  policy: z.string().nullable().describe("The policy, if the target is steered."),
   regions: z.array(region).describe("The default region first."),
   notes: z.array(z.string()),
 });

@@ -14,8 +14,8 @@ export const databaseShape = z.looseObject({
   ),
   state: z
     .enum(["none", "updated", "refused", "restored"])
-    .describe("What became of the last version."),
-  detail: text.describe("Why, or what it moved."),
+    .describe("Result of the last update."),
+  detail: text.describe("Why the update was refused, or which clients it moved."),
   lookedAt: time.describe("When the server last looked for a new version."),
   error: text.describe("Why that failed; empty if it did not."),
   hasPrevious: z.boolean().describe("Whether a rollback is possible."),

@@ -28,8 +28,8 @@ export const sharedPopShape = z.looseObject({
     .number()
     .optional()
     .describe("Load ÷ capacity of the pool there, if both are known."),
-  resource: z.string().optional().describe("The fullest resource, if it is a further one."),
-  doubted: z.boolean().optional().describe("True if its load is assumed, against its reports."),
+  resource: z.string().optional().describe("The fullest resource, if it is not the main one."),
+  doubted: z.boolean().optional().describe("True if its reports are doubted, and an estimated load is used."),
 });
 
 export const loadSharingShape = z.looseObject({
@@ -43,7 +43,7 @@ export const loadSharingShape = z.looseObject({
       z.looseObject({
         pool: z.string(),
         pop: z.string(),
-        cause: z.enum(doubtCauses).describe("low: next to no load. frozen: always the same load."),
+        cause: z.enum(doubtCauses).describe("low: almost no load. frozen: always the same load."),
         estimate: z.number().describe("The load that is assumed instead."),
       }),
     )

@@ -23,7 +23,7 @@ const moveShape = z.looseObject({
   policy: text,
   from: z.array(placeShape).describe("The places that lose clients; the largest part first."),
   to: z.array(placeShape).describe("The places that gain them. Empty if they get no endpoint."),
-  morePlaces: count.describe("Places with small parts that `from` and `to` leave out."),
+  morePlaces: count.describe("Places that `from` and `to` omit because their shares are small."),
   left: z
     .enum(["none", "down", "draining"])
     .nullable()

@@ -37,9 +37,9 @@ const busy = z.array(
 );
 
 export const busiestShape = z.looseObject({
-  windowSecs: z.number().describe("The time up to now that the rates are the mean of."),
+  windowSecs: z.number().describe("The rates are means over this many seconds up to now."),
   samples: z.int().nonnegative().describe("Queries that the estimates are made from."),
-  queriesPerSecond: z.number().describe("Of all names, including those dropped in an overload."),
+  queriesPerSecond: z.number().describe("All queries, including those dropped in an overload."),
   zones: busy,
   names: busy,
   networks: busy.describe("The /24 or /48 of the senders, which are usually resolvers."),

@@ -100,10 +100,10 @@ const probedAddress = z.looseObject({
   rttMs: z.number().nullable(),
   reason: text,
   certificateExpiresAt: time.nullable(),
-  probe: text.optional().describe("Id of the probe; of several equal probes, one."),
+  probe: text.optional().describe("Id of the probe. Equal probes are sent once, under one of their ids."),
   kind: text.optional(),
-  host: text.optional().describe("The name that the endpoint is asked by."),
-  sni: text.optional().describe("The name in the TLS handshake, if it is set apart from `host`."),
+  host: text.optional().describe("The host name that the probe sends."),
+  sni: text.optional().describe("The name in the TLS handshake, if it is set separately from `host`."),
 });
 
 export const endpointShape = z.looseObject({
@@ -239,7 +239,7 @@ export const historyShape = z.looseObject({
   p50Micros: z
     .number()
     .nullable()
-    .describe("Time in which half of the answers left after their request came; null without any."),
+    .describe("Median time from a query's arrival to its answer; null without queries."),
   p99Micros: z.number().nullable().describe("The same for 99 % of the answers."),
 });
 
@@ -296,7 +296,7 @@ export const upstreamShape = z.looseObject({
   upstream: text.describe("Address and port."),
   state: z
     .enum(["closed", "open", "half-open"])
-    .describe("closed: it is asked. open: it has failed and is skipped. half-open: it is tried."),
+    .describe("closed: the resolver is in use. open: it has failed and is skipped. half-open: it is being retried."),
   /** Queries since the transfer thread began. */
   answered: count,
   failed: count,
@@ -353,7 +353,7 @@ export const statusShape = z.looseObject({
   shares: z
     .array(z.looseObject({ policy: text, pop: text, wanted: z.number(), given: z.number() }))
     .optional()
-    .describe("POPs that get another part of a policy's answers than is wanted, as parts of 1."),
+    .describe("POPs whose share of a policy's answers differs from the planned one. Shares are from 0 to 1."),
   loadSharing: loadSharingShape.optional().describe("Not given while no load is reported."),
   anycast: z
     .looseObject({
@@ -389,11 +389,11 @@ export const auditShape = z.looseObject({
   from: text.describe(
     "Address of the client, `control socket`, or `command line` for a command that does not use the API.",
   ),
-  operation: text.describe("Name of the operation. Most are in this description."),
+  operation: text.describe("Name of the operation; usually an `operationId` of this API."),
   parameters: z.record(z.string(), text),
   status: count.describe("Status of the reply: 2xx if the change was made."),
   detail: text.describe("Why the change was refused; empty if it was made."),
-  id: text.optional().describe("Its place in the log of this server, for `before` and `after`."),
+  id: text.optional().describe("Position of the entry in this server's log, for `before` and `after`."),
 });
 
 export const transitionShape = z.looseObject({
@@ -602,7 +602,7 @@ export const upgradeShape = z.looseObject({
   state: z
     .enum(["none", "running", "done", "failed"])
     .describe("`failed`: the old program keeps running."),
-  id: text.describe("Of this upgrade; the new program gives the same."),
+  id: text.describe("Id of this upgrade; the new program reports the same id."),
   from: text.describe("Version of the old program."),
   to: text.describe("Version of the new program; empty until it is known."),
   reason: text.describe("Why it failed."),

@@ -142,8 +142,8 @@ const critical = {
   },
   "not-following": {
     of: "cluster",
-    title: "This follower gets nothing new from its cluster",
-    effect: "It answers with what it has. Changes and drains do not arrive here.",
+    title: "This follower receives no updates from its cluster",
+    effect: "It serves its last known data. Changes and drains do not arrive here.",
     advice: "Check the servers that it follows, and the connections to them.",
     afterSecs: 5,
   },
@@ -246,7 +246,7 @@ const warning = {
     title: "Server {id} differs from the others",
     many: "{n} servers differ from the others",
     effect: "Answers depend on the server that is asked.",
-    advice: "`azimuth fleet` says what to compare.",
+    advice: "`azimuth fleet` shows what differs.",
     afterSecs: 10,
   },
   "follower-absent": {
@@ -437,7 +437,7 @@ const warning = {
     advice: "Check the addresses, ports and permissions of the process.",
   },
   "xdp-unused": {
-    title: "Server {id} answers almost nothing at XDP",
+    title: "Server {id} answers almost no queries at XDP",
     effect: "The sockets answer instead, which takes more processor time.",
     advice: "`azimuth status` counts the reasons, and docs/xdp.md explains them.",
   },
@@ -480,7 +480,7 @@ const warning = {
     of: "forced",
     title: "{id} has been forced for more than a day",
     many: "{n} forced states are older than a day",
-    effect: "Probes do not decide there.",
+    effect: "Probe results are ignored for these endpoints.",
     advice: "End the forced state if it was forgotten.",
   },
   other: {
@@ -508,7 +508,7 @@ const notice = {
     of: "forced",
     title: "{id} has a forced state",
     many: "{n} forced states are in force",
-    effect: "Probes do not decide there.",
+    effect: "Probe results are ignored for these endpoints.",
     advice: "End the forced state when it is no longer needed.",
   },
   "endpoint-waiting": {

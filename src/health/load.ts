@@ -284,8 +284,8 @@ function loadOf(
     const refusal: LoadRefusal = { cause: "waiting", reason };
     return { load: { ...load, refusal }, counter: next };
   };
-  if (counter === null) return wait("the second value of the counter is not here yet");
-  if (read < counter.value) return wait("the counter has begun again");
+  if (counter === null) return wait("waiting for a second value of the counter");
+  if (read < counter.value) return wait("the counter was reset");
   const secs = (at - counter.at) / 1000;
   if (secs === 0) return { load, counter };
   return { load: accept(load, (read - counter.value) / secs, at, true), counter: next };
@@ -320,7 +320,7 @@ function readFigure(figure: Figure, name: string): number | LoadRefusal {
 /** L2 */
 function accept(gauge: Gauge, value: number, at: number, smooth: boolean): Gauge {
   if (value > LOAD_MAX) {
-    return { ...gauge, refusal: { cause: "invalid", reason: `${value} is too large to be true` } };
+    return { ...gauge, refusal: { cause: "invalid", reason: `${value} is implausibly large` } };
   }
   const { value: last, seenAt, jump } = gauge;
   const accepted = (next: number): Gauge => ({

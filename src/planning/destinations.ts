@@ -314,7 +314,7 @@ function fullText(pops: Destination["pops"], calm: Destination["pops"], isFull: 
 export const BRANCH_WORDS: Readonly<Record<RegionBranch["state"], string>> = {
   up: "is up",
   partial: "has lost an address family",
-  ramping: "takes a part of its share while it starts slowly or is drained",
+  ramping: "gets a reduced share during its slow start or drain",
   thin: "has too few endpoints up",
   out: "is down or drained",
   empty: "has no endpoints in service",
@@ -342,7 +342,7 @@ function reasonOfShares(branches: readonly RegionBranch[], fullText: () => strin
 export const PENDING = "no endpoint is known yet: SERVFAIL";
 
 export const ALL_DOWN: Readonly<Record<Policy["allDown"], string>> = {
-  all: "no endpoint is healthy, so all are answered",
+  all: "no endpoint is healthy, so the answer has all of them",
   none: "no endpoint is healthy, so there is no address in the answer",
   servfail: "no endpoint is healthy, so the answer is SERVFAIL",
 };

@@ -73,7 +73,7 @@ export function doubtedSites({
 export function doubtText({ pop, cause, estimate }: DoubtedSite): string {
   const report =
     cause === "low"
-      ? "reports next to no load, but gets many of the answers"
-      : "has long reported the same load, but gets more of the answers";
+      ? "reports almost no load, but gets many of the answers"
+      : "has reported the same load for a long time, although its share of the answers has grown";
   return `${pop} ${report}: a load of ${Number(estimate.toPrecision(3))} is assumed`;
 }

@@ -351,7 +351,7 @@ function orderedState(
   const leaving = leavingOf(order, old, unixMs);
   if (leaving !== undefined && until !== null && leaving.from + leaving.ms > until) {
     const minutes = Math.ceil(leaving.ms / UNIT_MS.m);
-    return `at this rate clients need ${minutes} min to leave, and the drain ends before`;
+    return `at this rate clients need ${minutes} min to leave, but the drain ends sooner: raise the rate or the duration`;
   }
   return {
     scope,

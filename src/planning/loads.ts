@@ -225,7 +225,7 @@ export function ageLoads(table: LoadTable, now: number): readonly TransitionNote
   }
   if (table.unnoted > 0 && now >= table.minuteAt + MINUTE_MS) {
     const to = `${table.unnoted} more changes`;
-    const reason = "loads of so many other endpoints became known or unknown within a minute";
+    const reason = "too many loads became known or unknown within a minute to list them all";
     notes.push({ subject: "load", name: "endpoints", from: "", to, reason });
     table.unnoted = 0;
   }

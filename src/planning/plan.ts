@@ -357,8 +357,8 @@ export function noteOverload(core: SteeringCore, since: number | null): Transiti
   core.overloadedSince = since;
   const about = { subject: "table", name: "queries" } as const;
   return since === null
-    ? { ...about, from: "too many", to: "answered in time", reason: "none was dropped for a while" }
-    : { ...about, from: "answered in time", to: "too many", reason: "some are dropped: TTLs grow" };
+    ? { ...about, from: "too many", to: "answered in time", reason: "no query was dropped recently" }
+    : { ...about, from: "answered in time", to: "too many", reason: "queries are being dropped, so steered answers get longer TTLs" };
 }
 
 /**

@@ -59,7 +59,7 @@ export function indexEndpoints(state: Pick<DesiredState, "pools" | "pops">): End
   for (const pool of state.pools) {
     for (const endpoint of pool.endpoints) {
       const pop = byId.get(endpoint.pop);
-      assert(pop !== undefined, `endpoint ${pool.id}/${endpoint.id} stands in no POP`);
+      assert(pop !== undefined, `endpoint ${pool.id}/${endpoint.id} has no POP`);
       endpoints.push({ id: `${pool.id}/${endpoint.id}`, pool: pool.id, pop, endpoint });
     }
   }

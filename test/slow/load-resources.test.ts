@@ -134,9 +134,9 @@ test("an agent pushes both resources; a report of 0 is doubted until it fits aga
   await until("it is doubted", () => second(0).then(isDoubted), 120_000);
   assert.match(
     await verb("endpoints --all"),
-    /doubted: lhr reports next to no load.*\n +bandwidth +7 /,
+    /doubted: lhr reports almost no load.*\n +bandwidth +7 /,
   );
-  assert.match(await verb("status"), /pool web: lhr reports next to no load/);
+  assert.match(await verb("status"), /pool web: lhr reports almost no load/);
   await until("it is believed", async () => !(await second(55).then(isDoubted)), 120_000);
   assert.match(await verb("transitions"), /web at lhr.*doubted[\s\S]*web at lhr.*believed/);
 });

@@ -40,11 +40,11 @@ function start(): { reader: XdpReader | null; status: XdpStatus } {
 }
 
 function load(): XdpProgram | string {
-  if (isRealTime()) return "a real-time system may interrupt the program by itself";
+  if (isRealTime()) return "real-time kernels (PREEMPT_RT) are not supported";
   const { maps = null, table } = data.memory;
   const native = loadNative();
   if (native.addon === null) return native.reason;
-  if (maps === null) return "the memories are not those of a program";
+  if (maps === null) return "the table was not allocated for XDP";
   return loadXdp(native.addon, maps, table.byteLength, data.udpSizeMax, data.reader);
 }
 

@@ -60,7 +60,7 @@ test("text, negative numbers, NaN and infinity are refused, and the last good on
       [-5, "requests is negative"],
       [Number.NaN, "requests is not a number"],
       [Number.POSITIVE_INFINITY, "requests is infinite"],
-      [1e16, "10000000000000000 is too large to be true"],
+      [1e16, "10000000000000000 is implausibly large"],
     ] as const
   ).map(([bad, reason]) => {
     const track = after([80, bad]);
@@ -120,7 +120,7 @@ test("L4: of a counter the growth per second counts", () => {
   // After a restart it begins anew, which is no negative load.
   const restarted = after([1_000_000, 1_000_500, 20], counter);
   assert.equal(factOf(restarted, 0)!.load, 100);
-  assert.equal(restarted.load.refusal!.reason, "the counter has begun again");
+  assert.equal(restarted.load.refusal!.reason, "the counter was reset");
   close(loadAfter([1_000_000, 1_000_500, 20, 520], counter), 100);
   // Over a gap it is the mean.
   assert.equal(loadAfter([0, new Error("x"), 1000], counter), 100);

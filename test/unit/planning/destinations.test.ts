@@ -71,8 +71,8 @@ test("a POP that is drained or down is named as the reason", (t) => {
   ]);
   for (const now of [12000, 15000, 18000]) probe(core, now, () => false);
   assert.deepEqual(lines(core), [
-    "NA/US → iad 1: all-down (no endpoint is healthy, so all are answered)",
-    "default → fra 1: all-down (no endpoint is healthy, so all are answered)",
+    "NA/US → iad 1: all-down (no endpoint is healthy, so the answer has all of them)",
+    "default → fra 1: all-down (no endpoint is healthy, so the answer has all of them)",
   ]);
 });
 

@@ -187,7 +187,7 @@ test("what is refused, and why", (t) => {
   const down = decideForced(state, [], order("down", "fra"), 0);
   assert.ok("states" in down);
   const short = order("drain", "fra", { leaveMs: 20 * 60_000, forMs: 10 * 60_000 });
-  assert.match(refusal([], short)!, /need 20 min to leave, and the drain ends before/);
+  assert.match(refusal([], short)!, /need 20 min to leave, but the drain ends sooner/);
   assert.match(refusal(down.states, order("undrain", "fra"))!, /forced down.*force auto pop:fra/);
   const drained = desiredState(folder, CONFIG.replace("fra: { ", "fra: { drain: true, "));
   assert.match(refusal([], order("auto", "fra"), drained)!, /drained by the configuration/);

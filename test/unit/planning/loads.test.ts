@@ -111,7 +111,7 @@ test("of many changes in a minute the first are noted, and then their number", (
   assert.equal(first.length, NOTES_MAX);
   assert.deepEqual(tick(core, 75_000), []);
   assert.deepEqual(tick(core, 75_001), [
-    "endpoints:  to 32 more changes, loads of so many other endpoints became known or unknown within a minute",
+    "endpoints:  to 32 more changes, too many loads became known or unknown within a minute to list them all",
   ]);
   assert.deepEqual(tick(core, 200_000), []);
   assert.equal(report(core, 1, 200_001).length, NOTES_MAX);

@@ -89,7 +89,7 @@ test("a new version that fails is put aside, and a removed strategy leaves no sc
 
   write("twin.mjs", "{ name: 'own', score: () => 5 }");
   await rounds("its name is refused", () =>
-    notes.includes("put aside: twin.mjs: there is another own"),
+    notes.includes("put aside: twin.mjs: another strategy is already named own"),
   );
   assert.equal(pops("nearest"), "iad,iad");
   remove();

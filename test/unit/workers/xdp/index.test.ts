@@ -36,7 +36,7 @@ async function start(memory: SharedMemory) {
 test("memories that no program sees are a reason, and no end of the thread", async () => {
   const { status, stop } = await start(createMemory(16).shared);
   await stop();
-  assert.match(status.refusal!, addon === null ? /addon|azimuth\.node/ : /memories/);
+  assert.match(status.refusal!, addon === null ? /addon|azimuth\.node/ : /not allocated for XDP/);
 });
 
 test("it loads the program, and goes offline when it is stopped", {
