@@ -12,9 +12,7 @@ export const databaseShape = z.looseObject({
   builtAt: time.describe(
     "When the vendor built the version in use; of a geofeed, when it was saved.",
   ),
-  state: z
-    .enum(["none", "updated", "refused", "restored"])
-    .describe("Result of the last update."),
+  state: z.enum(["none", "updated", "refused", "restored"]).describe("Result of the last update."),
   detail: text.describe("Why the update was refused, or which clients it moved."),
   lookedAt: time.describe("When the server last looked for a new version."),
   error: text.describe("Why that failed; empty if it did not."),

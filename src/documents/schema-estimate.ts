@@ -29,7 +29,10 @@ export const sharedPopShape = z.looseObject({
     .optional()
     .describe("Load ÷ capacity of the pool there, if both are known."),
   resource: z.string().optional().describe("The fullest resource, if it is not the main one."),
-  doubted: z.boolean().optional().describe("True if its reports are doubted, and an estimated load is used."),
+  doubted: z
+    .boolean()
+    .optional()
+    .describe("True if its reports are doubted, and an estimated load is used."),
 });
 
 export const loadSharingShape = z.looseObject({

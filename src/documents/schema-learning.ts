@@ -9,7 +9,10 @@ const regionShape = z.looseObject({
   mapPop: z.string().describe("The nearest working POP."),
   bestPop: z.string().describe("The POP that `learn: on` uses while it has room."),
   bestMs: z.number(),
-  gainMs: z.number().nullable().describe("Round trip saved compared with `mapPop`. Null until two POPs were compared."),
+  gainMs: z
+    .number()
+    .nullable()
+    .describe("Round trip saved compared with `mapPop`. Null until two POPs were compared."),
   movedRatio: z.number().describe("Part of its clients that get `bestPop` instead of `mapPop`."),
   triedPop: z.string().nullable().describe("The POP that some of its networks try now."),
   trialCostMs: z.number().describe("Estimated mean over all its clients."),

@@ -100,10 +100,14 @@ const probedAddress = z.looseObject({
   rttMs: z.number().nullable(),
   reason: text,
   certificateExpiresAt: time.nullable(),
-  probe: text.optional().describe("Id of the probe. Equal probes are sent once, under one of their ids."),
+  probe: text
+    .optional()
+    .describe("Id of the probe. Equal probes are sent once, under one of their ids."),
   kind: text.optional(),
   host: text.optional().describe("The host name that the probe sends."),
-  sni: text.optional().describe("The name in the TLS handshake, if it is set separately from `host`."),
+  sni: text
+    .optional()
+    .describe("The name in the TLS handshake, if it is set separately from `host`."),
 });
 
 export const endpointShape = z.looseObject({
@@ -296,7 +300,9 @@ export const upstreamShape = z.looseObject({
   upstream: text.describe("Address and port."),
   state: z
     .enum(["closed", "open", "half-open"])
-    .describe("closed: the resolver is in use. open: it has failed and is skipped. half-open: it is being retried."),
+    .describe(
+      "closed: the resolver is in use. open: it has failed and is skipped. half-open: it is being retried.",
+    ),
   /** Queries since the transfer thread began. */
   answered: count,
   failed: count,
@@ -353,7 +359,9 @@ export const statusShape = z.looseObject({
   shares: z
     .array(z.looseObject({ policy: text, pop: text, wanted: z.number(), given: z.number() }))
     .optional()
-    .describe("POPs whose share of a policy's answers differs from the planned one. Shares are from 0 to 1."),
+    .describe(
+      "POPs whose share of a policy's answers differs from the planned one. Shares are from 0 to 1.",
+    ),
   loadSharing: loadSharingShape.optional().describe("Not given while no load is reported."),
   anycast: z
     .looseObject({
@@ -393,7 +401,9 @@ export const auditShape = z.looseObject({
   parameters: z.record(z.string(), text),
   status: count.describe("Status of the reply: 2xx if the change was made."),
   detail: text.describe("Why the change was refused; empty if it was made."),
-  id: text.optional().describe("Position of the entry in this server's log, for `before` and `after`."),
+  id: text
+    .optional()
+    .describe("Position of the entry in this server's log, for `before` and `after`."),
 });
 
 export const transitionShape = z.looseObject({

@@ -134,7 +134,8 @@ function take(link: Link, news: ClusterHealth): void {
 
 function steer(link: Link, event: SteeringEvent, layout?: PlanLayout): readonly NoteEffect[] {
   const { channel } = link;
-  const notes = channel === null ? link.runner.step(event, layout) : stepInThread(link, event, layout);
+  const notes =
+    channel === null ? link.runner.step(event, layout) : stepInThread(link, event, layout);
   const { core, post } = link.options;
 
   const hasTargets = core.probed.size + core.loadTable.plan.targets.size > 0;
@@ -146,7 +147,11 @@ function steer(link: Link, event: SteeringEvent, layout?: PlanLayout): readonly 
 }
 
 /** Sends the event to the failover thread. If that has died, this thread takes over. */
-function stepInThread(link: Link, event: SteeringEvent, layout?: PlanLayout): readonly NoteEffect[] {
+function stepInThread(
+  link: Link,
+  event: SteeringEvent,
+  layout?: PlanLayout,
+): readonly NoteEffect[] {
   const { channel, options } = link;
   const sent =
     event.kind === "wanted"

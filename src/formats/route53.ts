@@ -6,14 +6,7 @@
  * decimal escapes and final dots of a zone file.
  */
 import * as z from "zod";
-import {
-  absolute,
-  escapeOf,
-  number,
-  shaped,
-  Unreadable,
-  withAbsoluteNames,
-} from "./records.ts";
+import { absolute, escapeOf, number, shaped, Unreadable, withAbsoluteNames } from "./records.ts";
 
 export type Routing =
   | { readonly kind: "failover"; readonly isPrimary: boolean }

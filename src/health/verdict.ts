@@ -242,7 +242,10 @@ function judgeName(
   upMin: number | undefined,
   tracks: ReadonlyMap<string, Track>,
 ): AddressHealth {
-  const ways = addresses.map(({ family, keys }) => ({ family, ...judgeAddress(keys, upMin, tracks) }));
+  const ways = addresses.map(({ family, keys }) => ({
+    family,
+    ...judgeAddress(keys, upMin, tracks),
+  }));
   const up = ways.filter(({ status }) => status === "up");
   if (up.length > 0) return up.sort((a, b) => bySteadiness(a.decisive, b.decisive, tracks))[0]!;
 
@@ -265,7 +268,10 @@ function bySteadiness(
 }
 
 /** When the last of these targets recovered; null if none ever did. */
-function findLastRecovery(keys: readonly string[], tracks: ReadonlyMap<string, Track>): number | null {
+function findLastRecovery(
+  keys: readonly string[],
+  tracks: ReadonlyMap<string, Track>,
+): number | null {
   return keys.reduce<number | null>((last, key) => {
     const at = tracks.get(key)?.recoveredAt ?? null;
     return at === null ? last : Math.max(last ?? at, at);

@@ -316,7 +316,8 @@ function reportedTrack(track: Track, status: Track["status"], now: number): Trac
     abstained: false,
     since: isNew ? now : track.since,
     seenAt: now,
-    reason: status === "unknown" ? "the cluster has no verdict" : `the cluster reports it as ${status}`,
+    reason:
+      status === "unknown" ? "the cluster has no verdict" : `the cluster reports it as ${status}`,
     fallen: status === "unknown" ? track.fallen : status === "down",
     ...((status === "unknown" || track.noVerdict) && { noVerdict: status === "unknown" }),
     recoveredAt: hasRecovered ? now : track.recoveredAt,

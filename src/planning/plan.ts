@@ -11,7 +11,7 @@ import { downForOf, isRoutine, regionText } from "../documents/endpoint-status.t
 import type { Region } from "../geo/types.ts";
 import { agreeOnTracks, listAgreedTracks, speakersOf, targetList } from "../health/agree.ts";
 import { alignReports, rememberList } from "../health/recent-lists.ts";
-import { expireTrack, computeRoundPeriod, type Track } from "../health/track.ts";
+import { computeRoundPeriod, expireTrack, type Track } from "../health/track.ts";
 import type { HealthStatus } from "../health/types.ts";
 import { type EndpointVerdict, VERDICT_UNPROBED } from "../health/verdict.ts";
 import type { Policy } from "../resource/types.ts";
@@ -54,7 +54,8 @@ export function judgeAll(core: SteeringCore, now: number): readonly TransitionNo
 
   // An endpoint of both configurations is reported once, by the one in service.
   const { at } = core.serving.endpoints;
-  const isNewEndpoint = ({ subject, name }: TransitionNote) => subject === "endpoint" && !at.has(name);
+  const isNewEndpoint = ({ subject, name }: TransitionNote) =>
+    subject === "endpoint" && !at.has(name);
   return [...judge(core.serving, core, tracks, now), ...wanted.filter(isNewEndpoint)];
 }
 
@@ -357,8 +358,18 @@ export function noteOverload(core: SteeringCore, since: number | null): Transiti
   core.overloadedSince = since;
   const about = { subject: "table", name: "queries" } as const;
   return since === null
-    ? { ...about, from: "too many", to: "answered in time", reason: "no query was dropped recently" }
-    : { ...about, from: "answered in time", to: "too many", reason: "queries are being dropped, so steered answers get longer TTLs" };
+    ? {
+        ...about,
+        from: "too many",
+        to: "answered in time",
+        reason: "no query was dropped recently",
+      }
+    : {
+        ...about,
+        from: "answered in time",
+        to: "too many",
+        reason: "queries are being dropped, so steered answers get longer TTLs",
+      };
 }
 
 /**

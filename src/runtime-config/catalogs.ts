@@ -20,7 +20,7 @@
  *   G4  A start does not go back: if the saved table is older than the remembered state of a
  *       catalog, the table does not decide about its members.
  *   G5  A version that would remove most zones of the server removes none until an operator
- *       confirms it (control/removals.ts, RFC 9432 §6). Its other changes apply.
+ *       confirms it (src/reconcile/removals.ts, RFC 9432 §6). Its other changes apply.
  */
 import { sameOctets } from "../base/octets.ts";
 import { reasonOf } from "../base/reason.ts";

@@ -30,7 +30,8 @@ async function load({ files }: StrategyData): Promise<void> {
     });
     const found = strategyIn(module, basename(file, extname(file)));
     if ("error" in found) throw new Error(`${name}: ${found.error}`);
-    if (strategies.has(found.name!)) throw new Error(`${name}: another strategy is already named ${found.name}`);
+    if (strategies.has(found.name!))
+      throw new Error(`${name}: another strategy is already named ${found.name}`);
     strategies.set(found.name!, found);
   }
 }

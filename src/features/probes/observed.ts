@@ -4,7 +4,13 @@
  * steering, delays, guards and the other servers of a cluster never see them.
  */
 import { addressWithPort, probeIdOf, type TargetPlan } from "../../health/targets.ts";
-import { expireTrack, newTrack, observeOutcome, computeRoundPeriod, type Track } from "../../health/track.ts";
+import {
+  computeRoundPeriod,
+  expireTrack,
+  newTrack,
+  observeOutcome,
+  type Track,
+} from "../../health/track.ts";
 import type { Outcome, ProbeTarget } from "../../health/types.ts";
 import { type Family, family } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";

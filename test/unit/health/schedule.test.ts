@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import {
+  computePhaseMs,
   FIRST_ROUND_MS,
   finishRound,
   newSchedule,
   nextAt,
-  computePhaseMs,
   type Schedule,
   setTargets,
   takeDue,

@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import {
+  computeRoundPeriod,
   expireTrack,
   FLAP_LEAK_MS,
   isSuspect,
   keepTracks,
   newTrack,
   observeOutcome,
-  computeRoundPeriod,
   RISE_MAX,
   RTT_INTERVAL_MS,
   RTT_LAMBDA,

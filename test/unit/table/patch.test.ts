@@ -118,7 +118,10 @@ test("any sequence of patches gives the same table as a full build", () => {
       const ends = [...liveExtents(image)].map(({ ref, size }) => ref + size);
       assert.equal(liveEnd(image), Math.max(...ends));
       // Nothing leaked: what is not reached is free, and poisoned.
-      const live = [...liveExtents(image)].reduce((sum, one) => sum + Math.ceil(one.size / 16) * 16, 0);
+      const live = [...liveExtents(image)].reduce(
+        (sum, one) => sum + Math.ceil(one.size / 16) * 16,
+        0,
+      );
       const use = arenaUse(image.arena);
       assert.equal(use.total - use.free, live);
       assert.equal(use.retired, 0);
