@@ -11,47 +11,47 @@ groups:
       - alert: AzimuthConfigurationRefused
         expr: azimuth_configuration_refused > 0
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} uses its last good configuration: run azimuth check" }
+        annotations: { summary: "{{ $labels.instance }} refused its new configuration, and uses the last good one: run azimuth check" }
       - alert: AzimuthZonesStale
         expr: azimuth_zones_stale > 0
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} serves older versions of {{ $value }} zones" }
+        annotations: { summary: "{{ $labels.instance }} refused new versions of {{ $value }} zones, and serves older ones: run azimuth zone status" }
       - alert: AzimuthZonesFailed
         expr: azimuth_zones_failed > 0
         labels: { severity: critical }
-        annotations: { summary: "{{ $labels.instance }} answers SERVFAIL for {{ $value }} zones" }
+        annotations: { summary: "{{ $labels.instance }} answers SERVFAIL for {{ $value }} zones: run azimuth zone status" }
       - alert: AzimuthFileRefused
         expr: azimuth_file_refused > 0
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} cannot use {{ $labels.file }}" }
+        annotations: { summary: "{{ $labels.instance }} cannot use {{ $labels.file }}: correct or restore the file" }
       - alert: AzimuthStrategyFailed
         expr: azimuth_strategy_failed == 1
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "the strategy {{ $labels.strategy }} fails on {{ $labels.instance }}" }
+        annotations: { summary: "The strategy {{ $labels.strategy }} fails on {{ $labels.instance }}: run azimuth status" }
       - alert: AzimuthDatabaseRefused
         expr: azimuth_database_refused == 1
         for: 1d
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} refused a new version of the database {{ $labels.database }}" }
+        annotations: { summary: "{{ $labels.instance }} refused a new version of the database {{ $labels.database }}: run azimuth database list" }
       - alert: AzimuthDatabaseOld
         expr: azimuth_database_age_seconds{file!~".*/(geo-whois-asn-country|data/world).mmdb"} > 86400 * 45
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} uses {{ $labels.file }}, which is older than 45 days" }
+        annotations: { summary: "{{ $labels.instance }} uses {{ $labels.file }}, which is older than 45 days: update this geographic database" }
       - alert: AzimuthTableStale
         expr: azimuth_table_stale_since_seconds > 0
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} still serves its saved table" }
+        annotations: { summary: "{{ $labels.instance }} still answers from the data that it saved before its restart: read its log" }
       - alert: AzimuthPublicationsRefused
         expr: increase(azimuth_publications_refused_total[10m]) > 0
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} could not publish new data" }
+        annotations: { summary: "{{ $labels.instance }} could not put new zone or steering data into service: read its log" }
       - alert: AzimuthTableUnsaved
         expr: azimuth_table_unsaved > 0
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} cannot save its table" }
+        annotations: { summary: "{{ $labels.instance }} cannot save its data for a restart: check the space and permissions of its state folder" }
       - alert: AzimuthTableNearlyFull
         expr: azimuth_table_bytes{state="free"} / ignoring(state) sum without (state) (azimuth_table_bytes) < 0.3
         for: 5m
@@ -60,11 +60,11 @@ groups:
       - alert: AzimuthThreadRestarted
         expr: increase(azimuth_thread_restarts_total[1h]) > 0
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} restarted its thread {{ $labels.thread }}" }
+        annotations: { summary: "{{ $labels.instance }} restarted its thread {{ $labels.thread }}: read its log" }
       - alert: AzimuthAllDown
         expr: sum without (worker) (increase(azimuth_steered_all_down_total[5m])) > 0
         labels: { severity: critical }
-        annotations: { summary: "A policy of {{ $labels.instance }} has no healthy endpoint left" }
+        annotations: { summary: "A policy of {{ $labels.instance }} has no healthy endpoint left: run azimuth troubles" }
       - alert: AzimuthEndpointDown
         # Not for planned work: a drain, or a state that an operator forces. Nor for single addresses of a host.
         expr: >-
@@ -78,17 +78,17 @@ groups:
         expr: azimuth_browsers_left_out > 0
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "Browsers in {{ $labels.region }} cannot reach {{ $labels.destination }}, which is left out there" }
+        annotations: { summary: "Browsers in {{ $labels.region }} cannot reach {{ $labels.destination }}, so clients there are sent elsewhere" }
       - alert: AzimuthBrowsersHeldBack
         expr: azimuth_browsers_held_back > 0
         for: 5m
         labels: { severity: critical }
-        annotations: { summary: "Browsers cannot reach POPs that still serve them, because a bound is reached: run azimuth status" }
+        annotations: { summary: "Browsers cannot reach POPs that still serve them, because the map has reached popsMax or regionsMaxRatio: run azimuth status" }
       - alert: AzimuthShareDiffers
         expr: azimuth_steered_share_differs == 1
         for: 30m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.pop }} gets another part of policy {{ $labels.policy }} than its weight" }
+        annotations: { summary: "{{ $labels.pop }} gets more or fewer answers of policy {{ $labels.policy }} than planned: run azimuth status" }
       - alert: AzimuthLoadUnknown
         expr: azimuth_endpoint_load_unknown == 1
         for: 5m
@@ -98,7 +98,7 @@ groups:
         expr: azimuth_load_doubted == 1
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "The load reports of pool {{ $labels.pool }} at {{ $labels.pop }} contradict the answers: {{ $labels.cause }}" }
+        annotations: { summary: "The load reports of pool {{ $labels.pool }} at {{ $labels.pop }} do not match the traffic that is sent there: {{ $labels.cause }}" }
       - alert: AzimuthForcedForLong
         expr: azimuth_endpoint_forced == 1
         for: 1d
@@ -112,17 +112,17 @@ groups:
         expr: azimuth_prober_abstains > 0
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} does not judge endpoints over {{ $labels.family }}" }
+        annotations: { summary: "{{ $labels.instance }} ignores its probe results over {{ $labels.family }}: check its own network" }
       - alert: AzimuthProbesNotSent
         expr: azimuth_probe_obstacles > 0
         for: 2m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} lacks a file or a right for its probes: run azimuth status" }
+        annotations: { summary: "{{ $labels.instance }} cannot send some probes, because a file or permission is missing: run azimuth status" }
       - alert: AzimuthObservedProbeFails
         expr: azimuth_observed_probe_up == 0
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.endpoint }} fails the probe {{ $labels.probe }}, which only observes" }
+        annotations: { summary: "{{ $labels.endpoint }} fails the probe {{ $labels.probe }}, which does not affect steering" }
       - alert: AzimuthQueriesDropped
         expr: sum without (worker) (rate(azimuth_dropped_total{reason="late"}[5m])) > 0
         labels: { severity: warning }
@@ -131,7 +131,7 @@ groups:
         expr: azimuth_alias_targets{state=~"stale|failed"} > 0
         for: 10m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} cannot follow {{ $value }} targets of ALIAS records: run azimuth status" }
+        annotations: { summary: "{{ $labels.instance }} cannot resolve {{ $value }} targets of ALIAS records: run azimuth status" }
       - alert: AzimuthOverloaded
         expr: azimuth_overload == 1
         for: 2m
@@ -151,12 +151,12 @@ groups:
         expr: histogram_quantile(0.99, sum without (worker) (rate(azimuth_answer_duration_seconds_bucket[5m]))) > 0.01
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "One answer in a hundred of {{ $labels.instance }} takes {{ $value | humanizeDuration }} or more" }
+        annotations: { summary: "1 % of the answers of {{ $labels.instance }} take {{ $value | humanizeDuration }} or more" }
       - alert: AzimuthClusterWithoutLeader
         expr: azimuth_cluster_has_leader == 0
         for: 1m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} reaches no majority of its cluster, or no server that it follows: run azimuth fleet" }
+        annotations: { summary: "{{ $labels.instance }} accepts no changes, because it cannot reach a majority of its cluster or a server to follow: run azimuth fleet" }
       - alert: AzimuthTlsCertificateExpires
         expr: azimuth_tls_certificate_expiry_timestamp_seconds - time() < 86400 * 7
         labels: { severity: warning }
@@ -177,7 +177,7 @@ groups:
       - alert: AzimuthWebhookFails
         expr: increase(azimuth_webhook_requests_total{result="failed"}[10m]) > 3
         labels: { severity: warning }
-        annotations: { summary: "The webhook {{ $labels.webhook }} of {{ $labels.instance }} fails" }
+        annotations: { summary: "The webhook {{ $labels.webhook }} of {{ $labels.instance }} fails: read the log of the server" }
       - alert: AzimuthAnycastWithdrawn
         expr: azimuth_anycast_announced == 0
         for: 5m
@@ -217,7 +217,7 @@ groups:
       - alert: AzimuthSignatureMissing
         expr: increase(azimuth_variants_missing_total[10m]) > 0
         labels: { severity: critical }
-        annotations: { summary: "{{ $labels.instance }} answers SERVFAIL for steered answers without a signature" }
+        annotations: { summary: "{{ $labels.instance }} answers SERVFAIL for steered answers without a signature: report this as a bug" }
       - alert: AzimuthSourceFailing
         expr: azimuth_source_up == 0
         for: 5m
@@ -242,4 +242,4 @@ groups:
         expr: azimuth_lookups_unshared == 1
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} cannot store or receive what is looked up, and looks up for itself: run azimuth status" }
+        annotations: { summary: "{{ $labels.instance }} cannot share lookups of endpoints through the store, and uses its own results: run azimuth status" }

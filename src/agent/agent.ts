@@ -102,7 +102,7 @@ async function measure(state: State): Promise<void> {
     door.renew();
     trouble("certificate", null);
   } catch (error) {
-    trouble("certificate", `the old one stays in use: ${reasonOf(error)}`);
+    trouble("certificate", `the new certificate cannot be loaded, and the old one stays in use: ${reasonOf(error)}`);
   }
   const isFirst = sampler.last() === null;
   await sampler.sample();
@@ -144,7 +144,7 @@ function follow(state: State): void {
       trouble("fetch", null);
       if (changed !== null) trouble("hook", changed.hookError);
     } catch (error) {
-      trouble("fetch", `the old file stays: ${reasonOf(error)}`);
+      trouble("fetch", `the file was not updated: ${reasonOf(error)}`);
     }
     // A new configuration may say otherwise.
     if (state.options.fetch !== fetch) follow(state);

@@ -29,7 +29,7 @@ export async function runAgent(
     process.on("SIGHUP", () => {
       agent.reload().then(
         () => log("info", "the configuration was read again"),
-        (error) => log("error", `the old configuration stays: ${reasonOf(error)}`),
+        (error) => log("error", `the old configuration stays in use: ${reasonOf(error)}`),
       );
     });
     for (const signal of ["SIGTERM", "SIGINT"] as const) process.once(signal, ended.resolve);

@@ -59,7 +59,7 @@ export const agentRows = [
   {
     key: "capacity.<name>",
     default: "",
-    doc: "How much of that load this machine can take: a number or a source.",
+    doc: "Capacity of this machine for that load: a number or a source.",
   },
   {
     key: "latencies",
@@ -69,12 +69,12 @@ export const agentRows = [
   {
     key: "intervalMs",
     default: "5000",
-    doc: "From one measurement to the next, in milliseconds (500..60000).",
+    doc: "Interval between measurements, in milliseconds (500..60000).",
   },
   {
     key: "push",
     default: "",
-    doc: "APIs of name servers that cannot ask this machine, such as `https://ns1.example.net:8443`; `https`, or `http` on this machine.",
+    doc: "APIs of name servers that cannot poll this machine and get its load pushed, such as `https://ns1.example.net:8443`; `https`, or `http` on this machine.",
   },
   {
     key: "pushEndpoint",
@@ -105,7 +105,7 @@ export const agentRows = [
   {
     key: "fetchIntervalMs",
     default: "60000",
-    doc: "From one request to the next, in milliseconds (1000..86400000).",
+    doc: "Interval between requests, in milliseconds (1000..86400000).",
   },
   {
     key: "fetchCheck",
@@ -183,7 +183,7 @@ function knownEntries(entries: readonly Entry[], faults: AgentFault[]): Readonly
     const { key, line } = entry;
     const isKnown = agentRows.some((row) => row.key === key) || NAMED.test(key);
     if (!isKnown) faults.push({ line, text: `${key} is unknown` });
-    else if (known.has(key)) faults.push({ line, text: `${key} is there twice` });
+    else if (known.has(key)) faults.push({ line, text: `${key} appears twice` });
     else known.set(key, entry);
   }
   return known;
@@ -251,10 +251,10 @@ function decodeOptions(
   if (options.clientCa !== "" && options.certificate === "")
     refuse("clientCa", "needs certificate");
   for (const name of options.numbers.keys()) {
-    if (ownLoads.some((own) => own === name)) refuse(`number.${name}`, "the agent has this number");
+    if (ownLoads.some((own) => own === name)) refuse(`number.${name}`, "this name is reserved for a load that the agent measures itself");
   }
   if (options.latencies !== null && !isGuarded && !/^(?:127\.|::1$)/.test(listen?.host ?? "")) {
-    refuse("latencies", "needs tokenFile or clientCa: anybody could read who your clients are");
+    refuse("latencies", "needs tokenFile or clientCa: otherwise anybody could read the networks of your clients");
   }
   const fetch = fetchOf(textOf, pathOf, refuse, integer("fetchIntervalMs", 1000, 86_400_000));
   if (faults.length > 0) return faults.sort((a, b) => a.line - b.line);

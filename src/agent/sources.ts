@@ -37,12 +37,12 @@ export async function readSource(source: Source): Promise<number | Error> {
 function numberOf(text: string): number | Error {
   const trimmed = text.trim();
   const value = /^\+?[\d.]/.test(trimmed) ? Number(trimmed) : Number.NaN;
-  return Number.isFinite(value) ? value : new Error("there is no number, or more than that");
+  return Number.isFinite(value) ? value : new Error("the text must be a single number, 0 or more");
 }
 
 function metricOf(page: string, metric: string): number | Error {
   const sum = sumSeries(page, parseSelector(metric)!);
-  if (sum === null) return new Error(`the page has no ${metric}`);
+  if (sum === null) return new Error(`the page has no metric ${metric}`);
   return Number.isFinite(sum.value) && sum.value >= 0
     ? sum.value
     : new Error(`${metric} is not a positive number`);

@@ -65,7 +65,7 @@ export function receiveFrames(
       if (isHead) {
         wanted = octets.readUInt32BE();
         if (wanted > sizeMax) {
-          socket.destroy(new Error(`a message of ${wanted} bytes`));
+          socket.destroy(new Error(`received a message of ${wanted} bytes, but the limit is ${sizeMax}`));
           return;
         }
       } else wanted = HEAD;
@@ -77,7 +77,7 @@ export function receiveFrames(
           const copy = Uint8Array.from(octets);
           last = { octets: copy, value: decoder.decode(copy) };
         } catch {
-          socket.destroy(new Error("not a message"));
+          socket.destroy(new Error("received data that is not a message"));
           return;
         }
       }

@@ -94,7 +94,7 @@ export function createUpstream(
       const received = await askAny(server, query, memory, now);
       // Another server may have the address later.
       isLoop &&= typeof received === "string" || received.rcode === Rcode.SERVFAIL;
-      const answer = isLoop ? "it is this server itself" : received;
+      const answer = isLoop ? "it is this server itself, so queries would loop" : received;
       const wasClosed = breaker.state === "closed";
       if (typeof answer !== "string") {
         noteAnswer(breaker);

@@ -28,7 +28,7 @@ export function exchangeOverStream(
       answer = Buffer.concat([answer, chunk.subarray(0, ANSWER_SIZE_MAX - answer.length)]);
       take(answer);
       if (answer.length === ANSWER_SIZE_MAX)
-        settle.failed(`the first 64 KiB are without ${wanted}`);
+        settle.failed(`the first 64 KiB do not contain ${wanted}`);
     });
     socket.on("end", () => {
       settle.failed(`the connection was closed after ${answer.length} bytes, without ${wanted}`);

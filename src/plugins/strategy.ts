@@ -61,9 +61,9 @@ export function strategyIn(
   const { name = fileName, score, filter } = found ?? {};
   if (typeof score !== "function") return { error: "the default export has no function score" };
   if (filter !== undefined && typeof filter !== "function")
-    return { error: "filter is no function" };
+    return { error: "filter is not a function" };
   if (typeof name !== "string" || !/^[\w.-]{1,63}$/.test(name))
-    return { error: "name is not an id" };
+    return { error: "name must be 1 to 63 letters, digits, dots, hyphens or underscores" };
   return { name, score, ...(filter === undefined ? {} : { filter }) };
 }
 
@@ -92,5 +92,5 @@ export function scoreInput(
     }
   }
   const isLeft = isOverflow || sites.length === 0 || scores.some((score) => score !== null);
-  return { scores, error: isLeft ? null : `${name}: ${region.name} is left without a site` };
+  return { scores, error: isLeft ? null : `${name}: no site is left for the region ${region.name}` };
 }

@@ -20,7 +20,7 @@ export function dropCapabilities(
   const setpriv = SETPRIV.find((file) => existsSync(file));
   if (setpriv === undefined)
     throw new Error(
-      "commands would get the capabilities of the server: install setpriv (util-linux)",
+      "commands would inherit the capabilities of the server: install setpriv (util-linux)",
     );
 
   // By number, because an old setpriv refuses `-all` on a newer kernel.

@@ -54,9 +54,9 @@ export function createOtlpSender(
     const refusal = await postSpans(() => otlpSpans(source, spans));
     // Once for an outage, not with each try.
     if (refusal !== null && failures === 0) {
-      log.warn({ reason: refusal.reason }, "the collector does not take all spans");
+      log.warn({ reason: refusal.reason }, "some spans could not be exported to the collector");
     }
-    if (refusal === null && failures > 0) log.info("the collector takes spans again");
+    if (refusal === null && failures > 0) log.info("the collector accepts spans again");
     failures = refusal === null ? 0 : failures + 1;
     nextAtMs = 0;
     if (!refusal?.isRetryable) return;

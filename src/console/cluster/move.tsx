@@ -57,7 +57,7 @@ function Move({ seen, percent, close }: { seen: RolloutDocument; percent: number
   };
   const effect =
     percent === 100
-      ? "It is then in force, with its records and all other changes. The guards end."
+      ? "The revision is then in force, with its records and all other changes. The guards stop checking it."
       : "The guards keep running.";
   return (
     <Form
@@ -69,11 +69,11 @@ function Move({ seen, percent, close }: { seen: RolloutDocument; percent: number
     >
       <p>
         {percent === 0
-          ? `Revision ${revision} is withdrawn, and its ${seen.percent} % of the clients get the revision in force again. Resolvers keep answers until their TTL is over.`
+          ? `Revision ${revision} is withdrawn, and its ${seen.percent} % of the clients get the revision in force again. Resolvers keep answers until their TTL expires.`
           : `${clientsText(percent)} get revision ${revision} now, instead of ${seen.percent} %. ${effect}`}
       </p>
       {percent > 0 && (
-        <Findings tone="warn" title="The servers would wait" lines={seen.obstacles} />
+        <Findings tone="warn" title="Why the rollout would not advance by itself" lines={seen.obstacles} />
       )}
       {path !== null && <Await of={review}>{(data) => <Review {...data} />}</Await>}
       <Field label="Reason" name="reason" hint="Shown with the rollout, and in the audit log." />

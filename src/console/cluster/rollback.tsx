@@ -77,7 +77,7 @@ function Effects({ plan }: { plan: RollbackDocument }) {
       <p>
         {changedFiles === 0
           ? `No file changes: revision ${inForce}, which is in force, has the same ones.`
-          : `A new revision with the files of revision ${revision} replaces revision ${inForce} on all servers. Serials do not fall.`}
+          : `A new revision with the files of revision ${revision} replaces revision ${inForce} on all servers. Zone serials do not decrease.`}
       </p>
       {withdraws && (
         <Notice tone="warn">

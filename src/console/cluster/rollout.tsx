@@ -35,7 +35,7 @@ export function Rollout({ cluster }: { cluster: ClusterDocument }) {
         title={
           rollout
             ? `${rollout.percent} % of the clients get revision ${rollout.revision}`
-            : "No rollout is known here"
+            : "This server knows of no rollout"
         }
       >
         <WhereToChange cluster={cluster} />
@@ -192,7 +192,7 @@ function About({ rollout }: Props) {
 }
 
 function Policies({ ids }: { ids: readonly string[] }) {
-  if (ids.length === 0) return <>None, so it makes no difference before it reaches all clients.</>;
+  if (ids.length === 0) return <>None, so no answer changes until the rollout is complete.</>;
   return (
     <>
       {ids.slice(0, POLICIES_SHOWN).map((id, i) => (

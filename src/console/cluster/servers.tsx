@@ -142,7 +142,7 @@ function Following({ cluster }: Props) {
     <>
       <dl class="cl-tiles">
         <Tile name="Follows" value={server ?? "Nobody"} tone={server === null ? "bad" : ""}>
-          {server === null ? "It reaches no server" : "A follower has no vote"}
+          {server === null ? "No server is reachable" : "A follower has no vote"}
         </Tile>
         <Tile name="Revision in force" value={<ServedRevision server={self} />}>
           {(partialRevision(self) ?? self.revision) === cluster.revision
@@ -154,12 +154,12 @@ function Following({ cluster }: Props) {
           value={ageSecs === null ? "None yet" : `${durationText(ageSecs)} old`}
         >
           {doubted > 0
-            ? `Doubts ${countText(doubted, "failure")}, and probes by itself`
+            ? `Checking ${countText(doubted, "reported failure")} with its own probes`
             : generation && `Generation ${generation}`}
         </Tile>
         {refused > 0 && (
           <Tile name="Refused messages" value={numberText(refused)} tone={refusal ? "bad" : ""}>
-            {refusal || "Since its start; none now"}
+            {refusal || "Total since the start; none is refused now"}
           </Tile>
         )}
         <FollowersTile cluster={cluster} />

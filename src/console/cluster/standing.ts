@@ -41,14 +41,14 @@ const ROLES: Readonly<Record<ClusterMember["role"], string>> = {
 };
 
 const PARTS: Readonly<Record<ComparedPart, string>> = {
-  zones: "Serves other zone data than the rest. Compare `azimuth zone dump`.",
+  zones: "Its zone data differs from that of the other servers. Compare `azimuth zone dump`.",
   steering:
-    "Has other pools, endpoints, policies or strategies than the rest. Compare the clocks, and the files of strategies.",
-  maps: "Has other maps than the rest. Compare `azimuth database list`, and lists of latencies or resolvers.",
-  drains: "Has other common drains than the rest. Compare `azimuth status`.",
-  signals: "Steers by other health or latencies than the rest. Compare `azimuth endpoints`.",
+    "Its pools, endpoints, policies or strategies differ from those of the other servers. Compare the clocks and the strategy files.",
+  maps: "Its maps differ from those of the other servers. Compare `azimuth database list`, and lists of latencies or resolvers.",
+  drains: "Its cluster-wide drains differ from those of the other servers. Compare `azimuth status`.",
+  signals: "Its health or latency data differs from that of the other servers. Compare `azimuth endpoints`.",
   store:
-    "Has other changes in its store than the rest. Remove `store.db` in its state folder to have it copied again.",
+    "Its store differs from that of the other servers. Remove `store.db` in its state folder to have it copied again.",
 };
 
 export function membersOf({ members }: ClusterDocument): readonly Server[] {
@@ -132,10 +132,10 @@ function notesOf({ reasons, differs = [], report, store }: Server): readonly Not
   const ahead = serials.map(({ zone, serial }) => `${zone} ${serial}`).join(", ");
   const lesser = [
     ...warnings,
-    forced && `On this server alone: ${forced}.`,
-    ahead && `Keeps serials that the cluster has not passed yet: ${ahead}.`,
+    forced && `Forced on this server only: ${forced}.`,
+    ahead && `Keeps its own serials until those of the cluster are higher: ${ahead}.`,
     store?.isShared === false && "Waiting for a copy of the store; changes are refused until then.",
-    cannotAddKeys && "Has failed to save a new key.",
+    cannotAddKeys && "Could not save a new DNSSEC key.",
   ];
   return [
     ...[...reasons, ...differs.map((part) => PARTS[part])].map((text) => note("bad", text)),

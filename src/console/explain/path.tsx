@@ -70,7 +70,7 @@ function Pick({ hint, steering }: { hint: string; steering: Steering }) {
       names.length === 0 ? <span class="warn">nothing</span> : <strong>{names.join(", ")}</strong>,
     TTL: `${steering.ttlSecs} s`,
     "Scope for caches": steering.map !== "" && describeScope(steering.scope, steering.scopeCause),
-    DNSSEC: steering.bundled && "within a bundle of endpoints that is signed",
+    DNSSEC: steering.bundled && "picked from a group of endpoints that is signed in advance",
   };
   return (
     <>
@@ -164,7 +164,7 @@ function sharedText({ by, pops }: NonNullable<Steering["shared"]>): string {
   const parts = pops.map(({ pop, part }) => `${pop} ${percentText(part)}`);
   const notes = pops.flatMap(({ pop, fullRatio = 0, resource, doubted }) => [
     ...(resource ? [`${pop} uses ${percentText(fullRatio)} of its ${resource}`] : []),
-    ...(doubted ? [`the reports of ${pop} are doubted`] : []),
+    ...(doubted ? [`the load reports of ${pop} are implausible`] : []),
   ]);
   return [`Shared by ${by}: ${parts.join(", ")}`, ...notes].join("; ");
 }
@@ -248,9 +248,9 @@ function Endpoints({ steering: { candidates, dropped } }: { steering: Steering }
       />
       {dropped.length > 0 && (
         <details>
-          <summary>Endpoints that are no candidates, and why</summary>
+          <summary>Excluded endpoints, and why</summary>
           <Table
-            label="No candidates"
+            label="Excluded endpoints"
             rows={dropped}
             keyOf={({ endpoint }) => endpoint}
             empty=""

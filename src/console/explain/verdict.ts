@@ -96,7 +96,7 @@ function reasonOf(
 ): string {
   if (why === "all-down") return detail;
   if (why === "failover") return detail + evidenceOf(steering, detail);
-  if (why === "recovering") return "a POP that is back takes its clients slowly";
+  if (why === "recovering") return "a recovered POP gets its clients back gradually";
   // The reason for a sharing by scores does not name the POPs that are out of it.
   const first = steering.sites.find(({ serves }) => serves)?.rank ?? 0;
   const out = steering.sites

@@ -41,7 +41,7 @@ export function LearningCard({ learning }: { learning: Learning }) {
     <Card title={`Measured latencies of ${policy}`}>
       {popsWithoutAgent.length > 0 && (
         <p class="hint">
-          Not tried, because no agent reports latencies: {popsWithoutAgent.join(", ")}
+          POPs that are not tried, because no agent reports latencies: {popsWithoutAgent.join(", ")}
         </p>
       )}
       <Table

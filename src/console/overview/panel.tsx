@@ -133,7 +133,7 @@ function List({ title, policy, clients, most = LINES }: ListProps) {
     <div class="map-list">
       <div class="map-panel-head">
         <h3>{title}</h3>
-        <span class="actions soft">
+        <span class="actions soft" title="The map divides some countries into several regions.">
           {countText(clients.length, "region")}
           {total > 0 && `, ${rateText(total)}`}
         </span>

@@ -48,6 +48,14 @@ export function countText(count: number, one: string, many = `${one}s`): string 
   return `${plain.format(count)} ${count === 1 ? one : many}`;
 }
 
+/** A sentence about the servers that a change has not reached. */
+export function describeAbsent(servers: readonly string[]): string {
+  const names = servers.join(", ");
+  return servers.length === 1
+    ? `${names} is unreachable; it gets the change when it returns.`
+    : `${names} are unreachable; they get the change when they return.`;
+}
+
 export function microsText(micros: number): string {
   return micros < 1000 ? `${plain.format(micros)} µs` : `${plain.format(micros / 1000)} ms`;
 }
@@ -148,7 +156,7 @@ const WHY: Readonly<Record<Destination["why"], string>> = {
   load: "shared by load",
   wish: "shared by",
   failover: "next POP",
-  recovering: "a POP takes its clients back slowly",
+  recovering: "a recovered POP gets its clients back gradually",
   "all-down": "",
 };
 

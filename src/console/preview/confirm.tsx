@@ -99,7 +99,7 @@ export function Confirm({ subject, order, close, onDone, children }: ConfirmProp
         </p>
       )}
       {shown === null && error === null && (
-        <p class="empty loading force-waiting">Looking which clients would move…</p>
+        <p class="empty loading force-waiting">Checking which clients would move…</p>
       )}
       {shown && (error === null || isAtField) && (
         <Outlook result={shown.result}>

@@ -143,13 +143,13 @@ function Terms({ action, typed, setTyped, error, isRepeated }: TermsProps) {
       <Field
         {...fieldOf("for")}
         label="Duration"
-        placeholder={isRepeated ? "as it is" : "no end"}
+        placeholder={isRepeated ? "unchanged" : "no end"}
         hint="Such as 30m or 2h"
       />
       {action === "drain" && (
         <Field {...fieldOf("rate")} label="Rate" placeholder="all at once" hint="Such as 5%/min" />
       )}
-      <Field {...fieldOf("reason")} label="Reason" placeholder={isRepeated ? "as it is" : ""} />
+      <Field {...fieldOf("reason")} label="Reason" placeholder={isRepeated ? "unchanged" : ""} />
     </div>
   );
 }

@@ -69,7 +69,7 @@ function sourceText(impact: Impact): string {
   const hasLoad = pops.length === 0 || pops.some(({ after }) => after.fullRatio !== null);
   return hasLoad
     ? traffic
-    : `${traffic} How full these POPs get is not known: that needs load reports and capacities.`;
+    : `${traffic} The load of these POPs cannot be predicted without load reports and capacities.`;
 }
 
 type Figure = "queriesPerSecond" | "fullRatio";

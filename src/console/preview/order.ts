@@ -52,8 +52,8 @@ export function orderText(action: Action, own: ForcedStatus | undefined, subject
 export const ACTION_HINTS: Readonly<Record<Action, string>> = {
   drain: "It gets no new clients, unless nothing else is left for them.",
   undrain: "The probes decide again.",
-  down: "It gets no clients at all, whatever its probes say.",
-  up: "It gets clients, whatever its probes say.",
+  down: "It gets no clients at all, even if its probes pass.",
+  up: "It gets clients, even if its probes fail.",
   auto: "The probes decide again.",
   resume: "Endpoints that wait after a failure get their clients again.",
 };

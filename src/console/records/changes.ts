@@ -14,7 +14,7 @@ import { Refusal, refusalOf, request } from "../data/client.ts";
 import { change } from "../data/documents.ts";
 import { zonePath } from "../data/zone.ts";
 import { tell } from "../parts/dialog.tsx";
-import { bareName } from "../parts/words.ts";
+import { bareName, describeAbsent } from "../parts/words.ts";
 import { serialOf, type Wanted } from "./draft.ts";
 import { isSingle } from "./types.ts";
 
@@ -114,7 +114,7 @@ function savedIn(error: unknown): Sent {
   if (tags !== undefined) return { tags, lacking: ` T${message.slice(1)}` };
   // Its reason would seem to be about what was typed.
   if (status === 503 && message.startsWith("the zone cannot be compiled")) {
-    const detail = "Nothing was changed. First correct the error that the zone has already:";
+    const detail = "Nothing was changed. First correct this existing error in the zone:";
     throw new Refusal({ status, detail, reasons: [message.replace(/^.*?: /, "")] });
   }
   throw error;
@@ -122,7 +122,7 @@ function savedIn(error: unknown): Sent {
 
 function absentText({ absent = [] }: ZoneVersion): string {
   if (absent.length === 0) return "";
-  return ` Not reached: ${absent.join(", ")}. They get the change when they are back.`;
+  return ` ${describeAbsent(absent)}`;
 }
 
 async function commit(zone: string, text: string, steps: readonly Step[]): Promise<void> {
@@ -130,7 +130,7 @@ async function commit(zone: string, text: string, steps: readonly Step[]): Promi
   const { before, after } = steps[0]!;
   if (unchanged && serialOf(after) !== serialOf(before))
     return tell(`Raised the serial. That cannot be undone.${lacking}`);
-  if (unchanged) return tell(`${setText(after)} was so already.`);
+  if (unchanged) return tell(`${setText(after)} already has these records. Nothing was changed.`);
   const [id, at] = [(made[0]?.id ?? 0) + 1, new Date().toISOString()];
   const one = { id, zone, text, at, steps, tags: tags!, isUndone: false };
   setMade([one, ...made]);

@@ -37,9 +37,9 @@ export function readDraft(draft: Draft, zone: string): Reading {
   const name = ownerName(draft.name, zone);
   if (typeof name !== "string") errors.push({ field: "name", detail: name.wrong });
   const type = draft.type.trim().toUpperCase();
-  if (type === "") errors.push({ field: "type", detail: "This is needed." });
+  if (type === "") errors.push({ field: "type", detail: "This field is required." });
   if (type === "CNAME" && name === zone) {
-    const detail = "The zone itself cannot have a CNAME. The type ALIAS does that job.";
+    const detail = "The zone itself cannot have a CNAME. Use the type ALIAS instead.";
     errors.push({ field: "name", detail });
   }
   const ttl = draft.ttl.trim() === "" ? null : secondsOf(draft.ttl);
@@ -70,7 +70,7 @@ export function serialOf({ type, data: [first] }: Pick<RecordSet, "type" | "data
 export function olderSerial(from: RecordSet, { values }: Draft, wanted: Wanted): FieldError[] {
   const [was, is] = [serialOf(from), serialOf(wanted)];
   if (was === null || is === null || ((is - was) | 0) >= 0) return [];
-  const detail = `Secondaries would take this for older than ${was}.`;
+  const detail = `Secondaries would treat this serial as older than ${was}.`;
   return [{ field: fieldOf(values[0]!, "serial"), detail }];
 }
 

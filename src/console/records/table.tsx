@@ -43,7 +43,7 @@ export function RecordTable(props: RecordTableProps) {
         <>
           {row.policy === undefined ? <Data set={row} find={find} /> : <Policy id={row.policy} />}
           {row.type === "SOA" && signedSerial !== null && (
-            <p class="hint">Signing adds to this serial: {signedSerial} is served.</p>
+            <p class="hint">Signing raises this serial: {signedSerial} is served.</p>
           )}
         </>
       ),

@@ -167,7 +167,7 @@ export function dataOf(type: string, value: Value, zone: string): string | Map<s
   const wrong = new Map<string, string>();
   const words = partsOf(type, value).map((part) => {
     const typed = typedIn(value, part).trim();
-    const blank = part.isOptional ? "" : { wrong: "This is needed." };
+    const blank = part.isOptional ? "" : { wrong: "This field is required." };
     const read = typed === "" ? blank : part.read(typed, zone);
     if (typeof read !== "string") wrong.set(part.key, read.wrong);
     return read;

@@ -58,7 +58,7 @@ export function Request({ route, isAllowed }: { route: Route; isAllowed: boolean
         <div class="stack">
           <p>
             Role: {role}.{" "}
-            {!isAllowed && "Your token may not send it, or this server is a follower."}
+            {!isAllowed && "Your token may not send this request, or this server is a follower."}
           </p>
           {isAllowed && <Trial route={route} />}
           <ul class="soft">

@@ -7,6 +7,7 @@ import { openDialog, tell } from "../parts/dialog.tsx";
 import { Check, Form, type FormProps, Switch, useAction, type Values } from "../parts/form.tsx";
 import { Empty, Notice } from "../parts/layout.tsx";
 import { Problem } from "../parts/problem.tsx";
+import { describeAbsent } from "../parts/words.ts";
 import { createUndo } from "./step.tsx";
 import { commit, KIND_WORDS, type ResourceEdit, type Trial, tryEdit } from "./trial.ts";
 import { isIdle, TrialView } from "./trial-view.tsx";
@@ -71,7 +72,7 @@ export function ChangeForm({ editOf, children, ...ending }: ChangeFormProps) {
 
 const PRUNE_CHOICES = [
   { value: "name", title: "Only the name" },
-  { value: "prune", title: "Also what only it uses" },
+  { value: "prune", title: "Also its unshared resources" },
 ];
 
 function Review({ first, back, close, onDone }: Ending & { first: Trial; back: () => void }) {
@@ -161,8 +162,8 @@ function tellDone(
   const verb = now.value === null ? "deleted" : old === null ? "created" : "changed";
   const { absent, warnings } = result;
   const text = [
-    `The ${what} is ${reset ? "as the files say" : verb}.`,
-    ...(absent.length > 0 ? [`Not reached, and changed later: ${absent.join(", ")}.`] : []),
+    `The ${what} is ${reset ? "reset to the files" : verb}.`,
+    ...(absent.length > 0 ? [describeAbsent(absent)] : []),
     ...warnings.slice(0, 2).map((one) => `Warning: ${one}.`),
   ].join(" ");
   const undo = async (done: () => void) => {

@@ -104,7 +104,7 @@ function PreviewMap(props: {
       class="steering-map"
       viewBox={`0 0 ${MAP_WIDTH} ${MAP_HEIGHT}`}
       role="img"
-      aria-label="Map of who goes where. The tables below say the same."
+      aria-label="Map of where clients go. The tables below have the same data."
     >
       {Object.entries(outlines).map(([code, d]) => {
         const own = byCountry.get(code);

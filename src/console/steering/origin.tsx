@@ -100,7 +100,7 @@ function ResetButton({ of: before }: { of: ResourceDocument }) {
 }
 
 const ORIGINS: Readonly<Record<ResourceDocument["source"], readonly [string, string]>> = {
-  file: ["file", "As the configuration file has it."],
+  file: ["file", "As defined in the configuration file."],
   api: [
     "API",
     "Made or changed at run time. It applies until the configuration file overrides it.",
@@ -246,7 +246,7 @@ export function Changes() {
       <Await of={any}>
         {({ length }) =>
           length === 0 ? (
-            <Empty>Steering is served as the configuration files have it.</Empty>
+            <Empty>Steering does not differ from the configuration files.</Empty>
           ) : (
             <>
               <p class="soft">

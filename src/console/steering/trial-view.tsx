@@ -113,9 +113,9 @@ function DuringRollout({ what }: { what: string }) {
 function headline(trial: Trial, what: string): string {
   const { edit, result } = trial;
   const isGone = result.resources[0]!.value === null;
-  if (isIdle(trial)) return `The ${what} is like this already.`;
+  if (isIdle(trial)) return `The ${what} already has these settings.`;
   if (edit.reset && isGone) return `The files have no ${what}, so it will be deleted.`;
-  if (edit.reset) return `The ${what} will be as the files say.`;
+  if (edit.reset) return `The ${what} will be reset to the files.`;
   if (isGone) return `The ${what} will be deleted.`;
   return `The ${what} will ${(edit.before?.value ?? null) === null ? "be created" : "change"}.`;
 }

@@ -70,7 +70,7 @@ export function findingsOf(one: EndpointStatus): readonly string[] {
       const by = browsers ? "browsers" : servers.join(", ") || "most servers";
       return `down for ${regionText(region)}, seen by ${by}`;
     }),
-    load?.doubt && `load in doubt: ${load.doubt}`,
+    load?.doubt && `implausible load: ${load.doubt}`,
   ].filter((text): text is string => Boolean(text));
 }
 
@@ -105,7 +105,7 @@ export function answerText({ picker, answers }: PolicySummary): string {
     random: `${some}, at random by weight`,
     independent: "each endpoint independently",
     all: "all endpoints",
-    name: `${some} of the few that belong to the name`,
+    name: `${some} from a fixed subset for each name`,
   };
   return words[picker] ?? picker;
 }

@@ -131,7 +131,9 @@ function Affected({ clients, of: { trouble, isWhole } }: { clients: Clients; of:
   const regions = clients.regions.slice(0, isWhole ? undefined : SHOWN);
   const before = trouble.count > 1 ? " before they failed" : " before it failed";
   const when = trouble.kind === "pop-down" ? before : "";
-  const where = regionCount > 0 ? ` in ${countText(regionCount, "region")}` : "";
+  // A trouble counts a country once. The overview counts regions of the map, such as its states.
+  const areas = countText(regionCount, "country or area", "countries or areas");
+  const where = regionCount > 0 ? `, for clients in ${areas}` : "";
   const zones = zoneCount > 1 ? `, in ${countText(zoneCount, "zone")}` : "";
   return (
     <>
@@ -144,7 +146,7 @@ function Affected({ clients, of: { trouble, isWhole } }: { clients: Clients; of:
           <li key={region}>
             <strong>{regionText(region)}</strong>
             {queriesPerSecond ? ` ${rateText(queriesPerSecond)}` : ""} →{" "}
-            {pops.length === 0 ? "nothing healthy" : pops.join(", ")}
+            {pops.length === 0 ? "no healthy endpoint" : pops.join(", ")}
           </li>
         ))}
       </ul>

@@ -132,7 +132,7 @@ function NextStep({ zone, dnssec }: Props) {
       </Notice>
     );
   }
-  if (next === "nothing is planned")
+  if (nextAt === null && (phase === "secure" || phase === "off"))
     return <p>There is nothing to do. Signatures are renewed automatically.</p>;
   return (
     <Notice>
@@ -151,7 +151,7 @@ function NextStep({ zone, dnssec }: Props) {
       </p>
       {phase === "signing" && (
         <p>
-          The DS is shown then. Before, resolvers that still have unsigned records would reject the
+          The DS is shown after that. Until then, resolvers that still have unsigned records would reject the
           zone.
         </p>
       )}

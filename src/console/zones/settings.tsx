@@ -55,7 +55,7 @@ export function SettingsTab({ zone }: { zone: ZoneStatus }) {
             </button>
           }
         >
-          <p class="soft">All servers stop answering for it. This cannot be undone.</p>
+          <p class="soft">All servers stop answering for it.</p>
         </Card>
       )}
     </>

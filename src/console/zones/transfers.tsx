@@ -121,7 +121,7 @@ function Outgoing({ zone, transfers: { allowTransfer, transferSteered, sent } }:
         keyOf={({ client }) => client}
         empty={
           isOpen
-            ? "No transfer from this server is known since it started."
+            ? "This server has recorded no outgoing transfer since it started."
             : "Nobody may transfer this zone."
         }
       />

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Names, kinds, states and findings of zones in words. */
 import type { ZoneStatus } from "../../documents/documents.ts";
-import { bareName, type Tone } from "../parts/words.ts";
+import { bareName, describeAbsent, type Tone } from "../parts/words.ts";
 
 /** International labels in Punycode. What cannot be converted is left for the server to refuse. */
 export function asciiName(name: string): string {
@@ -117,5 +117,5 @@ export function briefFinding(fault: string): string {
 
 /** What a change has left undone, to be said after it; "" if nothing. */
 export function absentText(absent: readonly string[] = []): string {
-  return absent.length === 0 ? "" : ` Not reached, and changed later: ${absent.join(", ")}.`;
+  return absent.length === 0 ? "" : ` ${describeAbsent(absent)}`;
 }

@@ -85,7 +85,7 @@ const POP_PART_MIN = 0.001;
 
 const REPLACED: DatabaseOutcome = {
   result: "failed",
-  detail: "it was replaced by somebody else meanwhile",
+  detail: "another update replaced the database meanwhile",
   report: null,
 };
 
@@ -107,7 +107,7 @@ export async function updateDatabase(
 ): Promise<DatabaseOutcome> {
   const { force = false, dryRun = false } = options;
   // Nothing to note: the server itself never polls for one.
-  if (database.url === "") return { result: "failed", detail: "it has no url", report: null };
+  if (database.url === "") return { result: "failed", detail: "it has no url in node.databases", report: null };
   // The version of a cluster may arrive during the download.
   const last = (): DatabaseNote =>
     force || dryRun || !existsSync(database.file) ? NOTHING_NOTED : readNote(database.file);
@@ -139,7 +139,7 @@ export function rollbackDatabase(database: DatabaseConfig): DatabaseOutcome {
   const last = readNote(database.file);
   // A job that rolls back on each server of a cluster must not undo its own work.
   if (last.state === "restored" && last.by !== undefined) {
-    const detail = `${last.by} has done that for all servers, and a rollback there undoes it`;
+    const detail = `${last.by} has already rolled it back on all servers; to undo that, roll back again on that server`;
     return { result: "restored", detail, report: null };
   }
   try {

@@ -29,7 +29,7 @@ export async function changeDatabase(
   const database = found.find((one) => one.id === id);
   if (database === undefined) {
     const ids = found.map((one) => one.id).join(", ");
-    const hint = ids === "" ? "node.databases has none" : `there are ${ids}`;
+    const hint = ids === "" ? "node.databases has none" : `node.databases has ${ids}`;
     return { error: `there is no database ${id}: ${hint}` };
   }
   if (action === "rollback") return rollbackDatabase(database);

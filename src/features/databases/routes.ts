@@ -35,7 +35,7 @@ const refused = one(
   "The new version was refused, see `detail`. The present one stays.",
   422,
 );
-const busy = one("Problem", "The server works on another version. Try again later.", 503);
+const busy = one("Problem", "The server is busy with another update. Try again later.", 503);
 
 export const routes: readonly RouteRow[] = [
   route({
@@ -58,7 +58,7 @@ export const routes: readonly RouteRow[] = [
     upload: "The new version: MMDB, `.gz` or `.tar.gz`, at most 2 GiB.",
     query: putQuery,
     replies: [
-      one("DatabaseChange", "The new version is in use, or what a dry run has found."),
+      one("DatabaseChange", "The new version is in use. For a dry run: what it would change."),
       unknown,
       refused,
       busy,
@@ -78,7 +78,7 @@ export const routes: readonly RouteRow[] = [
     doc: "Downloads the new version of a geographic database now. The reply is sent when it is in use or refused.",
     params,
     query: z.strictObject({ force, dryRun }),
-    replies: [one("DatabaseChange", "What came of it."), unknown, refused, busy],
+    replies: [one("DatabaseChange", "The result of the update."), unknown, refused, busy],
     handle: (databases, query, { params }) => change(databases, "update", params, query),
   }),
   route({
@@ -118,7 +118,7 @@ function outcomeReply(id: string, outcome: DatabaseReply, isDry: boolean): Reply
     case "unknown":
       return problemReply(404, `There is no database ${id} in node.databases.`);
     case "busy": {
-      const reply = problemReply(503, "The server works on another version. Try again later.");
+      const reply = problemReply(503, "The server is busy with another update. Try again later.");
       return { ...reply, headers: { "retry-after": String(RETRY_SECS) } };
     }
     case "failed":
@@ -127,7 +127,7 @@ function outcomeReply(id: string, outcome: DatabaseReply, isDry: boolean): Reply
       if (isDry) break;
       return problemReply(
         422,
-        sentence(`The new version was refused, and force=true would use it: ${outcome.detail}`),
+        sentence(`The new version was refused (force=true uses it anyway): ${outcome.detail}`),
       );
   }
   const { result, detail, report } = outcome;

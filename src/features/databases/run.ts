@@ -116,7 +116,7 @@ function outcomeText({ id }: DatabaseRequest, { result, detail }: DatabaseOutcom
     updated: "the new version is in use",
     new: "the new version would be used",
     current: "nothing to do",
-    refused: "the new version was refused, and --force would use it",
+    refused: "the new version was refused (--force uses it anyway)",
     failed: "the version in use stays",
     restored: "rolled back",
   } as const;

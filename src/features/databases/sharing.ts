@@ -155,10 +155,10 @@ function newTrack(): Track {
 }
 
 function warningOf(id: string, { failures, error, isApart }: Track): readonly string[] {
-  if (failures >= FAILURES_MIN) return [`database ${id} is not in step with the cluster: ${error}`];
+  if (failures >= FAILURES_MIN) return [`database ${id} could not be synchronised with the cluster: ${error}`];
   if (!isApart) return [];
   return [
-    `database ${id} was changed on this server alone: only a voter with a majority passes a version on`,
+    `database ${id} was changed on this server alone: to change it on all servers, update it on a voter that reaches a majority`,
   ];
 }
 
@@ -288,7 +288,7 @@ async function fetchVersion(
   // It would fill the disk again and again. A folder that is missing is made below.
   const disk = await statfs(dirname(file)).catch(() => null);
   if (disk !== null && disk.bavail * disk.bsize < size + sizeOf(file)) {
-    throw new Error(`${dirname(file)} has no room for its version of ${size} bytes`);
+    throw new Error(`${dirname(file)} has no room for the cluster's version (${size} bytes)`);
   }
   const previous = previousOf(file);
   const isHere = sizeOf(previous) === size && (await measure(previous)).digest === digest;
@@ -296,7 +296,7 @@ async function fetchVersion(
     for (let at = 0; at < size; ) {
       const piece = await ask({ kind: "database", digest, at });
       if (!(piece instanceof Uint8Array) || piece.length === 0)
-        throw new Error("no server that can be reached has its version");
+        throw new Error("no reachable server has the cluster's version");
       at += piece.length;
       yield piece;
     }

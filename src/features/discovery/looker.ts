@@ -198,11 +198,11 @@ function changed(s: State, keys: readonly string[]): void {
 
 /** One death is no failure of the lookups: the next thread reports within a moment. */
 function died(s: State, reason: string, count: number): void {
-  s.host.log.error({ reason }, "the thread discovery has ended, and is started again");
+  s.host.log.error({ reason }, "the discovery thread stopped, and is being restarted");
   const about = { kind: "worker", subject: "discovery", from: "running", to: "restarted" } as const;
   s.host.transitions.record({ atMs: Date.now(), ...about, reason });
   if (count < 2) return;
-  const failure = `the thread of the sources keeps ending: ${reason}`;
+  const failure = `the discovery thread keeps stopping: ${reason}`;
   const report = { isWhole: false, put: [], removed: [], failure };
   take(s, [...s.watches.keys().map((key) => ({ key, ...report }))]);
 }
@@ -235,7 +235,7 @@ function tick(s: State): void {
 
 /** K1. */
 function reasonForOwn({ role, writer, whyOwn, times }: State, now: number): string | null {
-  if (role === "alone") return "it does not get the changes of its cluster";
+  if (role === "alone") return "it receives no changes from its cluster";
   if (role !== "leader") return now < times.role + CATCH_UP_MS ? whyOwn : null;
   return writer.trouble() ?? (writer.isIdle() ? null : whyOwn);
 }

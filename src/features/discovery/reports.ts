@@ -128,7 +128,7 @@ export function reportOf(view: View): Report {
   );
   const ofSources = sources.flatMap(sourceWarnings);
   const hostWarnings = [
-    failing.length > 0 ? `lookups fail, and their last addresses stay: ${someOf(failing)}` : [],
+    failing.length > 0 ? `lookups fail, and their last addresses stay in use: ${someOf(failing)}` : [],
     refused.length > 0 ? `allowAddresses does not allow these addresses: ${someOf(refused)}` : [],
     cuts.length > 0 ? someOf(cuts) : [],
   ].flat();
@@ -146,7 +146,7 @@ function sourceWarnings({ source, status, reason, warnings, targets, held }: Sou
   const own = {
     failing: [`source ${source} fails, and ${kept}: ${reason}`],
     held: [
-      `source ${source}: ${reason}, and ${held} others stay. If this is right, run \`azimuth source accept ${source}\``,
+      `source ${source}: ${reason}, and ${held} missing targets are still served. If this is right, run \`azimuth source accept ${source}\``,
     ],
     pending: [],
     ok: [],

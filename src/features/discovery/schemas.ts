@@ -48,11 +48,11 @@ export const lookupShape = z.looseObject({
         port: count.optional(),
         drain: z.boolean().optional(),
         labels: z.array(z.looseObject({ name: text, value: text })),
-        weightFactor: count.optional().describe("Multiple of the weight of the source."),
+        weightFactor: count.optional().describe("Factor that is applied to the weight of the source."),
         phase: z.enum(phases).optional().describe("Not given: ready."),
       }),
     )
-    .describe("As they were reported, before addresses are filtered."),
+    .describe("The targets as the source reported them, before addresses are filtered."),
 });
 
 export type SourceStatus = z.infer<typeof sourceShape>;

@@ -56,6 +56,6 @@ function refusalOf(path: string): string | null {
   if (typeof octets === "string") return octets;
   const mark = new TextDecoder().decode(octets.subarray(0, MARK_SIZE));
   if (mark === markOf(path, octets.subarray(MARK_SIZE))) return null;
-  const remedy = isTests(path) ? "move it" : "move it, or use --zones";
+  const remedy = isTests(path) ? "move it" : "move it, or choose another folder with --zones";
   return `this file was not written by an import, or has been edited: ${remedy}`;
 }

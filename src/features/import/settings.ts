@@ -36,7 +36,7 @@ export function setOption(origin: Origin, path: string, value: unknown): void {
     note(draft, at, `${what} is not mapped: node.${path} does not take this value`);
     return;
   }
-  note(draft, at, `${what}: node.${path} cannot be ${value}, and is ${bound}`);
+  note(draft, at, `${what}: node.${path} cannot be ${value}, and is set to ${bound}`);
   setOption(origin, path, bound);
 }
 

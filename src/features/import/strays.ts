@@ -214,7 +214,7 @@ function removeMisplaced(apex: string, nodes: Nodes, steered: Steered): readonly
       drop(owner, type, "approximated", `the delegation or DNAME at ${cover} hides it`);
 
     for (const type of SINGLE_TYPES)
-      drop(owner, type, type === "SOA" ? "approximated" : "lost", `a name can have one ${type}`, 1);
+      drop(owner, type, type === "SOA" ? "approximated" : "lost", `a name can have only one ${type}`, 1);
 
     if (listTypes().some((type) => type === "A" || type === "AAAA"))
       drop(owner, "ALIAS", "lost", "the name has addresses of its own");
@@ -222,7 +222,7 @@ function removeMisplaced(apex: string, nodes: Nodes, steered: Steered): readonly
     const others = listTypes().filter((type) => !standsBesideCname(typeNumber(type)));
     if (!listTypes().includes("CNAME") || others.length === 0) continue;
     const losers = others.some((type) => ESSENTIAL_TYPES.includes(type)) ? ["CNAME"] : others;
-    const why = `a CNAME cannot stand beside ${others.join(", ")}`;
+    const why = `a CNAME cannot coexist with ${others.join(", ")}`;
     for (const type of losers) drop(owner, type, "lost", why);
   }
   return strays;

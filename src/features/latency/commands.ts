@@ -16,7 +16,7 @@ export const commands: Commands = {
     {
       name: "learning",
       summary: "show what measured latencies gain",
-      doc: "For policies with `learn`: the milliseconds gained against the map and those spent on trying. It lists the regions that have a faster POP, that try one, or that are slow from every POP. With `learn: preview` it shows what `learn: on` would move.",
+      doc: "For policies with `learn`, prints the milliseconds that clients gain compared with the map, and those lost by trying other POPs. It lists the regions that have a faster POP, that are trying one, or that are slow from every POP. With `learn: preview` it shows what `learn: on` would move.",
       arguments: [
         { name: "policy", required: false, doc: "Default: the 20 busiest policies that learn." },
       ],
@@ -24,7 +24,7 @@ export const commands: Commands = {
       negative: "there is no such policy",
       examples: [
         { line: "azimuth learning", doc: "the gain of each policy" },
-        { line: "azimuth learning www --all", doc: "all measured regions of one" },
+        { line: "azimuth learning www --all", doc: "all measured regions of one policy" },
       ],
       run: (call: Call<{ readonly all?: true }>) =>
         withServer(call, (server) =>
@@ -59,7 +59,7 @@ function printPolicy(learning: Learning, showsAll: boolean, colour: boolean): st
     );
   if (popsWithoutAgent.length > 0)
     lines.push(
-      printable(`Not tried, because no agent reports latencies: ${popsWithoutAgent.join(", ")}`),
+      printable(`POPs that are not tried, because no agent reports latencies: ${popsWithoutAgent.join(", ")}`),
     );
 
   const shown = showsAll ? regions : regions.filter(isNotable).slice(0, ROWS_MAX);

@@ -69,7 +69,7 @@ export function createResolverService(options: ResolverServiceOptions): Resolver
     } catch (error) {
       log.error(
         { file, reason: reasonOf(error) },
-        "the list of resolvers is not brought up to date",
+        "the list of resolvers could not be updated",
       );
     }
   };

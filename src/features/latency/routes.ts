@@ -28,7 +28,7 @@ const measuredFields = z.strictObject({
     .array(
       z.strictObject({
         pop: z.string().max(255).describe("Id of the POP, or `pool/endpoint` of a CDN."),
-        ms: z.number().positive().max(MS_MAX).describe("From request to response."),
+        ms: z.number().positive().max(MS_MAX).describe("Time from request to response."),
       }),
     )
     .max(POPS_MAX)
@@ -37,7 +37,7 @@ const measuredFields = z.strictObject({
     .string()
     .regex(/^u-[a-z0-9]{8,61}$/)
     .optional()
-    .describe("First label of the name that it has asked its resolver for."),
+    .describe("First label of the name that the browser looked up."),
   // An object, because gRPC cannot tell an empty list from none.
   reachability: z
     .strictObject({
@@ -62,7 +62,7 @@ const reachabilityDocument = {
     region: z.string(),
     destination: z.string().describe("Id of the POP, or `pool/endpoint` of a CDN."),
     networks: z.number().int().describe("Client networks in the result, at most 64."),
-    samples: z.number().int().describe("Results in it, at most three of each network."),
+    samples: z.number().int().describe("Measurements in the result, at most three from each network."),
     failureRatio: z.number().describe("Fraction of the networks that fail."),
     state: z
       .enum(["serves", "left out", "held back"])
@@ -160,7 +160,7 @@ export const routes: readonly RouteRow[] = [
     query: measuredQuery,
     body: measuredBody,
     replies: [
-      one("Condition", "It has arrived."),
+      one("Condition", "The report was received."),
       one("Problem", "None of the POPs exists.", 404),
       one("Problem", "A latency is physically impossible. The report is ignored.", 422),
     ],

@@ -50,8 +50,8 @@ export function createOtlpService(
     results[reason === null ? "delivered" : "failed"] += 1;
     // Once for an outage, not with each try.
     if (reason !== null && reasonBefore === null)
-      log.warn({ reason }, "the collector takes no metrics");
-    if (reason === null && reasonBefore !== null) log.info("the collector takes metrics again");
+      log.warn({ reason }, "metrics could not be exported to the collector");
+    if (reason === null && reasonBefore !== null) log.info("the collector accepts metrics again");
     reasonBefore = reason;
   };
 

@@ -58,7 +58,7 @@ const file = stateFile<Recent>(RECENT_FILE_NAME, {
   sizeMax: SIZE_MAX,
   parse(document) {
     const { data = null } = fileShape.safeParse(document);
-    return { value: data, problem: data === null ? "it has another form" : null };
+    return { value: data, problem: data === null ? "its format is not recognised" : null };
   },
 });
 

@@ -14,7 +14,7 @@ const route = routeOf(service);
 const replyOf = ({ value, coverage }: Counted<unknown>) => withCoverage(jsonReply(value), coverage);
 
 const historyQuery = scopeQuery.extend({
-  span: z.enum(historySpans).default("hour").describe("How far back."),
+  span: z.enum(historySpans).default("hour").describe("The period that the history covers."),
 });
 
 const trafficQuery = historyQuery.extend({
@@ -24,7 +24,7 @@ const trafficQuery = historyQuery.extend({
     .min(0)
     .max(64)
     .default(8)
-    .describe("POPs with a series of their own."),
+    .describe("Number of POPs that get a series of their own."),
   pop: z.string().optional().describe("A POP that has a series of its own even if it is small."),
 });
 
@@ -54,11 +54,11 @@ export const routes: readonly RouteRow[] = [
     method: "GET",
     role: "read",
     path: "/api/v1/policies/:policy/destinations",
-    doc: "Where the clients of each region go now, and why. Regions with the same POPs and reason are together.",
+    doc: "Where the clients of each region go now, and why. Regions with the same POPs and reason are grouped.",
     params: { policy: "Id of the policy." },
     query: scopeQuery,
     replies: [
-      list("Destination", `The destinations, that of most regions first. ${MISSING_DOC}`),
+      list("Destination", `The destinations, ordered by their number of regions, the largest first. ${MISSING_DOC}`),
       one("Problem", "No such policy is in force.", 404),
     ],
     handle: async (overview, { scope }, request) => {

@@ -34,7 +34,7 @@ const file = stateFile<SavedBreakdowns>(TRAFFIC_FILE_NAME, {
   sizeMax: SIZE_MAX,
   parse(document) {
     const { data } = fileShape.safeParse(document);
-    return { value: data?.spans ?? null, problem: data ? null : "it has another form" };
+    return { value: data?.spans ?? null, problem: data ? null : "its format is not recognised" };
   },
 });
 

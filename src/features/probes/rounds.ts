@@ -242,7 +242,7 @@ function outcomeOf(
   const { passed, rttMs, certificate, noVerdict } = result;
   const { key } = target;
   if (result.blocked || isCutOff) {
-    const cutOff = "not judged, because this server fails its control targets";
+    const cutOff = "result ignored, because this server cannot reach its control targets";
     const reason = result.blocked ? result.reason : cutOff;
     return {
       key,

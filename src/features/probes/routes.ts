@@ -29,8 +29,8 @@ const loadQuery = z.strictObject({
     .describe(
       "Endpoint that reports, such as `www/fra1`; its pool has a source with `format: push`.",
     ),
-  load: figureQuery.describe("How busy it is, in the unit of `capacity`."),
-  capacity: figureQuery.optional().describe("How much it can take; not needed if configured."),
+  load: figureQuery.describe("Its load, in the unit of `capacity`."),
+  capacity: figureQuery.optional().describe("Its capacity; not needed if configured."),
   draining: z.enum(["true", "false"]).default("false").describe("Whether it wants no new clients."),
 });
 
@@ -41,8 +41,8 @@ const loadBody = z.strictObject({
     .array(
       z.strictObject({
         name: resourceName.describe("As in `resources` of the source, such as `bandwidth`."),
-        load: amount.describe("How much of it is used."),
-        capacity: amount.optional().describe("How much there is; not needed if configured."),
+        load: amount.describe("Current use of the resource."),
+        capacity: amount.optional().describe("Capacity of the resource; not needed if configured."),
       }),
     )
     .max(RESOURCES_MAX)
@@ -102,7 +102,7 @@ export const routes: readonly RouteRow[] = [
           : { latencies: { at: latencies.at, networks: Object.entries(latencies.ms) } }),
       };
       if (probes.reportLoad(endpoint, figures)) return jsonReply({ ok: true, reasons: [] });
-      const detail = `There is no endpoint ${endpoint} whose pool has a source of load with format: push.`;
+      const detail = `There is no endpoint ${endpoint} whose pool accepts pushed load reports (format: push).`;
       return problemReply(404, detail);
     },
   }),

@@ -91,7 +91,7 @@ export function createProbeWatch(options: ProbeWatchOptions): ProbeWatch {
       ...(last?.obstacles ?? []).map((why) => `some probes are not sent: ${why}`),
       ...([4, 6] as const).flatMap((family) => {
         const why = controlsText(last, family);
-        return why === null ? [] : [`endpoints are not judged over IPv${family}: ${why}`];
+        return why === null ? [] : [`probe results over IPv${family} are ignored: ${why}`];
       }),
     ],
   };

@@ -11,7 +11,7 @@ const verbs: readonly Verb[] = [
   {
     name: "select",
     summary: "show the best endpoints for a client",
-    doc: "Prints the endpoints that the answer for this client has now, with their addresses or records. For applications that choose a server themselves.",
+    doc: "Prints the endpoints that this client would get now, with their addresses or records. For applications that choose a server themselves.",
     arguments: [
       {
         name: "name",

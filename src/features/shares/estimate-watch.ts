@@ -34,7 +34,7 @@ export function watchEstimate(core: CoreView, transitions: Pick<TransitionRing, 
       const all = [...doubted.values()].map((one) => `pool ${one.pool}: ${doubtText(one)}`);
       const more = all.length - WARNINGS_MAX;
       return more > 0
-        ? [...all.slice(0, WARNINGS_MAX), `${more} more load reports are doubted`]
+        ? [...all.slice(0, WARNINGS_MAX), `${more} more load reports are implausible`]
         : all;
     },
     statusPart(): Partial<Status> {

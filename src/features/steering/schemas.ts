@@ -15,17 +15,17 @@ const fullRatio = z
 
 const entryShape = z.looseObject({
   id: text.describe("A pool, or `policy:<id>`."),
-  part: z.number().describe("Its part of the clients of the step, 0 to 1."),
-  endpoints: countsShape.optional().describe("Of a pool."),
+  part: z.number().describe("Its share of the clients of the step, 0 to 1."),
+  endpoints: countsShape.optional().describe("Only if the entry is a pool."),
 });
 
 export const policySummaryShape = z.looseObject({
   policy: text,
   map: text,
   names: count.describe("Number of names that it answers for."),
-  usedBy: z.array(text).describe("Policies that name it; in the list at most 5."),
-  queriesPerSecond: z.number().nullable().describe("In the last seconds, on this server."),
-  endpoints: countsShape.describe("Of all pools that it reaches."),
+  usedBy: z.array(text).describe("Policies that refer to it. The list of all policies shows at most 5."),
+  queriesPerSecond: z.number().nullable().describe("Query rate of the last seconds, on this server."),
+  endpoints: countsShape.describe("The endpoints of all pools that the policy uses."),
   ruleCount: count,
   rules: z
     .array(
@@ -36,7 +36,7 @@ export const policySummaryShape = z.looseObject({
           .describe("In failover order. The entries of a step share its clients."),
       }),
     )
-    .describe("The rule for `default` is the last one; the list has no other."),
+    .describe("The rule for `default` comes last. The list of all policies shows only that rule."),
   order: text,
   spread: count,
   scorer: text.optional(),
@@ -55,17 +55,17 @@ export const poolSummaryShape = z.looseObject({
   pool: text,
   endpoints: countsShape,
   fullRatio,
-  targetRatio: z.number().describe("Up to this its POPs are filled first."),
+  targetRatio: z.number().describe("A POP is filled up to this fraction of its capacity before clients go to the next one."),
   probes: z.array(text),
   load: text.nullable().describe("How its endpoints report their load."),
   sources: z.array(text),
   policyCount: count,
-  policies: z.array(text).describe("Policies that reach it: at most 100, and in the list 5."),
+  policies: z.array(text).describe("Policies that use it: at most 100, or 5 in the list of all pools."),
   popCount: count,
   pops: z
     .array(z.looseObject({ pop: text, endpoints: countsShape, fullRatio }))
     .optional()
-    .describe("Not in the list."),
+    .describe("Left out in the list of all pools."),
 });
 
 export type PolicySummary = Plain<z.infer<typeof policySummaryShape>>;

@@ -12,7 +12,7 @@ export const commands: Commands = {
     {
       name: "troubles",
       summary: "show what is broken, and what to do",
-      doc: "Lists the troubles of the server and its cluster, the worst first: since when, whom they affect, and what to do.",
+      doc: "Lists the troubles of the server and its cluster, the worst first. Shows when each began, which clients it affects, and what to do.",
       arguments: [],
       options: ofServer,
       negative: "the request was refused",

@@ -17,7 +17,7 @@ export const routes: readonly RouteRow[] = [
     role: "read",
     rights: "own",
     path: "/api/v1/troubles",
-    doc: "What is broken now, since when, whom it affects and what to do. A token with `rights` gets the troubles of its zones on this server.",
+    doc: "Lists what is broken now, since when, which clients are affected, and what to do. A token with `rights` gets the troubles of its zones on this server.",
     query: scopeQuery,
     replies: [one({ name: "Troubles", shape: troublesShape }, "The troubles, the worst first.")],
     async handle(troubles, { scope }, request) {

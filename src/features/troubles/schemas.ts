@@ -18,7 +18,7 @@ const subjectShape = z.looseObject({
 
 const clientsShape = z.looseObject({
   queriesPerSecond: rate.describe(
-    "On this server, or with `coverage` on all; of a POP that is down, before it failed. Null if none were counted.",
+    "Affected queries on this server, or with `coverage` on all servers. For a POP that is down, its rate before it failed. Null if no queries were counted.",
   ),
   regions: z
     .array(
@@ -29,7 +29,9 @@ const clientsShape = z.looseObject({
       }),
     )
     .describe("The busiest five; without known traffic, the largest."),
-  regionCount: count,
+  regionCount: count.describe(
+    "Affected countries and other areas, such as named networks. The states and cities of a country count as one.",
+  ),
   names: texts.describe("The first five steered names."),
   nameCount: count,
   zones: texts.describe("The first five zones with such names."),
@@ -48,20 +50,20 @@ const troubleShape = z.looseObject({
   count: count.describe("Number of subjects."),
   examples: z
     .array(z.looseObject({ subject: subjectShape, detail: text }))
-    .describe("Of several subjects together: the first five."),
-  effect: text.describe("What follows from it."),
-  clients: clientsShape.nullable().describe("Whom it affects, if it concerns steering."),
+    .describe("If the trouble has several subjects: the first five."),
+  effect: text.describe("The consequences for clients or servers."),
+  clients: clientsShape.nullable().describe("The affected clients, if the trouble concerns steering."),
   advice: text.describe("What to do. Commands and keys are between backticks."),
   servers: texts
     .optional()
-    .describe("With `coverage`: the first five that report it. The words are those of the first."),
+    .describe("With `coverage`: the first five servers that report it. The texts come from the first one."),
   serverCount: count.optional(),
 });
 
 export const troublesShape = z.looseObject({
   server: text,
   version: text.describe("Empty for a token that is limited to zones."),
-  isReady: z.boolean().describe("As by `/readyz`."),
+  isReady: z.boolean().describe("The result of `/readyz`."),
   troubles: z.array(troubleShape).describe("The worst first."),
   coverage: coverageShape.optional(),
 });

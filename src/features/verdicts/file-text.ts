@@ -79,7 +79,7 @@ function* gdnsdEntries(text: string): Entries {
     const match = pattern.exec(text);
     if (match === null) {
       const line = text.slice(0, at).split("\n").length;
-      throw new Error(`line ${line} is not like \`192.0.2.1 => DOWN\``);
+      throw new Error(`line ${line} does not have the form \`192.0.2.1 => DOWN\``);
     }
     const key = match[1] ?? match[2];
     if (key !== undefined) yield [key, match[3] ?? match[4]];

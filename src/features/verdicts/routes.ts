@@ -66,7 +66,7 @@ const verdictDocument = {
 const resultDocument = {
   name: "VerdictsTaken",
   shape: z.looseObject({
-    changed: z.number().int().describe("Verdicts that have another state than before."),
+    changed: z.number().int().describe("Verdicts whose state has changed."),
     unmatched: z
       .array(z.string())
       .describe("Subjects that no endpoint with this probe has at the moment; the first hundred."),
@@ -98,9 +98,9 @@ export const routes: readonly RouteRow[] = [
     query: noQuery,
     body,
     replies: [
-      one(resultDocument, "The verdicts count."),
+      one(resultDocument, "The verdicts are in force."),
       one("Problem", "There is no such probe.", 404),
-      one("Problem", "Nothing can be changed at the moment. Try again, or another server.", 503),
+      one("Problem", "Nothing can be changed at the moment. Try again, or use another server.", 503),
     ],
     async handle(own, _, { params: { probe = "" }, caller: by }, sent) {
       if (!own.hasProbe(probe)) {

@@ -75,7 +75,7 @@ export function createWebhooks(
       },
       onFailure(reason, triesLeft) {
         if (triesLeft > 0) log.warn({ webhook: id, reason, triesLeft }, "a webhook failed");
-        else log.error({ webhook: id, reason }, "a webhook failed too often: its changes are lost");
+        else log.error({ webhook: id, reason }, "a webhook failed too often: its events were dropped");
       },
       ...(waitMs && { waitMs }),
     });
@@ -121,6 +121,6 @@ function symptomsOf(receivers: ReadonlyMap<string, Receiver>): readonly Symptom[
   const failing = [...receivers].filter(([, { hasFailed }]) => hasFailed);
   return warned(
     "webhooks",
-    failing.map(([id]) => `webhook ${id}: the log has the reason`),
+    failing.map(([id]) => `webhook ${id} fails: the log has the reason`),
   );
 }

@@ -10,7 +10,7 @@ export const clusterRows = {
   ),
   azimuth_cluster_term: gauge([], "Number of the last election."),
   azimuth_cluster_leader_changes_total: counter([], "Changes of the leader."),
-  azimuth_cluster_commit_index: gauge([], "Last log entry that a majority has."),
+  azimuth_cluster_commit_index: gauge([], "Last log entry that a majority of the voters has stored."),
   azimuth_cluster_applied_index: gauge([], "Last log entry that this server has applied."),
   azimuth_cluster_servers: gauge([], "Servers of the cluster, including this one."),
   azimuth_cluster_servers_reachable: gauge(
@@ -53,7 +53,7 @@ export const clusterRows = {
     [],
     "Time that the disk takes to confirm a write to the log.",
   ),
-  azimuth_cluster_tick_delay_seconds: histogram([], "How late the cluster thread is woken."),
+  azimuth_cluster_tick_delay_seconds: histogram([], "Scheduling delay of the cluster thread."),
   azimuth_cluster_subscribers: gauge([], "Followers of this server."),
   azimuth_cluster_state_age_seconds: gauge(
     [],

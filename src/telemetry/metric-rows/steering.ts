@@ -33,15 +33,15 @@ export const steeringRows = {
   ),
   azimuth_learning_gain_seconds: gauge(
     ["policy", "learn"],
-    'Round trip that the mean client saves against the map. With `learn="preview"`, what it would save.',
+    'Round-trip time that the average client saves, compared with steering by the map alone. With `learn="preview"`, what it would save.',
   ),
   azimuth_learning_trial_cost_seconds: gauge(
     ["policy"],
-    "Round trip that the mean client loses because some networks try other POPs; estimated.",
+    "Estimated round-trip time that the average client loses because some networks are sent to other POPs for measurement.",
   ),
   azimuth_learning_slow_region_rtt_seconds: gauge(
     ["policy", "region"],
-    "Round trip to the best POP, for the measured regions that are 100 ms or more from every POP.",
+    "Round-trip time to the best POP, for the measured regions that are 100 ms or more from every POP.",
   ),
   azimuth_learning_policies_omitted: gauge(
     [],

@@ -27,7 +27,7 @@ export function backoffMs(failures: number, random: number = Math.random()): num
  */
 export async function repeat(
   step: () => Promise<number>,
-  fail: (reason: string) => void,
+  fail: (reason: string, error: unknown) => void,
   signal: AbortSignal,
 ): Promise<void> {
   let failures = 0;
@@ -44,7 +44,7 @@ export async function repeat(
         backoffMs(failures),
         error instanceof RefusalError ? error.retryAfterMs : 0,
       );
-      fail(reasonOf(error));
+      fail(reasonOf(error), error);
     }
     if (waitMs > 0) await pause(waitMs, undefined, { signal }).catch(() => {});
   }

@@ -31,7 +31,7 @@ export function addedZones(draft: Draft, source: AddedZonesSource): readonly Sta
   if (databaseAt !== undefined && (textAt === undefined || textAt < databaseAt)) {
     const why = textAt === undefined ? "" : `, since ${text} is older than the database`;
     const remedy = `run named-nzd2nzf ${database} > ${text} first`;
-    note(draft, allowed.at, `zones of rndc addzone are left out${why}: ${remedy}`, {
+    note(draft, allowed.at, `zones added with rndc addzone are left out${why}: ${remedy}`, {
       kind: "lost",
       zone: `those of ${database}`,
     });
@@ -39,7 +39,7 @@ export function addedZones(draft: Draft, source: AddedZonesSource): readonly Sta
   }
   if (textAt !== undefined)
     return bindStatements(text, read).filter((one) => keyword(one) === "zone");
-  note(draft, allowed.at, `${text} is not found: zones of rndc addzone would be missing`);
+  note(draft, allowed.at, `${text} is not found: any zones added with rndc addzone are missing`);
   return [];
 }
 

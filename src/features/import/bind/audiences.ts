@@ -78,10 +78,10 @@ export function findGuard(
   if (hasPlace || hasManyAddresses(audiences, view)) return null;
 
   for (const leaf of admitting) {
-    if (leaf.kind === "key") return `it asks for ${leaf.text}`;
+    if (leaf.kind === "key") return `it requires ${leaf.text}`;
     if (leaf.kind === "unknown") return `${leaf.text} is not a place that can be converted`;
   }
-  return "its clients are too few for a part of the world";
+  return "it matches too few addresses to count as a geographic view";
 }
 
 function hasManyAddresses({ classes, lists }: Audiences, view: number): boolean {

@@ -66,7 +66,7 @@ export function addForwarded(context: ListContext, type: string, scopes: Scopes)
   }
   const allowForward = askersOf(context, scopes);
   if (allowForward.length === 0) {
-    const text = `zone ${zone}: no client may ask for it: write allowForward`;
+    const text = `zone ${zone}: no client may query it: list its clients in allowForward`;
     note(draft, at, text, { kind: "approximated", zone });
   }
   putZone(draft, at, zone, { forward, allowForward });

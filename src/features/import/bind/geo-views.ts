@@ -37,7 +37,7 @@ export function sortViews(draft: Draft, audiences: Audiences, folder: string): S
     note(
       draft,
       at,
-      `clients that BIND refuses, since no view takes them, get the view ${wordOf(parts[1])}`,
+      `clients that match no view were refused by BIND, and now get the view ${wordOf(parts[1])}`,
     );
 
   const guards = new Map<Statement, string>();
@@ -56,14 +56,14 @@ export function sortViews(draft: Draft, audiences: Audiences, folder: string): S
     choose: (client) => ordered.indexOf(open[findAccepting(openLists, client)] ?? usual),
   });
   if (map.networkCount > NETWORKS_MAX) {
-    const why = `the views need ${map.networkCount} networks, of at most ${NETWORKS_MAX}; write geoip country in their place`;
+    const why = `the views need ${map.networkCount} networks, but the limit is ${NETWORKS_MAX}; match clients by geoip country instead`;
     for (const i of ordered.slice(1)) guards.set(views[i]!, why);
     return { geo: null, guards };
   }
 
   if (map.hasSnapshot) {
-    const text = "the map of the views has networks of the database as it is now";
-    note(draft, at, `${text}: import again when it has changed`, { kind: "none" });
+    const text = "the map of the views has a copy of networks from the database";
+    note(draft, at, `${text}: import again when the database changes`, { kind: "none" });
   }
   const differences = [
     ...places.differences,

@@ -82,7 +82,7 @@ function openDatabase(tests: readonly PlaceTest[], folder: string) {
 
   const why = read
     ? `${file} cannot be read (${read.faults[0]!.detail})`
-    : `${folder} has no database of BIND`;
-  const differences = [`${why}, so the bundled database places the clients`];
+    : `${folder} has no GeoIP2 database that BIND would use`;
+  const differences = [`${why}, so clients are located with the built-in database`];
   return { file: null, database: readMmdb(packagedFile()).value!, differences };
 }

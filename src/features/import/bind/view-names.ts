@@ -75,7 +75,7 @@ function mergeOwner(
   const differs = (text: string, kind: Difference["kind"] = "approximated"): void => {
     merged.differences.push({ owner, kind, text });
   };
-  const keepsUsual = `all clients get what the view ${usual.view} has`;
+  const keepsUsual = `all clients get the records of the view ${usual.view}`;
 
   if (versions.some(({ lookup }) => lookup.findCover(owner) !== undefined)) {
     const kind = usual.nodes.has(owner) ? "approximated" : "lost";

@@ -237,7 +237,7 @@ function findDiffering(
   const refusal = whyUnlike(other.zone, [own, other.view.statements, options], lists);
   if (refusal !== null) return refusal;
   if (!isSame && ![other, usual].every(({ zone }) => PRIMARY.has(typeOf(blockOf(zone)))))
-    return "its records may differ, but are not in the files of a primary";
+    return "its records may differ, but cannot be compared without the zone files of a primary";
   noteOwnSettings(draft, `zone ${id} of the view ${other.view.name}`, own, blockOf(usual.zone));
   if (isSame) return null;
 

@@ -148,7 +148,7 @@ function implicitView(draft: Draft, statements: readonly Statement[], lists: Bin
 }
 
 const apartText = (number: number): string =>
-  `listens on loopback, port ${PORT_BASE + number}, until a firewall has its condition`;
+  `listens on loopback, port ${PORT_BASE + number}, until you restrict its clients with a firewall`;
 
 export function setApart(draft: Draft, number: number): void {
   draft.listen.push(`127.0.0.1:${PORT_BASE + number}`);
@@ -175,7 +175,7 @@ function noteOther(
   }
   const conditions = conditionsOf(view, lists);
   if (conditions.some((one) => /^match-clients \{ none; \}$/i.test(one))) {
-    note(draft, view.at, `${title}: no client sees it`, { kind: "none" });
+    note(draft, view.at, `${title}: no client matches it`, { kind: "none" });
     return false;
   }
   const why =

@@ -32,7 +32,7 @@ export function isTogether(
     return false;
   }
   if (stages.some(({ members, probes }) => probes.length > 0 && familiesOf(members) === "46")) {
-    const when = "if a datacenter loses one address family and no other is up in both";
+    const when = "if a datacenter loses one address family and no other datacenter has both up";
     addNote(`${when}, Azimuth answers with the addresses that are up, gdnsd with one datacenter`);
   }
   return true;

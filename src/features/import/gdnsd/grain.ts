@@ -49,7 +49,7 @@ export function granularityOf(request: GranularityInput): (typeof GRANULARITIES)
   const depth = depthOf(rows);
   if (!byDistance) return GRANULARITIES[depth]!;
   if (isFew && cities.size > 0) return "city";
-  const text = `clients are placed by region, since the database has ${cities.size} cities`;
+  const text = `clients are located by region, since the database has too many cities (${cities.size})`;
   if (!isFew) note(draft, at, `map ${map}: ${text}`);
   return depth === 4 ? "city" : "subdivision";
 }
@@ -78,13 +78,13 @@ function citiesAsNetworks({ draft, at, map, database, rows, networks }: Granular
     rows.delete(path);
     const prefixes = all.filter((prefix) => !isTaken(prefix));
     if (prefixes.length > PREFIXES_MAX) {
-      note(draft, at, `map ${map}: ${path} is left out: it has ${prefixes.length} networks`);
+      note(draft, at, `map ${map}: ${path} is left out: it has ${prefixes.length} networks, but the limit is ${PREFIXES_MAX}`);
       continue;
     }
     const id = freeId(path.split("/").slice(1).join("-"), new Map(Object.entries(networks)));
     networks[id] = { prefixes };
     rows.set(`net/${id}`, list);
-    const text = "has the networks of the database as it is now: import again when it has changed";
+    const text = "has a copy of networks from the database: import again when the database changes";
     note(draft, at, `map ${map}: ${path} ${text}`, HARMLESS);
   }
 }

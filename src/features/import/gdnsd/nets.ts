@@ -59,7 +59,7 @@ function prefixOf(text: string): string | { readonly error: string } {
   if (typeof prefix === "string") return { error: prefix };
   if (prefix.length > prefix.octets.length * 8) return { error: "length out of range" };
   if (prefix.family === 6 && prefix.length > V6_LENGTH_MAX) {
-    return { error: `IPv6 clients are told apart by ${V6_LENGTH_MAX} bits only` };
+    return { error: `IPv6 prefixes longer than /${V6_LENGTH_MAX} are not supported` };
   }
   return printPrefix(prefix);
 }

@@ -72,7 +72,7 @@ const HINTS: Readonly<Record<string, string>> = {
   acme_challenge_ttl: "`azimuth acme` adds such records",
   acme_challenge_dns_ttl: "`azimuth acme` adds such records",
   cookie_key_file: "write `node.cookies.secretFile`, whose secrets have another length",
-  lock_mem: "limit swapping in the unit of systemd",
+  lock_mem: "limit swapping in the systemd unit",
   max_ncache_ttl: "the last field of the SOA applies",
   max_nocookie_response: "see `node.rateLimit`",
   nsid: "write `node.identity.nsid`, which is text",

@@ -59,9 +59,9 @@ export function commandProbeOf({ draft, name, type, pace }: ServiceType): Conver
   const link = linkOf(draft, program);
   draft.node.set("commands", COMMANDS_FOLDER);
   const how = `link ${program} as ${COMMANDS_FOLDER}/${link} beside the new configuration`;
-  note(draft, cmd!.at, `service type ${name} runs only programs of one folder: ${how}`);
+  note(draft, cmd!.at, `service type ${name}: Azimuth runs only programs in node.commands: ${how}`);
   if (args.some((one) => /(?<!\$)\{(address|host|port)\}/.test(one))) {
-    note(draft, cmd!.at, `service type ${name}: {address}, {host} and {port} are replaced here`);
+    note(draft, cmd!.at, `service type ${name}: unlike gdnsd, Azimuth replaces {address}, {host} and {port} in the arguments`);
   }
   const command = [link, ...args.map((one) => one.replaceAll("%%ITEM%%", "{address}"))];
   const probe = { kind: "command", command, ...pace };

@@ -134,7 +134,7 @@ function addRegions(context: PlaceContext, rows: Rows, { country, usual, records
   const effect = records.every(({ subdivision }) => subdivision === "") ? HARMLESS : undefined;
   for (const [key, value] of country.entries) {
     if (key === "default" || met.has(upper(key))) continue;
-    const text = "no city and no region of the first level is found by it";
+    const text = "it matches no city and no first-level region in the database";
     note(context.draft, value.at, `map: ${key} is left out: ${text}`, effect);
   }
 }
@@ -214,7 +214,7 @@ function moveCountries(context: PlaceContext, rows: Rows, map: Hash, known: Coun
       return own === undefined ? (rows.get(continent) ?? usual) : context.listOf(own);
     });
     if (new Set(lists.map(String)).size > 1) {
-      const text = `the database has ${country} in ${theirs.join(" and ")}, but all of it gets the same datacenters here`;
+      const text = `the database has ${country} in ${theirs.join(" and ")}, but Azimuth gives the whole country the same datacenters`;
       note(context.draft, map.at, `map: ${text}`);
     }
 

@@ -92,7 +92,7 @@ function isNamed(from: NonNullable<Stage["from"]>, { map }: Lines, usable: Rows)
 /** G3: in gdnsd an empty list of datacenters is up, so nothing after it serves. */
 function untilEmpty(draft: Draft, source: string, at: Place, list: readonly Stage[]) {
   const end = list.findIndex(isEmpty);
-  const text = "when their datacenters are down, some clients get no answer in gdnsd, but do here";
+  const text = "when their datacenters are down, some clients get no answer from gdnsd, but get one from Azimuth";
   if (end > 0) note(draft, at, `${source}: ${text}`);
   return end < 0 ? list : list.slice(0, end);
 }
@@ -176,7 +176,7 @@ export function placePops(draft: Draft, maps: readonly GdnsdMap[]): void {
       const isNew = latitude === NOWHERE.latitude && longitude === NOWHERE.longitude;
       if (isNew) pops.set(id, point);
       else if (latitude !== point.latitude || longitude !== point.longitude) {
-        const text = `another map has other coordinates for ${place}, which apply here too`;
+        const text = `another map has different coordinates for ${place}; they are used for this map too`;
         note(draft, at, text);
       }
     }

@@ -49,8 +49,8 @@ export function privateNetworks(
     add(record, prefixOfWords([v6High[i]!, v6Low[i]!, 0, 0], v6Lengths[i]!));
   });
   if (byLocation.size === 0) return {};
-  const text = "the private networks of the database are written in `networks` as they are now";
-  note(draft, at, `map ${map}: ${text}: import again when they have changed`, HARMLESS);
+  const text = "the private networks of the database are copied into `networks`";
+  note(draft, at, `map ${map}: ${text}: import again when they change`, HARMLESS);
   const taken = new Map<string, object>(Object.entries(networks));
   const rows = [...byLocation].map(([location, prefixes]) => {
     const id = freeId(`private-${location.replaceAll("/", "-")}`, taken);

@@ -126,7 +126,7 @@ function timesOf(draft: Draft, name: string, type: Hash): Pace {
   for (const key of ["up_thresh", "down_thresh"]) {
     const value = type.entries.get(key);
     if (value === undefined || integerOf(value, key, [1, 65_535], 0) <= RISE_MAX) continue;
-    note(draft, value.at, `service type ${name}: ${key} is ${RISE_MAX}, the most that is possible`);
+    note(draft, value.at, `service type ${name}: ${key} is lowered to ${RISE_MAX}, the maximum`);
   }
   return {
     intervalMs: interval * 1000,

@@ -81,11 +81,11 @@ export function nearStages(
   const stagesOfAll = columns.flatMap(({ stages }) => stages);
   if (stagesOfAll.some(({ minUpRatio }) => minUpRatio !== undefined)) {
     const text = `up_thresh of ${name} is not mapped where the nearest datacenter serves`;
-    note(draft, at, `${text}: it does as long as one of its addresses is up`);
+    note(draft, at, `${text}: a datacenter serves as long as one of its addresses is up`);
   }
   const depth = Math.max(0, ...columns.map(({ stages }) => stages.length));
   if (depth > 1) {
-    const text = `failover inside the datacenters of ${name} comes after that to the next datacenter`;
+    const text = `${name} now fails over to the next datacenter before it fails over inside a datacenter`;
     note(draft, at, text);
   }
   return Array.from({ length: depth }, (_, i) => {
@@ -95,8 +95,8 @@ export function nearStages(
     });
     const stages = parts.map(({ stage }) => stage);
     if (new Set(stages.filter(hasChoice).map(({ choice }) => choice)).size > 1) {
-      const text = `the datacenters of ${name} differ in how they choose, and the nearest serves`;
-      note(draft, at, `${text}: all of them choose as the one with the fewest addresses`);
+      const text = `the datacenters of ${name} choose addresses in different ways, but are ordered by distance`;
+      note(draft, at, `${text}: all now use the method of the one with the fewest addresses`);
     }
     const probes = stages[0]!.probes.filter((one) => stages.every((s) => s.probes.includes(one)));
     if (stages.some((stage) => stage.probes.length > probes.length)) {

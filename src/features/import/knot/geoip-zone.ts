@@ -24,7 +24,7 @@ export interface ZoneRecords {
 
 /** A text says why the records are not known. */
 export function readZone(draft: Draft, apex: string, file?: string): ZoneRecords | string {
-  if (file === undefined) return "the zone is a secondary, so its records cannot give way to them";
+  if (file === undefined) return "the zone is a secondary, so views cannot replace its records";
   // A signed zone has just got a copy without its signatures.
   const copy = draft.files.at(-1)?.path === file ? draft.files.at(-1) : undefined;
   const octets = copy ? Buffer.from(copy.text) : readRegular(file);

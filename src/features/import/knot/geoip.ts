@@ -132,16 +132,16 @@ function namesOf(name: Name, modules: readonly Module[]): Omit<SteeredName, "at"
   const own = zone.recordsOf(owner);
   const views = modules.flatMap(({ names }) => names.get(owner)!);
   const clients = modules.map(({ names, clientsOf }) => clientsOf?.(names.get(owner)!) ?? null);
-  if (views.some(hasGap)) differs("Knot finds a view with * before a value for some clients only");
+  if (views.some(hasGap)) differs("a view has * before a value, which Knot matches for some clients only");
   if (zone.isCovering(owner))
-    differs("Knot answers with it also for the names of the zone below it");
+    differs("Knot also uses its views for the names below it, Azimuth does not");
   if (clients.slice(0, -1).some((one) => one?.places.size) && clients.at(-1)?.networks.size) {
     differs(
-      "all clients of a network of one module are treated as being in one place for the other",
+      "one module matches networks and another locations: all clients of such a network count as one location",
     );
   }
   if (own.size === 0 && clients.every((one) => one !== null && !one.places.get("default"))) {
-    differs("clients without a view get NXDOMAIN from Knot, and an empty answer here");
+    differs("clients without a view get NXDOMAIN from Knot, and an empty answer from Azimuth");
   }
   return typesOf(name, views, own).map((type) => {
     const groups = {
@@ -204,7 +204,7 @@ function weighted({ differs }: Name, type: string, views: readonly View[], tiers
   });
   const drawn = all.filter(({ weight }) => weight > 0);
   const branches = drawn.filter(({ tiers }) => tiers.length > 0);
-  if (branches.length < drawn.length) differs(`Knot answers some queries for ${type} without data`);
+  if (branches.length < drawn.length) differs(`Knot gives an empty answer to some queries for ${type}, Azimuth does not`);
   return weightedOf(branches, "random");
 }
 

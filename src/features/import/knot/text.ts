@@ -123,7 +123,7 @@ const MARKS = /"(?:\\.|[^"\\])*"|"|(?<=^|[\s[\],])#/g;
 export function withoutComment(line: string, at: Place): string {
   for (const { 0: text, index } of line.matchAll(MARKS)) {
     if (text === "#") return line.slice(0, index);
-    if (text === '"') throw new ImportError(at, "a quote has no end");
+    if (text === '"') throw new ImportError(at, "a quote is not closed");
   }
   return line;
 }

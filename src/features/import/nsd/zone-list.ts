@@ -22,7 +22,7 @@ export function listedZones(
   const file = written ? resolve(folder, written.values[0] ?? "") : USUAL_FILES.find(existsSync);
   if (file === undefined || written?.values[0] === "") return [];
   if (written && !existsSync(file)) {
-    note(draft, written.at, `${file} is not found: zones added with nsd-control would be missing`);
+    note(draft, written.at, `${file} is not found: any zones added with nsd-control are missing`);
     return [];
   }
   const lines = readIncluded(file, read, 0, written?.at ?? { file, line: 0 }).split("\n");

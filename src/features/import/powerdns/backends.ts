@@ -192,7 +192,7 @@ function readKeyDatabase({ draft }: Converter, file: string | null) {
     } catch (error) {
       throw new ImportError(
         at,
-        `it tells which zones are signed, but cannot be read: ${reasonOf(error)}`,
+        `this database lists the signed zones, but cannot be read: ${reasonOf(error)}`,
       );
     }
   };

@@ -64,11 +64,21 @@ export interface Client {
   close(): void;
 }
 
+/** PowerDNS has answered with an error status other than 401. */
+class StatusError extends ImportError {
+  readonly status: number;
+
+  constructor(base: string, path: string, status: number) {
+    super({ file: base, line: 0 }, `GET ${path}: status ${status}`);
+    this.status = status;
+  }
+}
+
 /** A JSON text cannot be much longer in Node.js. It holds some three million records. */
 const REPLY_MAX = 500 * 1024 * 1024;
 const KEY_SIZE_MAX = 4096;
 /** PowerDNS makes a whole reply before it sends the first byte. */
-const IDLE = { ms: 120_000, message: "it has sent nothing for two minutes" };
+const IDLE = { ms: 120_000, message: "PowerDNS has sent nothing for two minutes" };
 
 /** Older versions do not decode `%3D`. */
 export const inPath = (id: string): string => encodeURIComponent(id).replaceAll("%3D", "=");
@@ -88,7 +98,8 @@ export function openClient(source: PowerDnsSource): Client {
     const response = await sendRequest({ url, headers, pool, idle: IDLE, ...trust });
     const body = await readBody(response, REPLY_MAX);
     const status = response.statusCode;
-    if (status !== 200) throw new Error(status === 401 ? "the key is refused" : `status ${status}`);
+    if (status === 401) throw new Error("the key is refused");
+    if (status !== 200) throw new StatusError(base, path, status!);
     try {
       return JSON.parse(body.toString());
     } catch {
@@ -100,12 +111,12 @@ export function openClient(source: PowerDnsSource): Client {
     name: base,
     async get(path, shape) {
       const document = await read(path).catch((error: unknown) => {
-        throw failure(`GET ${path}: ${reasonOf(error)}`);
+        throw error instanceof StatusError ? error : failure(`GET ${path}: ${reasonOf(error)}`);
       });
       const { data, error } = shape.safeParse(document);
       if (error === undefined) return data;
       const field = error.issues[0]!.path.join(".") || "the reply";
-      throw failure(`GET ${path}: ${field} is not as PowerDNS sends it`);
+      throw failure(`GET ${path}: ${field} does not have the format of the PowerDNS API`);
     },
     close: pool.close,
   };
@@ -116,7 +127,7 @@ export async function keysOf(client: Client, draft: Draft) {
   try {
     return await client.get("/tsigkeys", shapes.keys);
   } catch (error) {
-    if (!(error instanceof ImportError && /: status \d+$/.test(error.message))) throw error;
+    if (!(error instanceof StatusError)) throw error;
     note(draft, error.at, `no TSIG keys are imported: ${error.message}`);
     return [];
   }
@@ -125,7 +136,7 @@ export async function keysOf(client: Client, draft: Draft) {
 /** By kind. A backend that cannot store any answers with status 404. */
 export async function metadataOf(client: Client, zonePath: string) {
   const rows = await client.get(`${zonePath}/metadata`, shapes.metadata).catch((error: Error) => {
-    if (error.message.endsWith(": status 404")) return [];
+    if (error instanceof StatusError && error.status === 404) return [];
     throw error;
   });
   return new Map(rows.map((row) => [row.kind, row.metadata]));

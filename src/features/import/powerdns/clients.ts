@@ -43,7 +43,7 @@ export function netmaskOf(text: string): Prefix {
   const [, host = "", length] = /^([^/]*)(?:\/(\d+))?$/.exec(text.trim()) ?? [];
   const address = parseAddress(host);
   const bits = (address?.octets.length ?? 0) * 8;
-  if (address === null || Number(length) > bits) throw new Unconvertible(`${text} is no network`);
+  if (address === null || Number(length) > bits) throw new Unconvertible(`${text} is not a network`);
   return cut(address, Number(length ?? bits));
 }
 
@@ -150,7 +150,7 @@ export function classify<T>(
   const { files, problem } =
     hasPlaces || asns.size > 0 ? databases() : { files: {}, problem: null };
   if (problem && hasPlaces && !("database" in files)) {
-    differences.add(`the built-in database places its clients, since ${problem}`);
+    differences.add(`its clients are located with the built-in database, since ${problem}`);
   }
   if (problem && asns.size > 0 && !("asn" in files)) {
     differences.add(`AS numbers have no effect, since ${problem}`);

@@ -213,7 +213,7 @@ async function addZone(
   if (converted === null) {
     if (isOfGeoip(server.settings, zone)) return leave("the API has none of its records");
     // PowerDNS does not serve it either.
-    return note(draft, at, `zone ${name}: it is left out: it has no SOA, or that is disabled`, {
+    return note(draft, at, `zone ${name}: it is left out: its SOA is missing or disabled`, {
       kind: "none",
     });
   }

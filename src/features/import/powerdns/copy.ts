@@ -139,7 +139,7 @@ async function copyZones(c: Copy, report: CopyReport): Promise<void> {
     if (entry.kind === "Slave" && consumed.has(zone.catalog ?? "")) continue;
     const source = { ...c, name: wireName(entry.name), metadata: await metadataOf(c.client, path) };
     if (isKnown) {
-      say("the server has it already, and it stays as it is");
+      say("it already exists in Azimuth, and is not changed");
       await compareSerials(c, path, entry, zone);
       // For its notes: what the first copy has left out is still missing.
       if (entry.kind !== "Slave") acceptedRRsets(source, entry.name, zone);
@@ -165,7 +165,7 @@ async function compareSerials(c: Copy, path: string, entry: ZoneEntry, zone: Zon
   const [ours, theirs] = [(reply.document as { serial?: number }).serial, zone.edited_serial];
   if (!ours || !theirs || ours === theirs) return;
   const name = wireName(entry.name);
-  const text = `zone ${name}: its serial is ${theirs} there and ${ours} here, so records may differ: delete it here to copy it again`;
+  const text = `zone ${name}: its serial is ${theirs} in PowerDNS and ${ours} in Azimuth, so records may differ: delete it in Azimuth to copy it again`;
   note(c.draft, c.at, text, { kind: "approximated", zone: name });
 }
 
@@ -177,7 +177,7 @@ function requestOf(
   { name, kind, masters }: ZoneEntry,
   zone: ZoneData,
 ): object | string {
-  if (kind === "Producer" || kind === "Consumer") return "catalogs belong into azimuth.yaml";
+  if (kind === "Producer" || kind === "Consumer") return "catalogs must be configured in azimuth.yaml";
   const isSecondary = kind === "Slave";
   const primaries = isSecondary ? primariesOf(source, masters) : [];
   if (isSecondary && primaries.length === 0) return "it has no primary that can be used";
@@ -185,7 +185,7 @@ function requestOf(
   if (rrsets === null && isOfGeoip(source.settings, zone)) {
     return "the API has none of its records: import pdns.conf into files";
   }
-  if (rrsets === null) return "it has no SOA, or that is disabled";
+  if (rrsets === null) return "its SOA is missing or disabled";
   // The signatures of a presigned zone come with its transfers.
   const isSigned = zone.dnssec && !(isSecondary && isPresigned(source));
   const settings = {

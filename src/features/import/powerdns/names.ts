@@ -182,7 +182,7 @@ export async function convertName(
     const isAlike = new Set(variants.map((all) => JSON.stringify(own(all)))).size === 1;
     const usual = own(variants[0]!);
     if (isAlike && usual.length === 1 && isReflecting(usual[0]!)) {
-      const loss = `${type} is left out: it uses ${usual[0]!.content}, which cannot be signed ahead`;
+      const loss = `${type} is left out: it uses ${usual[0]!.content}, which cannot be signed in advance`;
       if (zone.isSigned) say(converter, zone, name, "lost", loss);
       else reflecting.push(usual[0]!);
       continue;
@@ -204,7 +204,7 @@ export async function convertName(
   if (denial !== null && reflecting.some(({ type }) => type !== "TXT"))
     say(converter, zone, name, "approximated", denial);
   if (new Set(ttls).size > 1)
-    say(converter, zone, name, "approximated", "all types that show the client get the lowest TTL");
+    say(converter, zone, name, "approximated", "all records that return the client's address get the lowest of their TTLs");
   return converted;
 }
 
@@ -338,7 +338,7 @@ function setsOf(conversion: Conversion, outcome: Outcome, endsEmpty: boolean): R
 
 /** PowerDNS takes an address that its databases lack to be at 0°, 0°. */
 function siteOf(databases: Databases, address: string): Site {
-  if (parseAddress(address) === null) throw new Unconvertible(`${address} is no address`);
+  if (parseAddress(address) === null) throw new Unconvertible(`${address} is not an address`);
   const found = databases.lookUp(address).find(({ latitude }) => latitude !== null);
   if (found === undefined && databases.problem !== null) {
     throw new Unconvertible(`the place of ${address} is unknown, since ${databases.problem}`);
@@ -354,7 +354,7 @@ function dataOf(type: string, content: string): string {
   const family = parseAddress(content)?.family;
   if (family !== undefined && type === (family === 4 ? "A" : "AAAA")) return plainAddress(content);
   const number = typeNumber(type);
-  if (number <= 0) throw new Unconvertible("Azimuth does not have this type");
+  if (number <= 0) throw new Unconvertible("Azimuth does not support this type");
   const text = type === "TXT" && !content.startsWith('"') ? `"${content}"` : content;
   const read = rdataFromText(number, text, ROOT_NAME);
   if ("error" in read) throw new Unconvertible(read.error);

@@ -77,7 +77,7 @@ export async function convertRecords(
         return null;
       }
       if (type === Type.ALIAS && addressed.has(name)) return "the name has addresses of its own";
-      if (type <= 0) return "Azimuth does not have this type";
+      if (type <= 0) return "Azimuth does not support this type";
       if (SIGNING_TYPES.has(word)) return "the zone is imported without signatures";
       const read = rdataFromText(type, content, ROOT_NAME);
       if ("error" in read) return read.error;

@@ -56,9 +56,9 @@ function healthOf(context: CheckContext, id: string, member: Member): Health | s
   const checks = [probeOf(check)];
   if (check.IPAddress !== undefined) return { checks, checkAddress: check.IPAddress };
   const name = `${check.FullyQualifiedDomainName?.toLowerCase().replace(/\.$/, "")}.`;
-  if (member.records !== undefined) return `asks ${name}, and the record has no address`;
+  if (member.records !== undefined) return `checks ${name}, and the record has no address`;
   if (name !== member.target && name !== `${member.host}.`) {
-    context.differs(`health check ${id} asks ${name}; the probe asks the record's own addresses`);
+    context.differs(`health check ${id} checks ${name}; the probe checks the record's own addresses instead`);
   }
   return { checks };
 }

@@ -63,7 +63,7 @@ export function nearestTiers(
   differs(
     branches[0]!.routing.kind === "latency"
       ? "clients get the nearest region, which may not be the one with the lowest latency at AWS"
-      : "distances follow the main cables, so some clients get another location",
+      : "Azimuth measures distances along the main cable routes, so some clients get another location",
   );
   const sites = branches.map((branch) => siteOf(branch, differs));
   const columns = branches.flatMap(({ tiers }, i) => {
@@ -83,7 +83,7 @@ export function nearestTiers(
     const several = sets.filter(({ members }) => members.length > 1);
     if (new Set(several.map(({ choice, answers }) => `${choice} ${answers}`)).size > 1) {
       differs(
-        "its locations differ in how they choose among their records; all choose as the first",
+        "its locations choose among their records in different ways; all now use the method of the first",
       );
     }
     const { label: _, ...first } = several[0] ?? sets[0]!;

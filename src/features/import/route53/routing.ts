@@ -135,7 +135,7 @@ function tiersOfSet(context: RoutingContext, set: Route53Set, depth: number, isC
   const { type, values, alias, healthCheckId: id, ttl } = set;
   context.budget.left -= 1;
   if (depth > DEPTH_MAX || context.budget.left < 0) {
-    throw new Unservable("its aliases lead in a circle, or through too many records");
+    throw new Unservable("its aliases form a loop, or lead through too many records");
   }
   const withCheck = (member: Member): Member => (id ? checked(context, id, member) : member);
   const target = alias && context.find(alias.target, type);

@@ -71,7 +71,7 @@ function prefixOf({ differs }: Target, text: string): string | null {
   const why =
     typeof prefix === "string"
       ? prefix
-      : `IPv6 clients are told apart by ${V6_LENGTH_MAX} bits only`;
+      : `IPv6 prefixes longer than /${V6_LENGTH_MAX} are not supported`;
   differs(`the network ${text} is left out: ${why}`);
   return null;
 }

@@ -168,7 +168,7 @@ function checkOwnFile(kubeconfig: string, stateFolder: string): void {
 
 function chooseInPod({ env, folder }: PodEnvironment): Chosen {
   const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = "443" } = env;
-  if (!host) throw new Error("the server does not run in a Pod of Kubernetes: give kubeconfig");
+  if (!host) throw new Error("the server does not run in a Pod of Kubernetes: set kubeconfig in the source");
   const namespace = readRegular(join(folder, "namespace"), PEM_SIZE_MAX);
   if (typeof namespace === "string") {
     throw new Error("the Pod has no service account token: set automountServiceAccountToken");
@@ -201,7 +201,7 @@ function choose(config: z.infer<typeof kubeconfigFields>, wanted: string): Chose
     return shaped(z.object({ [kind]: fields }), { [kind]: found[kind] ?? {} })[kind] as T;
   };
   const name = wanted || config["current-context"];
-  if (!name) throw new Error("there is no current-context: give context");
+  if (!name) throw new Error("there is no current-context: set context in the source");
   const context = entry("context", name, contextFields);
   const cluster = entry("cluster", context.cluster, clusterFields);
   const user = context.user ? entry("user", context.user, userFields) : {};

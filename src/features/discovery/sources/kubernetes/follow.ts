@@ -70,7 +70,7 @@ export interface Cluster {
   readonly signal: AbortSignal;
 }
 
-const FORBIDDEN = "Kubernetes refuses (403)";
+class ForbiddenError extends Error {}
 
 class ExpiredError extends Error {}
 
@@ -133,9 +133,9 @@ export function follow<T extends ApiObject, Kept>(
     if (fruitless < FRUITLESS_MAX) return GAP_MS;
     throw new Error(`each watch of ${collection.resource} ends at once`);
   };
-  const fail = (reason: string): void => {
+  const fail = (reason: string, error: unknown): void => {
     version = "";
-    follower.onProblem(reason, reason.startsWith(FORBIDDEN));
+    follower.onProblem(reason, error instanceof ForbiddenError);
   };
   void repeat(step, fail, cluster.signal);
 }
@@ -232,7 +232,7 @@ async function ask<R>(
     const message = messageOf(await readRefusal(response));
     if (statusCode === 403) {
       const user = quoted(/User "([^"]+)"/.exec(message)?.[1] ?? "the user");
-      throw new Error(`${FORBIDDEN}: ${user} needs permission to ${right}`);
+      throw new ForbiddenError(`Kubernetes refuses (403): ${user} needs permission to ${right}`);
     }
     const words = message === "" ? "" : `: ${quoted(message)}`;
     const text = `Kubernetes answered with status ${statusCode} when asked to ${right}${words}`;

@@ -129,7 +129,7 @@ function createTrial({ lua, script, intervalSecs, memory }: Subject, ask: World[
     calls.add(JSON.stringify(own));
     const values = typeof result === "object" && result !== null ? Object.values(result) : [result];
     if (!values.every((one) => typeof one === "string")) {
-      throw new Unconvertible("it returns neither a text nor a list of texts");
+      throw new Unconvertible("it returns neither a string nor a list of strings");
     }
     return { values: [...new Set(values.map(plainAddress))], draw: world.draw };
   };
@@ -217,9 +217,9 @@ function verify(trial: Trial, tiers: readonly Selection[], needs: ReadonlyMap<It
     [`${address} is down`, (one) => one !== address],
     [`only ${address} is up`, (one) => one === address],
   ]);
-  if (addresses.length > 0) states.push(["all is down", () => false]);
+  if (addresses.length > 0) states.push(["all addresses are down", () => false]);
   const [state] = states.find(([, isUp]) => !agrees(isUp)) ?? [];
-  if (state !== undefined) trial.differences.add(`its answers are not the same while ${state}`);
+  if (state !== undefined) trial.differences.add(`its answers differ from those of PowerDNS while ${state}`);
 }
 
 /** Equal for selections that give the same answers, whatever their checks. */

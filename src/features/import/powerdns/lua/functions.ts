@@ -145,7 +145,7 @@ function view(world: World, rules: readonly (readonly [string[], string[]])[]): 
   // Resolvers try again after SERVFAIL, perhaps over IPv4, but would keep an empty answer.
   const other = rules.find(([list]) => list.some((one) => netmaskOf(one).length === 0));
   const now = other === undefined ? "no data" : `the answer for ${other[0].join(", ")}`;
-  world.differences.add(`clients that no view has got SERVFAIL, and now get ${now}`);
+  world.differences.add(`clients that match no view got SERVFAIL, and now get ${now}`);
   return other === undefined ? [] : pick(world, "random", other[1]);
 }
 
@@ -163,7 +163,7 @@ function ifUp(
 ): Result {
   for (const one of lists.flat()) {
     const [check, before] = [checkOf(one), world.checked.get(one)];
-    if (parseAddress(one) === null) throw new Unconvertible(`${one} is no plain address`);
+    if (parseAddress(one) === null) throw new Unconvertible(`${one} is not a plain address`);
     if (
       before !== undefined &&
       before !== check &&
