@@ -102,7 +102,10 @@ async function measure(state: State): Promise<void> {
     door.renew();
     trouble("certificate", null);
   } catch (error) {
-    trouble("certificate", `the new certificate cannot be loaded, and the old one stays in use: ${reasonOf(error)}`);
+    trouble(
+      "certificate",
+      `the new certificate cannot be loaded, and the old one stays in use: ${reasonOf(error)}`,
+    );
   }
   const isFirst = sampler.last() === null;
   await sampler.sample();

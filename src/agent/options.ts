@@ -251,10 +251,14 @@ function decodeOptions(
   if (options.clientCa !== "" && options.certificate === "")
     refuse("clientCa", "needs certificate");
   for (const name of options.numbers.keys()) {
-    if (ownLoads.some((own) => own === name)) refuse(`number.${name}`, "this name is reserved for a load that the agent measures itself");
+    if (ownLoads.some((own) => own === name))
+      refuse(`number.${name}`, "this name is reserved for a load that the agent measures itself");
   }
   if (options.latencies !== null && !isGuarded && !/^(?:127\.|::1$)/.test(listen?.host ?? "")) {
-    refuse("latencies", "needs tokenFile or clientCa: otherwise anybody could read the networks of your clients");
+    refuse(
+      "latencies",
+      "needs tokenFile or clientCa: otherwise anybody could read the networks of your clients",
+    );
   }
   const fetch = fetchOf(textOf, pathOf, refuse, integer("fetchIntervalMs", 1000, 86_400_000));
   if (faults.length > 0) return faults.sort((a, b) => a.line - b.line);

@@ -85,7 +85,10 @@ export function createSampler({ options, trouble, root = "" }: SamplerOptions): 
       const names = interfacesOf(options.interfaces, read("/proc/net/dev"), root);
       const present = trafficByInterface(read("/proc/net/dev"));
       const absent = options.interfaces.filter((name) => !present.has(name));
-      trouble("interfaces", absent.length === 0 ? null : `there is no interface ${absent.join(", ")}`);
+      trouble(
+        "interfaces",
+        absent.length === 0 ? null : `there is no interface ${absent.join(", ")}`,
+      );
       const speed = capacities.has("bandwidth") ? null : speedOf(names, root, trouble);
       const counters: Counters = {
         atMs: performance.now(),

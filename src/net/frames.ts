@@ -65,7 +65,9 @@ export function receiveFrames(
       if (isHead) {
         wanted = octets.readUInt32BE();
         if (wanted > sizeMax) {
-          socket.destroy(new Error(`received a message of ${wanted} bytes, but the limit is ${sizeMax}`));
+          socket.destroy(
+            new Error(`received a message of ${wanted} bytes, but the limit is ${sizeMax}`),
+          );
           return;
         }
       } else wanted = HEAD;

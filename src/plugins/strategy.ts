@@ -92,5 +92,8 @@ export function scoreInput(
     }
   }
   const isLeft = isOverflow || sites.length === 0 || scores.some((score) => score !== null);
-  return { scores, error: isLeft ? null : `${name}: no site is left for the region ${region.name}` };
+  return {
+    scores,
+    error: isLeft ? null : `${name}: no site is left for the region ${region.name}`,
+  };
 }

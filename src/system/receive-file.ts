@@ -66,7 +66,10 @@ async function* limited(
 
 async function inTime<T>(wanted: Promise<T>, ms: number): Promise<T> {
   const late = Promise.withResolvers<never>();
-  const timer = setTimeout(() => late.reject(new Error("the rest of the file did not arrive in time")), ms);
+  const timer = setTimeout(
+    () => late.reject(new Error("the rest of the file did not arrive in time")),
+    ms,
+  );
   try {
     return await Promise.race([wanted, late.promise]);
   } finally {

@@ -126,7 +126,7 @@ async function reasons(page: Page, cdn: Cdn): Promise<void> {
   await page.getByRole("button", { name: "Explain" }).click();
   await sees(
     verdictOf(page),
-    /takes its clients slowly\. The region is split: fra \d+ %, lhr \d+ %/,
+    /gets its clients back gradually\. The region is split: fra \d+ %, lhr \d+ %/,
   );
   await open(page, "name=far.example.net&region=JP");
   await sees(
@@ -134,7 +134,7 @@ async function reasons(page: Page, cdn: Cdn): Promise<void> {
     /^Japan goes to cloud.* nrt is nearer, but in pool video, which comes later/,
   );
   await page.goto(`${cdn.url}/#/overview?policy=slow&find=kingdom`);
-  await sees(page.getByRole("table", { name: "Where clients go" }), /Kingdom.*back slowly/);
+  await sees(page.getByRole("table", { name: "Where clients go" }), /Kingdom.*back gradually/);
 }
 
 async function others(page: Page, cdn: Cdn): Promise<void> {

@@ -39,13 +39,16 @@ test("a follower only reads, and a change names a dead server", {
   await cluster.until("one", ({ leader }) => ["one", "two"].includes(leader));
   await button("Overwrite theirs").click();
   const messages = page.getByRole("log", { name: "Messages" });
-  await sees(messages, /Changed app\.example\.org A\. Not reached: three\./);
+  await sees(
+    messages,
+    /Changed app\.example\.org A\. three is unreachable; it gets the change when it returns\./,
+  );
   assert.deepEqual(
     [await addressAt("one", "app"), await addressAt("edge", "app")],
     ["192.0.2.2", "192.0.2.2"],
   );
   await button("Undo").click();
-  await sees(messages, /Undone: .* Not reached: three\./);
+  await sees(messages, /Undone: .* three is unreachable; it gets the change when it returns\./);
   assert.equal(await addressAt("two", "app"), "192.0.2.3");
 });
 

@@ -225,7 +225,7 @@ async function meetErrors({ page, button, open, fill, field, errorAt, dig }: Han
     shop: /beside a CNAME/,
     www: /answered by a policy/,
     "a.example.net.": /not in the zone/,
-    "a b": /no blanks/,
+    "a b": /cannot contain spaces/,
   };
   for (const [Name, reason] of Object.entries(names)) {
     await fill({ Name, "IPv4 address": "192.0.2.1" });
@@ -252,7 +252,7 @@ async function meetErrors({ page, button, open, fill, field, errorAt, dig }: Han
   await errorAt(field("Name"), /can have only one/);
   await fill({ Name: "@" });
   await button("Add").click();
-  await errorAt(field("Name"), /ALIAS does that job/);
+  await errorAt(field("Name"), /Use the type ALIAS instead/);
   assert.deepEqual(await dig("x"), []);
 }
 
@@ -397,7 +397,7 @@ async function editSigned({ page, button, open, send, table, server }: Hands) {
   await send({ Name: "new", "IPv4 address": "192.0.2.1" }, /Added new\.signed\.test A/);
   assert.deepEqual(await ask(server.v4, "new.signed.test"), ["192.0.2.1"]);
   const [soa] = await ask(server.v4, "signed.test", "SOA");
-  await sees(table, new RegExp(`Signing adds to this serial: ${soa!.split(" ")[2]} is served`));
+  await sees(table, new RegExp(`Signing raises this serial: ${soa!.split(" ")[2]} is served`));
   await page.getByLabel("DNSSEC records").check();
   await sees(table, /@\s+DNSKEY.*by signing.*new\s+RRSIG/s);
   assert.equal(await button("Edit @ DNSKEY").count(), 0);

@@ -130,7 +130,7 @@ test("the console does each routine task in one dialog", { skip: skipBrowser }, 
   await t.test("a name is removed with what only it used, and Undo brings all back", async () => {
     await page.goto(`${url}/#/zones/example.org/steered`);
     await click("Remove api.example.org");
-    await click("Also what only it uses");
+    await click("Also its unshared resources");
     await sees(dialog, /Deleted with it: policy api.example.org, pool api.example.org/);
     await look("prune");
     await confirm("Delete");

@@ -89,7 +89,7 @@ test("troubles above every view", { skip: skipBrowser }, async (t) => {
 
   await t.test("without an answer nothing is green", async () => {
     await cdn.stop();
-    await sees(banner(page), /^Troubles are not known\. The server does not answer/);
+    await sees(banner(page), /^The list of troubles cannot be loaded\. The server does not answer/);
     assert.doesNotMatch(await banner(page).textContent(), /is ready|ns1 answers/);
     assert.match(await icon(page), /#66738a/);
     await assertSoundEverywhere(page);

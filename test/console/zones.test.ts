@@ -101,7 +101,7 @@ async function trouble({ page, main, server, open, click, dialog }: Hands) {
   await click("Close");
   await click("Delete www A");
   await click("Delete 1 record");
-  await sees(dialog, /First correct the error that the zone has already/);
+  await sees(dialog, /First correct this existing error in the zone/);
   await click("Close");
   server.site.replace("shop.test.zone", zoneText(6, "www A 192.0.2.6"));
   await sees(main, /served.*Serial 6/s);
@@ -314,7 +314,7 @@ async function signing({ page, main, dialog, server, open, click, send, create, 
   await sees(main, /does not sign this zone/);
   await create("slow.test", { settings: { dnssec: "on" } });
   await open("/slow.test/dnssec");
-  await sees(main, /Next step, by Azimuth in \d.*The DS is shown then/s);
+  await sees(main, /Next step, by Azimuth in \d.*The DS is shown after that/s);
   assert.doesNotMatch(String(await main.allInnerTexts()), /IN DS/);
   assert.equal((await server.api("/api/v1/zones/slow.test/dnssec")).body.phase, "signing");
 }

@@ -154,7 +154,10 @@ test("a geofeed is the same on voters, relays and followers", async (t) => {
       assert.match(await run("three", "database", "rollback", "geo"), /^0 /);
       await serve("US", all);
       await until("it is noted", async () => /restored/.test(await run("one", "database", "list")));
-      assert.match(await run("one", "database", "rollback", "geo"), /^0 .*three has done that/);
+      assert.match(
+        await run("one", "database", "rollback", "geo"),
+        /^0 .*three has already rolled it back/,
+      );
       vendor.allowed = 1;
       assert.match(await run("one", "database", "update", "geo"), /^0 .*no new version/);
     },
@@ -181,7 +184,7 @@ test("a geofeed is the same on voters, relays and followers", async (t) => {
     mkdirSync(path("relay", "cloud.csv.previous.new"));
     await put("one", feedOf("JP"));
     await serve("JP", [...VOTERS, "edge"]);
-    await world.warns("relay", /geo is not in step with the cluster/);
+    await world.warns("relay", /geo could not be synchronised with the cluster/);
     assert.equal(await world.countryOn("relay"), "BR");
     rmSync(path("relay", "cloud.csv.previous.new"), { recursive: true });
     await serve("JP", all);

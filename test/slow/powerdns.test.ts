@@ -170,7 +170,7 @@ async function copyInto(t: TestContext, theirs: Awaited<ReturnType<typeof startP
   assert.ok(!(await ask(server.v4, "geo.b.a.test")).includes("192.0.2.6"));
   const later = runAzimuth(site, args);
   await later.ended;
-  assert.match(later.stderr(), /zone a\.test: its serial is \d+ there and \d+ here/);
+  assert.match(later.stderr(), /zone a\.test: its serial is \d+ in PowerDNS and \d+ in Azimuth/);
   await sendAll(ours, [[204, `DELETE ${ZONE}`]]);
 
   assert.deepEqual(await ask(server.v4, "signed.test", "SOA"), []);

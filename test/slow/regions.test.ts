@@ -140,7 +140,7 @@ test("a POP that the servers of one region cannot reach is left out for that reg
   const untilSays = (name: string, isCut: boolean): Promise<unknown> =>
     until(`the status of ${name} says whether it judges: ${!isCut}`, async () => {
       const { out } = await verb(name, "status");
-      return out.includes("not judged over IPv4: 1 of 1 control targets fail") === isCut;
+      return out.includes("results over IPv4 are ignored: 1 of 1 control targets fail") === isCut;
     });
   const europeans = ["ns1", "ns2"];
   for (const name of europeans) star.block(name, beacon);

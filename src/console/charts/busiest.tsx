@@ -41,8 +41,8 @@ function Lists({ data }: { data: BusiestDocument }) {
       <p class="chart-note">
         The last {durationText(windowSecs)} at{" "}
         {data.coverage ? countedText(data.coverage) : "this server"}, estimated from{" "}
-        {countText(samples, "sample")}. Shares are of all {perSecondText(total)}. A network is where
-        the queries come from, not the client subnet in them.
+        {countText(samples, "sample")}. Shares are of all {perSecondText(total)}. Networks are those
+        of the source addresses, not client subnets.
       </p>
     </>
   );

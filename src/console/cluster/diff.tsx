@@ -102,5 +102,7 @@ function remarkOf({
   if (shown === "large") return `Too large to compare: ${sizes}.`;
   if (shown === "part") return `Only the first ${numberText(lines.length)} lines are shown.`;
   if (shown !== "all" || lines.length > 0) return "";
-  return change === "changed" ? `The files differ, but their lines look the same: ${sizes}.` : "The file is empty.";
+  return change === "changed"
+    ? `The files differ, but their lines look the same: ${sizes}.`
+    : "The file is empty.";
 }

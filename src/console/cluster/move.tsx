@@ -73,7 +73,11 @@ function Move({ seen, percent, close }: { seen: RolloutDocument; percent: number
           : `${clientsText(percent)} get revision ${revision} now, instead of ${seen.percent} %. ${effect}`}
       </p>
       {percent > 0 && (
-        <Findings tone="warn" title="Why the rollout would not advance by itself" lines={seen.obstacles} />
+        <Findings
+          tone="warn"
+          title="Why the rollout would not advance by itself"
+          lines={seen.obstacles}
+        />
       )}
       {path !== null && <Await of={review}>{(data) => <Review {...data} />}</Await>}
       <Field label="Reason" name="reason" hint="Shown with the rollout, and in the audit log." />

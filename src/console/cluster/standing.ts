@@ -45,8 +45,10 @@ const PARTS: Readonly<Record<ComparedPart, string>> = {
   steering:
     "Its pools, endpoints, policies or strategies differ from those of the other servers. Compare the clocks and the strategy files.",
   maps: "Its maps differ from those of the other servers. Compare `azimuth database list`, and lists of latencies or resolvers.",
-  drains: "Its cluster-wide drains differ from those of the other servers. Compare `azimuth status`.",
-  signals: "Its health or latency data differs from that of the other servers. Compare `azimuth endpoints`.",
+  drains:
+    "Its cluster-wide drains differ from those of the other servers. Compare `azimuth status`.",
+  signals:
+    "Its health or latency data differs from that of the other servers. Compare `azimuth endpoints`.",
   store:
     "Its store differs from that of the other servers. Remove `store.db` in its state folder to have it copied again.",
 };

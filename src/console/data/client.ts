@@ -106,7 +106,9 @@ export async function request<T>(
     text = await reply.text();
   } catch {
     const doubt =
-      isRead || path.includes("dryRun=true") ? "" : " Check whether the change was made before you repeat it.";
+      isRead || path.includes("dryRun=true")
+        ? ""
+        : " Check whether the change was made before you repeat it.";
     throw new Refusal({ detail: `The server does not answer.${doubt}` });
   }
   const { headers, status } = reply;

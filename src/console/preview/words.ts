@@ -40,7 +40,9 @@ function movedText({ moved, lost, queriesPerSecond: all, endpoints }: Impact): s
   if (moved.regions > 0) {
     const isIdle = all !== null && !moved.queriesPerSecond;
     const sum = `${sumText(moved, all)}${isIdle ? ", which send no queries now" : ""}`;
-    return pops.length > 0 ? `Moves clients ${inside}. Moves to other places: ${sum}` : `Moves ${sum}`;
+    return pops.length > 0
+      ? `Moves clients ${inside}. Moves to other places: ${sum}`
+      : `Moves ${sum}`;
   }
   if (lost.regions > 0) return `No endpoint in service is left for ${sumText(lost, all)}`;
   return pops.length > 0 ? `Moves clients only ${inside}` : "No client moves";

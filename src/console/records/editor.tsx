@@ -145,7 +145,8 @@ function Preview(props: { wanted: Wanted; ttl: number; present: RecordRow | unde
       {others > 0 && (
         <p class="hint">
           This adds to {countText(others, `${wanted.type} record`)} that the name has.
-          {ttl !== present!.ttl && ` The new TTL replaces ${secondsText(present!.ttl)} for all of them.`}
+          {ttl !== present!.ttl &&
+            ` The new TTL replaces ${secondsText(present!.ttl)} for all of them.`}
         </p>
       )}
     </section>

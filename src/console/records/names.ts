@@ -33,9 +33,9 @@ function punycode(text: string): string {
 function checked(name: string): string | Wrong {
   if (name === ".") return name;
   if (/^\w+:\/\//.test(name)) return { wrong: "Write the name alone, not a URL." };
-  if (/[;"()]/.test(name.replace(/\\./gs, ""))) return { wrong: 'A name cannot contain ; " or brackets.' };
-  if (!NAME.test(name))
-    return { wrong: "A name cannot contain spaces or empty labels." };
+  if (/[;"()]/.test(name.replace(/\\./gs, "")))
+    return { wrong: 'A name cannot contain ; " or brackets.' };
+  if (!NAME.test(name)) return { wrong: "A name cannot contain spaces or empty labels." };
   const isLong = (label: string) => label.replace(/\\(\d{3}|.)/gs, "x").length > LABEL_SIZE_MAX;
   return labelsOf(name).some(isLong) ? { wrong: "A label has at most 63 characters." } : name;
 }

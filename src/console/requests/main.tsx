@@ -59,7 +59,9 @@ function Requests() {
   return (
     <main class="requests">
       <View title="API" actions={actions}>
-        <p class="soft">Requests go to this server, with your role. Any method other than GET can change it.</p>
+        <p class="soft">
+          Requests go to this server, with your role. Any method other than GET can change it.
+        </p>
         <Await of={description}>{groups}</Await>
       </View>
     </main>

@@ -172,7 +172,9 @@ function OtherKeys({ base, rows }: { base: Mapping; rows: readonly FieldRow[] })
     );
   const others = Object.keys(base).filter((key) => !isShown(key));
   if (others.length === 0) return null;
-  return <p class="hint">These keys are kept, and can only be edited as text: {others.join(", ")}.</p>;
+  return (
+    <p class="hint">These keys are kept, and can only be edited as text: {others.join(", ")}.</p>
+  );
 }
 
 interface KeyFieldProps {

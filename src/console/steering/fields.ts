@@ -142,7 +142,11 @@ export const FIELDS: Readonly<Record<Kind, readonly FieldRow[]>> = {
       refers: "probes",
       hint: "Without any, endpoints count as up.",
     },
-    { key: "load", label: "Load reports", hint: "An id from the section loads of the configuration." },
+    {
+      key: "load",
+      label: "Load reports",
+      hint: "An id from the section loads of the configuration.",
+    },
     { key: "discover", label: "Sources", type: "list", hint: "Sources add endpoints to the pool." },
     number("targetRatio", "Fill a POP up to", "0.7", "Fraction of its capacity, 0.05 to 1."),
     number("minUpRatio", "Minimum healthy share", "0", "Below this, the next pool is preferred."),

@@ -64,7 +64,9 @@ export function Troubles() {
           <circle cx="8" cy="8" r="8" />
           <path d={ICONS[state][1]} />
         </svg>
-        <strong>{error === null ? text : `The list of troubles cannot be loaded. ${error.message}`}</strong>
+        <strong>
+          {error === null ? text : `The list of troubles cannot be loaded. ${error.message}`}
+        </strong>
         {isBroken && extent === "folded" && <span>{troubles[0]!.title}</span>}
         {!isBroken && extent !== "all" && <Notices notices={troubles} />}
         {data && <Server of={data} state={state} isCurrent={error === null} />}

@@ -151,8 +151,8 @@ function NextStep({ zone, dnssec }: Props) {
       </p>
       {phase === "signing" && (
         <p>
-          The DS is shown after that. Until then, resolvers that still have unsigned records would reject the
-          zone.
+          The DS is shown after that. Until then, resolvers that still have unsigned records would
+          reject the zone.
         </p>
       )}
     </Notice>

@@ -15,7 +15,8 @@ export interface Setting {
   readonly choices?: Texts;
 }
 
-const RULES = "One rule per line: an address, network, remote or any, then key:ID and tls if needed.";
+const RULES =
+  "One rule per line: an address, network, remote or any, then key:ID and tls if needed.";
 const YES_NO = { true: "Yes", false: "No" };
 
 export const SETTINGS: readonly Setting[] = [
@@ -35,7 +36,12 @@ export const SETTINGS: readonly Setting[] = [
   { key: "notifyNs", label: "Notify its name servers", kind: "flag", choices: YES_NO },
   { key: "allowTransfer", label: "May transfer", kind: "rules", hint: RULES },
   { key: "allowUpdate", label: "May send UPDATE", kind: "rules", hint: "Each rule needs key:ID." },
-  { key: "allowNotify", label: "May send NOTIFY", kind: "rules", hint: "In addition to its primaries." },
+  {
+    key: "allowNotify",
+    label: "May send NOTIFY",
+    kind: "rules",
+    hint: "In addition to its primaries.",
+  },
   { key: "catalogGroups", label: "Groups in catalogs", kind: "rules", hint: "One per line." },
   {
     key: "transferSteered",

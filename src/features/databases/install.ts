@@ -107,7 +107,8 @@ export async function updateDatabase(
 ): Promise<DatabaseOutcome> {
   const { force = false, dryRun = false } = options;
   // Nothing to note: the server itself never polls for one.
-  if (database.url === "") return { result: "failed", detail: "it has no url in node.databases", report: null };
+  if (database.url === "")
+    return { result: "failed", detail: "it has no url in node.databases", report: null };
   // The version of a cluster may arrive during the download.
   const last = (): DatabaseNote =>
     force || dryRun || !existsSync(database.file) ? NOTHING_NOTED : readNote(database.file);

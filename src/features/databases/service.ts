@@ -200,7 +200,8 @@ function createWork({ configFile: config, entry, log, transitions, now }: Databa
     threads.add(thread);
     const outcome = await thread.outcome;
     threads.delete(thread);
-    if (outcome === null) return { result: "failed", detail: "the server is stopping", report: null };
+    if (outcome === null)
+      return { result: "failed", detail: "the server is stopping", report: null };
     if (order.kind !== "examine" && !("dryRun" in order && order.dryRun))
       announce(database.id, outcome);
     return outcome;

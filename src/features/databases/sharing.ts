@@ -155,7 +155,8 @@ function newTrack(): Track {
 }
 
 function warningOf(id: string, { failures, error, isApart }: Track): readonly string[] {
-  if (failures >= FAILURES_MIN) return [`database ${id} could not be synchronised with the cluster: ${error}`];
+  if (failures >= FAILURES_MIN)
+    return [`database ${id} could not be synchronised with the cluster: ${error}`];
   if (!isApart) return [];
   return [
     `database ${id} was changed on this server alone: to change it on all servers, update it on a voter that reaches a majority`,

@@ -31,5 +31,7 @@ export async function acceptList(
   const until = now() + WAIT_MS;
   while ((isHeld() || answers.isWaiting()) && now() < until)
     await pause(POLL_MS, null, { ref: false });
-  return isHeld() ? "the confirmation is recorded, and takes effect with the next answer of the source" : null;
+  return isHeld()
+    ? "the confirmation is recorded, and takes effect with the next answer of the source"
+    : null;
 }

@@ -128,7 +128,9 @@ export function reportOf(view: View): Report {
   );
   const ofSources = sources.flatMap(sourceWarnings);
   const hostWarnings = [
-    failing.length > 0 ? `lookups fail, and their last addresses stay in use: ${someOf(failing)}` : [],
+    failing.length > 0
+      ? `lookups fail, and their last addresses stay in use: ${someOf(failing)}`
+      : [],
     refused.length > 0 ? `allowAddresses does not allow these addresses: ${someOf(refused)}` : [],
     cuts.length > 0 ? someOf(cuts) : [],
   ].flat();

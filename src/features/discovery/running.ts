@@ -123,7 +123,8 @@ function warningsOf(whyOwn: string | null, signed: SignedKeeper): readonly strin
   const some = ([apex, ...more]: readonly string[]): string =>
     more.length > 0 ? `${apex} and ${more.length} more` : `${apex}`;
   const [zones, sharing] = [signed.zones(), signed.sharing()];
-  const others = sharing.length > 0 ? `zones that use the same pools (${some(sharing)}), and to ` : "";
+  const others =
+    sharing.length > 0 ? `zones that use the same pools (${some(sharing)}), and to ` : "";
   const kept =
     `newly discovered endpoints are not served in ${some(zones)}: their signatures have not arrived. ` +
     `This also applies to ${others}zones with the same ALIAS records`;

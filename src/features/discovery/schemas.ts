@@ -48,7 +48,9 @@ export const lookupShape = z.looseObject({
         port: count.optional(),
         drain: z.boolean().optional(),
         labels: z.array(z.looseObject({ name: text, value: text })),
-        weightFactor: count.optional().describe("Factor that is applied to the weight of the source."),
+        weightFactor: count
+          .optional()
+          .describe("Factor that is applied to the weight of the source."),
         phase: z.enum(phases).optional().describe("Not given: ready."),
       }),
     )

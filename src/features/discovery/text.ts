@@ -39,6 +39,7 @@ export function triedText({ endpoints, warnings }: Tried, colour: boolean): stri
     cell(drain ? "yes" : "-"),
   ]);
   const columns = headings.map((heading) => ({ heading }));
-  const table = rows.length === 0 ? "The source yields no endpoints.\n" : tableText(columns, rows, colour);
+  const table =
+    rows.length === 0 ? "The source yields no endpoints.\n" : tableText(columns, rows, colour);
   return table + warnings.map((line) => `warning: ${printable(line)}\n`).join("");
 }

@@ -214,7 +214,13 @@ function removeMisplaced(apex: string, nodes: Nodes, steered: Steered): readonly
       drop(owner, type, "approximated", `the delegation or DNAME at ${cover} hides it`);
 
     for (const type of SINGLE_TYPES)
-      drop(owner, type, type === "SOA" ? "approximated" : "lost", `a name can have only one ${type}`, 1);
+      drop(
+        owner,
+        type,
+        type === "SOA" ? "approximated" : "lost",
+        `a name can have only one ${type}`,
+        1,
+      );
 
     if (listTypes().some((type) => type === "A" || type === "AAAA"))
       drop(owner, "ALIAS", "lost", "the name has addresses of its own");

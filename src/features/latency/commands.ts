@@ -59,7 +59,9 @@ function printPolicy(learning: Learning, showsAll: boolean, colour: boolean): st
     );
   if (popsWithoutAgent.length > 0)
     lines.push(
-      printable(`POPs that are not tried, because no agent reports latencies: ${popsWithoutAgent.join(", ")}`),
+      printable(
+        `POPs that are not tried, because no agent reports latencies: ${popsWithoutAgent.join(", ")}`,
+      ),
     );
 
   const shown = showsAll ? regions : regions.filter(isNotable).slice(0, ROWS_MAX);

@@ -191,7 +191,8 @@ async function runRound(state: State): Promise<void> {
   const own = ownSummaries(state);
   let trouble = "";
   if (isFollower) {
-    if (own.length > 0) trouble = "this server is a follower, and cannot share them with the cluster";
+    if (own.length > 0)
+      trouble = "this server is a follower, and cannot share them with the cluster";
   } else if ("transaction" in prepare(state, own)) {
     state.nextRoundAt = Number.POSITIVE_INFINITY;
     const result = await store.commit(() => prepare(state, own));
@@ -268,11 +269,14 @@ function warningsOf(state: State): readonly string[] {
   if (first !== undefined) {
     const others = more.length === 0 ? "" : `, and ${more.length} more`;
     const what = `browsers in ${first.region} cannot reach ${first.destination}${others}`;
-    warnings.push(`${what}, but are still sent there: the map ${first.map} has reached its limit popsMax or regionsMaxRatio`);
+    warnings.push(
+      `${what}, but are still sent there: the map ${first.map} has reached its limit popsMax or regionsMaxRatio`,
+    );
   }
   const { endpoints, unreached } = state.host.loop.core;
   for (const { region, destination } of inseparable(endpoints, unreached).slice(0, 1)) {
-    const why = "it stays in service, because it shares pool and POP with reachable endpoints: give it a POP of its own";
+    const why =
+      "it stays in service, because it shares pool and POP with reachable endpoints: give it a POP of its own";
     warnings.push(`browsers in ${region} cannot reach ${destination}, but ${why}`);
   }
   if (state.trouble !== "" && state.rules.size > 0) {

@@ -67,10 +67,7 @@ export function createResolverService(options: ResolverServiceOptions): Resolver
       writePieces(file, [new TextEncoder().encode(next)]);
       loop.feed({ kind: "files-changed", now: now(), zones: [], maps: [map] });
     } catch (error) {
-      log.error(
-        { file, reason: reasonOf(error) },
-        "the list of resolvers could not be updated",
-      );
+      log.error({ file, reason: reasonOf(error) }, "the list of resolvers could not be updated");
     }
   };
 

@@ -62,7 +62,10 @@ const reachabilityDocument = {
     region: z.string(),
     destination: z.string().describe("Id of the POP, or `pool/endpoint` of a CDN."),
     networks: z.number().int().describe("Client networks in the result, at most 64."),
-    samples: z.number().int().describe("Measurements in the result, at most three from each network."),
+    samples: z
+      .number()
+      .int()
+      .describe("Measurements in the result, at most three from each network."),
     failureRatio: z.number().describe("Fraction of the networks that fail."),
     state: z
       .enum(["serves", "left out", "held back"])

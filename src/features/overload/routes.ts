@@ -15,7 +15,13 @@ export const routes: readonly RouteRow[] = [
     path: "/api/v1/busiest",
     doc: "The zones, names and networks with the most queries at this server in the last minute, estimated from samples. The estimates improve while this route is polled. With `scope=cluster` each server adds its twenty largest.",
     query: scopeQuery.extend({
-      limit: z.coerce.number().int().min(1).max(100).default(10).describe("Number of entries in each list."),
+      limit: z.coerce
+        .number()
+        .int()
+        .min(1)
+        .max(100)
+        .default(10)
+        .describe("Number of entries in each list."),
     }),
     replies: [one("Busiest", "The largest first. Those with too few samples are left out.")],
     handle: async (overload, { scope, limit }) => jsonReply(await overload.busiestIn(scope, limit)),

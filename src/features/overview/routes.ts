@@ -58,7 +58,10 @@ export const routes: readonly RouteRow[] = [
     params: { policy: "Id of the policy." },
     query: scopeQuery,
     replies: [
-      list("Destination", `The destinations, ordered by their number of regions, the largest first. ${MISSING_DOC}`),
+      list(
+        "Destination",
+        `The destinations, ordered by their number of regions, the largest first. ${MISSING_DOC}`,
+      ),
       one("Problem", "No such policy is in force.", 404),
     ],
     handle: async (overview, { scope }, request) => {

@@ -23,8 +23,13 @@ export const policySummaryShape = z.looseObject({
   policy: text,
   map: text,
   names: count.describe("Number of names that it answers for."),
-  usedBy: z.array(text).describe("Policies that refer to it. The list of all policies shows at most 5."),
-  queriesPerSecond: z.number().nullable().describe("Query rate of the last seconds, on this server."),
+  usedBy: z
+    .array(text)
+    .describe("Policies that refer to it. The list of all policies shows at most 5."),
+  queriesPerSecond: z
+    .number()
+    .nullable()
+    .describe("Query rate of the last seconds, on this server."),
   endpoints: countsShape.describe("The endpoints of all pools that the policy uses."),
   ruleCount: count,
   rules: z
@@ -55,12 +60,18 @@ export const poolSummaryShape = z.looseObject({
   pool: text,
   endpoints: countsShape,
   fullRatio,
-  targetRatio: z.number().describe("A POP is filled up to this fraction of its capacity before clients go to the next one."),
+  targetRatio: z
+    .number()
+    .describe(
+      "A POP is filled up to this fraction of its capacity before clients go to the next one.",
+    ),
   probes: z.array(text),
   load: text.nullable().describe("How its endpoints report their load."),
   sources: z.array(text),
   policyCount: count,
-  policies: z.array(text).describe("Policies that use it: at most 100, or 5 in the list of all pools."),
+  policies: z
+    .array(text)
+    .describe("Policies that use it: at most 100, or 5 in the list of all pools."),
   popCount: count,
   pops: z
     .array(z.looseObject({ pop: text, endpoints: countsShape, fullRatio }))

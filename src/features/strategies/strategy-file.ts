@@ -146,7 +146,7 @@ function hear(file: StrategyFile, runner: Runner, report: StrategyReport): void 
   else {
     file.name = report.names[0]!;
     if (file.host.isTaken(file.name, file)) {
-      fail(file, runner, `${basename(file.path)}: another strategy already has the name ${file.name}`);
+      fail(file, runner, `${basename(file.path)}: another strategy is already named ${file.name}`);
       return;
     }
     runner.name = file.name;

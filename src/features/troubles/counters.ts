@@ -39,7 +39,10 @@ export function watchCounters(host: Pick<Host, "memory" | "data" | "now">): () =
     const isSlow = all >= ANSWERS_MIN && slow > all / 100;
     return [
       ...warned("slow-answers", isSlow ? [`${slow} of the last ${all} answers were slow`] : []),
-      ...warned("signatures-missing", unsigned > 0 ? [`answers without a signature in the last minutes: ${unsigned}`] : []),
+      ...warned(
+        "signatures-missing",
+        unsigned > 0 ? [`answers without a signature in the last minutes: ${unsigned}`] : [],
+      ),
     ];
   };
 }

@@ -52,11 +52,15 @@ const troubleShape = z.looseObject({
     .array(z.looseObject({ subject: subjectShape, detail: text }))
     .describe("If the trouble has several subjects: the first five."),
   effect: text.describe("The consequences for clients or servers."),
-  clients: clientsShape.nullable().describe("The affected clients, if the trouble concerns steering."),
+  clients: clientsShape
+    .nullable()
+    .describe("The affected clients, if the trouble concerns steering."),
   advice: text.describe("What to do. Commands and keys are between backticks."),
   servers: texts
     .optional()
-    .describe("With `coverage`: the first five servers that report it. The texts come from the first one."),
+    .describe(
+      "With `coverage`: the first five servers that report it. The texts come from the first one.",
+    ),
   serverCount: count.optional(),
 });
 

@@ -45,10 +45,15 @@ export function createCommandProbes({ folder, launcher: entry }: CommandOptions)
     const [name = "", ...args] = probe.command!;
     // C1.
     if (folder === null) return abstain("commands do not run on this server: set node.commands");
-    if (!PROGRAM_NAME.test(name)) return abstain("a command must be the name of a file in the folder node.commands");
+    if (!PROGRAM_NAME.test(name))
+      return abstain("a command must be the name of a file in the folder node.commands");
     if (address === "")
-      return { state: "unknown", reason: "the endpoint has no address or name to pass to the command" };
-    if (waiting.length >= WAITING_MAX) return abstain("too many commands are queued: raise intervalMs");
+      return {
+        state: "unknown",
+        reason: "the endpoint has no address or name to pass to the command",
+      };
+    if (waiting.length >= WAITING_MAX)
+      return abstain("too many commands are queued: raise intervalMs");
     if (running < RUNNING_MAX) running += 1;
     else await new Promise<void>((resume) => waiting.push(resume));
     const { timeoutMs } = probe;

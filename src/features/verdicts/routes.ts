@@ -100,7 +100,11 @@ export const routes: readonly RouteRow[] = [
     replies: [
       one(resultDocument, "The verdicts are in force."),
       one("Problem", "There is no such probe.", 404),
-      one("Problem", "Nothing can be changed at the moment. Try again, or use another server.", 503),
+      one(
+        "Problem",
+        "Nothing can be changed at the moment. Try again, or use another server.",
+        503,
+      ),
     ],
     async handle(own, _, { params: { probe = "" }, caller: by }, sent) {
       if (!own.hasProbe(probe)) {

@@ -75,7 +75,8 @@ export function createWebhooks(
       },
       onFailure(reason, triesLeft) {
         if (triesLeft > 0) log.warn({ webhook: id, reason, triesLeft }, "a webhook failed");
-        else log.error({ webhook: id, reason }, "a webhook failed too often: its events were dropped");
+        else
+          log.error({ webhook: id, reason }, "a webhook failed too often: its events were dropped");
       },
       ...(waitMs && { waitMs }),
     });

@@ -10,7 +10,10 @@ export const clusterRows = {
   ),
   azimuth_cluster_term: gauge([], "Number of the last election."),
   azimuth_cluster_leader_changes_total: counter([], "Changes of the leader."),
-  azimuth_cluster_commit_index: gauge([], "Last log entry that a majority of the voters has stored."),
+  azimuth_cluster_commit_index: gauge(
+    [],
+    "Last log entry that a majority of the voters has stored.",
+  ),
   azimuth_cluster_applied_index: gauge([], "Last log entry that this server has applied."),
   azimuth_cluster_servers: gauge([], "Servers of the cluster, including this one."),
   azimuth_cluster_servers_reachable: gauge(

@@ -65,7 +65,9 @@ test("the configuration follows a URL, and a broken one changes nothing", async 
   await until("the new one is in force", async () => (await ask()).load.queue === 7);
   await until("it is kept", () => readFileSync(file, "utf8") === text("7"));
   page.text = text("seven");
-  await until("it is refused", () => said.some((line) => line.includes("the old file stays")));
+  await until("it is refused", () =>
+    said.some((line) => line.includes("the file was not updated")),
+  );
   assert.equal((await ask()).load.queue, 7);
   assert.equal(readFileSync(file, "utf8"), text("7"));
 });

@@ -78,8 +78,8 @@ fetch: http://127.0.0.1.example/x
   assert.deepEqual(faults(text), [
     "1 lisen is unknown",
     "2 this line must have the form `key: value`",
-    "4 ports is there twice",
-    "5 number.cpu: the agent has this number",
+    "4 ports appears twice",
+    "5 number.cpu: this name is reserved for a load that the agent measures itself",
     "6 intervalMs: must be a whole number from 500 to 60000",
     "7 requests: must be `file PATH`, `command …` or `metric URL NAME`",
     "8 listen: must be an address and a port, such as *:8080",
@@ -136,7 +136,7 @@ capacity: { queue: 50 }
   });
   assert.deepEqual(faults("---\nhook: [a]\nnumber:\n  cpu: 1\nlisen: a\nports: *none"), [
     "2 hook: must be one value; put it in quotes",
-    "4 number.cpu: the agent has this number",
+    "4 number.cpu: this name is reserved for a load that the agent measures itself",
     "5 lisen is unknown",
     "6 ports: must be a list of values",
   ]);

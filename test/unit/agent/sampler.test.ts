@@ -112,7 +112,7 @@ test("a port without a link adds no capacity; what cannot be measured is logged"
   const sampler = createSampler({ options: own, trouble: troubles.set.bind(troubles), root });
   await sampler.sample();
   assert.equal(sampler.last()!.capacity["bandwidth"], 10e9);
-  assert.equal(troubles.get("interfaces"), "there is no eth2");
+  assert.equal(troubles.get("interfaces"), "there is no interface eth2");
   write("sys/class/net/eth1/operstate", "up\n");
   await sampler.sample();
   assert.equal(sampler.last()!.capacity["bandwidth"], undefined);

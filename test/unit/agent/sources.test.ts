@@ -8,7 +8,7 @@ import { outputOf, readPage, readSource } from "../../../src/agent/sources.ts";
 import { deadPort, serveHttp } from "../plugins/servers.ts";
 
 const messageOf = (value: number | Error) => (typeof value === "number" ? value : value.message);
-const NO_NUMBER = "there is no number, or more than that";
+const NO_NUMBER = "the text must be a single number, 0 or more";
 
 test("a file has a number and nothing else", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-unit-"));
@@ -45,7 +45,7 @@ test("a metric is the sum of its series", async (t) => {
     messageOf(await readSource({ kind: "metric", url: `http://127.0.0.1:${at}${path}`, metric }));
   assert.equal(await read("requests_total"), 42);
   assert.equal(await read('requests_total{code="500"}'), 2);
-  assert.equal(await read("none"), "the page has no none");
+  assert.equal(await read("none"), "the page has no metric none");
   assert.equal(await read("broken"), "broken is not a positive number");
   assert.equal(await read("requests_total", "/"), "status 404");
   assert.match(String(await read("requests_total", "/", await deadPort())), /ECONNREFUSED/);

@@ -33,7 +33,7 @@ test("R1: a file that is too large, or does not end, is given up", async (t) => 
     yield octets("abc");
     await new Promise(() => {});
   }
-  const late = "the rest did not come in time";
+  const late = "the rest of the file did not arrive in time";
   assert.equal(await receiveFile(endless(), file, sum, { ...limits, idleMs: 5 }), late);
   assert.equal(await receiveFile(endless(), file, sum, { ...limits, wholeMs: 5 }), late);
   async function* broken(): AsyncGenerator<Uint8Array> {

@@ -78,7 +78,11 @@ function citiesAsNetworks({ draft, at, map, database, rows, networks }: Granular
     rows.delete(path);
     const prefixes = all.filter((prefix) => !isTaken(prefix));
     if (prefixes.length > PREFIXES_MAX) {
-      note(draft, at, `map ${map}: ${path} is left out: it has ${prefixes.length} networks, but the limit is ${PREFIXES_MAX}`);
+      note(
+        draft,
+        at,
+        `map ${map}: ${path} is left out: it has ${prefixes.length} networks, but the limit is ${PREFIXES_MAX}`,
+      );
       continue;
     }
     const id = freeId(path.split("/").slice(1).join("-"), new Map(Object.entries(networks)));

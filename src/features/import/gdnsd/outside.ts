@@ -61,7 +61,11 @@ export function commandProbeOf({ draft, name, type, pace }: ServiceType): Conver
   const how = `link ${program} as ${COMMANDS_FOLDER}/${link} beside the new configuration`;
   note(draft, cmd!.at, `service type ${name}: Azimuth runs only programs in node.commands: ${how}`);
   if (args.some((one) => /(?<!\$)\{(address|host|port)\}/.test(one))) {
-    note(draft, cmd!.at, `service type ${name}: unlike gdnsd, Azimuth replaces {address}, {host} and {port} in the arguments`);
+    note(
+      draft,
+      cmd!.at,
+      `service type ${name}: unlike gdnsd, Azimuth replaces {address}, {host} and {port} in the arguments`,
+    );
   }
   const command = [link, ...args.map((one) => one.replaceAll("%%ITEM%%", "{address}"))];
   const probe = { kind: "command", command, ...pace };

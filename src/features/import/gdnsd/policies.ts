@@ -92,7 +92,8 @@ function isNamed(from: NonNullable<Stage["from"]>, { map }: Lines, usable: Rows)
 /** G3: in gdnsd an empty list of datacenters is up, so nothing after it serves. */
 function untilEmpty(draft: Draft, source: string, at: Place, list: readonly Stage[]) {
   const end = list.findIndex(isEmpty);
-  const text = "when their datacenters are down, some clients get no answer from gdnsd, but get one from Azimuth";
+  const text =
+    "when their datacenters are down, some clients get no answer from gdnsd, but get one from Azimuth";
   if (end > 0) note(draft, at, `${source}: ${text}`);
   return end < 0 ? list : list.slice(0, end);
 }

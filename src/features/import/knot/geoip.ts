@@ -132,7 +132,8 @@ function namesOf(name: Name, modules: readonly Module[]): Omit<SteeredName, "at"
   const own = zone.recordsOf(owner);
   const views = modules.flatMap(({ names }) => names.get(owner)!);
   const clients = modules.map(({ names, clientsOf }) => clientsOf?.(names.get(owner)!) ?? null);
-  if (views.some(hasGap)) differs("a view has * before a value, which Knot matches for some clients only");
+  if (views.some(hasGap))
+    differs("a view has * before a value, which Knot matches for some clients only");
   if (zone.isCovering(owner))
     differs("Knot also uses its views for the names below it, Azimuth does not");
   if (clients.slice(0, -1).some((one) => one?.places.size) && clients.at(-1)?.networks.size) {
@@ -204,7 +205,8 @@ function weighted({ differs }: Name, type: string, views: readonly View[], tiers
   });
   const drawn = all.filter(({ weight }) => weight > 0);
   const branches = drawn.filter(({ tiers }) => tiers.length > 0);
-  if (branches.length < drawn.length) differs(`Knot gives an empty answer to some queries for ${type}, Azimuth does not`);
+  if (branches.length < drawn.length)
+    differs(`Knot gives an empty answer to some queries for ${type}, Azimuth does not`);
   return weightedOf(branches, "random");
 }
 

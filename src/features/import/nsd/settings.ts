@@ -76,7 +76,11 @@ function fillCookies(get: Get): void {
   if (file && existsSync(file.value)) {
     setOption(file, "cookies.secretFile", file.value);
     if (secret)
-      note(secret.draft, secret.at, `${secret.what} is left out: cookie-secret-file is used instead`);
+      note(
+        secret.draft,
+        secret.at,
+        `${secret.what} is left out: cookie-secret-file is used instead`,
+      );
     return;
   }
   if (file?.value) note(file.draft, file.at, `${file.what} is left out: the file does not exist`);

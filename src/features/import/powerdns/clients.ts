@@ -43,7 +43,8 @@ export function netmaskOf(text: string): Prefix {
   const [, host = "", length] = /^([^/]*)(?:\/(\d+))?$/.exec(text.trim()) ?? [];
   const address = parseAddress(host);
   const bits = (address?.octets.length ?? 0) * 8;
-  if (address === null || Number(length) > bits) throw new Unconvertible(`${text} is not a network`);
+  if (address === null || Number(length) > bits)
+    throw new Unconvertible(`${text} is not a network`);
   return cut(address, Number(length ?? bits));
 }
 

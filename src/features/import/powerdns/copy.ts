@@ -177,7 +177,8 @@ function requestOf(
   { name, kind, masters }: ZoneEntry,
   zone: ZoneData,
 ): object | string {
-  if (kind === "Producer" || kind === "Consumer") return "catalogs must be configured in azimuth.yaml";
+  if (kind === "Producer" || kind === "Consumer")
+    return "catalogs must be configured in azimuth.yaml";
   const isSecondary = kind === "Slave";
   const primaries = isSecondary ? primariesOf(source, masters) : [];
   if (isSecondary && primaries.length === 0) return "it has no primary that can be used";

@@ -196,7 +196,9 @@ function lookUp(domain: Domain, owner: string, client: Client, differs: Differs)
   }
   if (target === undefined) return own;
   if (own.length === 0) return [{ type: "CNAME", ttl, content: target }];
-  differs("clients for which no template has records got no answer, and now get the name's own records");
+  differs(
+    "clients for which no template has records got no answer, and now get the name's own records",
+  );
   return own;
 }
 

@@ -204,7 +204,13 @@ export async function convertName(
   if (denial !== null && reflecting.some(({ type }) => type !== "TXT"))
     say(converter, zone, name, "approximated", denial);
   if (new Set(ttls).size > 1)
-    say(converter, zone, name, "approximated", "all records that return the client's address get the lowest of their TTLs");
+    say(
+      converter,
+      zone,
+      name,
+      "approximated",
+      "all records that return the client's address get the lowest of their TTLs",
+    );
   return converted;
 }
 

@@ -58,7 +58,9 @@ function healthOf(context: CheckContext, id: string, member: Member): Health | s
   const name = `${check.FullyQualifiedDomainName?.toLowerCase().replace(/\.$/, "")}.`;
   if (member.records !== undefined) return `checks ${name}, and the record has no address`;
   if (name !== member.target && name !== `${member.host}.`) {
-    context.differs(`health check ${id} checks ${name}; the probe checks the record's own addresses instead`);
+    context.differs(
+      `health check ${id} checks ${name}; the probe checks the record's own addresses instead`,
+    );
   }
   return { checks };
 }

@@ -49,7 +49,7 @@ test("local drains and serials are named, and sort below faults", () => {
   const report = { warnings: [], localForced, serials: [{ zone: "a.", serial: 9 }] };
   const { rows } = statesAt(clusterOf({}, { report }, { progress: "unreachable" }), 0);
   assert.equal(rows.map(({ name }) => name).join(), "ns3,ns2,ns1");
-  assert.match(rows[1].notes.map(({ text }) => text).join(), /alone: pop:fra draining.*a\. 9/);
+  assert.match(rows[1].notes.map(({ text }) => text).join(), /only: pop:fra draining.*a\. 9/);
 });
 
 test("a server that joins does not count for the majority", () => {

@@ -37,6 +37,6 @@ test("all that is unusual about an endpoint", () => {
     "healthy again, without clients until it is resumed",
     "strict (only observes): down",
     "down for Europe, seen by ns1, ns2",
-    "load in doubt: always the same",
+    "implausible load: always the same",
   ]);
 });

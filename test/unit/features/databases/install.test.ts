@@ -175,7 +175,7 @@ test("a version that somebody else has put in place meanwhile stays", async (t) 
   write("country.mmdb", WRONG);
   assert.deepEqual(await slow, {
     ...{ result: "failed", report: null },
-    detail: "it was replaced by somebody else meanwhile",
+    detail: "another update replaced the database meanwhile",
   });
   assert.ok(inUse().equals(WRONG));
 });

@@ -19,7 +19,7 @@ test("the verbs know what the configuration keeps fresh", async (t) => {
   );
   const request = { action: "rollback", force: false, dryRun: false } as const;
   assert.deepEqual(await changeDatabase(config, { ...request, id: "town" }), {
-    error: "there is no database town: there are country, city",
+    error: "there is no database town: node.databases has country, city",
   });
   const [none] = [await changeDatabase(config, { ...request, id: "city" })];
   assert.equal("detail" in none! && none.detail, "there is no previous version");

@@ -85,12 +85,12 @@ test("what is not used is an error, except in a dry run", async () => {
     return [status, headers["retry-after"], /"(?:detail|result)": "(.*)"/.exec(body)![1]];
   };
   const refused = { result: "refused", detail: "all move", report: null } as const;
-  const why = "The new version was refused, and force=true would use it: all move.";
+  const why = "The new version was refused (force=true uses it anyway): all move.";
   assert.deepEqual(await go(refused), [422, undefined, why]);
   assert.deepEqual(await go(refused, "&dryRun=true"), [200, undefined, "refused"]);
   const failed = { result: "failed", detail: "it is damaged", report: null } as const;
   assert.deepEqual(await go(failed), [422, undefined, "The version in use stays: it is damaged."]);
-  const busy = "The server works on another version. Try again later.";
+  const busy = "The server is busy with another update. Try again later.";
   assert.deepEqual(await go({ result: "busy" }), [503, "30", busy]);
   const unknown = "There is no database city in node.databases.";
   assert.deepEqual(await go({ result: "unknown" }), [404, undefined, unknown]);

@@ -51,7 +51,7 @@ test("another version: the request, and the printed outcome", async () => {
   assert.equal(refused.code, 1);
   assert.match(
     refused.err,
-    /^azimuth: city: the new version was refused, and --force would use it/,
+    /^azimuth: city: the new version was refused \(--force uses it anyway\)/,
   );
   await go("database put city -", "updated");
   await go("database rollback city", "updated");

@@ -28,7 +28,10 @@ test("an edited file stays, and then nothing is written", (t) => {
     refusals.map(({ file }) => file),
     [edited, foreign],
   );
-  assert.match(refusals[0]!.text, /has been edited: move it, or use --zones/);
+  assert.match(
+    refusals[0]!.text,
+    /has been edited: move it, or choose another folder with --zones/,
+  );
   assert.match(readFileSync(edited, "utf8"), /mine\n$/);
   assert.ok(!existsSync(other));
 });

@@ -41,5 +41,5 @@ test("a new zone file has the octets of the old one, and an edited one is not re
   write("new/a.example", "mine");
   const { yaml, notes } = importConfig("gdnsd", config, `${folder}/new`);
   assert.equal(yaml, null);
-  assert.match(notes.at(-1)!.text, /move it, or use --zones/);
+  assert.match(notes.at(-1)!.text, /move it, or choose another folder with --zones/);
 });

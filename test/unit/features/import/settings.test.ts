@@ -19,7 +19,7 @@ test("a value that Azimuth does not take gets a note, without the secret", (t) =
   const { settings, told } = convert(t, "bind", text);
   assert.deepEqual(settings, { udpPayloadSizeMax: 512 });
   assert.deepEqual(told, [
-    "options: max-udp-size: node.udpPayloadSizeMax cannot be 100, and is 512",
+    "options: max-udp-size: node.udpPayloadSizeMax cannot be 100, and is set to 512",
     "options: tcp-clients is not mapped: node.limits.tcpConnections does not take this value",
     "options: cookie-secret is not mapped: node.cookies.secrets does not take this value",
   ]);

@@ -22,7 +22,10 @@ test("an outage of the collector is one line of the log, and counted", async (t)
   t.after(() => service.close());
   service.start(() => [gauge("a", "A.", 1)]);
   await until("it takes metrics again", () => lines.length === 2);
-  assert.deepEqual(lines, ["the collector takes no metrics", "the collector takes metrics again"]);
+  assert.deepEqual(lines, [
+    "metrics could not be exported to the collector",
+    "the collector accepts metrics again",
+  ]);
   assert.match(
     exposition(service.metrics()),
     /^azimuth_otlp_requests_total\{result="failed"\} 3$/m,

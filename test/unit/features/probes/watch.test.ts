@@ -96,7 +96,7 @@ test("control targets that fail are named, as long as they are why nothing is ju
   assert.deepEqual(w.watch.warnings(), []);
   w.report({ controls, cutFamilies: [4] });
   assert.deepEqual(w.watch.warnings(), [
-    "endpoints are not judged over IPv4: 1 of 2 control targets fail (192.0.2.1:443)",
+    "probe results over IPv4 are ignored: 1 of 2 control targets fail (192.0.2.1:443)",
   ]);
   const text = exposition(w.watch.families());
   assert.match(text, /^azimuth_control_target_up\{address="192\.0\.2\.1:443"\} 0$/m);

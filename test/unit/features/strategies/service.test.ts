@@ -113,13 +113,13 @@ test("G2: a region without a site falls back for that round, and all else goes o
     () => failed().length === 1 && pops("nearest") === "iad,fra",
   );
   assert.deepEqual(strategies.warnings(), [
-    "a strategy is failing: own: NA/US is left without a site; the scorer decides for this region",
+    "a strategy is failing: own: no site is left for the region NA/US; the scorer decides for this region",
   ]);
   report(10);
   await rounds("the strategy decides again", () => both() === "fra,fra fra,fra");
   assert.deepEqual([failed(), strategies.warnings()], [[], []]);
   assert.deepEqual(notes.slice(2), [
-    "failing: own: NA/US is left without a site",
+    "failing: own: no site is left for the region NA/US",
     "running: own.mjs",
   ]);
 });

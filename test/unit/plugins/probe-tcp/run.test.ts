@@ -53,7 +53,7 @@ test("a silent peer and an endless answer fail", async (t) => {
     socket.on("drain", more);
     more();
   });
-  const reason = "false the first 64 KiB are without the expected answer";
+  const reason = "false the first 64 KiB do not contain the expected answer";
   assert.equal(await ask(endless, { expect: "ok" }), reason);
 });
 

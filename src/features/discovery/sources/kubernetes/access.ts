@@ -168,7 +168,8 @@ function checkOwnFile(kubeconfig: string, stateFolder: string): void {
 
 function chooseInPod({ env, folder }: PodEnvironment): Chosen {
   const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = "443" } = env;
-  if (!host) throw new Error("the server does not run in a Pod of Kubernetes: set kubeconfig in the source");
+  if (!host)
+    throw new Error("the server does not run in a Pod of Kubernetes: set kubeconfig in the source");
   const namespace = readRegular(join(folder, "namespace"), PEM_SIZE_MAX);
   if (typeof namespace === "string") {
     throw new Error("the Pod has no service account token: set automountServiceAccountToken");

@@ -219,7 +219,8 @@ function verify(trial: Trial, tiers: readonly Selection[], needs: ReadonlyMap<It
   ]);
   if (addresses.length > 0) states.push(["all addresses are down", () => false]);
   const [state] = states.find(([, isUp]) => !agrees(isUp)) ?? [];
-  if (state !== undefined) trial.differences.add(`its answers differ from those of PowerDNS while ${state}`);
+  if (state !== undefined)
+    trial.differences.add(`its answers differ from those of PowerDNS while ${state}`);
 }
 
 /** Equal for selections that give the same answers, whatever their checks. */

@@ -231,7 +231,7 @@ test("without the database of BIND, the bundled one serves and the names are app
   const views = view("de", "geoip country DE;", "www A 192.0.2.2\nplain TXT same") + world;
   const { err, made, ask } = await run(`options { geoip-directory "none"; };${views}`);
   assert.deepEqual(made.maps.views, { database: "builtin" });
-  assert.match(err, /has no database of BIND.*0 exact, 1 not exact/s);
+  assert.match(err, /has no GeoIP2 database that BIND would use.*0 exact, 1 not exact/s);
   assert.deepEqual([ask("85.214.0.1"), ask("8.8.4.4")], ["192.0.2.2", "192.0.2.1"]);
 });
 

@@ -43,7 +43,10 @@ test("a datacenter that fails in one family gives both to the next", (t) => {
   assert.deepEqual(served(t, x).places, ["x", "x"]);
   const { places, output } = served(t, x, ["2001:db8::1"]);
   assert.deepEqual(places, ["y", "y"]);
-  assert.match(output, /no other is up in both, Azimuth answers with the addresses that are up/);
+  assert.match(
+    output,
+    /no other datacenter has both up, Azimuth answers with the addresses that are up/,
+  );
 });
 
 test("a datacenter without IPv6 gives none", (t) => {

@@ -57,6 +57,9 @@ test("with more cities than a map may have, a city is a list of its networks", (
   assert.deepEqual(rows, ["default", "net/US-TX-Dallas"]);
   // Networks of the operator go before places.
   assert.deepEqual(networks["US-TX-Dallas"], { prefixes: ["11.0.0.0/24", "2001:db8::/48"] });
-  assert.match(notes[0]!, /Dallas has the networks of the database as it is now/);
-  assert.match(notes[1]!, /clients are placed by region, since the database has 16384 cities/);
+  assert.match(notes[0]!, /Dallas has a copy of networks from the database/);
+  assert.match(
+    notes[1]!,
+    /clients are located by region, since the database has too many cities \(16384\)/,
+  );
 });

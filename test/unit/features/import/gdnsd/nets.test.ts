@@ -39,7 +39,7 @@ test("an invalid or too long network is reported", () => {
     "map m: the network 10.0.0.0 is left out: no length",
     "map m: the network 10.0.0.0/33 is left out: length out of range",
     "map m: the network x/8 is left out: not an address",
-    "map m: the network 2001:db8::/96 is left out: IPv6 clients are told apart by 64 bits only",
+    "map m: the network 2001:db8::/96 is left out: IPv6 prefixes longer than /64 are not supported",
   ]);
 });
 

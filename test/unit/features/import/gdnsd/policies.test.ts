@@ -76,7 +76,7 @@ test("datacenters that choose in different ways have policies of their own", (t)
   const near = "auto_dc_coords => { a => [ 50, 8 ], b => [ 39, -77 ] }";
   const { made, notes } = geo(t, dcmap, "r DYNA geoip!r\n", near, weighted);
   assert.equal(made.policies.r.picker, "random");
-  assert.match(notes.join(), /all of them choose as the one with the fewest addresses/);
+  assert.match(notes.join(), /all now use the method of the one with the fewest addresses/);
   const single = geo(t, "a => 192.0.2.1, b => %weighted!w", "r DYNA geoip!r\n", "", weighted);
   assert.deepEqual(single.notes, []);
 });
@@ -110,6 +110,6 @@ test("maps that place one datacenter differently are reported", (t) => {
   const { made, notes } = convertGdnsd(t, config, "x DYNA geoip!rm\ny DYNA geoip!rn\n");
   assert.equal(made.pops.a.latitude, 1);
   assert.deepEqual(notes, [
-    "config:3: another map has other coordinates for a, which apply here too",
+    "config:3: another map has different coordinates for a; they are used for this map too",
   ]);
 });

@@ -68,8 +68,8 @@ spare => { plugin => tcp_connect, port => 26 }`;
   assert.deepEqual([file.file, file.otherwise, file.rise, file.fall], ["/x", "down", 20, 10]);
   assert.equal(notes.length, 5);
   for (const note of [
-    /^config:2: service type cmd runs only programs of one folder: link .bin.ping as commands.ping/,
-    /^config:4: service type tcp: up_thresh is 100/,
+    /^config:2: service type cmd: Azimuth runs only programs in node\.commands: link .bin.ping as commands.ping/,
+    /^config:4: service type tcp: up_thresh is lowered to 100/,
     /^config:5: service type tcp: ok_thresh is not mapped/,
     /^config:5: service type tcp: color is not mapped/,
     /^config:6: service type spare is left out: nothing uses it/,

@@ -172,5 +172,8 @@ test("P1: after a failed request there is no result", async (t) => {
   assert.equal(await failureOf({}, {}, "wrong"), "GET /config: the key is refused");
   assert.match(await failureOf({}, {}, ""), /--key-file or PDNS_API_KEY/);
   const zones = { "a.test.": { kind: "Native" }, "b.test.": { kind: "Native", rrsets: [{}] } };
-  assert.match(await failureOf({}, zones), /^GET \/zones\/b.test.: rrsets.0.name is not as/);
+  assert.match(
+    await failureOf({}, zones),
+    /^GET \/zones\/b.test.: rrsets.0.name does not have the format/,
+  );
 });

@@ -86,7 +86,10 @@ test("E1: tiers follow from what a script does, and a standby is in the last", a
     textOf("a.test"),
     /^fixed.a.test. 60 IN A 192.0.2.7\nfixed.a.test. 60 IN A 192.0.2.8$/m,
   );
-  assert.match(err, /odd.a.test: its answers are not the same while 192.0.2.1 is down/);
+  assert.match(
+    err,
+    /odd.a.test: its answers differ from those of PowerDNS while 192.0.2.1 is down/,
+  );
   assert.match(err, /sites.a.test: it only has code for other names, so it gets NXDOMAIN/);
   assert.match(err, /Names in them: 3 approximated, 0 lost/);
 });
@@ -121,7 +124,7 @@ test("S1 to S3, N1: a script that cannot be evaluated is a lost name with its re
     [";local s = 'x' for i = 1, 26 do s = s .. s end", /not enough memory/],
     ["('a'):rep(40):match(('a*'):rep(7) .. 'b')", /more than 200000 steps/],
     [";local t = {} t[1] = t return t", /nested too deeply/],
-    [";string.upper = nil left = 1 return nil", /neither a text nor a list/],
+    [";string.upper = nil left = 1 return nil", /neither a string nor a list/],
     ["string.upper('x') .. left", /it uses left/],
     ["pickrandom(", /line:1:/],
     ["pickrandom(1)", /pickrandom has wrong arguments/],
