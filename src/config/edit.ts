@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Loads a configuration that differs from the last one in a few zones or policies, without parsing
- * its other rows again. They are only compared as text.
+ * The fast path for reloading a large configuration after a small edit.
  *
- * Only edits without a finding are loaded here. For all others the result is null, and load.ts reads
- * the whole text, so errors and warnings have one source.
+ * The old and the new file are compared as text. If they differ only in a few rows (entries) of
+ * `zones` or of `policies`, only those rows are parsed, and the previous result is patched. For example,
+ * adding one zone to a file with 100,000 parses the new row and the sections that zones depend on.
+ *
+ * Null always means "use the full loader", load.ts. That includes every edit that would cause an error
+ * or a warning, so that only the full loader reports them.
  *
  * Invariants
  *   D1  The result is what load.ts gives for the new text; tests compare the two.
@@ -39,189 +42,239 @@ import { NODES_MAX, parseYaml } from "./yaml.ts";
 /** A configuration without errors, and the text that it was loaded from. */
 export interface LoadedText {
   readonly octets: Uint8Array;
-  /** Kept from one edit to the next. */
+  /** The position of each top-level section in the text, cached for the next edit. */
   readonly sections?: ReadonlyMap<string, Span>;
   readonly value: Loaded;
   readonly faults: readonly Fault[];
 }
 
-/** Octets of rows that are always loaded here; of more, only a quarter of the text. */
+/** An edit may have this many bytes, or a quarter of the file if that is more. */
 const SMALL_SIZE = 4096;
-/** What the meaning of a zone depends on. */
+/** The other sections that are needed to decode a zone. */
 const ZONE_SECTIONS = ["keys", "remotes", "signing", "zoneDefaults"];
-/** Anchors and merge keys connect rows with other parts of the text. Whatever may be one counts. */
+/**
+ * A fragment with a YAML anchor or merge key cannot be parsed alone. A false match, such as `&` in a
+ * string, only costs a full load.
+ */
 const LINK = /&|<</;
 
 /**
- * What `file` says with the content `octets`, and with what its zone folders have now. `members`: the
- * only paths in them that may have come or gone; null if any may have.
+ * Loads `octets`, the new content of `file`, and the current files of its zone folders.
+ *
+ * `changedPaths` lists the only paths in zone folders that may have been added or removed. With null, the
+ * folders are listed again.
  */
 export function loadEdit(
   file: string,
   before: LoadedText,
   octets: Uint8Array,
-  members: ReadonlySet<string> | null = null,
+  changedPaths: ReadonlySet<string> | null = null,
 ): LoadedText | null {
   const { value: loaded } = before;
   // In a cluster the sections are in another text, and paths depend on the files of a revision.
   if (loaded.node.cluster || loaded.nodes === undefined) return null;
-  const [old, text] = [plainText(before.octets), plainText(octets)];
-  const sections = old && (before.sections ?? sectionsIn(old));
-  if (old === null || text === null || sections === null) return null;
-  const rows = old.equals(text) ? undefined : editedRows(old, text, sections);
-  if (rows === null || (rows !== undefined && !isSmall(rows, text))) return null;
-  if (rows && !isSameExport(exportMarkOf(octets), loaded.state)) return null;
 
-  const reading = createReading(file, old, sections);
-  const edited = editedState(file, loaded, reading, rows, members);
-  const faults = edited && movedWarnings(before.faults, old, reading.spans, rows);
-  const nodes = loaded.nodes + reading.moreNodes;
-  if (edited === null || faults === null || nodes > NODES_MAX) return null;
+  const oldText = plainText(before.octets);
+  const newText = plainText(octets);
+  const sections = oldText && (before.sections ?? sectionsIn(oldText));
+  if (oldText === null || newText === null || sections === null) return null;
+
+  // Undefined: the text is unchanged, but the zone folders may have changed.
+  const rows = oldText.equals(newText) ? undefined : editedRows(oldText, newText, sections);
+  if (rows === null) return null;
+  if (rows !== undefined) {
+    if (!isSmallEdit(rows, newText)) return null;
+    if (!isSameExport(exportMarkOf(octets), loaded.state)) return null;
+  }
+
+  const parser = createFragmentParser(file, oldText, sections);
+  const edited = applyEdit(file, loaded, parser, rows, changedPaths);
+  if (edited === null) return null;
+
+  const faults = carryOverWarnings(before.faults, oldText, parser.spans, rows);
+  if (faults === null) return null;
+
+  // Many small edits must not grow the file past the limit that the full loader enforces.
+  const nodes = loaded.nodes + parser.addedNodes;
+  if (nodes > NODES_MAX) return null;
+
   if (Buffer.compare(octets, before.octets) === 0) {
     const value = edited.state === loaded.state ? loaded : { ...loaded, ...edited };
     return { octets: before.octets, sections, value, faults };
   }
+
   const digest = octetsDigest(octets);
-  const placeOf = placesOfText(file, octets, digest);
+  const placeOf = locateLazily(file, octets, digest);
   const value = { ...loaded, ...edited, digest, nodes, placeOf };
   return { octets, sections: rows ? sectionsAfter(sections, rows) : sections, value, faults };
 }
 
-/** The caller may read another text into `octets` when this one is replaced. */
-function placesOfText(file: string, octets: Uint8Array, digest: string): PlaceOf {
+/**
+ * Finds lines and columns by parsing the whole text, but only when a finding needs them. The caller may
+ * have reused `octets` for a newer text by then; the digest prevents positions from the wrong text.
+ */
+function locateLazily(file: string, octets: Uint8Array, digest: string): PlaceOf {
   return placesWhenAsked(() =>
     octetsDigest(octets) === digest ? parseYaml(file, octets).placeOf : placeNowhere(file),
   );
 }
 
-function isSmall({ section, span, rows }: EditedRows, text: Buffer): boolean {
+function isSmallEdit({ section, span, rows }: EditedRows, text: Buffer): boolean {
+  if (section !== "zones" && section !== "policies") return false;
+
   const size = Math.max(span.end - span.at, rows.length);
-  return ["zones", "policies"].includes(section) && size <= Math.max(SMALL_SIZE, text.length / 4);
+  return size <= Math.max(SMALL_SIZE, text.length / 4);
 }
 
-/** Parses parts of a text. Each method gives null for a part that cannot be read by itself. */
-interface Reading {
-  sections(names: readonly string[]): Rows | null;
-  rows(edited: EditedRows): readonly [before: Rows, after: Rows] | null;
-  /** What was read of the old text. */
+/** Parses fragments of the file. Each method returns null if its fragment cannot be parsed alone. */
+interface FragmentParser {
+  /** Parses whole sections of the old text. */
+  parseSections(names: readonly string[]): Rows | null;
+  parseRows(edited: EditedRows): readonly [before: Rows, after: Rows] | null;
+  /** The parts of the old text that have been parsed so far. */
   readonly spans: readonly Span[];
-  /** How many nodes the new rows have more than the old ones. */
-  moreNodes: number;
+  /** YAML nodes in the new rows, minus those in the old rows. */
+  addedNodes: number;
 }
 
-function createReading(file: string, old: Buffer, sections: ReadonlyMap<string, Span>): Reading {
+function createFragmentParser(file: string, oldText: Buffer, sections: ReadonlyMap<string, Span>): FragmentParser {
   const spans: Span[] = [];
-  const take = (span: Span | undefined): string => {
+
+  const readSpan = (span: Span | undefined): string => {
     if (span === undefined) return "";
     spans.push(span);
-    return old.toString("utf8", span.at, span.end);
+    return oldText.toString("utf8", span.at, span.end);
   };
-  const parse = (text: string, countsAs = 0): Rows | null => {
+
+  // `nodeSign` is 1 for text that the edit adds, -1 for text that it removes, and 0 for unchanged text.
+  const parse = (text: string, nodeSign = 0): Rows | null => {
     if (LINK.test(text)) return null;
+
     const { value, faults, nodes = 0 } = parseYaml(file, Buffer.from(text));
-    reading.moreNodes += countsAs * nodes;
+    parser.addedNodes += nodeSign * nodes;
     return faults.length > 0 ? null : ((value ?? {}) as Rows);
   };
-  const reading: Reading = {
+
+  const parser: FragmentParser = {
     spans,
-    moreNodes: 0,
-    sections(names) {
-      // In the order of the text, since only its last line may lack an end.
+    addedNodes: 0,
+    parseSections(names) {
+      // Keep the file's order: its last line may lack a newline, and would run into a following section.
       const wanted = [...sections].filter(([name]) => names.includes(name));
-      return wanted.length === 0 ? {} : parse(wanted.map(([, span]) => take(span)).join(""));
+      return wanted.length === 0 ? {} : parse(wanted.map(([, span]) => readSpan(span)).join(""));
     },
-    rows({ section, span, rows }) {
-      const was = parse(`${section}:\n${take(span)}`, -1);
-      const is = parse(`${section}:\n${rows}`, 1);
-      if (!was || !is || typeof is[section] !== "object") return null;
-      return [(was[section] ?? {}) as Rows, is[section] as Rows];
+    parseRows({ section, span, rows }) {
+      const before = parse(`${section}:\n${readSpan(span)}`, -1);
+      const after = parse(`${section}:\n${rows}`, 1);
+      if (!before || !after || typeof after[section] !== "object") return null;
+
+      return [(before[section] ?? {}) as Rows, after[section] as Rows];
     },
   };
-  return reading;
+  return parser;
 }
 
-function editedState(
+/** Patches the loaded state with the edited rows, and with the zone files that were added or removed. */
+function applyEdit(
   file: string,
   loaded: Loaded,
-  reading: Reading,
+  parser: FragmentParser,
   edited: EditedRows | undefined,
-  members: ReadonlySet<string> | null,
+  changedPaths: ReadonlySet<string> | null,
 ): Pick<Loaded, "state" | "zoneFiles"> | null {
   const folder = dirname(resolve(file));
   const options: EditOptions = {
     resolvePath: (path) => resolve(folder, path),
     zonesFolder: join(loaded.node.stateFolder, SAVED_ZONES_FOLDER),
   };
-  const zoneFiles = listFolders(file, loaded, reading, options, members);
-  const rows = edited === undefined ? ([{}, {}] as const) : reading.rows(edited);
+
+  const zoneFiles = listZoneFiles(file, loaded, parser, options, changedPaths);
+  const rows = edited === undefined ? ([{}, {}] as const) : parser.parseRows(edited);
   if (zoneFiles === null || rows === null) return null;
+
   let state: PlainState = loaded.state;
-  const isPolicies = edited?.section === "policies";
-  if (isPolicies) {
+  const isPolicyEdit = edited?.section === "policies";
+  if (isPolicyEdit) {
     const policies = editPolicies(state, ...rows, options);
     if (policies === null) return null;
+
+    // The edited span may include rows that did not change. They must stay the same objects (D2).
     const put = writtenRows({ policies: rows[1] }).filter(
       ({ id, text }) => resourceOf(state.written ?? [], id)?.text !== text,
     );
     state = changeState(state, { policies, written: { removed: [], put } });
     if (isOverBudget(state, loaded)) return null;
   }
-  const files = changesOf(loaded.zoneFiles ?? [], zoneFiles, (one) => one);
-  if (edited?.section !== "zones" && files.removed.length + files.put.length === 0) {
-    return { state, zoneFiles };
-  }
-  const shared = reading.sections(ZONE_SECTIONS);
-  const [before, after] = isPolicies ? [{}, {}] : rows;
+
+  const files = changesOf(loaded.zoneFiles ?? [], zoneFiles, (path) => path);
+  const haveFilesChanged = files.removed.length + files.put.length > 0;
+  if (edited?.section !== "zones" && !haveFilesChanged) return { state, zoneFiles };
+
+  const shared = parser.parseSections(ZONE_SECTIONS);
+  const [before, after] = isPolicyEdit ? [{}, {}] : rows;
   const edit = { before, after, files: { ...files, all: zoneFiles, zoneOf: zoneOfFile } };
   const zones = shared && editZones(state, edit, shared, options);
   if (zones === null) return null;
+
   const next = changeState(state, { zones });
-  const mayGrow = zones.put.some((zone) => zone.steered.length > 0 && isToBeSigned(zone));
-  return mayGrow && isOverBudget(next, loaded) ? null : { state: next, zoneFiles };
+  const mayNeedMoreSignatures = zones.put.some((zone) => zone.steered.length > 0 && isToBeSigned(zone));
+  return mayNeedMoreSignatures && isOverBudget(next, loaded) ? null : { state: next, zoneFiles };
 }
 
+/** Whether the steered names of signed zones need more signatures than `node.signing.variantsMax`. */
 function isOverBudget(state: PlainState, { node }: Loaded): boolean {
   return budgetOf(state).signatures > signingOf(node).variantsMax;
 }
 
-/** The files that the zone folders have now; null if that cannot be compared with what they had. */
-function listFolders(
+/** Lists the files in the zone folders. Returns null after a finding, or if the set of folders has changed. */
+function listZoneFiles(
   file: string,
   { folders, zoneFiles }: Loaded,
-  reading: Reading,
+  parser: FragmentParser,
   { resolvePath }: EditOptions,
-  members: ReadonlySet<string> | null,
+  changedPaths: ReadonlySet<string> | null,
 ): readonly string[] | null {
   if (folders.length === 0) return [];
-  const raw = zoneFiles && reading.sections(["zoneFolders"]);
+
+  const raw = zoneFiles && parser.parseSections(["zoneFolders"]);
   if (!raw) return null;
-  const updated = members && updateFiles(raw["zoneFolders"], resolvePath, zoneFiles, members);
+
+  const updated = changedPaths && updateFiles(raw["zoneFolders"], resolvePath, zoneFiles, changedPaths);
   if (updated !== null) return updated;
+
   const found = expandFolders(raw["zoneFolders"], resolvePath, placeNowhere(file));
-  return found.faults.length === 0 && `${found.folders}` === `${folders}` ? found.files : null;
+  const areSameFolders = `${found.folders}` === `${folders}`;
+  return found.faults.length === 0 && areSameFolders ? found.files : null;
 }
 
-/** The warnings at their new lines; null if one is about what was read, and so may hold no longer. */
-function movedWarnings(
+/**
+ * Moves the earlier warnings to their new lines: if two lines are inserted at line 10, a warning at
+ * line 30 moves to line 32. Returns null if a warning lies in a fragment that was parsed again,
+ * because it may no longer apply.
+ */
+function carryOverWarnings(
   faults: readonly Fault[],
-  old: Buffer,
-  read: readonly Span[],
+  oldText: Buffer,
+  parsedSpans: readonly Span[],
   edited: EditedRows | undefined,
 ): readonly Fault[] | null {
   if (faults.length === 0) return faults;
-  const linesOf = ({ at, end }: Span) => {
-    const first = 1 + countLines(old, 0, at);
-    return [first, first + countLines(old, at, end - 1)] as const;
+
+  const findLineRange = ({ at, end }: Span) => {
+    const first = 1 + countLines(oldText, 0, at);
+    return [first, first + countLines(oldText, at, end - 1)] as const;
   };
-  const isAbout = ([first, last]: readonly [number, number]): boolean =>
+  const hasWarning = ([first, last]: readonly [number, number]): boolean =>
     faults.some(({ place }) => place.line >= first && place.line <= last);
-  if (read.map(linesOf).some(isAbout)) return null;
+  if (parsedSpans.map(findLineRange).some(hasWarning)) return null;
   if (edited === undefined) return faults;
+
   const { span, rows } = edited;
-  const [, last] = linesOf(span);
-  const more = countLines(rows) - countLines(old, span.at, span.end);
-  return faults.map((one) => {
-    const { line } = one.place;
-    return line > last ? { ...one, place: { ...one.place, line: line + more } } : one;
+  const [, lastEditedLine] = findLineRange(span);
+  const addedLines = countLines(rows) - countLines(oldText, span.at, span.end);
+  return faults.map((warning) => {
+    const { place } = warning;
+    if (place.line <= lastEditedLine) return warning;
+    return { ...warning, place: { ...place, line: place.line + addedLines } };
   });
 }

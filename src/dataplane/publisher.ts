@@ -1,15 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The only writer of table memory and the root. It publishes the decisions of the control plane to the
- * data plane. It also allocates plan memory (plan-layout.ts), which plan-writer.ts fills.
+ * Publishes a new version of the table to the answering threads (the readers), without locks. This is
+ * the only writer of table memory and of the root, the reference from which readers start. It also
+ * allocates plan memory (plan-layout.ts), which plan-writer.ts fills.
+ *
+ * New segments are written into free space, and then the root is switched, which begins a new epoch.
+ * For example, a zone is replaced in epoch 8. A reader that is still in epoch 7 may be reading the old
+ * zone, so its space is only retired. `reclaimAll` frees it once every active reader has reached epoch 8.
  *
  * Invariants
  *   U1  A directory that names plan rows is published after the rows are written (plans.ts O2).
- *   U2  A replaced segment is retired at the epoch of its replacement. Its space is reused when
- *       every reader that is awake has left that epoch.
+ *   U2  A replaced segment is retired at the epoch of its replacement. Its space is reused only when
+ *       every active reader has reached that epoch.
  *   U3  After a refusal nothing has changed: the last good root stays in use.
- *   U4  While a hold is in force, nothing that the root reached when the hold was taken is reused
- *       or written, except words of plans. So code that saves a table is a reader like others.
+ *   U4  A hold pins the table that was current when it was taken: none of its memory is reused or
+ *       written, except the words of plans. This lets the table be saved while changes continue.
  *   U5  Every segment and row that is written is noted in `unsaved`.
  */
 
@@ -61,28 +66,29 @@ export interface Publisher extends PlanWriter {
   readonly plans: Plans;
   readonly tallies: Tallies;
   readonly zoneTallies: ZoneTallies;
-  /** Rows that a restored directory names, until the first publication replaces them. */
+  /** Plan rows of a restored table. They stay allocated until new plans are published. */
   orphans: readonly RowRun[];
   readonly holds: Set<Hold>;
-  /** Rows that were replaced at an epoch, while a hold still needs them. */
+  /** Replaced plan rows that a hold still needs, each with the epoch of its replacement. */
   heldRows: readonly { readonly run: RowRun; readonly epoch: Epoch }[];
 }
 
-/** Keeps the space of the root that was in force when it was taken (U4). */
+/** Pins the table that was current when the hold was taken (U4). */
 export interface Hold {
   readonly epoch: Epoch;
-  /** It ends if a publication lacks room. */
+  /** A weak hold is dropped when a publication runs out of memory. Its owner must check `isHeld`. */
   readonly isWeak: boolean;
-  /** It keeps only these plans: those of a few later configurations could fill their memory. */
+  /** The only plan rows that it pins. Pinning those of later configurations too could fill plan memory. */
   readonly rows: Pick<Publisher, "layout" | "orphans">;
 }
 
-/** A publisher over `memory`; if a root is in force there, it goes on from that table. */
+/** Creates the publisher for `memory`. If a table is already published there, it continues from that table. */
 export function createPublisher(memory: Memory): Publisher {
   const root = currentRoot(memory.control);
   const image =
     root === 0 ? createImage(createArena(memory.table.u8)) : restoreImage(memory.table.u8, root);
   const orphans = root === 0 ? [] : liveRows(image, memory.plans);
+
   return {
     memory,
     image,
@@ -98,12 +104,12 @@ export function createPublisher(memory: Memory): Publisher {
   };
 }
 
-/** The rows and groups that the table in force names, or may name with the next change of plans. */
+/** Lists the plan rows and groups that the current table uses, or may use after the next change of plans. */
 export function planRuns({ layout, orphans }: Hold["rows"]): readonly RowRun[] {
   return [...runsOf(layout), ...orphans];
 }
 
-/** Takes a hold on what the root in force reaches, for a reader that needs several turns (U4). */
+/** Pins the current table, for a reader that needs several turns of the event loop (U4). */
 export function takeHold(p: Publisher, { isWeak = false } = {}): Hold {
   const hold = {
     epoch: currentEpoch(p.memory.control),
@@ -114,20 +120,20 @@ export function takeHold(p: Publisher, { isWeak = false } = {}): Hold {
   return hold;
 }
 
-/** Gives a hold back; a second time it does nothing. */
+/** Releases a hold. Releasing it again has no effect. */
 export function releaseHold(p: Publisher, hold: Hold): void {
   p.holds.delete(hold);
 }
 
-/** Whether the hold still holds. */
+/** False after the hold was released, by its owner or, if it is weak, by `publish`. */
 export function isHeld(p: Publisher, hold: Hold): boolean {
   return p.holds.has(hold);
 }
 
-/** A change of the table; with `plans` its steering is given, too. */
+/** A change of the table. A change with `plans` must also have `steering`. */
 export interface Publication extends Omit<TableChange, "digest" | "planRows" | "tallies"> {
   readonly plans?: PlansChange;
-  /** Has the plans written into these rows, before it returns. Not given: this thread writes `plans`. */
+  /** Must write the plans into the rows of `layout` before it returns (U1). By default this thread writes them. */
   readonly fill?: (layout: PlanLayout) => void;
 }
 
@@ -135,81 +141,96 @@ export interface Published {
   readonly epoch: Epoch;
   readonly root: Ref;
   readonly digest: Uint8Array;
-  /** Octets written; 0 if nothing differed. */
+  /** Bytes written to table memory; 0 if nothing changed. */
   readonly placedOctets: number;
 }
 
-/** Publishes, or refuses with faults and changes nothing. */
+/** Publishes the change, or returns the faults and leaves the table as it was (U3). */
 export function publish(p: Publisher, change: Publication): Published | readonly Fault[] {
-  const done = tryPublish(p, change);
-  if ("epoch" in done || !done.some(({ key }) => key === "TABLE_FULL")) return done;
-  const weak = [...p.holds].filter(({ isWeak }) => isWeak);
-  if (weak.length === 0) return done;
-  for (const hold of weak) releaseHold(p, hold);
+  const result = tryPublish(p, change);
+  if ("epoch" in result || !result.some(({ key }) => key === "TABLE_FULL")) return result;
+
+  // Memory is full. Free the space that only weak holds keep, and try once more.
+  const weakHolds = [...p.holds].filter(({ isWeak }) => isWeak);
+  if (weakHolds.length === 0) return result;
+
+  for (const hold of weakHolds) releaseHold(p, hold);
   reclaimAll(p);
   return tryPublish(p, change);
 }
 
 function tryPublish(p: Publisher, change: Publication): Published | readonly Fault[] {
   const { plans, steering } = change;
-  // Changes may follow each other faster than the ticks that free their rows.
+
+  // Changes may arrive faster than the periodic cleanup frees their rows, and would fill plan memory.
   if (plans !== undefined) reclaimAll(p);
   return publishLayout(p, change, plans === undefined ? null : allocatePlans(p, plans, steering));
 }
 
+/** Whether the rows that policies share are running out, so that `renewSharedRows` is due. */
 export function lacksSpareRows({ plans, layout: { shared } }: Publisher): boolean {
   return shared !== null && needsRenewal(plans.words, shared);
 }
 
-/** Moves the plans in force to new shared rows. The table keeps its digest and its revision. */
+/** Moves the current plans to new shared rows. The table keeps its digest and its revision. */
 export function renewSharedRows(
   p: Publisher,
   change: { readonly plans: PlansChange } & Pick<Publication, "fill">,
 ): Published | readonly Fault[] {
-  const fresh = placePolicies(p, p.layout, change.plans.policies);
-  return publishLayout(p, { ...change, revision: p.image.revision }, fresh);
+  const newLayout = placePolicies(p, p.layout, change.plans.policies);
+  return publishLayout(p, { ...change, revision: p.image.revision }, newLayout);
 }
 
+/** `newLayout` is the rows for the new plans, a fault if they did not fit, or null if the plans stay. */
 function publishLayout(
   p: Publisher,
   change: Publication,
-  fresh: PlanLayout | Fault | null,
+  newLayout: PlanLayout | Fault | null,
 ): Published | readonly Fault[] {
-  if (fresh !== null && "key" in fresh) return [fresh];
+  if (newLayout !== null && "key" in newLayout) return [newLayout];
 
   const { control } = p.memory;
   const { plans, fill = (layout) => putPlans(p, layout, plans!), ...table } = change;
-  const old = p.layout;
-  const planRows = fresh === null ? {} : { planRows: firstRows(fresh) };
-  // The header of the saved table says whether it shares rows, and an increment cannot change that.
+  const oldLayout = p.layout;
+  const planRows = newLayout === null ? {} : { planRows: firstRows(newLayout) };
+
+  // The header of the saved table records whether rows are shared. Only a full save can change that.
   if (planRows.planRows && sharesRows(planRows) !== sharesRows(p.image)) p.unsaved.isAll = true;
-  const before = p.image.directory?.ref ?? 0;
+
+  // Write the new segments. Readers cannot reach them yet, so a refusal only has to free them (U3).
+  const oldRoot = p.image.directory?.ref ?? 0;
   const tallies = changeTallies(p.zoneTallies);
   const applied = applyChange(p.image, { ...table, ...planRows, tallies, digest: sha256 });
   if (applied.value === null) {
     tallies.undo();
-    if (fresh !== null) releasePlans(p, fresh);
+    if (newLayout !== null) releasePlans(p, newLayout);
     return applied.faults;
   }
+
+  // Fill the plan rows first, and then switch the readers to the new root (U1).
   const { root, digest, placed, retired } = applied.value;
-  if (fresh !== null) fill(fresh);
-  const epoch = root === before ? currentEpoch(control) : publishRoot(control, root);
+  if (newLayout !== null) fill(newLayout);
+  const epoch = root === oldRoot ? currentEpoch(control) : publishRoot(control, root);
   Atomics.store(control, CONTROL_BLOCK_STALE_SINCE_SECS >> 2, 0);
   writeStale(p.memory.settings, 0);
+
+  // Retire everything that was replaced. Readers may still be using it (U2).
   retireAll(p.image, retired, epoch);
   noteSegments(p.unsaved, placed, retired);
   tallies.keep(epoch);
-  if (fresh !== null) {
-    const kept = new Set(runsOf(fresh));
-    const gone = [...runsOf(old).filter((run) => !kept.has(run)), ...p.orphans];
-    p.heldRows = [...p.heldRows, ...gone.map((run) => ({ run, epoch }))];
+  if (newLayout !== null) {
+    const kept = new Set(runsOf(newLayout));
+    const replaced = [...runsOf(oldLayout).filter((run) => !kept.has(run)), ...p.orphans];
+    p.heldRows = [...p.heldRows, ...replaced.map((run) => ({ run, epoch }))];
     retireUnheldRows(p);
     p.orphans = [];
-    replaceTallies(p.tallies, fresh.tally, epoch);
+    replaceTallies(p.tallies, newLayout.tally, epoch);
   }
-  return { epoch, root, digest, placedOctets: placed.reduce((sum, one) => sum + one.size, 0) };
+
+  return { epoch, root, digest, placedOctets: placed.reduce((sum, segment) => sum + segment.size, 0) };
 }
 
+/** Retires the replaced plan rows that no hold needs any more. */
 function retireUnheldRows(p: Publisher): void {
   if (p.heldRows.length === 0) return;
 
@@ -219,15 +240,17 @@ function retireUnheldRows(p: Publisher): void {
   p.heldRows = p.heldRows.filter(({ run }) => held.has(run));
 }
 
-/** Gives back what no reader and no hold can still see. */
+/** Frees all retired memory that no reader and no hold can still reach. */
 export function reclaimAll(p: Publisher): void {
-  let observed = minObserved(p.memory.control);
+  let oldestEpoch = minObserved(p.memory.control);
   retireUnheldRows(p);
-  reclaimRows(p.plans, observed);
-  reclaimTallies(p.tallies, observed);
-  for (const { epoch } of p.holds) if (epoch < observed) observed = epoch;
-  reclaim(p.image.arena, observed);
-  reclaimZoneTallies(p.zoneTallies, observed);
+  reclaimRows(p.plans, oldestEpoch);
+  reclaimTallies(p.tallies, oldestEpoch);
+
+  // A hold pins plan rows one by one (`heldRows`), but pins segments by its epoch, like a slow reader.
+  for (const { epoch } of p.holds) if (epoch < oldestEpoch) oldestEpoch = epoch;
+  reclaim(p.image.arena, oldestEpoch);
+  reclaimZoneTallies(p.zoneTallies, oldestEpoch);
 }
 
 export function tableUse(p: Publisher): ArenaUse {
@@ -235,21 +258,26 @@ export function tableUse(p: Publisher): ArenaUse {
 }
 
 /**
- * Lets the rows of the table in force be planned in place. `plans` give their shape, and their groups get new
- * rows. False if they do not fit, or there is no room: the rows then stay as they are.
+ * Takes over the plan rows of a restored table, so that plans can be updated in place without a
+ * publication. Only the groups get new rows. Returns false, and changes no row, if `plans` have a
+ * different shape or plan memory is full.
  */
 export function adoptPlans(p: Publisher, plans: PlansChange, steering: BuiltSteering): boolean {
-  const rows = new Map([...steering.policyIndex].map(([id, i]) => [id, p.image.planRows[i]!]));
-  // layout/plan.ts O4
+  const firstRowByPolicy = new Map([...steering.policyIndex].map(([id, i]) => [id, p.image.planRows[i]!]));
+
+  // A row must never switch between groups and branches: a reader could take one for the other
+  // (layout/plan.ts O4).
   const isSameKind = ({ policy, rows: contents }: PolicyPlans): boolean =>
-    isIndex(rows.get(policy)!) ||
+    isIndex(firstRowByPolicy.get(policy)!) ||
     contents.every(({ branches }, region) => {
-      const base = (rows.get(policy)! + region) * PLAN_ROW_WORDS;
+      const base = (firstRowByPolicy.get(policy)! + region) * PLAN_ROW_WORDS;
       return hasBranches(p.plans.words, base) === (branches !== undefined);
     });
   if (!plans.policies.every(isSameKind)) return false;
-  const layout = allocatePlans(p, plans, steering, rows);
+
+  const layout = allocatePlans(p, plans, steering, firstRowByPolicy);
   if ("key" in layout) return false;
+
   p.layout = layout;
   replaceTallies(p.tallies, layout.tally, currentEpoch(p.memory.control));
   return true;

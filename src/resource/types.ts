@@ -1,9 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The types of all resources after decoding: shapes checked, defaults filled in.
+ * The decoded configuration: POPs, pools, maps, policies, keys and zones, after their shapes have been
+ * checked. `DesiredState`, at the end of this file, holds them all.
  *
- * Ids are the keys of the configuration. Values are plain data, so they can be sent between threads
- * and compared by their JSON. References are ids; `check.ts` checks that they exist.
+ * A query for a steered name passes through these types in this order:
+ *
+ *   Zone → SteeredName → Policy → GeoMatch (chosen with the GeoMap) → Pool → Endpoint (at a Pop)
+ *
+ * Ids are the keys of the configuration. Resources refer to each other by id, and check/check.ts verifies
+ * that those ids exist. Values are plain data, so they can be sent between threads and compared as JSON.
+ * A missing optional field means "none" or "off", unless its comment gives a default.
  */
 
 import type { AliasRegions } from "../base/alias-id.ts";
@@ -13,30 +19,30 @@ import type { SortedList } from "../base/sorted-list.ts";
 import type { ServerAddress } from "./server-address.ts";
 import type { DiscoverySource } from "./types-sources.ts";
 
-/** UNIX times in milliseconds; null: open. */
+/** When a POP, pool or endpoint is in service. Unix times in milliseconds; null leaves that end open. */
 export interface Period {
   readonly fromMs: number | null;
   readonly untilMs: number | null;
-  /** Inside of it only at these times; not given: always. */
+  /** Restricts the period to these weekly times. */
   readonly weekly?: Weekly;
 }
 
-/** Times that come back every week. */
+/** Times that repeat every week. `Fri 22:00-04:00` is the span `{ days: [4], from: 1320, until: 1680 }`. */
 export interface Weekly {
-  /** By its name in the time zone database. */
+  /** A name in the time zone database, such as Europe/Berlin. */
   readonly timeZone: string;
   readonly spans: readonly {
-    /** On which it begins: 0 Monday … 6 Sunday. */
+    /** The days on which the span begins: 0 is Monday, 6 is Sunday. */
     readonly days: readonly number[];
     /** Minutes since midnight; `until` may be on the next day. */
     readonly from: number;
     readonly until: number;
   }[];
-  /** Days since 1970 on which no span begins. */
+  /** Dates on which no span begins, as days since 1970. */
   readonly except?: readonly number[];
 }
 
-/** A place that serves. */
+/** A point of presence: a site with endpoints. */
 export interface Pop {
   readonly id: string;
   /** Degrees, −90..90. */
@@ -45,13 +51,13 @@ export interface Pop {
   readonly longitude: number;
   /** ISO 3166-1 alpha-2, upper case; "" if not set. */
   readonly country: string;
-  /** Requests per second or whatever unit the operator counts in; 0 if not set. */
+  /** Maximum load, in a unit that the operator chooses; 0 if not set. */
   readonly capacity: number;
-  /** By the name of a further resource; not given: none. */
+  /** Capacities of additional resources such as bandwidth, by the name of the resource. */
   readonly capacities?: Readonly<Record<string, number>>;
-  /** -99..99: how much of the distance does not count; not given: 0. */
+  /** -99..99: 50 halves the distance to clients, and -50 doubles it. Default: 0. */
   readonly bias?: number;
-  /** Added to the distance; not given: 0. */
+  /** Added to the distance to clients. Default: 0. */
   readonly costKm?: number;
   readonly active?: Period;
   /** Its endpoints take no new clients. */
@@ -62,83 +68,93 @@ export interface Pop {
 export interface EndpointRecords {
   /** Mnemonic, or TYPEnnn. */
   readonly type: string;
-  /** As in a zone file, with complete names; each once, at least one. */
+  /** Record data as in a zone file, with fully qualified names. Never empty, and without duplicates. */
   readonly data: readonly string[];
 }
 
-/** What an answer may carry. At least one of v4, v6, host, target, records is given. */
+/**
+ * A destination for clients. It has at least one of `v4`, `v6`, `host`, `target` and `records`.
+ *
+ * Discovery adds endpoints, called members: one for each address of a `host`, and one for each target
+ * that a source lists. For example, if the `host` of `cdn` resolves to 192.0.2.1, the pool gets the
+ * member `cdn@192.0.2.1`.
+ */
 export interface Endpoint extends ProbeChoice {
   /** Unique inside its pool; `pool/endpoint` is unique everywhere. */
   readonly id: string;
   readonly pop: string;
   readonly v4: string | null;
   readonly v6: string | null;
-  /** Absolute name in text form with a trailing dot. */
+  /** The CNAME target: an absolute name in text form, with a trailing dot. */
   readonly target: string | null;
-  /** A name in the same form, whose addresses are answered. Members have the name that they came from. */
+  /** A name, in the same form, whose addresses are looked up and served. Its members keep the name. */
   readonly host?: string;
-  /** Of a member that was added from outside: its written endpoint and its number there, or its source and when that first listed it. */
+  /**
+   * Only for a member. Either the configured endpoint with the `host`, and the member's number among
+   * the addresses of its family; or the source, and the time at which it first listed the member.
+   */
   readonly from?:
     | { readonly endpoint: string; readonly seat: number }
     | { readonly source: string; readonly sinceMs?: number };
-  /** Of a member of a host: the TTL that the owner of the name gives its address. */
+  /** Only for a member of a `host`: the TTL of its address record. */
   readonly ttlSecs?: number;
-  /** Why its name has given no address (src/discovery/hosts.ts); not given: it has some, or needs none. */
+  /** Set if the lookup of the endpoint's name gave no address, with the reason (src/discovery/hosts.ts). */
   readonly unresolved?: "pending" | "missing" | "empty" | "refused";
-  /** Of other types, sorted by type; those of its POP included. Not given: none. */
+  /** Records of other types, including those inherited from the POP. Sorted by type. */
   readonly records?: readonly EndpointRecords[];
   /** 0..65535; 0 is standby: used only if nothing else is left. */
   readonly weight: number;
   readonly capacity: number;
-  /** By the name of a further resource; not given: none. */
+  /** Capacities of additional resources such as bandwidth, by the name of the resource. */
   readonly capacities?: Readonly<Record<string, number>>;
-  /** Where probes go instead of v4/v6: an address; null for the answered address. */
+  /** The address to probe; null to probe `v4` and `v6`. */
   readonly probeAddress: string | null;
-  /** The addresses of `target`, as they were looked up. It is up if one of them is. */
+  /** The resolved addresses of `target`. The endpoint is up if one of them is up. */
   readonly probeAddresses?: readonly string[];
-  /** Overrides the probe's port; 0 for the probe's. */
+  /** Overrides the port of the probe, unless it is 0. */
   readonly probePort: number;
   readonly probe?: EndpointProbe;
-  /** Overrides the port of requests for load; 0 or not given for that of the source. */
+  /** Overrides the port of the pool's LoadSource, unless it is 0. */
   readonly loadPort?: number;
   readonly active?: Period;
-  /** It takes no new clients. */
+  /** The endpoint takes no new clients. */
   readonly drain?: boolean;
-  /** Why its source drains it (src/discovery/phases.ts). */
+  /** Why the discovery source drains the endpoint (src/discovery/phases.ts). */
   readonly phase?: "leaving" | "failing";
-  /** Its source no longer lists it, so `minUpRatio` does not miss it. */
+  /** The source no longer lists the endpoint, but it is kept for now. `minUpRatio` does not count it as lost. */
   readonly isHeld?: true;
 }
 
+/** Endpoints that offer the same service, and share their probes and failover settings. */
 export interface Pool extends ProbeChoice {
   readonly id: string;
   readonly endpoints: readonly Endpoint[];
-  /** Ids of the sources that list more endpoints (src/discovery). Not given: none. */
+  /** Ids of the sources that list more endpoints (src/discovery). */
   readonly discover?: readonly string[];
-  /** The records that those endpoints have from their POPs. Not given: none. */
+  /** The records that discovered endpoints inherit from their POPs. */
   readonly popRecords?: readonly {
     readonly pop: string;
     readonly records: readonly EndpointRecords[];
   }[];
-  /** One of its sources or host names has never had an answer. */
+  /** The first lookup of one of the pool's sources or host names has not succeeded yet. */
   readonly isPending?: true;
-  /** Meanwhile it has the endpoints of the configuration before. */
+  /** While the pool is pending, it keeps its endpoints from the previous configuration. */
   readonly isKept?: true;
-  /** Of a staged revision, instead of those of the state. */
+  /** Only for a pool of a staged revision: replaces `DesiredState.allowAddresses`. */
   readonly allowAddresses?: readonly string[];
-  /** With a smaller part of its weight up it serves after the next pools of a row; not given: 0. */
+  /** If less than this fraction of the pool's weight is up, the next pools of a rule come first. Default: 0. */
   readonly minUpRatio?: number;
   readonly active?: Period;
-  /** Part of their capacity up to which its POPs are filled first; not given: 0.7. */
+  /** A POP is filled to this fraction of its capacity before clients get the next one. Default: 0.7. */
   readonly targetRatio?: number;
-  /** How long the last endpoint of a POP is down before clients leave; not given: 0. */
+  /** How long all endpoints at a POP must be down before their clients move. Default: 0. */
   readonly failoverDelaySecs?: number;
-  /** How long an endpoint is up before clients return; not given: 0. */
+  /** How long an endpoint must be up again before clients return. Default: 0. */
   readonly failbackDelaySecs?: number;
   /** Clients return only on an operator's command. */
   readonly manualResume?: boolean;
   readonly probes: readonly string[];
-  /** Id of a source of load; null or not given for none. */
+  /** Id of a LoadSource. Without one, the endpoints are not asked for their load. */
   readonly load?: string | null;
   /** Its endpoints take no new clients. */
   readonly drain?: boolean;
@@ -152,13 +168,13 @@ export interface Probe extends ProbeSettings {
 export interface LoadSource {
   readonly id: string;
   readonly format: "agent" | "json" | "prometheus" | "push";
-  /** A number of the agent, a path in JSON, or a metric with labels. */
+  /** The value to read: a field of the agent's report, a JSON path, or a metric with labels. */
   readonly load: string;
-  /** It is a counter: its growth per second is the load. */
+  /** The value is a counter, and its growth per second is the load. */
   readonly rate: boolean;
-  /** The same kind of name; "" if the endpoint does not report its capacity. */
+  /** The value that gives the capacity, written like `load`; "" if the endpoint does not report it. */
   readonly capacity: string;
-  /** Further numbers that limit an endpoint, by their names; not given: none. */
+  /** Additional resources that can limit an endpoint, such as bandwidth, by name. */
   readonly resources?: Readonly<Record<string, Pick<LoadSource, "load" | "rate" | "capacity">>>;
   readonly port: number;
   readonly path: string;
@@ -167,29 +183,30 @@ export interface LoadSource {
   /** Absolute path of a bearer token; "" for none. */
   readonly tokenFile: string;
   readonly tls: boolean;
-  /** TLS only: whether the certificate must be right. */
+  /** TLS only: whether the endpoint's certificate is verified. */
   readonly verify: boolean;
-  /** TLS only: absolute path of the certificates that may sign it; "" for those of the system. */
+  /** TLS only: absolute path of the trusted authorities; "" for those of the system. */
   readonly ca: string;
-  /** TLS only: absolute paths of the certificate that is shown to the endpoint, and of its key; "" for none. */
+  /** TLS only: absolute paths of the client certificate and its key; "" for none. */
   readonly certificate: string;
   readonly key: string;
   readonly intervalMs: number;
   readonly timeoutMs: number;
 }
 
-/** Operator networks: the strongest layer of a map. */
+/** Networks that the operator lists in a map. They take priority over AS numbers and databases. */
 export interface NetworkRule {
   /** Names the region `net/<name>`. */
   readonly name: string;
   readonly prefixes: readonly string[];
   /** Where these clients are, for distances: a location path, a POP's id, or null to use the database. */
   readonly location: string | null;
-  /** Own coordinates win over `location`. */
+  /** Coordinates take priority over `location`. */
   readonly latitude: number | null;
   readonly longitude: number | null;
 }
 
+/** Clients by the AS number of their network. The other fields are as in NetworkRule. */
 export interface AsnRule {
   /** Names the region `asn/<name>`. */
   readonly name: string;
@@ -199,7 +216,7 @@ export interface AsnRule {
   readonly longitude: number | null;
 }
 
-/** When the failures that browsers report move clients (src/planning/reachability.ts). */
+/** Thresholds for avoiding a POP that a region's browsers cannot reach (src/planning/reachability.ts). */
 export interface Reachability {
   readonly failureRatio: number;
   readonly networksMin: number;
@@ -207,40 +224,44 @@ export interface Reachability {
   readonly windowSecs: number;
   readonly popsMax: number;
   readonly regionsMaxRatio: number;
-  /** Not given: all. */
+  /** The pools to which this applies. Default: all. */
   readonly pools?: readonly string[] | undefined;
 }
 
+/** Locates clients, and groups them into regions. */
 export interface GeoMap {
   readonly id: string;
   /** MMDB files; paths are absolute after decoding. `country` and `city` are alternatives. "" = none. */
   readonly cityFile: string;
   readonly countryFile: string;
   readonly asnFile: string;
-  /** In the place of both, the database that comes with the program. */
+  /** The map uses the built-in database instead of `cityFile` or `countryFile`. */
   readonly isBuiltin?: true;
-  /** It was written with `database`: distances follow cables, and a region's latency is that of most networks. */
+  /**
+   * The map was written with `database`. Distances then follow cables, and a region has the latency of
+   * most of its networks.
+   */
   readonly isRouted?: true;
   /** Large providers get regions of their own (learning-maps.ts). */
   readonly splitsProviders?: true;
-  /** Geofeeds, the strongest last: absolute paths. */
+  /** Absolute paths of geofeeds. Later files override earlier ones. */
   readonly feedFiles?: readonly string[];
-  /** Measured latencies: an absolute path; not given: none. */
+  /** Absolute path of a file with measured latencies. */
   readonly latencyFile?: string;
-  /** λ of measured latencies for each minute; not given: 0.85. */
+  /** The weight that a previous latency keeps after one minute (the λ of an EWMA). Default: 0.85. */
   readonly latencySmoothing?: number;
-  /** Not given: failures of browsers do not count. */
+  /** Without it, the failures that browsers report are ignored. */
   readonly reachability?: Reachability;
-  /** Where the users of resolvers are: an absolute path; not given: none. */
+  /** Absolute path of a file that locates the users of resolvers. */
   readonly resolverFile?: string;
-  /** The server writes that file. */
+  /** The server writes `resolverFile` itself, from the reports of browsers. */
   readonly learnsResolvers?: true;
-  /** Where the server keeps the last good versions of lists, and a later built-in database; not given: nowhere. */
+  /** The folder for the last good copies of the files above, and for an updated built-in database. */
   readonly listFolder?: string;
   readonly granularity: "continent" | "country" | "subdivision" | "city";
   readonly networks: readonly NetworkRule[];
   readonly asns: readonly AsnRule[];
-  /** Location path (`EU`, `EU/DE`, `EU/DE/BE`, `EU/DE/BE/Berlin`) of clients that no layer knows. */
+  /** Location path (`EU`, `EU/DE`, `EU/DE/BE`, `EU/DE/BE/Berlin`) of clients that cannot be located otherwise. */
   readonly defaultLocation: string;
 }
 
@@ -248,26 +269,29 @@ export interface GeoMap {
 export interface ServerPlace {
   /** Location path; "" if unknown. */
   readonly location: string;
-  /** Degrees; null where those of the location count. */
+  /** Degrees; null to use the coordinates of `location`. */
   readonly latitude: number | null;
   readonly longitude: number | null;
 }
 
-/** Which pools serve which clients: the most specific location wins; pools are in failover order. */
+/** One rule of a policy: the pools that serve a location, in failover order. The most specific rule wins. */
 export interface GeoMatch {
   /** Location path, `net/<name>`, `asn/<name>` or `default`. */
   readonly location: string;
   /** Ids of pools; `policy:<id>` stands for what that policy answers (chain.ts). */
   readonly pools: readonly string[];
-  /** Steps of the list in which several of `pools` share the clients; not given: none (shares.ts). */
+  /** The places in `pools` where several pools share the clients (shares.ts). */
   readonly shares?: readonly SharedStep[];
 }
 
-/** Neighbours in a list of pools that are one step of it. */
+/**
+ * Consecutive pools that share the clients, and together are one step of the failover order.
+ * For example, `[a, { b: 90, c: 10 }]` has `pools: [a, b, c]` and the step `{ at: 1, weights: [90, 10] }`.
+ */
 export interface SharedStep {
-  /** Index of the first one. */
+  /** Index of the step's first pool in `GeoMatch.pools`. */
   readonly at: number;
-  /** One for each of them, relative to the others; 0 is a standby. */
+  /** The relative weight of each pool; 0 is a standby. */
   readonly weights: readonly number[];
 }
 
@@ -280,6 +304,7 @@ export type AllocatorName =
   | "least-loaded"
   | "wrr-least-loaded";
 
+/** Decides which pools serve which clients, how an endpoint is picked, and the TTL of the answer. */
 export interface Policy {
   readonly id: string;
   readonly map: string;
@@ -291,90 +316,100 @@ export interface Policy {
   readonly spread: number;
   /** With `nearest`: distances within this fraction of the best count as equal. */
   readonly toleranceRatio: number;
-  /** How sites are compared, and how clients are shared among them. Not given: `distance`, `water-fill`. */
+  /** How POPs are compared, and how clients are shared among them. Defaults: `distance` and `water-fill`. */
   readonly scorer?: ScorerName;
   readonly allocator?: AllocatorName;
-  /** Name of an own strategy that scores instead. */
+  /** Name of an operator's strategy, which scores the POPs instead of `scorer`. */
   readonly strategy?: string;
-  /** Of the scorer `geo-latency-inverse`; not given: 0.4 and 0.6. */
+  /** Weights for the scorer `geo-latency-inverse`. Defaults: 0.4 and 0.6. */
   readonly distanceWeight?: number;
   readonly latencyWeight?: number;
   readonly raw?: boolean;
   readonly picker: "rendezvous" | "wrr" | "random" | "independent" | "all" | "name";
-  /** With the picker `name`: endpoints of a POP that one name uses; not given: 2. */
+  /** With the picker `name`: how many endpoints of a POP one name uses. Default: 2. */
   readonly machines?: number;
   readonly answers: number;
   readonly allDown: "all" | "none" | "servfail";
-  /** It reaches a pool that is pending: clients without any endpoint get SERVFAIL, which is not cached for long. */
+  /**
+   * The policy uses a pending pool. Clients without an endpoint get SERVFAIL, because an empty answer
+   * would be cached too long.
+   */
   readonly isPending?: true;
-  /** So many of the best POPs are left out (skips.ts of src/steer); not given: 0. */
+  /** How many of the best POPs are left out (src/steer/skips.ts). Default: 0. */
   readonly skip?: number;
-  /** Part of a region's clients that may move in a minute; not given: all. */
+  /** The fraction of a region's clients that may move in one minute. Default: all. */
   readonly moveMaxRatio?: number;
-  /** Some networks try other POPs (trials.ts of src/steer); not given: none do. */
+  /** Lets a few client networks try other POPs, to find the fastest one (src/steer/trials.ts). */
   readonly learn?: "on" | "preview";
-  /** POPs that commands may take out of service at a time; not given: any number. */
+  /** How many POPs commands may take out of service at a time. Default: no limit. */
   readonly popsOutMax?: number;
-  /** `apart`: each address family by its own health; `together`: A and AAAA name one site. */
+  /** `apart`: A and AAAA fail over independently. `together`: both point to the same POP. */
   readonly families: "apart" | "together";
-  /** Pools of other rows are no last resort. */
+  /** Clients never get the pools of another rule, even if all their own endpoints are down. */
   readonly fence: boolean;
   readonly ttlSecs: number;
   readonly ttlDegradedSecs: number;
-  /** Bounds of the TTL: before a planned change, and while all is stable. */
+  /** The lowest TTL, used before a planned change, and the highest, used while nothing fails. */
   readonly ttlMinSecs?: number;
   readonly ttlMaxSecs?: number;
-  /** How long the degraded TTL is held after the last trouble, before it climbs back. */
+  /** How long `ttlDegradedSecs` still applies after a recovery. */
   readonly ttlHoldSecs: number;
-  /** How long a recovered endpoint takes to its full weight. */
+  /** How long a recovered endpoint takes to reach its full weight. */
   readonly slowStartSecs: number;
   readonly stickyV4Bits: number;
   readonly stickyV6Bits: number;
   readonly client: "ecs" | "resolver" | "site";
-  /** So many 256ths of the clients are answered by this policy instead (staged.ts). */
+  /** During a rollout, `share` 256ths of the clients are answered by `policy` instead (staged.ts). */
   readonly staged?: { readonly policy: string; readonly share: number };
   /** Where this server is; given with `client: site`. */
   readonly site?: ServerPlace;
   readonly negativeTtlSecs: number;
-  /** Of the hidden policy of an ALIAS: the policy of its target. Not given there: an answer is a whole pool. */
+  /**
+   * Only for the hidden policy of an ALIAS with a steered target: that target's policy. Other ALIAS
+   * policies answer with a whole pool.
+   */
   readonly copyOf?: string;
   /** With `copyOf`: the steered name at which the ALIAS ends. */
   readonly target?: string;
 }
 
+/** A name whose answers for `types` come from a policy instead of the zone file. */
 export interface SteeredName {
-  /** Absolute, text form, as the zone's owner. */
+  /** An absolute name in text form. */
   readonly owner: string;
   /** Mnemonics, or TYPEnnn. */
   readonly types: readonly string[];
   readonly policy: string;
-  /** It gives way to records of the zone that do not fit it, instead of being an error. */
+  /**
+   * The name was steered by API. If the zone's records conflict with it, it is left out instead of
+   * causing an error.
+   */
   readonly isFromApi?: true;
 }
 
-/** The rows of one owner. */
+/** The policies of one owner name, each with the types that it answers. */
 export type Steering = readonly Omit<SteeredName, "owner">[];
 
-/** Those of one zone, by owner. Read them with steered-names.ts. */
+/** The steered names of one zone. Read them with steered-names.ts, which handles both forms. */
 export type SteeredNames = readonly SteeredName[] | PackedMap<Steering>;
 
 /** A TSIG key. */
 export interface TsigKey {
   readonly id: string;
-  /** On the wire: lower case, absolute. */
+  /** The name in TSIG records: absolute, in lower case. */
   readonly name: string;
   readonly algorithm: "hmac-sha256" | "hmac-sha384" | "hmac-sha512" | "hmac-sha1" | "hmac-md5";
-  /** Base64; "" if it stands in `secretFile`. Never logged, never shown. */
+  /** Base64; "" if the key has a `secretFile`. It must never be logged or shown. */
   readonly secret: string;
-  /** Absolute path; "" if it stands in `secret`. */
+  /** Absolute path; "" if the key has a `secret`. */
   readonly secretFile: string;
-  /** Its algorithm and secret are in the store. `secret` is "" while that lacks them. */
+  /** The algorithm and secret come from the store. `secret` is "" until the store has them. */
   readonly isFromApi?: true;
-  /** What it may change by UPDATE; not given: everything. */
+  /** What the key may change by UPDATE. Default: everything. */
   readonly rights?: Rights;
 }
 
-/** As it is written; rights.ts decides by it. A list that is not given matches everything. */
+/** One rule of `rights`, as the operator wrote it; rights.ts evaluates it. A missing list matches everything. */
 export interface RightsRule {
   readonly zones: readonly string[];
   readonly names?: readonly string[] | undefined;
@@ -389,78 +424,79 @@ export type Rights = readonly RightsRule[];
 /** Another name server. */
 export interface Remote {
   readonly id: string;
-  /** In the order of trial; at least one. */
+  /** Tried in this order. Never empty. */
   readonly addresses: readonly ServerAddress[];
   /** Id of a key; null for none. */
   readonly key: string | null;
-  /** Own address that it is spoken to from; null for any. */
+  /** The local address from which messages are sent; null for any. */
   readonly source: string | null;
   /** Null without TLS. `ca` is an absolute path, null for the system's certificates. */
   readonly tls: { readonly hostname: string; readonly ca: string | null } | null;
 }
 
-/** A request passes if all hold; null holds always. */
+/** One rule of an access list. A request must meet all its conditions; null is no condition. */
 export interface AccessRule {
   readonly prefix: string | null;
-  /** Id of the key that must have signed. */
+  /** Id of the TSIG key that must sign the request. */
   readonly key: string | null;
   /** Only over TLS. */
   readonly tls: boolean;
 }
 
+/** How NOTIFY is sent to the servers in a zone's NS records. */
 export interface NsNotify {
   readonly port: number;
-  /** Also the primary of the SOA. */
+  /** Also notify the server that the SOA names as primary. */
   readonly primary: boolean;
-  /** Own addresses. */
+  /** Local addresses from which NOTIFY is sent. */
   readonly sources?: string[] | undefined;
-  /** As they are written; not given: those of the system. */
+  /** Resolvers for the names of the servers, as the operator wrote them. Default: this server's resolvers. */
   readonly resolvers?: string[] | undefined;
 }
 
-/** What a zone exchanges with other servers. A request passes a list if one rule fits. */
+/** Transfers, NOTIFY and updates of a zone. An access list admits a request if any of its rules matches. */
 export interface ZoneTransfer {
-  /** Ids of remotes; not empty makes a secondary. */
+  /** Ids of remotes. A zone with primaries is a secondary. */
   readonly primaries: readonly string[];
   /** Ids of remotes that are notified of changes. */
   readonly notify: readonly string[];
   /** The servers of its NS records are notified too. */
   readonly notifyNs?: NsNotify;
-  /** Its groups in the catalogs that are produced; sorted. */
+  /** The zone's groups in the catalogs that this server produces; sorted. */
   readonly catalogGroups?: readonly string[];
-  /** It is such a catalog itself. */
+  /** The zone is itself a catalog that this server produces. */
   readonly isProduced?: true;
   readonly allowTransfer: readonly AccessRule[];
-  /** Beside the primaries. */
+  /** Who may send NOTIFY, in addition to the primaries. */
   readonly allowNotify: readonly AccessRule[];
-  /** Each has a key. */
+  /** Every rule in this list has a key. */
   readonly allowUpdate: readonly AccessRule[];
-  /** The zone lists other zones (RFC 9432): how those are served; null for all other zones. */
+  /** For a catalog zone that this server consumes (RFC 9432): the settings of its members. Otherwise null. */
   readonly catalog: CatalogTemplates | null;
-  /** What a transfer makes of steered names. */
+  /** Whether a zone with steered names refuses transfers, or sends the records of all endpoints. */
   readonly steered: "refuse" | "flatten";
 }
 
-/** What a catalog's members have of their own. */
+/** The settings of a catalog's member zones. */
 export interface MemberTemplate {
-  /** Without primaries such members are not served; `catalog` is null. */
+  /** Members without primaries are not served. `transfer.catalog` is always null. */
   readonly transfer: ZoneTransfer;
   readonly strict: boolean;
   readonly dnssec?: SigningPolicy | "off";
 }
 
 export interface CatalogTemplates {
-  /** Of members whose groups are none of those below. */
+  /** For members that are in none of the groups below. */
   readonly members: MemberTemplate;
-  /** In the order of choice. */
+  /** A member in several groups gets the template of the first one. */
   readonly groups: readonly { readonly group: string; readonly template: MemberTemplate }[];
 }
 
-/** A zone whose queries are answered by others. */
+/** The settings of a zone whose queries are forwarded to resolvers. */
 export interface Forwarding {
-  /** Resolvers in the order of choice; at least one. */
+  /** Resolvers in order of preference. Never empty. */
   readonly upstreams: readonly ServerAddress[];
-  /** Whose queries are forwarded. */
+  /** The clients whose queries are forwarded. */
   readonly allow: readonly AccessRule[];
 }
 
@@ -468,53 +504,53 @@ export interface Forwarding {
 export interface Zone {
   /** Apex in lower-case text form with a trailing dot. */
   readonly apex: string;
-  /** Absolute path of the master file; of a secondary, where what it received is kept. */
+  /** Absolute path of the zone file. For a secondary, the file in which the received zone is saved. */
   readonly file: string;
   readonly steered: SteeredNames;
-  /** By the owners of ALIAS records; not given: none has regions. */
+  /** The regions for which ALIAS targets are resolved separately, by the owner of the ALIAS record. */
   readonly aliases?: Readonly<Record<string, AliasRegions>> | undefined;
   readonly transfer: ZoneTransfer;
-  /** Its access lists that name remotes, as they are written: `transfer` has only their addresses. */
+  /** The access lists that name remotes, as the operator wrote them. In `transfer`, addresses replace the ids. */
   readonly writtenLists?: Readonly<Record<string, unknown>>;
-  /** Warnings refuse it, too. */
+  /** The zone is refused for warnings as well as for errors. */
   readonly strict?: boolean;
-  /** Not given: it is not signed, or stays signed if it was. */
+  /** Without this field, an unsigned zone stays unsigned and a signed one stays signed. */
   readonly dnssec?: SigningPolicy | "off";
-  /** Such a zone has no data here, and its `file` is empty. */
+  /** A forwarded zone has no records of its own, and its `file` is "". */
   readonly forward?: Forwarding;
-  /** It has no row in `zones`, only a file in a zone folder. */
+  /** The zone has no entry in `zones`, only a file in a zone folder. */
   readonly isFromFolder?: true;
-  /** All its records are in the store, and its `file` is empty. */
+  /** All records of the zone are in the store, and its `file` is "". */
   readonly isFromStore?: true;
-  /** It was made by API: its settings are in the store, and the files do not name it. */
+  /** The zone was created by API: its settings are in the store, and the files do not mention it. */
   readonly isFromApi?: true;
 }
 
 /** How a zone is signed: `dnssec: on`, or a row of `signing`. */
 export interface SigningPolicy {
   readonly id: string;
-  /** Its number in DNSKEY records. Not given: that of the keys which the zone has, else 13. */
+  /** The DNSSEC algorithm number. Default: that of the zone's existing keys, or else 13. */
   readonly algorithm?: number | undefined;
-  /** Not given: what the zone has, else NSEC. */
+  /** Default: what the zone already uses, or else NSEC. */
   readonly denial?: "nsec" | "nsec3" | undefined;
   readonly validitySecs: number;
   readonly renewSecs: number;
-  /** Lifetime of the key that signs the zone. Not given: no rollovers by time, and a new zone gets a single key. */
+  /** Lifetime of the ZSK. Without it there are no scheduled rollovers, and a new zone gets a single key. */
   readonly zskSecs?: number | undefined;
-  /** Lifetime of the key that the parent knows. Not given: unlimited. */
+  /** Lifetime of the KSK. Default: unlimited. */
   readonly kskSecs?: number | undefined;
   readonly dnskeyTtlSecs: number;
   /** Added to each wait of a rollover. */
   readonly marginSecs: number;
-  /** How often the parent is asked while it is waited for. */
+  /** How often the parent is queried while a change of the DS is pending. */
   readonly parentCheckSecs: number;
   /** Addresses of the parent's servers, with ports. Empty: they are looked up. */
   readonly parents: readonly string[];
   /** Addresses of other providers that sign the zone too (RFC 8901). */
   readonly providers: readonly string[];
-  /** A zone gets no first keys, and is not served unsigned. */
+  /** No first keys are generated: the zone waits for imported keys, and is not served unsigned meanwhile. */
   readonly awaitsImport?: true | undefined;
-  /** Those of a primary. A zone is not served unsigned. */
+  /** A secondary replaces its primary's signatures with its own, and is never served unsigned. */
   readonly replacesSignatures?: true | undefined;
 }
 
@@ -538,10 +574,10 @@ export interface WrittenRow {
   readonly text: string;
 }
 
-/** A catalog zone that this server produces (RFC 9432). It joins the zones when it has records. */
+/** A catalog zone that this server produces (RFC 9432). It is added to the zones once it has records. */
 export interface ProducedCatalog {
   readonly apex: string;
-  /** Patterns of its members. */
+  /** Name patterns that select the member zones. */
   readonly zones: readonly string[];
   readonly exceptZones: readonly string[];
   readonly transfer: ZoneTransfer;
@@ -552,40 +588,40 @@ export interface DesiredState {
   readonly pops: readonly Pop[];
   readonly pools: readonly Pool[];
   readonly probes: readonly Probe[];
-  /** Not given: none, as in a state that was kept by an older release. */
+  /** Missing in a state that an older release saved. */
   readonly loads?: readonly LoadSource[];
-  /** Not given: none. */
   readonly sources?: readonly DiscoverySource[];
-  /** Networks of special addresses that may come from outside. Not given: none. */
+  /** Private and other special networks in which discovered addresses are accepted. */
   readonly allowAddresses?: readonly string[];
   readonly maps: readonly GeoMap[];
   readonly policies: readonly Policy[];
   readonly keys: readonly TsigKey[];
   readonly remotes: readonly Remote[];
-  /** Not given: none. */
   readonly signing?: readonly SigningPolicy[];
   readonly zones: SortedList<Zone>;
-  /** What the files say. Not given: unknown, as in a state that was kept by an older release. */
+  /**
+   * The steering resources as the files have them. Missing means unknown, as in a state that an older
+   * release saved.
+   */
   readonly written?: readonly WrittenRow[];
-  /** Of the export that the files come from. Not given: of none. */
+  /** If the files come from an export: its number. */
   readonly exportNumber?: number;
   /** The `StorePoint` at which that export was made. */
   readonly exportPoint?: string;
-  /** The changes by API that were suspended then, each as its `resourceText`. */
+  /** The changes by API that the export omits because they were suspended, each as its `resourceText`. */
   readonly exportOmits?: readonly string[];
-  /** In a cluster: the revision that brings these files into force. */
+  /** In a cluster: the revision that contains these files. */
   readonly revision?: number | undefined;
-  /** Only after a rollback: the first revision that had them. */
+  /** Only after a rollback: the revision in which these files first appeared. */
   readonly restores?: number | undefined;
-  /** Not given: none. */
   readonly catalogs?: readonly ProducedCatalog[];
-  /** The fields of this section, for zones that are made by API. Not given: none. */
+  /** The section `zoneDefaults` as written. It is applied to zones that are created by API. */
   readonly zoneDefaults?: Readonly<Record<string, unknown>>;
-  /** Not given: the defaults of the section. */
+  /** Without it, the defaults of the section `zoneTemplate` apply. */
   readonly zoneTemplate?: ZoneTemplate;
 }
 
-/** With its zones in an array, as the files give it. It can be saved, and sent to other threads. */
+/** A DesiredState whose zones are a plain array, so that it can be saved and sent to other threads. */
 export interface PlainState extends DesiredState {
   readonly zones: readonly Zone[];
 }

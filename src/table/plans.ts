@@ -1,20 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Plan memory: steering decisions are written here while workers read them.
+ * Allocates, writes and reads plans. A plan is the steering decision of one policy for one region: the
+ * TTL, and the groups of endpoints (groups.ts) that serve the region. Plans are updated in place while
+ * the answering threads read them.
  *
- * A policy owns a run of rows, one per region of its map, or shares them (shared-rows.ts).
- * Each row names the groups that serve its
- * region (groups.ts). The groups of one configuration are in a run of their own. There is no
- * sequence lock: it would make readers retry, and nothing needs it.
+ * A policy owns a run of rows, one per region of its map, or shares rows with other policies
+ * (shared-rows.ts). The groups of one configuration are in a run of their own. There is no sequence
+ * lock: it would make readers retry, and O1 makes it unnecessary.
+ *
+ * For example, a region gets IPv4 and IPv6 from the group at fra, and IPv6 fails over to ams. That
+ * replaces the IPv6 entry in one store, so a reader sees either fra or ams, and never no group.
  *
  * Invariants
- *   O1  Every word is valid by itself, so a mix of old and new words is a valid plan. The group that
- *       serves a family has an entry of its own: at no moment is a family without one.
- *   O2  A row is reused only after every reader left the directory that named it.
+ *   O1  Every word is valid by itself, so a mix of old and new words is a valid plan. Each family (IPv4,
+ *       IPv6, other types) has a fixed entry for its first group, so an update never leaves it without one.
+ *   O2  A row is reused only after every reader has left the directory that referred to it.
  *   O3  A word is stored only if it changes, so a tick without changes dirties no cache line.
  *
- * The memory is an Int32Array of PLAN_ROW_WORDS words per row; row 0 is as good as any other, since
- * the part of an entry is never 0.
+ * The memory is an Int32Array of PLAN_ROW_WORDS words per row. An entry of 0 means "no group". A group
+ * may still be at row 0, because the `part` in its entry is never 0.
  */
 
 import { assert } from "../base/assert.ts";
@@ -47,12 +51,12 @@ const SETTINGS = at.PLAN_SETTINGS >> 2;
 const STATE = at.PLAN_STATE >> 2;
 const TALLY = at.PLAN_TALLY >> 2;
 const ENTRIES = at.PLAN_SIZE >> 2;
-/** The entries behind the first one of each family. */
+/** The first word after the fixed entries of the families. Further groups are listed from here. */
 const SHARED = ENTRIES + PLAN_FAMILIES;
 const PART_SHIFT = 25;
 const STAGE_SHARE_SHIFT = 8;
 const STAGE_POLICY_SHIFT = 16;
-/** Policies that a row can refer to. */
+/** A row stores a policy's number in 16 bits, for a stage or a branch. */
 export const STAGE_POLICIES_MAX = 0x10000;
 
 export interface Plans {
@@ -60,7 +64,7 @@ export interface Plans {
   readonly space: Space;
 }
 
-/** Rows of one policy. */
+/** Consecutive rows, such as those of one policy or one group. */
 export interface RowRun {
   readonly row: number;
   readonly count: number;
@@ -76,13 +80,13 @@ export interface PlanRule {
   readonly allDown: number;
   /** A row without any group gives SERVFAIL, whatever `allDown` says. */
   readonly isPending?: true;
-  /** Counter word of its answers from the first POP; 0 counts nothing. */
+  /** Index of the counter for the policy's answers from the first POP; 0 turns counting off. */
   readonly tally: number;
   /** Some of the clients are answered by another policy; not given: none. */
   readonly stage?: PlanStage;
 }
 
-/** Which clients another policy answers. */
+/** During a rollout: the policy of the new revision, and the share of clients that it answers. */
 export interface PlanStage {
   /** Its number in the table. */
   readonly policy: number;
@@ -94,7 +98,7 @@ export interface PlanStage {
 export interface PlanEntry {
   /** Its first row. */
   readonly group: number;
-  /** endpointFlags that it serves here. */
+  /** The families (endpointFlags) that the group serves in this region. */
   readonly families: number;
   /** The part of its weight that counts, 1..PLAN_PART_ALL. */
   readonly part: number;
@@ -104,7 +108,7 @@ export interface PlanEntry {
 export interface PlanBranch {
   /** Its number in the table. */
   readonly policy: number;
-  /** endpointFlags that it serves here; 0: none, for now. */
+  /** The families (endpointFlags) that the policy serves in this region; 0 while it serves none. */
   readonly families: number;
   /** 1..BRANCH_WEIGHT_MAX. */
   readonly weight: number;
@@ -115,17 +119,17 @@ export interface PlanContent {
   readonly ttlSecs: number;
   /** One of planStates. */
   readonly state: number;
-  /** The preferred first. */
+  /** In order of preference. */
   readonly entries: readonly PlanEntry[];
-  /** `part` is the bucket of clients that gets the group. */
+  /** Groups that a few clients get so that their latency can be measured. `part` is the bucket of those clients. */
   readonly trials?: readonly PlanEntry[];
-  /** endpointFlags whose denial depends on the client. */
+  /** The families (endpointFlags) that this region may be denied while other regions get them. */
   readonly withheld?: number;
-  /** Of a row with shares, instead of entries. Each keeps its place, so that a change is one store. */
+  /** Replaces `entries` in a row with shares. Each branch keeps its position, so that changing it is one store. */
   readonly branches?: readonly PlanBranch[];
 }
 
-/** Plan memory over `words`, empty but for the runs in `live`. */
+/** Manages `words` as plan memory. All rows are free except the runs in `live`. */
 export function createPlans(words: Int32Array, live: readonly RowRun[] = []): Plans {
   const rows = Math.floor(words.length / PLAN_ROW_WORDS);
   assert(rows <= PLAN_ROWS_MAX, "plan memory has at most PLAN_ROWS_MAX rows");
@@ -133,24 +137,24 @@ export function createPlans(words: Int32Array, live: readonly RowRun[] = []): Pl
   return { words, space: createSpace(0, rows, runs) };
 }
 
-/** The first of `count` rows, one per region; null if plan memory is full. */
+/** Allocates and clears `count` consecutive rows. Returns the first one, or null if plan memory is full. */
 export function allocateRows(plans: Plans, count: number): number | null {
   const row = takeRun(plans.space, count);
   if (row < 0) return null;
 
-  // Pages that were never written stay so, and take no memory.
+  // Writing a zero to an untouched page would make the system allocate memory for it.
   const { words } = plans;
   for (let i = row * PLAN_ROW_WORDS; i < (row + count) * PLAN_ROW_WORDS; i += 1)
     if (words[i] !== 0) words[i] = 0;
   return row;
 }
 
-/** Gives back at once rows that no directory has named: after a refused change. */
+/** Frees rows immediately. Only for rows that were never published, as after a refused change. */
 export function releaseRows(plans: Plans, row: number, count: number): void {
   giveRun(plans.space, row, count);
 }
 
-/** Gives rows up at the epoch whose directory no longer names them (O2). */
+/** Marks rows as unused from `epoch` on. `reclaimRows` frees them when no reader can still see them (O2). */
 export function retireRows(plans: Plans, row: number, count: number, epoch: Epoch): void {
   retireRun(plans.space, row, count, epoch);
 }
@@ -160,9 +164,7 @@ export function reclaimRows(plans: Plans, observed: Epoch): number {
   return reclaimRuns(plans.space, observed);
 }
 
-/**
- * Brings a row to this content, word by word. Returns how many words changed; 0 stores nothing at all.
- */
+/** Updates a row word by word. Returns the number of words that changed. */
 export function setPlan(
   plans: Pick<Plans, "words">,
   row: number,
@@ -172,13 +174,15 @@ export function setPlan(
   return storePlan(plans.words, row, encodePlan(rule, content), rule.tally);
 }
 
-/** The words of a row, without its tally and the unused entries at its end. Many rows have the same. */
+/** The words of a row, without its tally and the unused entries at its end. Many rows can use one encoding. */
 export type EncodedPlan = readonly number[];
 
 export function encodePlan(rule: Omit<PlanRule, "tally">, content: PlanContent): EncodedPlan {
   const { branches } = content;
-  const { own, shared } = branches === undefined ? arrange(content.entries) : lineUp(branches);
+  const { own, shared } = branches === undefined ? encodeEntries(content.entries) : encodeBranches(branches);
   const count = branches?.length ?? (shared.length === 0 ? 0 : PLAN_FAMILIES + shared.length);
+
+  // Endpoints that are still being looked up are unknown. Resolvers would cache an empty answer too long.
   const isUnknown = rule.isPending && content.entries.length === 0;
   const allDown = isUnknown ? ALL_DOWN_SERVFAIL : rule.allDown;
 
@@ -187,13 +191,17 @@ export function encodePlan(rule: Omit<PlanRule, "tally">, content: PlanContent):
   words[STATE] = content.state | stageBits(rule.stage);
   words[SETTINGS] = rule.picker | (rule.answers << 8) | (allDown << 16) | (count << 24);
   words[SETTINGS] |= (content.withheld ?? 0) << PLAN_WITHHELD_SHIFT;
+
   const trials = (content.trials ?? []).map(
     ({ group, families, part }) => group | (families << PLAN_ROW_BITS) | (part << PART_SHIFT),
   );
   return words.concat(own, shared, trials).slice(0, PLAN_ROW_WORDS);
 }
 
-/** An entry is stored before the settings count it, and cleared only afterwards (O1). */
+/**
+ * Stores an encoded plan, and returns the number of words that changed. The order matters (O1): a new entry
+ * is stored before the count in the settings includes it, and an old one is cleared after the count drops it.
+ */
 export function storePlan(
   words: Int32Array,
   row: number,
@@ -201,11 +209,13 @@ export function storePlan(
   tally: number,
 ): number {
   const base = row * PLAN_ROW_WORDS;
-  // A new row is empty, and a configuration may have a million.
+  // A new row is already empty. Skipping its unused words matters when there are a million rows.
   const oldEnd = words[base + SETTINGS] === 0 ? 0 : PLAN_ROW_WORDS;
+
   let changed = storeWord(words, base + TTL, plan[TTL]!);
   changed += storeWord(words, base + STATE, plan[STATE]!);
   changed += storeWord(words, base + TALLY, tally);
+
   for (let i = SHARED; i < plan.length; i += 1) changed += storeWord(words, base + i, plan[i]!);
   changed += storeWord(words, base + SETTINGS, plan[SETTINGS]!);
   for (let i = ENTRIES; i < SHARED; i += 1) changed += storeWord(words, base + i, plan[i]!);
@@ -220,8 +230,11 @@ function stageBits(stage: PlanStage | undefined): number {
   return (policy << STAGE_POLICY_SHIFT) | (share << STAGE_SHARE_SHIFT);
 }
 
-/** The first group of each family in its own place, the others behind them. */
-function arrange(entries: readonly PlanEntry[]): { own: number[]; shared: number[] } {
+/**
+ * Puts the first group of each family into that family's fixed entry (`own`), and the rest into `shared`.
+ * For example, [fra: IPv4, ams: IPv4 and IPv6] gives own = [fra, ams, none] and shared = [ams: IPv4].
+ */
+function encodeEntries(entries: readonly PlanEntry[]): { own: number[]; shared: number[] } {
   const own = [0, 0, 0];
   const shared: number[] = [];
   for (const { group, families, part } of entries) {
@@ -229,26 +242,29 @@ function arrange(entries: readonly PlanEntry[]): { own: number[]; shared: number
       group >= 0 && group < PLAN_ROWS_MAX && part >= 1 && part <= PLAN_PART_ALL,
       "entry of a plan",
     );
+
     const word = group | (part << PART_SHIFT);
-    let left = families;
+    let unplaced = families;
     for (let kind = 0; kind < PLAN_FAMILIES; kind += 1) {
       if (((families >> kind) & 1) === 0 || own[kind] !== 0) continue;
       own[kind] = word | (1 << (PLAN_ROW_BITS + kind));
-      left &= ~(1 << kind);
+      unplaced &= ~(1 << kind);
     }
-    if (left !== 0) shared.push(word | (left << PLAN_ROW_BITS));
+    if (unplaced !== 0) shared.push(word | (unplaced << PLAN_ROW_BITS));
   }
+
   assert(shared.length <= PLAN_ENTRIES_MAX - PLAN_FAMILIES, "a plan has room for its entries");
   return { own, shared };
 }
 
-/** The words of branches, cut as `arrange` gives those of groups. */
-function lineUp(branches: readonly PlanBranch[]): { own: number[]; shared: number[] } {
+/** Encodes the branches in their given order, split into `own` and `shared` like the result of `encodeEntries`. */
+function encodeBranches(branches: readonly PlanBranch[]): { own: number[]; shared: number[] } {
   assert(branches.length <= PLAN_ENTRIES_MAX, "a plan has room for its branches");
   const words = branches.map(({ policy, families, weight }) => {
     assert(policy < STAGE_POLICIES_MAX && weight >= 1 && weight <= BRANCH_WEIGHT_MAX, "branch");
     return weight | (families << BRANCH_FAMILIES_SHIFT) | (policy << BRANCH_POLICY_SHIFT);
   });
+
   const own = Array.from({ length: PLAN_FAMILIES }, (_, i) => words[i] ?? 0);
   return { own, shared: words.slice(PLAN_FAMILIES) };
 }
@@ -270,6 +286,8 @@ export function readPlan(words: Int32Array, row: number): PlanRow {
   const base = row * PLAN_ROW_WORDS;
   const load = (word: number): number => Atomics.load(words, base + word);
   const settings = load(SETTINGS);
+
+  // A group that serves several families is stored in several entries. Join them again.
   const merged = new Map<number, PlanEntry>();
   for (
     let i = 0;
@@ -282,6 +300,7 @@ export function readPlan(words: Int32Array, row: number): PlanRow {
     const families = ((word >>> PLAN_ROW_BITS) & 7) | (merged.get(group)?.families ?? 0);
     merged.set(group, { group, families, part: word >>> PART_SHIFT });
   }
+
   const state = load(STATE);
   const share = (state >>> STAGE_SHARE_SHIFT) & 0xff;
   return {
@@ -296,7 +315,7 @@ export function readPlan(words: Int32Array, row: number): PlanRow {
   };
 }
 
-/** The groups that some of these rows name, each as a run. */
+/** Finds the groups that these plan rows refer to, and returns the rows that each group occupies. */
 export function groupRuns(words: Int32Array, rows: readonly RowRun[]): RowRun[] {
   const groups = new Set<number>();
   for (const { row, count } of rows) {
@@ -308,13 +327,14 @@ export function groupRuns(words: Int32Array, rows: readonly RowRun[]): RowRun[] 
       }
     }
   }
+
   return [...groups].map((row) => {
     const size = groupSize(words[row * PLAN_ROW_WORDS]!);
     return { row, count: Math.ceil(size / PLAN_ROW_WORDS) };
   });
 }
 
-/** Turns the octets of a word round: memory is little-endian, the wire is not. Its own inverse. */
+/** Swaps the bytes of a word, to convert between little-endian memory and network order in either direction. */
 function wireWord(value: number): number {
   return (
     (value << 24) | ((value & 0xff00) << 8) | ((value >>> 8) & 0xff00) | ((value >>> 24) & 0xff)
