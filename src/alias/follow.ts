@@ -47,7 +47,7 @@ export function followAlias({ type, target, ...record }: Alias, zoneAt: ZoneAt):
   for (let name = target; ; ) {
     const isCircle = passed.includes(name);
     if (passed.push(name) > CHAIN_MAX || isCircle) {
-      const what = isCircle ? "a circle" : `more than ${CHAIN_MAX} names`;
+      const what = isCircle ? "a loop" : `a chain of more than ${CHAIN_MAX} names`;
       return {
         kind: "broken",
         name,

@@ -37,7 +37,7 @@ export function queriesText(impact: {
   readonly coverage?: Coverage | undefined;
 }): string {
   const { server, queriesPerSecond, coverage } = impact;
-  const idle = `${coverage ? "The cluster" : server} has no steered queries now, so regions are in the order of their size.`;
+  const idle = `${coverage ? "The cluster" : server} has no steered queries now, so regions are sorted by size.`;
   const busy = `Queries are those that ${coverage ? countedText(coverage) : server} answered in the last half minute.`;
   return queriesPerSecond === null ? idle : busy;
 }

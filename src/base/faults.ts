@@ -1,31 +1,42 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The catalogue of faults: everything that can be wrong with an operator's input, one row each.
+ * The catalogue of errors and warnings about an operator's input. The code calls them faults, and
+ * the manual calls them findings.
  *
- * A fault is data, not an exception. Readers collect all faults with their positions and continue,
- * so that one run of `azimuth check` shows everything. The last good data stays in use.
+ * A fault is a value, not an exception. A check records the fault and continues, so that one run of
+ * `azimuth check` reports every problem. A running server keeps the last good data.
  *
- * The page docs/reference/gen/faults.md is generated from these rows.
+ * The check supplies the key, the place and the detail. The catalogue supplies the severity and the
+ * rule. For example, `fault("ZONE_NO_SOA", place, "example.org. has no SOA")` is printed as:
+ *
+ *   example.org.zone error ZONE_NO_SOA example.org. has no SOA
+ *     a zone must have an SOA at its apex (RFC 1034 §4.2.1)
+ *
+ * Logs and API replies often show only the detail, so it must make sense without the rule. Scripts
+ * match on the keys, so a released key is never renamed. docs/reference/gen/faults.md is generated
+ * from this file.
  */
 
 export type Severity = "error" | "warning";
 
-/** One kind of fault. `see` names the RFC section or the page that gives the rule. */
+/** One kind of fault. */
 export interface FaultRow {
   readonly severity: Severity;
   /** The rule that was broken, as one sentence without a full stop. */
   readonly text: string;
+  /** The RFC section or the page of the manual that explains the rule. */
   readonly see?: string;
 }
 
 export const faults = {
-  // files and text
+  // Reading and compiling files
   FILE_UNREADABLE: { severity: "error", text: "the file cannot be read" },
   COMPILER_FAILED: {
     severity: "error",
-    text: "the compiler thread ended before it was finished; the old version stays in service",
+    text: "the compiler thread stopped before it finished; the previous version is still served",
   },
-  // configuration
+
+  // The configuration, and the keys, secrets and certificates that it names
   CONFIG_YAML: {
     severity: "error",
     text: "the file must be well-formed YAML in UTF-8 or UTF-16",
@@ -47,17 +58,17 @@ export const faults = {
   },
   CONFIG_OVERRIDE: {
     severity: "warning",
-    text: "the files should be consistent with the steering resources that were changed by API; where both have changed the same field, the files win",
+    text: "the files should agree with the steering resources that were changed by API; if both changed the same field, the files win",
     see: "docs/resources.md",
   },
   CONFIG_NOT_LOOKED_UP: {
     severity: "warning",
-    text: "commands without a server know only the discovered endpoints that a server has stored",
+    text: "offline commands do not look up endpoints; they use only the results that a server has stored",
     see: "docs/discovery.md",
   },
   CONFIG_TOO_LARGE: {
     severity: "error",
-    text: "a configuration must stay within the limits for size, depth and aliases",
+    text: "a configuration must stay within the limits for size, nesting depth and YAML aliases",
   },
   CONFIG_KEY_TWICE: {
     severity: "error",
@@ -71,7 +82,7 @@ export const faults = {
   },
   CONFIG_KEY_MISSING: {
     severity: "error",
-    text: "a key without a default is required",
+    text: "a required key must be given",
     see: "docs/reference/gen/config.md",
   },
   CONFIG_KEYS_EXCLUSIVE: {
@@ -114,12 +125,12 @@ export const faults = {
   },
   CONFIG_API_RIGHTS_OPEN: {
     severity: "warning",
-    text: "rights protect nothing on a loopback address while requests without a token may operate",
+    text: "on a loopback address, `rights` have no effect while requests without a token have the role `operate`",
     see: "docs/api.md",
   },
   CONFIG_API_READ_REPORTS: {
     severity: "warning",
-    text: "the role read may report latencies until a token or a client has the role report",
+    text: "the role `read` may report latencies as long as no token or client has the role `report`",
     see: "docs/api.md",
   },
   TLS_CERTIFICATE: {
@@ -138,7 +149,7 @@ export const faults = {
   },
   CONFIG_POLICY_CHAIN: {
     severity: "error",
-    text: "a policy may name only policies with the same map, and none that leads back to it",
+    text: "a policy may refer only to policies with the same map, and the references must not form a loop or be nested too deeply",
     see: "docs/steer.md",
   },
   CONFIG_STRATEGY: {
@@ -148,12 +159,12 @@ export const faults = {
   },
   CONFIG_LIMIT: {
     severity: "error",
-    text: "the configuration must fit into the table",
+    text: "the configuration must stay within the limits of the server",
     see: "docs/reference/gen/limits.md",
   },
   CONFIG_LIMIT_NEAR: {
     severity: "warning",
-    text: "the configuration is close to a limit of the table and has little room to grow",
+    text: "the configuration is close to a limit of the server and has little room to grow",
     see: "docs/reference/gen/limits.md",
   },
   CONFIG_POOL_EMPTY: {
@@ -175,7 +186,7 @@ export const faults = {
   },
   CONFIG_PROBE_HOST_FORM: {
     severity: "warning",
-    text: "`host` should be a host, or host and port; a running server sends other text as it is, `azimuth check` refuses it",
+    text: "`host` should be a host name or address, with an optional port; a running server sends other text unchanged, but `azimuth check` refuses it",
   },
   CONFIG_PROBE_PORT: {
     severity: "warning",
@@ -184,7 +195,7 @@ export const faults = {
   },
   CONFIG_PROBE_HOST: {
     severity: "warning",
-    text: "a probe or load with TLS should have the `host` that the certificate was issued for",
+    text: "a probe or load request that uses TLS should set `host` to the name in the endpoint's certificate",
     see: "docs/probes.md",
   },
   SECRET_FILE: {
@@ -194,7 +205,7 @@ export const faults = {
   },
   SECRET_FILE_INCOMPLETE: {
     severity: "warning",
-    text: "a secret should be complete base64; a running server accepts it without its final `=`, `azimuth check` does not",
+    text: "a secret should be complete base64; a running server accepts it without its final `=`, but `azimuth check` does not",
   },
   SECRET_FILE_NAME: {
     severity: "warning",
@@ -208,17 +219,17 @@ export const faults = {
   },
   DNSSEC_KEYS_UNUSABLE: {
     severity: "error",
-    text: "the keys of a zone must be able to sign all of it; the last signed version stays in service",
+    text: "the keys of a zone must be able to sign the whole zone; the last signed version is still served",
     see: "RFC 4035 §2",
   },
   DNSSEC_NOT_VERIFIED: {
     severity: "error",
-    text: "new signatures must verify; restore the key file from a backup, and the last signed version stays in service meanwhile",
+    text: "new signatures must verify; restore the key file from a backup; until then, the last signed version is served",
     see: "docs/dnssec-keys.md",
   },
   DNSSEC_FOREIGN_KEY: {
     severity: "warning",
-    text: "the keys of another provider should have the algorithm of the zone's own keys, and other tags",
+    text: "the keys of another provider should use the same algorithm as the zone's own keys, and have different key tags",
     see: "RFC 8901 §4",
   },
   DNSSEC_RRSET_TOO_LARGE: {
@@ -228,7 +239,7 @@ export const faults = {
   },
   DNSSEC_REFLECT: {
     severity: "warning",
-    text: "a REFLECT record has no effect in a zone that Azimuth signs, because all answers are signed ahead",
+    text: "a REFLECT record has no effect in a zone that Azimuth signs, because all answers are signed in advance",
     see: "docs/reflect.md",
   },
   DNSSEC_ZONEMD: {
@@ -238,27 +249,27 @@ export const faults = {
   },
   DNSSEC_KEY_MISSING: {
     severity: "error",
-    text: "each key that signs a zone must have its file; the key is not replaced, and the last signed version stays in service",
+    text: "each signing key of a zone needs its key file; no new key is generated in its place, and the last signed version is still served",
     see: "docs/dnssec-keys.md",
   },
   DNSSEC_KEY_UNREADABLE: {
     severity: "error",
-    text: "the server must be able to read the files of a zone's keys; until it can, the last signed version stays in service",
+    text: "the server must be able to read the key files of a zone; until it can, the last signed version is served",
     see: "docs/dnssec-keys.md",
   },
   DNSSEC_KEY_DAMAGED: {
     severity: "error",
-    text: "a key file must have the private key of its DNSKEY record; until it has, the last signed version stays in service",
+    text: "a key file must contain the private key for its DNSKEY record; until it does, the last signed version is served",
     see: "docs/dnssec-keys.md",
   },
   DNSSEC_KEY_UNSAVED: {
     severity: "error",
-    text: "a new key is used only when it is on disk, and in a cluster when the other servers have it",
+    text: "a new key is used only after it is saved to disk and, in a cluster, copied to the other signers",
     see: "docs/dnssec-keys.md",
   },
   DNSSEC_STATE_UNREADABLE: {
     severity: "error",
-    text: "the state of a zone's keys must be readable; it is not replaced, and the last signed version stays in service",
+    text: "the stored key state of a zone must be readable; it is not recreated, and the last signed version is still served",
     see: "docs/dnssec-keys.md",
   },
   DNSSEC_NOT_IMPORTED: {
@@ -268,12 +279,12 @@ export const faults = {
   },
   DNSSEC_FOREIGN_DS: {
     severity: "error",
-    text: "no key is made while the parent has DS records that match none of the zone's keys; import the keys, or have the DS removed",
+    text: "no key is generated while the parent has DS records that match none of the zone's keys; import the keys, or have the DS removed",
     see: "docs/dnssec-keys.md",
   },
   DNSSEC_KEY_AWAITED: {
     severity: "error",
-    text: "a signer signs a zone when it has fetched its keys from the cluster",
+    text: "a server can sign a zone only after it has fetched the zone's keys from the cluster",
     see: "docs/dnssec-cluster.md",
   },
   API_CLIENT_CA: {
@@ -298,7 +309,7 @@ export const faults = {
   },
   REMOTE_CA: {
     severity: "error",
-    text: "the file `ca` of a remote must contain PEM certificates; without them there is no transfer",
+    text: "the file `ca` of a remote must contain PEM certificates; until it does, no zone is transferred from that remote",
     see: "docs/transfers.md",
   },
   PROBE_CA: {
@@ -308,7 +319,7 @@ export const faults = {
   },
   PROBE_SECRET: {
     severity: "warning",
-    text: "`tokenFile` and `headerFiles` of a probe should be readable and have one line; until then the probe is not sent",
+    text: "the files in `tokenFile` and `headerFiles` of a probe should be readable and contain one line; until they do, the probe is not sent",
     see: "docs/probes.md",
   },
   PROBE_ICMP: {
@@ -323,7 +334,7 @@ export const faults = {
   },
   LOAD_CERTIFICATE: {
     severity: "error",
-    text: "the `certificate` and `key` of a load must be PEM files that match; until they do, the previous ones stay in use",
+    text: "`certificate` and `key` of an entry in `loads` must be matching PEM files; until they are, the previous ones stay in use",
     see: "docs/load.md",
   },
   CLUSTER_CERTIFICATE: {
@@ -347,7 +358,7 @@ export const faults = {
   },
   CONFIG_COUNTRY_UNKNOWN: {
     severity: "warning",
-    text: "a country should be an ISO 3166-1 code; a running server accepts others, `azimuth check` does not",
+    text: "a country should be an ISO 3166-1 code; a running server accepts other codes, but `azimuth check` does not",
     see: "ISO 3166-1",
   },
   CONFIG_LOCATION_UNREACHABLE: {
@@ -360,7 +371,7 @@ export const faults = {
   },
   CONFIG_POLICY_NO_DEFAULT: {
     severity: "error",
-    text: "a policy must name the pools for all other clients",
+    text: "a policy needs default pools for the clients that match no other rule",
   },
   CONFIG_ZONE_TWICE: {
     severity: "error",
@@ -399,12 +410,12 @@ export const faults = {
   },
   CONFIG_HOST_CIRCLE: {
     severity: "error",
-    text: "the `host` of an endpoint must not be a name that its own pool answers",
+    text: "the `host` of an endpoint must not be a name that is answered from the endpoint's own pool",
     see: "docs/discovery.md",
   },
   CONFIG_STEER_KIND: {
     severity: "error",
-    text: "each endpoint needs what its policy answers with: an address for A and AAAA, a target for CNAME, records for other types",
+    text: "each endpoint needs data for the steered types: an address for A and AAAA, a `target` for CNAME, `records` for other types",
   },
   CONFIG_STEER_NO_ADDRESS: {
     severity: "warning",
@@ -427,7 +438,7 @@ export const faults = {
   },
   CONFIG_SECRET_SHORT: {
     severity: "warning",
-    text: "a secret should be about as long as the output of its hash",
+    text: "a TSIG secret should be about as long as the output of its hash function",
     see: "RFC 8945 §8",
   },
   CONFIG_UPDATE_OPEN: {
@@ -437,7 +448,7 @@ export const faults = {
   },
   CONFIG_CATALOG_PRIMARIES: {
     severity: "error",
-    text: "the members of a catalog need primaries to fetch them from",
+    text: "the member zones of a catalog need primaries from which they can be transferred",
   },
   CONFIG_ADDRESS_TWICE: {
     severity: "warning",
@@ -449,12 +460,12 @@ export const faults = {
   },
   CONFIG_SHARES: {
     severity: "error",
-    text: "the shares of a policy, with those of the policies that it names, must stay within the limits",
+    text: "the shares of a policy, including those of the policies that it refers to, must stay within the limits",
     see: "docs/policies.md",
   },
   CONFIG_SKIP: {
     severity: "error",
-    text: "a policy with `skip` must have endpoints at more POPs than it leaves out, for all clients",
+    text: "every rule of a policy with `skip` needs endpoints at more POPs than are skipped",
     see: "docs/policies.md",
   },
   CONFIG_NO_EFFECT: {
@@ -482,23 +493,24 @@ export const faults = {
   },
   DNSSEC_SOA_EXPIRE: {
     severity: "warning",
-    text: "a secondary should stop answering before the signatures of its copy expire",
+    text: "the SOA expire time should be short enough that a secondary stops answering before its signatures expire",
     see: "RFC 6781 §4.4.1",
   },
   DNSSEC_FAILED: {
     severity: "error",
-    text: "signing was interrupted, and is tried again; the last signed version stays",
+    text: "signing was interrupted and will be retried; the last signed version is still served",
   },
   DNSSEC_NOT_RECEIVED: {
     severity: "error",
-    text: "a server without keys must get a signed zone from a signer of its cluster",
+    text: "a server without private keys must receive the signed zone from a signer in its cluster",
   },
   DNSSEC_TIMES: {
     severity: "warning",
     text: "signatures and keys should last longer than the records stay in caches",
     see: "RFC 6781 §4.4.1",
   },
-  // zones
+
+  // Zone files and their records
   ZONE_SERIAL: {
     severity: "warning",
     text: "the serial of a zone should increase whenever its records change",
@@ -516,7 +528,7 @@ export const faults = {
   },
   ZONE_TOKENS: {
     severity: "error",
-    text: "an entry may have at most 65,600 parts and 16 MiB",
+    text: "a record or directive may have at most 65,600 fields and 16 MiB",
   },
   ZONE_DIRECTIVE: {
     severity: "error",
@@ -545,7 +557,7 @@ export const faults = {
   },
   ZONE_TTL_UNSET: {
     severity: "warning",
-    text: "$TTL should give the TTL of records that have none; without it, servers use different values",
+    text: "a zone file should set its default TTL with $TTL; without it, name servers differ in the TTL that they assume",
     see: "RFC 2308 §4",
   },
   ZONE_CLASS: {
@@ -585,7 +597,7 @@ export const faults = {
   },
   ZONE_DIFFERENCES: {
     severity: "error",
-    text: "a received zone file with differences at its end must not be edited: `azimuth zone dump` gives a plain file",
+    text: "do not edit a received zone file that has IXFR differences appended; `azimuth zone dump` writes a plain zone file",
     see: "RFC 1995",
   },
   ZONE_INCLUDE: {
@@ -666,7 +678,7 @@ export const faults = {
   },
   ZONE_TARGET_CNAME: {
     severity: "warning",
-    text: "the target of an NS, MX or SRV record should not be an alias",
+    text: "the target of an NS, MX or SRV record should not be a CNAME",
     see: "RFC 2181 §10.3",
   },
   ZONE_DOT_MISSING: {
@@ -691,7 +703,7 @@ export const faults = {
   },
   ZONE_TEXT_LETTERS: {
     severity: "warning",
-    text: "text outside of ASCII should be in UTF-8; other bytes are served as they are",
+    text: "non-ASCII text should be encoded in UTF-8; other bytes are served unchanged",
     see: "RFC 5198 §2",
   },
   ZONE_TEXT_QUOTES: {
@@ -716,7 +728,7 @@ export const faults = {
   },
   ZONE_RRSET_CUT: {
     severity: "warning",
-    text: "an RRset should fit into one TCP message; if it is larger, answers have only its first records",
+    text: "an RRset should fit into one TCP message; if it is larger, answers contain only its first records",
     see: "RFC 1035 §4.2.2",
   },
   ZONE_TYPES_CUT: {
@@ -730,17 +742,17 @@ export const faults = {
   },
   ZONE_ALIAS_UNFIT: {
     severity: "error",
-    text: "a name has one ALIAS, and no A, AAAA, CNAME or steered address beside it",
+    text: "a name may have only one ALIAS record, and no A, AAAA, CNAME or steered address beside it",
     see: "docs/alias.md",
   },
   ZONE_ALIAS_LIMIT: {
     severity: "error",
-    text: "the different ALIAS records of a zone, and of all zones, must stay within their limits",
+    text: "the number of distinct ALIAS records must stay within the limits for one zone and for all zones",
     see: "docs/alias.md",
   },
   ZONE_ALIAS_OPAQUE: {
     severity: "warning",
-    text: "a record of type 65401 that cannot be followed as an ALIAS is served as data",
+    text: "a record of type 65401 that cannot be used as an ALIAS is served as opaque data",
     see: "docs/alias.md",
   },
   ZONE_ALIAS_NUMBER: {
@@ -755,7 +767,7 @@ export const faults = {
   },
   ZONE_ALIAS_TARGET: {
     severity: "warning",
-    text: "an ALIAS whose target cannot be followed is answered with SERVFAIL",
+    text: "an ALIAS whose target cannot be resolved is answered with SERVFAIL",
     see: "docs/alias.md",
   },
   ZONE_ALIAS_PARAMS: {
@@ -765,7 +777,7 @@ export const faults = {
   },
   ZONE_REFLECT_UNUSED: {
     severity: "warning",
-    text: "a name should have one REFLECT record, in an unsigned zone, for types that it has no other answer for",
+    text: "a REFLECT record works only if it is the only one at its name, the zone is unsigned, and the name has no other records of the queried type",
     see: "docs/reflect.md",
   },
   ZONE_ALPN_MISSING: {
@@ -780,7 +792,7 @@ export const faults = {
   },
   ZONE_HINT_STATIC: {
     severity: "warning",
-    text: "a hint with a fixed address does not follow a steered target; `auto` does",
+    text: "a hint with a fixed address does not change with its steered target; write `auto` as the value of the hint",
     see: "RFC 9460 §7.3",
   },
   ZONE_HINT_MANDATORY: {
@@ -799,16 +811,16 @@ export const faults = {
   },
   ZONE_STRICT: {
     severity: "error",
-    text: "a zone with `strict: true` may have no warnings; a running server accepts those about likely typing errors",
+    text: "a zone with `strict: true` may have no warnings; a running server tolerates warnings about likely typing errors, but `azimuth check` does not",
     see: "RFC 2181 §5.2",
   },
   ZONE_AWAITS_REVISION: {
     severity: "error",
-    text: "a server of a cluster must have the zone file that the changed records belong to",
+    text: "in a cluster, a server needs the revision of the zone file on which the stored record changes are based",
   },
   ZONE_STORE_UNREADABLE: {
     severity: "error",
-    text: "the store, which has the records that were changed at run time, must be readable",
+    text: "the store, which holds the records that were changed at run time, must be readable",
   },
   ZONE_UPDATES_BROKEN: {
     severity: "error",
@@ -817,7 +829,7 @@ export const faults = {
   },
   ZONE_STEERED_OUTSIDE: {
     severity: "error",
-    text: "a steered owner must be the apex or below it",
+    text: "a steered name must be inside its zone",
   },
   ZONE_STEERED_TYPE: {
     severity: "error",
@@ -829,12 +841,12 @@ export const faults = {
   },
   ZONE_EXPORT_STALE: {
     severity: "warning",
-    text: "an exported zone file should be applied before other files are, and while the history reaches back to it",
+    text: "apply an exported zone file before any other version of that file, and while the change history still reaches back to the export",
     see: "docs/resources.md",
   },
   ZONE_STEERED_LEFT_OUT: {
     severity: "warning",
-    text: "a name that was steered by API gives way to later records of the zone that conflict with it",
+    text: "a name that was steered by API is no longer steered if the zone later gets records that conflict with it",
     see: "docs/resources.md",
   },
   ZONE_STEERED_CNAME: {
@@ -844,13 +856,14 @@ export const faults = {
   },
   ZONE_STEERED_OCCLUDED: {
     severity: "error",
-    text: "a steered owner may not be at or below a delegation, or below a DNAME",
+    text: "a steered name may not be at or below a delegation, or below a DNAME",
     see: "RFC 1034 §4.2.1",
   },
-  // signed zones
+
+  // Zones that arrive with signatures
   ZONE_STEERED_SIGNED: {
     severity: "error",
-    text: "a zone that is signed elsewhere may have no steered owners, because no signature covers their answers; with `dnssec: on` Azimuth signs them",
+    text: "a zone that is signed elsewhere may have no steered names, because no signature covers their answers; with `dnssec: on` Azimuth signs them",
     see: "RFC 4035 §2.2",
   },
   ZONE_NSEC3_ITERATIONS: {
@@ -860,7 +873,7 @@ export const faults = {
   },
   ZONE_NSEC3_PARAMETERS: {
     severity: "warning",
-    text: "NSEC3 should use neither iterations nor salt: they cost time on every server and hide nothing",
+    text: "NSEC3 should use 0 iterations and no salt; they cost processor time and add no protection",
     see: "RFC 9276 §3.1",
   },
   ZONE_NSEC3_STRAY: {
@@ -908,7 +921,8 @@ export const faults = {
     text: "the TTL of NSEC and NSEC3 should not exceed that of negative answers; if it does, the lower one is sent",
     see: "RFC 9077 §3",
   },
-  // maps
+
+  // Maps and geographic databases
   MAP_PREFIX_INVALID: {
     severity: "error",
     text: "a network in a map must have the form address/length, and all bits after the length must be zero",
@@ -924,7 +938,7 @@ export const faults = {
   },
   MAP_PREFIX_EMBEDDED: {
     severity: "warning",
-    text: "clients in a transition prefix are located by the IPv4 address inside it, so list the IPv4 network",
+    text: "clients in an IPv6 transition prefix are located by their embedded IPv4 address; list the IPv4 network instead",
     see: "RFC 6052 §2.2",
   },
   MAP_RULE_TWICE: {
@@ -962,35 +976,35 @@ export const faults = {
   },
   MAP_DATABASE_UNREACHED: {
     severity: "warning",
-    text: "part of the database belongs to no address, so networks may be missing",
+    text: "no address leads to some parts of the database, so networks may be missing",
   },
   MAP_DATABASE_COARSE: {
     severity: "warning",
-    text: "the database has no locations as detailed as the granularity of the map",
+    text: "the database is less detailed than the `granularity` of the map",
   },
   MAP_DATABASE_FIELDS: {
     severity: "warning",
-    text: "the database should have the fields that its map needs, under known names",
+    text: "the database should have the fields that the map needs, under names that Azimuth recognises",
     see: "docs/steer.md",
   },
   MAP_GEOFEED: {
     severity: "warning",
-    text: "a geofeed should have a network and a country in each line; other lines are left out",
+    text: "each line of a geofeed should have a network and a country; other lines are ignored",
     see: "RFC 8805 §2.1",
   },
   MAP_LATENCY: {
     severity: "warning",
-    text: "the list of latencies should have an address, a POP and milliseconds in each line; other lines are left out",
+    text: "each line of a latency file should have an address, a POP and milliseconds; other lines are ignored",
     see: "docs/load.md",
   },
   MAP_RESOLVERS: {
     severity: "warning",
-    text: "the list of resolvers should have a network and the location of its users in each line, or the addresses of a resolver and a user; other lines are left out",
+    text: "each line of a resolver file should have a network and the location of its users, or the addresses of a resolver and a user; other lines are ignored",
     see: "docs/maps.md",
   },
   MAP_RESOLVERS_SIGNED: {
     severity: "warning",
-    text: "`resolvers: learned` needs an unsigned zone, because validating resolvers answer names below a signed wildcard from their cache",
+    text: "`resolvers: learned` needs `node.reportAgent` in an unsigned zone, because validating resolvers answer names below a signed wildcard from their cache",
     see: "docs/maps.md",
   },
   MAP_LIST_REFUSED: {
@@ -1002,20 +1016,21 @@ export const faults = {
     severity: "warning",
     text: "the database has no IPv6 networks; all IPv6 clients get the default location",
   },
-  // failover
+
+  // Policies that are valid, but may steer or fail over badly
   STEER_DENIAL: {
     severity: "warning",
-    text: "an outage should not deny a name to only some clients, because some resolvers share every denial",
+    text: "an outage should not give empty answers to only some clients, because some resolvers cache an empty answer for all their clients",
     see: "docs/caches.md",
   },
   STEER_IPV6_DENIAL: {
     severity: "warning",
-    text: "all clients of a name should get IPv6 addresses, or none, because some resolvers share every denial",
+    text: "either all clients of a name should get IPv6 addresses or none, because some resolvers cache an empty answer for all their clients",
     see: "docs/caches.md",
   },
   STEER_FAMILY: {
     severity: "warning",
-    text: "shares and the order of pools should apply to both address families",
+    text: "pools should have endpoints of both address families, or their shares and order apply to only one family",
     see: "docs/failover.md",
   },
   STEER_ONE_POP: {
@@ -1025,7 +1040,7 @@ export const faults = {
   },
   STEER_ROW_UNUSED: {
     severity: "warning",
-    text: "a rule should name a place that the database of its map knows",
+    text: "a rule should name a location that exists in the database of its map",
     see: "docs/maps.md",
   },
   STEER_POP_PASSED: {
@@ -1033,10 +1048,11 @@ export const faults = {
     text: "clients near a POP should be sent to it; if their region is too large, use a finer map, or networks with a location",
     see: "docs/failover.md",
   },
-  // tables
+
+  // Building the table, and verifying a saved one
   TABLE_FULL: {
     severity: "error",
-    text: "table memory or plan memory has no room for the new table; the old table stays in service",
+    text: "the new zones, maps or policies do not fit into the memory reserved for them; the previous data is still served",
   },
   TABLE_NO_SOA: {
     severity: "error",
@@ -1054,28 +1070,31 @@ export const faults = {
   },
   TABLE_TOO_MANY: {
     severity: "error",
-    text: "the table has reached a limit of its format",
+    text: "the compiled data exceeds a fixed limit of the server",
     see: "docs/reference/gen/limits.md",
   },
   TABLE_HASH_FLOOD: {
     severity: "error",
-    text: "too many names have the same hash, perhaps on purpose",
+    text: "too many names have the same hash value; they may have been chosen to collide",
     see: "docs/reference/gen/limits.md",
   },
   TABLE_REFERENCE: {
     severity: "error",
-    text: "the input of the table refers to something that does not exist",
+    text: "the data to be compiled refers to something that is missing or invalid",
   },
   TABLE_SEGMENT: {
     severity: "error",
-    text: "a segment has the wrong position, kind or length",
+    text: "a segment of the compiled table has the wrong position, kind or length",
   },
-  TABLE_REF: { severity: "error", text: "a reference points outside its segment" },
+  TABLE_REF: {
+    severity: "error",
+    text: "a reference in the compiled table points outside its segment",
+  },
   TABLE_SLOTS: {
     severity: "error",
-    text: "a hash index does not match its entries",
+    text: "a hash index in the compiled table does not match its entries",
   },
-  TABLE_NODE: { severity: "error", text: "a node of a zone is malformed" },
+  TABLE_NODE: { severity: "error", text: "a zone node in the compiled table is malformed" },
   TABLE_NAME: { severity: "error", text: "a name in the table is malformed" },
   TABLE_RRSET: {
     severity: "error",
@@ -1083,11 +1102,11 @@ export const faults = {
   },
   TABLE_ZONE: {
     severity: "error",
-    text: "a zone header does not match its shards",
+    text: "a zone header in the compiled table does not match the zone's data",
   },
   TABLE_MAP: {
     severity: "error",
-    text: "a map does not cover both address spaces exactly once",
+    text: "a compiled map does not cover every IPv4 and IPv6 address exactly once",
   },
   TABLE_STEERING: {
     severity: "error",
@@ -1095,7 +1114,7 @@ export const faults = {
   },
   TABLE_DIRECTORY: {
     severity: "error",
-    text: "the directory does not match the segments that it lists",
+    text: "the directory of the compiled table does not match the segments that it lists",
   },
   TABLE_DENIAL: {
     severity: "error",
@@ -1104,11 +1123,11 @@ export const faults = {
   },
   TABLE_DIGEST: {
     severity: "error",
-    text: "a digest does not match the data that it covers",
+    text: "a checksum in the compiled table does not match its data",
   },
   TABLE_FINGERPRINT: {
     severity: "error",
-    text: "the table was written by a version with another layout",
+    text: "the table was saved by a version of Azimuth that uses a different format",
   },
   TABLE_IMAGE: {
     severity: "error",
@@ -1118,17 +1137,18 @@ export const faults = {
 
 export type FaultKey = keyof typeof faults;
 
-/** Where in the operator's input: line and column count from 1; 0 means "the file as a whole". */
+/** A position in the operator's input. Line and column count from 1; line 0 means the whole file. */
 export interface Place {
   readonly file: string;
   readonly line: number;
   readonly column: number;
 }
 
-/** One finding. `detail` describes it with the names that the operator uses. */
+/** One error or warning that a check has found. */
 export interface Fault {
   readonly key: FaultKey;
   readonly place: Place;
+  /** What is wrong in this case, using the names that the operator wrote. */
   readonly detail: string;
 }
 
@@ -1136,25 +1156,29 @@ export function fault(key: FaultKey, place: Place, detail: string): Fault {
   return { key, place, detail };
 }
 
-export function severityOf(f: Fault): Severity {
-  return faults[f.key].severity;
+export function severityOf({ key }: Fault): Severity {
+  return faults[key].severity;
 }
 
-/** The same findings, errors before warnings, else in their order. */
-export function errorsFirst(list: readonly Fault[]): readonly Fault[] {
-  const rank = (fault: Fault): number => (severityOf(fault) === "error" ? 0 : 1);
-  return [...list].sort((a, b) => rank(a) - rank(b));
+function isError(finding: Fault): boolean {
+  return severityOf(finding) === "error";
 }
 
-/** The finding to name if only one can be: the first error, else the first warning. */
-export function mainFault(list: readonly Fault[]): Fault | undefined {
-  return list.find((f) => severityOf(f) === "error") ?? list[0];
+/** Returns a copy with the errors before the warnings. Each group keeps its order. */
+export function errorsFirst(findings: readonly Fault[]): readonly Fault[] {
+  const rank = (finding: Fault): number => (isError(finding) ? 0 : 1);
+  return [...findings].sort((a, b) => rank(a) - rank(b));
 }
 
-export function errorsOf(list: readonly Fault[]): Fault[] {
-  return list.filter((f) => severityOf(f) === "error");
+/** Picks the finding for a message that has room for only one: the first error, or else the first warning. */
+export function mainFault(findings: readonly Fault[]): Fault | undefined {
+  return findings.find(isError) ?? findings[0];
 }
 
-export function hasError(list: readonly Fault[]): boolean {
-  return list.some((f) => severityOf(f) === "error");
+export function errorsOf(findings: readonly Fault[]): Fault[] {
+  return findings.filter(isError);
+}
+
+export function hasError(findings: readonly Fault[]): boolean {
+  return findings.some(isError);
 }

@@ -14,10 +14,10 @@ interface Totals {
 export const formatMs = (ms: number): string => `${ms.toFixed(Math.abs(ms) < 10 ? 1 : 0)} ms`;
 
 export function describeGain({ isInForce, gainMs, trialCostMs, comparedRatio }: Totals): string {
-  const gain = `${isInForce ? "gains" : "would gain"} ${formatMs(gainMs)} against the map`;
-  const cost = `spends ${formatMs(Math.max(0, trialCostMs))} on trying`;
+  const gain = `${isInForce ? "gains" : "would gain"} ${formatMs(gainMs)} compared with the map alone`;
+  const cost = `loses ${formatMs(Math.max(0, trialCostMs))} by trying other POPs`;
   const compared = `POPs are compared for ${Math.round(100 * comparedRatio)} % of the traffic`;
-  return `The mean client ${gain}, and ${cost}. ${compared}.`;
+  return `The average client ${gain}, and ${cost}. ${compared}.`;
 }
 
 interface RegionState {

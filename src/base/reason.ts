@@ -10,7 +10,7 @@
 const REASONS: Readonly<Record<string, string>> = {
   EACCES: "permission denied",
   EPERM: "permission denied",
-  EAGAIN: "reading from it is not possible",
+  EAGAIN: "temporarily unavailable",
   EBUSY: "it is used by another program",
   EEXIST: "a file or folder of that name already exists",
   EINVAL: "the system does not accept this name or size",

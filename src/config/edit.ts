@@ -137,7 +137,11 @@ interface FragmentParser {
   addedNodes: number;
 }
 
-function createFragmentParser(file: string, oldText: Buffer, sections: ReadonlyMap<string, Span>): FragmentParser {
+function createFragmentParser(
+  file: string,
+  oldText: Buffer,
+  sections: ReadonlyMap<string, Span>,
+): FragmentParser {
   const spans: Span[] = [];
 
   const readSpan = (span: Span | undefined): string => {
@@ -217,7 +221,9 @@ function applyEdit(
   if (zones === null) return null;
 
   const next = changeState(state, { zones });
-  const mayNeedMoreSignatures = zones.put.some((zone) => zone.steered.length > 0 && isToBeSigned(zone));
+  const mayNeedMoreSignatures = zones.put.some(
+    (zone) => zone.steered.length > 0 && isToBeSigned(zone),
+  );
   return mayNeedMoreSignatures && isOverBudget(next, loaded) ? null : { state: next, zoneFiles };
 }
 
@@ -239,7 +245,8 @@ function listZoneFiles(
   const raw = zoneFiles && parser.parseSections(["zoneFolders"]);
   if (!raw) return null;
 
-  const updated = changedPaths && updateFiles(raw["zoneFolders"], resolvePath, zoneFiles, changedPaths);
+  const updated =
+    changedPaths && updateFiles(raw["zoneFolders"], resolvePath, zoneFiles, changedPaths);
   if (updated !== null) return updated;
 
   const found = expandFolders(raw["zoneFolders"], resolvePath, placeNowhere(file));

@@ -273,7 +273,7 @@ function decodeTls(
   if (certificate === undefined || key === undefined) {
     if (isUsed || certificate !== undefined || key !== undefined) {
       const missing = certificate === undefined ? "certificate" : "key";
-      faults.push(fault("CONFIG_KEY_MISSING", placeOf(["node", "tls"]), missing));
+      faults.push(fault("CONFIG_KEY_MISSING", placeOf(["node", "tls"]), `${missing} is missing`));
     }
     return { files: null, listen, listenHttps, httpsPath };
   }

@@ -71,17 +71,17 @@ const limitFields = z
     tcpConnections: integer({
       min: 1,
       max: 1_000_000,
-      doc: "Open TCP connections in total. Beyond that, a new one replaces the one that was idle the longest.",
+      doc: "Maximum number of open TCP connections. Beyond that, a new one replaces the one that was idle the longest.",
     }).default(1000),
     tcpConnectionsPerClient: integer({
       min: 1,
       max: 1_000_000,
-      doc: "Open TCP connections from one client address.",
+      doc: "Maximum number of open TCP connections from one client address.",
     }).default(50),
     tcpConnectionsPerPrefix: integer({
       min: 1,
       max: 1_000_000,
-      doc: "Open TCP connections from one network; `tcpPrefixV4` and `tcpPrefixV6` give its size.",
+      doc: "Maximum number of open TCP connections from one network; `tcpPrefixV4` and `tcpPrefixV6` give its size.",
     }).default(200),
     tcpPrefixV4: integer({
       min: 8,
@@ -129,22 +129,22 @@ const udpFields = z
       unit: "KiB",
       doc: "Socket buffer in each direction; 0 for the default of the system. More than net.core.*mem_max needs CAP_NET_ADMIN.",
     }).default(4096),
-    pin: flag("Bind each UDP thread to a processor. Native pump only.").default(false),
+    pin: flag("Bind each UDP thread to a processor. Needs the native `pump`.").default(false),
     spread: oneOf(
       ["hash", "incoming-cpu", "program"],
-      "Which thread gets a datagram. `hash`: by a hash of the addresses. `incoming-cpu` and `program`: the thread on the processor that received it, by SO_INCOMING_CPU or by a program in the Linux kernel. Native pump only.",
+      "Which thread gets a datagram. `hash`: by a hash of the addresses. `incoming-cpu` and `program`: the thread on the processor that received it, by SO_INCOMING_CPU or by a program in the Linux kernel. Needs the native `pump`.",
     ).default("hash"),
     busyPollMicros: integer({
       min: 0,
       max: 1_000_000,
       unit: "microseconds",
-      doc: "SO_BUSY_POLL: how long the system polls the network card before a thread sleeps. Native pump only.",
+      doc: "SO_BUSY_POLL: how long the system polls the network card before a thread sleeps. Needs the native `pump`.",
     }).default(0),
     spinMicros: integer({
       min: 0,
       max: 1_000_000,
       unit: "microseconds",
-      doc: "How long an idle thread polls its socket before it sleeps. Lowers latency, and keeps a processor busy. Native pump only.",
+      doc: "How long an idle thread polls its socket before it sleeps. Lowers latency, and keeps a processor busy. Needs the native `pump`.",
     }).default(0),
   })
   .meta({ description: "UDP sockets and their threads." });
@@ -181,8 +181,14 @@ const proxyFields = z
     listen: listenList(
       "Addresses for load balancers that use the PROXY protocol, over UDP and TCP.",
     ),
-    listenTls: listenList("The same for DNS over TLS, with the certificate of `tls`.", "853"),
-    listenHttps: listenList("The same for DNS over HTTPS, with the certificate of `tls`.", "443"),
+    listenTls: listenList(
+      "Addresses for DNS over TLS behind the PROXY protocol, with the certificate of `tls`.",
+      "853",
+    ),
+    listenHttps: listenList(
+      "Addresses for DNS over HTTPS behind the PROXY protocol, with the certificate of `tls`.",
+      "443",
+    ),
     allow: z.array(networkField).max(1024).default([]).meta({
       description:
         "Addresses or networks of the load balancers. Data from other addresses is ignored.",
@@ -213,7 +219,7 @@ const xdpFields = z
       "`route`, the default: answers follow the routes of the machine. `sender`: they go to the router that sent the query; for machines with a full BGP table, or routing by firewall marks.",
     ).optional(),
   })
-  .meta({ description: "Answers at XDP." });
+  .meta({ description: "Answers queries in the Linux kernel with XDP." });
 
 export const nodeFields = z
   .strictObject({
@@ -239,11 +245,11 @@ export const nodeFields = z
     }).default(0),
     kernel: oneOf(
       ["auto", "native", "ts"],
-      "What computes answers. `native`: the C++ addon. `ts`: TypeScript. `auto`: the addon if it can be loaded.",
+      "Implementation that computes answers. `native`: the C++ addon. `ts`: TypeScript. `auto`: the addon if it can be loaded.",
     ).default("auto"),
     pump: oneOf(
       ["auto", "native", "dgram"],
-      "What receives and sends datagrams. `native`: the C++ addon, in batches; with the native kernel it also serves TCP, TLS and HTTPS. `dgram`: node:dgram. `auto`: the addon if it can be loaded.",
+      "Implementation that receives and sends datagrams. `native`: the C++ addon, in batches; with the native kernel it also serves TCP, TLS and HTTPS. `dgram`: node:dgram. `auto`: the addon if it can be loaded.",
     ).default("auto"),
     streamWorkers: integer({
       min: 1,
@@ -251,13 +257,13 @@ export const nodeFields = z
       doc: "Number of threads for TCP, TLS and HTTPS.",
     }).default(1),
     requireForce: flag(
-      "Refuse changes by API and command that remove zones, names or addresses, hide names, cut off secondaries or stop signing, unless they have `force`.",
+      "Refuse changes by API and command that remove zones, names or addresses, hide names, cut off secondaries or stop signing, unless they use `--force` or `force=true`.",
     ).default(false),
     keepPriorities: flag(
       "Do not lower the priority of the threads that compile, transfer and control. For a machine that other programs keep busy.",
     ).default(false),
     state: pathField(
-      "State folder: the saved table, accepted updates, the control socket and others.",
+      "Folder for the server's state, such as the compiled zones, accepted updates and the control socket.",
     ).default(STATE_DEFAULT),
     api: apiField.default("127.0.0.1:8443"),
     apiAccess: apiAccessFields.prefault({}),
@@ -294,7 +300,7 @@ export const nodeFields = z
       "Folder with strategies of your own: TypeScript or JavaScript files that score POPs.",
     ).optional(),
     commands: pathField(
-      "Folder with the programs that probes of the kind `command` may run. Without it, none runs.",
+      "Folder with the programs that probes of the kind `command` may run. Without it, no such probe runs.",
     ).optional(),
     databases: databasesField,
     controls: z
@@ -314,7 +320,7 @@ export const nodeFields = z
     cluster: clusterFields.prefault({}),
     anycast: anycastFields.prefault({}),
     signing: nodeSigningFields.prefault({}),
-    watch: flag("Read changed files without a reload.").default(true),
+    watch: flag("Load changed files automatically, without `azimuth reload`.").default(true),
   })
   .meta({ description: "Options of this server." });
 
@@ -325,7 +331,9 @@ export const zoneFolderFields = z
     ).optional(),
     glob: pathField("Pattern with `*`, `?` or `**` for such files.").optional(),
   })
-  .meta({ description: "Zone files named by their apex. One of `folder` and `glob`." });
+  .meta({
+    description: "Zone files that are named after their zone. Give either `folder` or `glob`.",
+  });
 
 /** The whole file, for generators. The loader checks its parts one by one. */
 export const fileFields = z

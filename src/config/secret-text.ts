@@ -143,7 +143,8 @@ export function cookieSecretsOf(text: string): readonly string[] | SecretError {
     const trimmed = line.trim();
     if (trimmed === "") continue;
     const secret = COOKIE_LINE.exec(trimmed)?.[2] ?? "";
-    if (!SECRET_PATTERN.test(secret)) return { line: i + 1, error: "this line is not a secret" };
+    if (!SECRET_PATTERN.test(secret))
+      return { line: i + 1, error: "this line is not a cookie secret of 32 hexadecimal digits" };
     secrets.push(secret);
   }
   return secrets.length === 0 ? { line: 0, error: "the file has no secret" } : secrets;

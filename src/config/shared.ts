@@ -109,7 +109,8 @@ export function sharedSections(
     ([key, section]) => key !== "node" && !isDeepStrictEqual({ ...(section as object) }, {}),
   );
   if (staged === "" && hasOthers && withoutNode(textOf(own.octets)) !== textOf(octets)) {
-    const detail = "the sections other than node differ from those in force: apply or remove them";
+    const detail =
+      "the sections other than node differ from the cluster's configuration and are ignored: run `azimuth apply`, or remove them";
     faults.push(fault("CONFIG_SHARED", { file: own.file, line: 0, column: 0 }, detail));
   }
   const sections: Sections = {

@@ -65,7 +65,7 @@ export function parseYaml(file: string, octets: Uint8Array): Parsed {
   if (octets.length > PARSED_SIZE_MAX) {
     return none(
       "CONFIG_TOO_LARGE",
-      `${octets.length} bytes, but the maximum is ${PARSED_SIZE_MAX}`,
+      `the YAML text has ${octets.length} bytes, but the maximum is ${PARSED_SIZE_MAX}`,
     );
   }
   const text = textOf(octets);
@@ -252,7 +252,7 @@ function tooLarge(node: Node, depth: number, walk: Walk): void {
   const detail =
     depth > DEPTH_MAX
       ? `nested more than ${DEPTH_MAX} levels deep`
-      : `more than ${NODES_MAX} nodes`;
+      : `the file has more than ${NODES_MAX} YAML nodes`;
   walk.faults.push(fault("CONFIG_TOO_LARGE", walk.placeAt(startOf(node)), detail));
 }
 

@@ -227,7 +227,12 @@ function publishLayout(
     replaceTallies(p.tallies, newLayout.tally, epoch);
   }
 
-  return { epoch, root, digest, placedOctets: placed.reduce((sum, segment) => sum + segment.size, 0) };
+  return {
+    epoch,
+    root,
+    digest,
+    placedOctets: placed.reduce((sum, segment) => sum + segment.size, 0),
+  };
 }
 
 /** Retires the replaced plan rows that no hold needs any more. */
@@ -263,7 +268,9 @@ export function tableUse(p: Publisher): ArenaUse {
  * different shape or plan memory is full.
  */
 export function adoptPlans(p: Publisher, plans: PlansChange, steering: BuiltSteering): boolean {
-  const firstRowByPolicy = new Map([...steering.policyIndex].map(([id, i]) => [id, p.image.planRows[i]!]));
+  const firstRowByPolicy = new Map(
+    [...steering.policyIndex].map(([id, i]) => [id, p.image.planRows[i]!]),
+  );
 
   // A row must never switch between groups and branches: a reader could take one for the other
   // (layout/plan.ts O4).

@@ -40,7 +40,7 @@ function setOf(entry: Entry): Route53Set {
   }
   const [aliased = "", target, hostedZoneId = "", health] = data.split(/\s+/);
   if (target === undefined)
-    throw new Unreadable(`is an export of cli53 whose line ${entry.line + 1} is cut`);
+    throw new Unreadable(`is an export of cli53 whose line ${entry.line + 1} is truncated`);
   const alias = {
     target: nameOf(target, origin),
     hostedZoneId,
@@ -60,6 +60,6 @@ function routingOf({ comment, line }: Entry): Routing {
   if (kind === "GEOLOCATION") return { kind: "geolocation", country: field("countryCode") };
   if (kind === "MULTIVALUE") return { kind: "multivalue" };
   throw new Unreadable(
-    `is an export of cli53, but the routing on line ${line + 1} is cut or unknown`,
+    `is an export of cli53, but the routing on line ${line + 1} is truncated or unknown`,
   );
 }

@@ -131,7 +131,8 @@ function readDocuments(documents: readonly unknown[], syntax: "JSON" | "YAML"): 
     return { format: `Route 53 (${syntax})`, ...plainRecords(sets) };
   }
   if (isGoogleSet(items[0])) {
-    if (has(first, "nextPageToken")) throw new Unreadable("is only one page of a list of Google");
+    if (has(first, "nextPageToken"))
+      throw new Unreadable("is only one page of a Google Cloud DNS record list");
     return { format: `Google Cloud DNS (${syntax})`, ...googleRecords(items) };
   }
   if (isPowerDnsZone(first)) return { format: `PowerDNS (${syntax})`, ...powerDnsRecords(first) };

@@ -42,7 +42,7 @@ export const USUAL_REPAIRS: readonly Repair[] = [
   {
     applies: ({ words }) => words.some(isAge),
     change: ({ words }) => ({ words: words.filter((word) => !isAge(word)) }),
-    reason: "The ages of Windows DNS are left out, so these records do not expire",
+    reason: "The aging timestamps of Windows DNS are left out, so these records do not expire",
   },
   {
     applies: ({ type, words }) => type === "TSIG" && words.includes("ANY"),

@@ -48,7 +48,7 @@ export function* repairZoneFile(text: string, apex: string): Generator<void, Rep
   const hidden = commentedRecords(lines, zone, provider?.name === "DNSimple");
   if (provider?.note) notes.push({ reason: provider.note });
   if (/^; <<>> DiG .*AXFR/im.test(text) && entries.filter(isSoa).length < 2)
-    notes.push({ reason: "This output of dig lacks its end, so records may be missing" });
+    notes.push({ reason: "This output of dig is truncated, so records may be missing" });
   return {
     format: routed ? "Route 53 (cli53)" : (provider?.name ?? ZONE_FILE),
     lines,

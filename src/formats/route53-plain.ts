@@ -24,13 +24,14 @@ const HOPS_MAX = 16;
 const FAMILIES = ["A", "AAAA"];
 
 const CONVERTIBLE = `${ROUTED}. \`azimuth import route53\` converts the policies`;
-const TRAFFIC_POLICY = "Left out, because a traffic policy answers them, which the list lacks";
+const TRAFFIC_POLICY =
+  "Left out, because they are answered by a traffic policy that is not in the export";
 const ALIASED = "Aliases become ALIAS records, which answer both A and AAAA";
 export const DANGLING = "These aliases give no address, because the zone lacks their target";
-const CIRCLE = "Left out, because these aliases lead in a circle";
+const CIRCLE = "Left out, because these aliases form a loop";
 const COPIED = "Aliases within the zone become copies of their targets";
 const UNFIT =
-  "Left out, because only the addresses of a name can be an ALIAS, and only all of them";
+  "Left out, because an ALIAS can replace only A and AAAA records, and only all those of a name";
 
 type Sets = readonly Route53Set[];
 type Find = (name: string, type: string) => Sets | undefined;

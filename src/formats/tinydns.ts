@@ -28,8 +28,9 @@ const TTL_FIELD: Readonly<Record<string, number>> = { ".": 3, "&": 3, "@": 4, ":
 
 const DISABLED = "Left out, because they are disabled";
 const LOCATED = "Left out, because only clients in one location got them";
-const UNTIMELY = "Left out, because their time has not come, or is over";
-const ENDLESS = "Served without the end that their timestamp gave them";
+const UNTIMELY =
+  "Left out, because their timestamp says that they are not yet valid, or have expired";
+const ENDLESS = "Imported without the expiry time in their timestamp";
 const NO_ADDRESS = "Left out, as tinydns does, because they have no valid address";
 const SRV_ORDER =
   "Read as port, weight, priority. Check that: some builds of tinydns swap the last two";
@@ -58,7 +59,7 @@ export function* tinydnsRecords(
     const made = recordsOf(kind === "-" ? "+" : kind, fields);
     if (made === null)
       throw new Unreadable(
-        `is data of tinydns, but its line ${i + 1} is cut or of an unknown kind`,
+        `is a tinydns data file, but its line ${i + 1} is truncated or of an unknown kind`,
       );
     const [ttl = "", stamp = "", location = ""] = fields.slice(TTL_FIELD[kind] ?? 2);
     const isLocal = location !== "" && location !== everywhere;

@@ -234,7 +234,12 @@ function slotsOfAsns(
   findings: Findings,
 ): Uint32Array {
   if (input.asn === null) {
-    if (byAsn.size > 0) find(findings, "MAP_ASN_FILE_MISSING", `${byAsn.size} numbers in rules`);
+    if (byAsn.size > 0)
+      find(
+        findings,
+        "MAP_ASN_FILE_MISSING",
+        `the map has rules for ${byAsn.size} AS numbers, but no ASN database`,
+      );
     return new Uint32Array(0);
   }
   if (byAsn.size > 0) findNoIpv6(input.asn, findings);
@@ -242,7 +247,8 @@ function slotsOfAsns(
   const isBlind = seen.size === 0 || (seen.size === 1 && seen.has(0));
   if (isBlind && byAsn.size > 0) findLack(input.asn, ["asn"], findings);
   for (const asn of byAsn.keys()) {
-    if (!isBlind && !seen.has(asn)) find(findings, "MAP_ASN_UNSEEN", `AS${asn}`);
+    if (!isBlind && !seen.has(asn))
+      find(findings, "MAP_ASN_UNSEEN", `AS${asn} is not in the ASN database`);
   }
   return Uint32Array.from(input.asn.records, (r) => byAsn.get(r.asn) ?? NONE);
 }

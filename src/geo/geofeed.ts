@@ -54,7 +54,7 @@ export function readGeofeed(text: string): Geofeed {
       const why =
         typeof prefix === "string"
           ? `${shorten(network)}: ${prefix}`
-          : `${shorten(code)} is no country code`;
+          : `${shorten(code)} is not a country code`;
       if (seen.skipped === 0) [seen.firstSkipped, seen.why] = [i + 1, why];
       seen.skipped += 1;
     }
@@ -68,7 +68,7 @@ function networkOf(text: string): Prefix | string {
   if (typeof prefix === "string") return prefix;
   const { least, most } = LENGTHS[prefix.family];
   return prefix.length < least
-    ? `no operator has more than a /${least}`
+    ? `a network larger than /${least} is not plausible`
     : cut(prefix, Math.min(most, prefix.length));
 }
 
@@ -82,7 +82,7 @@ export function feedProblem({ rows }: Geofeed): string | null {
     );
     const { all } = LENGTHS[family];
     if (part > 2 ** -all)
-      return `its IPv${family} networks are more than a /${all}, which no operator has`;
+      return `its IPv${family} networks add up to more than a /${all}, which is not plausible`;
   }
   return null;
 }

@@ -11,7 +11,7 @@ const MS_MAX = 10_000;
 /** Larger numbers are dates or UNIX times, and cannot be mistaken for a latency. */
 const DATE_MIN = 19_700_101;
 
-export const NO_ADDRESS = "it has no address or network of clients";
+export const NO_ADDRESS = "it has no client address or network";
 
 export interface Header {
   readonly separator: string;
@@ -120,16 +120,16 @@ export function readLine(
 
   const { address, pop, times } = found;
   if (address === null) return NO_ADDRESS;
-  if (!pops.has(pop)) return "it has no id of a POP";
+  if (!pops.has(pop)) return "it names no known POP";
   if (times.length > 1)
-    return `it has several numbers (${shorten(times.join(", "))}): name all columns in a header, and one of them ms`;
+    return `it has several numbers (${shorten(times.join(", "))}): add a header line, and name the latency column "ms"`;
 
   const [time = ""] = times;
   if (UNCLEAR_COMMA.test(time) && findSeparator(line) !== ";")
     return "its comma may mark thousands or decimals: write milliseconds as 1250 or 1.25";
 
   const ms = parseNumber(time) * (header?.msPerUnit ?? 1);
-  if (!(ms > 0 && ms <= MS_MAX)) return `it has no milliseconds above 0 and up to ${MS_MAX}`;
+  if (!(ms > 0 && ms <= MS_MAX)) return `it has no latency above 0 and at most ${MS_MAX} ms`;
   return { address, pop, ms };
 }
 
@@ -152,7 +152,7 @@ function readByHeader(
   if (fields.length < header.width && header.separator.trim() === "") return null;
 
   if (header.client < 0 && fields.filter((field) => octetsOf(field) !== null).length > 1)
-    return "it has several addresses: name the column of the clients client";
+    return 'it has several addresses: name the client column "client" in the header line';
 
   const named = [header.client, header.pop, header.time];
   const others = classifyWords(

@@ -44,7 +44,11 @@ export function placeRules(input: PlaceInput): ReadonlyMap<string, Region> {
   let fallback: Placement = { location: "", point: null };
   if (map.defaultLocation !== "") {
     if (parseLocation(map.defaultLocation) === null) {
-      find(findings, "MAP_LOCATION_UNKNOWN", `defaultLocation is ${map.defaultLocation}`);
+      find(
+        findings,
+        "MAP_LOCATION_UNKNOWN",
+        `the default location ${map.defaultLocation} is not valid`,
+      );
     } else {
       const point = pointOfPath(map.defaultLocation, means);
       fallback = { location: map.defaultLocation, point };
@@ -84,7 +88,7 @@ function placeRule(
     } else if (parseLocation(rule.location) !== null) {
       place = { location: rule.location, point: pointOfPath(rule.location, means) };
     } else {
-      find(findings, "MAP_LOCATION_UNKNOWN", `${name} is at ${rule.location}`);
+      find(findings, "MAP_LOCATION_UNKNOWN", `${name} has the unknown location ${rule.location}`);
     }
   }
   const { latitude, longitude } = rule;
@@ -95,7 +99,11 @@ function placeRule(
     Math.abs(latitude) <= 90 &&
     Math.abs(longitude) <= 180;
   if (!isPoint) {
-    find(findings, "MAP_COORDINATES_INVALID", `${name} is at ${latitude}, ${longitude}`);
+    find(
+      findings,
+      "MAP_COORDINATES_INVALID",
+      `${name} has the invalid coordinates ${latitude}, ${longitude}`,
+    );
     return place;
   }
   return { location: place.location, point: { latitude, longitude } };

@@ -122,7 +122,9 @@ function readLine(
     const key = printPrefix(prefix);
     const path = paths.get(key) ?? location;
     paths.set(key, path);
-    return path === location ? { prefix, path } : `${key} is in an earlier line with ${path}`;
+    return path === location
+      ? { prefix, path }
+      : `${key} already has the location ${path} from an earlier line`;
   }
   const [resolver, user] = [parseLogged(first), parseLogged(second)];
   if (resolver !== null && user !== null)
@@ -156,10 +158,10 @@ export function doubtOf({ order }: ResolverList): string | null {
   if (order === "few") {
     return `no resolver has users in ${USERS_MIN} networks, so the addresses of users have no effect`;
   }
-  return order === "unknown" ? `nothing shows which column has the resolvers: ${TITLE_HELP}` : null;
+  return order === "unknown" ? `it is unclear which column has the resolvers: ${TITLE_HELP}` : null;
 }
 
-const TITLE_HELP = "name them in the first line, as in resolver,user or user,resolver";
+const TITLE_HELP = "name the columns in the first line, as in resolver,user or user,resolver";
 
 /**
  * Public resolvers that most people know, by the networks in which they answer. Where they query from

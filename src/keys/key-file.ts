@@ -46,7 +46,7 @@ export function keyPairIn(text: string, id: string): KeyPair | string {
   }
   const flags = Number(/^DNSKEY: (\d{1,3}) /m.exec(text)?.[1] ?? FLAGS_KSK);
   const key = keyWithId(pkcs8, id, flags);
-  return key === null ? "it has another key than its name says" : { key, pkcs8 };
+  return key === null ? "the key in it does not match the file name" : { key, pkcs8 };
 }
 
 /** An RSA key fits several algorithms; the id decides. */

@@ -47,10 +47,10 @@ const TSIG_BAD = "Requests with a wrong TSIG signature, by error (RFC 8945).";
 const TRANSFERS_OUT =
   "Outgoing transfers, by result: `axfr`, `ixfr`, `soa` (nothing newer), `refused`, `busy`, `aborted` (by the client).";
 const UPDATES =
-  "Record changes, on the server that did the work: `appended` (stored), `folded` (the store followed an edited or flushed file), `flushed` (a file was written), `failed` (could not be stored).";
+  "Record changes, counted on the server that processed them: `appended` (stored), `folded` (stored changes were merged with an edited or flushed file), `flushed` (a file was written), `failed` (could not be stored).";
 const JOURNAL = "Events of the IXFR journals.";
 const NOTIFY_OUT =
-  "NOTIFY messages to other servers, by result. One has `failed` after five attempts.";
+  "NOTIFY messages to other servers, by result. A message counts as `failed` after five attempts.";
 
 export const counters = {
   queriesUdp: row("azimuth_queries_total", 'transport="udp"', QUERIES),

@@ -88,7 +88,7 @@ export async function strategyFaults({ core, loaded }: Compiled): Promise<readon
   try {
     const { names } = strategies;
     const unknown = refer(
-      (name) => `${folder} has none of that name${suggestionText(name, names)}`,
+      (name) => `${folder} has no strategy of that name${suggestionText(name, names)}`,
     );
     const missing = unknown.filter((_, i) => !names.includes(wanted[i]!.strategy!));
     if (missing.length > 0) return missing;

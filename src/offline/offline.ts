@@ -208,7 +208,7 @@ export async function explainPast(
     const oldest = earlierTables(node.stateFolder).at(-1);
     const since = oldest && new Date(oldest.savedAtSecs * 1000).toISOString();
     const what = since === undefined ? "there are none" : `the oldest is from ${since}`;
-    return { error: `no table of that time is kept in ${node.stateFolder}: ${what}` };
+    return { error: `no saved table from that time exists in ${node.stateFolder}: ${what}` };
   }
   const memory = createMemory(Math.max(node.limits.tableMiB, Math.ceil(earlier.octets / 2 ** 20)));
   const { header, ...read } = readTableFile(memory, earlier.file, atSecs);

@@ -45,7 +45,7 @@ const cities: ReadonlyMap<string, string> = new Map(
 /** Why it cannot be used; null if it can. Any letter case will do, as for the library. */
 export function timeZoneRefusal(name: string): string | null {
   const city = cities.get(name.toUpperCase());
-  if (city !== undefined) return `${name} is not clear enough: write the name of a city, ${city}`;
+  if (city !== undefined) return `${name} is ambiguous: write the name of a city, ${city}`;
   if (/^Etc\/GMT[+-]/i.test(name)) {
     return `${name} has its sign reversed: write a name such as Europe/Berlin, or UTC`;
   }

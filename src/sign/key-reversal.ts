@@ -10,7 +10,7 @@ import type { KeyState, ZoneKey } from "./key-state.ts";
 
 /** A text says why there is none. */
 export function rolloverReversal({ phase, keys, isLeaving }: KeyState): Position | string {
-  if (isLeaving) return "signing is being turned off: `dnssec: on` stops that";
+  if (isLeaving) return "signing is being turned off: set `dnssec: on` to keep the zone signed";
   switch (phase) {
     case "zsk-published":
       return { phase: "steady", keys: withoutNew(keys.map(asFormerKsk)) };
@@ -25,7 +25,7 @@ export function rolloverReversal({ phase, keys, isLeaving }: KeyState): Position
       return { phase, keys: keys.map(swapped) };
     case "zsk-active":
     case "algorithm-withdrawn":
-      return "the rollover is in its last phase, and ends sooner than a way back would";
+      return "the rollover is in its last phase, and finishing it is faster than reverting it";
     default:
       return "no rollover is under way";
   }

@@ -202,7 +202,7 @@ export function withConfirmation(
     return withDs(next, { ...change, standing, ttlSecs: ttlSecs ?? DS_TTL_UNKNOWN_SECS });
   }
   const isEarly = !["steady", "zsk-published", "zsk-active"].includes(phase);
-  if (isEarly) return `nothing is expected of the parent in phase ${phase}`;
+  if (isEarly) return `no change of the DS is expected in phase ${phase}`;
   return withDs(next, { standing, ttlSecs });
 }
 

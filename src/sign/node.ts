@@ -46,7 +46,7 @@ export interface ShardWork {
 
 export function refuseSignedSource(apex: Uint8Array, found: string): never {
   const advice =
-    "remove these records, or have them dropped at the next transfer by `replaceSignatures`. If another signer takes over, run `azimuth dnssec forget`";
+    "remove these records, or set `replaceSignatures` to drop them at the next transfer. If another signer takes over, run `azimuth dnssec forget`";
   refuse("DNSSEC_SOURCE_SIGNED", `${nameToText(apex)} has ${found}; ${advice}`);
 }
 

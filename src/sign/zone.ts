@@ -146,8 +146,11 @@ function prepare(input: SignInput, tools: Tools, spend: Spend): Finish {
 /** The DS is still at the parent, so validators would reject the zone. */
 function refuseUnsigned(apex: Uint8Array): never {
   const zone = nameToText(apex);
-  const advice = `give it the version of the other signer, or have the DS removed and run \`azimuth dnssec confirm no-ds ${zone}\``;
-  refuse("DNSSEC_KEYS_UNUSABLE", `the keys of ${zone} are handed over: ${advice}`);
+  const advice = `load the zone as signed by the other signer, or have the DS removed and run \`azimuth dnssec confirm no-ds ${zone}\``;
+  refuse(
+    "DNSSEC_KEYS_UNUSABLE",
+    `the keys of ${zone} were handed over to another signer: ${advice}`,
+  );
 }
 
 /** Steering changes what secondaries get without an edit of the SOA: by its policies, or by its names. */

@@ -125,7 +125,11 @@ export function shapeGroup(words: Int32Array, group: number, form: GroupForm): v
 }
 
 /** Places the members by hash, with linear probing (L1). A slot holds a member's index plus 1, or 0 if empty. */
-function buildSlotTable(members: readonly GroupMember[], slotBits: number, unit: number): Uint16Array {
+function buildSlotTable(
+  members: readonly GroupMember[],
+  slotBits: number,
+  unit: number,
+): Uint16Array {
   const slots = new Uint16Array(2 ** slotBits);
   members.forEach((member, i) => {
     for (let n = countSlots(member, unit); n > 0; n -= 1) {

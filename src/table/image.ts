@@ -156,17 +156,17 @@ export function readImageHeader(
   if (word(0) !== MAGIC[0] || word(4) !== MAGIC[1])
     return refuse("it does not begin like a saved table");
   if (![IMAGE_VERSION, SHARED_ROWS_VERSION].includes(word(VERSION)) || word(SPARE) !== 0)
-    return refuse("it has another version");
+    return refuse("its format version is not supported");
   if (word(LAYOUT) !== TABLE_FINGERPRINT && !earlier.includes(word(LAYOUT))) {
     return bad([imageFault("TABLE_FINGERPRINT", `its layout is ${word(LAYOUT).toString(16)}`)]);
   }
   const used = word(USED);
   const planRows = word(PLAN_ROWS);
   if (used % 4 !== 0 || used > TABLE_SIZE_MAX || word(ROOT) % SEGMENT_ALIGN !== 0) {
-    return refuse("its sizes are not possible");
+    return refuse("its header has invalid sizes");
   }
   if (fileSize < imageSize({ used, planRows })) {
-    return refuse(`it has ${fileSize} octets`);
+    return refuse(`it is truncated after ${fileSize} bytes`);
   }
   return good({
     root: word(ROOT) as Ref,
@@ -189,7 +189,7 @@ export function checkImage(
   const head = headerWords(header, header.savedAtSecs, header.layout);
   const expected = fileDigest(head, tableDigest, rowsDigest, digest);
   if (equalDigests(expected, 0, header.digest, 0)) return null;
-  return imageFault("TABLE_IMAGE", "its digest differs");
+  return imageFault("TABLE_IMAGE", "its checksum is wrong");
 }
 
 /** Whether both memories are large enough; a fault if not. To be asked before anything is read. */

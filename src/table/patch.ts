@@ -241,7 +241,11 @@ function place(draft: Draft, segment: BuiltSegment, verified = false): PlacedSeg
 
 function allocated({ image }: Draft, size: number): Ref {
   const ref = allocate(image.arena, size);
-  if (ref === null) throw new Refused("TABLE_FULL", `${size} bytes in one piece are needed`);
+  if (ref === null)
+    throw new Refused(
+      "TABLE_FULL",
+      `table memory has no free block of ${size} bytes (see node.limits.tableMiB)`,
+    );
   return ref;
 }
 

@@ -179,7 +179,8 @@ export type EncodedPlan = readonly number[];
 
 export function encodePlan(rule: Omit<PlanRule, "tally">, content: PlanContent): EncodedPlan {
   const { branches } = content;
-  const { own, shared } = branches === undefined ? encodeEntries(content.entries) : encodeBranches(branches);
+  const { own, shared } =
+    branches === undefined ? encodeEntries(content.entries) : encodeBranches(branches);
   const count = branches?.length ?? (shared.length === 0 ? 0 : PLAN_FAMILIES + shared.length);
 
   // Endpoints that are still being looked up are unknown. Resolvers would cache an empty answer too long.

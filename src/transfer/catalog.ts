@@ -57,7 +57,7 @@ export function readCatalog(apex: Uint8Array, rrsets: Iterable<RRset>): Catalog 
     const labels = labelsOf(owner, labelCount(owner) - base);
     const last = labels.at(-1);
     if (labels.length === 1 && last === "version" && type === Type.TXT) {
-      if (rdatas.length !== 1) return { broken: "version has more than one TXT" };
+      if (rdatas.length !== 1) return { broken: "the name `version` has more than one TXT record" };
       version = textOf(rdatas[0]!);
     }
     if (last !== "zones" || labels.length < 2) continue;
@@ -85,7 +85,7 @@ function membersOf(drafts: ReadonlyMap<string, Draft>): Catalog {
     // Properties of a node that lists no zone speak of nobody.
     if (zones.length === 0) continue;
     if (zones.length > 1) return { broken: `${label} lists more than one zone` };
-    if (coos.length > 1) return { broken: `${label} has more than one coo` };
+    if (coos.length > 1) return { broken: `${label} has more than one coo property` };
     const zone = zones[0]!;
     const other = members.get(zone);
     if (other !== undefined) return { broken: `${zone} is listed by ${other.label} and ${label}` };

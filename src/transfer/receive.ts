@@ -118,7 +118,8 @@ const MORE: Receipt = { kind: "more" };
 /** Takes the next message. Anything but MORE is final. */
 export function takeMessage(r: Receiver, octets: Uint8Array): Receipt {
   r.octets += octets.length;
-  if (r.octets > r.options.octetsMax) return failed(r, `more than ${r.options.octetsMax} bytes`);
+  if (r.octets > r.options.octetsMax)
+    return failed(r, `the transfer has more than ${r.options.octetsMax} bytes`);
   let reason = null as string | null;
   const take = (record: ResourceRecord): void => {
     reason ??= takeRecord(r, record);
@@ -157,7 +158,7 @@ function failed(r: Receiver, reason: string, rcode: number = Rcode.NOERROR): Rec
 /** RFC 5936 §2.2.1, §2.2.2; null if all is as it should be. */
 function checkHead(r: Receiver, m: Message): string | null {
   const { apex, type, id } = r.options;
-  if (m.id !== id) return "an answer to another query";
+  if (m.id !== id) return "the answer belongs to another query";
   if (!m.qr || m.opcode !== Opcode.QUERY) return "the message is not an answer to a query";
   if (m.rcode !== Rcode.NOERROR) return `the server returned ${rcodeText(m.rcode)}`;
   if (m.tc) return "the message is truncated";
@@ -166,7 +167,7 @@ function checkHead(r: Receiver, m: Message): string | null {
   if (question === undefined)
     return r.messages === 0 ? "the answer does not repeat the question" : null;
   const same = equalName(lowerName(question.name), apex) && question.type === type;
-  return m.questions.length === 1 && same ? null : "an answer to another question";
+  return m.questions.length === 1 && same ? null : "the answer is for another question";
 }
 
 /** Null if the record is as it should be. */
@@ -174,15 +175,16 @@ function takeRecord(r: Receiver, given: ResourceRecord): string | null {
   const { apex, recordsMax } = r.options;
   if (r.phase === "ended") return "there are records after the last SOA";
   r.records += 1;
-  if (r.records > recordsMax) return `more than ${recordsMax} records`;
+  if (r.records > recordsMax) return `the transfer has more than ${recordsMax} records`;
   const { owner } = given;
   lowerInPlace(owner, 0, owner.length);
   const record = { owner, type: given.type, ttl: ttlOf(given.ttl), rdata: given.rdata };
   if (given.class !== Class.IN || isMetaType(given.type))
     return "a record does not belong to the zone";
   const isSoa = given.type === Type.SOA;
-  if (isSoa && !equalName(owner, apex)) return `an SOA at ${nameToText(owner)}`;
-  if (isSoa && given.rdata.length < 22) return "an invalid SOA";
+  if (isSoa && !equalName(owner, apex))
+    return `there is an SOA below the apex, at ${nameToText(owner)}`;
+  if (isSoa && given.rdata.length < 22) return "the SOA is invalid";
   return isSoa ? takeSoa(r, record) : takeOther(r, record);
 }
 
@@ -200,12 +202,12 @@ function takeSoa(r: Receiver, soa: TransferRecord): string | null {
         r.phase = "ended";
         return null;
       }
-      if (r.options.type === Type.AXFR) return "two different SOAs";
+      if (r.options.type === Type.AXFR) return "the transfer has two different SOAs";
       if (serialOf(soa) !== r.options.serial)
-        return "the differences begin at another version than ours";
+        return "the IXFR differences do not begin at our serial";
       return beginStep(r, soa);
     case "whole":
-      if (serialOf(soa) !== serialOf(r.newest!)) return "two different SOAs";
+      if (serialOf(soa) !== serialOf(r.newest!)) return "the transfer has two different SOAs";
       r.phase = "ended";
       return null;
     case "removing":

@@ -47,7 +47,11 @@ export function checkSigned(
     }
   }
   if (form === null)
-    reportZone(c, "ZONE_DENIAL_MISSING", `${nameToText(zone.apex)} has signatures`);
+    reportZone(
+      c,
+      "ZONE_DENIAL_MISSING",
+      `${nameToText(zone.apex)} has signatures, but no NSEC or NSEC3 chain`,
+    );
   if (form?.kind === "nsec3") checkParameters(c, form);
   const chain: ChainRow[] = [];
   for (let owner = 0; owner < index.ownerCount; owner += 1) {
@@ -69,7 +73,7 @@ function checkLeftOver(c: Check): void {
       c,
       "ZONE_UNSIGNED",
       record,
-      `${describe(c, record)}, but the SOA of ${apex} is not signed`,
+      `${describe(c, record)} is present, but the SOA of ${apex} is not signed`,
     );
     return;
   }
@@ -82,7 +86,7 @@ function checkParameters(c: Check, { iterations, salt }: DenialForm): void {
   if (iterations > NSEC3_ITERATIONS_MAX) {
     report(c, "ZONE_NSEC3_ITERATIONS", record, `${what}, more than ${NSEC3_ITERATIONS_MAX}`);
   } else if (iterations > 0 || salt.length > 0) {
-    report(c, "ZONE_NSEC3_PARAMETERS", record, `${what} and ${salt.length} octets of salt`);
+    report(c, "ZONE_NSEC3_PARAMETERS", record, `${what} and ${salt.length} bytes of salt`);
   }
 }
 
@@ -131,12 +135,18 @@ function checkCovered(c: Check, owner: number, type: number, from: number, to: n
   const { zone, index } = c;
   const record = index.order[from]!;
   const [signed, end] = signaturesOf(zone, index, owner, type);
-  if (signed === end) report(c, "ZONE_RRSIG_MISSING", record, `${describe(c, record)} has none`);
+  if (signed === end)
+    report(c, "ZONE_RRSIG_MISSING", record, `${describe(c, record)} has no RRSIG`);
   if (type !== Type.NSEC && type !== Type.NSEC3) return;
   const ttl = rrsetTtl(zone, index, from, to);
   const most = negativeTtl(c);
   if (ttl <= most) return;
-  report(c, "ZONE_DENIAL_TTL", record, `${describe(c, record)} has the TTL ${ttl}, not ${most}`);
+  report(
+    c,
+    "ZONE_DENIAL_TTL",
+    record,
+    `${describe(c, record)} has the TTL ${ttl}, but negative answers have ${most}`,
+  );
 }
 
 function negativeTtl({ zone, index, apex }: Check): number {
@@ -172,7 +182,7 @@ function checkNsec3(
     const record = index.order[i]!;
     const rdata = recordRdata(zone, record);
     if (form?.kind !== "nsec3" || !isOfChain(rdata, form)) {
-      report(c, "ZONE_NSEC3_STRAY", record, `${describe(c, record)} has other parameters`);
+      report(c, "ZONE_NSEC3_STRAY", record, `${describe(c, record)} matches no NSEC3PARAM`);
       continue;
     }
     const hashAt = 5 + rdata[4]!;
@@ -194,7 +204,11 @@ function checkChain(c: Check, form: DenialForm, chain: ChainRow[]): void {
   chain.sort((a, b) => compare(a.key, b.key));
   const apex = hashed ? hashOfName(zone.apex, form) : zone.apex;
   if (!chain.some(({ key }) => compare(key, apex) === 0)) {
-    reportZone(c, "ZONE_DENIAL_MISSING", `${nameToText(zone.apex)} is not in the chain`);
+    reportZone(
+      c,
+      "ZONE_DENIAL_MISSING",
+      `${nameToText(zone.apex)} is not in the NSEC or NSEC3 chain`,
+    );
   }
   for (const [i, { record, next }] of chain.entries()) {
     if (compare(next, chain[(i + 1) % chain.length]!.key) === 0) continue;

@@ -103,7 +103,12 @@ function checkTtlRange(c: Check): void {
   for (let record = 0; record < recordCount; record += 1) {
     const ttl = records[record * RECORD_WORDS + RECORD_TTL]!;
     if (ttl <= TTL_MAX) continue;
-    report(c, "ZONE_TTL_RANGE", record, `${describe(c, record)} has the TTL ${ttl}`);
+    report(
+      c,
+      "ZONE_TTL_RANGE",
+      record,
+      `${describe(c, record)} has the TTL ${ttl}, which is too large`,
+    );
   }
 }
 
@@ -134,13 +139,23 @@ function checkMany(c: Check, type: number, from: number, to: number): void {
   const { zone, index } = c;
   const second = index.order[from + 1]!;
   if (type === Type.CNAME) {
-    report(c, "ZONE_CNAME_MANY", second, `${describe(c, second)} is the second one`);
+    report(
+      c,
+      "ZONE_CNAME_MANY",
+      second,
+      `${describe(c, second)} is the second record of this type`,
+    );
   }
   if (type === Type.DNAME) {
-    report(c, "ZONE_DNAME_MANY", second, `${describe(c, second)} is the second one`);
+    report(
+      c,
+      "ZONE_DNAME_MANY",
+      second,
+      `${describe(c, second)} is the second record of this type`,
+    );
   }
   if (type === Type.SOA) {
-    report(c, "ZONE_SOA_MANY", second, `${describe(c, second)} is the second one`);
+    report(c, "ZONE_SOA_MANY", second, `${describe(c, second)} is the second record of this type`);
   }
   let size = 0;
   let mixed = -1;
@@ -159,7 +174,12 @@ function checkMany(c: Check, type: number, from: number, to: number): void {
   // Signatures are stored with what they cover, and measured there.
   if (type === Type.RRSIG) return;
   if (size > rrsetSizeMax(nameSize(zone.octets, recordOwnerAt(zone, first), zone.octets.length))) {
-    report(c, "ZONE_RRSET_TOO_LARGE", first, `${describe(c, first)} takes ${size} octets`);
+    report(
+      c,
+      "ZONE_RRSET_TOO_LARGE",
+      first,
+      `${describe(c, first)} has ${size} bytes, which do not fit into one message`,
+    );
   }
 }
 
@@ -193,7 +213,12 @@ function checkAliasMode(c: Check, record: number): void {
   let end = at + 2;
   while (zone.octets[end]! > 0) end += 1 + zone.octets[end]!;
   if (end + 1 < at + recordRdataSize(zone, record)) {
-    report(c, "ZONE_ALIAS_PARAMS", record, `${describe(c, record)} has priority 0`);
+    report(
+      c,
+      "ZONE_ALIAS_PARAMS",
+      record,
+      `${describe(c, record)} has parameters, although its priority is 0`,
+    );
   }
 }
 
@@ -204,5 +229,5 @@ function checkProtocols(c: Check, record: number): void {
     if (key === KEY_NO_DEFAULT_ALPN) without = true;
   }
   if (!without) return;
-  report(c, "ZONE_ALPN_MISSING", record, `${describe(c, record)} has no-default-alpn alone`);
+  report(c, "ZONE_ALPN_MISSING", record, `${describe(c, record)} has no-default-alpn, but no alpn`);
 }

@@ -42,7 +42,7 @@ export function directive(s: ScanState, t: Tokeniser, scanFile: ScanFile): void 
     }
     case "$INCLUDE":
       if (count !== 2 && count !== 3) {
-        wrongCount(s, t, "a file and perhaps an origin");
+        wrongCount(s, t, "a file name and an optional origin");
         return;
       }
       include(s, t, scanFile);
@@ -92,11 +92,17 @@ function include(s: ScanState, t: Tokeniser, scanFile: ScanFile): void {
     return;
   }
   if (s.depth >= INCLUDE_DEPTH_MAX) {
-    addFault(s, t, "ZONE_INCLUDE", 1, `more than ${INCLUDE_DEPTH_MAX} files deep`);
+    addFault(
+      s,
+      t,
+      "ZONE_INCLUDE",
+      1,
+      `$INCLUDE is nested more than ${INCLUDE_DEPTH_MAX} files deep`,
+    );
     return;
   }
   if (s.files.length >= FILES_MAX) {
-    addFault(s, t, "ZONE_INCLUDE", 1, `more than ${FILES_MAX} files`);
+    addFault(s, t, "ZONE_INCLUDE", 1, `the zone includes more than ${FILES_MAX} files`);
     return;
   }
   const origin = t.list.count === 3 ? nameOf(s, t, 2) : s.sink.origin;

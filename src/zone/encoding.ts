@@ -12,18 +12,18 @@ const FORMS: readonly (readonly [start: readonly number[], text: string])[] = [
   [
     // dns_masterformat_raw; a version and the time of the dump follow.
     [0, 0, 0, 2, 0, 0, 0],
-    "it has BIND's raw format: `named-compilezone -f raw -F text -o <new file> <zone> <file>` gives the text",
+    "it has BIND's raw format: `named-compilezone -f raw -F text -o <new file> <zone> <file>` converts it to text",
   ],
   [
     [0, 0, 0, 3],
-    "it has BIND's map format: `named-compilezone -f map -F text -o <new file> <zone> <file>` gives the text",
+    "it has BIND's map format: `named-compilezone -f map -F text -o <new file> <zone> <file>` converts it to text",
   ],
   [
     // ";BIND LOG V9" would pass for a comment.
     [...";BIND LOG V9"].map((char) => char.charCodeAt(0)),
     "it is a journal of BIND, not a zone: `rndc sync -clean` brings the zone's own file up to date",
   ],
-  [[0x1f, 0x8b], "it is compressed: `gzip -d` gives the text"],
+  [[0x1f, 0x8b], "it is compressed: `gzip -d` converts it to text"],
 ];
 
 /** Null if the octets may be text of ASCII or UTF-8; else the name of their UTF-16, or what they are. */
@@ -64,7 +64,7 @@ export function refuseForm(octets: Uint8Array, at = 0): string | null {
   if (form !== null && typeof form !== "string") return form.text;
   const zeros = findUnwritten(octets);
   if (zeros < 0) return null;
-  return `it has only zero bytes at position ${at + zeros}: its writer has not finished, the disk was full, or the machine crashed`;
+  return `it has only zero bytes at position ${at + zeros}: it is still being written, the disk was full, or the machine crashed`;
 }
 
 /** The text in UTF-8: the octets themselves, if they are; or, in words, what they are instead. */

@@ -103,7 +103,7 @@ function fitOwner(job: Job, owner: number, steeredAt: SteeredTypes["typesOf"]): 
     from = to;
   }
   if (firstBeyond < 0) return;
-  const detail = `${nameToText(zone.octets, at)} has ${types} types, but only ${typesMax} are served: none from ${typeText(recordType(zone, firstBeyond))} on`;
+  const detail = `${nameToText(zone.octets, at)} has ${types} types, but only ${typesMax} are served: ${typeText(recordType(zone, firstBeyond))} and higher types are left out`;
   report(job, "ZONE_TYPES_CUT", firstBeyond, detail);
 }
 

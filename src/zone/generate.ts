@@ -150,14 +150,21 @@ export function generate(s: ScanState, t: Tokeniser): void {
     const parts = words.slice(2).map((word) => expandTemplate(word, value));
     const bad = parts.indexOf(null);
     if (bad >= 0) {
-      addFault(s, t, "ZONE_GENERATE", bad + 2, "a bad modifier");
+      addFault(
+        s,
+        t,
+        "ZONE_GENERATE",
+        bad + 2,
+        "the modifier is not of the form ${offset,width,base}",
+      );
       return;
     }
     const text = parts.join(" ");
     const errorsBefore = s.errorCount;
     if (generateOne(s, g, t.startLine, text)) continue;
     // The fault of the record stands at a place within text that nobody wrote: say what was read.
-    const cause = s.errorCount > errorsBefore ? takeLast(s)!.detail : "not one record";
+    const cause =
+      s.errorCount > errorsBefore ? takeLast(s)!.detail : "this is not exactly one record";
     addFault(s, t, "ZONE_GENERATE", 0, `at ${value}, "${text}": ${cause}`);
     return;
   }

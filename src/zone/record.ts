@@ -46,7 +46,13 @@ export function scanRecord(s: ScanState, t: Tokeniser, line: number): boolean {
     index = 1;
   } else if (s.ownerAt < 0) {
     if (s.ownerAt === OWNER_NONE)
-      addFault(s, t, "ZONE_OWNER", 0, "no record before this one has an owner");
+      addFault(
+        s,
+        t,
+        "ZONE_OWNER",
+        0,
+        "the line begins with white space, but there is no previous record to take the owner from",
+      );
     return false;
   }
 
@@ -176,7 +182,7 @@ function ttlOf(
   }
   if (s.ttlDefault >= 0) return s.ttlDefault;
   if (s.ttlLast >= 0) {
-    warnOfGuessedTtl(s, t, `the record gets the ${s.ttlLast} seconds of the one before`);
+    warnOfGuessedTtl(s, t, `the record gets the TTL of the previous record, ${s.ttlLast} seconds`);
     return s.ttlLast;
   }
   if (type !== Type.SOA) return -1;

@@ -190,7 +190,7 @@ function brokenEntry(s: ScanState, t: Tokeniser, got: Entry): void {
   const cause = causeOf(t.list);
   switch (got) {
     case Entry.UNBALANCED_CLOSE:
-      addFaultAt(s, "ZONE_PARENTHESES", line, column, `this ) has no (${cause}`);
+      addFaultAt(s, "ZONE_PARENTHESES", line, column, `this ) has no matching (${cause}`);
       return;
     case Entry.UNCLOSED_PAREN:
       addFaultAt(s, "ZONE_PARENTHESES", line, column, `this ( is not closed${cause}`);

@@ -32,7 +32,9 @@ test("the map shows the gain, and the slow regions", { skip: skipBrowser }, asyn
   const table = page.getByRole("table", { name: "Measured regions" });
   await table.getByRole("row", { name: /India sin fra 95 ms 45 ms .*moved/ }).waitFor();
   await table.getByRole("row", { name: /South Africa .*slow from every POP/ }).waitFor();
-  await page.getByText(/The mean client gains \d.* against the map, and spends/).waitFor();
+  await page
+    .getByText(/The average client gains \d.* compared with the map alone, and loses/)
+    .waitFor();
 
   const shadeOf = (code) => page.locator(`[data-country="${code}"]`).getAttribute("data-shade");
   assert.deepEqual(await Promise.all(["IN", "ZA", "DE"].map(shadeOf)), ["gain", "slow", null]);

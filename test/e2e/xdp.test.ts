@@ -292,7 +292,10 @@ test("it follows edits and health, and frees the interface however it ends", {
 
   const refusal = async () => (await next.status()).xdp!.interfaces[0]!.refusal;
   net.ip(net.server, "link", "delete", interfaceName);
-  await until("the interface is missed", async () => (await refusal()) === "no Ethernet interface");
+  await until(
+    "the interface is missed",
+    async () => (await refusal()) === "there is no Ethernet interface of this name",
+  );
   const { answers } = (await next.status()).xdp!;
   net.connect();
   await until("the new interface has it", async () => hasProgram() && (await refusal()) === null);
@@ -335,7 +338,7 @@ test("where it cannot run the sockets serve, and the status gives the reason", {
     const { xdp, ready } = await server.status();
     return xdp === null ? null : { xdp, ready };
   });
-  const refusal = "no Ethernet interface";
+  const refusal = "there is no Ethernet interface of this name";
   const [only] = status.xdp.interfaces;
   assert.deepEqual([only!.name, only!.refusal, only!.answers], ["none0", refusal, 0]);
   assert.deepEqual(status.ready.warnings, [`XDP is not used on none0: ${refusal}`]);

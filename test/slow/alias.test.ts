@@ -201,7 +201,7 @@ test("ALIAS records are answered, changed and reported", async (t) => {
       assert.match(out, /198\.51\.100\.1, 198\.51\.100\.2.*ALIAS cdn\.example\./s);
     }
     const checked = await runVerb(site, "check");
-    assert.match(checked.out + checked.err, /ZONE_ALIAS_TARGET.*a circle/);
+    assert.match(checked.out + checked.err, /ZONE_ALIAS_TARGET.*a loop/);
     site.write(
       "azimuth.tests.yaml",
       "expect: [{ name: steered.a.test, client: 70.0.0.1, down: [web/e1, web/e3], from: web/e2 }]\nsurvive: endpoint",

@@ -92,7 +92,7 @@ test("a preview shows the gain, and one line takes it", { skip: noValidators }, 
   await report("lhr", [GERMANS.slice(0, 30), 20]);
   await untilPasses("the preview has the gain", async () => {
     const text = await learning();
-    assert.match(text, /The mean client would gain \d+ ms/);
+    assert.match(text, /The average client would gain \d+ ms/);
     assert.match(text, /net\/de .* fra +lhr +20 ms +70 ms +would move\n/);
     assert.match(text, /net\/ke .* 170 ms .*slow from every POP\n/);
   });

@@ -104,7 +104,7 @@ test("what-if and test show the fullest resource of the POPs that take over", as
   site.write("azimuth.tests.yaml", "load: 50\nresources: { bandwidth: 1500 }\nsurvive: pop\n");
   assert.match(await verb("test azimuth.yaml"), /lhr at 150 %/);
   const misspelt = siteWith(t, {}, [{ capacities: { bandwith: 1 } }, {}]);
-  assert.match(await misspelt.verb("check"), /no source of load has the resource bandwith/);
+  assert.match(await misspelt.verb("check"), /no entry in loads defines the resource bandwith/);
 });
 
 test("an agent pushes both resources; a report of 0 is doubted until it fits again", async (t) => {

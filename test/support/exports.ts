@@ -67,7 +67,7 @@ export const EXPORTS = {
     ],
     notes: [
       ...ROUTED_NOTES,
-      /^Left out.*circle: one\.a\.test\. A/,
+      /^Left out.*loop: one\.a\.test\. A/,
       /become ALIAS.*: wild\.a\.test\. A/,
       /lacks their target: lost\.a\.test\. A alias/,
       /become ALIAS.*: a\.test\. AAAA alias lb\.b\.test\./,
@@ -251,7 +251,7 @@ fo:
     notes: [
       /disabled: www\.a\.test\. A 192\.0\.2\.2/,
       /location.*192\.168\.0\.1/,
-      /is over: old/,
+      /have expired: old/,
       /other zones.*2/,
     ],
   },

@@ -234,7 +234,7 @@ const MENDED = /^accepted/;
 const FORMERR = /^refused FORMERR/;
 const REFUSED = /^refused REFUSED/;
 const INVALID_DATA = /^refused.*is not valid for/s;
-const CIRCLE = /^accepted.*it leads into a circle/s;
+const CIRCLE = /^accepted.*it leads into a loop/s;
 const HIDDEN = /^refused.*a DNAME would hide records/s;
 const WILDCARD = /^refused.*NS is a wildcard/s;
 const COUNTED = /^accepted.*and \d+ more/s;
@@ -266,7 +266,7 @@ export const OTHER_ANSWERS: Partial<Record<FaultKey, Answers>> = {
   ZONE_SOA_NOT_AT_APEX: {
     ...byRecords(/^refused.*apex/s),
     update: MENDED,
-    transfer: /^refused.*an SOA at www/s,
+    transfer: /^refused.*an SOA below the apex, at www/s,
   },
   ZONE_CNAME_NOT_ALONE: { records: /^refused.*beside a CNAME/s, update: MENDED },
   ZONE_CNAME_MANY: ONLY_ONE,
@@ -280,7 +280,9 @@ export const OTHER_ANSWERS: Partial<Record<FaultKey, Answers>> = {
   ZONE_NAME_LETTERS: byRecords(/^refused.*may have only letters/s),
   ZONE_NAME_REMARK: byRecords(/^refused.*may have only letters/s),
   ZONE_ALIAS_UNFIT: byRecords(/^refused.*only one ALIAS/s),
-  ZONE_RRSET_CUT: byApi(/^refused.*(takes \d+ octets|not fit into a (DNS )?message)/s),
+  ZONE_RRSET_CUT: byApi(
+    /^refused.*(has \d+ bytes, which do not fit|not fit into a (DNS )?message)/s,
+  ),
   ZONE_STRICT: { ...byApi(WILDCARD), update: WILDCARD },
   ZONE_ALIAS_TARGET: { ...byApi(CIRCLE), update: CIRCLE },
   ZONE_STEERED_STATIC: STEERED,

@@ -42,7 +42,8 @@ export function decodeAnycast(
 ): AnycastConfig | null {
   const { through, protocols, command, ask = "", upSecs, downSecs, keepAnnounced } = anycast;
   const at = (...path: readonly string[]) => placeOf(["node", "anycast", ...path]);
-  const missing = (key: string): void => void faults.push(fault("CONFIG_KEY_MISSING", at(), key));
+  const missing = (key: string): void =>
+    void faults.push(fault("CONFIG_KEY_MISSING", at(), `${key} is missing`));
   const prefixes = anycast.prefixes
     .map(parsePrefix)
     .filter((prefix): prefix is Prefix => typeof prefix !== "string");
@@ -91,7 +92,7 @@ function checkSites(
     faults.push(fault("CONFIG_REFERENCE", at("sites"), detail));
   }
   if (keepAnnounced < sites.length) return;
-  const detail = `keepAnnounced must be less than the number of sites, ${sites.length}, or none is ever withdrawn`;
+  const detail = `keepAnnounced must be less than the number of sites, ${sites.length}, or no site can ever be withdrawn`;
   faults.push(fault("CONFIG_LIMIT", at("keepAnnounced"), detail));
 }
 

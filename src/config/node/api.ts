@@ -87,21 +87,26 @@ export function decodeApiAccess(
   const absolute = (path: string | undefined): string =>
     path === undefined ? "" : resolvePath(path);
   if ((certificate === undefined) !== (key === undefined)) {
-    faults.push(fault("CONFIG_KEY_MISSING", at(), key === undefined ? "key" : "certificate"));
+    const missing = key === undefined ? "key" : "certificate";
+    faults.push(fault("CONFIG_KEY_MISSING", at(), `${missing} is missing`));
   }
   const names = fields.names.map((name) => asciiHost(name) ?? name);
   if (names.length > 0 && certificate !== undefined) {
     faults.push(
-      fault("CONFIG_NO_EFFECT", at("names"), "`names` beside a `certificate` of your own"),
+      fault(
+        "CONFIG_NO_EFFECT",
+        at("names"),
+        "`names` has no effect with `certificate`: it applies only to the self-signed certificate",
+      ),
     );
   }
   const clients = listPermissions(fields.clients);
   if (clients.length > 0 && clientCa === undefined) {
-    faults.push(fault("CONFIG_KEY_MISSING", at("clients"), "clientCa"));
+    faults.push(fault("CONFIG_KEY_MISSING", at("clients"), "clientCa is missing"));
   }
   const tokens = Object.entries(fields.tokens).map(([id, { sha256, file, ...row }]): ApiToken => {
     if (sha256 === undefined && file === undefined) {
-      faults.push(fault("CONFIG_KEY_MISSING", at("tokens", id), "sha256 or file"));
+      faults.push(fault("CONFIG_KEY_MISSING", at("tokens", id), "sha256 or file is missing"));
     } else if (sha256 !== undefined && file !== undefined) {
       const detail = "give either sha256 or file, not both";
       faults.push(fault("CONFIG_KEYS_EXCLUSIVE", at("tokens", id, "file"), detail));
@@ -115,7 +120,7 @@ export function decodeApiAccess(
   ];
   const limited = holders.find(({ rights }) => rights !== undefined);
   if (listen !== null && isLoopback(listen) && fields.loopbackRole === "operate" && limited) {
-    const detail = `${limited.path[1]} has rights, but requests without a token may change everything: set loopbackRole`;
+    const detail = `${limited.path[1]} has rights, but requests without a token may change everything: set loopbackRole to none or read`;
     faults.push(fault("CONFIG_API_RIGHTS_OPEN", at(...limited.path), detail));
   }
   const reader = holders.find(({ role, rights }) => role === "read" && rights === undefined);
@@ -125,7 +130,8 @@ export function decodeApiAccess(
   }
   const oidc = decodeOidc(fields, absolute, at, faults);
   if (oidc !== null && listen !== null && isLoopback(listen) && fields.loopbackRole === "operate") {
-    const detail = "with oidc, set loopbackRole to none or read: else changes need no sign-in";
+    const detail =
+      "with oidc, set loopbackRole to none or read; otherwise local requests can make changes without signing in";
     faults.push(fault("CONFIG_KEYS_EXCLUSIVE", at("oidc"), detail));
   }
   return {
@@ -153,7 +159,8 @@ function decodeOidc(
 ): OidcConfig | null {
   if (oidc === undefined) return null;
   if (publicUrl === undefined) {
-    const detail = "publicUrl, the address to which the provider sends browsers back";
+    const detail =
+      "publicUrl is missing: oidc needs it as the address to which browsers return after sign-in";
     faults.push(fault("CONFIG_KEY_MISSING", at("oidc"), detail));
     return null;
   }
@@ -165,7 +172,11 @@ function decodeOidc(
   // Given the address of the document itself, the library would not compare the issuer.
   if (issuer.href.includes("/.well-known/")) {
     faults.push(
-      fault("CONFIG_VALUE", at("oidc", "issuer"), "leave out /.well-known/ and the rest"),
+      fault(
+        "CONFIG_VALUE",
+        at("oidc", "issuer"),
+        "write the issuer without /.well-known/ and the path after it",
+      ),
     );
   }
 

@@ -79,14 +79,16 @@ export function decodeCluster(
   const rollout = planOf(cluster.rollout);
   const at = (...path: readonly string[]) => placeOf(["node", "cluster", ...path]);
   if (speaksFor !== undefined && verdicts === "own") {
-    const detail = "with `verdicts: own` a server speaks for no region";
+    const detail =
+      "`speaksFor` cannot be combined with `verdicts: own`, because each server then uses only its own probe results";
     faults.push(fault("CONFIG_KEYS_EXCLUSIVE", at("speaksFor"), detail));
   }
   const path = (one: string | undefined): string => (one === undefined ? "" : resolvePath(one));
   if (Object.keys(cluster.follow).length > 0)
     return decodeFollow({ cluster }, name, path, at, faults);
   if (Object.keys(cluster.relays).length > 0) {
-    const detail = "relays pass on what the servers in `follow` sign: name those, too";
+    const detail =
+      "`relays` needs `follow`: list the servers of the cluster there, so that relayed data can be verified";
     faults.push(fault("CONFIG_VALUE", at("relays"), detail));
   }
   const servers = Object.entries(cluster.servers).flatMap(([id, text]) => {
@@ -95,11 +97,13 @@ export function decodeCluster(
   });
   const { endpoints, prefix: _, ...credentials } = cluster.etcd;
   if (endpoints.length === 0 && Object.keys(credentials).length > 0) {
-    faults.push(fault("CONFIG_KEY_MISSING", at("etcd"), "endpoints"));
+    faults.push(fault("CONFIG_KEY_MISSING", at("etcd"), "endpoints is missing"));
   }
   if (endpoints.length > 0) {
     if (servers.length > 0) {
-      faults.push(fault("CONFIG_VALUE", at("servers"), "with etcd there are no `servers` here"));
+      faults.push(
+        fault("CONFIG_VALUE", at("servers"), "give either `etcd` or `servers`, not both"),
+      );
     }
     const publish = decodePublish({ cluster }, path, at, faults);
     return { etcd: decodeEtcd(cluster.etcd, path, at, faults), publish, ...vote, rollout };
@@ -108,14 +112,15 @@ export function decodeCluster(
     const isMeant = [certificate, key, ca, cluster.listen, speaksFor].some(
       (one) => one !== undefined,
     );
-    if (isMeant) faults.push(fault("CONFIG_KEY_MISSING", at(), "servers"));
+    if (isMeant) faults.push(fault("CONFIG_KEY_MISSING", at(), "servers is missing"));
     return null;
   }
   const missing = Object.entries({ certificate, key, ca }).find(([, path]) => path === undefined);
-  if (missing !== undefined) faults.push(fault("CONFIG_KEY_MISSING", at(), missing[0]));
+  if (missing !== undefined)
+    faults.push(fault("CONFIG_KEY_MISSING", at(), `${missing[0]} is missing`));
   const own = servers.find((one) => one.name === name);
   if (own === undefined) {
-    const detail = `servers must include this one, ${name} (node.name)`;
+    const detail = `servers must include this server, ${name} (node.name)`;
     faults.push(fault("CONFIG_REFERENCE", at("servers"), detail));
     return null;
   }
@@ -156,7 +161,8 @@ function decodePublish(
   const files = { certificate: path(certificate), key: path(key), ca: path(ca) };
   const lacking = Object.entries(files).find(([, file]) => file === "");
   if (listen === null) return null;
-  if (lacking !== undefined) faults.push(fault("CONFIG_KEY_MISSING", at(), lacking[0]));
+  if (lacking !== undefined)
+    faults.push(fault("CONFIG_KEY_MISSING", at(), `${lacking[0]} is missing`));
   return { listen, files };
 }
 
@@ -174,7 +180,7 @@ function decodeEtcd(
   for (const [one, first, other, second] of pairs) {
     if ((first === undefined) === (second === undefined)) continue;
     const missing = first === undefined ? one : other;
-    faults.push(fault("CONFIG_KEY_MISSING", at("etcd"), missing));
+    faults.push(fault("CONFIG_KEY_MISSING", at("etcd"), `${missing} is missing`));
   }
   return {
     endpoints: endpoints.map((url) => new URL(url).origin),

@@ -49,7 +49,9 @@ export function decodeDatabases(
     const file = isBuiltin ? join(absolute(state), BUILTIN_NAME) : absolute(row.file);
     const other = taken.get(file);
     if (other !== undefined) {
-      faults.push(fault("CONFIG_VALUE", place("file"), `${other} has the same file`));
+      faults.push(
+        fault("CONFIG_VALUE", place("file"), `the database ${other} already uses this file`),
+      );
     }
     taken.set(file, id);
     const {
@@ -60,7 +62,7 @@ export function decodeDatabases(
     } = row;
     const needsSecret = user !== "" || `${url}${checksumUrl}`.includes("{secret}");
     if (needsSecret && secretFile === "") {
-      const detail = "secretFile, because user or {secret} is given";
+      const detail = "secretFile is missing: it is needed with user, or with {secret} in a URL";
       faults.push(fault("CONFIG_KEY_MISSING", placeOf(["node", "databases", id]), detail));
     }
     return {

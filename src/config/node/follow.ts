@@ -34,7 +34,8 @@ export function decodeFollow(
   const { certificate, key, ca, verdicts, speaksFor } = cluster;
   const listen = lastAddress(cluster.listen ?? "");
   const missing = Object.entries({ certificate, key, ca }).find(([, file]) => file === undefined);
-  if (missing !== undefined) faults.push(fault("CONFIG_KEY_MISSING", at(), missing[0]));
+  if (missing !== undefined)
+    faults.push(fault("CONFIG_KEY_MISSING", at(), `${missing[0]} is missing`));
   const others = Object.keys(cluster.servers).length + cluster.etcd.endpoints.length;
   if (others > 0) {
     const detail =
@@ -43,7 +44,8 @@ export function decodeFollow(
   }
   // With `verdicts: own` it is an error already.
   if (speaksFor !== undefined && verdicts !== "own") {
-    const detail = "`speaksFor` of a server that only follows a cluster: it has no vote on health";
+    const detail =
+      "`speaksFor` has no effect with `follow`, because a follower has no vote on health";
     faults.push(fault("CONFIG_NO_EFFECT", at("speaksFor"), detail));
   }
   const decode = (section: "follow" | "relays"): readonly NamedAddress[] => {

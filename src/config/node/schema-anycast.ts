@@ -60,7 +60,12 @@ export const anycastFields = z
       doc: "How long the test must succeed before the address is announced again.",
     }).default(10),
     sites: z
-      .record(idField, reachableField("Where the site tells the others whether it is announced."))
+      .record(
+        idField,
+        reachableField(
+          "Address on which this site reports to the other sites whether it is announced.",
+        ),
+      )
       .default({})
       .meta({
         description:

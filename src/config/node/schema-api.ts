@@ -30,7 +30,7 @@ const publicUrlField = z
   })
   .meta({
     description:
-      "Address of the console, such as `https://ops.example.org/dns/`; for a reverse proxy, and for `oidc`. The API accepts its host in `Host`, and changes from its pages.",
+      "Address of the console, such as `https://ops.example.org/dns/`; for a reverse proxy, and for `oidc`. The API accepts its host name in the `Host` header, and accepts changes from pages at that address.",
     "x-type": "URL",
   });
 
@@ -44,7 +44,7 @@ const nameField = z
 
 const roleField = oneOf(
   roles,
-  "`verdicts` only sends verdicts, `read` sees everything except the audit log, `report` also sends the measurements of browsers, `operate` also sends verdicts, drains, reloads and changes records, `admin` also stops the server and changes a cluster.",
+  "`verdicts` may only send probe verdicts. `read` may read everything except the audit log. `report` may also send browser measurements. `operate` may also send verdicts, drain, reload and change records. `admin` may also stop the server and change a cluster.",
 );
 
 const hashField = z
@@ -63,12 +63,19 @@ const tokenFields = z
     role: roleField,
     sha256: hashField.optional(),
     file: pathField("File that contains the token. Read again when it changes.").optional(),
-    rights: rightsField("Limits the token to zones, names and types, and closes all other routes."),
+    rights: rightsField(
+      "Restricts the token to these zones, names and types. All other API routes are refused.",
+    ),
   })
   .meta({ description: "A token." });
 
 const clientFields = z
-  .strictObject({ role: roleField, rights: rightsField("As for a token.") })
+  .strictObject({
+    role: roleField,
+    rights: rightsField(
+      "Restricts the client to these zones, names and types, like `rights` of a token.",
+    ),
+  })
   .meta({ description: "A client with a certificate." });
 
 export const apiAccessFields = z
@@ -79,7 +86,7 @@ export const apiAccessFields = z
     key: pathField("PEM file with the private key, without a passphrase.").optional(),
     names: z.array(nameField).max(50).default([]).meta({
       description:
-        "Further host names and addresses for the self-signed certificate, such as a public address behind NAT. A certificate that lacks one is replaced.",
+        "Further host names and addresses for the self-signed certificate, such as a public address behind NAT. The certificate is regenerated if one of them is missing from it.",
       "x-type": "list of host names and addresses",
     }),
     clientCa: pathField(
@@ -100,7 +107,7 @@ export const apiAccessFields = z
     requestsPerSecond: integer({
       min: 1,
       max: 1_000_000,
-      doc: "Requests from one IPv4 address or IPv6 /64. Loopback addresses have no limit.",
+      doc: "Maximum requests per second from one IPv4 address or IPv6 /64. Loopback addresses have no limit.",
     }).default(100),
     withoutToken: oneOf(
       openToAll,

@@ -16,7 +16,7 @@ const etcdFields = z
     }),
     prefix: text({
       max: 255,
-      doc: "Beginning of all keys. Equal on all servers of a cluster, and different for each cluster.",
+      doc: "Prefix of all keys in etcd. Must be the same on all servers of a cluster, and different for each cluster.",
     }).default("/azimuth"),
     ca: pathField(
       "PEM file with the authorities of https URLs; those of Node.js and the system if not given.",
@@ -30,7 +30,7 @@ const etcdFields = z
   })
   .meta({
     description:
-      "An etcd, version 3.4 or later, that keeps the shared configuration. It replaces `servers` and the certificates beside them.",
+      "An etcd cluster, version 3.4 or later, that stores the shared configuration. Use it instead of `servers`.",
   });
 
 const placeField = z.string().check((context) => {
@@ -53,27 +53,27 @@ const rolloutFields = z
       min: 1,
       max: STAGE_SECS_MAX,
       unit: "seconds",
-      doc: "Time that each stage lasts at least.",
+      doc: "Minimum duration of each stage.",
     }).default(600),
     successMinRatio: decimal({
       min: 0,
       max: 1,
-      doc: "Guard: share of passed probes of endpoints that only the new revision has, relative to the other endpoints. 0 disables it.",
+      doc: "Guard: minimum probe success rate of the endpoints that the new revision adds, relative to the other endpoints. 0 disables it.",
     }).default(0.9995),
     latencyMaxRatio: decimal({
       min: 1,
       max: 1000,
-      doc: "Guard: P95 of the probe time of such endpoints, relative to the other endpoints at the same POP.",
+      doc: "Guard: maximum 95th percentile of the probe time of the endpoints that the new revision adds, relative to the other endpoints at the same POP.",
     }).default(1.5),
     servfailMaxRatio: decimal({
       min: 0,
       max: 1,
-      doc: "Guard: share of SERVFAIL among all answers, in addition to the share before the rollout. 1 disables it.",
+      doc: "Guard: maximum increase in the share of SERVFAIL answers since the rollout began. 1 disables it.",
     }).default(0.005),
     loadMaxRatio: decimal({
       min: 0,
       max: 1000,
-      doc: "Guard: load of an endpoint, relative to its capacity. Endpoints that had more before the rollout do not count.",
+      doc: "Guard: maximum load of an endpoint, relative to its capacity. Endpoints that exceeded it before the rollout are ignored.",
     }).default(1),
   })
   .meta({
@@ -91,19 +91,19 @@ export const clusterFields = z
     servers: z
       .record(
         idField,
-        peerField("Address or host name of the server for the others, with its port."),
+        peerField("Address or host name, with port, at which the other servers reach this one."),
       )
       .default({})
       .meta({
         description:
-          "All servers of the cluster, including this one: `{ ns1: 192.0.2.1:5301, ns2: ns2.example.net:5301 }`. Equal on all servers. A host name is resolved for each connection. The names are those in `node.name` and in the certificates. Without servers there is no cluster.",
+          "All servers of the cluster, including this one: `{ ns1: 192.0.2.1:5301, ns2: ns2.example.net:5301 }`. Must be the same on all servers. A host name is resolved for each connection. The names are those in `node.name` and in the certificates. Without servers there is no cluster.",
         "x-type": "mapping of names to host:port",
       }),
     follow: namedServers(
-      "Servers of a cluster whose configuration and health this server takes over: `{ ns1: 192.0.2.1:5301 }`. It only answers, and is no part of the cluster (docs/follow.md). The names are those in their certificates.",
+      "Servers of a cluster from which this server copies configuration and health: `{ ns1: 192.0.2.1:5301 }`. It answers queries, but is not a member of the cluster (docs/follow.md). The names are those in their certificates.",
     ),
     relays: namedServers(
-      "With `follow`: servers nearby that follow the same cluster and pass everything on. They are asked before those in `follow`.",
+      "With `follow`: nearby followers of the same cluster that relay its data. They are tried before those in `follow`.",
     ),
     listen: listenField(
       "Address on which this server listens for the others; its address in `servers` if not given, or all addresses if that is a host name. With `follow` it makes this server a relay.",
@@ -118,11 +118,11 @@ export const clusterFields = z
     etcd: etcdFields.prefault({}),
     verdicts: oneOf(
       ["majority", "own"],
-      "Who decides whether an endpoint is up: `majority` of the servers that can judge it, or each server by its `own` probes.",
+      "How the health of an endpoint is decided. `majority`: by a vote of the servers that have a probe result for it. `own`: each server uses its own probe results.",
     ).default("majority"),
     speaksFor: z.array(placeField).min(1).max(64).optional().meta({
       description:
-        "Regions whose clients go by the probe results of this server: `[EU]`, `[NA/US, NA/CA]`. All regions if not given. At least two servers have to speak for a region; otherwise the common status counts there.",
+        "Regions whose clients are steered by the probe results of this server: `[EU]`, `[NA/US, NA/CA]`. All regions if not given. At least two servers must list a region; otherwise the cluster-wide health applies there.",
       "x-type": "list of location paths",
     }),
     rollout: rolloutFields.prefault({}),

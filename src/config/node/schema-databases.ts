@@ -7,10 +7,10 @@ import { urlField } from "./schema-telemetry.ts";
 const databaseFields = z
   .strictObject({
     file: pathField(
-      "Path of the database, as in the map that uses it. The server must be allowed to write to its folder. A name that ends in `.csv` is that of a geofeed. Not for `builtin`.",
+      "Path of the database, as in the map that uses it. The server must be allowed to write to its folder. A file whose name ends in `.csv` is a geofeed. Not for `builtin`.",
     ).optional(),
     url: urlField(
-      "URL of new versions: an MMDB file, plain, as `.gz` or in a `.tar.gz`. `{secret}` is replaced by the secret, and `{month}` by one such as 2026-12. Without a URL, use `azimuth database put` for new versions.",
+      "URL of new versions: an MMDB file, plain, as `.gz` or in a `.tar.gz`. `{secret}` is replaced by the secret, and `{month}` by the month, such as 2026-12. Without a URL, use `azimuth database put` for new versions.",
     ).optional(),
     checksumUrl: urlField(
       "URL of the SHA-256 checksum of the download, in a text or JSON document. If it has not changed, nothing is downloaded.",
@@ -35,7 +35,7 @@ const databaseFields = z
       min: 0,
       max: 100,
       unit: "%",
-      doc: "A new version that would move more of the clients of a name to other endpoints is refused.",
+      doc: "Largest share of a name's clients that a new version may move to other endpoints. A version that moves more is refused.",
     }).default(10),
   })
   .meta({ description: "A geographic database." });

@@ -16,7 +16,7 @@ export const rateLimitFields = z
   .strictObject({
     mode: mode("Limit identical answers to the same network. `dry-run` only counts them."),
     answersPerSecond: rate(
-      "Identical answers to one IPv4 address; larger networks get a multiple.",
+      "Maximum identical answers per second to one IPv4 address. Larger networks get a multiple of it.",
     ).default(50),
     answersAtOnce: integer({
       min: 1,
@@ -35,7 +35,7 @@ export const rateLimitFields = z
       min: 1,
       max: 1_000_000,
       unit: "µs per second",
-      doc: "Time of these threads for one IPv4 address, including TLS handshakes; larger networks get a multiple.",
+      doc: "Maximum processor time of the TCP, TLS and HTTPS threads for one IPv4 address, including TLS handshakes. Larger networks get a multiple of it.",
     }).default(5000),
     streamMicrosAtOnce: integer({
       min: 1,
@@ -48,8 +48,12 @@ export const rateLimitFields = z
       "x-type": "list of prefixes",
     }),
     requestMode: mode("Limit requests before they are answered. `dry-run` only counts them."),
-    requestsPerAddress: rate("Requests from one IPv4 address or IPv6 /64.").default(5),
-    requestsPerNetwork: rate("Requests from one IPv4 /24 or IPv6 /48.").default(50),
+    requestsPerAddress: rate(
+      "Maximum requests per second from one IPv4 address or IPv6 /64.",
+    ).default(5),
+    requestsPerNetwork: rate("Maximum requests per second from one IPv4 /24 or IPv6 /48.").default(
+      50,
+    ),
     requestAction: oneOf(
       ["truncate", "refuse", "servfail"],
       "Answer to requests over the limit. Resolvers remember REFUSED and SERVFAIL for minutes (RFC 9520).",
@@ -57,5 +61,5 @@ export const rateLimitFields = z
   })
   .meta({
     description:
-      "Rate limits for UDP clients without a valid cookie, and for the time of TCP, TLS and HTTPS.",
+      "Rate limits for UDP clients without a valid cookie, and limits on the processor time of TCP, TLS and HTTPS clients.",
   });

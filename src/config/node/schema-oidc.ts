@@ -6,10 +6,18 @@ import { rightsField } from "../../resource/schema/schema-rights.ts";
 import { urlField } from "./schema-telemetry.ts";
 
 // `verdicts` is for programs: it cannot open the console.
-const roleField = oneOf(["read", "report", "operate", "admin"], "As for a token.");
+const roleField = oneOf(
+  ["read", "report", "operate", "admin"],
+  "Role of the group's members, like `role` of a token.",
+);
 
 const groupFields = z
-  .strictObject({ role: roleField, rights: rightsField("As for a token.") })
+  .strictObject({
+    role: roleField,
+    rights: rightsField(
+      "Restricts the group to these zones, names and types, like `rights` of a token.",
+    ),
+  })
   .meta({ description: "What the members of a group may do." });
 
 /** RFC 6749 §3.3. */
@@ -18,7 +26,7 @@ const scopeField = pattern(/^[!#-[\]-~]+$/, "a scope is one word, without quotes
 export const oidcFields = z
   .strictObject({
     issuer: urlField(
-      "The provider, exactly as `issuer` in its `/.well-known/openid-configuration`. It needs `https`, except on loopback.",
+      "URL of the provider, exactly as `issuer` in its `/.well-known/openid-configuration`. It needs `https`, except on loopback.",
     ),
     clientId: text({ max: 255, doc: "Id of the client that is registered at the provider." }),
     secretFile: pathField("File with the secret of that client. Read again when it changes."),

@@ -10,7 +10,11 @@ const BITS_MIN = { 4: 16, 6: 40 } as const;
 const regularField = networkField.check((context) => {
   const prefix = parseNetwork(context.value);
   if (typeof prefix === "string" || prefix.length >= BITS_MIN[prefix.family]) return;
-  push(context, "CONFIG_PREFIX", `the largest network is a /${BITS_MIN[prefix.family]}`);
+  push(
+    context,
+    "CONFIG_PREFIX",
+    `the network is too large: the largest allowed is a /${BITS_MIN[prefix.family]}`,
+  );
 });
 
 export const overloadFields = z
@@ -22,13 +26,13 @@ export const overloadFields = z
       min: 1,
       max: 604_800,
       unit: "s",
-      doc: "A network becomes regular when it has asked in each quarter of this time.",
+      doc: "A network counts as a regular resolver once it has sent queries in each quarter of this period.",
     }).default(3600),
     forgetSecs: integer({
       min: 1,
       max: 31_536_000,
       unit: "s",
-      doc: "A regular network is forgotten when it has not asked for this time.",
+      doc: "A regular network is forgotten after this time without a query.",
     }).default(604_800),
     networksMax: integer({
       min: 0,

@@ -64,7 +64,7 @@ export const dnstapFields = z
       doc: "Send one in this many requests, with its answer; 1 sends all.",
     }).default(100),
   })
-  .meta({ description: "Samples of queries and answers for a receiver of dnstap." });
+  .meta({ description: "Sends samples of queries and answers to a dnstap receiver." });
 
 export const otlpFields = z
   .strictObject({
@@ -86,7 +86,7 @@ export const otlpFields = z
       doc: "One in this many queries becomes a span; 0 for none.",
     }).default(0),
   })
-  .meta({ description: "Metrics and traces for a collector of OpenTelemetry." });
+  .meta({ description: "Sends metrics and traces to an OpenTelemetry collector." });
 
 export const webhooksField = z.record(idField, webhookFields).default({}).meta({
   description: "Webhooks for changes of endpoints, POPs and zones, by name.",

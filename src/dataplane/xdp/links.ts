@@ -22,7 +22,7 @@ export function createLink(program: Pick<XdpProgram, "attach">, mode: XdpStatus[
     // A driver may reset the interface at each try, but is not asked while any program is there.
     const isWorthTrying = shape !== tried || isBusy(code);
     tried = shape;
-    if (at === null) return "no Ethernet interface";
+    if (at === null) return "there is no Ethernet interface of this name";
     if (isWorthTrying) {
       code = program.attach(at.index, mode);
       // It still has this program, as after a change of its name or its MTU.
@@ -39,7 +39,7 @@ function isBusy(code: string | null): boolean {
 
 /** What the system's words mean here. */
 function explain(code: string, { kind, mtu }: Interface, mode: XdpStatus["mode"]): string {
-  if (isBusy(code)) return "another program has the interface";
+  if (isBusy(code)) return "another XDP program is attached to the interface";
   if (mode === "generic") return `Linux refuses the program (${code})`;
 
   const fallback = "set node.xdp.mode: generic";

@@ -81,7 +81,7 @@ const RTM = { GETLINK: 18, GETROUTE: 26, NEWNEIGH: 28, GETNEIGH: 30, GETRULE: 34
 /** Every change of the network reads all of them again. */
 const ROUTES_MAX = 10_000;
 export const TOO_MANY_ROUTES =
-  "the machine has too many routes to follow; set node.xdp.replyTo: sender if the routers that send queries also forward the answers";
+  "the machine has too many routes to track; set node.xdp.replyTo: sender if the routers that send queries also forward the answers";
 
 /** Without `needsRoutes`, only the routes to the machine itself are read. */
 export function readNetwork(ask: AskNetlink, needsRoutes: boolean): Network {
@@ -94,7 +94,7 @@ export function readNetwork(ask: AskNetlink, needsRoutes: boolean): Network {
   };
 
   const links = dump(ask, RTM.GETLINK, new Uint8Array(16));
-  if (links === null) throw new Error("the machine has too many interfaces to follow");
+  if (links === null) throw new Error("the machine has too many interfaces to track");
   const routes = list(RTM.GETROUTE, needsRoutes ? 0 : RT_TABLE.LOCAL);
   if (needsRoutes && routes.length > ROUTES_MAX) throw new Error(TOO_MANY_ROUTES);
 
@@ -291,7 +291,7 @@ const POLICY = {
 /** XDP cannot encrypt, so each policy of IPsec counts as a rule without a route. */
 function readIpsecRules(ask: AskNetlink): Rule[] {
   const policies = dump(ask, XFRM_MSG_GETPOLICY, new Uint8Array(POLICY.SIZE), NETLINK.XFRM);
-  if (policies === null) throw new Error("the machine has too many IPsec policies to follow");
+  if (policies === null) throw new Error("the machine has too many IPsec policies to track");
 
   return policies.flatMap(({ head, attributes }) => {
     const isBypass = head[POLICY.BLOCK] === 0 && !attributes.has(XFRMA.TMPL);

@@ -35,7 +35,12 @@ export function checkChains(context: CheckContext): void {
   for (const { from, to, path } of links) {
     if (from.map === to.map || from.map === "" || to.map === "") continue;
     const maps = `${from.id} has map ${from.map}, and ${to.id} has map ${to.map}`;
-    add(context, "CONFIG_POLICY_CHAIN", path, `policies must have one map: ${maps}`);
+    add(
+      context,
+      "CONFIG_POLICY_CHAIN",
+      path,
+      `policies that refer to each other must use the same map: ${maps}`,
+    );
   }
   checkDepth(links, context);
   if (context.faults.length === before) checkBranches(context);
@@ -90,7 +95,7 @@ function checkBranches(context: CheckContext): void {
     const { id } = policy;
     const ways = waysOf(policy);
     if (ways.some(({ length }) => length > SHARES_DEPTH_MAX)) {
-      const detail = `policy ${id}: a client meets more than ${SHARES_DEPTH_MAX} steps with shares`;
+      const detail = `policy ${id}: shares are nested more than ${SHARES_DEPTH_MAX} levels deep`;
       addAtKey(context, "CONFIG_SHARES", ["policies", id], detail);
     } else if (ways.length > BRANCHES_MAX || branchIds(id, ways).length > BRANCHES_MAX) {
       const detail = `policy ${id}: its shares make more than ${BRANCHES_MAX} branches`;
@@ -111,7 +116,7 @@ function checkDepth(links: readonly Link[], context: CheckContext): void {
   }
   const first = deep.find((link) => !left.includes(link));
   if (first !== undefined) {
-    const detail = `policy ${first.from.id} leads through more than ${DEPTH_MAX} policies`;
+    const detail = `policy ${first.from.id} starts a chain of more than ${DEPTH_MAX} policies`;
     add(context, "CONFIG_POLICY_CHAIN", first.path, detail);
   }
   checkCircles(left, context);
@@ -133,7 +138,12 @@ function checkCircles(links: readonly Link[], context: CheckContext): void {
     if (begin < 0) continue;
     const circle = way.slice(begin);
     const names = [...circle.map(({ from }) => from.id), at.id].join(" → ");
-    add(context, "CONFIG_POLICY_CHAIN", circle[0]!.path, `policies lead in a circle: ${names}`);
+    add(
+      context,
+      "CONFIG_POLICY_CHAIN",
+      circle[0]!.path,
+      `policies refer to each other in a loop: ${names}`,
+    );
   }
 }
 
@@ -160,7 +170,7 @@ function checkOuter(policy: Policy, context: CheckContext): void {
     // It says how a branch is picked.
     if (key === "picker" && hasShares(policy)) continue;
     if (OF_LISTS.includes(key) || valueAt(context.raw, [...path, key]) === undefined) continue;
-    const detail = `policy ${id}: ${key} has no effect, because it names no pool; write it into the policies that it names`;
+    const detail = `policy ${id}: ${key} has no effect, because this policy lists only other policies; set it in those`;
     addAtKey(context, "CONFIG_NO_EFFECT", [...path, key], detail);
   }
 }
@@ -169,7 +179,7 @@ function checkInner({ id }: Policy, context: CheckContext): void {
   const path = ["policies", id];
   for (const key of OF_NAMES) {
     if (valueAt(context.raw, [...path, key]) === undefined) continue;
-    const detail = `policy ${id}: ${key} has no effect, because no name has this policy; write it into the policy that names it`;
+    const detail = `policy ${id}: ${key} has no effect, because no name uses this policy directly; set it in the policy that refers to this one`;
     addAtKey(context, "CONFIG_NO_EFFECT", [...path, key], detail);
   }
 }

@@ -67,7 +67,7 @@ function findLearnObstacle(policy: Policy): string | null {
   if (learn === "on" && !usesLatency(policy))
     return `learn: on moves no region, because the scorer ${scorer} ignores latency here; use preset: fastest`;
   if (learn === "preview" && usesLatency(policy))
-    return `learn: preview does not keep regions in place, because the scorer ${scorer} follows latency; use preset: nearest`;
+    return `learn: preview still moves regions, because the scorer ${scorer} follows latency; use preset: nearest`;
   return null;
 }
 

@@ -267,7 +267,9 @@ function limitFaults(
   if (count > max)
     return [fault("CONFIG_LIMIT", place(), `${count} ${words} exceed the maximum of ${max}`)];
   if (count <= max * nearRatio) return [];
-  return [fault("CONFIG_LIMIT_NEAR", place(), `${count} ${words} of at most ${max}`)];
+  return [
+    fault("CONFIG_LIMIT_NEAR", place(), `${count} ${words} are close to the maximum of ${max}`),
+  ];
 }
 
 /** A misspelt resource would limit nothing. Without sources, capacities are for `what-if` alone. */
@@ -278,7 +280,7 @@ function checkCapacities(context: CheckContext): void {
   const check = ({ capacities }: Pick<Pop, "capacities">, ...path: string[]): void => {
     for (const name in capacities) {
       if (known.has(name)) continue;
-      const detail = `no source of load has the resource ${name}`;
+      const detail = `no entry in loads defines the resource ${name}`;
       addAtKey(context, "CONFIG_UNUSED", [...path, "capacities", name], detail);
     }
   };

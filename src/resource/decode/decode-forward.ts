@@ -63,7 +63,7 @@ export function decodeForward(
     ...(inFolder === undefined ? [] : [["forward", `the file ${inFolder}`] as const]),
   ];
   for (const [key, what] of wrong) {
-    const detail = `a zone with forward has no data here, so it cannot have ${what}`;
+    const detail = `a forwarded zone has no records of its own, so it cannot have ${what}`;
     faults.push(fault("CONFIG_KEYS_EXCLUSIVE", placeOf([...path, key], "key"), detail));
   }
   const upstreams = forward

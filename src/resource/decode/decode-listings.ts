@@ -113,7 +113,7 @@ export function decodeKubernetes(
   const { name } = fields;
   const isNamed = role === "ingress" || role === "gateway";
   if (isNamed && name === undefined) {
-    add(context, "CONFIG_KEY_MISSING", ["role"], `name is missing: that of the ${role}`);
+    add(context, "CONFIG_KEY_MISSING", ["role"], `name is missing: give the name of the ${role}`);
   } else if (!isNamed && name !== undefined) {
     add(context, "CONFIG_KEYS_EXCLUSIVE", ["name"], `name has no effect with the role ${role}`);
   }

@@ -194,7 +194,7 @@ function decodeHeaders(
     const refuse = (detail: string) => report("CONFIG_VALUE", ["headers", text], detail);
     if (name === "authorization" || name === "proxy-authorization") {
       refuse(
-        `${name} is secret, and the API shows headers: use tokenFile or headerFiles of a probe`,
+        `${name} is a secret, but the API shows headers to all readers: use tokenFile or headerFiles of a probe`,
       );
     } else if (!HEADER_VALUE.test(value)) {
       refuse(`the value of ${name} must be one line of at most 4096 ASCII characters`);
@@ -277,7 +277,7 @@ function decodeQuery(fields: NonNullable<ProbeFields["query"]>, report: Report):
   });
   const type = typeNumber(fields.type);
   if (type < 0 || isMetaType(type)) {
-    report("CONFIG_VALUE", ["query", "type"], `${fields.type} is not a type of records`);
+    report("CONFIG_VALUE", ["query", "type"], `${fields.type} is not a record type`);
     return fields;
   }
   const data = fields.data.map((text, i) => {

@@ -78,12 +78,13 @@ function checkSigning(policy: SigningPolicy, { placeOf, faults }: Findings): voi
     faults.push(fault(key, placeOf(["signing", id, field]), detail));
   };
   if (["on", "off", "true", "false"].includes(id)) {
-    const detail = `${id} has a meaning of its own in dnssec: choose another id`;
+    const detail = `${id} is a reserved value of dnssec: choose another id`;
     faults.push(fault("CONFIG_VALUE", placeOf(["signing", id], "key"), detail));
   }
   const leftSecs = validitySecs - renewSecs;
   if (leftSecs <= 0) {
-    const detail = "renewDays must be less than validityDays, or signatures expire in service";
+    const detail =
+      "renewDays must be less than validityDays, or signatures expire before they are renewed";
     add("CONFIG_VALUE", "renewDays", detail);
   } else if (leftSecs < dnskeyTtlSecs) {
     const detail = `a signature has ${leftSecs} seconds left when it is replaced, but dnskeyTtlSecs is ${dnskeyTtlSecs}`;
@@ -95,7 +96,7 @@ function checkSigning(policy: SigningPolicy, { placeOf, faults }: Findings): voi
     ["kskDays", policy.kskSecs],
   ] as const) {
     if (secs === undefined || secs > waitSecs) continue;
-    const detail = `a key would live ${secs} seconds, but its successor must be published for ${waitSecs} (dnskeyTtlSecs and marginSecs)`;
+    const detail = `a key would live ${secs} seconds, but its successor must first be published for ${waitSecs} seconds (dnskeyTtlSecs plus marginSecs)`;
     add("DNSSEC_TIMES", field, detail);
   }
 }

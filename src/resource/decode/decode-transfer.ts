@@ -54,7 +54,7 @@ export function decodeKey(
       "CONFIG_KEYS_EXCLUSIVE",
       path,
       fromApi
-        ? `key ${id} has its secret from the API`
+        ? `key ${id} has fromApi, so it cannot have secret or secretFile`
         : `key ${id} needs either secret or secretFile`,
       true,
     );

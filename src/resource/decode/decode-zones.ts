@@ -88,7 +88,7 @@ function noName(written: string, place: Place): Fault {
 }
 
 function twoFiles(apex: string, first: string, second: string, place: Place): Fault {
-  return fault("CONFIG_ZONE_TWICE", place, `${apex} is in ${first} and in ${second}`);
+  return fault("CONFIG_ZONE_TWICE", place, `${apex} has two zone files: ${first} and ${second}`);
 }
 
 /** Empty if the zone has none. */
@@ -329,7 +329,7 @@ function decodeAliases(
       return [];
     }
     if (primaries !== undefined) {
-      const detail = "a secondary follows no ALIAS records, so it cannot have aliases";
+      const detail = "a secondary zone does not resolve ALIAS records, so it cannot have aliases";
       faults.push(fault("CONFIG_KEYS_EXCLUSIVE", place, detail));
     }
     const regions = list.map((one) =>

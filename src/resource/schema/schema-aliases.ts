@@ -11,20 +11,22 @@ const region = text({ max: 256, doc: "A location, `net/<name>` or `asn/<name>`, 
 const regionFields = z
   .strictObject({
     region,
-    subnet: prefixField.meta({ description: "The client subnet to ask with for this region." }),
+    subnet: prefixField.meta({
+      description: "Client subnet that is sent in the queries for this region.",
+    }),
   })
   .meta({ description: "A region with its subnet. The region alone is the short form." });
 
 const aliasFields = z
   .strictObject({
-    map: reference("Map that places the clients."),
+    map: reference("Map that locates the clients."),
     regions: z
       .array(z.union([region, regionFields]))
       .min(1)
       .max(REGIONS_MAX)
       .meta({
         description:
-          "Regions for which the target is asked separately, each with a client subnet from the map or the given one.",
+          "Regions for which the target is resolved separately. Each query carries the region's `subnet`, or one taken from the map.",
       }),
   })
   .meta({ description: "The regions of an ALIAS record." });

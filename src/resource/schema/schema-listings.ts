@@ -6,7 +6,11 @@ import { flag, hostNameField, integer, oneOf, pathField, pattern, text } from ".
 const seconds = (min: number, max: number, doc: string) =>
   integer({ min, max, unit: "seconds", doc });
 
-const timeoutSecs = seconds(1, 300, "Time limit of a request, without the wait for a change.");
+const timeoutSecs = seconds(
+  1,
+  300,
+  "Time limit of a request, not counting the time that it waits for a change.",
+);
 const waitSecs = seconds(
   1,
   300,
@@ -120,7 +124,7 @@ export const consulFields = z
       "Use this tagged address, such as `wan`, with its `_ipv4` and `_ipv6` forms. Instances without it are left out.",
     ).optional(),
     onlyPassing: flag(
-      "Instances with a check in the state `warning` are not ready either.",
+      "Also treat instances with a check in the state `warning` as not ready.",
     ).default(false),
     staleMaxSecs: seconds(
       0,
@@ -147,7 +151,7 @@ export const srvFields = z
     name: hostNameField("Name of the SRV records, such as `_https._tcp.example.net`."),
     pattern: text({
       max: 253,
-      doc: "Form of the names of targets, which gives them labels: `*.{pop}.example.net`. `*` stands for any text within one label of the name.",
+      doc: "Pattern that extracts labels from the names of targets, such as `*.{pop}.example.net`. `*` stands for any text within one label of the name.",
     })
       .refine(
         (value) =>

@@ -19,15 +19,15 @@ const resourceFields = z
   .strictObject({
     load: text({
       max: 1024,
-      doc: "Name of the number, written like `load` of the source; the name of the resource if not given.",
+      doc: "Value that measures the use of this resource, written like the main `load`; the name of the resource if not given.",
     }).optional(),
-    rate: flag("`true` if the number is a counter.").default(false),
+    rate: flag("`true` if the value is a counter.").default(false),
     capacity: text({
       max: 1024,
-      doc: "Name of the number that is its capacity, if `capacities` or an agent do not give it.",
+      doc: "Value that gives the capacity of this resource, unless `capacities` or an agent gives it.",
     }).optional(),
   })
-  .meta({ description: "A further number that can limit an endpoint." });
+  .meta({ description: "An additional resource that can limit an endpoint, such as bandwidth." });
 
 export const loadFields = z
   .strictObject({
@@ -37,20 +37,20 @@ export const loadFields = z
     ).default("agent"),
     load: text({
       max: 1024,
-      doc: "Name of the number that is the load: one of the agent, such as `requests`, a path in JSON, such as `connections.active`, or a metric, with labels if needed. All series that match are added up.",
+      doc: "Value that measures the load: a field of the agent's report such as `requests`, a JSON path such as `connections.active`, or a Prometheus metric with optional labels. All series that match are added up.",
     }),
-    rate: flag(
-      "`true` if the number is a counter. Its growth per second is then the load.",
-    ).default(false),
+    rate: flag("`true` if the value is a counter. Its growth per second is then the load.").default(
+      false,
+    ),
     capacity: text({
       max: 1024,
-      doc: "Name of the number that is the capacity of the endpoint, written like `load`. An agent reports its capacity without this option.",
+      doc: "Value that gives the capacity of the endpoint, written like `load`. An agent reports its capacity without this option.",
     }).optional(),
     resources: z
       .record(resourceName, resourceFields)
       .optional()
       .meta({
-        description: `Up to ${RESOURCES_MAX} additional resources by name, such as \`bandwidth\`. The fullest one decides.`,
+        description: `Up to ${RESOURCES_MAX} additional resources by name, such as \`bandwidth\`. The resource that is closest to its capacity determines the load.`,
       }),
     port: integer({ min: 1, max: 65_535, doc: "Port on the endpoint." }).default(8080),
     path: text({

@@ -48,18 +48,19 @@ const json = z
   .strictObject({
     path: text({ max: 255, doc: "Path of the field, such as `status` or `checks.0.ok`." }),
     equals: scalar.optional().register(z.globalRegistry, {
-      description: "The value that it must have, of the same type.",
+      description: "Value that the field must have. The JSON type must match too.",
       "x-type": "text, number, true, false or null",
     }),
     oneOf: z.array(scalar).min(1).max(32).optional().register(z.globalRegistry, {
-      description: "The values that it may have.",
+      description: "Accepted values of the field.",
       "x-type": "list of values",
     }),
-    min: bound("Smallest number that it may be.").optional(),
-    max: bound("Largest number that it may be.").optional(),
+    min: bound("Smallest accepted value of the field.").optional(),
+    max: bound("Largest accepted value of the field.").optional(),
   })
   .register(z.globalRegistry, {
-    description: "HTTP only: a field that the body, JSON of up to 64 KiB, must have.",
+    description:
+      "HTTP only: a field that the response must contain. The body must be JSON of at most 64 KiB.",
   });
 
 const octetText = (description: string) =>
@@ -99,7 +100,7 @@ export const probeFields = z
   .strictObject({
     kind: oneOf(
       probeKinds,
-      "What an attempt does: an HTTP request, a gRPC health check, a connection over TCP or TLS, a datagram, a DNS query or a ping. With `push`, `file` and `command` the verdict comes from outside.",
+      "Kind of probe: an HTTP request, a gRPC health check, a connection over TCP or TLS, a datagram, a DNS query or a ping. With `push`, `file` and `command` another program supplies the result.",
     ),
     port: port(
       "Port on the endpoint; if not given, 443 with TLS, 53 for `dns`, else 80. `udp` needs one.",
@@ -110,20 +111,21 @@ export const probeFields = z
     ).default("HEAD"),
     path: text({ max: 2048, doc: "HTTP only: path of the request." }).default("/"),
     host: hostField(
-      "HTTP, gRPC and TLS: Host header. With TLS, the certificate must be valid for this name. If empty, the endpoint's address is used. An endpoint with a `host` is probed under that name. So is a `target`, if this option is empty.",
+      "HTTP, gRPC and TLS: Host header. With TLS, the certificate must be valid for this name. If empty, the endpoint's address is used. An endpoint with its own `host` is probed under that name. If this option is empty, an endpoint with a `target` is probed under the target's name.",
       true,
     ).default(""),
     sni: sni.optional(),
     forceHost: flag("Use `host` and `sni` even for endpoints that have a `host`.").optional(),
     headers: headers.optional(),
     headerFiles: z.record(z.string(), pathField("File.")).optional().register(z.globalRegistry, {
-      description: "HTTP and gRPC: secret headers, by name: the file with the value of each.",
+      description:
+        "HTTP and gRPC: secret headers. Maps each header name to the file that contains its value.",
       "x-type": "paths by name",
     }),
     tokenFile: pathField("HTTP and gRPC: file with a bearer token.").optional(),
     trustedHosts: z.array(z.string().max(255)).max(64).optional().register(z.globalRegistry, {
       description:
-        "Host names of endpoints that get `tokenFile` and `headerFiles`, such as `*.edge.example.org`. Other endpoints with a host name do not.",
+        "Host names to which the secrets of `tokenFile` and `headerFiles` may be sent, such as `*.edge.example.org`. Endpoints with any other host name do not get them.",
       "x-type": "list of names",
     }),
     statuses: statuses.default(["200-399"]).meta({
@@ -172,7 +174,7 @@ export const probeFields = z
     retries: integer({
       min: 0,
       max: 10,
-      doc: "Number of retries in a round when one fails.",
+      doc: "Number of retries in a round after a failed attempt.",
     }).default(2),
     rise: integer({
       min: 1,

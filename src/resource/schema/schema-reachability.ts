@@ -8,17 +8,17 @@ export const reachabilityFields = z
     failureRatio: decimal({
       min: 0.1,
       max: 1,
-      doc: "Fraction of a region's networks that must fail to reach a POP. It returns below half of this.",
+      doc: "Fraction of a region's networks that must fail to reach a POP. The POP is used again when the fraction falls below half of this value.",
     }).default(0.5),
     networksMin: integer({
       min: 4,
       max: 50,
-      doc: "Client networks of the region that must have tried the POP.",
+      doc: "Minimum number of the region's client networks that must have tried the POP.",
     }).default(20),
     samplesMin: integer({
       min: 4,
       max: 150,
-      doc: "Number of results that are needed. The last three of each network are used.",
+      doc: "Minimum number of results. The last three of each network are used.",
     }).default(30),
     windowSecs: integer({
       min: 10,
@@ -35,7 +35,7 @@ export const reachabilityFields = z
     regionsMaxRatio: decimal({
       min: 0,
       max: 1,
-      doc: "Largest fraction of the map's regions for which something is left out. One region is always allowed.",
+      doc: "Largest fraction of the map's regions for which a POP or CDN is left out. One region is always allowed.",
     }).default(0.1),
     pools: z.array(reference("Id.")).min(1).optional().meta({
       description: "Pools whose endpoints may be left out; all if not given.",

@@ -34,15 +34,19 @@ const typeList = (doc: string) =>
 const ruleFields = z
   .strictObject({
     zones: patternList(
-      "Zones of the rule. The label `*` stands for one label, and `**` for any number.",
+      "Zones that the rule matches. The label `*` stands for one label, and `**` for any number.",
     ),
     names: patternList(
-      "Names of the rule, with the same wildcards; all if not given. A name is relative, absolute (with a final dot, or ending in the zone's name), or @ for the apex.",
+      "Names that the rule matches, with the same wildcards; all if not given. A name is relative, absolute (with a final dot, or ending in the zone's name), or @ for the apex.",
     ).optional(),
-    types: typeList("Record types of the rule; all if not given.").optional(),
-    exceptTypes: typeList("Record types that the rule leaves to later rules.").optional(),
+    types: typeList("Record types that the rule matches; all if not given.").optional(),
+    exceptTypes: typeList(
+      "Record types that the rule does not match. Later rules decide on them.",
+    ).optional(),
     deny: flag("Refuse what the rule matches.").optional(),
-    manage: flag("Also create and delete these zones, and change their settings.").optional(),
+    manage: flag(
+      "Also allow creating and deleting these zones, and changing their settings.",
+    ).optional(),
   })
   .check(({ value, issues }) => {
     const { names, types = [], exceptTypes = [], deny, manage } = value;
@@ -51,7 +55,10 @@ const ruleFields = z
       issues.push({ code: "custom", input: value, path: [field], message, params });
     };
     if (manage && (deny || names !== undefined || types.length + exceptTypes.length > 0)) {
-      refuse("manage", "it includes all records, so the rule can have no names, types or deny");
+      refuse(
+        "manage",
+        "manage covers all records, so the rule cannot have names, types, exceptTypes or deny",
+      );
     }
     const isAny = (text: string): boolean => typeNumber(text) === Type.ANY;
     if (!deny && types.some(isAny)) refuse("types", "ANY can only be denied; omit types for all");

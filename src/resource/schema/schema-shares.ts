@@ -19,7 +19,8 @@ function refusalOf(shares: WrittenShares): string | null {
   const all = Object.values(shares);
   const sum = all.reduce<number>((total, one) => total + weightOf(one), 0);
   const percents = all.filter((one) => typeof one === "string").length;
-  if (all.length > PLAN_ENTRIES_MAX) return `at most ${PLAN_ENTRIES_MAX} can share one step`;
+  if (all.length > PLAN_ENTRIES_MAX)
+    return `at most ${PLAN_ENTRIES_MAX} pools or policies can share the clients`;
   if (sum === 0) return "at least one share must be more than 0";
   if (percents === 0 || !(Math.abs(sum - 100) > PERCENT_SLACK)) return null;
   return `the shares add up to ${Number(sum.toFixed(2))} %, but must add up to 100 %`;

@@ -26,22 +26,22 @@ export const signingFields = z
     ).optional(),
     denial: oneOf(
       ["nsec", "nsec3"],
-      "How missing names are proven. `nsec3` hashes the names, without salt, iterations and opt-out. If not given, a zone keeps what it has, and a new one gets `nsec`.",
+      "How non-existence is proven. `nsec3` hashes the names, without salt, iterations and opt-out. If not given, a zone keeps what it has, and a new one gets `nsec`.",
     ).optional(),
     validityDays: days(365, "Lifetime of a signature.").default(
       DEFAULT_SIGNING.validitySecs / DAY_SECS,
     ),
     renewDays: days(
       365,
-      "Age at which a signature is replaced. If not given, 4 of 14 days, and the same fraction of another validity.",
+      "Age at which a signature is replaced. If not given, 4/14 of `validityDays`, which is 4 days by default.",
     ).optional(),
     zskDays: days(
       36_500,
-      "Lifetime of the key that signs the records, which is then replaced automatically. If not given, a new zone gets a single key.",
+      "Lifetime of the ZSK, which is then rolled automatically. If not given, a new zone gets a single key.",
     ).optional(),
     kskDays: days(
       36_500,
-      "Lifetime of the key that the parent zone has a DS for. Its replacement needs a new DS there. Unlimited if not given.",
+      "Lifetime of the KSK. Its rollover needs a new DS in the parent zone. Unlimited if not given.",
     ).optional(),
     dnskeyTtlSecs: seconds(1, "TTL of the DNSKEY, CDS and CDNSKEY records.").default(
       DEFAULT_SIGNING.dnskeyTtlSecs,
@@ -49,9 +49,10 @@ export const signingFields = z
     marginSecs: seconds(0, "Time that is added to each wait for caches in a rollover.").default(
       DEFAULT_SIGNING.marginSecs,
     ),
-    parentCheckSecs: seconds(1, "Interval of the queries for the DS while it is awaited.").default(
-      DEFAULT_SIGNING.parentCheckSecs,
-    ),
+    parentCheckSecs: seconds(
+      1,
+      "How often the parent zone is queried while a change of the DS is pending.",
+    ).default(DEFAULT_SIGNING.parentCheckSecs),
     parents: servers(
       "Servers of the parent zone, which are asked for the DS. If empty, they are looked up.",
     ),
@@ -62,7 +63,7 @@ export const signingFields = z
       .boolean()
       .optional()
       .describe(
-        "The zones are signed already, and get their keys by `azimuth dnssec import`. Until then no key is made, and they are never served unsigned.",
+        "The zones are signed already, and get their keys by `azimuth dnssec import`. Until then no key is generated, and they are never served unsigned.",
       ),
     replaceSignatures: z
       .boolean()

@@ -27,16 +27,16 @@ const label = (name: string, doc: string) => text({ max: 317, doc }).default(nam
 export const sourceFields = z
   .strictObject({
     ...kinds,
-    pop: reference("POP of targets without the label for it.").optional(),
+    pop: reference("POP of targets that have no POP label.").optional(),
     weight: integer({
       min: 0,
       max: WEIGHT_MAX,
-      doc: "Weight of targets without the label for it.",
+      doc: "Weight of targets that have no weight label.",
     }).default(100),
     capacity: decimal({
       min: 0,
       max: 1e12,
-      doc: "Capacity of targets without the label for it. 0 means not set.",
+      doc: "Capacity of targets that have no capacity label. 0 means not set.",
     }).default(0),
     labels: z
       .strictObject({
@@ -60,13 +60,13 @@ export const sourceFields = z
     holdBelowRatio: decimal({
       min: 0,
       max: 1,
-      doc: "If the list falls below this fraction of its largest size of the last five minutes, the missing targets stay. 0 turns this off.",
+      doc: "If the list shrinks below this fraction of its largest size in the last five minutes, the missing targets are kept. 0 turns this off.",
     }).default(0.3),
     holdSecs: integer({
       min: 1,
       max: 30 * 86_400,
       unit: "seconds",
-      doc: "How long these targets are kept, unless probes find them down or `azimuth source accept` removes them.",
+      doc: "How long missing targets are kept after the list has shrunk, unless probes find them down or `azimuth source accept` removes them.",
     }).default(3600),
   })
   .meta({ description: "A list of endpoints that is kept elsewhere." });
@@ -75,6 +75,6 @@ export type SourceFields = z.infer<typeof sourceFields>;
 
 export const allowAddressesField = z.array(networkField).max(1000).meta({
   description:
-    "Loopback, link-local, private and other special addresses that sources, host names and ALIAS targets may give. Others of these kinds are neither probed nor served.",
+    "Loopback, link-local, private and other special addresses that sources, host names and ALIAS targets may give. Special addresses that are not listed here are neither probed nor served.",
   "x-type": "list of prefixes",
 });

@@ -21,14 +21,14 @@ export const zoneTemplateFields = z
     contact: nameField(
       "Mailbox of the person responsible, such as hostmaster@example.org. If not given, `hostmaster` at the zone.",
     ).optional(),
-    ttlSecs: seconds("TTL of the SOA and NS records, and of records that are given none.").default(
-      TEMPLATE_TTL_SECS,
-    ),
-    refreshSecs: seconds("Time after which a secondary compares its serial.").default(10_800),
-    retrySecs: seconds("Time after which a secondary repeats a failed attempt.").default(3600),
-    expireSecs: seconds("How long a secondary serves the zone without a primary.").default(
-      1_209_600,
-    ),
+    ttlSecs: seconds(
+      "TTL of the SOA and NS records, and of records without a TTL of their own.",
+    ).default(TEMPLATE_TTL_SECS),
+    refreshSecs: seconds("SOA refresh: how often a secondary checks the serial.").default(10_800),
+    retrySecs: seconds("SOA retry: how long a secondary waits after a failed check.").default(3600),
+    expireSecs: seconds(
+      "SOA expire: how long a secondary serves the zone without reaching a primary.",
+    ).default(1_209_600),
     negativeTtlSecs: seconds("TTL of negative answers.", 0).default(300),
   })
   .meta({

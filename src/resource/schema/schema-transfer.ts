@@ -53,7 +53,7 @@ export const keyFields = z
       "File with the secret, instead of `secret`: base64, or the output of `tsig-keygen` or `keymgr -t`.",
     ).optional(),
     fromApi: flag(
-      "Algorithm and secret are those of the key of this name that was made by API.",
+      "Take the algorithm and secret from the key with this name that was created by API.",
     ).optional(),
     rights: rightsField("Limits what the key may change in zones whose `allowUpdate` admits it."),
   })
@@ -82,7 +82,7 @@ export const remoteFields = z
   .strictObject({
     addresses: z.array(serverAddress).min(1).max(LIST_MAX.addresses).meta({
       description:
-        "Addresses of the server. A primary is asked at each of them. The default port is 53, or 853 with `tls`.",
+        "Addresses of the server. For a primary, each of them is tried. The default port is 53, or 853 with `tls`.",
       "x-type": "list of address:port",
     }),
     key: reference("TSIG key that signs all messages to and from the server.").optional(),
@@ -117,7 +117,7 @@ const notifyNsFields = z
     port: integer({ min: 1, max: 65_535, doc: "Port of these servers." }).default(53),
     primary: flag("Also notify the server that the SOA names as primary.").default(false),
     sources: z.array(addressField(0, "Address.")).max(2).optional().meta({
-      description: "Local addresses from which it is sent: one for IPv4, one for IPv6.",
+      description: "Local addresses from which NOTIFY is sent: one for IPv4, one for IPv6.",
       "x-type": "list of IP addresses",
     }),
     resolvers: z.array(serverAddress).min(1).max(8).optional().meta({
@@ -221,14 +221,17 @@ export const catalogFields = z
           "Settings for groups of members, by the value of the property `group`. If a member has several groups, the first one listed here applies.",
       }),
   })
-  .meta({ description: "The zone lists zones to serve (RFC 9432). `true` is short for `{}`." });
+  .meta({
+    description:
+      "Makes the zone a catalog zone, whose members this server serves (RFC 9432). `true` is short for `{}`.",
+  });
 
 export const producedCatalogFields = z
   .strictObject({
     zones: patternList(
-      "Zones that it lists. The label `*` stands for one label, and `**` for any number.",
+      "Zones that the catalog lists. The label `*` stands for one label, and `**` for any number.",
     ).default(["**"]),
-    exceptZones: patternList("Zones that it does not list, in the same form.").optional(),
+    exceptZones: patternList("Zones that the catalog omits, in the same form.").optional(),
     notify: transferShape.notify,
     allowTransfer: transferShape.allowTransfer,
   })

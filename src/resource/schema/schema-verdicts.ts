@@ -12,7 +12,7 @@ export const verdictShape = {
     min: 1,
     max: 30 * 86_400,
     unit: "seconds",
-    doc: "`file` only: its verdicts expire if it is not written for this long; never if not given.",
+    doc: "`file` only: the verdicts expire if the file is not written for this long; never if not given.",
   }).optional(),
   otherwise: oneOf(
     ["unknown", "up", "down"],

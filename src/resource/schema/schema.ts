@@ -121,7 +121,7 @@ export const popFields = z
       min: 0,
       max: 20_000,
       unit: "kilometres",
-      doc: "Added to the distance to clients. They get another POP unless it is farther by more than this.",
+      doc: "Kilometres added to the POP's distance from every client, so that other POPs are preferred unless they are that much farther away.",
     }).optional(),
     records: recordsField(
       "Records for endpoints of the POP that have none of the same type themselves.",
@@ -170,7 +170,7 @@ export const endpointFields = z
   })
   .meta({
     description:
-      "What an answer can contain: an address of each family, the addresses of a host name, a CNAME target, or other records.",
+      "A destination for clients: an IPv4 and an IPv6 address, the addresses of a host name, a CNAME target, or other records.",
   });
 
 export const poolFields = z
@@ -265,12 +265,14 @@ export const mapFields = z
     ).optional(),
     geofeeds: z.array(pathField("File.")).max(64).optional().meta({
       description:
-        "Files in which operators say where their networks are (RFC 8805). They override the database, and later files override earlier ones.",
+        "Geofeeds (RFC 8805): files in which network operators publish the locations of their prefixes. They override the database, and later files override earlier ones.",
     }),
     country: pathField(
       "Country database (MMDB), instead of `database`. Distances are great circles. `default` is the included one, with data of the NRO (nro.net) under CC BY 4.0.",
     ).optional(),
-    city: pathField("The same for a city database.").optional(),
+    city: pathField(
+      "City database (MMDB), instead of `database`. Distances are great circles.",
+    ).optional(),
     asn: pathField("ASN database (MMDB).").optional(),
     latency: pathField(
       "File with latencies that clients have measured, for scorers that compare latency. Each line has an address or network, a POP and milliseconds.",
@@ -278,7 +280,7 @@ export const mapFields = z
     latencySmoothing: decimal({
       min: 0,
       max: 0.999,
-      doc: "Fraction of the old latency of a region that is left after a minute of other measurements (the λ of an EWMA); 0.85 if not given, 0 for none.",
+      doc: "Weight that a region's previous latency keeps after one minute of new measurements (the λ of an EWMA); 0.85 if not given, 0 for none.",
     }).optional(),
     reachability: reachabilityFields.optional(),
     resolvers: pathField(
@@ -334,7 +336,7 @@ export const policyFields = z
     pool: reference("Pool for all clients. Short for `match` with only `default`.").optional(),
     pools: stepsField("Pools for all clients, in failover order.").optional(),
     shares: sharesField(
-      "Pools or policies that share all clients, such as `{ own: 90%, rented: 10% }`. 0 is a standby. Short for `pools` with this one step.",
+      "Pools or policies that share all clients, such as `{ own: 90%, rented: 10% }`. 0 is a standby. Short for `pools` with these shares as its only entry.",
     ).optional(),
     overflow: referenceList(
       "With `shares`: pools or policies, in order, that take clients when a branch is full or all branches are down.",
@@ -353,7 +355,7 @@ export const policyFields = z
       min: 0,
       max: 7,
       unit: "POPs",
-      doc: "With `nearest`: number of the best POPs that never answer. Use it for a second name that clients try when the first one fails.",
+      doc: "With `nearest`: number of best POPs that are left out of answers. Use it for a second name that clients try when the first one fails.",
     }).optional(),
     toleranceRatio: decimal({
       min: 0,
@@ -431,7 +433,7 @@ export const policyFields = z
       doc: "Commands do not take more POPs than this out of service at a time, unless they use --force.",
     }).optional(),
     ttlSecs: ttl("TTL in normal operation.").default(300),
-    ttlDegradedSecs: ttl("TTL after the failure of an endpoint at a POP in use.").default(60),
+    ttlDegradedSecs: ttl("TTL after an endpoint fails at a POP that the clients use.").default(60),
     ttlMinSecs: ttl(
       "Lowest TTL. The TTL is lowered before an endpoint's `active` takes it out of service, and to match the TTL of a `host`; `ttlDegradedSecs` if not given.",
     ).optional(),
@@ -443,7 +445,7 @@ export const policyFields = z
     sticky: stickyFields.prefault({}),
     client: oneOf(
       ["ecs", "resolver", "site"],
-      "What locates the client. `ecs`: the client subnet of the query, or the resolver if there is none. `resolver`: always the resolver. `site`: the client subnet, or the location of this server (`node.location`) if there is none.",
+      "How the client is located. `ecs`: the client subnet of the query, or the resolver if there is none. `resolver`: always the resolver. `site`: the client subnet, or the location of this server (`node.location`) if there is none.",
     ).default("ecs"),
     negativeTtlSecs: ttl("Largest TTL of a negative answer for a steered name.").default(5),
   })

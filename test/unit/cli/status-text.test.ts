@@ -69,11 +69,16 @@ test("answers at XDP, if they were asked for", () => {
   const passed = { option: 2, name: 0, type: 1 };
   const interfaces = [
     { name: "eth0", refusal: null, answers: 7, passed },
-    { name: "eth1", refusal: "another program has the interface", answers: 0, passed: {} },
+    {
+      name: "eth1",
+      refusal: "another XDP program is attached to the interface",
+      answers: 0,
+      passed: {},
+    },
   ];
   const text = statusText({ ...status, xdp: { ...base, interfaces } }, false);
   assert.match(text, /^xdp eth0 +mode native, answered 7, passed 3 \(option 2, type 1\)$/m);
-  assert.match(text, /^xdp eth1 +not in use: another program has the interface$/m);
+  assert.match(text, /^xdp eth1 +not in use: another XDP program is attached to the interface$/m);
   const none = statusText({ ...status, xdp: { ...base, refusal: "no rights" } }, false);
   assert.match(none, /^xdp {8}not in use: no rights$/m);
 });

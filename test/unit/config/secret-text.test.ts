@@ -88,7 +88,7 @@ test("cookie secrets: one a line, alone or as servers write them", () => {
   for (const wrong of [`${COOKIE}0`, `a${COOKIE}`, COOKIE.slice(1), "secret"]) {
     assert.deepEqual(
       cookieSecretsOf(`${COOKIE}\n${wrong}`),
-      { line: 2, error: "this line is not a secret" },
+      { line: 2, error: "this line is not a cookie secret of 32 hexadecimal digits" },
       wrong,
     );
   }

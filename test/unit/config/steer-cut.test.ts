@@ -117,5 +117,5 @@ test("the entry that makes a list too large for the parser is named", () => {
   const text = textOf([...PLAIN, "x:web", `# ${"-".repeat(PARSED_SIZE_MAX)}`]);
   const [{ key, place, detail }] = parseConfig("a", Buffer.from(text)).faults;
   assert.deepEqual([key, place.line], ["CONFIG_TOO_LARGE", 89]);
-  assert.match(detail, /this line is not `name: value`/);
+  assert.match(detail, /this line is not a plain ASCII `name: value`/);
 });

@@ -123,7 +123,7 @@ test("the output of dig has its SOA twice, and may have TSIG; Windows has ages",
   const tsig = "key.\t\t0\tANY\tTSIG\thmac-sha256. 1 300 32 AAAA 1 NOERROR 0 ";
   const whole = await imported(`${start}a.test. 60 IN ${SOA}\n${tsig}\n`);
   assert.deepEqual([whole.records, whole.notes.length], [["w 60 A 192.0.2.1"], 2]);
-  assert.match((await imported(start)).notes.join(), /lacks its end/);
+  assert.match((await imported(start)).notes.join(), /dig is truncated/);
 });
 
 test("a title is left out, but nothing that may be a record", async () => {
@@ -201,8 +201,8 @@ test("an unknown or cut export is refused in one line", async () => {
     [`${octodns.text}more: !include more.yaml\n`, /line 2\d: .*!include/],
     [`${octodns.text}no: *same\n`, /appears twice/],
     [octodns.text.replace("type: MX", "type: XM"), /XM does not take/],
-    [`${tinydns.text}+cut`, /line 14 is cut/],
-    [cli53.text.slice(0, -28), /line 10 is cut/],
+    [`${tinydns.text}+cut`, /line 14 is truncated/],
+    [cli53.text.slice(0, -28), /line 10 is truncated/],
     ["name,type,value\nwww,A,192.0.2.1\nftp,A,192.0.2.2\n", /neither a zone file nor/],
     ["<html>\n<body>Please sign in</body>\n", /neither a zone file nor/],
     ['{"error": "denied"}', /neither a zone file nor/],

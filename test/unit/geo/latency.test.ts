@@ -57,15 +57,15 @@ test("what is no measurement is left out and counted", () => {
     rows: [{ region: 1, pop: "fra", ms: 3 }],
     skipped: 5,
     firstSkipped: SAMPLES_MIN + 1,
-    why: "it has no id of a POP",
+    why: "it names no known POP",
   });
 });
 
 test("a list without a column is reported with the missing column", () => {
   const why = (line: string) => read(["title", line]).why;
-  assert.match(why("192.0.2.1,fra")!, /no milliseconds/);
-  assert.match(why("192.0.2.1,12")!, /no id of a POP/);
-  assert.match(why("fra,12")!, /no address/);
+  assert.match(why("192.0.2.1,fra")!, /no latency/);
+  assert.match(why("192.0.2.1,12")!, /no known POP/);
+  assert.match(why("fra,12")!, /no client address/);
 });
 
 test("by network, the far end of a region does not decide for all", () => {
@@ -102,7 +102,7 @@ test("a line whose milliseconds are unclear is named and left out", () => {
     assert.deepEqual([rows, firstSkipped], [[], header.length + 1]);
     assert.match(why!, /several numbers \(12, 900\)/);
   }
-  assert.match(read(["client,pop,ms,samples", "10.1.2.3,fra,,900"]).why!, /no milliseconds/);
+  assert.match(read(["client,pop,ms,samples", "10.1.2.3,fra,,900"]).why!, /no latency/);
 });
 
 test("a header tells the client from the server, and gives the unit anywhere in a title", () => {

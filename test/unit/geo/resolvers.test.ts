@@ -77,7 +77,7 @@ test("of two locations of a network the first counts, and the line of the other 
   const lines = ["8.8.8.0/24,EU/DE", "8.8.0.0/16,AS", "8.8.8.0/24,EU/DE", "8.8.8.0/24,OC/AU"];
   const { rows, uses: _, order, ...seen } = readResolvers(lines.join("\n"));
   assert.deepEqual(new Set(rows.map(({ path }) => path)), new Set(["EU/DE", "AS"]));
-  const why = "8.8.8.0/24 is in an earlier line with EU/DE";
+  const why = "8.8.8.0/24 already has the location EU/DE from an earlier line";
   assert.deepEqual(seen, { skipped: 1, firstSkipped: 4, why });
 });
 
@@ -126,7 +126,7 @@ test("columns of any order: locations are known, and resolvers by a title or by 
   const usual = usesOf(2, (resolver, user) => `${resolver},${user}`);
   const turned = usesOf(2, (resolver, user) => `${user},${resolver}`);
   assert.equal(problemOf(read(...usual)), null);
-  assert.match(problemOf(read(...turned))!, /columns seem to be swapped: name them/);
+  assert.match(problemOf(read(...turned))!, /columns seem to be swapped: name the columns/);
   assert.match(problemOf(read("10.2.3.4,8.8.8.8"))!, /swapped/);
   const extra = turned.map((line) => `2026-12-20,${line},x`);
   for (const list of [
@@ -138,9 +138,9 @@ test("columns of any order: locations are known, and resolvers by a title or by 
   }
 });
 
-test("if nothing shows which column has the resolvers, a title is asked for", () => {
+test("if it is unclear which column has the resolvers, a title is asked for", () => {
   const even = usesOf(30, (resolver, user) => `${resolver},${user}`);
-  assert.match(doubtOf(readResolvers(even.join("\n")))!, /nothing shows which column/);
+  assert.match(doubtOf(readResolvers(even.join("\n")))!, /it is unclear which column/);
   assert.equal(doubtOf(readResolvers(["resolver,user", ...even].join("\n"))), null);
   assert.match(
     doubtOf(readResolvers("10.1.1.1,10.2.1.1"))!,

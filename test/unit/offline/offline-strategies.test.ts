@@ -72,7 +72,7 @@ test("a strategy that fails is an error with its reason, wherever it is tried", 
 test("check says which strategies there are, if a policy names another", async (t) => {
   const { file, folder } = folderWith(t, WEST, "wets");
   const details = (await checkConfig(file)).faults.map(({ detail }) => detail);
-  const why = `${folder}/own has none of that name; did you mean west?`;
+  const why = `${folder}/own has no strategy of that name; did you mean west?`;
   assert.ok(
     details.includes(`policy nearest: strategy wets cannot run, because ${why}`),
     `${details}`,

@@ -52,8 +52,8 @@ test("wrong shares, and too many, are reported", () => {
     ["shares: { a: 1, c: 1 }", /"c"/],
     ["pool: a, overflow: b", /without shares/],
     ["pool: a, shares: { b: 1 }", /either pool or shares/],
-    ["shares: { policy:www: 1 }", /circle/],
-    [`pools: [${step.repeat(5)}]`, /CONFIG_SHARES .* more than 4 steps/],
+    ["shares: { policy:www: 1 }", /in a loop/],
+    [`pools: [${step.repeat(5)}]`, /CONFIG_SHARES .* more than 4 levels/],
     ["pool: a, machines: 2", /without picker: name/],
     ["pool: a, picker: name, answers: 3", /more than machines/],
   ] as const;

@@ -347,7 +347,7 @@ test("the status gives a DS only when it is safe, and says what comes next", () 
   assert.deepEqual([status().dsKeys, status().until], [[], null]);
   assert.match(
     `${withConfirmation(world.state, { kind: "ds-seen" }, START)}`,
-    /nothing is expected/,
+    /no change of the DS is expected/,
   );
   assert.deepEqual(keysForProviders(world.state), world.state.keys.slice(1));
   world.run(2);

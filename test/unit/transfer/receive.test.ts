@@ -67,7 +67,10 @@ test("RFC 5936 §2.2: what is no transfer of this zone fails, with its reason", 
     [[[soaLine(9), ...HOSTS, soaLine(8)]], /different SOAs/],
     [[[soaLine(9), soaLine(8)]], /different SOAs/],
     [[[soaLine(9), ...HOSTS, soaLine(9), HOSTS[1]!]], /after the last/],
-    [[[soaLine(9), soaLine(9).replace("@", "sub")]], /an SOA at sub\.example\.org\./],
+    [
+      [[soaLine(9), soaLine(9).replace("@", "sub")]],
+      /an SOA below the apex, at sub\.example\.org\./,
+    ],
     [[[soaLine(9), "www 300 NONE A 192.0.2.2"]], /not belong to the zone/],
   ];
   for (const [messages, reason] of cases) {
@@ -155,7 +158,7 @@ test("RFC 1995 §4: steps, and the form of AXFR", () => {
 
 test("RFC 1995 §4: steps from elsewhere, or with a gap", () => {
   const from = received(Type.IXFR, [[soaLine(3), soaLine(2), soaLine(3), soaLine(3)]]);
-  assert.match(reasonOf(from.receipt), /another version/);
+  assert.match(reasonOf(from.receipt), /do not begin at our serial/);
   const gap = [soaLine(4), soaLine(1), soaLine(2), soaLine(3), soaLine(4), soaLine(4)];
   assert.match(reasonOf(received(Type.IXFR, [gap]).receipt), /not consecutive/);
 });

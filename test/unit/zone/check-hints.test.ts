@@ -77,6 +77,6 @@ test("ZONE_HINTS_MANY: more than are filled in", () => {
 
 test("AliasMode has no hints: only its own finding", () => {
   assert.deepEqual(checkTexts("a HTTPS 0 b ipv4hint=auto\n"), [
-    "zone:5:1 ~ZONE_ALIAS_PARAMS a.example.org. HTTPS has priority 0",
+    "zone:5:1 ~ZONE_ALIAS_PARAMS a.example.org. HTTPS has parameters, although its priority is 0",
   ]);
 });

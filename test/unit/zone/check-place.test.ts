@@ -37,7 +37,7 @@ test("name servers of the zone have addresses: glue, static, steered or by wildc
 test("below a cut only glue is found", () => {
   const lines = "d NS ns.d\nns.d A 192.0.2.1\nd DS 1 8 2 aa\nd NSEC e NS\n";
   const unsigned =
-    "zone:8:1 ~ZONE_UNSIGNED d.example.org. NSEC, but the SOA of example.org. is not signed";
+    "zone:8:1 ~ZONE_UNSIGNED d.example.org. NSEC is present, but the SOA of example.org. is not signed";
   assert.deepEqual(check(lines), [unsigned]);
   assert.deepEqual(check(`${lines}x.d A 192.0.2.2\nns.d TXT x\nd TXT y\n`), [
     "zone:11:1 ~ZONE_OCCLUDED d.example.org. TXT is at or below the delegation d.example.org.",

@@ -46,13 +46,13 @@ test("whole zones have no finding: NSEC, NSEC3, opt-out, and one without signatu
 
 test("RFC 9276 §3.1: iterations and salt are remarked on, too many refused", () => {
   assert.deepEqual(check(signed({ nsec3: true, salt: "abcd", iterations: 5 })), [
-    "ZONE_NSEC3_PARAMETERS example.org. NSEC3PARAM asks for 5 iterations and 2 octets of salt",
+    "ZONE_NSEC3_PARAMETERS example.org. NSEC3PARAM asks for 5 iterations and 2 bytes of salt",
   ]);
   assert.deepEqual(check(signed({ nsec3: true, iterations: 51 })), [
     "ZONE_NSEC3_ITERATIONS example.org. NSEC3PARAM asks for 51 iterations, more than 50",
   ]);
   assert.deepEqual(check(signed({ nsec3: true, iterations: 50 })), [
-    "ZONE_NSEC3_PARAMETERS example.org. NSEC3PARAM asks for 50 iterations and 0 octets of salt",
+    "ZONE_NSEC3_PARAMETERS example.org. NSEC3PARAM asks for 50 iterations and 0 bytes of salt",
   ]);
 });
 
@@ -64,10 +64,10 @@ test("a steered owner has no signer for its answers", () => {
 
 test("every authoritative RRset is signed; glue and the NS of a cut are not", () => {
   assert.deepEqual(check(without(signed(), /^ns1\S* 300 RRSIG A /)), [
-    "ZONE_RRSIG_MISSING ns1.example.org. A has none",
+    "ZONE_RRSIG_MISSING ns1.example.org. A has no RRSIG",
   ]);
   assert.deepEqual(check(without(signed(), /^safe\S* 300 RRSIG DS /)), [
-    "ZONE_RRSIG_MISSING safe.example.org. DS has none",
+    "ZONE_RRSIG_MISSING safe.example.org. DS has no RRSIG",
   ]);
 });
 
@@ -89,7 +89,7 @@ test("NSEC3: a gap in the chain, and none for the apex", () => {
   const text = signed({ nsec3: true });
   const apexHash = text.match(/^(\S+)\.example\.org\. 120 NSEC3 .* NS SOA /m)![1]!;
   const found = check(without(text, new RegExp(`^${apexHash}`)));
-  assert.equal(found[0], "ZONE_DENIAL_MISSING example.org. is not in the chain");
+  assert.equal(found[0], "ZONE_DENIAL_MISSING example.org. is not in the NSEC or NSEC3 chain");
   assert.match(found[1]!, /^ZONE_DENIAL_BROKEN \S+ NSEC3 does not point to the next name$/);
   assert.equal(found.length, 2);
 });
@@ -97,13 +97,21 @@ test("NSEC3: a gap in the chain, and none for the apex", () => {
 test("NSEC3 of another chain, or of none", () => {
   const text = signed({ nsec3: true });
   const other = text.match(/^\S+ 120 NSEC3 .*$/m)![0].replace("1 0 0 -", "1 0 0 ff");
-  assert.match(check(`${text}${other}\n`)[0]!, /^ZONE_NSEC3_STRAY \S+ NSEC3 has other parameters$/);
+  assert.match(
+    check(`${text}${other}\n`)[0]!,
+    /^ZONE_NSEC3_STRAY \S+ NSEC3 matches no NSEC3PARAM$/,
+  );
   const bare = check(without(text, /^(@|example\.org\.) .*NSEC3PARAM/));
-  assert.equal(bare[0], "ZONE_DENIAL_MISSING example.org. has signatures");
+  assert.equal(
+    bare[0],
+    "ZONE_DENIAL_MISSING example.org. has signatures, but no NSEC or NSEC3 chain",
+  );
   assert.ok(bare.slice(1).every((one) => one.startsWith("ZONE_NSEC3_STRAY ")));
 });
 
 test("RFC 9077 §3: NSEC lives no longer than negative answers", () => {
   const text = signed().replace(/^(ns1\S*) 120 NSEC /m, "$1 300 NSEC ");
-  assert.deepEqual(check(text), ["ZONE_DENIAL_TTL ns1.example.org. NSEC has the TTL 300, not 120"]);
+  assert.deepEqual(check(text), [
+    "ZONE_DENIAL_TTL ns1.example.org. NSEC has the TTL 300, but negative answers have 120",
+  ]);
 });

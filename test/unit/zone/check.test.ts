@@ -32,7 +32,7 @@ test("RFC 1034 §4.2.1: SOA and NS at the apex", () => {
     "zone:0:0 ~ZONE_NO_NS example.org. has no NS",
   ]);
   assert.deepEqual(check("@ SOA ns1 hostmaster 2 7200 1800 259200 120\n"), [
-    "zone:5:1 ZONE_SOA_MANY example.org. SOA is the second one",
+    "zone:5:1 ZONE_SOA_MANY example.org. SOA is the second record of this type",
   ]);
   assert.deepEqual(check("a SOA ns1 hostmaster 2 7200 1800 259200 120\n"), [
     "zone:5:1 ZONE_SOA_NOT_AT_APEX a.example.org. SOA is below the apex",
@@ -44,13 +44,15 @@ test("RFC 2181 §10.1: a CNAME stands alone, but for DNSSEC", () => {
     "zone:5:1 ZONE_CNAME_NOT_ALONE a.example.org. has a CNAME here and A at line 6",
   ]);
   assert.deepEqual(check("a CNAME b\na CNAME c\n"), [
-    "zone:6:1 ZONE_CNAME_MANY a.example.org. CNAME is the second one",
+    "zone:6:1 ZONE_CNAME_MANY a.example.org. CNAME is the second record of this type",
   ]);
   assert.deepEqual(
     check(
       "a CNAME b\na NSEC b CNAME\na RRSIG CNAME 5 3 60 20300101000000 20200101000000 1 @ AA==\n",
     ),
-    ["zone:6:1 ~ZONE_UNSIGNED a.example.org. NSEC, but the SOA of example.org. is not signed"],
+    [
+      "zone:6:1 ~ZONE_UNSIGNED a.example.org. NSEC is present, but the SOA of example.org. is not signed",
+    ],
   );
   assert.deepEqual(
     check("a CNAME b\na NS c.\n").filter((text) => text.includes("ZONE_CNAME")).length,
@@ -60,7 +62,7 @@ test("RFC 2181 §10.1: a CNAME stands alone, but for DNSSEC", () => {
 
 test("RFC 6672 §2.4: one DNAME", () => {
   assert.deepEqual(check("a DNAME b.\na DNAME c.\n"), [
-    "zone:6:1 ZONE_DNAME_MANY a.example.org. DNAME is the second one",
+    "zone:6:1 ZONE_DNAME_MANY a.example.org. DNAME is the second record of this type",
   ]);
 });
 
@@ -74,10 +76,10 @@ test("RFC 2181 §5, §8: duplicates and TTLs", () => {
   const sig = "5 3 60 20300101000000 20200101000000 1 @ AA==";
   // RFC 4034 §3: no mixed TTLs.
   assert.deepEqual(check(`a 5 RRSIG A ${sig}\na 6 RRSIG TXT ${sig}\n`), [
-    "zone:5:1 ~ZONE_UNSIGNED a.example.org. RRSIG, but the SOA of example.org. is not signed",
+    "zone:5:1 ~ZONE_UNSIGNED a.example.org. RRSIG is present, but the SOA of example.org. is not signed",
   ]);
   assert.deepEqual(check("a 2147483648 A 192.0.2.1\n"), [
-    "zone:5:1 ~ZONE_TTL_RANGE a.example.org. A has the TTL 2147483648",
+    "zone:5:1 ~ZONE_TTL_RANGE a.example.org. A has the TTL 2147483648, which is too large",
   ]);
   assert.deepEqual(check("a 2147483647 A 192.0.2.1\n"), []);
 });
@@ -90,7 +92,7 @@ test("an RRset fits a message", () => {
   const more = (size: number): string => `${txt(306)}a TXT ${"x".repeat(size)}\n`;
   assert.deepEqual(check(more(65_431 - 65_178 - 13)), []);
   assert.deepEqual(check(more(65_432 - 65_178 - 13)), [
-    "zone:5:1 ZONE_RRSET_TOO_LARGE a.example.org. TXT takes 65432 octets",
+    "zone:5:1 ZONE_RRSET_TOO_LARGE a.example.org. TXT has 65432 bytes, which do not fit into one message",
   ]);
 });
 
@@ -99,11 +101,11 @@ test("RFC 4592 §4.2, RFC 9460 §2.4.2", () => {
     "zone:5:1 ~ZONE_WILDCARD_NS *.example.org. NS is a wildcard",
   ]);
   assert.deepEqual(check("a HTTPS 0 b. port=53\nb HTTPS 1 . port=53\nc SVCB 0 b.\n"), [
-    "zone:5:1 ~ZONE_ALIAS_PARAMS a.example.org. HTTPS has priority 0",
+    "zone:5:1 ~ZONE_ALIAS_PARAMS a.example.org. HTTPS has parameters, although its priority is 0",
   ]);
   const alpn = "a HTTPS 1 . no-default-alpn alpn=h3\nb HTTPS 1 . key65535=a\n";
   assert.deepEqual(check(`${alpn}c HTTPS 1 . no-default-alpn\n`), [
-    "zone:7:1 ~ZONE_ALPN_MISSING c.example.org. HTTPS has no-default-alpn alone",
+    "zone:7:1 ~ZONE_ALPN_MISSING c.example.org. HTTPS has no-default-alpn, but no alpn",
   ]);
 });
 

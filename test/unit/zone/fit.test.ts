@@ -53,7 +53,7 @@ test("of a name with too many types the lowest are served, steered ones always",
     assert.deepEqual(
       faults.map(({ key, detail }) => `${key} ${detail}`),
       [
-        `ZONE_TYPES_CUT a.example.org. has 300 types, but only ${served} are served: none from TYPE${1000 + served} on`,
+        `ZONE_TYPES_CUT a.example.org. has 300 types, but only ${served} are served: TYPE${1000 + served} and higher types are left out`,
       ],
     );
   }

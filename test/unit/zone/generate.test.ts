@@ -76,9 +76,9 @@ c A 192.0.2.1
     'zone:2:1 ZONE_GENERATE at 256, "a256 A 192.0.2.256": A: not an IPv4 address',
     "zone:3:19 ZONE_GENERATE owner, type or data is missing",
     "zone:4:11 ZONE_GENERATE not a range of the form first-last or first-last/step",
-    "zone:5:15 ZONE_GENERATE a bad modifier",
+    "zone:5:15 ZONE_GENERATE the modifier is not of the form ${offset,width,base}",
     "zone:6:15 ZONE_GENERATE the owner is in quotes",
-    'zone:7:1 ZONE_GENERATE at 1, "b1 TXT ( 1": not one record',
+    'zone:7:1 ZONE_GENERATE at 1, "b1 TXT ( 1": this is not exactly one record',
   ]);
 });
 

@@ -72,7 +72,7 @@ test("RFC 2308 §4: the TTL that is not written", () => {
   assert.match(recordTexts(none.value)[2]!, /^c\.example\.org\. 77 /);
   const before = "~ZONE_TTL_UNSET there is no $TTL before this line, so";
   assert.deepEqual(faultTexts([...last.faults, ...none.faults]), [
-    `zone:2:1 ${before} the record gets the 8 seconds of the one before`,
+    `zone:2:1 ${before} the record gets the TTL of the previous record, 8 seconds`,
     `zone:1:1 ${before} records without a TTL get 77 seconds, the minimum of this SOA`,
   ]);
   assert.deepEqual(faultTexts(scan("a A 1.2.3.4\n").faults), [
@@ -120,7 +120,7 @@ n (
   const { value, faults } = scan(text);
   assert.deepEqual(recordTexts(value), ["l.example.org. 60 A 1.2.3.4"]);
   assert.deepEqual(faultTexts(faults), [
-    "zone:2:2 ZONE_OWNER no record before this one has an owner",
+    "zone:2:2 ZONE_OWNER the line begins with white space, but there is no previous record to take the owner from",
     "zone:3:5 ZONE_RDATA A: not an IPv4 address",
     "zone:4:3 ZONE_CLASS the class is CH",
     "zone:5:3 ZONE_TYPE FOO is not a type",
@@ -130,7 +130,7 @@ n (
     "zone:10:4 ZONE_RDATA A: an IPv4 address is missing",
     "zone:11:3 ZONE_TTL 1x is not a TTL",
     "zone:12:3 ZONE_META_TYPE OPT is not a type of zone data",
-    "zone:14:11 ZONE_PARENTHESES this ) has no (",
+    "zone:14:11 ZONE_PARENTHESES this ) has no matching (",
     "zone:17:2 ZONE_RDATA HINFO: longer than 255 octets",
     "zone:18:6 ZONE_TTL x is not a TTL",
     "zone:19:1 ZONE_DIRECTIVE $FOO is not supported",
@@ -256,7 +256,7 @@ test("files one after another are not deep", () => {
 test("$INCLUDE has a depth, and none at all without someone to ask", () => {
   const open = (): Uint8Array | Fault => encode("$INCLUDE self\n");
   assert.deepEqual(faultTexts(scan("$INCLUDE self\n", { open }).faults), [
-    "self:1:10 ZONE_INCLUDE more than 10 files deep",
+    "self:1:10 ZONE_INCLUDE $INCLUDE is nested more than 10 files deep",
   ]);
   assert.deepEqual(faultTexts(scan("$INCLUDE self\n").faults), [
     "zone:1:10 ZONE_INCLUDE $INCLUDE is not possible here",

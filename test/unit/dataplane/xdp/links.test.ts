@@ -11,9 +11,9 @@ test("the program is attached again only where that can change something", () =>
   const codes = ["EBUSY", null, "EBUSY", "ERANGE", null];
   const tries: number[] = [];
   const keep = createLink({ attach: (index) => codes[tries.push(index) - 1] ?? null }, "native");
-  assert.equal(keep(at(4)), "another program has the interface");
+  assert.equal(keep(at(4)), "another XDP program is attached to the interface");
   assert.deepEqual([keep(at(4)), keep(at(4))], [null, null]);
-  assert.equal(keep(null), "no Ethernet interface");
+  assert.equal(keep(null), "there is no Ethernet interface of this name");
   assert.equal(keep(at(4)), null, "the program that keeps it busy is the own one");
   for (let i = 0; i < 2; i += 1) assert.match(keep(at(5, 9000)), /ERANGE.*lower its MTU of 9000/);
   assert.equal(keep(at(5)), null);

@@ -31,8 +31,8 @@ test("policies that lead back to themselves are refused, once for each circle", 
   self: { pool: <CONFIG_POLICY_CHAIN>policy:self }
   www: { pools: [policy:a, policy:self] }`);
   assert.deepEqual(details, [
-    "policies lead in a circle: a → b → a",
-    "policies lead in a circle: self → self",
+    "policies refer to each other in a loop: a → b → a",
+    "policies refer to each other in a loop: self → self",
   ]);
 });
 
@@ -51,7 +51,10 @@ test("policies that are combined have one map, and are no deeper than people can
       return `  ${last ? "www" : `p${i + 1}`}: { pool: ${last ? mark : ""}policy:p${i} }`;
     }).join("\n")}`;
   assert.deepEqual(expectPolicies(chain(8, "")), []);
-  assert.match(expectPolicies(chain(9, "<CONFIG_POLICY_CHAIN>")).join(), /www leads through more/);
+  assert.match(
+    expectPolicies(chain(9, "<CONFIG_POLICY_CHAIN>")).join(),
+    /www starts a chain of more/,
+  );
 });
 
 test("options have an effect where they are written", () => {
@@ -59,8 +62,11 @@ test("options have an effect where they are written", () => {
   eu: { pool: eu, ttlSecs: 30, <CONFIG_NO_EFFECT>allDown: none }
   us: { pool: us }
   www: { match: { EU: policy:eu, default: policy:us }, fence: true, <CONFIG_NO_EFFECT>ttlSecs: 60 }`);
-  assert.match(details.join("\n"), /policy www: ttlSecs has no effect, because it names no pool/);
-  assert.match(details.join("\n"), /policy eu: allDown has no effect, because no name has/);
+  assert.match(
+    details.join("\n"),
+    /policy www: ttlSecs has no effect, because this policy lists only other policies/,
+  );
+  assert.match(details.join("\n"), /policy eu: allDown has no effect, because no name uses/);
 });
 
 test("endpoints that a policy reaches through others must have what a name is asked for", () => {

@@ -117,7 +117,7 @@ test("plan rows are policies times regions; a limit has its number, exceeded or 
   assert.deepEqual(
     [...at(12_000), ...at(14_000)].map(({ key, detail }) => `${key} ${detail}`),
     [
-      "CONFIG_LIMIT_NEAR 19200000 plan rows (policies times regions of their maps) of at most 20971520",
+      "CONFIG_LIMIT_NEAR 19200000 plan rows (policies times regions of their maps) are close to the maximum of 20971520",
       "CONFIG_LIMIT 22400000 plan rows (policies times regions of their maps) exceed the maximum of 20971520",
     ],
   );

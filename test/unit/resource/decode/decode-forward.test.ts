@@ -38,8 +38,8 @@ test("a list of clients takes the place of the default", () => {
 test("a forwarded zone has nothing else; a list of clients alone does nothing", () => {
   const both = load("zones: { a.example: { forward: [10.0.0.1], file: a.zone, strict: true } }\n");
   assert.deepEqual(both.told, [
-    "CONFIG_KEYS_EXCLUSIVE a zone with forward has no data here, so it cannot have file",
-    "CONFIG_KEYS_EXCLUSIVE a zone with forward has no data here, so it cannot have strict",
+    "CONFIG_KEYS_EXCLUSIVE a forwarded zone has no records of its own, so it cannot have file",
+    "CONFIG_KEYS_EXCLUSIVE a forwarded zone has no records of its own, so it cannot have strict",
   ]);
   const idle = load("zones: { a.example: { file: a.zone, allowForward: [any] } }\n");
   assert.match(idle.told[0]!, /^CONFIG_NO_EFFECT allowForward/);

@@ -46,7 +46,7 @@ test("it loads the program, and goes offline when it is stopped", {
   assert.ok(typeof seen !== "string");
   const { status, stop } = await start(seen.memory.shared);
   assert.equal(status.refusal, null);
-  assert.equal(status.interfaces[0]!.refusal, "no Ethernet interface");
+  assert.equal(status.interfaces[0]!.refusal, "there is no Ethernet interface of this name");
   assert.equal(observedBy(seen.memory.control, 2), 0);
   await stop();
   assert.equal(observedBy(seen.memory.control, 2), OFFLINE);
