@@ -61,7 +61,7 @@ function withLargestZone(fault: Fault, put: readonly ZoneRecord[]): Fault {
   const largest = fault.key === "TABLE_FULL" ? bySize(put).at(-1) : undefined;
   if (largest === undefined) return fault;
   const zone = `${largest.record.zone.apex} with ${Math.ceil(largest.size / 1024)} KiB`;
-  return { ...fault, detail: `${fault.detail}; the largest zone that waits is ${zone}` };
+  return { ...fault, detail: `${fault.detail}; the largest unpublished zone is ${zone}` };
 }
 
 /** Also for commands without a server. */

@@ -139,7 +139,7 @@ function expedite(s: RowParts, apex: string): void {
 /** Null while it has to be waited for. */
 function findBasis(s: RowParts, apex: string, waitedMs: number): ZoneBasis | string | null {
   const [record, work] = [s.core.zones.get(apex), s.queue.works.get(apex)];
-  if (record === undefined || !isPrimary(record.zone)) return "the zone is not served from here";
+  if (record === undefined || !isPrimary(record.zone)) return "this server is not a primary for the zone";
   const isLate = waitedMs > AWAITED_MS_MAX;
   if (record.compiling || isReplaced(work) || (isEarly(work) && !isLate)) return null;
   const [served, waiting] = [s.bases.served.get(apex), s.bases.waiting(apex)];
@@ -162,7 +162,7 @@ function findBasis(s: RowParts, apex: string, waitedMs: number): ZoneBasis | str
     return `${uncompiledText(record.faults)}; apply corrected files, or roll back`;
   if (!served) return uncompiledText(record.faults);
   if (served.file === null)
-    return isLate ? "the journal of an earlier version is not in the store yet" : null;
+    return isLate ? "the zone's journal from an earlier Azimuth release is still being imported: try again later" : null;
   const trouble = work?.rows && (isReceived ? lagOf(s, work).reason : failureOf(s, work));
   const { resets } = Number.isFinite(served.resets) ? served : s.store.head();
   return { ...served, resets, revision, isStale: !isGood, trouble: trouble ?? undefined };

@@ -170,7 +170,7 @@ export function refusePlans({ desired, maps }: ControlCore): Fault | null {
   if (rows <= POLICY_REGIONS_MAX && !isStaged) return null;
   const detail = isStaged
     ? `${length} policies are too many for shares or a staged revision, the maximum is ${STAGE_POLICIES_MAX}`
-    : `policies times regions make ${rows} plan rows, but the maximum is ${POLICY_REGIONS_MAX}`;
+    : `the policies need ${rows} plan rows (one for each policy and each region of its map), but the maximum is ${POLICY_REGIONS_MAX}`;
   return fault("TABLE_TOO_MANY", { file: "", line: 0, column: 0 }, detail);
 }
 

@@ -135,8 +135,8 @@ function identityFaults(name: string, { certificate, key, ca }: RaftCluster["fil
 /** Why other servers refuse a certificate that can be read; null if they accept it. */
 function refusalOf(name: string, file: string, { options }: LoadedTls): string | null {
   const own = new X509Certificate(options.cert as Buffer);
-  if (!isCertificateFor(own, name)) return `${file} is not for ${name} (node.name)`;
-  return isValidNow(own) ? null : `${file} is valid from ${own.validFrom} to ${own.validTo}`;
+  if (!isCertificateFor(own, name)) return `the certificate ${file} is not for ${name} (node.name)`;
+  return isValidNow(own) ? null : `the certificate ${file} is only valid from ${own.validFrom} to ${own.validTo}`;
 }
 
 function etcdFaults({ ca, certificate, key }: EtcdConfig): Fault[] {

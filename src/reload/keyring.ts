@@ -55,7 +55,7 @@ export function createKeyring(warn: (text: string) => void): Keyring {
           return [{ id, name, algorithm, secret: octets, ...rights }];
         }
         const known = inForce.get(key.id);
-        const result = known === undefined ? "is not used" : "stays as it was";
+        const result = known === undefined ? "is not used" : "keeps its previous secret";
         warn(`key ${key.id} ${result}: ${placeText(key.secretFile, secret)}`);
         if (known === undefined) return [];
         const { rights: _, ...kept } = known;

@@ -170,7 +170,7 @@ function describeRevision(revision: number | undefined, faults: readonly Fault[]
   if (revision === undefined) return [];
   const differing = faults.find(({ key }) => key === "CONFIG_SHARED")?.place.file;
   return [
-    `Zones and steering are those of revision ${revision}. Edits of them come into force by \`azimuth apply\`.`,
+    `Zones and steering are those of revision ${revision}. To serve edits of them, run \`azimuth apply\`.`,
     ...(differing === undefined ? [] : [`${differing} differs from that revision.`]),
   ];
 }

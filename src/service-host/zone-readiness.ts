@@ -66,7 +66,7 @@ export function createZoneReadiness(input: ZoneReadinessInput): () => string | n
     if (wait !== null)
       return `zones that wait for ${AWAITED_WORDS[wait.awaits]}: ${wait.zoneCount}`;
     if (isStarting && isFirstTable && input.awaitsFirstRows?.())
-      return "it does not serve the store of the cluster yet";
+      return "the zones and records of the cluster's store are not served yet";
 
     const wanted = isConfigured ? core.zones.size : publisher.image.zoneCount;
     if (!isServing && wanted > 0) return `none of the ${wanted} zones could be loaded`;

@@ -57,10 +57,10 @@ export function whyNotReady(
   const epoch = currentEpoch(memory.control);
   for (const { name, reader } of data.readers) {
     if (readerState(memory, reader) !== READER_STATE_SERVING)
-      reasons.push(`${name} is not serving`);
+      reasons.push(`thread ${name} is not answering queries`);
     const observed = observedBy(memory.control, reader);
     if (observed !== OFFLINE && epoch - observed > EPOCH_LAG_MAX) {
-      reasons.push(`${name} is ${epoch - observed} epochs behind`);
+      reasons.push(`thread ${name} may hang: it is ${epoch - observed} table updates behind`);
     }
   }
   for (const { name, state } of threads) {
@@ -89,7 +89,7 @@ export function dataWarnings(
     ...(failed > 0 ? [`zones without data, which get SERVFAIL: ${failed}`] : []),
     ...(stale > 0 ? [`zones that are served in an older version: ${stale}`] : []),
     ...(saved > 0 ? [`zones of the saved table that are still being compiled: ${saved}`] : []),
-    ...(core.refusal.length > 0 ? ["the last table could not be published"] : []),
+    ...(core.refusal.length > 0 ? ["the latest change is not served, because the new table could not be published: see azimuth status"] : []),
     ...(unsaved === null ? [] : [`the table could not be saved: ${unsaved}`]),
     ...refusedFileWarnings(refusedFiles(state, core)),
     ...(state.isConfigured || state.isRefused || state.isHeld ? [] : [ONLY_SAVED]),

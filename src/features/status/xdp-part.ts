@@ -20,7 +20,7 @@ const UNSEEN_MIN = { base: 2000, perAddress: 150 };
 const REMEDIES: Readonly<Record<string, string>> = {
   route:
     "the route back leaves on another interface, or is not known; see `ip route get` and node.xdp.replyTo",
-  frame: "they have two VLAN tags, or an unknown VLAN or hardware address",
+  frame: "the packets have two VLAN tags, or an unknown VLAN or hardware address",
   room: "the driver leaves no room for the answers",
   settings: "node.reportAgent is set, or the saved table is serving",
 };
@@ -62,7 +62,7 @@ export class RecentXdp {
     }
     if (count < PASSED_MIN) return [];
     const remedy = reason in REMEDIES ? `: ${REMEDIES[reason]}` : "";
-    return [`${summary}; it passed on ${count} for the reason "${reason}"${remedy}`];
+    return [`${summary}; it passed ${count} to the sockets for the reason "${reason}"${remedy}`];
   }
 
   #recent(): XdpCounts {

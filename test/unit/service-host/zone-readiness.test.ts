@@ -105,7 +105,7 @@ function createStart(parts = {}, awaitsFirstRows = () => false) {
 test("the zones of a first revision do not make a server ready that lacks the store", () => {
   let isAwaited = true;
   const { whyNot } = createStart({}, () => isAwaited);
-  assert.equal(whyNot(), "it does not serve the store of the cluster yet");
+  assert.equal(whyNot(), "the zones and records of the cluster's store are not served yet");
   isAwaited = false;
   assert.equal(whyNot(), null);
 });
