@@ -24,42 +24,50 @@ import { unusedRowFaults } from "../steer/unused-rows.ts";
 
 type Maps = ReadonlyMap<string, Pick<MapRecord, "regions">>;
 
-const given = new WeakMap<
+const adviceByState = new WeakMap<
   DesiredState,
   { readonly maps: Maps; readonly faults: readonly Fault[] }
 >();
 
-/** All warnings about `state`. The log and the reloads before and after a change ask for the same, so they are kept. */
+/**
+ * All warnings about `state`. They are cached, because the log and the reviews of two changes ask for the same
+ * state.
+ */
 export function adviceOn(state: DesiredState, maps: Maps, placeOf: PlaceOf): readonly Fault[] {
-  const known = given.get(state);
+  const known = adviceByState.get(state);
   const isSame =
     known?.maps.size === maps.size &&
     maps.entries().every(([id, { regions }]) => known.maps.get(id)?.regions === regions);
   if (isSame) return known.faults;
+
   const faults = findAdvice(state, maps, placeOf);
-  // The records of maps change in place.
+  // The core changes `maps` in place, so the cache needs a copy to compare with.
   const copies = new Map(maps.entries().map(([id, { regions }]) => [id, { regions }]));
-  given.set(state, { maps: copies, faults });
+  adviceByState.set(state, { maps: copies, faults });
   return faults;
 }
 
+/** Leaves out the hidden resources of ALIAS records, which an operator cannot edit. */
 function findAdvice(whole: DesiredState, maps: Maps, placeOf: PlaceOf): readonly Fault[] {
   const isShown = ({ id }: { readonly id: string }): boolean => !isHidden(id);
-  const [pops, pools] = [whole.pops.filter(isShown), whole.pools.filter(isShown)];
+  const pops = whole.pops.filter(isShown);
+  const pools = whole.pools.filter(isShown);
   const state = { ...whole, pops, pools, policies: whole.policies.filter(isShown) };
+
   const regions = new Map([...maps].map(([id, map]) => [id, map.regions]));
-  const counts = new Map([...regions].map(([id, list]) => [id, list.length]));
+  const regionCounts = new Map([...regions].map(([id, list]) => [id, list.length]));
   return [
-    ...checkPlanRows(state.policies, counts, placeOf),
+    ...checkPlanRows(state.policies, regionCounts, placeOf),
     ...adviseOnFailover({ state, regions, placeOf }),
     ...unusedRowFaults(state.policies, regions, placeOf),
     ...familyFaults(state, placeOf),
   ];
 }
 
-/** An edit moves the lines of warnings that stay, so they keep their path instead. */
+/** A cached warning keeps its path in the configuration, because an edit elsewhere changes its line. */
 type UnresolvedPlace = Place & { readonly at: Parameters<PlaceOf> };
 
+/** The input and the warnings of the last call of `adviseOnFailover`. */
 interface Examined extends Pick<DesiredState, "pools" | "policies"> {
   /** What the warnings of all policies depend on. */
   readonly common: readonly unknown[];
@@ -68,7 +76,11 @@ interface Examined extends Pick<DesiredState, "pools" | "policies"> {
 
 let examined: Examined | null = null;
 
-/** Each policy is followed through all regions, so only those that have changed since the last call are examined. */
+/**
+ * Following a policy through all regions is slow, so only the policies that have changed since the last call are
+ * examined. Example: a new endpoint at a POP in use renews the warnings of the policies of its pool. A new POP
+ * changes `common`, and renews all.
+ */
 function adviseOnFailover({ state, regions, placeOf }: FailoverInput): readonly Fault[] {
   const { pops, pools, policies } = state;
   const inner = innerPolicies(state);
@@ -98,7 +110,7 @@ function adviseOnFailover({ state, regions, placeOf }: FailoverInput): readonly 
   }
   examined = { pools, policies, common, byPolicy };
 
-  // Names change without their policies, so this part is not kept.
+  // Steered names change without their policies, so this filter is not cached.
   let askedForIpv6: ReadonlySet<string> | undefined;
   const applies = ({ key }: Fault, id: string): boolean => {
     if (key !== "STEER_IPV6_DENIAL") return true;
@@ -122,12 +134,12 @@ export interface Adviser {
   close(): void;
 }
 
-/** After the last of several publications: a start compiles its maps one after the other. */
+/** The wait after the latest publication, since a start publishes several times in a row. Milliseconds. */
 const DELAY_MS = 2000;
 
 export function createAdviser(
   report: (faults: readonly Fault[]) => void,
-  /** Of the configuration in force. */
+  /** Finds places in the configuration in force. */
   places: () => PlaceOf,
   delayMs = DELAY_MS,
 ): Adviser {
@@ -139,6 +151,7 @@ export function createAdviser(
     reported = new Set(faults.map(({ detail }) => detail));
     if (fresh.length > 0) report(fresh);
   };
+
   return {
     published(core) {
       clearTimeout(timer);

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The jobs that read the files of a zone, and what their results do.
+ * The jobs that read the files of a zone: builds, edits by text, and checks of received texts. Builds are gathered
+ * during a turn of the queue, and go to the compilers together. A good result becomes a draft, which signing.ts
+ * signs if needed. The core gets every result as the event `zone-compiled`.
  *
  * Invariants
  *   known-shards    A job leaves out the shards of the served version only if no other version waits. They are then
  *                   sure to be in the table when its result is placed.
  *   repair-passes   A change ends a build that has taken long, so a file that cannot be compiled does not hold back
- *                   its own repair. Each restart doubles the patience, so a large zone is built in the end.
+ *                   its own repair. Each restart doubles the time allowed (3, 6, 12 s, ...), so a large zone
+ *                   that changes often is built in the end.
  */
 import type { Fault } from "../base/faults.ts";
 import { isTransient, TRANSIENT_RETRY_MS } from "../base/reason.ts";
@@ -51,7 +54,7 @@ export interface Builds {
   check(work: Work): void;
   /** Hands the builds and checks since the last call to the compilers. */
   flush(isUrgent: boolean, backlog: number): void;
-  /** repair-passes */
+  /** Ends the running build of the zone once it has taken too long (repair-passes). */
   interrupt(work: Work): void;
   /** By apex: texts of secondaries that could not be saved, and are read in the place of their files. */
   readonly unsaved: Map<string, Uint8Array>;
@@ -60,7 +63,7 @@ export interface Builds {
   close(): void;
 }
 
-/** How long a first build has taken when a change ends it. Milliseconds. */
+/** How long a first build may run before a change ends it. Milliseconds. */
 const PATIENCE_MS = 3000;
 /** A zone whose settings change all the time must not hold back new steering for ever. */
 const SUPERSEDED_MAX = 3;
@@ -68,27 +71,23 @@ const SUPERSEDED_MAX = 3;
 export function createBuilds(s: RowParts, edits: Edits): Builds {
   const checked = createCheckedZones();
   const gathered: Build[] = [];
-  const zoneOf = ({ apex }: Work): Wanted => {
+  const findWantedZone = ({ apex }: Work): Wanted => {
     const { zone } = s.core.zones.get(apex)!;
     const unsaved = isSecondary(zone) ? builds.unsaved.get(apex) : undefined;
     return unsaved === undefined ? zone : { ...zone, unsaved };
   };
   const take = (work: Work, zone: Wanted, result: CompiledZone): void => {
     edits.keep(result, zone);
-    takeResult(
-      s,
-      work,
-      zone,
-      result,
-      result.built && builds.admit(work.apex, result.built.policies),
-    );
+    const refusal = result.built && builds.admit(work.apex, result.built.policies);
+    takeResult(s, work, zone, result, refusal);
   };
+
   const builds: Builds = {
     unsaved: new Map(),
     admit: () => null,
     canEdit: (apex) => checked.has(apex) || edits.has(apex),
     edit(work) {
-      const zone = zoneOf(work);
+      const zone = findWantedZone(work);
       const known = zone.unsaved ? null : checked.take(zone, () => sourceInForce(s, work.apex));
       const result = known ?? edits.ofFiles(zone);
       work.isEditRefused = work.isOutdated = result === null;
@@ -98,11 +97,12 @@ export function createBuilds(s: RowParts, edits: Edits): Builds {
       if (!s.queue.begin(work, "build")) return false;
       work.isEditRefused = work.isOutdated = false;
       if (work.blocked !== null) work.blocked.retryAt = NEVER;
-      const zone = zoneOf(work);
+      const zone = findWantedZone(work);
       const done: Build["done"] = (result) => {
         work.restarts = result === null ? work.restarts + 1 : 0;
         if (s.queue.end(work) && result !== null) take(work, zone, result);
       };
+
       const unreceived = compileUnreceived(zone);
       if (unreceived === null) gathered.push({ zone, done });
       else done(unreceived);
@@ -112,11 +112,12 @@ export function createBuilds(s: RowParts, edits: Edits): Builds {
       const zone = work.checks[0]!;
       work.checks = work.checks.slice(1);
       s.queue.begin(work, "check");
-      const done: Build["done"] = (result, job = jobOf(s, zone, null)) => {
+      const done: Build["done"] = (result, job = makeZoneJob(s, zone, null)) => {
         // A check is never interrupted.
         if (s.queue.end(work)) checked.keep(job, result!);
         zone.check!.done(result!);
       };
+
       const edited = edits.has(work.apex) ? edits.ofFiles(zone) : null;
       const result = edited ?? compileReceived(zone, s.publisher.memory.shared.table.byteLength);
       if (result === null) gathered.push({ zone, done });
@@ -124,7 +125,7 @@ export function createBuilds(s: RowParts, edits: Edits): Builds {
     },
     flush(isUrgent, backlog) {
       if (gathered.length > 0)
-        s.compilers.build(gathered.splice(0), optionsOf(s, isUrgent, backlog));
+        s.compilers.build(gathered.splice(0), makeBuildOptions(s, isUrgent, backlog));
     },
     interrupt: ({ apex, restarts }) => s.compilers.interrupt(apex, PATIENCE_MS * 2 ** restarts),
     close: checked.close,
@@ -132,21 +133,21 @@ export function createBuilds(s: RowParts, edits: Edits): Builds {
   return builds;
 }
 
-function optionsOf(s: RowParts, isUrgent: boolean, backlog: number): BuildOptions {
-  const updatesOf = updatesFinder(s.stateFolder);
+function makeBuildOptions(s: RowParts, isUrgent: boolean, backlog: number): BuildOptions {
+  const findUpdates = updatesFinder(s.stateFolder);
   const { shared, control } = s.publisher.memory;
   return {
     isUrgent,
     backlog,
-    // Without a table this thread has nothing else to do.
+    // Before the first table this thread has nothing else to do, so it builds larger zones itself.
     ownSizeMax: currentRoot(control) === 0 ? HELPER_SIZE_MIN - 1 : QUICK_SIZE_MAX,
-    jobOf: (zone) => jobOf(s, zone, updatesOf(zone)),
+    jobOf: (zone) => makeZoneJob(s, zone, findUpdates(zone)),
     common: { ...commonStoreJob(s), tableOctets: shared.table.byteLength },
-    isCommon: (zone) => hasCommonJob(s, zone) && updatesOf(zone) === null,
+    isCommon: (zone) => hasCommonJob(s, zone) && findUpdates(zone) === null,
   };
 }
 
-function jobOf(s: RowParts, zone: Wanted, updates: string | null): ZoneJob {
+function makeZoneJob(s: RowParts, zone: Wanted, updates: string | null): ZoneJob {
   const { apex, file, steered, aliases, strict = false } = zone;
   const text = textOf(zone);
   return {
@@ -167,6 +168,7 @@ function jobOf(s: RowParts, zone: Wanted, updates: string | null): ZoneJob {
   };
 }
 
+/** `refusal`: why the version must not be served although it has compiled. */
 function takeResult(
   s: RowParts,
   work: Work,
@@ -175,27 +177,37 @@ function takeResult(
   refusal: Fault | null,
 ): void {
   const { apex, built } = result;
-  work.blocked = built === null ? blockedBy(s, work, result) : null;
-  const pass = (signed: ReadyZone | null, more: readonly Fault[]): void => {
+  work.blocked = built === null ? findBlockage(s, work, result) : null;
+
+  const deliver = (signed: ReadyZone | null, more: readonly Fault[]): void => {
     const faults = noteResult(s, work, result, signed, more);
+
+    // The settings of the zone have changed during the job, so the core waits for the next result.
     const wanted = work.isOutdated ? s.core.zones.get(apex)?.zone : undefined;
     const isSuperseded = !!wanted && !isSameZone(wanted, zone) && work.superseded < SUPERSEDED_MAX;
     work.superseded = isSuperseded ? work.superseded + 1 : 0;
+
     const found = { apex, built: signed, faults, isSuperseded, isAsSaved: isAsSaved(s, result) };
     s.feed({ kind: "zone-compiled", now: s.now(), ...found });
   };
-  if (built === null || refusal !== null) return void pass(null, refusal === null ? [] : [refusal]);
+
+  if (built === null || refusal !== null)
+    return void deliver(null, refusal === null ? [] : [refusal]);
   if (isPrimary(zone)) reportEdit(s, result, built);
-  putDraft(work, { built, deliver: pass });
+  putDraft(work, { built, deliver });
 }
 
-/** whole-changes of src/reconcile/core.ts. A start compiles zones that known-zones.ts cannot prove unchanged. */
+/**
+ * Whether the result equals the zone in the saved table. A start compiles all zones that known-zones.ts cannot prove
+ * unchanged, and one that turns out unchanged need not wait for the steering (whole-changes of src/reconcile/core.ts).
+ */
 function isAsSaved({ core, table }: RowParts, { apex, built }: CompiledZone): boolean {
   if (core.hasStarted || built === null || !core.zones.awaited.has(apex)) return false;
   const saved = table.zoneOf(apex);
   return saved !== null && isSourceOf(saved, unpackZone(built));
 }
 
+/** Passes the served and the new version of an edited file to the review, which warns of harmful changes. */
 function reportEdit(
   s: RowParts,
   { apex, files, faults: after }: CompiledZone,
@@ -204,28 +216,39 @@ function reportEdit(
   const readBefore = s.filesRead.zones.get(apex);
   const record = s.core.zones.get(apex);
   if (record === undefined || (readBefore !== undefined && sameFiles(readBefore, files))) return;
-  // The first build after a start. Of many zones only those with another serial are worth the time.
-  const isSame = built instanceof PackedZone && built.serial === record.serial;
-  if (readBefore === undefined && (!record.inForce || record.zone.isFromStore || isSame)) return;
+
+  const isFirstBuild = readBefore === undefined;
+  if (isFirstBuild) {
+    // A start builds many zones in packs. Reviewing those with an unchanged serial would take too long.
+    const hasSameSerial = built instanceof PackedZone && built.serial === record.serial;
+    if (!record.inForce || record.zone.isFromStore || hasSameSerial) return;
+  }
+
   const served = s.table.zoneOf(apex);
   if (served === null || served.header.negativeSoa.length === 0) return;
-  const faults = { before: readBefore === undefined ? after : record.faults, after };
+  const faults = { before: isFirstBuild ? after : record.faults, after };
   s.onEdited?.({ before: { ...served, header: sourceOf(served.header) }, built, faults });
 }
 
-function blockedBy({ now }: RowParts, { blocked }: Work, result: CompiledZone): Blocked | null {
+/** For a failed build: its cause and the time of the retry. Null if only a change of the zone can help. */
+function findBlockage({ now }: RowParts, { blocked }: Work, result: CompiledZone): Blocked | null {
   const lack = lackOf(result);
-  // The watcher does not report a file again that met, say, a lack of descriptors.
-  const mayPass = result.faults.some(({ detail }) => isTransient(detail));
-  const retryAt = mayPass ? now() + TRANSIENT_RETRY_MS : NEVER;
+  // A file that could not be read for a lack of descriptors does not change, so the watcher reports nothing.
+  const isTemporary = result.faults.some(({ detail }) => isTransient(detail));
+  const retryAt = isTemporary ? now() + TRANSIENT_RETRY_MS : NEVER;
   if (lack === "revision") return { by: lack, retryAt };
-  if (lack !== "store") return mayPass ? { by: "system", retryAt } : null;
-  // The store may have come back during the job, which only a zone that was blocked before is told.
+  if (lack !== "store") return isTemporary ? { by: "system", retryAt } : null;
+
+  // The store may have come back during the job. Only zones that were already blocked are woken by that, so
+  // a zone that is blocked for the first time tries again after a tick.
   const again = blocked?.by === lack ? blocked.retryAt : now() + TICK_MS;
   return { by: lack, retryAt: Math.min(again, retryAt) };
 }
 
-/** `built`: that of the result, signed if it is to be. `more`: the findings since it was compiled. */
+/**
+ * Records the files, faults and basis of a result, and returns all its faults. `built` is its version after signing,
+ * or null if it has failed. `more` has the faults that were found after the compilation.
+ */
 function noteResult(
   s: RowParts,
   work: Work,
@@ -236,23 +259,28 @@ function noteResult(
   const { core, log, bases } = s;
   const { apex, files, basis } = result;
   s.last.compilations += 1;
+
   const readBefore = s.filesRead.zones.get(apex);
   const before = readBefore && built ? versionBefore(s.publisher.image, core, apex) : null;
   const faults = [...more, ...result.faults, ...serialFaults(before, readBefore, result)];
   s.filesRead.zones.set(apex, files);
   s.onFiles(files, readBefore ?? []);
+
   if (faults.length > 0 && !isAwaited(core, { apex, faults }))
     logFaults(log, `zone ${apex}`, faults);
   s.tracer?.()?.compiled(`zone ${apex}`, built === null ? (faults[0]?.detail ?? "refused") : "");
-  // The same file is compiled again until the store has followed it.
+
+  // The same file may be compiled again before the store has followed it. Its overrides must not be reported twice.
   if (basis?.file !== bases.served.get(apex)?.file) {
     logOverridden(log, result);
     if (built && result.overridden?.length) s.overridden.set(apex, result.overridden);
     else s.overridden.delete(apex);
   }
+
   if (built === null) adoptSavedBasis(s, apex);
   else bases.expect(apex, basis);
   if (built && basis?.rebase && s.revision?.() === undefined) bases.floors.note(apex, basis);
+
   const hasFailed = built === null && work.blocked?.by !== "revision";
   if (work.rows !== null) work.rows.failure = hasFailed ? uncompiledText(faults) : null;
   return faults;

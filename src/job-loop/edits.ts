@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The jobs that put a difference into the served version of a zone, at the cost of that difference. It comes from
- * the text of a file, from steered names, from rows or from an incremental transfer; src/table/edit/edit-zone.ts applies
- * all of them. An edit may be refused at any time: the zone is then built, with the same result.
+ * The jobs that apply a change to the served version of a zone, in a time that depends on the change and not on the
+ * size of the zone. The change comes from the text of a file, from steered names, from rows of the store or from an
+ * incremental transfer; src/table/edit/edit-zone.ts applies all of them.
+ *
+ * An edit is only a shortcut. If it is refused, the zone is built as a whole (builds.ts), with the same result.
  *
  * Invariant
- *   rows-need-the-file   A zone with rows is not edited by its text, since they must be compared with the file.
+ *   rows-need-the-file   A zone with rows is not edited by its text, since the rows must be merged with the file.
  */
 
 import { Breach } from "../base/assert.ts";
@@ -30,15 +32,18 @@ export interface Edits {
   has(apex: string): boolean;
   /** Drops what is kept of all other zones. */
   retain(isWanted: (apex: string) => boolean): void;
-  /** What its present text and steered names make of the zone. Null if it has to be built. */
+  /** Edits the zone to match its present text and steered names. Null if it has to be built. */
   ofFiles(zone: Wanted): ZoneResult | null;
+  /** Edits the zone to include `work.rows`. Sets `work.isEditRefused` if it has to be built. */
   ofRows(work: Work): void;
   /** Takes a zone that the transfer thread has edited. */
   put(apex: string, built: BuiltZone): void;
 }
 
 export function createEdits(s: RowParts): Edits {
-  const [sources, steering] = [createSources(), createSteeringEditor()];
+  const sources = createSources();
+  const steering = createSteeringEditor();
+
   return {
     keep(result, zone) {
       const whole = "source" in result ? result : null;
@@ -55,7 +60,7 @@ export function createEdits(s: RowParts): Edits {
         return editByFiles(s, sources, steering, zone);
       } catch (error) {
         if (error instanceof Breach) throw error;
-        // Such as a lack of memory. The build reports it if it lasts.
+        // The cause may be a lack of memory. If it lasts, the build reports it.
         sources.keep(zone.apex, null);
         return null;
       }
@@ -77,16 +82,20 @@ function editByFiles(
   steering: SteeringEditor,
   zone: Wanted,
 ): ZoneResult | null {
-  const [{ apex, file }, text] = [zone, textOf(zone)];
+  const { apex, file } = zone;
+  const text = textOf(zone);
   if (typeof text !== "string" || updatesFinder(s.stateFolder)(zone) !== null) return null;
+
   const inForce = () => sourceInForce(s, apex);
   // rows-need-the-file
   if (mayHaveRows(s, zone)) return steering.edit(zone, inForce, settledBasis(s));
+
   const files = [{ file, stamp: stampOf(text) }];
   const edit = sources.edit({ ...zone, text }, inForce);
   if (edit === null) return null;
   const result = { apex, ...edit, faults: [], files, recordCount: edit.source.recordCount };
   if (storeJobOf(s, zone).updatable !== true) return result;
+
   const digest = digestOfFiles([sha256(edit.source.text.octets)]);
   const { serial } = edit.built;
   return { ...result, basis: { file: digest, version: 0, resets: 0, counter: null, serial } };
@@ -94,15 +103,22 @@ function editByFiles(
 
 function editByRows(s: RowParts, work: Work): void {
   const { apex } = work;
-  const [rows, basis, inForce] = [work.rows!, s.bases.served.get(apex)!, sourceInForce(s, apex)];
+  const rows = work.rows!;
+  const basis = s.bases.served.get(apex)!;
+  const inForce = sourceInForce(s, apex);
   const take = takeRowEdit.bind(null, s, work, rows.version);
   if (inForce === null) return void take(null);
+
+  // The served version has these rows already.
   for (const [key, { version }] of rows.changed)
     if (version <= basis.version) rows.changed.delete(key);
+
   const children = s.bases.children.get(apex) ?? { counts: null };
-  // The edit changes them, also if its result is dropped.
+  // The edit changes these counts in place, so they would be wrong if its result is dropped.
   s.bases.children.delete(apex);
   const job = { inForce, basis, rows: rows.changed, children };
+
+  // A quick edit is made in this thread. Undefined: it is too large for that. Null: it is refused.
   let edit: RowEdit | null | undefined = null;
   try {
     edit = isQuickEdit(job) ? editRows(job) : undefined;
@@ -110,35 +126,43 @@ function editByRows(s: RowParts, work: Work): void {
     // The build reports the damaged row.
   }
   if (edit !== undefined) return void take(edit);
+
   rows.failure = null;
   s.queue.begin(work, "edit-rows");
   const copy = { ...job, rows: new Map(job.rows) };
   void withHold(s, () => s.compilers.editRows(copy, work.isUrgent))
     .catch(() => null)
     .then((done) => {
-      // A build that is wanted meanwhile reads all rows by itself.
-      if (s.queue.end(work) && work.rows === rows && !work.isOutdated) take(done);
+      if (!s.queue.end(work)) return;
+      // A build that was requested meanwhile reads all rows by itself.
+      if (work.rows === rows && !work.isOutdated) take(done);
     });
 }
 
+/** `attempted`: the version of the store that the edit was made for. `edit` is null if it was refused. */
 function takeRowEdit(s: RowParts, work: Work, attempted: number, edit: RowEdit | null): void {
   const { apex } = work;
   const { bases } = s;
+
   // An edit that brings no later version would be repeated for ever.
   work.isEditRefused = edit === null || edit.basis.version <= bases.served.get(apex)!.version;
   if (edit === null || work.isEditRefused) return;
+
   const basis = { ...edit.basis, resets: s.store.head().resets };
-  const keep = (how: typeof bases.serve): void => {
-    how(apex, basis);
+  const keepBasis = (record: typeof bases.serve): void => {
+    record(apex, basis);
     bases.children.set(apex, edit.children);
   };
   work.rows!.failure = null;
-  if (edit.built === null) return void keep(bases.serve);
+
+  // The rows change nothing in the table, so they are served already.
+  if (edit.built === null) return void keepBasis(bases.serve);
   putEdited(s, work, edit.built, (failure) => {
-    if (failure === null) keep(bases.expect);
+    if (failure === null) keepBasis(bases.expect);
     else if (work.rows !== null) Object.assign(work.rows, { attempted, failure });
   });
-  // The change may have removed what the file or the steering was refused for.
+
+  // The change may have removed the record that made the file or a steered name fail.
   if (s.core.zones.get(apex)?.faults.some(mayBeOfRows)) reloadZone(s, apex);
 }
 

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The one queue of zones. It holds what is wanted of each (src/reconcile/zone-work.ts), and has their jobs run.
+ * The queue of zones. It holds the outstanding work of each zone (src/reconcile/zone-work.ts), and decides which zone
+ * gets its next step. The `Runner` of loop.ts carries out the step.
+ *
+ * Example: a reload changes 100,000 zones, which go into the backlog and are built pack by pack. A record that the API
+ * changes meanwhile puts its zone into the urgent lane, which each turn serves first.
  *
  * Invariants
- *   never-inside-an-event   Jobs begin in a turn of their own, since a wish may come in the middle of an event.
+ *   never-inside-an-event   Jobs begin in a turn of their own, since work may be added in the middle of an event.
  *   few-before-many         A change of a few zones does not wait behind a change of thousands.
- *   bounded-backlog         Of very many zones only some thousands are under way. The others are only names.
+ *   bounded-backlog         Of very many zones only some thousands are under way. Of the others only the name is kept.
  */
 import type { Fault } from "../base/faults.ts";
 import type { Wanted } from "../compile/batches.ts";
@@ -27,13 +31,13 @@ import type { Row } from "../store/transaction.ts";
 import { collectWhenCalm } from "../system/garbage.ts";
 import type { ReadyZone } from "../table/packed-zone.ts";
 
-/** With what the jobs need, and the choice of a job does not. */
+/** Adds the fields that jobs need, but that src/reconcile/next-job.ts does not. */
 export interface Work extends ZoneWork {
   rows: ChangedRows | null;
   checks: readonly Wanted[];
   draft: Draft | null;
   isUrgent: boolean;
-  /** Ends the last signing in the pool, if that takes long. */
+  /** Aborts the signing of a large zone in the pool. */
   abort?: AbortController | undefined;
   /** Builds in a row that were ended for a later change. */
   restarts: number;
@@ -50,7 +54,7 @@ export interface ChangedRows extends WantedRows {
 
 export interface Draft {
   readonly built: ReadyZone;
-  /** Passes it to the core. `built` is null if it cannot be signed. `faults` are the findings of signing. */
+  /** Passes the result to the core. `built` is null if it cannot be signed. `faults` are the findings of signing. */
   readonly deliver: (built: ReadyZone | null, faults: readonly Fault[]) => void;
 }
 
@@ -63,16 +67,19 @@ export interface Runner {
 
 export interface Queue {
   readonly works: ReadonlyMap<string, Work>;
-  /** Lets `update` write a wish for each zone. */
+  /** Lets `update` add to the work of each zone, and queues the zones. */
   want(apexes: readonly string[], update: (work: Work) => void): void;
-  /** Their files or settings have changed. */
+  /** The files or settings of these zones have changed. */
   outdate(apexes: readonly string[]): void;
-  /** Something that their work waits for may have happened. */
+  /** Queues those of the zones that have work, because what it waits for may have happened. */
   wake(apexes: readonly string[]): void;
   cancel(apexes: readonly string[]): void;
-  /** False if too many such jobs run. The zone then gets another step when there is room. */
+  /**
+   * Registers a job that takes time. False if too many of its kind run. The zone then gets another step when
+   * there is room.
+   */
   begin(work: Work, kind: Running["kind"], isLarge?: boolean): boolean;
-  /** False if the result is to be dropped. */
+  /** Registers the end of the job. False if its result must be dropped. */
   end(work: Work): boolean;
   /** Without an apex: for any zone. */
   isWorking(apex?: string): boolean;
@@ -80,25 +87,25 @@ export interface Queue {
   /** A publication that was scheduled is over, or has not taken place. */
   afterPublication(): void;
   tick(now: number): void;
-  /** Null ends all work. */
+  /** Sets the runner. Null stops the queue. */
   use(runner: Runner | null): void;
 }
 
-/** The API needs this thread too. Milliseconds. */
+/** How long one lane may run in a turn, since the API needs this thread too. Milliseconds. */
 const TURN_MS = 20;
 /** A change of more zones is not urgent. Each may take ten milliseconds to sign. */
 const URGENT_ZONES_MAX = 16;
 /** One pack for each thread keeps the pool busy. */
 const BUILDS_MAX = THREADS * PACK_ZONES_MAX;
-/** Each keeps the table from reusing its memory. */
+/** Each running signing keeps the table from reusing memory. */
 const SIGNINGS_MAX = 4;
 
-/** From a backlog of so many zones on, the garbage of their way is given back. */
+/** After a change of at least so many zones, the garbage is collected and its memory is returned. */
 const COLLECT_ZONES_MIN = 10_000;
 
 /** Names in the order of their arrival, each once. */
 class Lane extends Set<string> {
-  /** A new iterator would pass all deleted entries again. */
+  /** Kept between calls, because a new iterator would walk over all deleted entries again. */
   #front: Iterator<string> | null = null;
 
   shift(): string {
@@ -116,7 +123,9 @@ interface State {
   readonly ordinary: Lane;
   /** Outdated zones that wait for room. They need no `Work` until then. */
   readonly backlog: Lane;
+  /** Zones that wait for room to be signed. */
   readonly unsigned: Lane;
+  /** Zones whose signatures are reviewed again after the next publication. */
   readonly deferred: Set<string>;
   readonly running: Record<Running["kind"], number>;
   runner: Runner | null;
@@ -141,7 +150,8 @@ export function createQueue(): Queue {
     hasGarbage: false,
   };
   const { works } = s;
-  const known = (apexes: Iterable<string>) => [...apexes].filter((apex) => works.has(apex));
+  const withWork = (apexes: Iterable<string>) => [...apexes].filter((apex) => works.has(apex));
+
   return {
     works,
     want: (apexes, update) => want(s, apexes, update),
@@ -149,12 +159,12 @@ export function createQueue(): Queue {
       const isMany = apexes.length >= BULK_ZONES_MIN;
       if (isMany) for (const apex of apexes) if (!works.has(apex)) s.backlog.add(apex);
       s.hasGarbage ||= apexes.length >= COLLECT_ZONES_MIN;
-      want(s, isMany ? known(apexes) : apexes, (work) => void (work.isOutdated = true));
+      want(s, isMany ? withWork(apexes) : apexes, (work) => void (work.isOutdated = true));
     },
-    wake: (apexes) => want(s, known(apexes), () => {}),
+    wake: (apexes) => want(s, withWork(apexes), () => {}),
     cancel(apexes) {
       for (const apex of apexes) s.backlog.delete(apex);
-      want(s, known(apexes), cancel);
+      want(s, withWork(apexes), cancel);
     },
     begin: (work, kind, isLarge = false) => begin(s, work, kind, isLarge),
     end(work) {
@@ -170,7 +180,8 @@ export function createQueue(): Queue {
         : s.backlog.has(apex) || isWorking(works.get(apex)),
     isReplaced: (apex) => s.backlog.has(apex) || isReplaced(works.get(apex)),
     afterPublication() {
-      if (s.deferred.size > 0) want(s, known(s.deferred), (work) => void (work.needsReview = true));
+      if (s.deferred.size > 0)
+        want(s, withWork(s.deferred), (work) => void (work.needsReview = true));
       s.deferred.clear();
     },
     tick(now) {
@@ -184,20 +195,21 @@ export function createQueue(): Queue {
   };
 }
 
-/** Has a new version signed if it is to be, and then delivered. */
+/** Hands over a new version. The next steps sign it if needed, and call its `deliver`. */
 export function putDraft(work: Work, draft: Draft): void {
   work.draft = draft;
   if (work.blocked?.by === "signing") work.blocked = null;
   wantReview(work);
 }
 
-function workOf({ works, backlog }: State, apex: string): Work {
+function getOrCreateWork({ works, backlog }: State, apex: string): Work {
   const known = works.get(apex);
   if (known !== undefined) {
-    // Only outdated zones are in the backlog, and a look into a long one is slow.
+    // Only outdated zones are in the backlog, and a lookup in a long backlog is slow.
     if (known.isOutdated) backlog.delete(apex);
     return known;
   }
+
   const work: Work = {
     apex,
     running: null,
@@ -221,8 +233,8 @@ function workOf({ works, backlog }: State, apex: string): Work {
 function want(s: State, apexes: readonly string[], update: (work: Work) => void): void {
   const isUrgent = apexes.length <= URGENT_ZONES_MAX && s.urgent.size < 2 * URGENT_ZONES_MAX;
   for (const apex of apexes) {
-    const work = workOf(s, apex);
-    // A wish that follows from a step is as urgent as that step.
+    const work = getOrCreateWork(s, apex);
+    // Work that a zone's own step adds keeps the urgency of that step.
     if (isUrgent && work !== s.current) work.isUrgent = true;
     update(work);
     enqueue(s, work);
@@ -236,21 +248,24 @@ function enqueue(s: State, { apex, isUrgent }: Work): void {
 }
 
 function schedule(s: State): void {
-  if (!s.isScheduled) queueMicrotask(() => turn(s));
+  if (!s.isScheduled) queueMicrotask(() => runTurn(s));
   s.isScheduled = true;
 }
 
 function begin(s: State, work: Work, kind: Running["kind"], isLarge: boolean): boolean {
-  // The backlog leaves room for one pack more, so other changes pass it.
-  if (kind === "build" && !work.isUrgent && s.running.build >= BUILDS_MAX + 2 * PACK_ZONES_MAX) {
+  // This limit is above what the backlog can reach, so other changes can overtake the backlog.
+  const isPoolFull = s.running.build >= BUILDS_MAX + 2 * PACK_ZONES_MAX;
+  if (kind === "build" && !work.isUrgent && isPoolFull) {
     s.backlog.add(work.apex);
     return false;
   }
-  const room = work.isUrgent && !isLarge ? 2 * SIGNINGS_MAX : SIGNINGS_MAX;
-  if (kind === "sign" && s.running.sign >= room) {
+
+  const signingsMax = work.isUrgent && !isLarge ? 2 * SIGNINGS_MAX : SIGNINGS_MAX;
+  if (kind === "sign" && s.running.sign >= signingsMax) {
     s.unsigned.add(work.apex);
     return false;
   }
+
   s.running[kind] += 1;
   work.running = { kind, isCancelled: false };
   return true;
@@ -260,40 +275,57 @@ const maySign = (s: State): boolean => s.unsigned.size > 0 && s.running.sign < S
 const mayBuild = (s: State): boolean =>
   s.backlog.size > 0 && s.running.build <= BUILDS_MAX && s.ordinary.size <= 2 * BUILDS_MAX;
 
-function turn(s: State): void {
+function runTurn(s: State): void {
   const { runner, urgent, ordinary, backlog, unsigned } = s;
   if (runner === null) return;
-  const drain = (lane: Lane, holds = (_count: number) => true): void => {
-    const [until, { size }] = [performance.now() + TURN_MS, lane];
-    for (let count = 0; lane.size > 0 && holds(count) && performance.now() < until; count += 1) {
-      const apex = lane.shift();
-      if (lane === backlog) advance(s, runner, Object.assign(workOf(s, apex), OUTDATED));
-      else if (s.works.has(apex)) advance(s, runner, workOf(s, apex));
-    }
-    runner.flush(lane === urgent, lane === backlog ? size : 0);
-  };
+
   try {
-    drain(urgent);
-    // Small zones were built at once.
-    if (urgent.size > 0) drain(urgent);
-    if (maySign(s)) drain(unsigned, () => maySign(s));
-    if (mayBuild(s)) drain(backlog, (count) => count < PACK_ZONES_MAX);
-    if (ordinary.size > 0) drain(ordinary);
+    drainLane(s, runner, urgent);
+    // The flush has built small zones at once, and their next step is urgent too.
+    if (urgent.size > 0) drainLane(s, runner, urgent);
+    if (maySign(s)) drainLane(s, runner, unsigned, () => maySign(s));
+    if (mayBuild(s)) drainLane(s, runner, backlog, (count) => count < PACK_ZONES_MAX);
+    if (ordinary.size > 0) drainLane(s, runner, ordinary);
   } finally {
     s.isScheduled = urgent.size + ordinary.size > 0 || maySign(s) || mayBuild(s);
-    if (s.isScheduled) setImmediate(turn, s);
+    if (s.isScheduled) setImmediate(runTurn, s);
   }
-  if (!s.hasGarbage || s.isScheduled || s.running.build > 0) return;
-  s.hasGarbage = false;
-  collectWhenCalm(trimSoon);
+
+  const isIdle = !s.isScheduled && s.running.build === 0;
+  if (s.hasGarbage && isIdle) {
+    s.hasGarbage = false;
+    collectWhenCalm(trimSoon);
+  }
 }
 
-const OUTDATED = { isOutdated: true };
+/** Advances the zones of a lane until it is empty, its time is over, or `mayGoOn` is false. */
+function drainLane(
+  s: State,
+  runner: Runner,
+  lane: Lane,
+  mayGoOn = (_count: number): boolean => true,
+): void {
+  const deadline = performance.now() + TURN_MS;
+  const backlogSize = lane === s.backlog ? lane.size : 0;
 
+  for (let count = 0; lane.size > 0 && mayGoOn(count) && performance.now() < deadline; count += 1) {
+    const apex = lane.shift();
+    // A zone in another lane may have settled since it was queued.
+    if (lane !== s.backlog && !s.works.has(apex)) continue;
+
+    const work = getOrCreateWork(s, apex);
+    if (lane === s.backlog) work.isOutdated = true;
+    advance(s, runner, work);
+  }
+  runner.flush(lane === s.urgent, backlogSize);
+}
+
+/** Runs steps of the zone until it has to wait, and forgets its work if none is left. */
 function advance(s: State, runner: Runner, work: Work): void {
   s.current = work;
   while (runner.step(work));
   s.current = null;
+
   if (work.deferredTo === "publication") s.deferred.add(work.apex);
   if (isSettled(work)) s.works.delete(work.apex);
 }

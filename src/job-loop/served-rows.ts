@@ -1,5 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Says how far the rows of each zone are served, and what the next change of a zone can be prepared against. */
+/**
+ * Reports how far the rows of each zone are served, and finds the basis for the next change of a zone: the file, the
+ * version of the store and the serial that the served zone was made from.
+ *
+ * Example: a zone is served with the rows up to version 7 of the store, and version 9 changes it. The zone has a lag
+ * since version 8, and the reply to that change waits. The lag ends with the publication. If the build fails, the lag
+ * gets a reason, which becomes the error of the reply.
+ */
 
 import { remembered } from "../base/remembered.ts";
 import { digestOfZoneFile } from "../compile/zone.ts";
@@ -27,10 +34,11 @@ import {
 export interface ServedRows {
   /** The store has changed. */
   changed(changes: StoreChanges): void;
+  /** One for each zone with rows that are not served. */
   lags(): readonly Lag[];
-  /** What a change of the zone can be prepared against, or why there is nothing, in words. */
+  /** Waits for the basis of the zone. A string is the reason why the zone cannot be changed now. */
   basisOf(apex: string): Promise<ZoneBasis | string>;
-  /** The zones of the revision that is being rolled out; null if there is none. */
+  /** Sets the zones of the revision that is being rolled out; null if there is none. */
   stage(zones: Pick<DesiredState, "zones"> | null): void;
   /** The basis of the version in force, if it is known. */
   served(apex: string): ZoneBasis | null;
@@ -40,25 +48,29 @@ export interface ServedRows {
   readonly rebasing: Set<string>;
   /** Zones that were not built, because their rows belong to a later revision. */
   early(): string[];
-  /** A zone is served from another basis. */
+  /** The listener is called when a zone is served from another basis. */
   onBasis(listener: (apex: string) => void): void;
 }
 
-/** A zone that has to be built as a whole may take seconds. Milliseconds. */
+/** How long a change waits for its basis. A build of the whole zone may take seconds. Milliseconds. */
 const BASIS_MS_MAX = 25_000;
-/** A journal is taken over, or a revision loaded, within some ticks. Else it may take long. Milliseconds. */
+/**
+ * How long a change waits for an old journal or a revision. These come within some ticks, or much later.
+ * Milliseconds.
+ */
 const AWAITED_MS_MAX = 3000;
-/** A larger zone may be found unchanged sooner than it is built. */
+/** Up to this size, building a zone is quicker than waiting for the comparison with the saved table. */
 const QUICK_OWNERS_MAX = 5000;
 
 export function createServedRows(s: RowParts): ServedRows {
-  const behind = () => s.queue.works.values().filter(({ rows }) => rows !== null);
+  const listLagging = () => s.queue.works.values().filter(({ rows }) => rows !== null);
   let staged: Pick<DesiredState, "zones"> | null = null;
   return {
     changed: (changes) => takeChanges(s, changes),
-    lags: () => Array.from(behind(), (work) => lagOf(s, work)),
+    lags: () => Array.from(listLagging(), (work) => describeLag(s, work)),
     async basisOf(apex) {
-      const basis = await askBasis(s, apex);
+      const basis = await waitForBasis(s, apex);
+
       const next = staged && zoneAt(staged, apex);
       if (typeof basis === "string" || !next || !hasOwnFile(next)) return basis;
       const digest = digestOfStaged(next);
@@ -73,47 +85,52 @@ export function createServedRows(s: RowParts): ServedRows {
   };
 }
 
-/** The files of a revision do not change. */
+/** The digest is cached, because the files of a revision do not change. */
 export const digestOfStaged = remembered(({ file }: Zone) => digestOfZoneFile(file));
 
 const isEarly = (work: Work | undefined): boolean => work?.blocked?.by === "revision";
 
-/** Has the zones read again whose revision has come. */
+/** Requests a new build of the zones whose revision has arrived. */
 export function retryEarly(s: RowParts): void {
   for (const { apex, blocked } of s.queue.works.values().filter(isEarly))
     if ((headOf(s, apex)?.file?.revision ?? 0) <= (s.revision?.() ?? 0)) blocked!.retryAt = 0;
 }
 
+/** Lets each change that waits for a basis look again. */
 export function answerQuestions({ questions }: RowParts): void {
   for (const ofZone of questions.values()) for (const answer of ofZone) answer();
 }
 
-function lagOf(s: RowParts, work: Work): Lag {
+function describeLag(s: RowParts, work: Work): Lag {
   const { apex, rows, blocked } = work;
   const served = s.bases.served.get(apex);
   const since = served !== undefined && isCurrent(s, served, 0) ? served.version + 1 : 1;
   const lag = { scope: zoneScope(apex), since };
+
   const refusal = refusalOf(s.core, apex)[0]?.detail ?? null;
   if (refusal === null && s.received.has(apex))
     return { ...lag, ...s.received.lagOf(apex, rows!.version) };
-  // A failure before the last change is no verdict on it.
+
+  // While a job is left, a recorded failure belongs to an earlier change, and the reply to this one must wait.
   if (!rows!.isExhausted || s.core.zones.compiling.has(apex)) return lag;
-  const reason = failureOf(s, work) ?? refusal;
+  const reason = findFailure(s, work) ?? refusal;
   if (reason === null) return lag;
   return { ...lag, reason, ...(blocked?.by === "store" && { isOfDisk: true }) };
 }
 
-function failureOf(s: RowParts, { apex, rows }: Work): string | null {
+function findFailure(s: RowParts, { apex, rows }: Work): string | null {
   const { failure, isExhausted } = rows!;
   if (failure !== null || !isExhausted || s.core.zones.waiting.has(apex)) return failure;
+
   const differs = fileOfRows(s, apex) === "other";
   return differs ? "its zone file differs from that of the other servers" : null;
 }
 
-function askBasis(s: RowParts, apex: string): Promise<ZoneBasis | string> {
+function waitForBasis(s: RowParts, apex: string): Promise<ZoneBasis | string> {
   const questions = s.questions.get(apex) ?? new Set();
   s.questions.set(apex, questions);
   if (s.core.zones.compiling.has(apex) && !s.received.has(apex)) expedite(s, apex);
+
   return new Promise((resolve) => {
     const since = s.now();
     const answer = (): void => {
@@ -121,6 +138,7 @@ function askBasis(s: RowParts, apex: string): Promise<ZoneBasis | string> {
       const isLate = waitedMs > BASIS_MS_MAX;
       const found = isLate ? "the zone is still being compiled" : findBasis(s, apex, waitedMs);
       if (found === null) return;
+
       questions.delete(answer);
       if (questions.size === 0) s.questions.delete(apex);
       resolve(found);
@@ -130,40 +148,58 @@ function askBasis(s: RowParts, apex: string): Promise<ZoneBasis | string> {
   });
 }
 
-/** The zone may wait behind a million others: in the backlog, or for the comparison with the saved table. */
+/**
+ * Moves the zone ahead. It may wait behind a million others, in the backlog or for the comparison with the
+ * saved table.
+ */
 function expedite(s: RowParts, apex: string): void {
   if (s.queue.isReplaced(apex)) s.queue.want([apex], () => {});
   else if ((s.table.zoneOf(apex)?.header.ownerCount ?? 0) < QUICK_OWNERS_MAX) reloadZone(s, apex);
 }
 
-/** Null while it has to be waited for. */
+/** A string is the reason why there is no basis. Null: the caller must wait and ask again. */
 function findBasis(s: RowParts, apex: string, waitedMs: number): ZoneBasis | string | null {
-  const [record, work] = [s.core.zones.get(apex), s.queue.works.get(apex)];
-  if (record === undefined || !isPrimary(record.zone)) return "this server is not a primary for the zone";
+  const record = s.core.zones.get(apex);
+  if (record === undefined || !isPrimary(record.zone))
+    return "this server is not a primary for the zone";
+
+  const work = s.queue.works.get(apex);
   const isLate = waitedMs > AWAITED_MS_MAX;
-  if (record.compiling || isReplaced(work) || (isEarly(work) && !isLate)) return null;
-  const [served, waiting] = [s.bases.served.get(apex), s.bases.waiting(apex)];
-  const [isGood, isReceived] = [record.phase === "loaded", s.received.has(apex)];
+  const awaitsRevision = isEarly(work) && !isLate;
+  if (record.compiling || isReplaced(work) || awaitsRevision) return null;
+
+  const served = s.bases.served.get(apex);
+  const waiting = s.bases.waiting(apex);
+  const isGood = record.phase === "loaded";
+  const isReceived = s.received.has(apex);
+  // Most files are read without a digest, so a good zone may have no basis yet. Reading a bad one again gives none.
   const hasBasis = !isGood || (served ?? waiting) !== undefined;
+
   const isSameFile = (): boolean =>
     record.owners < QUICK_OWNERS_MAX &&
     served?.file === (hasOwnFile(record.zone) ? digestOfZoneFile(record.zone.file) : NO_FILE);
   const obstacle = isReceived ? s.received.obstacleOf(apex, hasBasis, isSameFile) : "";
   if (obstacle !== "") return obstacle;
-  // An edit that has not been noticed yet is the earlier change. Most files are read without a digest.
+
+  // An edit of the file that the watcher has not reported yet is the earlier change, and must be read first.
   if (!isAsRead(s, apex) || !hasBasis) {
     reloadZone(s, apex);
     return null;
   }
+  // A version from another file must be published first, unless the table refuses it.
   if (waiting && waiting.file !== served?.file) return refusalOf(s.core, apex)[0]?.detail ?? null;
+
+  // In a cluster the other servers may have loaded the file that fails here.
   const revision = s.revision?.();
-  // The other servers may have loaded the file that fails here.
   if (served && !isGood && revision !== undefined)
     return `${uncompiledText(record.faults)}; apply corrected files, or roll back`;
   if (!served) return uncompiledText(record.faults);
   if (served.file === null)
-    return isLate ? "the zone's journal from an earlier Azimuth release is still being imported: try again later" : null;
-  const trouble = work?.rows && (isReceived ? lagOf(s, work).reason : failureOf(s, work));
+    return isLate
+      ? "the zone's journal from an earlier Azimuth release is still being imported: try again later"
+      : null;
+
+  const trouble = work?.rows && (isReceived ? describeLag(s, work).reason : findFailure(s, work));
   const { resets } = Number.isFinite(served.resets) ? served : s.store.head();
   return { ...served, resets, revision, isStale: !isGood, trouble: trouble ?? undefined };
 }

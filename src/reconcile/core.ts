@@ -1,7 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The whole control plane as one function: an event in, its effects out. Events of health and plans are
- * passed on to src/planning/core.ts.
+ * The reconciler as one function: `step` takes an event, updates the core, and returns the effects to carry out.
+ * It passes events of health and plans on to src/planning/core.ts.
+ *
+ * Example: an edited zone file takes four steps.
+ *   files-changed     -> compile-zones   The zone counts as compiling.
+ *   zone-compiled     -> call-again      The new version waits, so that other results of this turn can join it.
+ *   turn-ended        -> publish         `core.publishing` records what was asked for.
+ *   publication-done                     The version is in force, or `core.refusal` has the reason why not.
  *
  * Invariants
  *   no-io                The result depends on the core and the event alone: no clock, no I/O, no randomness.
@@ -51,7 +57,7 @@ import {
 } from "./publication.ts";
 import { noteRemovals } from "./removals.ts";
 import { noteSigned } from "./signed-zones.ts";
-import type { ControlCore } from "./state.ts";
+import type { ControlCore, ZoneRecord } from "./state.ts";
 import { onMapCompiled, wantMap, wantMaps } from "./wanted-maps.ts";
 import {
   compileZones,
@@ -96,7 +102,7 @@ export function createCore(): ControlCore {
 export function step(
   core: ControlCore,
   event: ControlEvent,
-  steer: Steer = (one) => stepSteering(core, one),
+  steer: Steer = (steeringEvent) => stepSteering(core, steeringEvent),
 ): readonly ControlEffect[] {
   switch (event.kind) {
     case "configured":
@@ -135,50 +141,66 @@ function onConfigured(
   steer: Steer,
 ): readonly ControlEffect[] {
   const { state, now, ends = new Map(), saved = null, earlier = [], recalled = null } = event;
-  const { desired: before, isConfigured } = core;
-  const differs = !isConfigured || (before !== state && !isSameSteering(before, state));
-  const retimed =
-    differs && isConfigured && !core.steeringDirty ? retimedPolicies(core, state) : null;
-  const isOther = differs && retimed === null;
+  const before = core.desired;
+  const isFirst = !core.isConfigured;
+
+  // A change that only retimes policies needs new plans, but no publication.
+  const steeringDiffers = isFirst || (before !== state && !isSameSteering(before, state));
+  const mayBeRetimed = steeringDiffers && !isFirst && !core.steeringDirty;
+  const retimed = mayBeRetimed ? retimedPolicies(core, state) : null;
+  const hasNewSteering = steeringDiffers && retimed === null;
+
   const effects: ControlEffect[] = [];
-  // Zones come and go by the thousand, and are no work for the failover thread.
-  if (isConfigured && differsInZonesOnly(before, state) && ends.size + core.ends.size === 0) {
+  // Zones come and go by the thousand, and the failover thread need not hear of them.
+  if (!isFirst && differsInZonesOnly(before, state) && ends.size + core.ends.size === 0) {
     core.desired = state;
   } else {
-    const change = isOther ? "structure" : (retimed ?? []);
-    const restored = isConfigured ? {} : { saved, earlier, recalled };
+    const change = hasNewSteering ? "structure" : (retimed ?? []);
+    const restored = isFirst ? { saved, earlier, recalled } : {};
     effects.push(...steer({ kind: "wanted", now, state, ends, change, ...restored }));
   }
+
   core.isConfigured = true;
-  if (event.tableInForce && !isConfigured) {
+  if (isFirst && event.tableInForce) {
     core.settleBy = settleTime(core, now);
     core.policiesInForce = new Set(event.policiesInForce);
     core.revision = event.revisionInForce ?? 0;
   }
-  core.steeringDirty ||= isOther;
+  core.steeringDirty ||= hasNewSteering;
   core.steeringRefusal = [];
+
   effects.push(...wantMaps(core));
-  if (isConfigured) effects.push(...noteEffect(noteRemovals(before, state)));
-  const isWithSteering = isOther && isConfigured;
+  if (!isFirst) effects.push(...noteEffect(noteRemovals(before, state)));
+  const isWithSteering = hasNewSteering && !isFirst;
   effects.push(...wantZones(core, zoneChanges(before, state), event.zonesInForce, isWithSteering));
-  if (!isConfigured) core.hasStarted = isResumed(core, before, event);
-  if (!isConfigured && !core.hasStarted && hasServedZones(core)) joinSteering(core);
+
+  if (isFirst) {
+    core.hasStarted = continuesSavedTable(core, before, event);
+    if (!core.hasStarted && hasServedZones(core)) joinSteering(core);
+  }
   return [...effects, ...publishIfReady(core, now, steer)];
 }
 
 /**
- * whole-changes. `saved`: the rules of the table. A zone that went meanwhile may have left its names to another, and
- * one that came may have taken some from its parent.
+ * whole-changes at a start: true if the zones may replace those of the saved table one by one. `saved` has the rules
+ * of that table.
+ *
+ * Example: sub.example.org was split off from example.org while the server was stopped. If the parent were published
+ * first, it would deny the names that have moved. So the result is false, and both zones are published together.
  */
-function isResumed(
+function continuesSavedTable(
   { zones, policiesInForce }: ControlCore,
   saved: DesiredState,
   { state, apexesInForce }: Configured,
 ): boolean {
   if (apexesInForce === undefined || !hasServedZones({ zones })) return false;
-  const come = [...zones.absent.keys().filter((apex) => !apexesInForce.has(apex))];
-  if (apexesInForce.size + come.length !== zones.size) return false;
-  if (come.some((apex) => zoneAbove(state, parentOf(apex)) !== undefined)) return false;
+
+  const added = [...zones.absent.keys().filter((apex) => !apexesInForce.has(apex))];
+  const hasRemovedZone = apexesInForce.size + added.length !== zones.size;
+  if (hasRemovedZone) return false;
+  const hasAddedChild = added.some((apex) => zoneAbove(state, parentOf(apex)) !== undefined);
+  if (hasAddedChild) return false;
+
   return policiesInForce.size + state.policies.length === 0 || isSameSteering(saved, state);
 }
 
@@ -197,67 +219,89 @@ function publishWhatWaited(core: ControlCore, now: number, steer: Steer): readon
   return hasDelayEnded ? publishIfReady(core, now, steer) : [];
 }
 
-/** A server has committed already, before it put the new root in force (src/failover/README.md). */
+/**
+ * Commits or aborts the plans that were prepared for a publication. A running server has committed them already,
+ * before it switched to the new table (src/failover/README.md).
+ */
 function endPrepared(core: ControlCore, { faults, now }: PublicationDone, steer: Steer) {
-  return core.prepared === null ? [] : steer({ kind: faults.length > 0 ? "abort" : "commit", now });
+  if (core.prepared === null) return [];
+  return steer({ kind: faults.length > 0 ? "abort" : "commit", now });
 }
 
 function onFilesChanged(core: ControlCore, event: FilesChanged): readonly ControlEffect[] {
   const known = event.zones.flatMap((apex) => core.zones.get(apex)?.zone ?? []);
   const zones = known.filter(({ forward }) => forward === undefined);
   const maps = core.desired.maps.filter((map) => event.maps.includes(map.id));
+
   const effects = compileZones(core, zones);
   for (const map of maps) effects.push(wantMap(core, map));
   return effects;
 }
 
 function onPublicationDone(core: ControlCore, event: PublicationDone): readonly ControlEffect[] {
+  const { faults, now } = event;
   const { publishing } = core;
-  core.publishing = null;
-  const ofSteering = publishing?.kind === "steering";
+  const hadSteering = publishing?.kind === "steering";
   const wasRefused = core.refusal.length > 0;
-  if (ofSteering) core.steeringRefusal = event.faults;
-  core.refusal = core.steeringRefusal.length > 0 ? core.steeringRefusal : event.faults;
-  // The number was not used.
+
+  core.publishing = null;
+  if (hadSteering) core.steeringRefusal = faults;
+  // refusal-visible: a publication of zones alone does not hide refused steering.
+  core.refusal = core.steeringRefusal.length > 0 ? core.steeringRefusal : faults;
+  // The table did not change, so the next publication uses this revision number.
   if (event.unchanged === true) core.revision -= 1;
-  if (publishing === null) return refusalNote(event.faults);
-  if (event.faults.length > 0) {
-    const { now } = event;
-    const rest = ofSteering ? publishUnsteered(core, now) : publishFewer(core, now, publishing);
-    return [...refusalNote(event.faults), ...rest];
+
+  if (publishing === null) return refusalNote(faults);
+  if (faults.length > 0) {
+    const retry = hadSteering ? publishUnsteered(core, now) : publishFewer(core, now, publishing);
+    return [...refusalNote(faults), ...retry];
   }
-  for (const { zone, waiting } of publishing.put) {
-    noteSigned(core, zone.apex, waiting);
+
+  markZonesInForce(core, publishing.put);
+  if (publishing.kind === "ahead") return [];
+
+  for (const apex of core.removed) noteSigned(core, apex, null);
+  markPlaceholders(core, publishing.hold);
+  if (hadSteering) markSteeringInForce(core);
+  if (core.zonesDirty || hadSteering) core.mayHaveUnwanted = false;
+  core.zonesDirty = false;
+  core.removed.clear();
+
+  // refusal-visible: zones that were left out of this retry are tried again, which restores their refusal.
+  const hasLeftOutZones = wasRefused && core.refusal.length === 0 && core.zones.waiting.size > 0;
+  return hasLeftOutZones && !hadSteering ? callAgain(core) : [];
+}
+
+function markZonesInForce(core: ControlCore, published: readonly ZoneRecord[]): void {
+  for (const { zone, waiting: version } of published) {
+    noteSigned(core, zone.apex, version);
     const record = core.zones.get(zone.apex);
     if (record === undefined) continue;
-    // A newer result may have come meanwhile: it still waits.
-    const left = record.waiting === waiting ? null : record.waiting;
+
+    // A newer version that was compiled meanwhile keeps waiting.
+    const newer = record.waiting === version ? null : record.waiting;
     putZone(core.zones, zone.apex, {
       ...record,
-      waiting: left,
+      waiting: newer,
       inForce: true,
       held: false,
-      serial: waiting!.serial,
-      owners: waiting!.ownerCount,
+      serial: version!.serial,
+      owners: version!.ownerCount,
     });
   }
-  if (publishing.kind === "ahead") return [];
-  for (const apex of core.removed) noteSigned(core, apex, null);
-  for (const apex of publishing.hold) {
+}
+
+function markPlaceholders(core: ControlCore, apexes: readonly string[]): void {
+  for (const apex of apexes) {
     const record = core.zones.get(apex);
     if (record !== undefined) putZone(core.zones, apex, { ...record, held: true });
   }
-  if (ofSteering) {
-    core.policiesInForce = new Set(core.policies.keys());
-    core.steeringDirty = false;
-    core.hasStarted = true;
-    core.sourcesBy = null;
-    core.handoverBy = null;
-  }
-  if (core.zonesDirty || ofSteering) core.mayHaveUnwanted = false;
-  core.zonesDirty = false;
-  core.removed.clear();
-  // refusal-visible: those that were left out get their refusal again.
-  const isDue = wasRefused && core.refusal.length === 0 && core.zones.waiting.size > 0;
-  return isDue && !ofSteering ? callAgain(core) : [];
+}
+
+function markSteeringInForce(core: ControlCore): void {
+  core.policiesInForce = new Set(core.policies.keys());
+  core.steeringDirty = false;
+  core.hasStarted = true;
+  core.sourcesBy = null;
+  core.handoverBy = null;
 }

@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Chooses the next job of a zone. Nothing else does: src/job-loop/queue.ts asks here whenever a wish has come or a
- * job has ended.
+ * Chooses the next job of a zone from its outstanding work (zone-work.ts). The queue of src/job-loop/queue.ts asks
+ * whenever work is added or a job ends. The order is: signatures, changed files, received texts, rows of the store.
+ *
+ * Example: the API changes three records while the zone is being built. No second job begins. When the new version
+ * is published, one `edit-rows` job adds the rows that it lacks.
  *
  * Invariants
  *   one-job-per-zone   Changes that come during a job are merged, and share the next one.
  *   drafts-first       A draft is signed before the next is made, so constant changes cannot starve a zone.
  *   edit-if-possible   A change is put into the served version if it can be. Otherwise the zone is built.
  *   fail-once          A zone that fails is built once for each change, and when the cause may be gone.
- *   rows-of-primaries  Rows rest while their zone is a secondary, forwarded or not configured.
+ *   rows-of-primaries  Rows are ignored while their zone is a secondary, forwarded or not configured.
  *   file-before-rows   In a cluster, rows that belong to the file of a later revision wait for that file.
  */
 import { isPrimary } from "../resource/roles.ts";
@@ -27,7 +30,7 @@ export type Job =
 export interface ZoneFacts extends SigningFacts, RowFacts {
   /** Another server signs the zone, and sends whole versions with their rows. */
   isReceived(apex: string): boolean;
-  /** Enough is kept of its last build to find what has changed in its files or steered names. */
+  /** Enough is kept of the last build to find what has changed in the zone's files or steered names. */
   canEditFiles(apex: string): boolean;
 }
 
@@ -40,47 +43,68 @@ export interface RowFacts {
   awaitsFile(apex: string): boolean;
 }
 
-/** Null if there is nothing to do now. Drops the wishes that are fulfilled or void. */
+/** Null if there is nothing to do now. Also drops work that is done, or whose zone is gone. */
 export function nextJob(core: ControlCore, work: ZoneWork, facts: ZoneFacts): Job | null {
-  const found = core.zones.get(work.apex);
-  const record = found?.zone.forward === undefined ? found : undefined;
+  // A forwarded zone has no data, so it counts as not configured.
+  const configured = core.zones.get(work.apex);
+  const record = configured?.zone.forward === undefined ? configured : undefined;
+
   if (record === undefined) cancel(work);
   if (work.rows !== null && areRowsDone(core, work, record, facts)) work.rows = null;
-  const job = work.running === null ? choose(core, work, record, facts) : null;
+
+  const job = work.running === null ? chooseJob(core, work, record, facts) : null;
   if (work.rows !== null) work.rows.isExhausted = job === null && !isWorking(work);
   return job;
 }
 
-/** For a tick: whether `nextJob` may give something else than the last time. */
+/** Called at each tick: requests the retries that are due, and returns whether `nextJob` is worth asking again. */
 export function isDue(work: ZoneWork, now: number): boolean {
   const { signing, blocked } = work;
   if (signing !== null && signing.retryAt <= now) retrySigning(work);
-  else if (work.deferredTo === "tick" && !isWorking(work)) work.needsReview = true;
   else if (isWorking(work)) return false;
-  return work.needsReview || work.rows !== null || (blocked !== null && blocked.retryAt <= now);
+  else if (work.deferredTo === "tick") work.needsReview = true;
+
+  const mayRetryBuild = blocked !== null && blocked.retryAt <= now;
+  return work.needsReview || work.rows !== null || mayRetryBuild;
 }
 
-function choose(
+function chooseJob(
   core: ControlCore,
   work: ZoneWork,
   record: ZoneRecord | undefined,
   facts: ZoneFacts,
 ): Job | null {
   const { apex, blocked, rows } = work;
-  if (work.needsReview) {
-    if (record === undefined || record.expired) return { kind: "pass" };
-    const order = facts.orderOf(record.zone);
-    // Each reading decides whether the zone is built here or received.
-    if ((order.kind === "receive") !== facts.isReceived(apex)) return { kind: "reload" };
-    return nextSigning(core, work, record, order, facts);
-  }
+
+  // drafts-first
+  if (work.needsReview) return chooseSigningJob(core, work, record, facts);
   if (work.draft !== null) return null;
-  if (work.isOutdated)
-    return { kind: !work.isEditRefused && facts.canEditFiles(apex) ? "edit-files" : "build" };
+
+  if (work.isOutdated) {
+    const canEdit = !work.isEditRefused && facts.canEditFiles(apex);
+    return { kind: canEdit ? "edit-files" : "build" };
+  }
   if (work.checks.length > 0) return { kind: "check" };
+
   if (record === undefined || record.compiling || facts.isReceived(apex)) return null;
   if (blocked !== null && blocked.retryAt <= facts.now()) return { kind: "reload" };
-  return rows === null ? null : nextOfRows(core, work, rows, facts);
+  return rows === null ? null : chooseJobForRows(core, work, rows, facts);
+}
+
+function chooseSigningJob(
+  core: ControlCore,
+  work: ZoneWork,
+  record: ZoneRecord | undefined,
+  facts: ZoneFacts,
+): Job | null {
+  if (record === undefined || record.expired) return { kind: "pass" };
+
+  // Only a reload switches a zone between being built here and being received from its signer.
+  const order = facts.orderOf(record.zone);
+  const mustBeReceived = order.kind === "receive";
+  if (mustBeReceived !== facts.isReceived(work.apex)) return { kind: "reload" };
+
+  return nextSigning(core, work, record, order, facts);
 }
 
 function areRowsDone(
@@ -89,28 +113,29 @@ function areRowsDone(
   record: ZoneRecord | undefined,
   facts: RowFacts,
 ): boolean {
-  // A deletion is served when the zone has left the table.
+  // rows-of-primaries. A deletion is served when the zone has left the table.
   if (record === undefined || !isPrimary(record.zone)) return !core.removed.has(apex);
   return facts.hasRows(apex, "served", rows!.version);
 }
 
-function nextOfRows(
+function chooseJobForRows(
   core: ControlCore,
   { apex, isEditRefused }: ZoneWork,
   rows: WantedRows,
   facts: RowFacts,
 ): Job | null {
+  // fail-once
   if (rows.attempted === rows.version) return null;
+
   if (core.zones.waiting.has(apex)) {
-    // Later rows may end the refusal of a version. Otherwise they follow its publication.
+    // New rows wait for the publication of that version. If the table has refused it, they may be the repair.
     const isRefused = refusalOf(core, apex).length > 0;
     if (!isRefused || facts.hasRows(apex, "waiting", rows.version)) return null;
-  } else if (
-    !isEditRefused &&
-    facts.canEditRows(apex) &&
-    facts.hasRows(apex, "served", rows.missed)
-  )
-    return { kind: "edit-rows" };
+  } else {
+    const canEdit = !isEditRefused && facts.canEditRows(apex);
+    if (canEdit && facts.hasRows(apex, "served", rows.missed)) return { kind: "edit-rows" };
+  }
+
   if (facts.awaitsFile(apex)) return null;
   rows.attempted = rows.version;
   return { kind: "reload" };

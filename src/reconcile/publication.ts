@@ -1,5 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Decides when to publish, and what, by the invariants of core.ts. */
+/**
+ * Decides when to publish, and what. Names such as whole-changes refer to the invariants of core.ts.
+ * `publishIfReady` is the entry, and requests one of three kinds of publication:
+ *
+ *   steering   New maps and policies, with the zones that wait.
+ *   zones      Zones, removals and placeholders, under the steering in force.
+ *   ahead      Only zones that have nothing to do with the new steering, while that is still being compiled.
+ *
+ * Example: a reload adds a policy and steers a name of a large zone with it. A small zone that is edited meanwhile is
+ * published `ahead`. The large zone and the policy follow together as `steering`.
+ */
 
 import { isHidden } from "../base/alias-id.ts";
 import { type Fault, fault } from "../base/faults.ts";
@@ -19,43 +29,47 @@ import type { ControlEffect, Steer, SteeringChange } from "./effect.ts";
 import { coversServed, fewerZones, hasPolicy, unsignedSteering } from "./signed-zones.ts";
 import type { ControlCore, CoreView, Publishing, ZoneRecord } from "./state.ts";
 
+/** sources-first: the longest wait for a source or a host name. Milliseconds. */
 export const SOURCES_MS_MAX = 10_000;
 
-/** Is anything of the configuration still being compiled? */
+/** Whether any zone or map is being compiled. */
 export function isCompiling(core: CoreView): boolean {
   return core.zones.compiling.size > 0 || mapsCompiling(core);
 }
 
-/** Something is compiled, or waits to be published. */
+/** Whether a compilation or a publication will follow without a further change. */
 export function isBusy(core: ControlCore): boolean {
-  // A publication that is due may end an earlier refusal.
-  if (core.zones.compiling.size > 0 || core.isPublishScheduled || core.isSteeringDelayed)
-    return true;
-  for (const { zone } of core.zones.waiting.values()) {
-    const held = core.steeringDirty && !mapsComplete(core) && zone.steered.length > 0;
-    if (core.refusal.length === 0 && !held) return true;
-  }
-  for (const map of core.maps.values()) if (map.compiling) return true;
+  if (isCompiling(core)) return true;
+  // A publication that is still to come may end an earlier refusal.
+  if (core.isPublishScheduled || core.isSteeringDelayed) return true;
   if (core.refusal.length > 0) return false;
-  return areZonesOthers(core) || (core.steeringDirty && mapsComplete(core));
+
+  // Steered zones cannot be published while a policy lacks its map.
+  const lacksMap = core.steeringDirty && !mapsComplete(core);
+  for (const { zone } of core.zones.waiting.values())
+    if (!lacksMap || zone.steered.length === 0) return true;
+
+  return hasZoneListChanged(core) || (core.steeringDirty && !lacksMap);
 }
 
 export const hasServedZones = ({ zones }: Pick<CoreView, "zones">): boolean =>
   zones.absent.size < zones.size;
 
 /** The table has zones or data that it should not have, or lacks a placeholder. */
-export function areZonesOthers({ zonesDirty, removed }: ControlCore): boolean {
+function hasZoneListChanged({ zonesDirty, removed }: ControlCore): boolean {
   return zonesDirty || removed.size > 0;
 }
 
-/** whole-changes: zones that belong to the new steering are still compiled. */
+/** whole-changes: zones that belong to the new steering are still being compiled. */
 export function isSteeringHeldBack(core: ControlCore): boolean {
   const { awaited, compiling } = core.zones;
   if (compiling.size === 0) return false;
   if (!core.hasStarted || awaited.size > 0) return true;
-  // Any zone of the saved table may name a policy, until it has been read.
+
+  // Until a zone of the saved table has been read, it may name a policy that the new steering removes.
   return (
-    dropsPolicy(core) && compiling.values().some((one) => one.inForce && one.phase === "loading")
+    dropsPolicy(core) &&
+    compiling.values().some(({ inForce, phase }) => inForce && phase === "loading")
   );
 }
 
@@ -64,57 +78,72 @@ export function mapsCompiling(core: CoreView): boolean {
   return false;
 }
 
-/**
- * whole-changes, unsteered-goes-on, outcomes-first: asks for a publication if there is something to publish and nothing to wait
- * for.
- */
+/** Requests a publication of all that is ready and need not wait (whole-changes, unsteered-goes-on). */
 export function publishIfReady(core: ControlCore, now: number, steer: Steer): ControlEffect[] {
-  const { steeringDirty } = core;
   core.isSteeringDelayed = false;
-  if (core.zones.waiting.size === 0 && !steeringDirty && !areZonesOthers(core)) return [];
-  // A first table has all zones.
-  if (steeringDirty && !core.hasStarted && isCompiling(core) && !hasServedZones(core)) return [];
-  if (steeringDirty && (isSteeringHeldBack(core) || mapsCompiling(core))) {
+  if (!core.steeringDirty) return publishZones(core, now);
+
+  // The first table must have all zones.
+  const isFirstTable = !core.hasStarted && !hasServedZones(core);
+  if (isFirstTable && isCompiling(core)) return [];
+
+  if (isSteeringHeldBack(core) || mapsCompiling(core)) {
     const able = core.zones.independent.values().filter((zone) => isSteeringInForce(core, zone));
     return publishAhead(core, now, able.toArray());
   }
+  return publishSteeringIfReady(core, now, steer);
+}
+
+/** For when no new steering is wanted. */
+function publishZones(core: ControlCore, now: number): ControlEffect[] {
+  if (core.zones.waiting.size === 0 && !hasZoneListChanged(core)) return [];
+
+  // The steering may have changed while a zone was being signed.
   const waiting = [...core.zones.waiting.values()];
-  if (!steeringDirty) {
-    // The steering may have changed while one of them was signed.
-    const fit = waiting.every((record) => hasAliases(core, record) && coversServed(core, record));
-    return fit ? [publishEffect(core, now, waiting, null)] : publishUnsteered(core, now);
-  }
+  const allFit = waiting.every(
+    (record) => hasAliasPolicies(core, record) && coversServed(core, record),
+  );
+  return allFit ? [requestPublication(core, now, waiting, null)] : publishUnsteered(core, now);
+}
+
+/** For when the maps and zones of the new steering are compiled. If it waits or is refused, other zones go on. */
+function publishSteeringIfReady(core: ControlCore, now: number, steer: Steer): ControlEffect[] {
+  const waiting = [...core.zones.waiting.values()];
   const unsigned = unsignedSteering(core);
-  const ready = waiting.filter((record) => hasAliases(core, record));
-  const isEarly = unsigned === "signing" || (ready.length < waiting.length && dropsPolicy(core));
-  const isAwaiting = mustDelaySteering(core, now);
-  core.isSteeringDelayed = isAwaiting && mapsComplete(core);
-  if (isAwaiting || !mapsComplete(core) || isEarly) return publishUnsteered(core, now);
+  const ready = waiting.filter((record) => hasAliasPolicies(core, record));
+  const awaitsAliases = ready.length < waiting.length && dropsPolicy(core);
+
+  const mustDelay = mustDelaySteering(core, now);
+  const hasMaps = mapsComplete(core);
+  core.isSteeringDelayed = mustDelay && hasMaps;
+  if (mustDelay || !hasMaps || unsigned === "signing" || awaitsAliases)
+    return publishUnsteered(core, now);
+
   const refusal = refusePlans(core) ?? unsigned;
-  const isLeftOut = ({ waiting, zone, isWithSteering }: ZoneRecord): boolean =>
-    core.unfit.has(waiting!) &&
-    !isWithSteering &&
-    zone.steered.length + waiting!.policies.length === 0;
-  if (refusal === null)
-    return publishSteering(
-      core,
-      now,
-      ready.filter((one) => !isLeftOut(one)),
-      steer,
-    );
-  const isNew = core.steeringRefusal.length === 0;
+  if (refusal === null) {
+    const put = ready.filter((record) => !mayBeLeftOut(core, record));
+    return publishSteering(core, now, put, steer);
+  }
+
+  const isNewRefusal = core.steeringRefusal.length === 0;
   core.steeringRefusal = [refusal];
   core.refusal = [refusal];
-  const notes = isNew ? refusalNote(core.refusal) : [];
+  const notes = isNewRefusal ? refusalNote(core.refusal) : [];
   return [...notes, ...publishUnsteered(core, now)];
+}
+
+/** An unsteered version that did not fit into the table would make the steering fail too. */
+function mayBeLeftOut(core: ControlCore, { waiting, zone, isWithSteering }: ZoneRecord): boolean {
+  if (!core.unfit.has(waiting!) || isWithSteering) return false;
+  return zone.steered.length + waiting!.policies.length === 0;
 }
 
 /** sources-first, outcomes-first, make-before-break. Also begins and ends these waits. */
 export function mustDelaySteering(core: ControlCore, now: number): boolean {
-  return awaitsSources(core, now) || !settled(core, now) || awaitsHandover(core, now);
+  return awaitsSources(core, now) || awaitsOutcomes(core, now) || awaitsHandover(core, now);
 }
 
-/** It has no address until a source or a host name has answered. */
+/** The pool has no address until a source or a host name has answered. */
 export function isUnknownPool({ isPending, endpoints }: Pool): boolean {
   return isPending === true && endpoints.every(({ v4, v6 }) => v4 === null && v6 === null);
 }
@@ -126,7 +155,8 @@ function awaitsSources(core: ControlCore, now: number): boolean {
     const before = isPending && resourceOf(served(core).desired.policies, id);
     return Boolean(before && !before.isPending);
   };
-  const waits = pools.some((one) => one.isKept || isUnknownPool(one)) && policies.some(wasKnown);
+
+  const waits = pools.some((pool) => pool.isKept || isUnknownPool(pool)) && policies.some(wasKnown);
   core.sourcesBy = waits ? (core.sourcesBy ?? now + SOURCES_MS_MAX) : null;
   return core.sourcesBy !== null && now < core.sourcesBy;
 }
@@ -138,11 +168,11 @@ function awaitsHandover(core: ControlCore, now: number): boolean {
 }
 
 /** alias-needs-policy */
-function hasAliases({ desired }: ControlCore, { waiting }: ZoneRecord): boolean {
+function hasAliasPolicies({ desired }: ControlCore, { waiting }: ZoneRecord): boolean {
   return waiting!.policies.every((id) => !isHidden(id) || hasPolicy(desired, id));
 }
 
-/** The version in force of a zone that waits may still name it. */
+/** The new steering removes a policy, which the served version of a zone may still name. */
 function dropsPolicy({ desired, policiesInForce }: ControlCore): boolean {
   return policiesInForce.values().some((id) => !isHidden(id) && !hasPolicy(desired, id));
 }
@@ -153,22 +183,25 @@ export function mapsComplete(core: ControlCore): boolean {
 }
 
 /**
- * Why there is no room for the plans of all policies; null if there is. Known before they are made:
- * to make a hundred times too many would keep the thread busy for minutes.
+ * Why there is no room for the plans of all policies; null if there is. The plans are only counted, because
+ * making a hundred times too many would keep the thread busy for minutes.
  */
 export function refusePlans({ desired, maps }: ControlCore): Fault | null {
   const policies = withBranches(desired.policies);
   const rows = countPlanRows(
     policies,
-    (one) => regionsOfPolicy(one, maps.get(one.map)!.regions).length,
+    (policy) => regionsOfPolicy(policy, maps.get(policy.map)!.regions).length,
   );
-  // Rows name stages and branches by number. Those of ALIAS records come last, and few have a branch.
-  const isNamed = policies.some(({ id }) => isHidden(id) && isBranch(id));
-  const { length } = isNamed ? policies : policies.filter(({ id }) => !isHidden(id));
-  const isStaged =
+
+  // A plan row refers to a stage or branch by its number. The hidden policies of ALIAS records are numbered last,
+  // so they count only if one of them is a branch.
+  const hasHiddenBranch = policies.some(({ id }) => isHidden(id) && isBranch(id));
+  const { length } = hasHiddenBranch ? policies : policies.filter(({ id }) => !isHidden(id));
+  const exceedsStages =
     length > STAGE_POLICIES_MAX && policies.some(({ id, staged }) => staged || isBranch(id));
-  if (rows <= POLICY_REGIONS_MAX && !isStaged) return null;
-  const detail = isStaged
+  if (rows <= POLICY_REGIONS_MAX && !exceedsStages) return null;
+
+  const detail = exceedsStages
     ? `${length} policies are too many for shares or a staged revision, the maximum is ${STAGE_POLICIES_MAX}`
     : `the policies need ${rows} plan rows (one for each policy and each region of its map), but the maximum is ${POLICY_REGIONS_MAX}`;
   return fault("TABLE_TOO_MANY", { file: "", line: 0, column: 0 }, detail);
@@ -180,35 +213,37 @@ function publishSteering(
   put: readonly ZoneRecord[],
   steer: Steer,
 ): ControlEffect[] {
-  const others = [...core.maps]
+  const changedMaps = [...core.maps]
     .filter(([id, { regions }]) => core.mapFacts.get(id)?.regions !== regions)
     .map(([id, { regions, latencies }]) => [id, { regions, latencies }] as const);
-  const effects = steer({ kind: "prepare", now, maps: new Map(others) });
+  const effects = steer({ kind: "prepare", now, maps: new Map(changedMaps) });
+
   const maps = [...core.maps.values()].flatMap((map) => map.built ?? []);
   const steering = { state: core.desired, maps, ...plansOf(core.prepared!) };
-  return [...effects, publishEffect(core, now, put, steering)];
+  return [...effects, requestPublication(core, now, put, steering)];
 }
 
-/** unsteered-goes-on: the zones that can be served without new steering. */
+/** unsteered-goes-on: publishes the zones that can be served without new steering. */
 export function publishUnsteered(core: ControlCore, now: number): ControlEffect[] {
   const able = [...core.zones.waiting.values()].filter((zone) => isSteeringInForce(core, zone));
-  const nothing = able.length === 0 && wantHeld(core, able).length === 0;
-  if (nothing && !areZonesOthers(core)) return [];
-  return [publishEffect(core, now, able, null)];
+  const hasNoZones = able.length === 0 && listPlaceholders(core, able).length === 0;
+  if (hasNoZones && !hasZoneListChanged(core)) return [];
+  return [requestPublication(core, now, able, null)];
 }
 
-/** whole-changes: these zones alone. Removals and placeholders belong to the steering that still waits. */
+/** whole-changes: publishes only these zones. Removals and placeholders belong to the steering that still waits. */
 function publishAhead(core: ControlCore, now: number, put: readonly ZoneRecord[]): ControlEffect[] {
   if (put.length === 0) return [];
   core.revision += 1;
   core.publishing = { kind: "ahead", put, hold: [] };
   core.publishedAt = now;
+
   const nothingElse = { hold: [], remove: [], keep: null, steering: null };
   const zones = put.map((record) => record.waiting!);
   return [{ kind: "publish", revision: core.revision, put: zones, ...nothingElse }];
 }
 
-/** room-for-renewals of signed-zones.ts */
+/** Retries a refused publication with fewer zones (room-for-renewals of signed-zones.ts). */
 export function publishFewer(
   core: ControlCore,
   now: number,
@@ -216,13 +251,14 @@ export function publishFewer(
 ): ControlEffect[] {
   const fewer = fewerZones(put);
   const tried = new Set(fewer);
-  for (const one of put) if (!tried.has(one)) core.unfit.add(one.waiting!);
+  for (const record of put) if (!tried.has(record)) core.unfit.add(record.waiting!);
+
   if (kind === "ahead") return publishAhead(core, now, fewer);
-  return fewer.length === 0 ? [] : [publishEffect(core, now, fewer, null)];
+  return fewer.length === 0 ? [] : [requestPublication(core, now, fewer, null)];
 }
 
 export function refusalNote(faults: readonly Fault[]): ControlEffect[] {
-  const reason = faults.map((one) => one.detail).join("; ");
+  const reason = faults.map(({ detail }) => detail).join("; ");
   const note = { subject: "table", name: "", from: "", to: "refused", reason } as const;
   return [{ kind: "note", notes: [note] }];
 }
@@ -234,7 +270,7 @@ function isSteeringInForce(core: ControlCore, record: ZoneRecord): boolean {
 }
 
 /** placeholders: apexes of the zones that are neither in the table nor in `put`. */
-function wantHeld(core: ControlCore, put: readonly ZoneRecord[]): string[] {
+function listPlaceholders(core: ControlCore, put: readonly ZoneRecord[]): string[] {
   const { absent, waiting } = core.zones;
   const coming = put.length === waiting.size ? waiting : new Set(put.map(({ zone }) => zone.apex));
   return absent
@@ -243,16 +279,17 @@ function wantHeld(core: ControlCore, put: readonly ZoneRecord[]): string[] {
     .toArray();
 }
 
-function publishEffect(
+function requestPublication(
   core: ControlCore,
   now: number,
   put: readonly ZoneRecord[],
   steering: SteeringChange | null,
 ): ControlEffect {
   core.revision += 1;
-  const hold = wantHeld(core, put);
+  const hold = listPlaceholders(core, put);
   core.publishing = { kind: steering === null ? "zones" : "steering", put, hold };
   core.publishedAt = now;
+
   const isSwept = core.mayHaveUnwanted && (core.zonesDirty || steering !== null);
   return {
     kind: "publish",
@@ -260,31 +297,33 @@ function publishEffect(
     put: put.map((record) => record.waiting!),
     hold,
     remove: [...core.removed],
-    keep: isSwept ? zonesToKeep(core) : null,
+    keep: isSwept ? listZonesToKeep(core) : null,
     steering,
   };
 }
 
-/** All zones but those whose data must go: their placeholders come when nothing is there (expired-has-no-data). */
-function zonesToKeep(core: ControlCore): string[] {
+/** expired-has-no-data: leaves out expired zones that still have data, so that placeholders can take their place. */
+function listZonesToKeep(core: ControlCore): string[] {
   const zones = core.zones.values().filter(({ expired, held }) => !expired || held);
   return zones.map(({ zone }) => zone.apex).toArray();
 }
 
-/** outcomes-first */
-function settled(core: ControlCore, now: number): boolean {
+/** outcomes-first. Once the wait has ended, it does not begin again. */
+function awaitsOutcomes(core: ControlCore, now: number): boolean {
   const { settleBy, firstRoundBy } = core;
-  const mayWait =
-    settleBy !== null && (now < Math.max(settleBy, firstRoundBy ?? 0) || awaitsCluster(core));
-  if (mayWait && isAwaitingOutcomes(core)) return false;
+  if (settleBy === null) return false;
+
+  const mayWait = now < Math.max(settleBy, firstRoundBy ?? 0) || awaitsCluster(core);
+  if (mayWait && isAwaitingOutcomes(core)) return true;
+
   core.settleBy = null;
-  return true;
+  return false;
 }
 
 /** Between two publications while results keep coming. Milliseconds. */
 const PUBLISH_INTERVAL_MS = 50;
 
-/** one-publication: once for all results of a turn. */
+/** one-publication: requests one `turn-ended` event for all results of a turn. */
 export function callAgain(core: ControlCore, afterMs = 0): ControlEffect[] {
   if (core.isPublishScheduled) return [];
   core.isPublishScheduled = true;
@@ -297,8 +336,9 @@ export function onTurnEnded(
   steer: Steer,
 ): readonly ControlEffect[] {
   core.isPublishScheduled = false;
+
   const leftMs = core.publishedAt + PUBLISH_INTERVAL_MS - now;
-  // What else is compiled right now may be one slow zone or five thousand quick ones.
+  // While more results are expected, the interval keeps 5,000 quick zones from causing 5,000 publications.
   if (leftMs > 0 && isCompiling(core)) return callAgain(core, leftMs);
   return publishIfReady(core, now, steer);
 }

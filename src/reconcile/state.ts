@@ -1,5 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What is wanted of zones and maps, what is compiled, and what is published. */
+/**
+ * The state of the reconciler between two events: which zones and maps are wanted, compiled and published.
+ * Names such as whole-changes refer to the invariants of core.ts.
+ *
+ * A version of a zone is first `compiling`, then `waiting`, then `inForce`. These can hold at once: serial 1 is in
+ * force, serial 2 waits for its publication, and serial 3 is being compiled.
+ */
 
 import type { Fault } from "../base/faults.ts";
 import type { PlacedPop } from "../geo/types.ts";
@@ -9,46 +15,50 @@ import type { BuiltMap } from "../table/build/build-map.ts";
 import type { ReadyZone } from "../table/packed-zone.ts";
 import type { SignedFacts } from "../table/signed-facts.ts";
 
+/**
+ * The result of the last compilation. After an error a zone is `stale` if an older version is served, else
+ * `failed`.
+ */
 export type ZonePhase = "loading" | "loaded" | "stale" | "failed" | "expired";
 
 /** One zone of the configuration. */
 export interface ZoneRecord {
   readonly zone: Zone;
   readonly phase: ZonePhase;
-  /** Serial and owner names of the version that serves; 0 if none does. */
+  /** The serial and the number of owner names of the served version; 0 if there is none. */
   readonly serial: number;
   readonly owners: number;
   readonly faults: readonly Fault[];
   /** Compiled and not yet published. */
   readonly waiting: ReadyZone | null;
-  /** Asked for and not yet reported. */
+  /** A compilation was requested, and its result has not arrived. */
   readonly compiling: boolean;
-  /** What is compiled or waits is published together with new steering (whole-changes). */
+  /** The next version must be published together with new steering (whole-changes). */
   readonly isWithSteering: boolean;
-  /** A version of it is in the table: compiled by this core, or by one before it. */
+  /** The table has a version of the zone, from this run or from an earlier one. */
   readonly inForce: boolean;
   /**
-   * A placeholder is in the table, or is to be: no primary has confirmed what we have for too long, or
-   * the zone is forwarded.
+   * The zone must have a placeholder instead of data, because it is a secondary that has expired, or because it
+   * is forwarded.
    */
   readonly expired: boolean;
-  /** A placeholder is in the table: it has never been good, and its names get SERVFAIL. */
+  /** The table has a placeholder for the zone, so its names get SERVFAIL. */
   readonly held: boolean;
   readonly loadedAt: number | null;
 }
 
 export interface MapRecord extends MapFacts {
-  /** What it was compiled from: the map's own fields, and the places of the POPs. */
+  /** What the map was compiled from: the map's own fields, and the places of the POPs. */
   readonly source: readonly [GeoMap, readonly PlacedPop[]];
   /** Its octets are freed once the table has them (src/job-loop/publish.ts). */
   readonly built: BuiltMap | null;
   readonly faults: readonly Fault[];
   readonly compiling: boolean;
-  /** It is compiled from its rules alone, because its databases were refused. */
+  /** The map is compiled from its rules alone, because its databases were refused. */
   readonly bare: boolean;
 }
 
-/** Zones by apex. A record is made when it is asked for, so two of one zone are not the same object. */
+/** Zones by apex. Each access creates a new record, so records cannot be compared by identity. */
 export interface ZoneList {
   readonly size: number;
   has(apex: string): boolean;
@@ -57,27 +67,28 @@ export interface ZoneList {
   values(): IteratorObject<ZoneRecord>;
 }
 
-/** Only putZone and dropZone of zone-table.ts change it. */
+/** All zones, with an index for each question that is asked often. Only zone-table.ts changes it. */
 export interface ZoneTable extends ZoneList {
   readonly compiling: ZoneList;
   /** Compiled and not yet published. */
   readonly waiting: ZoneList;
-  /** Those of `compiling` that new steering waits for. */
+  /** The zones of `compiling` that new steering waits for. */
   readonly awaited: ZoneList;
-  /** Those of `waiting` that do not belong to new steering. */
+  /** The zones of `waiting` that do not belong to new steering. */
   readonly independent: ZoneList;
-  /** Those of `waiting` that Azimuth has signed. */
+  /** The zones of `waiting` that Azimuth has signed. */
   readonly signed: ZoneList;
-  /** With errors or warnings. */
+  /** Zones with errors or warnings. */
   readonly faulty: ZoneList;
-  /** Neither data nor a placeholder of them is in the table. */
+  /** Zones for which the table has neither data nor a placeholder. */
   readonly absent: ZoneList;
-  /** All but those that are loaded and served in their last version. Forwarded zones are here too. */
+  /** Zones that are not served in their latest version, and forwarded zones. */
   readonly unsettled: ZoneList;
-  /** Those with a new record since `takeTouched`. */
+  /** Zones with a new record since `takeTouched`. */
   readonly touched: ZoneList;
 }
 
+/** A publication that was requested, and whose result has not arrived. */
 export interface Publishing {
   /**
    * `steering`: with new maps and policies. `zones`: with removals and placeholders.
@@ -89,55 +100,61 @@ export interface Publishing {
   readonly hold: readonly string[];
 }
 
-/** Mutable, with one owner: the step function. What it extends changes only by events of steering. */
+/** Changed by `step` of core.ts. The fields of `SteeringCore` change only by events of steering. */
 export interface ControlCore extends SteeringCore {
-  /** Counts publications that changed something: the revision in force, or asked for. */
+  /** Counts the publications that changed the table, including one that is under way. */
   revision: number;
   /** States that would be wanted if signed zones covered them, the latest first (src/features/discovery/signed.ts). */
   heldBack: readonly DesiredState[];
   /** Written by the functions of zone-table.ts alone. */
   readonly zones: ZoneTable;
   readonly maps: Map<string, MapRecord>;
+
   /** Maps, POPs, pools or policies differ from what was published. */
   steeringDirty: boolean;
   /** A configuration has been taken. Before that `desired` may have the rules of a saved table. */
   isConfigured: boolean;
   /** The first configuration has been published with its steering, or the saved table has that. */
   hasStarted: boolean;
-  /** Since the last publication zones lost their data, or came without. */
+
+  /** Since the last publication a zone has lost its data, or was added without any. It needs a placeholder. */
   zonesDirty: boolean;
   /** The table may have data that is not wanted: of a former run, or of a zone that has expired. */
   mayHaveUnwanted: boolean;
   /** Apexes that have left the configuration since the last publication. */
   readonly removed: Set<string>;
-  /** Until then plans wait for the first outcomes, because a good table serves; null: no wait. */
+
+  /** outcomes-first: the end of the wait for the first results of probes; null without one. */
   settleBy: number | null;
   /** sources-first: the end of the wait; null without one. */
   sourcesBy: number | null;
-  /** The same for the verdicts on endpoints that replace others (src/planning/handover.ts). */
+  /** The end of the wait for verdicts on endpoints that replace others (src/planning/handover.ts). */
   handoverBy: number | null;
   /** New steering is ready, and waits for sources, first outcomes or a handover. It has not been tried yet. */
   isSteeringDelayed: boolean;
+
   /** Policies that a zone may name without new steering. */
   policiesInForce: ReadonlySet<string>;
   /** By apex: the versions of policies that the signed zones in the table cover (signed-zones.ts). */
   readonly signedVersions: Map<string, SignedFacts["versions"]>;
   /** By apex: why a zone cannot be signed as it is wanted. */
   readonly signingFaults: Map<string, Fault>;
-  /** What was asked to be published and is not reported yet; null if nothing is under way. */
+
+  /** Null if no publication is under way. */
   publishing: Publishing | null;
-  /** When something was last asked to be published; minus infinity if nothing ever was. */
+  /** When the last publication was requested; minus infinity before the first. */
   publishedAt: number;
+  /** one-publication: a `turn-ended` event is on its way. */
   isPublishScheduled: boolean;
-  /** Versions that the table has refused, and that are not among the fewer ones tried next. */
+  /** Versions that were left out of the retry after a refusal. New steering is published without them if it can be. */
   readonly unfit: WeakSet<ReadyZone>;
-  /** What the last publication was refused for; it is tried again when something has changed. */
+  /** Why the last publication was refused; empty if it was not. It is tried again after the next change. */
   refusal: readonly Fault[];
-  /** The part of it that is about steering: it stays while zones alone are published. */
+  /** Why the wanted steering was refused. This stays while zones alone are published. */
   steeringRefusal: readonly Fault[];
 }
 
-/** What features see. It changes only by events; serving.ts says how far a change has come. */
+/** The read-only part of the core that features see. serving.ts tells how far a change has come. */
 export interface CoreView
   extends Readonly<SteeringCore>,
     Readonly<
@@ -151,12 +168,12 @@ export interface CoreView
   readonly signingFaults: ReadonlyMap<string, Fault>;
 }
 
-/** A secondary whose first transfer has not come yet: nothing is wrong with it. */
+/** True for a secondary before its first transfer. Its file is missing, which is no error. */
 export function isAwaited(
   core: CoreView,
   { apex, faults }: { readonly apex: string; readonly faults: readonly Fault[] },
 ): boolean {
   const zone = core.zones.get(apex)?.zone;
   const isSecondary = zone !== undefined && zone.transfer.primaries.length > 0;
-  return isSecondary && faults.every((one) => one.key === "FILE_UNREADABLE");
+  return isSecondary && faults.every(({ key }) => key === "FILE_UNREADABLE");
 }

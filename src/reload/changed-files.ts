@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides which files are watched, and handles changes of them.
+ * Decides which files are watched (watch.ts does the watching), and handles their changes. A change of the
+ * configuration or of a zone folder causes a reload. A changed certificate or secret is read again. Any other file
+ * becomes a `files-changed` event for the zones and maps that have read it.
  *
  * Invariant
  *   revision-is-whole  The zone files of a revision wait for its configuration. A secondary would otherwise get the
@@ -27,17 +29,17 @@ import { AWAITED, createWatcher, type Watcher } from "./watch.ts";
 
 /** Jobs report what they have read one by one; the watcher gets it in batches. Milliseconds. */
 const GROUP_MS = 100;
-/** Finding unused files takes a pass over all zones. So it waits for this part of their number. */
+/** Finding unused files takes a pass over all zones, so it waits until this many per zone may be unused. */
 const GONE_SHARE_MAX = 1 / 20;
 
 export interface ChangedFiles {
   /** Checks all files now, also those that jobs have only just reported. */
   check(): void;
-  /** With very many files that takes a while. */
+  /** Whether `check` is still running, which takes a while with very many files. */
   isChecking(): boolean;
   /** Watches the files of the configuration in force, and all that jobs have read. */
   configured(): void;
-  /** A job has read `files`, and the one before it `before`. */
+  /** A job has read `files`. The previous job of that zone or map had read `before`. */
   read(files: readonly FileStamp[], before: readonly FileStamp[]): void;
   close(): void;
 }
@@ -54,11 +56,13 @@ export interface ChangedFilesOptions {
 
 export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
   const reloadListed = createListedReload(options);
+  /** revision-is-whole: changed files that wait for the next `check`. */
   const early = new Set<string>();
   let isAsked = false;
   const watcher: Watcher = createWatcher(
     (files, members) => {
-      const waiting = isAsked || watcher.isChecking() ? [] : ofNextRevision(options, files);
+      const isOfCheck = isAsked || watcher.isChecking();
+      const waiting = isOfCheck ? [] : listFilesOfNextRevision(options, files);
       for (const file of waiting) early.add(file);
       const due = waiting.length === 0 ? files : files.filter((file) => !early.has(file));
       if (due.length > 0) onChange(options, reloadListed, due, members);
@@ -66,47 +70,58 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
     options.active,
     (path) => isReceived(options, path),
   );
+
   let timer: NodeJS.Timeout | null = null;
+  /** Files that jobs have read, and that the watcher has not got yet. */
   let fresh: FileStamp[] = [];
-  /** Files that may be watched in vain. */
+  /** How many watched files may be unused by now. */
   let gone = 0;
   let watched: LastGood | null = null;
+
   const watchAll = (): void => {
     const { loaded, readAt } = options.configuration().state;
     const before = new Set(watched?.files);
     watched = loaded;
     gone = 0;
+
     const { zones, maps } = options.loop().filesRead;
     const others = loaded.files.map((file) => ({ file, stamp: "" }));
-    const list = [...others, ...awaitedFiles(loaded.state.zones)];
+    const list = [...others, ...listAwaitedFiles(loaded.state.zones)];
     for (const files of zones.all()) list.push(...files);
     for (const files of maps.all()) list.push(...files);
     watcher.setFiles(list, loaded.folders);
+
+    // These may have changed between the reading of the configuration and now.
     const added = [resolve(options.configFile), ...loaded.folders].filter(
-      (one) => !before.has(one),
+      (path) => !before.has(path),
     );
     watcher.recheck(added, readAt);
   };
+
   const watchFresh = (): void => {
     timer = null;
     if (gone > GONE_SHARE_MAX * options.loop().core.zones.size) watchAll();
     else watcher.addFiles(fresh);
     fresh = [];
   };
+
   const retry = setInterval(
     () => retryTransient(options.configuration()),
     TRANSIENT_RETRY_MS,
   ).unref();
+
   return {
     check() {
       if (timer !== null) {
         clearTimeout(timer);
         watchFresh();
       }
+
       const { folders } = options.configuration().state.loaded;
       for (const folder of folders) early.delete(folder);
       if (early.size > 0) onChange(options, reloadListed, [...early], null);
       early.clear();
+
       isAsked = true;
       watcher.check();
       isAsked = false;
@@ -115,22 +130,24 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
     configured() {
       const { loaded } = options.configuration().state;
       const before = watched;
-      if (
-        before === null ||
-        !sameValue([before.files, before.folders], [loaded.files, loaded.folders])
-      )
-        return watchAll();
+      if (before === null) return watchAll();
+      const hasSameFiles = sameValue(
+        [before.files, before.folders],
+        [loaded.files, loaded.folders],
+      );
+      if (!hasSameFiles) return watchAll();
+
       // The files of a removed zone are reported when it leaves the table.
       const { zones } = options.loop().filesRead;
       const { put } = zoneChanges(before.state, loaded.state);
       watcher.addFiles(
-        awaitedFiles(put.filter(({ apex, file }) => zones.get(apex)?.[0]?.file !== file)),
+        listAwaitedFiles(put.filter(({ apex, file }) => zones.get(apex)?.[0]?.file !== file)),
       );
       watched = loaded;
     },
     read(files, before) {
       fresh.push(...files);
-      // What is read no more may still be read for another zone.
+      // The files are only counted here, because another zone may still read them.
       gone += before.length === 0 ? 0 : countGone(before, files);
       timer ??= setTimeout(watchFresh, GROUP_MS);
     },
@@ -143,8 +160,11 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
   };
 }
 
-/** revision-is-whole. The cluster has each revision loaded, which ends with a check. */
-function ofNextRevision(
+/**
+ * revision-is-whole: those of the files that belong to a revision which is not loaded yet. Example: revision 8 is being
+ * written while 7 is loaded, so its zone files wait. The cluster then requests a reload, whose `check` releases them.
+ */
+function listFilesOfNextRevision(
   { configuration }: ChangedFilesOptions,
   files: readonly string[],
 ): readonly string[] {
@@ -154,6 +174,7 @@ function ofNextRevision(
   const shared = files.filter((file) => file === folder || file.startsWith(folder + sep));
   if (loaded.revision === undefined || shared.length === 0) return [];
   if (existsSync(join(stateFolder, SHARED_INCOMPLETE))) return shared;
+
   const list = readRegular(join(stateFolder, SHARED_LOADED));
   const written =
     typeof list === "string"
@@ -162,7 +183,10 @@ function ofNextRevision(
   return written > loaded.revision && !isRefused ? shared : [];
 }
 
-/** W11 of watch.ts. If the state folder is that of the configuration, `zones` may be a zone folder too. */
+/**
+ * Whether the transfer thread writes this file (W11 of watch.ts). If the state folder is also the folder of the
+ * configuration, its subfolder `zones` may be a zone folder of the operator.
+ */
 function isReceived(
   { savedZonesFolder, configuration }: ChangedFilesOptions,
   path: string,
@@ -178,11 +202,15 @@ function countGone(before: readonly FileStamp[], files: readonly FileStamp[]): n
 
 /** Reads the configuration after its large folders were listed. Requests share a listing that has not begun. */
 function createListedReload({ configuration }: ChangedFilesOptions) {
-  let [isRunning, isWanted, isClosed] = [false, false, false];
+  let isRunning = false;
+  let isWanted = false;
+  let isClosed = false;
+
   return {
     async request(): Promise<void> {
       isWanted = true;
       if (isRunning) return;
+
       isRunning = true;
       while (isWanted && !isClosed) {
         isWanted = false;
@@ -215,21 +243,25 @@ function onChange(
   const loop = options.loop();
   const changed = new Set(files);
   const { folders } = state.loaded;
-  const isWhole =
-    changed.has(resolve(options.configFile)) || folders.some((one) => changed.has(one));
-  const isLater = isWhole && members === null && hasLargeFolders(state.loaded);
-  if (isLater) void listed.request();
-  const isInForce = isWhole && !isLater && reload(false, members);
-  // Also beside a configuration that is refused: what is in force needs them.
-  if (!isInForce && credentialFiles(state.loaded).some((one) => changed.has(one))) refresh();
-  // Of what is compiled for the first time no job has reported yet, and its files may need a repair.
+  const hasChanged = (path: string): boolean => changed.has(path);
+
+  const needsReload = hasChanged(resolve(options.configFile)) || folders.some(hasChanged);
+  const needsListing = needsReload && members === null && hasLargeFolders(state.loaded);
+  if (needsListing) void listed.request();
+  const isReloaded = needsReload && !needsListing && reload(false, members);
+
+  // Even if the new configuration is refused, the one in force needs its renewed certificates.
+  if (!isReloaded && credentialFiles(state.loaded).some(hasChanged)) refresh();
+
+  // `filesRead` lacks the files of a first compilation that still runs, and this change may be their repair.
   const ownZones = loop.core.zones.compiling
     .values()
     .filter(({ zone }) => changed.has(zone.file))
     .map(({ zone }) => zone.apex);
   const ownMaps = state.loaded.state.maps
-    .filter((map) => mapFiles(map).some((one) => changed.has(one)))
+    .filter((map) => mapFiles(map).some(hasChanged))
     .map(({ id }) => id);
+
   const readers = new Set([...ownZones, ...loop.filesRead.zones.readersOf(changed)]);
   const zones = [...readers].filter((apex) => !isAnnounced(loop, apex));
   const maps = [...new Set([...ownMaps, ...loop.filesRead.maps.readersOf(changed)])];
@@ -248,6 +280,6 @@ function isAnnounced({ core, filesRead }: Loop, apex: string): boolean {
 }
 
 /** Files that jobs will read. The transfer thread announces the files that it writes. */
-function awaitedFiles(zones: readonly Zone[]): readonly FileStamp[] {
+function listAwaitedFiles(zones: readonly Zone[]): readonly FileStamp[] {
   return zones.filter(hasOwnFile).map(({ file }) => ({ file, stamp: AWAITED }));
 }

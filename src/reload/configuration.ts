@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The configuration in force, and the result of the last one that was read.
+ * Holds the configuration in force, and the result of the last reading. `reload` reads the file, checks it together
+ * with the changes of the API and of catalogs, and passes it to `onApply`.
  *
- * A configuration with an error changes nothing. If no reload was requested, and only the
- * file has changed, it may not remove most of the zones either. A server of a cluster that has lost
- * its revisions keeps its saved table until it has one again.
+ * The previous configuration stays in force in three cases:
+ * - The new one has an error.
+ * - It removes most of the zones, and no operator has requested the reload. A truncated file looks the same.
+ * - A server of a cluster has lost its revisions. It serves what it has until it gets a revision again.
  */
 import { resolve } from "node:path";
 import { errorsOf, type Fault } from "../base/faults.ts";
@@ -30,13 +32,13 @@ import type { Members } from "./folder-events.ts";
 import { createLastGoodWriter, createPacker, openLastGood, readLastGood } from "./last-good.ts";
 
 export interface ConfigurationState {
-  /** In force; without any good one, what stands for it while the saved table serves. */
+  /** The configuration in force. Without a good one, this is an empty stand-in while the saved table is served. */
   readonly loaded: LastGood;
   /** False while the saved table serves as it is, and nothing is compared with it. */
   readonly isConfigured: boolean;
-  /** Of the last configuration that was read. */
+  /** The errors and warnings of the last configuration that was read. */
   readonly faults: readonly Fault[];
-  /** Of certificates and secrets that the configuration in force names, as they were read last. */
+  /** The faults of the certificates and secrets that the configuration in force names, at their last reading. */
   readonly credentialFaults: readonly Fault[];
   /** The last configuration that was read is not in force. */
   readonly isRefused: boolean;
@@ -61,9 +63,9 @@ export interface Configuration {
   reload(asked: boolean, members?: Members): boolean;
   /** Reads certificates and secrets of the configuration in force again, and not its file. */
   refresh(): void;
-  /** Applies it once more if something of it began or ended to be active. To be called now and then. */
+  /** Applies the configuration again if one of its periods has begun or ended. Called at each tick. */
   checkPeriods(): void;
-  /** Applies what is in force once more, since a step of the composer gives something else. */
+  /** Applies the configuration in force again, because the store, a catalog or a lookup has changed. */
   apply(): void;
 }
 
@@ -75,7 +77,10 @@ export interface ConfigurationOptions {
   /** A saved table is served: a start without any good configuration is possible. */
   readonly servesSaved: boolean;
   readonly joining?: Pick<Joining, "holds">;
-  /** Brings `loaded` into force. `keep` saves it, and gives it for the next thread; null if that has it. */
+  /**
+   * Brings `loaded` into force. `keep` saves it, and returns it packed for a restart of this thread, or null if
+   * it is unchanged.
+   */
   readonly onApply: (loaded: LastGood, keep: () => Packed | null) => void;
 }
 
@@ -90,27 +95,31 @@ export const NEEDS_RESTART = "changes of section node take effect at the next st
 /** Throws if there is nothing at all that could be served. */
 export function openConfiguration(options: ConfigurationOptions): Configuration {
   const { data, composer, log } = options;
-  const before = lastGoodOf(data);
+  const before = unpackLastGood(data);
   const read = createConfigReader(data.configFile, AS_SERVED, before);
-  const state = unreadState(data);
+  const state = createUnreadState(data);
   let keep = createKeeper(options, null);
+  /** Why the first reading was refused although it has no error: it removes most zones. */
   let unasked: Fault | null = null;
+
   const readFirst = (): void => {
     if (state.readAt > 0) return;
     const readAt = Date.now();
     const chosen = chooseFirst(options, before, read());
-    Object.assign(state, firstState(options, chosen, readAt));
+    Object.assign(state, createFirstState(options, chosen, readAt));
     unasked = chosen.unasked;
     if (state.isRefused) keep = createKeeper(options, chosen.good);
   };
   // Large folders take seconds to read, and the saved table is to follow health meanwhile.
   if (before !== null || !options.servesSaved) readFirst();
+
   const notes = createNotes(options);
   const wanted = (): DesiredState => composer.extend(state.loaded.state);
   const { desired, check } = createPeriods(wanted, () => apply());
   const apply = (): void => {
     if (state.isConfigured) options.onApply(state.loaded, keep.bind(null, state.loaded));
   };
+
   return {
     state,
     desired,
@@ -120,7 +129,7 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       state.credentialFaults = readCredentials(state, log);
       apply();
     },
-    placeOf: (path, part) => placesOf(state.loaded, data.configFile)(path, part),
+    placeOf: (path, part) => findPlaces(state.loaded, data.configFile)(path, part),
     readFirst,
     begin() {
       readFirst();
@@ -135,8 +144,9 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       state.readAt = Date.now();
       // The folders of a refused configuration are not watched.
       const next = read(state.isRefused ? null : members);
-      state.isHeld = next.value !== null && mustWait(options, next.value);
+      state.isHeld = next.value !== null && awaitsJoining(options, next.value);
       if (state.isHeld) return true;
+
       const refusal = next.value && refuseExtended(options, desired, next.value, asked);
       state.faults = refusal === null ? next.faults : [...next.faults, refusal];
       for (const fault of state.faults) log.warn(faultLine(fault));
@@ -145,10 +155,12 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
         notes.refused(state, refusal);
         return false;
       }
+
       state.unapplied = changesOfNode(next.value.node, data.node);
       if (state.unapplied.length > 0) log.warn({ changed: state.unapplied }, NEEDS_RESTART);
-      // Its revision was removed from the disk while it runs: that one stays until the next.
+      // The revision was removed from the disk while the server runs. It stays in force until the next one comes.
       if (next.value.awaitsRevision && state.loaded.revision !== undefined) return true;
+
       notes.loaded(state, next.value);
       state.loaded = next.value;
       state.credentialFaults = readCredentials(state, log);
@@ -167,17 +179,19 @@ function refuseExtended(
   asked: boolean,
 ): Fault | null {
   const [before, after] = [desired(), composer.extend(next.state)];
-  // A catalog's row that goes takes its members along, and what was kept of them.
+  // The members of catalogs count too: removing a catalog removes them, and their saved data.
   const removal = asked ? null : refuseRemoval(before, after, data.configFile);
   if (removal !== null || after === next.state) return removal;
-  const placeOf = placesOf(next, data.configFile);
+
+  const placeOf = findPlaces(next, data.configFile);
   const [excess = null] = budgetFaults(after, signingOf(next.node).variantsMax, placeOf);
-  return excess !== null && budgetOf(after).signatures > budgetOf(before).signatures
-    ? excess
-    : null;
+  if (excess === null) return null;
+
+  // A server that is over the budget already must accept a change that makes it no worse.
+  return budgetOf(after).signatures > budgetOf(before).signatures ? excess : null;
 }
 
-function unreadState({ node, configFile }: ConfigurationOptions["data"]): {
+function createUnreadState({ node, configFile }: ConfigurationOptions["data"]): {
   -readonly [K in keyof ConfigurationState]: ConfigurationState[K];
 } {
   return {
@@ -192,16 +206,18 @@ function unreadState({ node, configFile }: ConfigurationOptions["data"]): {
   };
 }
 
-function firstState(
+function createFirstState(
   options: ConfigurationOptions,
   { good, first, unasked }: ReturnType<typeof chooseFirst>,
   readAt: number,
 ): ConfigurationState {
-  const loaded = good ?? unreadState(options.data).loaded;
-  const isHeld = good !== null && mustWait(options, good);
+  const loaded = good ?? createUnreadState(options.data).loaded;
+  const isHeld = good !== null && awaitsJoining(options, good);
+  const keepsSavedTable = options.servesSaved && Boolean(good?.awaitsRevision);
+
   return {
     loaded,
-    isConfigured: good !== null && !isHeld && !(options.servesSaved && good.awaitsRevision),
+    isConfigured: good !== null && !isHeld && !keepsSavedTable,
     faults: unasked ? [...first.faults, unasked] : first.faults,
     credentialFaults: fileFaults(loaded),
     isRefused: first.value === null || unasked !== null,
@@ -211,10 +227,10 @@ function firstState(
   };
 }
 
-const mustWait = ({ joining }: ConfigurationOptions, { revision }: LastGood): boolean =>
+const awaitsJoining = ({ joining }: ConfigurationOptions, { revision }: LastGood): boolean =>
   joining?.holds(revision !== undefined) ?? false;
 
-/** What is in force at the start: what the file says, or what was in force before. */
+/** Chooses the configuration of a start: the file if it is good, else the last good one. */
 function chooseFirst(
   { data, servesSaved }: ConfigurationOptions,
   before: LastGood | null,
@@ -223,7 +239,8 @@ function chooseFirst(
   // After a restart of this thread alone, no reload of the present file was requested.
   const unasked =
     first.value && before && refuseRemoval(before.state, first.value.state, data.configFile);
-  // The main thread has not seen errors in large folders.
+
+  // The main thread does not read large folders, so it may have passed no last good configuration.
   const kept = (): LastGood | null =>
     before ?? readLastGood(data.node.stateFolder, data.configFile);
   const good = first.value === null || unasked !== null ? kept() : first.value;
@@ -231,7 +248,7 @@ function chooseFirst(
   return { good, first, unasked };
 }
 
-/** What is wrong with them now; the log gets each fault once. */
+/** Returns the present faults of certificates and secrets, and logs the new ones. */
 function readCredentials(
   { loaded, credentialFaults }: ConfigurationState,
   log: Log,
@@ -242,18 +259,18 @@ function readCredentials(
   return faults;
 }
 
-function lastGoodOf({ lastGood, configFile }: ConfigurationOptions["data"]): LastGood | null {
+function unpackLastGood({ lastGood, configFile }: ConfigurationOptions["data"]): LastGood | null {
   return Array.isArray(lastGood) ? openLastGood(Buffer.concat(lastGood), configFile) : lastGood;
 }
 
-/** The last good configuration of a thread before this one has lost its lines. */
-function placesOf(loaded: LastGood & Partial<Pick<Loaded, "placeOf">>, file: string): PlaceOf {
+/** A last good configuration that was saved has no line numbers, so its places name only the file. */
+function findPlaces(loaded: LastGood & Partial<Pick<Loaded, "placeOf">>, file: string): PlaceOf {
   return loaded.placeOf ?? placeNowhere(file);
 }
 
 /**
- * Writes each configuration once, for a start while the file has errors; gives it for a thread after
- * this one, or null if that has it. `onDisk` is on disk already.
+ * Returns a function that saves each configuration once, for a start while the file has errors. That function returns
+ * the packed form for a restart of this thread, or null if it has done so before. `onDisk` is saved already.
  */
 function createKeeper(
   { data, log }: ConfigurationOptions,
@@ -263,6 +280,7 @@ function createKeeper(
   const write = createLastGoodWriter(data.node.stateFolder);
   let last = onDisk;
   let retry: NodeJS.Timeout | undefined;
+
   const save = (pieces: Packed, isRetry: boolean): void => {
     clearTimeout(retry);
     try {
@@ -273,6 +291,7 @@ function createKeeper(
       retry = setTimeout(() => save(pieces, true), RETRY_MS).unref();
     }
   };
+
   return (loaded) => {
     if (last === loaded) return null;
     last = loaded;
@@ -282,7 +301,7 @@ function createKeeper(
   };
 }
 
-/** Records a change, a refusal and its end. */
+/** Records the transitions of the configuration: a change, a refusal, and the end of a refusal. */
 function createNotes({ log, transitions }: ConfigurationOptions) {
   /** The reason of the refusal that lasts. */
   let refusal: string | null = null;
@@ -303,7 +322,7 @@ function createNotes({ log, transitions }: ConfigurationOptions) {
     /** `removal`: why a configuration without an error was refused. */
     refused({ isConfigured, faults }: ConfigurationState, removal: Fault | null): void {
       log.error(`the configuration was refused; ${isConfigured ? LAST_GOOD : SAVED}`);
-      const reason = removal?.detail ?? errorsText(faults);
+      const reason = removal?.detail ?? summariseErrors(faults);
       if (reason !== refusal) record("changed", "refused", reason);
       refusal = reason;
     },
@@ -311,14 +330,14 @@ function createNotes({ log, transitions }: ConfigurationOptions) {
 }
 
 /** Without the detail, which may quote the file: transitions are saved and exported. */
-function errorsText(faults: readonly Fault[]): string {
+function summariseErrors(faults: readonly Fault[]): string {
   const [first, ...more] = errorsOf(faults);
   if (first === undefined) return "";
   const text = faultText({ ...first, detail: first.key });
   return more.length === 0 ? text : `${text}, and ${more.length} more`;
 }
 
-/** Keys of the configuration, where the node's own name for it is another. */
+/** The fields of `NodeConfig` that have another name in the file. */
 const NODE_KEYS: Readonly<Record<string, string>> = {
   stateFolder: "state",
   strategiesFolder: "strategies",
@@ -326,7 +345,7 @@ const NODE_KEYS: Readonly<Record<string, string>> = {
   logLevel: "log.level",
 };
 
-/** What a reload brings into force. */
+/** The fields of section node that take effect with a reload. */
 const AT_ONCE: ReadonlySet<keyof NodeConfig> = new Set([
   "edns",
   "requireForce",
@@ -340,8 +359,8 @@ const AT_ONCE: ReadonlySet<keyof NodeConfig> = new Set([
 ]);
 
 /**
- * What of section node needs a restart, as `node.listen`. Port 0 asks for any free one, which `running`
- * names by now. What kernels are told of the node is in force with the reload.
+ * Lists the changed options of section node that need a restart, such as `node.listen`. An API port of 0 means
+ * any free port, so it does not differ from the port that `running` has got.
  */
 export function changesOfNode(next: NodeConfig, running: NodeConfig): readonly string[] {
   const port = next.api?.port === 0 ? running.api?.port : next.api?.port;
@@ -354,13 +373,13 @@ export function changesOfNode(next: NodeConfig, running: NodeConfig): readonly s
     .map((key) => `node.${NODE_KEYS[key] ?? key}`);
 }
 
-/** What is wanted at the moment; `onChange` when that has become something else by itself. */
+/** `desired` applies the periods that are active now. `check` calls `onChange` once a period has begun or ended. */
 function createPeriods(wanted: () => DesiredState, onChange: () => void) {
   let endsAt = Number.POSITIVE_INFINITY;
   return {
     desired(): DesiredState {
       const now = applyPeriods(wanted(), Date.now());
-      // Who only reads the state after that time must not make `check` miss it.
+      // The earlier time stays, or a call just after the end of a period would make `check` miss that end.
       endsAt = Math.min(endsAt, now.nextAt);
       return now.state;
     },

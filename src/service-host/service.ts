@@ -3,6 +3,12 @@
  * The interface between the control thread and its services. The thread creates the services of the
  * registry (src/features/index.ts) in order, and calls each hook on all of them in that order.
  *
+ * A service implements the hooks that it needs (`Service`), and uses the thread through `Host`:
+ *
+ *   export const service = defineService("example", (host) => ({
+ *     warnings: () => (host.unsaved() === null ? [] : ["the state folder cannot be written"]),
+ *   }));
+ *
  * A service is created before the first table, so its file imports no large library.
  */
 
@@ -31,7 +37,7 @@ import type { Transition, TransitionRing } from "../telemetry/transitions.ts";
 import type { ControlCommand, ControlData, ControlReport, LastGood } from "../threads/messages.ts";
 import type { Explainer } from "./explainer.ts";
 
-/** A revision of a cluster that is not made yet, without the changes of the store. */
+/** A revision of a cluster that is about to be applied, without the changes of the store. */
 export interface NextRevision {
   readonly state: DesiredState;
   /** Its sections as they are written. */
@@ -40,19 +46,19 @@ export interface NextRevision {
 
 /** What a revision would do to changes that were made at run time, as lines for people. */
 export interface RevisionEffects {
-  /** Changes that give way to its files. */
+  /** Changes that the files of the revision override. */
   readonly overridden: readonly string[];
-  /** Changes that stay, and cannot be served with it. */
+  /** Changes that stay in the store, but cannot be served with the revision. */
   readonly broken: readonly string[];
-  /** They never need `force`. */
+  /** Warnings never need `force`. */
   readonly warnings?: readonly string[];
-  /** Steering before and after, with those changes. Not given: there are none. */
+  /** Steering before and after, with those changes. Missing if there are no such changes. */
   readonly steering?: readonly [before: DesiredState, after: DesiredState] | undefined;
 }
 
 export type OtherRows = Pick<Transaction, "reads" | "writes">;
 
-/** Follows the life of the control thread. */
+/** Hooks for the life cycle of the control thread. */
 export interface Lifecycle {
   /** A configuration has come into force. `state` has the zones of the store and of catalogs too. */
   configured?(loaded: LastGood, state: DesiredState): void;
@@ -60,13 +66,13 @@ export interface Lifecycle {
   confirmed?(): void;
   /** Called four times a second, from when the API listens. */
   tick?(): void;
-  /** The thread begins to stop. The core still takes events, and the API requests. */
+  /** The thread begins to stop. The core still takes events, and the API still takes requests. */
   stopping?(): void;
   /** The API is closed: ends threads and timers, and saves. */
   close?(): void | Promise<void>;
 }
 
-/** Hears what other threads report. */
+/** Hooks for the messages of other threads. */
 export interface Listener {
   /** A message of the main thread. */
   onCommand?(command: ControlCommand): void;
@@ -77,32 +83,32 @@ export interface Listener {
   onTransition?(transition: Transition): void;
 }
 
-/** Adds to what the server says about itself. None of these changes anything. */
+/** Hooks that add to the status, metrics and reports of the server. They must not change anything. */
 export interface Reporter {
   metrics?(): readonly Family[];
   /** For `/readyz` and the status: problems that are no reason to take the server out of service. */
   warnings?(): readonly string[];
-  /** For the list of troubles, every few seconds: all that `warnings` has, and what else is wrong. */
+  /** For the list of troubles, every few seconds: the problems of `warnings`, and any others. */
   symptoms?(): Symptoms | Promise<Symptoms>;
-  /** Its fields of the status document. */
+  /** The service's fields of the status document. */
   statusPart?(): Partial<Status>;
-  /** Its fields of the status of a zone. */
+  /** The service's fields of the status of a zone. */
   zonePart?(apex: string): Partial<ZoneStatus>;
-  /** What it finds wrong with a zone. A search asks this for every zone, so it must be quick. */
+  /** The service's problem with a zone. A search asks this for every zone, so it must be quick. */
   zoneTrouble?(apex: string): ZoneTrouble | null;
   /** For the review, by target: the apexes of the zones that have an ALIAS with it. */
   aliasTargets?(): ReadonlyMap<string, ReadonlySet<string>>;
-  /** Its fields of what this server reports to its cluster, for `azimuth fleet`. */
+  /** The service's fields of the report that this server sends to its cluster, for `azimuth fleet`. */
   reportPart?(): Partial<ServerReport>;
   /** The answer of this server to a survey; null if the topic is not that of this service. */
   surveyPart?(question: SurveyQuestion): SurveyPart | Promise<SurveyPart> | null;
 }
 
-/** Keeps rows in the store. */
+/** Hooks of a service that keeps rows in the store. */
 export interface RowOwner extends StoreUser {
   /** For the preview of `apply` and `rollback`, if they change the configuration. Changes nothing. */
   previewRevision?(next: NextRevision): RevisionEffects | Promise<RevisionEffects>;
-  /** What goes with a zone that is deleted, in the same transaction. */
+  /** The reads and writes to add to the transaction that deletes a zone. */
   rowsOfDeletion?(apex: string): Promise<OtherRows>;
 }
 
@@ -121,7 +127,7 @@ export interface ThreadEntries {
 
 /** The thread that a service runs in. */
 export interface Thread {
-  /** As at the start of the thread; `configuration` has later changes. */
+  /** The values at the start of the thread; `configuration` has later changes. */
   readonly data: ControlData;
   readonly entries: ThreadEntries;
   readonly stateFolder: string;
@@ -135,7 +141,7 @@ export interface Thread {
   readonly timeText: (instant: number) => string;
 }
 
-/** What is wanted, and where it comes from. */
+/** The sources of the desired state: files, store, catalogs and transfers. */
 export interface Sources {
   readonly configuration: Configuration;
   readonly composer: Composer;
@@ -152,7 +158,7 @@ export interface Sources {
   readonly reload: () => Promise<ReloadResult>;
 }
 
-/** What is served, and what has happened to it. */
+/** The served state and its history. */
 export interface Results {
   readonly memory: Memory;
   readonly loop: Loop;
@@ -190,7 +196,7 @@ export function defineService<S extends Service>(
 
 /** All services as one: each hook calls that of every service. */
 export interface Services extends Required<Omit<Service, "symptoms">> {
-  /** One list for each service. Of a service without that hook, its warnings. */
+  /** One list for each service. A service without this hook contributes its warnings. */
   symptoms(): Promise<readonly Symptoms[]>;
   /** Creates the services. Hooks reach none of them until all exist. */
   open(definitions: readonly ServiceDefinition[], host: Host): void;
@@ -202,8 +208,10 @@ export interface Services extends Required<Omit<Service, "symptoms">> {
 export function createServices(): Services {
   const byName = new Map<string, Service>();
   let all: readonly Service[] = [];
-  let judging = all;
+  // Kept apart, because a search calls `zoneTrouble` for every zone.
+  let zoneJudges = all;
   const each = (call: (service: Service) => void): void => all.forEach(call);
+
   return {
     open(definitions, host) {
       for (const { name, create } of definitions) {
@@ -211,64 +219,77 @@ export function createServices(): Services {
         byName.set(name, create(host));
       }
       all = [...byName.values()];
-      judging = all.filter(({ zoneTrouble }) => zoneTrouble !== undefined);
+      zoneJudges = all.filter(({ zoneTrouble }) => zoneTrouble !== undefined);
     },
     get<S>(key: ServiceKey<S>): S {
       const found = byName.get(key.name);
       if (found === undefined) throw new Error(`the service ${key.name} does not exist yet`);
       return found as S;
     },
-    configured: (loaded, state) => each((one) => one.configured?.(loaded, state)),
-    confirmed: () => each((one) => one.confirmed?.()),
-    tick: () => each((one) => one.tick?.()),
-    onCommand: (command) => each((one) => one.onCommand?.(command)),
-    onProbes: (report) => each((one) => one.onProbes?.(report)),
-    onTransfer: (report) => each((one) => one.onTransfer?.(report)),
-    onStore: (changes) => each((one) => one.onStore?.(changes)),
-    storeLags: () => all.flatMap((one) => one.storeLags?.() ?? []),
-    onTransition: (transition) => each((one) => one.onTransition?.(transition)),
-    metrics: () => all.flatMap((one) => one.metrics?.() ?? []),
-    warnings: () => all.flatMap((one) => one.warnings?.() ?? []),
+
+    configured: (loaded, state) => each((service) => service.configured?.(loaded, state)),
+    confirmed: () => each((service) => service.confirmed?.()),
+    tick: () => each((service) => service.tick?.()),
+    onCommand: (command) => each((service) => service.onCommand?.(command)),
+    onProbes: (report) => each((service) => service.onProbes?.(report)),
+    onTransfer: (report) => each((service) => service.onTransfer?.(report)),
+    onStore: (changes) => each((service) => service.onStore?.(changes)),
+    storeLags: () => all.flatMap((service) => service.storeLags?.() ?? []),
+    onTransition: (transition) => each((service) => service.onTransition?.(transition)),
+
+    metrics: () => all.flatMap((service) => service.metrics?.() ?? []),
+    warnings: () => all.flatMap((service) => service.warnings?.() ?? []),
     symptoms: () =>
       Promise.all(
-        all.map(async (one) => one.symptoms?.() ?? warned("other", one.warnings?.() ?? [])),
+        all.map(
+          async (service) => service.symptoms?.() ?? warned("other", service.warnings?.() ?? []),
+        ),
       ),
-    statusPart: () => Object.assign({}, ...all.map((one) => one.statusPart?.())),
-    zonePart: (apex) => Object.assign({}, ...all.map((one) => one.zonePart?.(apex))),
-    zoneTrouble: (apex) =>
-      judging.reduce<ZoneTrouble | null>(
-        (worst, one) => (worst?.severity === "error" ? worst : (one.zoneTrouble!(apex) ?? worst)),
-        null,
-      ),
-    aliasTargets: () => all.find((one) => one.aliasTargets)?.aliasTargets?.() ?? new Map(),
-    surveyPart: (question) =>
-      all.reduce<ReturnType<Services["surveyPart"]>>(
-        (found, one) => found ?? one.surveyPart?.(question) ?? null,
-        null,
-      ),
-    reportPart() {
-      const parts = all.map((one) => one.reportPart?.());
-      return Object.assign({}, ...parts, { warnings: parts.flatMap((one) => one?.warnings ?? []) });
+    statusPart: () => Object.assign({}, ...all.map((service) => service.statusPart?.())),
+    zonePart: (apex) => Object.assign({}, ...all.map((service) => service.zonePart?.(apex))),
+    zoneTrouble(apex) {
+      let worst: ZoneTrouble | null = null;
+      for (const service of zoneJudges) {
+        worst = service.zoneTrouble!(apex) ?? worst;
+        if (worst?.severity === "error") break;
+      }
+      return worst;
     },
+    aliasTargets: () => all.find((service) => service.aliasTargets)?.aliasTargets?.() ?? new Map(),
+    surveyPart(question) {
+      for (const service of all) {
+        const part = service.surveyPart?.(question) ?? null;
+        if (part !== null) return part;
+      }
+      return null;
+    },
+    reportPart() {
+      const parts = all.map((service) => service.reportPart?.());
+      return Object.assign({}, ...parts, {
+        warnings: parts.flatMap((part) => part?.warnings ?? []),
+      });
+    },
+
     async previewRevision(next) {
-      const effects = await Promise.all(all.map((one) => one.previewRevision?.(next)));
+      const effects = await Promise.all(all.map((service) => service.previewRevision?.(next)));
       return {
-        overridden: effects.flatMap((one) => one?.overridden ?? []),
-        broken: effects.flatMap((one) => one?.broken ?? []),
-        warnings: effects.flatMap((one) => one?.warnings ?? []),
-        steering: effects.find((one) => one?.steering)?.steering,
+        overridden: effects.flatMap((effect) => effect?.overridden ?? []),
+        broken: effects.flatMap((effect) => effect?.broken ?? []),
+        warnings: effects.flatMap((effect) => effect?.warnings ?? []),
+        steering: effects.find((effect) => effect?.steering)?.steering,
       };
     },
     async rowsOfDeletion(apex) {
-      const parts = await Promise.all(all.map((one) => one.rowsOfDeletion?.(apex)));
+      const parts = await Promise.all(all.map((service) => service.rowsOfDeletion?.(apex)));
       return {
-        reads: parts.flatMap((one) => one?.reads ?? []),
-        writes: parts.flatMap((one) => one?.writes ?? []),
+        reads: parts.flatMap((part) => part?.reads ?? []),
+        writes: parts.flatMap((part) => part?.writes ?? []),
       };
     },
-    stopping: () => each((one) => one.stopping?.()),
+
+    stopping: () => each((service) => service.stopping?.()),
     async close() {
-      await Promise.all(all.map((one) => one.close?.()));
+      await Promise.all(all.map((service) => service.close?.()));
     },
   };
 }

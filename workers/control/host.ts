@@ -2,6 +2,10 @@
 /**
  * Creates and connects the parts of the control thread that all services use: configuration, loop,
  * watcher, saver, and the channel to the transfer thread.
+ *
+ * `openHost` creates the sources of the desired state, then the loop, then the services. Earlier parts reach later
+ * ones through functions such as `host()`, which they must not call before those exist. Each new desired state, from
+ * the files or from the store, reaches the loop through `createApply`.
  */
 
 import { join } from "node:path";
@@ -80,11 +84,14 @@ export interface ControlHost extends Host {
   readonly checkCatalogs: () => void;
 }
 
-/** What exists before the sources, and with them before the loop. */
+/** The parts that exist before the sources. `WithSources` has those that exist before the loop. */
 type Basics = Thread & Pick<ControlHost, "memory" | "transitions" | "servesSaved">;
 type WithSources = Basics & Sources & Pick<ControlHost, "files" | "checkCatalogs">;
 
-/** Also creates the services; nothing is compiled or watched yet. */
+/**
+ * Creates all parts and services; nothing is compiled or watched yet. `known`: the health from before a
+ * restart of this thread.
+ */
 export function openHost(
   thread: Pick<Thread, "data" | "entries" | "post">,
   definitions: readonly ServiceDefinition[],
@@ -98,12 +105,14 @@ export function openHost(
   const { transitions, earlierPoints, sinceStart } = openTransitions(data, log, services);
   const servesSaved = currentRoot(memory.control) !== 0;
   const timeText = (instant: number) => new Date(Date.now() - now() + instant).toISOString();
+
   const parts = openSources(
     { ...thread, stateFolder, log, memory, services, transitions, servesSaved, now, timeText },
     () => host,
     (loaded, keep) => apply(loaded, keep),
   );
   const { loop, saver, rules, firstTable } = openLoop(parts);
+
   let explainer: Explainer | undefined;
   const host: ControlHost = {
     ...parts,
@@ -115,13 +124,14 @@ export function openHost(
     unsaved: saver.problem,
     reportProbes: (report) => reportProbes(host, report),
   };
+
   services.open(definitions, host);
   for (const transition of sinceStart()) services.onTransition(transition);
   const apply = createApply(host, rules, resumeSteering(host, known));
   return host;
 }
 
-/** `host` is for what they report later. */
+/** Opens the files, the store, catalogs and transfers. They may call `host` only after `openHost` has created it. */
 function openSources(
   basics: Basics,
   host: () => ControlHost,
@@ -134,9 +144,11 @@ function openSources(
     openStoredZones(host, log, stateFolder),
     () => host().store.reader,
   );
+
   const composer = createComposer();
   composer.use("zones of the API", { extend: storedZones.extend, read: storedZones.take });
   composer.use("members of catalogs", { extend: catalogs.extend });
+
   const canHold = (): boolean => Boolean(data.node.cluster) && currentRoot(memory.control) !== 0;
   const joining = createJoining({ stateFolder, now, canHold });
   const review = createEditReview(
@@ -145,10 +157,11 @@ function openSources(
     () => host().store.reader,
     storedZones,
   );
-  const configuration = traced(
+  const configuration = traceReloads(
     openConfiguration({ ...basics, composer, joining, onApply }),
     basics,
   );
+
   const handlers = createTransferHandlers(host, now, () => post({ kind: "transfers" }));
   const transfer = openTransfer(configuration, log, handlers);
   const sources = { ...basics, catalogs, storedZones, composer, joining, configuration, transfer };
@@ -159,7 +172,7 @@ function openSources(
     reloadFiles: createReloads(() => reloadAll(host())),
     reload: () => reloadConfirming(host()),
     checkCatalogs() {
-      if (configuration.state.isConfigured && haveOtherMembers(host())) configuration.apply();
+      if (configuration.state.isConfigured && checkCatalogMembers(host())) configuration.apply();
     },
     files: createChangedFiles({
       configFile: data.configFile,
@@ -189,8 +202,8 @@ function openSources(
   };
 }
 
-/** Reads the catalogs in the table. */
-function haveOtherMembers({ catalogs, storedZones, configuration, memory }: Host): boolean {
+/** Reads the catalogs in the table, and returns whether their members have changed. */
+function checkCatalogMembers({ catalogs, storedZones, configuration, memory }: Host): boolean {
   const state = storedZones.extend(configuration.state.loaded.state);
   return catalogs.check(state, memory.table, currentRoot(memory.control));
 }
@@ -216,12 +229,14 @@ function openTransitions(data: ControlData, log: Log, services: Services) {
       services.onTransition(transition);
     },
   });
+
   const after = transitions.list({ limit: 1 })[0]?.sequence ?? 0;
   if (start !== null) transitions.record(start);
   return { transitions, earlierPoints: points, sinceStart: () => transitions.list({ after }) };
 }
 
-function traced(opened: Configuration, { services }: Thread): Configuration {
+/** Adds a span of OpenTelemetry to each reload. */
+function traceReloads(opened: Configuration, { services }: Thread): Configuration {
   return {
     ...opened,
     reload(asked, members) {
@@ -250,8 +265,9 @@ function openLoop(host: WithSources) {
   const { data, entries, post, log, services, transitions, configuration, transfer } = host;
   const { stateFolder, historyMiB } = data.node;
   const publisher = createPublisher(host.memory);
-  // Only for this user: the control socket is in it.
+  // Other users get no access, because the control socket is in this folder.
   makeFolder(stateFolder, 0o700);
+
   const known = createKnownZones(
     stateFolder,
     entries.compiler,
@@ -263,8 +279,10 @@ function openLoop(host: WithSources) {
   const rules = createRulesKeeper(() => loop.core, stateFolder);
   const onSaving = rules.take;
   const saver = createSaver(publisher, stateFolder, log, { historyMiB, onSaved, onSaving });
+
   const { promise: firstTable, resolve: onFirstTable } = Promise.withResolvers<void>();
   if (host.servesSaved) onFirstTable();
+
   const loop: Loop = createLoop({
     log,
     transitions,
@@ -281,7 +299,7 @@ function openLoop(host: WithSources) {
       onFirstTable();
       saver.soon();
       transfer.published();
-      // Not at once: a publication is under way.
+      // These must not run inside the publication that is under way.
       setImmediate(() => {
         host.checkCatalogs();
         host.store.report();
@@ -295,13 +313,14 @@ function openLoop(host: WithSources) {
 }
 
 /**
- * Lets the saved table follow health by the rules that were saved with it. Without those, the function that
- * it returns gives the first configuration what is needed for that.
+ * Lets the saved table fail over before anything is compiled, by the rules that were saved with it. If there are no
+ * such rules, this has to wait for the first configuration. The returned function gives the fields for its event.
  */
 function resumeSteering(host: ControlHost, known: KnownHealth | null): () => Restored {
   const { configuration, data, loop, services, servesSaved, stateFolder } = host;
   const { publisher } = loop;
   if (known !== null) loop.feed({ kind: "delays", now: now(), delays: known.delays });
+
   const restored = (): Restored => ({ ...services.get(probeService).restored(), ...known });
   const saved = servesSaved ? adoptSteering(publisher, savedRules(stateFolder)) : null;
   if (saved !== null) {
@@ -318,6 +337,7 @@ function resumeSteering(host: ControlHost, known: KnownHealth | null): () => Res
     });
     return () => ({});
   }
+
   return () => {
     const states = servesSaved
       ? statesOf(configuration.desired(), stateFolder, data.configFile)
@@ -336,25 +356,28 @@ function createApply(
     host;
   const { publisher } = loop;
   const settings = createNodeSettings(memory.settings, data.cookieSecret);
-  const kindsOf = createZoneKinds();
+  const findZoneKinds = createZoneKinds();
+
   return (loaded, keep) => {
     const root = currentRoot(memory.control);
-    // Members of a saved table's catalogs are wanted from the first moment.
-    haveOtherMembers(host);
+    // The catalogs of a saved table are read first, or their members would count as removed.
+    checkCatalogMembers(host);
     const state = configuration.desired();
-    const refusal = settings.apply(loaded.node, kindsOf(state.zones));
+    const refusal = settings.apply(loaded.node, findZoneKinds(state.zones));
     if (refusal !== null) log.error(refusal);
+
     const { image } = publisher;
     const { desired, zones } = loop.core;
     removeFormerCopies(desired, state, (apex) => zones.get(apex)?.phase === "loaded");
     host.review.configured(loaded, state, host.configuration.state.faults);
+
     loop.feed({
       kind: "configured",
       now: now(),
       state,
       ends: plannedEnds(state, Date.now(), now()),
       tableInForce: root !== 0,
-      zonesInForce: { get: (apex: string) => servedSerial(image, apex) },
+      zonesInForce: { get: (apex: string) => findServedSerial(image, apex) },
       apexesInForce: {
         size: image.zoneCount,
         has: (apex) => headerOf(image, nameFromText(apex)!) !== 0,
@@ -363,10 +386,12 @@ function createApply(
       revisionInForce: image.revision,
       ...(!loop.core.isConfigured && restored()),
     });
-    // Other probes change no word of the table.
+
+    // Changed probes do not change the table, but the rules that are saved with it must follow.
     if (rules.isOutdated()) host.saver.soon();
-    // After a small zone, which is compiled at once.
+    // Saving the configuration must not delay a small zone, which is compiled at once.
     setImmediate(() => post({ kind: "configured", lastGood: keep() }));
+
     transfer.configured();
     services.configured(loaded, state);
     const forgotten = [...catalogs.handedOn(), ...host.storedZones.handedOn()];
@@ -376,7 +401,7 @@ function createApply(
 }
 
 /** The serial of a zone that has data in the table. */
-function servedSerial(image: TableImage, apex: string): number | undefined {
+function findServedSerial(image: TableImage, apex: string): number | undefined {
   const name = image.zoneCount === 0 ? null : nameFromText(apex);
   const zone = name === null ? 0 : headerOf(image, name);
   const { views } = image;

@@ -26,14 +26,14 @@ import { createTicks } from "./ticks.ts";
 export { readFirst } from "../../src/reload/config-reader.ts";
 
 /**
- * The API's libraries take longer to load than a usual zone to compile, and meanwhile this thread
- * could not publish it: they wait for the first table, but no longer than this. Milliseconds.
+ * The longest time that the API waits for the first table. Loading its libraries blocks this thread for longer than
+ * a usual zone takes to compile, and would delay the first answer. Milliseconds.
  */
 const API_AFTER_MS = 1000;
 
-/** So long a start waits for the failover thread before it compiles. Milliseconds. */
+/** How long a start waits for the failover thread before it compiles. Milliseconds. */
 const HANDOVER_MS_MAX = 5000;
-/** After this silence the failover thread hangs. The main thread then restarts both. Milliseconds. */
+/** After this silence the failover thread counts as hung. The main thread then restarts both. Milliseconds. */
 const FAILOVER_SILENCE_MS_MAX = 10_000;
 
 type OnCommand = (handle: (command: ControlCommand) => void) => void;
@@ -47,26 +47,26 @@ export async function runControl(
 ): Promise<void> {
   const ticks = createTicks();
   const tickService = defineService("ticks", () => ({ metrics: ticks.families }));
-  const known = await handedBack(data.handBack);
+  const known = await awaitHandBack(data.handBack);
   const host = openHost(
     { data, entries, post },
     [...featureServices, apiService, tickService],
     known,
   );
-  const {
-    services,
-    loop: { failover },
-  } = host;
+  const { services } = host;
+  const { failover } = host.loop;
 
   failover.setProber(data.prober);
   const { takeCommands, handedOver } = deferCommands(host, onCommand);
   if (failover.isAwaited())
     await Promise.race([handedOver, pause(HANDOVER_MS_MAX, null, { ref: false })]);
-  // With a table in force, this thread gives way to those that answer from it.
+
+  // Once there is a table, this thread lowers its priority in favour of the threads that answer queries.
   if (host.servesSaved) giveWay(NICE_CONTROL);
   else {
     void host.firstTable.then(() => giveWay(NICE_CONTROL)).then(engineGivesWay);
   }
+
   beginCompiling(host);
   post({ kind: "takes-transfers" });
   await Promise.race([host.firstTable, pause(API_AFTER_MS)]);
@@ -80,7 +80,8 @@ export async function runControl(
     if (failover.silentMs() < FAILOVER_SILENCE_MS_MAX) showLife();
   });
   post({ kind: "ready", api: api.addresses, task: ownTask() });
-  // The start leaves some 50 MiB here. Once queries keep the process busy, they would stay.
+
+  // The start leaves some 50 MiB of garbage, which a process that is busy with queries would never return.
   void host.firstTable.then(() => collectWhenCalm(releaseMemory));
   collectAfterBursts(releaseMemory);
 
@@ -114,8 +115,11 @@ function beginCompiling({ data, files, configuration, saver }: ControlHost): voi
   if (!data.isClaimed) saver.soon();
 }
 
-/** Resolves when a failover thread that has outlived the last control thread writes no more plans. */
-async function handedBack(port: MessagePort | undefined): Promise<KnownHealth | null> {
+/**
+ * After a restart of this thread alone: waits until the old failover thread has stopped writing plans, and
+ * takes its health.
+ */
+async function awaitHandBack(port: MessagePort | undefined): Promise<KnownHealth | null> {
   if (port === undefined) return null;
   const known = await new Promise<KnownHealth | null>((resolve) => {
     port.once("message", resolve).once("close", () => resolve(null));
@@ -124,17 +128,22 @@ async function handedBack(port: MessagePort | undefined): Promise<KnownHealth | 
   return known;
 }
 
-/** Failover, NOTIFY and UPDATE do not wait for the API. Other commands do. */
+/**
+ * Holds commands back until `takeCommands`. Those that connect threads pass, so that failover, NOTIFY and
+ * UPDATE work at once.
+ */
 function deferCommands({ transfer, loop: { failover } }: Host, onCommand: OnCommand) {
   const early: ControlCommand[] = [];
   const { promise: handedOver, resolve: onHandover } = Promise.withResolvers<void>();
   let take = (command: ControlCommand): void => void early.push(command);
+
   onCommand((command) => {
     if (command.kind === "transfer") transfer.connect(command.port);
     else if (command.kind === "prober") failover.setProber(command.port);
     else if (command.kind === "failover") onHandover(failover.handOver(command));
     else take(command);
   });
+
   const takeCommands: OnCommand = (handle) => {
     take = handle;
     for (const command of early.splice(0)) handle(command);
@@ -145,17 +154,19 @@ function deferCommands({ transfer, loop: { failover } }: Host, onCommand: OnComm
 function tick(host: ControlHost): void {
   const { configuration, loop, services, store, checkCatalogs, now } = host;
   if (host.joining.release()) {
-    // In one turn, so that no table has the one without the other.
+    // The cluster's files and rows are taken in one turn, so that no table has only one of them.
     void reloadAll(host);
     store.poll();
   }
+
   configuration.checkPeriods();
   loop.feed({ kind: loop.failover.isHandedOver() ? "publication-tick" : "tick", now: now() });
   services.tick();
   host.review.tick();
-  // A report of a change may be lost with its thread.
+
+  // The message about a change of the store is lost if its thread dies, so the store is also polled.
   store.poll();
-  // A member that begins anew may have had nothing in the table whose end would be published.
+  // A member zone that is reset may have had no data in the table. Then no publication triggers this check.
   checkCatalogs();
 }
 
@@ -164,10 +175,11 @@ async function close(
   api: { close(): Promise<void> },
 ): Promise<void> {
   services.stopping();
-  // Before the rest: a job that is cut off from here on must not be taken for a fault of its zone.
+  // The loop closes first, so that a job that the stop interrupts does not count as a fault of its zone.
   const compilersEnd = loop.close();
   transfer.close();
   files.close();
+
   await api.close();
   await Promise.all([services.close(), compilersEnd]);
   await saver.close();
