@@ -161,7 +161,7 @@ test("check finds certificates of a cluster that cannot be used", { skip }, asyn
   const expired = newExpiredCertificate("edge1");
   write("c.pem", expired.certificate);
   write("k.pem", expired.key);
-  assert.match((await check(follow)).join(), /c\.pem is valid from .* to /);
+  assert.match((await check(follow)).join(), /c\.pem is only valid from .* to /);
   const config = write("azimuth.yaml", `node: { name: edge1, cluster: { ${follow} } }\n`);
   const { files: watched } = loadConfig(config, { defaultCountryFile: "" }).value!;
   assert.ok(watched.includes(key), "it is watched");
