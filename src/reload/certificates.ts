@@ -136,7 +136,9 @@ function identityFaults(name: string, { certificate, key, ca }: RaftCluster["fil
 function refusalOf(name: string, file: string, { options }: LoadedTls): string | null {
   const own = new X509Certificate(options.cert as Buffer);
   if (!isCertificateFor(own, name)) return `the certificate ${file} is not for ${name} (node.name)`;
-  return isValidNow(own) ? null : `the certificate ${file} is only valid from ${own.validFrom} to ${own.validTo}`;
+  return isValidNow(own)
+    ? null
+    : `the certificate ${file} is only valid from ${own.validFrom} to ${own.validTo}`;
 }
 
 function etcdFaults({ ca, certificate, key }: EtcdConfig): Fault[] {

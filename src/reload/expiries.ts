@@ -156,7 +156,9 @@ function expirySymptoms(
   return expiries
     .filter((one) => one.warnAtMs <= nowMs)
     .map(({ file: subject, atMs, warnAtMs: sinceMs }) => {
-      const details = [`the certificate is used for ${use}, and is valid until ${new Date(atMs).toISOString()}`];
+      const details = [
+        `the certificate is used for ${use}, and is valid until ${new Date(atMs).toISOString()}`,
+      ];
       if (atMs < nowMs) return { kind: "certificate-expired", subject, details, sinceMs: atMs };
       return { kind: "certificate-expiring", subject, details, sinceMs };
     });

@@ -89,7 +89,11 @@ export function dataWarnings(
     ...(failed > 0 ? [`zones without data, which get SERVFAIL: ${failed}`] : []),
     ...(stale > 0 ? [`zones that are served in an older version: ${stale}`] : []),
     ...(saved > 0 ? [`zones of the saved table that are still being compiled: ${saved}`] : []),
-    ...(core.refusal.length > 0 ? ["some changes are not served, because the new table could not be published: see azimuth status"] : []),
+    ...(core.refusal.length > 0
+      ? [
+          "some changes are not served, because the new table could not be published: see azimuth status",
+        ]
+      : []),
     ...(unsaved === null ? [] : [`the table could not be saved: ${unsaved}`]),
     ...refusedFileWarnings(refusedFiles(state, core)),
     ...(state.isConfigured || state.isRefused || state.isHeld ? [] : [ONLY_SAVED]),

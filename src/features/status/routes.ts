@@ -43,7 +43,10 @@ export const routes: readonly RouteRow[] = [
     path: "/healthz",
     doc: "Whether the process is alive. If it is not, restart it.",
     query: noQuery,
-    replies: [one("Condition", "The process is alive."), one("Condition", "No thread answers queries.", 503)],
+    replies: [
+      one("Condition", "The process is alive."),
+      one("Condition", "No thread answers queries.", 503),
+    ],
     handle: (server, _, request) => conditionReply(server.live(), request),
   }),
   route({
@@ -54,7 +57,10 @@ export const routes: readonly RouteRow[] = [
     path: "/readyz",
     doc: "Whether the server is ready for traffic. If it is not, withdraw its address.",
     query: noQuery,
-    replies: [one("Condition", "The server is ready."), one("Condition", "The server is not ready.", 503)],
+    replies: [
+      one("Condition", "The server is ready."),
+      one("Condition", "The server is not ready.", 503),
+    ],
     handle: (server, _, request) => conditionReply(server.ready(), request),
   }),
   route({

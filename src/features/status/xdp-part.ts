@@ -62,7 +62,7 @@ export class RecentXdp {
     }
     if (count < PASSED_MIN) return [];
     const remedy = reason in REMEDIES ? `: ${REMEDIES[reason]}` : "";
-    return [`${summary}; it passed ${count} to the sockets for the reason "${reason}"${remedy}`];
+    return [`${summary}; it passed on ${count} for the reason "${reason}"${remedy}`];
   }
 
   #recent(): XdpCounts {

@@ -47,7 +47,10 @@ test("K1: a key in force stays while its file has none, and goes with its row", 
   assert.deepEqual(keyring.read([{ ...keys[0]!, rights: [] }])[0]!.rights, [], "new rights count");
   rmSync(secretFile);
   assert.deepEqual(keyring.read(keys), before);
-  assert.match(told.join("\n"), /^key b keeps its previous secret: .*secret: the file has no secret$/m);
+  assert.match(
+    told.join("\n"),
+    /^key b keeps its previous secret: .*secret: the file has no secret$/m,
+  );
   write("secret", "AAEC");
   assert.deepEqual(keyring.read(keys)[0]!.secret, Uint8Array.of(0, 1, 2));
   assert.deepEqual(keyring.read([]), []);
