@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The row of the store that has the settings of a zone of the API. */
 
-import { hasFilePast, type ZoneHome } from "../merge/settings/exported-zones.ts";
+import { hasFilePast, type ZoneHome } from "../merge/settings/home.ts";
 import { packLists, unpackLists } from "../resource/added-lists.ts";
 import type { StoreReader } from "../store/reader.ts";
 import type { Put } from "../store/transaction.ts";

@@ -20,20 +20,8 @@ import { sameValue } from "../base/same-value.ts";
 import { withChanges } from "../base/sorted-list.ts";
 import { isSameExport } from "../config/export-mark.ts";
 import { keysInExport, type LaterZone, zonesAfterExport } from "../merge/after-export.ts";
-import {
-  changedFields,
-  deletionIn,
-  hasFilePast,
-  ignoredZoneText,
-  isDeleted,
-  isEditedIn,
-  lastExportIn,
-  lostByAdoption,
-  overriddenIn,
-  settleHome,
-  withLater,
-  zoneOfFiles,
-} from "../merge/settings/exported-zones.ts";
+import { changedFields, deletionIn, hasFilePast, isDeleted, lastExportIn, zoneOfFiles } from "../merge/settings/home.ts";
+import { ignoredZoneText, isEditedIn, lostByAdoption, overriddenIn, settleHome, withLater } from "../merge/settings/exported-zones.ts";
 import { contestedFields, withFields } from "../merge/settings/fields.ts";
 import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
 import { savedFile } from "../resource/decode/decode-zones.ts";

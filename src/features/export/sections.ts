@@ -2,7 +2,7 @@
 /** The sections of azimuth.yaml with the steering resources and the zones of the API. */
 
 import { nameFromText } from "../../dns/names.ts";
-import { changedFields } from "../../merge/settings/exported-zones.ts";
+import { changedFields } from "../../merge/settings/home.ts";
 import type { Merged } from "../../merge/steering/merge.ts";
 import { isSame } from "../../merge/steering/three-way.ts";
 import { addressId, EXPORTED_REMOTES } from "../../resource/address-remote.ts";

@@ -2,7 +2,7 @@
 /** Turns the changes of a request into rows. Whether the result is valid is not checked here. */
 import { tagsIn } from "../../http/condition.ts";
 import { type Merged, wholeOf } from "../../merge/steering/merge.ts";
-import { settleRow } from "../../merge/steering/settle.ts";
+import { settleRow } from "../../merge/steering/settle-row.ts";
 import { isSame, mergeValues, rowValueIn } from "../../merge/steering/three-way.ts";
 import { ID_PATTERN } from "../../resource/decode/decode.ts";
 import { decodeName, lacksLoad } from "../../resource/overlay/combine.ts";

@@ -2,7 +2,7 @@
 /** Steering resources in the control thread: adds those of the store to the desired state, reads and changes them. */
 
 import { warned } from "../../documents/symptom.ts";
-import { createOverridesAfterExport } from "../../merge/after-export.ts";
+import { createOverridesAfterExport } from "../../merge/steering/after-export.ts";
 import { findEndpointsAt } from "../../planning/machines.ts";
 import type { ResourceKey, ResourceKind } from "../../resource/overlay/keys.ts";
 import type { Staged } from "../../resource/staged.ts";

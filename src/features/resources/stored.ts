@@ -9,7 +9,7 @@
 
 import { reasonOf } from "../../base/reason.ts";
 import { signingOf } from "../../config/node/section.ts";
-import { createOverridesAfterExport } from "../../merge/after-export.ts";
+import { createOverridesAfterExport } from "../../merge/steering/after-export.ts";
 import type { Merged } from "../../merge/steering/merge.ts";
 import { NO_OVERRIDES, type Overrides } from "../../resource/overlay/keys.ts";
 import { RowMap } from "../../resource/overlay/row-map.ts";

@@ -10,7 +10,7 @@ import { listText } from "../../base/list-text.ts";
 import { reasonOf } from "../../base/reason.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { nameToText } from "../../dns/names.ts";
-import { changedFields, isDeleted } from "../../merge/settings/exported-zones.ts";
+import { changedFields, isDeleted } from "../../merge/settings/home.ts";
 import { served } from "../../planning/state.ts";
 import { DEFAULTS, withDefaults } from "../../resource/added-lists.ts";
 import { zoneAt } from "../../resource/changes.ts";

@@ -21,13 +21,8 @@ import { nameFromText } from "../../dns/names.ts";
 import type { RecordNote } from "../../formats/records.ts";
 import { createReadTest } from "../../http/rights.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
-import {
-  afterDeletion,
-  changedFields,
-  deletionIn,
-  hasSameRole,
-  withEdit,
-} from "../../merge/settings/exported-zones.ts";
+import { afterDeletion, changedFields, deletionIn } from "../../merge/settings/home.ts";
+import { hasSameRole, withEdit } from "../../merge/settings/field-changes.ts";
 import { withFields } from "../../merge/settings/fields.ts";
 import { withZones, zoneAt } from "../../resource/changes.ts";
 import { requirementText } from "../../resource/issues.ts";

@@ -4,7 +4,7 @@ import { hash } from "node:crypto";
 import type { Converted } from "../../formats/convert.ts";
 import type { RecordNote } from "../../formats/records.ts";
 import type { Holder } from "../../http/rights.ts";
-import { shownSettings } from "../../merge/settings/exported-zones.ts";
+import { shownSettings } from "../../merge/settings/field-changes.ts";
 import { remoteAt } from "../../resource/address-remote.ts";
 import { resourceOf } from "../../resource/changes.ts";
 import { isSecondary } from "../../resource/roles.ts";

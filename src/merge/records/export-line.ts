@@ -39,6 +39,7 @@ export const shortDigest = (digest: string): string =>
 export const isChallengeName = (owner: Uint8Array): boolean =>
   nameToText(owner).startsWith("_acme-challenge.");
 
+/** Reads the export line of a zone file. */
 export function zoneExportOf(text: Uint8Array): ZoneExport | undefined {
   const found = LINE.exec(Buffer.from(text.subarray(0, HEAD_SIZE)).toString("latin1"));
   return found ? { sources: found[1]!.split(","), point: found[2]! } : undefined;
@@ -53,6 +54,7 @@ export function zoneExportLine(
 ): string {
   const { file } = readZoneHead(reader, scope);
   if (file === null) return "";
+
   const digests = new Set([from.digest ?? file.digest, file.digest].map(shortDigest));
   const sources = [...digests, ...(from.earlier?.sources ?? [])].slice(0, SOURCES_MAX);
   return `; azimuth export of ${sources} with the changes up to ${point}: keep this line.\n`;
@@ -66,7 +68,7 @@ export interface BesideExport {
   readonly hasOthers: boolean;
   /** The zone has changes after the export that `later` lacks. */
   readonly isStale: boolean;
-  /** It is not known which rows it was written with, so a row that it lacks may have been taken out. */
+  /** It is not known which rows the export was written with, so an editor may have removed a row that it lacks. */
   readonly mayBeEdited?: boolean;
   /** The version of the store that the file has seen, if it is known to be an export of this store. */
   readonly version?: number | undefined;
@@ -75,7 +77,7 @@ export interface BesideExport {
 export const NO_EXPORT: BesideExport = { later: new Map(), hasOthers: false, isStale: false };
 
 export const staleExportText = (what: string): string =>
-  `${what} cannot be merged with all changes made at run time: what was deleted since the export can return, and what you have removed from it can stay. Export again`;
+  `${what} cannot be merged with all changes made at run time: items deleted since the export may return, and items that you removed from it may stay. Export again`;
 
 /** `applied`: the exports that have been in force, whose edits are like those of any file. */
 export function besideExport(
@@ -103,9 +105,14 @@ export function besideExport(
   const later = new Map<string, RRset | undefined>(keys.map((key) => [key, undefined]));
   const hasOthers = fileVersion <= version && isOwn;
   // The oldest change comes last, and has replaced what the export had.
-  for (const change of hasOthers && keys.length > 0 ? readHistory(reader, version) : [])
-    for (const set of change.apex === apexOfScope(scope) ? (change.sets ?? []) : [])
-      if (later.has(set[0])) later.set(set[0], rrsetOf(set));
+  const history = hasOthers && keys.length > 0 ? readHistory(reader, version) : [];
+  for (const { apex, sets } of history) {
+    if (apex !== apexOfScope(scope)) continue;
+    for (const former of sets ?? []) {
+      const [key] = former;
+      if (later.has(key)) later.set(key, rrsetOf(former));
+    }
+  }
 
   const isStale = keys.length > 0 && hasGapAfter(reader, version);
   return { ...seen, later, hasOthers, isStale, mayBeEdited: !hasOthers };

@@ -1,215 +1,158 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Zones of the API that an export has put into the files. The API can still change their settings, field by
- * field, and delete them. With files from before the export they are zones of the API again.
+ * Follows a zone of the API into the files and back. An export puts it into the files, where the API can still change
+ * its settings (field-changes.ts) and delete it. With files from before the export it is a zone of the API again.
+ * home.ts lists the states of its row.
  */
 
 import { sameValue } from "../../base/same-value.ts";
 import { isRollback, zoneAt } from "../../resource/changes.ts";
-import type { Uptake } from "../../resource/overlay/keys.ts";
-import { hasOwnFile, isSecondary } from "../../resource/roles.ts";
+import { hasOwnFile } from "../../resource/roles.ts";
 import type { DesiredState, Zone } from "../../resource/types.ts";
 import { decodeSettings, hasPrimaries, type ZoneSettings } from "../../resource/zone-settings.ts";
 import type { LaterZone } from "../after-export.ts";
-import { crossed, isAside, isBefore } from "../uptake.ts";
-import { FIELDS, type Field, fieldText, isAlike, writtenField } from "./fields.ts";
+import { addCrossing, isRolledBack, predatesUptake } from "../uptake.ts";
+import { addExportValue, dropRestoredEdit, findChange, settleChanges } from "./field-changes.ts";
+import { FIELDS, type Field, fieldText, isAlike } from "./fields.ts";
+import {
+  type Adoption,
+  changedFields,
+  type Exported,
+  type FieldChange,
+  isDeleted,
+  lastNumberIn,
+  type ZoneHome,
+  zoneOfFiles,
+} from "./home.ts";
 
-/** The part of a zone's row that says where its settings are. */
-export interface ZoneHome {
-  /** Null for a zone of the files or of a catalog. */
-  readonly settings: ZoneSettings | null;
-  readonly exported?: Exported | undefined;
-  /** Later files have removed the exported zone. It returns with a rollback past the export. */
-  readonly removed?: Exported | undefined;
-  /** As it was when older files made it a zone of the API again. It counts again with the export. */
-  readonly wasExported?: Exported | undefined;
-  /** The API has deleted the zone that the files have, up to the export of this number. */
-  readonly deletedUntil?: number | undefined;
-  /** The same while the files lack the zone. It counts again if the earlier ones return. */
-  readonly wasDeleted?: Deletion | undefined;
-  readonly adopted?: Adoption | undefined;
-}
-
-/** Files can also get a zone of the API without an export. Then only revisions tell which files are older. */
-interface Adoption extends Uptake {
-  /** Of the API; not given if they are in `exported`. */
-  readonly settings?: ZoneSettings;
-}
-
-interface Deletion {
-  readonly until: number;
-  /** The number of the files that lack it. Other exports, up to `until`, were written before the deletion. */
-  readonly after: number;
-}
-
-export interface Exported {
-  /** Of the first files that had the zone. */
-  readonly exportNumber: number;
-  /** What that was before files without a number made it 0. */
-  readonly firstNumber?: number;
-  /** Of the last ones, if that is another. */
-  readonly lastNumber?: number;
-  /** As the API has set them, before the export and since. */
-  readonly settings: ZoneSettings;
-  /** The fields that it has changed since. */
-  readonly changes: readonly FieldChange[];
-  readonly covered?: readonly CoveredEdit[];
-  /** Only in `removed`: no edit has removed it, so it also returns with a corrected copy of its export. */
-  readonly isRolledBack?: true;
-}
-
-/** An edit of the files that the API has changed again. If it changes it back, the value is still that of the files. */
-interface CoveredEdit {
-  readonly field: Field;
-  readonly exportNumber: number;
-  /** What the files said (`fieldText`). */
-  readonly text: string;
-  /** What the API had before the edit. */
-  readonly value: unknown;
-  readonly change?: FieldChange | undefined;
-}
-
-interface FieldChange {
-  readonly field: Field;
-  /** What the files said (`fieldText`). */
-  readonly base: string;
-  /** The number of the export that has taken it up. */
-  readonly takenBy?: number;
-  /** The same while the files in force are older. */
-  readonly wasTakenBy?: number;
-  /** What exports have said, by their number. If one says it again, that is no edit. */
-  readonly said?: Said;
-  /** The files of a rollout or rollback agree with it without having seen it, so it outlasts the next rollback. */
-  readonly isChance?: true;
-}
-
-type Said = Readonly<Record<number, string>>;
-
-/** Exports that are remembered for one field. */
-const SAID_MAX = 8;
-
-const withSaid = (said: Said | undefined, exportNumber: number, text: string): Said =>
-  Object.fromEntries(Object.entries({ ...said, [exportNumber]: text }).slice(-SAID_MAX));
-
-const saidBy = (said: Said, exportNumber: number): string | undefined =>
-  Object.entries(said).findLast(([number]) => Number(number) <= exportNumber)?.[1];
-
-export function isDeleted(files: DesiredState, row: ZoneHome | undefined): boolean {
-  const { exportNumber = 0 } = files;
-  if (row?.wasDeleted === undefined) return exportNumber <= (row?.deletedUntil ?? -1);
-  const { after, until } = row.wasDeleted;
-  // Files may lose their number by accident.
-  const isOther = exportNumber !== after && exportNumber > 0;
-  return exportNumber <= until && (isRollback(files) || isOther);
-}
-
-/** Whether files have had the zone, so that other files may change its row. */
-export function hasFilePast(row: ZoneHome): boolean {
-  const { exported, wasExported, removed, deletedUntil, wasDeleted, adopted } = row;
-  return (
-    (exported ?? wasExported ?? removed ?? deletedUntil ?? wasDeleted ?? adopted) !== undefined
-  );
-}
-
-export const ignoredZoneText = (apex: string): string =>
-  `${apex}: its file and settings in the new revision do not count, because the zone belongs to the API. Export it to edit it`;
-
-/** The zone of the files, unless the API has deleted it. */
-export function zoneOfFiles(
-  files: DesiredState,
-  apex: string,
-  row: ZoneHome | undefined,
-): Zone | undefined {
-  return isDeleted(files, row) ? undefined : zoneAt(files, apex);
-}
-
-/** A row as it is to be beside these files; the same object if it is so. */
+/** The row as it is to be beside these files; the same object if it is up to date. */
 export function settleHome<T extends ZoneHome>(files: DesiredState, apex: string, row: T): T {
-  const settled = settleExports(files, apex, row);
-  const { adopted, removed, ...rest } = settled;
+  const settled = settleByNumber(files, apex, row);
+  const { adopted } = settled;
   if (adopted === undefined || zoneAt(files, apex)) return settled;
-  if (settled.settings !== null) {
-    if (!isAdoptedAgain(files, adopted)) return settled;
-    return {
-      ...settled,
-      settings: null,
-      adopted: { ...crossed(adopted, files), settings: settled.settings },
-    };
-  }
-  if (isAside(adopted) || hasSeen(files, adopted)) return settled;
-  const { settings } = removed ?? adopted;
-  const { firstNumber = 0, isRolledBack: _, ...earlier } = removed ?? {};
-  if (firstNumber > (files.exportNumber ?? 0))
-    return {
-      ...rest,
-      adopted,
-      settings,
-      wasExported: { ...earlier, exportNumber: firstNumber },
-    } as T;
-  return settings === undefined
-    ? settled
-    : ({ ...rest, settings, adopted: crossed(adopted, files) } as T);
+  return settleByRevision(files, settled, adopted);
 }
 
-const hasSeen = (files: DesiredState, adopted: Adoption): boolean =>
-  !isBefore(adopted, files) && !isAside(adopted, files);
+/** These files lack a zone that other files have adopted. Only the revisions show if they have removed it or are older. */
+function settleByRevision<T extends ZoneHome>(files: DesiredState, row: T, adopted: Adoption): T {
+  // A rollback has given the zone back to the API. Files that have seen the adoption remove it again.
+  if (row.settings !== null) {
+    if (!isAdoptedAgain(files, adopted)) return row;
+    const adoption = { ...addCrossing(adopted, files), settings: row.settings };
+    return { ...row, settings: null, adopted: adoption };
+  }
+  if (isRolledBack(adopted) || hasSeenAdoption(files, adopted)) return row;
+
+  // The files are older than the adoption, so the zone returns to the API.
+  const { adopted: _, removed, ...rest } = row;
+  const { settings } = removed ?? adopted;
+  const { firstNumber = 0, isRolledBack: __, ...earlier } = removed ?? {};
+  if (firstNumber > (files.exportNumber ?? 0)) {
+    const wasExported = { ...earlier, exportNumber: firstNumber };
+    return { ...rest, adopted, settings, wasExported } as T;
+  }
+  if (settings === undefined) return row;
+  return { ...rest, settings, adopted: addCrossing(adopted, files) } as T;
+}
+
+const hasSeenAdoption = (files: DesiredState, adopted: Adoption): boolean =>
+  !predatesUptake(adopted, files) && !isRolledBack(adopted, files);
 
 /** Whether the files have come forward again after a rollback. */
 const isAdoptedAgain = (files: DesiredState, adopted: Adoption): boolean =>
-  isAside(adopted) && hasSeen(files, adopted);
+  isRolledBack(adopted) && hasSeenAdoption(files, adopted);
 
-function settleExports<T extends ZoneHome>(files: DesiredState, apex: string, row: T): T {
+/** Takes one step from state to state, and calls itself until the row fits the export number of the files. */
+function settleByNumber<T extends ZoneHome>(files: DesiredState, apex: string, row: T): T {
   const { exportNumber = 0 } = files;
   const { settings, exported, removed, deletedUntil, wasDeleted } = row;
   const isWritten = zoneAt(files, apex) !== undefined;
+
+  // The files have dropped a deleted zone.
   if (!isWritten && deletedUntil !== undefined && exportNumber <= deletedUntil) {
     const deletion = { until: deletedUntil, after: exportNumber };
-    return settleExports(files, apex, { ...row, deletedUntil: undefined, wasDeleted: deletion });
+    return settleByNumber(files, apex, { ...row, deletedUntil: undefined, wasDeleted: deletion });
   }
+
+  // They have it again. If it is a new zone in a later export, the earlier exports must not replace that.
   if (isWritten && wasDeleted !== undefined) {
-    // A later export has a new zone of this name, which the earlier ones must not replace.
-    const counts = isDeleted(files, row) || exportNumber > wasDeleted.until;
-    const until = counts ? wasDeleted.until : undefined;
-    return settleExports(files, apex, { ...row, deletedUntil: until, wasDeleted: undefined });
+    const keepsDeletion = isDeleted(files, row) || exportNumber > wasDeleted.until;
+    const until = keepsDeletion ? wasDeleted.until : undefined;
+    return settleByNumber(files, apex, { ...row, deletedUntil: until, wasDeleted: undefined });
   }
+
+  if (settings !== null) return settleZoneOfApi(files, apex, row, settings);
+
+  // The files have a removed zone again, or are older than its export. After an edit it is a zone of the files alone.
   const zone = zoneOfFiles(files, apex, row);
-  if (settings !== null) {
-    const { wasExported: _, ...rest } = row;
-    const again = exportedAgain(files, row);
-    if (zone === undefined)
-      return again ? ({ ...rest, settings: null, removed: asRemoved(files, again) } as T) : row;
-    // A mistake in the files must not cost a zone its records.
-    if (!(hasOwnFile(zone) || hasPrimaries(settings))) return row;
-    if (again) return settleExports(files, apex, { ...rest, settings: null, exported: again } as T);
-    const taken = exportNumber === 0 ? undefined : { exportNumber, settings, changes: [] };
-    const [{ revision }, { adopted = {} }] = [files, row];
-    const uptake = isAdoptedAgain(files, adopted) ? crossed(adopted, files) : { revision };
-    const adoption = revision && { adopted: { ...uptake, ...(!taken && { settings }) } };
-    return { ...rest, settings: null, exported: taken, ...adoption } as T;
-  }
   if (removed !== undefined && (zone !== undefined || exportNumber < removed.exportNumber)) {
-    const { isRolledBack, ...earlier } = removed;
-    const isCopy =
-      isRolledBack && exportNumber >= removed.exportNumber && exportNumber <= lastOf(removed);
-    const back = isRollback(files) || isCopy ? earlier : undefined;
-    return settleExports(files, apex, { ...row, exported: back, removed: undefined });
+    const { isRolledBack: wasRolledBack, ...earlier } = removed;
+    const isItsExport =
+      exportNumber >= removed.exportNumber && exportNumber <= lastNumberIn(removed);
+    const restored = isRollback(files) || (wasRolledBack && isItsExport) ? earlier : undefined;
+    return settleByNumber(files, apex, { ...row, exported: restored, removed: undefined });
   }
+
   if (exported === undefined) return row;
-  const uncovered = withoutCancelled(files, exported);
-  if (uncovered !== exported) return settleExports(files, apex, { ...row, exported: uncovered });
+  const uncovered = dropRestoredEdit(files, exported);
+  if (uncovered !== exported) return settleByNumber(files, apex, { ...row, exported: uncovered });
+  return settleExportedZone(files, zone, row, exported);
+}
+
+/** The zone has belonged to the API so far. */
+function settleZoneOfApi<T extends ZoneHome>(
+  files: DesiredState,
+  apex: string,
+  row: T,
+  settings: ZoneSettings,
+): T {
+  const { exportNumber = 0, revision } = files;
+  const { wasExported: _, ...rest } = row;
+  const zone = zoneOfFiles(files, apex, row);
+  const resumed = resumeExport(files, row);
+
+  // Files that have seen its export and lack the zone have removed it.
+  if (zone === undefined)
+    return resumed ? ({ ...rest, settings: null, removed: asRemoved(files, resumed) } as T) : row;
+
+  // The files name a primary of the API without giving it a file. That mistake must not cost the zone its records.
+  if (!hasOwnFile(zone) && !hasPrimaries(settings)) return row;
+
+  if (resumed)
+    return settleByNumber(files, apex, { ...rest, settings: null, exported: resumed } as T);
+
+  // The files get the zone for the first time, by an export or by hand.
+  const exported = exportNumber === 0 ? undefined : { exportNumber, settings, changes: [] };
+  const { adopted = {} } = row;
+  const uptake = isAdoptedAgain(files, adopted) ? addCrossing(adopted, files) : { revision };
+  const adoption = revision && { adopted: { ...uptake, ...(!exported && { settings }) } };
+  return { ...rest, settings: null, exported, ...adoption } as T;
+}
+
+/** The zone has been in the files so far. `zone`: as these files have it. */
+function settleExportedZone<T extends ZoneHome>(
+  files: DesiredState,
+  zone: Zone | undefined,
+  row: T,
+  exported: Exported,
+): T {
+  const { exportNumber = 0 } = files;
   if (zone === undefined) {
-    const isUnseen = exportNumber < exported.exportNumber;
-    const rest = isUnseen
+    const isOlder = exportNumber < exported.exportNumber;
+    const nextHome = isOlder
       ? { settings: exported.settings, wasExported: exported }
       : { removed: asRemoved(files, exported) };
-    return { ...row, exported: undefined, ...rest };
+    return { ...row, exported: undefined, ...nextHome };
   }
-  const lastNumber = Math.max(exportNumber, lastOf(exported));
+
+  const lowestNumber = Math.min(exportNumber, exported.exportNumber);
+  const lastNumber = Math.max(exportNumber, lastNumberIn(exported));
+  const losesNumber = exportNumber === 0 && exported.exportNumber > 0;
   const next = {
     ...exported,
-    ...(lastNumber > Math.min(exportNumber, exported.exportNumber) && { lastNumber }),
-    ...(exportNumber === 0 && exported.exportNumber > 0 && { firstNumber: exported.exportNumber }),
-    exportNumber: Math.min(exportNumber, exported.exportNumber),
+    ...(lastNumber > lowestNumber && { lastNumber }),
+    ...(losesNumber && { firstNumber: exported.exportNumber }),
+    exportNumber: lowestNumber,
     changes: settleChanges(files, zone, exported),
   };
   return sameValue(next, exported) ? row : { ...row, exported: next };
@@ -218,39 +161,21 @@ function settleExports<T extends ZoneHome>(files: DesiredState, apex: string, ro
 const asRemoved = (files: DesiredState, exported: Exported): Exported =>
   isRollback(files) ? { ...exported, isRolledBack: true } : exported;
 
-/** Older files take back an edit that the API has only restored. */
-function withoutCancelled(files: DesiredState, exported: Exported): Exported {
-  const { settings, changes, covered = [] } = exported;
-  const edit = covered.find(
-    ({ field, exportNumber, text }) =>
-      (files.exportNumber ?? 0) < exportNumber &&
-      changes.some(
-        (one) => one.field === field && one.takenBy !== undefined && one.base === text,
-      ) &&
-      fieldText(files, decodeSettings(settings, files), field) === text,
-  );
-  if (edit === undefined) return exported;
-  return {
-    ...exported,
-    settings: withValues(settings, [[edit.field, edit.value]]),
-    changes: changes.flatMap((one) => (one.field === edit.field ? (edit.change ?? []) : one)),
-    covered: covered.filter((one) => one !== edit),
-  };
-}
-
-/** With the changes since its export, if the files have come forward to that again. */
-function exportedAgain(
+/** If the files have come forward to the export again: `wasExported` with the changes that the API has made meanwhile. */
+function resumeExport(
   files: DesiredState,
   { settings, wasExported }: ZoneHome,
 ): Exported | undefined {
   const { exportNumber = 0 } = files;
   if (!settings || !wasExported || exportNumber < wasExported.exportNumber) return undefined;
+
   const before = decodeSettings(wasExported.settings, files);
   const now = decodeSettings(settings, files);
   const changes = FIELDS.flatMap((field): FieldChange | [] => {
-    const earlier = wasExported.changes.find((one) => one.field === field);
+    const earlier = findChange(wasExported, field);
     if (isAlike(files, before, now, field)) return earlier ?? [];
     if (earlier) return { field, base: earlier.base, said: earlier.said ?? {} };
+
     const base = fieldText(files, before, field);
     return { field, base, said: { [wasExported.exportNumber]: base } };
   });
@@ -260,208 +185,82 @@ function exportedAgain(
 /** The row of a zone that was changed after these files were exported, as if they had been in force then. */
 export function withLater<T extends ZoneHome>(files: DesiredState, row: T, later: LaterZone): T {
   const { exportNumber = 0 } = files;
-  const { settings, wasDeleted, isTakenOut } = later;
-  if (isTakenOut)
-    return { ...row, settings: null, removed: { exportNumber, settings, changes: [] } };
-  if (later.isEdited) return withAllTaken(files, row);
+  const { settings, wasDeleted, isTakenOut, isEdited } = later;
+  const asExported = { exportNumber, settings, changes: [] };
+  if (isTakenOut) return { ...row, settings: null, removed: asExported };
+  if (isEdited) return markAllTaken(files, row);
   if (wasDeleted) return { ...row, deletedUntil: exportNumber, wasDeleted: undefined };
+
   if (row.settings !== null) {
-    // An earlier export that was rolled back has had the zone too.
-    const isKnown = row.wasExported !== undefined && row.wasExported.exportNumber < exportNumber;
-    if (isKnown) return { ...withAllTaken(files, { ...row, settings }), settings: row.settings };
-    return { ...row, wasExported: { exportNumber, settings, changes: [] } };
+    // An earlier export that was rolled back may have had the zone too.
+    const hasEarlierExport =
+      row.wasExported !== undefined && row.wasExported.exportNumber < exportNumber;
+    if (!hasEarlierExport) return { ...row, wasExported: asExported };
+    return { ...markAllTaken(files, { ...row, settings }), settings: row.settings };
   }
   if (row.exported === undefined) return row;
+
   const seen = decodeSettings(settings, files);
-  const changes = row.exported.changes.map((one) => {
-    return { ...one, said: withSaid(one.said, exportNumber, fieldText(files, seen, one.field)) };
-  });
+  const changes = row.exported.changes.map((change) => ({
+    ...change,
+    said: addExportValue(change.said, exportNumber, fieldText(files, seen, change.field)),
+  }));
   return { ...row, exported: { ...row.exported, changes } };
 }
 
 /** Whether an export that was written with this row no longer has a field as the API had changed it. */
 export function isEditedIn(files: DesiredState, zone: Zone | undefined, row: ZoneHome): boolean {
-  const exported = row.exported ?? exportedAgain(files, row);
+  const exported = row.exported ?? resumeExport(files, row);
   return changedFields(exported).some(
     (field) => !zone || !isAlike(files, zone, decodeSettings(exported!.settings, files), field),
   );
 }
 
-function withAllTaken<T extends ZoneHome>(files: DesiredState, row: T): T {
+/** The export was written with all changes of the row, whatever it says now. */
+function markAllTaken<T extends ZoneHome>(files: DesiredState, row: T): T {
   const { exportNumber = 0 } = files;
-  const exported = row.exported ?? exportedAgain(files, row);
+  const exported = row.exported ?? resumeExport(files, row);
   if (exported === undefined) return row;
+
   const ours = decodeSettings(exported.settings, files);
-  const changes = exported.changes.map(({ wasTakenBy = exportNumber, ...one }) => {
-    const said = withSaid(one.said, exportNumber, fieldText(files, ours, one.field));
-    return { takenBy: wasTakenBy, ...one, said };
+  const changes = exported.changes.map(({ wasTakenBy = exportNumber, ...change }) => {
+    const said = addExportValue(change.said, exportNumber, fieldText(files, ours, change.field));
+    return { takenBy: wasTakenBy, ...change, said };
   });
   return { ...row, [row.exported ? "exported" : "wasExported"]: { ...exported, changes } };
-}
-
-const lastOf = ({ exportNumber, lastNumber }: Exported): number => lastNumber ?? exportNumber;
-
-/** The highest number of an export that the row knows. */
-export function lastExportIn(row: ZoneHome): number {
-  const all = [row.exported, row.removed, row.wasExported].map((one) => (one ? lastOf(one) : 0));
-  return Math.max(...all, row.deletedUntil ?? 0, row.wasDeleted?.until ?? 0);
-}
-
-/** What is kept of a zone that the API deletes: no export that has had it brings it back. */
-export function afterDeletion(
-  { exportNumber = 0 }: DesiredState,
-  { exported, wasExported, deletedUntil, wasDeleted, adopted }: Partial<ZoneHome> = {},
-): Pick<ZoneHome, "deletedUntil" | "wasDeleted"> {
-  if (exported) return { deletedUntil: Math.max(exportNumber, lastOf(exported)) };
-  if (!wasExported && !isAside(adopted ?? {})) return { deletedUntil, wasDeleted };
-  const last = wasExported ? lastOf(wasExported) : exportNumber;
-  return { deletedUntil: Math.max(last, deletedUntil ?? 0, wasDeleted?.until ?? 0) };
-}
-
-/** What a new zone keeps of an earlier one of its name: the exports that have had that one must not replace it. */
-export function deletionIn({
-  removed,
-  deletedUntil,
-  wasDeleted,
-}: Partial<ZoneHome> = {}): Pick<ZoneHome, "deletedUntil" | "wasDeleted"> {
-  return removed ? { deletedUntil: lastOf(removed) } : { deletedUntil, wasDeleted };
-}
-
-/** Without those that lose a conflict. */
-function settleChanges(
-  files: DesiredState,
-  zone: Zone,
-  { settings, changes }: Exported,
-): FieldChange[] {
-  const { exportNumber = 0 } = files;
-  if (!hasSameRole(zone, settings)) return [];
-  return changes.flatMap((change) => {
-    const { field, base, said = {}, isChance } = change;
-    const takenBy = change.takenBy ?? change.wasTakenBy ?? Number.POSITIVE_INFINITY;
-    const text = fieldText(files, zone, field);
-    const isKnown = saidBy(said, exportNumber) === text;
-    if (isAlike(files, zone, decodeSettings(settings, files), field)) {
-      const all = isKnown ? said : withSaid(said, exportNumber, text);
-      const isUnseen = isChance || (isRollback(files) && !Number.isFinite(takenBy));
-      const chance = isUnseen && { isChance: true as const };
-      return { field, base, takenBy: Math.min(takenBy, exportNumber), said: all, ...chance };
-    }
-    if (isChance && text === base && (isRollback(files) || change.takenBy === undefined))
-      return { field, base, said: withSaid(said, exportNumber, text), isChance };
-    if (takenBy <= exportNumber && !isKnown) return { field, base, takenBy, said };
-    const isAhead = takenBy > exportNumber && Number.isFinite(takenBy);
-    return isKnown || text === base
-      ? { field, base, said, ...(isAhead && { wasTakenBy: takenBy }) }
-      : [];
-  });
-}
-
-export function hasSameRole(zone: Zone, settings: ZoneSettings): boolean {
-  return hasPrimaries(settings) ? isSecondary(zone) : hasOwnFile(zone);
-}
-
-/** The fields in which the API differs from the files. */
-export function changedFields(exported: Exported | undefined): Field[] {
-  return (
-    exported?.changes.flatMap(({ field, takenBy }) => (takenBy === undefined ? field : [])) ?? []
-  );
 }
 
 /** One line for each change by API that these files override. */
 export function overriddenIn(files: DesiredState, apex: string, row: ZoneHome): string[] {
   const { settings, exported } = settleHome(files, apex, row);
-  const isLost = (field: Field): boolean =>
-    settings === null && !exported?.changes.some((one) => one.field === field);
-  const before = row.exported ?? exportedAgain(files, row);
+  const isLost = ({ field }: FieldChange): boolean =>
+    settings === null && !(exported && findChange(exported, field));
   const isUnseen = ({ takenBy, wasTakenBy }: FieldChange): boolean =>
     (takenBy ?? wasTakenBy ?? Number.POSITIVE_INFINITY) > (files.exportNumber ?? 0);
+
+  const before = row.exported ?? resumeExport(files, row);
   return (before?.changes ?? [])
-    .filter((one) => isLost(one.field) && isUnseen(one))
+    .filter((change) => isLost(change) && isUnseen(change))
     .map(({ field }) => replacedText(field, apex));
 }
 
 /** The same for files that get a zone of the API, if their author has not seen it. */
 export function lostByAdoption(files: DesiredState, apex: string, row: ZoneHome): string[] {
-  const [{ settings }, zone] = [row, zoneOfFiles(files, apex, row)];
-  if (settings === null || zone === undefined || exportedAgain(files, row)) return [];
+  const { settings } = row;
+  const zone = zoneOfFiles(files, apex, row);
+  if (settings === null || zone === undefined || resumeExport(files, row)) return [];
+
   const ours = decodeSettings(settings, files);
   const lost = FIELDS.filter((field) => field in settings && !isAlike(files, zone, ours, field));
-  const rests = !hasOwnFile(zone) && !hasPrimaries(settings);
-  return [
-    ...lost.map((field) => replacedText(field, apex)),
-    ...(ours.transfer.catalog && !zone.transfer.catalog ? [replacedText("catalog", apex)] : []),
-    ...(rests
-      ? [`all records of the zone ${apex}, set by API, until it is removed from the files`]
-      : []),
-  ];
+  const lines = lost.map((field) => replacedText(field, apex));
+  if (ours.transfer.catalog && !zone.transfer.catalog) lines.push(replacedText("catalog", apex));
+  if (!hasOwnFile(zone) && !hasPrimaries(settings))
+    lines.push(`all records of the zone ${apex}, set by API, until it is removed from the files`);
+  return lines;
 }
 
 const replacedText = (field: Field | "catalog", apex: string): string =>
   `${field} of the zone ${apex}, set by API, is replaced by the files`;
 
-/** The settings of `zone`: as the API has written them, unless the files have changed them. */
-export function shownSettings(
-  files: DesiredState,
-  zone: Zone,
-  { settings }: Exported,
-): ZoneSettings {
-  const ours = decodeSettings(settings, files);
-  const edits = FIELDS.filter((field) => !isAlike(files, zone, ours, field)).map(
-    (field) => [field, writtenField(files, zone, field)] as const,
-  );
-  const catalog = zone.transfer.catalog === null ? undefined : settings.catalog;
-  return withValues({ ...settings, catalog }, edits);
-}
-
-/** Undefined removes a field. */
-function withValues(
-  settings: ZoneSettings,
-  values: readonly (readonly [Field, unknown])[],
-): ZoneSettings {
-  const all = Object.entries({ ...settings, ...Object.fromEntries(values) });
-  return Object.fromEntries(all.filter(([, value]) => value !== undefined));
-}
-
-/**
- * After a request has turned the settings that it was `shown` into `wanted`. `zone`: as the files have it, and
- * `staged`: as it will be after a rollout.
- */
-export function withEdit(
-  files: DesiredState,
-  zone: Zone,
-  exported: Exported,
-  [shown, wanted]: readonly [ZoneSettings, ZoneSettings],
-  staged?: Zone,
-): Exported {
-  const { exportNumber = 0 } = files;
-  const [before, after] = [decodeSettings(shown, files), decodeSettings(wanted, files)];
-  const edited = FIELDS.filter(
-    (field) => !sameValue(shown[field], wanted[field]) || !isAlike(files, before, after, field),
-  );
-  const changes = [
-    ...exported.changes.filter(({ field }) => !edited.includes(field)),
-    ...edited.map((field) => {
-      const base = fieldText(files, zone, field);
-      const { said } = exported.changes.find((one) => one.field === field) ?? {};
-      const taken = isAlike(files, zone, after, field) && { takenBy: exportNumber };
-      const isChance = !taken && staged !== undefined && isAlike(files, staged, after, field);
-      const chance = isChance && { isChance };
-      return { field, base, ...taken, ...chance, said: withSaid(said, exportNumber, base) };
-    }),
-  ];
-  // What the files have set stays theirs, so that a rollback takes it back. The primaries give the zone its role.
-  const given = hasSameRole(zone, exported.settings) ? edited : [...edited, "primaries"];
-  const others = FIELDS.filter((field) => !given.includes(field));
-  const kept = others.map((field) => [field, exported.settings[field]] as const);
-  const ours = decodeSettings(exported.settings, files);
-  const ofFiles = edited.filter((field) => !isAlike(files, before, ours, field));
-  const covered = [
-    ...(exported.covered ?? []).filter(({ field }) => !ofFiles.includes(field)),
-    ...ofFiles.map((field) => {
-      const change = exported.changes.find((one) => one.field === field);
-      const text = fieldText(files, zone, field);
-      return { field, exportNumber, text, value: exported.settings[field], change };
-    }),
-  ];
-  return { ...exported, settings: withValues(wanted, kept), changes, covered };
-}
+export const ignoredZoneText = (apex: string): string =>
+  `${apex}: its file and settings in the new revision do not count, because the zone belongs to the API. Export it to edit it`;

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The settings of a zone as fields of a merge, whether the files or the API have given them. */
+/**
+ * The settings of a zone as fields of a merge. The files and the API write the same setting in different ways, so fields
+ * are compared by their effect, after decoding.
+ */
 import { EXPORTED_REMOTES, remoteAt } from "../../resource/address-remote.ts";
 import { resourceOf } from "../../resource/changes.ts";
 import { printServer } from "../../resource/server-address.ts";
@@ -23,16 +26,19 @@ export type Field = (typeof FIELDS)[number];
 type Decoded = Pick<Zone, "transfer" | "strict" | "dnssec">;
 
 /** Equal for equal effects: an export names a server by an id where the API has its address. */
-function effectOf(
+function findEffect(
   files: DesiredState,
   { transfer, strict = false, dnssec }: Decoded,
   field: Field,
 ): unknown {
   if (field === "strict") return strict;
-  const signing = dnssec ?? transfer.catalog?.members.dnssec;
-  if (field === "dnssec") return typeof signing === "object" ? signing.id : signing;
+  if (field === "dnssec") {
+    const signing = dnssec ?? transfer.catalog?.members.dnssec;
+    return typeof signing === "object" ? signing.id : signing;
+  }
   if (field === "transferSteered") return transfer.steered;
   if (field !== "primaries" && field !== "notify") return transfer[field];
+
   return transfer[field].map((id) => ({
     ...(resourceOf(files.remotes, id) ?? remoteAt(id)),
     id: "",
@@ -40,13 +46,13 @@ function effectOf(
 }
 
 export function isAlike(files: DesiredState, a: Decoded, b: Decoded, field: Field): boolean {
-  return canonicalText(effectOf(files, a, field)) === canonicalText(effectOf(files, b, field));
+  return canonicalText(findEffect(files, a, field)) === canonicalText(findEffect(files, b, field));
 }
 
-/** An edit of `zoneDefaults` is no edit of the zone. */
+/** The stored form of a value. It is "default" for any default, so an edit of `zoneDefaults` is no edit of the zone. */
 export function fieldText(files: DesiredState, zone: Decoded, field: Field): string {
   const isDefault = isAlike(files, zone, decodeSettings({}, files), field);
-  return isDefault ? "default" : canonicalText(effectOf(files, zone, field));
+  return isDefault ? "default" : canonicalText(findEffect(files, zone, field));
 }
 
 /** The fields that both sides set to different values. Without `base`, both add the zone. */
@@ -59,32 +65,39 @@ export function contestedFields(
   return FIELDS.filter(
     (field) =>
       !isAlike(files, ours, theirs, field) &&
-      [ours, theirs].every((one) => !base || !isAlike(files, base, one, field)),
+      [ours, theirs].every((side) => !base || !isAlike(files, base, side, field)),
   );
 }
 
 /** The zone of the files with these fields of the API. */
 export function withFields<Z extends Decoded>(zone: Z, ours: Decoded, fields: readonly Field[]): Z {
-  const take = <T extends object, K extends keyof T>(
-    to: T,
-    from: Partial<Record<K, unknown>>,
-    key: K,
-  ): T => {
-    const { [key]: _, ...rest } = to;
-    return (from[key] === undefined ? rest : { ...to, [key]: from[key] }) as T;
-  };
-  let [own, transfer] = [zone, zone.transfer];
+  let merged = zone;
+  let { transfer } = zone;
   for (const field of fields) {
-    if (field === "strict" || field === "dnssec") own = take(own, ours, field);
-    else transfer = take(transfer, ours.transfer, field === "transferSteered" ? "steered" : field);
+    if (field === "strict" || field === "dnssec") merged = copyKey(merged, ours, field);
+    else
+      transfer = copyKey(transfer, ours.transfer, field === "transferSteered" ? "steered" : field);
   }
-  const [catalog, wanted] = [transfer.catalog, ours.transfer.catalog];
-  if (catalog === null || wanted === null) return { ...own, transfer };
-  const members = withFields(catalog.members, wanted.members, fields);
-  return { ...own, transfer: { ...transfer, catalog: { ...catalog, members } } };
+
+  // The members of a catalog get these fields too.
+  const { catalog } = transfer;
+  const ourCatalog = ours.transfer.catalog;
+  if (catalog === null || ourCatalog === null) return { ...merged, transfer };
+  const members = withFields(catalog.members, ourCatalog.members, fields);
+  return { ...merged, transfer: { ...transfer, catalog: { ...catalog, members } } };
 }
 
-/** As a request would give it; undefined for the default. */
+/** Removes the key if `from` lacks it. */
+function copyKey<T extends object, K extends keyof T>(
+  to: T,
+  from: Partial<Record<K, unknown>>,
+  key: K,
+): T {
+  const { [key]: _, ...rest } = to;
+  return (from[key] === undefined ? rest : { ...to, [key]: from[key] }) as T;
+}
+
+/** A field as a request would give it; undefined for the default. */
 export function writtenField(files: DesiredState, zone: Zone, field: Field): unknown {
   if (fieldText(files, zone, field) === "default") return undefined;
   const { transfer } = zone;
@@ -98,24 +111,31 @@ export function writtenField(files: DesiredState, zone: Zone, field: Field): unk
     case "allowUpdate":
       return zone.writtenLists?.[field] ?? transfer[field].map(writtenRule);
     default:
-      return effectOf(files, zone, field) ?? false;
+      return findEffect(files, zone, field) ?? false;
   }
 }
 
-/** Those that an exported zone had in the API. Older files lack the remotes that the export has added. */
+/**
+ * The settings that an exported zone had in the API. The remotes that the export has added become addresses again,
+ * since older files lack them.
+ */
 export function exportedSettings(files: DesiredState, zone: Zone): ZoneSettings {
   const fields = FIELDS.map((field) => [field, writtenField(files, zone, field)]);
-  const settings: ZoneSettings = Object.fromEntries(fields.filter(([, one]) => one !== undefined));
+  const settings: ZoneSettings = Object.fromEntries(
+    fields.filter(([, value]) => value !== undefined),
+  );
+
   const { primaries, notify } = settings;
-  const added = (id: string) =>
+  const findAddedRemote = (id: string) =>
     id.startsWith(EXPORTED_REMOTES) ? resourceOf(files.remotes, id) : undefined;
-  const servers = (ids: readonly string[]) =>
-    ids.flatMap((id) => added(id)?.addresses.map(printServer) ?? id);
-  const key = [...(primaries ?? []), ...(notify ?? [])].map(added).find((one) => one?.key)?.key;
+  const toAddresses = (ids: readonly string[]) =>
+    ids.flatMap((id) => findAddedRemote(id)?.addresses.map(printServer) ?? id);
+  const remotes = [...(primaries ?? []), ...(notify ?? [])].map(findAddedRemote);
+  const key = remotes.find((remote) => remote?.key)?.key;
   return {
     ...settings,
-    ...(primaries && { primaries: servers(primaries) }),
-    ...(notify && { notify: servers(notify) }),
+    ...(primaries && { primaries: toAddresses(primaries) }),
+    ...(notify && { notify: toAddresses(notify) }),
     ...(key && { key }),
   };
 }

@@ -10,7 +10,7 @@
  * Both end by themselves when files and overrides fit again.
  *
  * Invariant
- *   M1  The result has no errors, and depends neither on earlier states nor on the order of rows.
+ *   always-valid  The result has no errors, and depends neither on earlier states nor on the order of rows.
  */
 import { valuesOf } from "../../base/packed-map.ts";
 import { resourceOf } from "../../resource/changes.ts";
@@ -47,9 +47,10 @@ export interface Merged extends Combined, Settled {
   readonly held: ReadonlyMap<string, unknown>;
 }
 
-/** Changed resources that are tried in the place of the files' version: each try is a whole check. */
+/** So many copies are tried in the place of resources that the files have changed. Each try checks the whole state. */
 const TRIES_MAX = 16;
 
+/** `revision`: that of the files in a cluster. `unfit`: mixed rows that an earlier pass has found invalid. */
 export function merge(
   files: View,
   { rows: stored, copies }: Overrides,
@@ -61,31 +62,38 @@ export function merge(
   let { rows } = settled;
   const suspended = new Map<string, { row: Override; reason: string }>();
   const held = new Map<string, unknown>();
-  const attempt = (more: readonly string[] = []): Combined => {
-    const all = new Map([...held, ...more.map((text) => [text, copies.get(text)] as const)]);
+  const tryCombining = (alsoHeld: readonly string[] = []): Combined => {
+    const all = new Map([...held, ...alsoHeld.map((text) => [text, copies.get(text)] as const)]);
     return combine(files, withOverrides(files, rows, all), context);
   };
-  let tries = TRIES_MAX;
+
+  // Each pass holds further copies or suspends further rows, until no error is left.
+  let triesLeft = TRIES_MAX;
   for (;;) {
-    const combined = attempt();
+    const combined = tryCombining();
     const { errors, view } = combined;
     if (errors.length === 0 || rows.size + held.size === 0) {
       return { ...settled, ...combined, files, rows, suspended, held };
     }
-    const blamed = blame(combined, rows);
-    // Fields that are valid on each side, and not together, are a conflict too.
+
+    // Fields that are valid on each side, but not together, are a conflict too.
+    const blamed = blameRows(combined, rows);
     const invalid = [...settled.mixed].filter((text) => blamed.has(text));
     if (invalid.length > 0) {
       const all = new Set([...unfit, ...invalid]);
       return merge(files, { rows: stored, copies }, revision, context, all);
     }
+
+    // Hold all needed resources that the files have removed, or else one that they have changed.
     const faulty = errors.flatMap(({ path }) => keyAt(path) ?? []);
-    const { missing, changed } = copiesFor(faulty, view, rows, held, copies);
+    const { missing, changed } = findUsefulCopies(faulty, view, rows, held, copies);
     const helps = (text: string): boolean =>
-      tries-- > 0 && attempt([text]).errors.length < errors.length;
-    const taken = missing.length > 0 ? missing : [changed.find(helps) ?? []].flat();
-    for (const text of taken) held.set(text, copies.get(text));
-    if (taken.length > 0) continue;
+      triesLeft-- > 0 && tryCombining([text]).errors.length < errors.length;
+    const toHold = missing.length > 0 ? missing : [changed.find(helps) ?? []].flat();
+    for (const text of toHold) held.set(text, copies.get(text));
+    if (toHold.length > 0) continue;
+
+    // No copy helps.
     for (const [text, reason] of blamed) suspended.set(text, { row: rows.get(text)!, reason });
     rows = rows.with(blamed.keys().map((text) => [text, undefined]));
     // The rows that are left may need other copies, or none.
@@ -94,21 +102,24 @@ export function merge(
 }
 
 /** Keys of the copies that may help faulty overrides, and that differ from what `view` has. */
-function copiesFor(
+function findUsefulCopies(
   faulty: readonly ResourceKey[],
   view: View,
   rows: Merged["rows"],
   held: Merged["held"],
   copies: Overrides["copies"],
 ) {
-  const own = faulty.filter((key) => rows.has(keyText(key)) || held.has(keyText(wholeOf(key))));
-  const texts = dependenciesOf(view, own)
+  const fromStore = faulty.filter(
+    (key) => rows.has(keyText(key)) || held.has(keyText(wholeOf(key))),
+  );
+  const candidates = dependenciesOf(view, fromStore)
     .flatMap((level) => level.map(keyText).sort())
     .filter((text) => copies.has(text) && !held.has(text) && !rows.has(text));
-  const now = (text: string): string => canonicalText(valueIn(view, keyOf(text)));
+
+  const readInView = (text: string): string => canonicalText(valueIn(view, keyOf(text)));
   return {
-    missing: texts.filter((text) => now(text) === ""),
-    changed: texts.filter((text) => now(text) !== canonicalText(copies.get(text))),
+    missing: candidates.filter((text) => readInView(text) === ""),
+    changed: candidates.filter((text) => readInView(text) !== canonicalText(copies.get(text))),
   };
 }
 
@@ -117,45 +128,53 @@ export function wholeOf(key: ResourceKey): ResourceKey {
   return key.kind === "endpoints" ? { kind: "pools", parent: "", id: key.parent } : key;
 }
 
-/** The overrides that are nearest to each error, with that error. All of them if none is near. */
-function blame({ errors, view }: Combined, rows: Merged["rows"]): ReadonlyMap<string, string> {
+/**
+ * By key: the rows that are nearest to each error, with that error. For a faulty name that is its own row, else the
+ * row of its policy, else those of the pools. If no error leads to any row, all rows are blamed.
+ */
+function blameRows({ errors, view }: Combined, rows: Merged["rows"]): ReadonlyMap<string, string> {
   const byWhole = Map.groupBy(rows.others.keys(), (text) => keyText(wholeOf(keyOf(text))));
-  const rowsOf = (key: ResourceKey): readonly string[] =>
+  const findRows = (key: ResourceKey): readonly string[] =>
     byWhole.get(keyText(key)) ?? (rows.has(keyText(key)) ? [keyText(key)] : []);
+
   const blamed = new Map<string, string>();
   for (const { path, detail } of errors) {
     const key = keyAt(path);
     const levels = key === null ? [] : [[key], ...dependenciesOf(view, [key])];
-    const nearest = levels.map((level) => level.flatMap(rowsOf)).find(({ length }) => length > 0);
+    const nearest = levels.map((level) => level.flatMap(findRows)).find(({ length }) => length > 0);
     for (const text of nearest ?? []) {
+      // always-valid: of several errors the first in the alphabet is kept, whatever their order.
       if (detail < (blamed.get(text) ?? "\uffff")) blamed.set(text, detail);
     }
   }
   if (blamed.size > 0) return blamed;
+
   const [first] = errors.map(({ detail }) => detail).sort();
   return new Map([...rows.keys()].map((text) => [text, first!]));
 }
 
-/** The copies that the store is to have. */
+/** The copies that the store is to have: of each resource of the files that a row needs, directly or through others. */
 export function wantedCopies({
   files,
   view,
   rows,
   held,
 }: Pick<Merged, "files" | "view" | "rows" | "held">): Overrides["copies"] {
-  const ofNames = [...rows.names].flatMap(([parent, pages]) =>
+  const nameRows = [...rows.names].flatMap(([parent, pages]) =>
     [...valuesOf(pages)].map((row) => [keyText({ kind: "names", parent, id: "" }), row] as const),
   );
-  const named = [...rows.others, ...ofNames].flatMap(([text, { value }]) =>
+  const references = [...rows.others, ...nameRows].flatMap(([text, { value }]) =>
     referencesOf(view, keyOf(text), value),
   );
-  const first = [...new Map(named.map((key) => [keyText(key), key])).values()];
+  const direct = [...new Map(references.map((key) => [keyText(key), key])).values()];
+
   const copies = new Map<string, unknown>();
-  for (const key of [first, ...dependenciesOf(view, first)].flat()) {
+  for (const key of [direct, ...dependenciesOf(view, direct)].flat()) {
     const isOfFiles = valueIn(files, key) !== null || held.has(keyText(key));
     if (!isOfFiles) continue;
+
     const value = valueIn(view, key);
-    // The only map of the files need not be named, but it may go too.
+    // A policy need not name the only map of the files. Its copy must, since that map may be removed too.
     const map = key.kind === "policies" && resourceOf(files.state.policies, key.id)?.map;
     copies.set(keyText(key), map && isMapping(value) ? { map, ...value } : value);
   }
@@ -174,6 +193,6 @@ export function conflictLines({ files, view, held, suspended }: Merged): readonl
   );
   const ofLoads = [...view.sections.pools]
     .filter(([, pool]) => lacksLoad(view, pool))
-    .map(([id]) => `pool ${id} is served without its load, which the files no longer have`);
+    .map(([id]) => `pool ${id} is served without load data, because the files no longer define its load`);
   return [...ofHeld, ...ofSuspended, ...ofLoads].sort();
 }

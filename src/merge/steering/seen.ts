@@ -1,27 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Which changes of steering resources the author of some files has seen. */
+/**
+ * Which changes of steering resources the author of some files has seen. The export number of the files decides. Where
+ * a rollback has left that number as it was, the revisions decide (../uptake.ts).
+ */
 import type { TakenChange } from "../../resource/overlay/keys.ts";
 import type { DesiredState } from "../../resource/types.ts";
-import { crossed, isAside, isBefore } from "../uptake.ts";
+import { addCrossing, isRolledBack, predatesUptake } from "../uptake.ts";
 
-const isInNumber = (change: TakenChange, { exportNumber = 0 }: DesiredState): boolean =>
+const isSeenByNumber = (change: TakenChange, { exportNumber = 0 }: DesiredState): boolean =>
   !change.isOpen && change.exportNumber <= exportNumber;
 
 /** Whether the author of these files has seen a change. */
-export const isInExport = (change: TakenChange, files: DesiredState): boolean =>
-  isInNumber(change, files) && !isRolledPast(change, files);
+export const isSeenIn = (change: TakenChange, files: DesiredState): boolean =>
+  isSeenByNumber(change, files) && !isRolledPast(change, files);
 
 /** Whether a rollback has led to files from before a change, which their number does not show. */
 export function isRolledPast(change: TakenChange, files: DesiredState): boolean {
+  if (!isSeenByNumber(change, files)) return false;
+  if (predatesUptake(change, files)) return true;
+
   const hasSameNumber = change.exportNumber === (files.exportNumber ?? 0);
-  return (
-    isInNumber(change, files) &&
-    (isBefore(change, files) || (hasSameNumber && isAside(change, files)))
-  );
+  return hasSameNumber && isRolledBack(change, files);
 }
 
-/** As it is stored beside these files. */
+/** The change as it is stored beside these files: with a further crossing, if they go back past it or forward again. */
 export function withCrossing(change: TakenChange, files: DesiredState): TakenChange {
-  const crosses = isInNumber(change, files) && isRolledPast(change, files) !== isAside(change);
-  return crosses ? crossed(change, files) : change;
+  if (!isSeenByNumber(change, files)) return change;
+
+  const crosses = isRolledPast(change, files) !== isRolledBack(change);
+  return crosses ? addCrossing(change, files) : change;
 }

@@ -10,16 +10,12 @@ import { overlayRows } from "../../../src/compile/stored-rows.ts";
 import { Type } from "../../../src/dns/iana.ts";
 import { prepareChange } from "../../../src/features/resources/prepare.ts";
 import { prepare } from "../../../src/features/zones/changes/prepare.ts";
-import { createOverridesAfterExport } from "../../../src/merge/after-export.ts";
+import { createOverridesAfterExport } from "../../../src/merge/steering/after-export.ts";
 import { zoneExportLine, zoneExportOf } from "../../../src/merge/records/export-line.ts";
 import { rrsetsAt } from "../../../src/merge/records/judge.ts";
 import { putStaged, putTtls } from "../../../src/merge/records/past.ts";
-import {
-  afterDeletion,
-  deletionIn,
-  shownSettings,
-  withEdit,
-} from "../../../src/merge/settings/exported-zones.ts";
+import { afterDeletion, deletionIn } from "../../../src/merge/settings/home.ts";
+import { shownSettings, withEdit } from "../../../src/merge/settings/field-changes.ts";
 import { conflictLines, merge, wantedCopies } from "../../../src/merge/steering/merge.ts";
 import { isSame } from "../../../src/merge/steering/three-way.ts";
 import { createCore } from "../../../src/reconcile/core.ts";

@@ -2,7 +2,7 @@
 /** The steering of exports that other revisions have followed. Until then its rows remain (`rememberEnded`). */
 
 import { readRevisionConfig } from "../../../compile/revision-files.ts";
-import { settleRow } from "../../../merge/steering/settle.ts";
+import { settleRow } from "../../../merge/steering/settle-row.ts";
 import { isSame, rowValueIn } from "../../../merge/steering/three-way.ts";
 import {
   keyOf,

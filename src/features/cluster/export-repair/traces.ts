@@ -2,7 +2,7 @@
 /** What the store alone says. Without deleted rows, the files may be an export of another cluster. */
 
 import { hasKnownFile } from "../../../merge/records/seen.ts";
-import { hasFilePast } from "../../../merge/settings/exported-zones.ts";
+import { hasFilePast } from "../../../merge/settings/home.ts";
 import { hasOwnFile, isSecondary } from "../../../resource/roles.ts";
 import type { Zone } from "../../../resource/types.ts";
 import { type StoredZone, ZONES_SCOPE } from "../../../runtime-config/stored-zone-rows.ts";
