@@ -1,24 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reviews the files that a server loads by itself: edits without a cluster, also while it was stopped, and the revision that replaces its own
- * files when it joins one. Later revisions were reviewed before they were made.
+ * Reviews the files that a server loads by itself: edits without a cluster, also while it was stopped, and the revision
+ * that replaces its own files when it joins one. Later revisions were reviewed before they were made.
  *
- * The watcher is often faster than the operator, whose reload then finds no change. So harms are kept for a while,
- * until a reload has reported them.
+ * A review begins before an edit is served, while the table still shows the old state (`configured`, `edited`). It ends
+ * when all zones are served (`tick`, or `take` for a reload). This file orders these steps, and report.ts keeps the result.
  */
 
-import { statSync } from "node:fs";
-import { join } from "node:path";
-import { type AliasEffects, aliasOf } from "../base/alias-id.ts";
-import type { Repointed } from "../base/chain-end.ts";
-import { type Fault, severityOf } from "../base/faults.ts";
-import { reasonOf } from "../base/reason.ts";
-import { sameValue } from "../base/same-value.ts";
-import { type ListChanges, withChanges } from "../base/sorted-list.ts";
+import type { Fault } from "../base/faults.ts";
 import type { Loaded } from "../config/load.ts";
-import type { Memory } from "../dataplane/memory.ts";
 import { nameToText } from "../dns/names.ts";
-import type { ZoneStatus } from "../documents/documents.ts";
 import { finishInSlices } from "../http/work-queue.ts";
 import { logFaults } from "../job-loop/log-faults.ts";
 import type { Loop } from "../job-loop/loop.ts";
@@ -26,357 +17,312 @@ import type { EditedZone } from "../job-loop/parts.ts";
 import { digest } from "../keys/key-pair.ts";
 import { staleExport } from "../merge/after-export.ts";
 import { isSameSteering } from "../planning/core.ts";
-import { presentHealth } from "../planning/lost-addresses.ts";
-import { hadLargeFolders, LAST_GOOD_NAME, readLastGood } from "../reload/last-good.ts";
-import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
+import { zoneAt, zoneChanges } from "../resource/changes.ts";
 import { placeNowhere } from "../resource/place.ts";
-import type { DesiredState, Zone } from "../resource/types.ts";
-import { lostTargets, ownersToKnow, reviewAddresses } from "../review/addresses.ts";
-import { addEffects, failingAliases, findBrokenAliases } from "../review/aliases.ts";
+import type { DesiredState } from "../resource/types.ts";
 import { warnOfForcedStates } from "../review/changed-endpoints.ts";
 import { childrenOf } from "../review/children.ts";
 import { isNoLongerHidden } from "../review/hidden-names.ts";
 import { servedNames } from "../review/served-names.ts";
 import { reviewAdded, reviewBuilt, typesInTable } from "../review/versions.ts";
-import { idleSettings, reviewZones, staleSecondaries } from "../review/zones.ts";
+import { idleSettings, reviewZones } from "../review/zones.ts";
 import type { StoredZones } from "../runtime-config/stored-zones.ts";
-import { faultLine } from "../runtime-config/unserved-text.ts";
-import { resentZones } from "../runtime-config/wanted-transfers.ts";
 import type { StoreReader } from "../store/reader.ts";
 import { unpackZone } from "../table/packed-zone.ts";
 import { currentRoot } from "../table/publish.ts";
 import { sourceZone } from "../table/zone-records.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { LastGood } from "../threads/messages.ts";
-import { type AliasSources, reviewAliases } from "./aliases.ts";
+import { readStateBeforeStart, type StartHost } from "./before-start.ts";
+import {
+  type ConfigEdit,
+  prepareAddressReview,
+  ResteeredZones,
+  readFormerNames,
+} from "./edited-addresses.ts";
+import { type AliasHost, EditedAliases } from "./edited-aliases.ts";
+import { EditReport } from "./report.ts";
 import { steeredAwayRows } from "./rows.ts";
 import { createSigningReview } from "./signing.ts";
 import { findingsOf, type Steering, steeringOf } from "./steering.ts";
-import { reviewServedTargets, type Snapshot, takeSnapshot } from "./targets.ts";
+import { type Snapshot, takeSnapshot } from "./targets.ts";
 
 export interface EditReview {
-  /** Before `state` is fed to the loop. */
+  /** A configuration was loaded. To be called before `state` is fed to the loop. */
   configured(loaded: LastGood, state: DesiredState, faults: readonly Fault[]): void;
+  /** A changed zone file was compiled, and is not served yet. */
   edited(zone: EditedZone): void;
   tick(): void;
   /** The harms and new findings that no reload has reported yet. To be called when the files are served. */
   take(): Promise<readonly string[]>;
-  /** What the cluster has ended of its own files. */
+  /** The harms of replacing the server's own files by those of its cluster. */
   ofJoining(): readonly string[];
 }
 
-/** Lines of one report; of more the number is given. */
-const LINES_MAX = 100;
-/** Without any later harm. Milliseconds. */
-const KEPT_MS = 600_000;
-const HARM = "the edited configuration does harm";
-
-interface Surroundings {
-  readonly memory: Memory;
-  readonly services: AliasSources["services"] & { zonePart(apex: string): Partial<ZoneStatus> };
-  readonly log: Log;
-  readonly data: { readonly configFile: string };
-  readonly stateFolder: string;
-}
+type Host = AliasHost & StartHost & { readonly log: Log };
+type ZoneRows = Pick<StoredZones, "unsettled" | "overriddenOf">;
 
 export function createEditReview(
-  parts: Surroundings,
+  host: Host,
   loop: () => Loop,
   reader: () => StoreReader,
-  storedZones: Pick<StoredZones, "unsettled" | "overriddenOf">,
+  storedZones: ZoneRows,
 ): EditReview {
-  const { memory, log } = parts;
-  /** Each line with its zone, if a zone file has brought it. */
-  let unreported = { lines: new Map<string, string | undefined>(), more: 0, at: 0 };
-  let last: LastGood | undefined;
-  let joining: readonly string[] = [];
-  let isJoining = false;
-  let running: Promise<unknown> = Promise.resolve();
-  /** Whether a name that is no longer steered has records shows only when its zone is compiled. */
-  let addresses: (() => readonly string[]) | null = null;
-  /** Zones with other flattened records, and their serials before. The operator may raise those a little later. */
-  const resent = new Map<string, number | null>();
-  /** Before the first edit that no reload has reported. */
-  let steering: Steering | null = null;
-  /** By apex. A new target is looked up before its zone is served. */
-  const aliases = new Map<string, AliasEffects>();
-  /** Their targets may be in zones that are not served yet. */
-  const repointed: { apex: string; before: DesiredState; names: readonly Repointed[] }[] = [];
-  /** From the first edit until all are served. */
-  let snapshot: Snapshot | null = null;
-  /** New zones, whose names are known only when they are compiled. */
-  const added: string[] = [];
-  /** Edited and new zones, with the ALIAS targets that they had, or that a harm names already. */
-  const knownTargets = new Map<string, (string | null)[]>();
-  const signing = createSigningReview(loop);
-  let lastFaults: readonly Fault[] = [];
-  const hold = (line: string, apex?: string): void => {
-    unreported.at = performance.now();
-    if (unreported.lines.size < LINES_MAX) unreported.lines.set(line, apex);
-    else unreported.more += 1;
-  };
-  /** Returns the warnings that are new. */
-  const holdFindings = (before: readonly Fault[], after: readonly Fault[], apex?: string) => {
-    const known = new Set(before.map(({ detail }) => detail));
-    const fresh = after.filter((one) => severityOf(one) === "warning" && !known.has(one.detail));
-    for (const one of fresh) hold(faultLine(one), apex);
-    return fresh;
-  };
-  const keep = (harms: readonly string[], apex?: string): void => {
-    for (const harm of harms) {
-      log.warn({ harm }, HARM);
-      hold(harm, apex);
-    }
-    if (last?.revision !== undefined) joining = [...joining, ...harms].slice(0, LINES_MAX);
-  };
-  const forget = (): void => {
-    unreported = { lines: new Map(), more: 0, at: 0 };
-    steering = null;
-    knownTargets.clear();
-  };
-  // A review that fails must not keep the files from being served.
-  const fail = (error: unknown) => log.error({ reason: reasonOf(error) }, "the review has failed");
-  const stale = (): string[] => {
-    const { isSigned } = servedNames(memory);
-    for (const [apex, serial] of resent)
-      if (serial === null || serial !== loop().signing.sourceSerial(apex) || isSigned(apex))
-        resent.delete(apex);
-    return staleSecondaries([...resent.keys()]);
-  };
-  const isZone = (name: string): boolean => zoneAt(loop().core.desired, name) !== undefined;
-  const sourceOf = (apex: Uint8Array) =>
-    sourceZone(memory.table, currentRoot(memory.control), apex);
-  const settleAdded = (): void => {
-    if (added.length === 0) return;
-    for (const apex of added) {
-      const record = loop().core.zones.get(apex);
-      if (record?.faults.length) holdFindings([], record.faults, apex);
-    }
-    const found = finishInSlices(reviewAdded(memory.table, added.splice(0), sourceOf, isZone)).then(
-      keep,
-      fail,
-    );
-    running = running.then(() => found);
-  };
-  const settle = (): void => {
-    try {
-      keep(addresses?.() ?? []);
-      for (const harm of addresses ? stale() : []) log.warn({ harm }, HARM);
-    } catch (error) {
-      fail(error);
-    }
-    addresses = null;
-    isJoining = false;
-  };
-  const dropSnapshot = (): void => {
-    running = running.then(snapshot?.release);
-    snapshot = null;
-  };
-  const settleSigning = (): void => {
-    // The log gets all other findings from the code that makes them.
-    const found = signing
-      .take()
-      .then(({ before, after }) => logFaults(log, "signing", holdFindings(before, after)), fail);
-    running = running.then(() => found);
-  };
-  const settleAliases = (): void => {
-    try {
-      for (const { apex, before, names } of repointed.splice(0))
-        keep(reviewServedTargets(loop(), before, names), apex);
-      for (const [apex, effects] of aliases) {
-        keep(reviewAliases(parts, effects), apex);
-        keep(failingAliases(effects.targets, parts.services.zonePart(apex).aliases), apex);
-        for (const target of effects.targets.values()) knownTargets.get(apex)?.push(target);
-      }
-    } catch (error) {
-      fail(error);
-    }
-    aliases.clear();
-  };
-  const holdBrokenAliases = (): void => {
-    // Few zones have an ALIAS, and a folder may bring a hundred thousand others.
-    const withAliases = new Set(
-      parts.services
-        .aliasTargets()
-        .values()
-        .flatMap((apexes) => apexes.values()),
-    );
-    for (const [apex, known] of knownTargets) {
-      const zone = withAliases.has(apex) && zoneAt(loop().core.desired, apex);
-      if (!zone) continue;
-      const fresh = parts.services
-        .zonePart(apex)
-        .aliases?.filter(({ target }) => !known.includes(target));
-      holdFindings([], findBrokenAliases(zone, fresh), apex);
-    }
-  };
-  const compare = (before: DesiredState, state: DesiredState, changes: ListChanges<Zone>): void => {
-    const served = servedNames(memory);
-    keep([...reviewZones(before, changes, served), ...idleSettings(before, changes.put, served)]);
-    keep(warnOfForcedStates([before, state], loop().core.forced));
-    const had = new Map(
-      ownersToKnow(before, state).map((one) => [
-        one,
-        { types: served.recordTypes(one), end: served.endOf(one) },
-      ]),
-    );
-    snapshot ??= takeSnapshot(loop(), before);
-    for (const apex of resentZones(before, state))
-      resent.set(apex, loop().signing.sourceSerial(apex));
-    const lost = lostTargets(before, changes, () => parts.services.aliasTargets().keys());
-    addresses = () => {
-      const { recordTypes, endOf } = servedNames(memory);
-      const old = {
-        state: before,
-        recordTypes: (owner: string) => had.get(owner)?.types ?? null,
-        endOf: (owner: string) => had.get(owner)?.end,
-      };
-      return [
-        ...reviewAddresses(
-          old,
-          { state, recordTypes, endOf },
-          presentHealth(loop().core),
-          Date.now(),
-        ),
-        ...reviewAliases(parts, lost.effects(recordTypes)),
-      ];
-    };
-    keep([...steeredAwayRows(reader(), before, changes.put, served.recordTypes)]);
-    for (const { apex, isFromApi } of changes.put) {
-      if (!isFromApi && !zoneAt(before, apex)) {
-        added.push(apex);
-        knownTargets.set(apex, []);
-      }
-      // The log gets those when the row is settled.
-      if (storedZones.unsettled.has(apex))
-        for (const line of storedZones.overriddenOf(apex)) hold(line);
-      else if (!isFromApi && zoneAt(before, apex)?.isFromApi) keep(storedZones.overriddenOf(apex));
-    }
-  };
+  const reviewer = new EditReviewer(host, loop, reader, storedZones);
   return {
-    configured(loaded, state, faults) {
-      const [previous, previousFaults, { core }] = [last, lastFaults, loop()];
-      [last, lastFaults] = [loaded, faults];
-      if (previous === loaded || previous?.revision !== undefined) return;
-      if (previous && loaded.revision === undefined) holdFindings(previousFaults, faults);
-      try {
-        const before = previous ? core.desired : beforeStart(parts, core.desired, loaded, state);
-        if (before === null) return;
-        if (loaded.revision === undefined)
-          keep(staleExport(reader(), previous?.state ?? before, loaded.state));
-        const changes = zoneChanges(before, state);
-        // Zone folders bring other zones with the same text.
-        const isSameText = previous?.digest === loaded.digest;
-        if (loaded.revision === undefined) signing.configured(before, state, changes);
-        if (
-          isSameText &&
-          changes.removed.length === 0 &&
-          before.zones.length === state.zones.length
-        )
-          return;
-        settle();
-        isJoining = loaded.revision !== undefined;
-        if (previous && !isJoining && !isSameSteering(before, state)) {
-          steering ??= steeringOf(core);
-          unreported.at = performance.now();
-        }
-        compare(before, state, changes);
-      } catch (error) {
-        fail(error);
-      }
-    },
-    edited({ before: { views, header, policies }, built, faults }) {
-      if (last?.revision !== undefined && !isJoining) return;
-      const next = unpackZone(built);
-      const apex = nameToText(next.apex);
-      if (!isJoining) signing.edited(apex);
-      if (!knownTargets.has(apex))
-        knownTargets.set(
-          apex,
-          policies.flatMap((id) => aliasOf(id)?.target ?? []),
-        );
-      const root = () => currentRoot(memory.control);
-      const inTable = (owner: Uint8Array) => typesInTable(views, sourceOf(next.apex), owner);
-      const children = childrenOf(views, root, next.apex, digest);
-      snapshot ??= takeSnapshot(loop(), loop().core.desired);
-      const { state: before, zones: served } = snapshot;
-      const work = finishInSlices(
-        reviewBuilt(views, header, policies, next, { inTable, children, isZone, served }),
-      );
-      const reviewed = work.catch((error) => void fail(error));
-      const findings = isJoining ? null : faults;
-      // In the order of the edits, since each may have mended what those before it have found.
-      running = running.then(async () => {
-        for (const [line, of] of unreported.lines)
-          if (of === apex && unreported.lines.delete(line)) hold(`after an earlier edit: ${line}`);
-        if (findings !== null) holdFindings(findings.before, findings.after, apex);
-        const found = await reviewed;
-        if (found === undefined) return;
-        const { harms, aliases: effects, repointed: names } = found;
-        keep(harms, apex);
-        if (names.length > 0) repointed.push({ apex, before, names });
-        if (effects.ended.size + effects.targets.size === 0) return;
-        if (aliases.has(apex)) addEffects(aliases.get(apex)!, effects);
-        else aliases.set(apex, effects);
-      });
-    },
-    tick() {
-      if ((addresses !== null || signing.isDue()) && loop().serving.awaited() !== "job") {
-        settle();
-        settleSigning();
-        settleAdded();
-      }
-      if (snapshot !== null && loop().serving.awaited() !== "job") dropSnapshot();
-      if (aliases.size + repointed.length > 0 && loop().serving.awaited() !== "job")
-        settleAliases();
-      if ((unreported.lines.size > 0 || steering) && performance.now() > unreported.at + KEPT_MS)
-        forget();
-    },
-    async take() {
-      settle();
-      settleSigning();
-      settleAdded();
-      dropSnapshot();
-      await running;
-      settleAliases();
-      holdBrokenAliases();
-      if (steering !== null) {
-        const placeOf = (last as Partial<Loaded>).placeOf ?? placeNowhere(parts.data.configFile);
-        holdFindings(findingsOf(steering, placeOf), findingsOf(steeringOf(loop().core), placeOf));
-      }
-      const [lines, { more }] = [
-        [...unreported.lines.keys().filter((line) => !isNoLongerHidden(line, isZone)), ...stale()],
-        unreported,
-      ];
-      resent.clear();
-      forget();
-      return more === 0 ? lines : [...lines, `and ${more} more, which the log has`];
-    },
-    ofJoining: () => joining,
+    configured: (loaded, state, faults) => reviewer.reviewConfiguration(loaded, state, faults),
+    edited: (zone) => reviewer.reviewZoneFile(zone),
+    tick: () => reviewer.tick(),
+    take: () => reviewer.takeReport(),
+    ofJoining: () => reviewer.report.joiningHarms,
   };
 }
 
-/**
- * What the last run has served, if the configuration was edited since. `rules`: those of the saved table. Large folders
- * are left out, since a start would take much longer.
- */
-function beforeStart(
-  { memory, stateFolder, data: { configFile } }: Surroundings,
-  rules: DesiredState,
-  loaded: LastGood,
-  state: DesiredState,
-): DesiredState | null {
-  if (loaded.node.cluster || currentRoot(memory.control) === 0) return null;
-  const [saved, edited] = [join(stateFolder, LAST_GOOD_NAME), configFile].map(
-    (file) => statSync(file, { throwIfNoEntry: false })?.ctimeMs,
-  );
-  if (!(edited! > saved!) || hadLargeFolders(stateFolder)) return null;
-  const files = readLastGood(stateFolder, configFile);
-  if (files === null || files.digest === loaded.digest) return null;
-  const { removed, put } = zoneChanges(loaded.state, files.state);
-  const changed = put.filter((zone) => !sameValue(zone, zoneAt(loaded.state, zone.apex)));
-  const zones = withChanges(state.zones, { removed, put: changed }, apexOf);
-  const { exportNumber, exportPoint, exportOmits = [] } = files.state;
-  const mark = exportNumber && exportPoint && { exportNumber, exportPoint, exportOmits };
-  return { ...rules, zones, ...mark };
+class EditReviewer {
+  readonly report: EditReport;
+  readonly #host: Host;
+  readonly #loop: () => Loop;
+  readonly #reader: () => StoreReader;
+  readonly #storedZones: ZoneRows;
+  readonly #aliases: EditedAliases;
+  readonly #resteered: ResteeredZones;
+  readonly #signing: ReturnType<typeof createSigningReview>;
+
+  #loaded: LastGood | undefined;
+  #loadedFaults: readonly Fault[] = [];
+  /** The first revision of the cluster is loaded, and not wholly served yet. */
+  #isJoining = false;
+  /** Ends when all reviews that have begun are in the report. */
+  #pending: Promise<unknown> = Promise.resolve();
+  /** The second step of the review of addresses. */
+  #findAddressHarms: (() => readonly string[]) | null = null;
+  /** As it was before the first edit that no reload has reported. */
+  #formerSteering: Steering | null = null;
+  /** The table before the first edit. It is held until all edits are served. */
+  #snapshot: Snapshot | null = null;
+  /** Their names are known only when they are compiled. */
+  readonly #newZones: string[] = [];
+
+  constructor(host: Host, loop: () => Loop, reader: () => StoreReader, storedZones: ZoneRows) {
+    this.#host = host;
+    this.#loop = loop;
+    this.#reader = reader;
+    this.#storedZones = storedZones;
+    this.report = new EditReport(host.log, () => this.#hasRevision());
+    this.#aliases = new EditedAliases(host, loop, this.report);
+    this.#resteered = new ResteeredZones(host.memory, loop);
+    this.#signing = createSigningReview(loop);
+  }
+
+  reviewConfiguration(loaded: LastGood, state: DesiredState, faults: readonly Fault[]): void {
+    const previous = this.#loaded;
+    const previousFaults = this.#loadedFaults;
+    const { core } = this.#loop();
+    this.#loaded = loaded;
+    this.#loadedFaults = faults;
+    if (previous === loaded || previous?.revision !== undefined) return;
+
+    const isOwnFiles = loaded.revision === undefined;
+    if (previous && isOwnFiles) this.report.addNewWarnings(previousFaults, faults);
+    try {
+      const before = previous
+        ? core.desired
+        : readStateBeforeStart(this.#host, core.desired, loaded, state);
+      if (before === null) return;
+
+      if (isOwnFiles)
+        this.report.addHarms(staleExport(this.#reader(), previous?.state ?? before, loaded.state));
+      const changes = zoneChanges(before, state);
+      if (isOwnFiles) this.#signing.configured(before, state, changes);
+
+      // A zone folder can bring other zones although the text of the configuration is the same.
+      const hasSameZones = changes.removed.length === 0 && before.zones.length === state.zones.length;
+      if (previous?.digest === loaded.digest && hasSameZones) return;
+
+      // The review of an earlier edit ends here, before this one changes the table.
+      this.#finishAddresses();
+      this.#isJoining = !isOwnFiles;
+      if (previous && isOwnFiles && !isSameSteering(before, state)) {
+        this.#formerSteering ??= steeringOf(core);
+        this.report.postponeExpiry();
+      }
+      this.#compareStates({ before, after: state, changes });
+    } catch (error) {
+      this.report.logFailure(error);
+    }
+  }
+
+  #compareStates(edit: ConfigEdit): void {
+    const { before, after, changes } = edit;
+    const { report } = this;
+    const served = servedNames(this.#host.memory);
+    report.addHarms([
+      ...reviewZones(before, changes, served),
+      ...idleSettings(before, changes.put, served),
+    ]);
+    report.addHarms(warnOfForcedStates([before, after], this.#loop().core.forced));
+
+    const formerNames = readFormerNames(edit, served);
+    this.#snapshot ??= takeSnapshot(this.#loop(), before);
+    this.#resteered.add(edit);
+    this.#findAddressHarms = prepareAddressReview(this.#host, this.#loop, edit, formerNames);
+
+    report.addHarms([...steeredAwayRows(this.#reader(), before, changes.put, served.recordTypes)]);
+    for (const { apex, isFromApi } of changes.put) {
+      const formerZone = zoneAt(before, apex);
+      if (!isFromApi && !formerZone) {
+        this.#newZones.push(apex);
+        this.#aliases.noteNewZone(apex);
+      }
+
+      // The overridden settings of an unsettled row are logged when that row is written.
+      if (this.#storedZones.unsettled.has(apex))
+        for (const line of this.#storedZones.overriddenOf(apex)) report.addLine(line);
+      else if (!isFromApi && formerZone?.isFromApi)
+        report.addHarms(this.#storedZones.overriddenOf(apex));
+    }
+  }
+
+  reviewZoneFile({ before: { views, header, policies }, built, faults }: EditedZone): void {
+    if (this.#hasRevision() && !this.#isJoining) return;
+
+    const next = unpackZone(built);
+    const apex = nameToText(next.apex);
+    if (!this.#isJoining) this.#signing.edited(apex);
+    this.#aliases.noteEditedZone(apex, policies);
+
+    const root = () => currentRoot(this.#host.memory.control);
+    const inTable = (owner: Uint8Array) => typesInTable(views, this.#findInTable(next.apex), owner);
+    const children = childrenOf(views, root, next.apex, digest);
+    this.#snapshot ??= takeSnapshot(this.#loop(), this.#loop().core.desired);
+    const { state: before, zones: served } = this.#snapshot;
+    const neighbours = { inTable, children, isZone: this.#isZone, served };
+    const work = finishInSlices(reviewBuilt(views, header, policies, next, neighbours));
+    const reviewed = work.catch((error) => void this.report.logFailure(error));
+
+    // The results are reported in the order of the edits, since each may mend the harms of those before it.
+    const findings = this.#isJoining ? null : faults;
+    this.#pending = this.#pending.then(async () => {
+      this.report.markAsEarlier(apex);
+      if (findings !== null) this.report.addNewWarnings(findings.before, findings.after, apex);
+
+      const found = await reviewed;
+      if (found === undefined) return;
+      this.report.addHarms(found.harms, apex);
+      this.#aliases.addChanges(apex, before, found);
+    });
+  }
+
+  tick(): void {
+    const isDue = this.#findAddressHarms !== null || this.#signing.isDue();
+    if (isDue && this.#isServed()) {
+      this.#finishAddresses();
+      this.#finishSigning();
+      this.#finishNewZones();
+    }
+    if (this.#snapshot !== null && this.#isServed()) this.#releaseSnapshot();
+    if (this.#aliases.hasPendingChanges && this.#isServed()) this.#aliases.reportHarms();
+
+    const hasUnreported = !this.report.isEmpty || this.#formerSteering !== null;
+    if (hasUnreported && this.report.hasExpired()) this.#forget();
+  }
+
+  async takeReport(): Promise<readonly string[]> {
+    this.#finishAddresses();
+    this.#finishSigning();
+    this.#finishNewZones();
+    this.#releaseSnapshot();
+    await this.#pending;
+
+    this.#aliases.reportHarms();
+    this.#aliases.reportBrokenTargets();
+    this.#finishSteering();
+
+    const lines = [
+      ...this.report.listLines().filter((line) => !isNoLongerHidden(line, this.#isZone)),
+      ...this.#resteered.listHarms(),
+    ];
+    const { omittedCount } = this.report;
+    this.#resteered.clear();
+    this.#forget();
+    return omittedCount === 0 ? lines : [...lines, `and ${omittedCount} more: see the log`];
+  }
+
+  #finishAddresses(): void {
+    try {
+      this.report.addHarms(this.#findAddressHarms?.() ?? []);
+      // Only logged, since the operator may still raise the serial before a reload asks.
+      if (this.#findAddressHarms !== null)
+        for (const harm of this.#resteered.listHarms()) this.report.logHarm(harm);
+    } catch (error) {
+      this.report.logFailure(error);
+    }
+    this.#findAddressHarms = null;
+    this.#isJoining = false;
+  }
+
+  #finishSigning(): void {
+    // No other code makes these findings, so they are logged here.
+    const finished = this.#signing.take().then(
+      ({ before, after }) =>
+        logFaults(this.#host.log, "signing", this.report.addNewWarnings(before, after)),
+      (error) => this.report.logFailure(error),
+    );
+    this.#pending = this.#pending.then(() => finished);
+  }
+
+  #finishNewZones(): void {
+    if (this.#newZones.length === 0) return;
+    for (const apex of this.#newZones) {
+      const record = this.#loop().core.zones.get(apex);
+      if (record?.faults.length) this.report.addNewWarnings([], record.faults, apex);
+    }
+
+    const apexes = this.#newZones.splice(0);
+    const work = reviewAdded(this.#host.memory.table, apexes, this.#findInTable, this.#isZone);
+    const finished = finishInSlices(work).then(
+      (harms) => this.report.addHarms(harms),
+      (error) => this.report.logFailure(error),
+    );
+    this.#pending = this.#pending.then(() => finished);
+  }
+
+  #finishSteering(): void {
+    if (this.#formerSteering === null) return;
+
+    const placeOf =
+      (this.#loaded as Partial<Loaded>).placeOf ?? placeNowhere(this.#host.data.configFile);
+    this.report.addNewWarnings(
+      findingsOf(this.#formerSteering, placeOf),
+      findingsOf(steeringOf(this.#loop().core), placeOf),
+    );
+  }
+
+  /** Waits for the pending reviews, which still read it. */
+  #releaseSnapshot(): void {
+    this.#pending = this.#pending.then(this.#snapshot?.release);
+    this.#snapshot = null;
+  }
+
+  #forget(): void {
+    this.report.clear();
+    this.#formerSteering = null;
+    this.#aliases.forgetKnownTargets();
+  }
+
+  #hasRevision(): boolean {
+    return this.#loaded?.revision !== undefined;
+  }
+
+  #isServed(): boolean {
+    return this.#loop().serving.awaited() !== "job";
+  }
+
+  readonly #isZone = (name: string): boolean =>
+    zoneAt(this.#loop().core.desired, name) !== undefined;
+
+  readonly #findInTable = (apex: Uint8Array) => {
+    const { table, control } = this.#host.memory;
+    return sourceZone(table, currentRoot(control), apex);
+  };
 }

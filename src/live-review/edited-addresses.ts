@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds the names that lose addresses by an edit of the configuration, and the secondaries that keep old ones. Both
+ * take two steps: the old table is read before the edit is served, and compared with the new one afterwards. Only the
+ * compiled zone shows whether a name that is no longer steered has records.
+ */
+
+import type { ListChanges } from "../base/sorted-list.ts";
+import type { Memory } from "../dataplane/memory.ts";
+import type { Loop } from "../job-loop/loop.ts";
+import { presentHealth } from "../planning/lost-addresses.ts";
+import type { DesiredState, Zone } from "../resource/types.ts";
+import { lostTargets, ownersToKnow, reviewAddresses } from "../review/addresses.ts";
+import { type ServedNames, servedNames } from "../review/served-names.ts";
+import { staleSecondaries } from "../review/zones.ts";
+import { resentZones } from "../runtime-config/wanted-transfers.ts";
+import { type AliasSources, reviewAliases } from "./aliases.ts";
+
+export interface ConfigEdit {
+  readonly before: DesiredState;
+  readonly after: DesiredState;
+  readonly changes: ListChanges<Zone>;
+}
+
+/** Copies from the table what the review will need to know of the state before the edit. */
+export function readFormerNames({ before, after }: ConfigEdit, served: ServedNames) {
+  const names = new Map(
+    ownersToKnow(before, after).map((owner) => [
+      owner,
+      { types: served.recordTypes(owner), end: served.endOf(owner) },
+    ]),
+  );
+  return {
+    state: before,
+    recordTypes: (owner: string) => names.get(owner)?.types ?? null,
+    endOf: (owner: string) => names.get(owner)?.end,
+  };
+}
+
+/** The returned function gives the harms, and is to be called when the edit is served. */
+export function prepareAddressReview(
+  host: AliasSources,
+  loop: () => Loop,
+  { before, after, changes }: ConfigEdit,
+  former: ReturnType<typeof readFormerNames>,
+): () => string[] {
+  const lost = lostTargets(before, changes, () => host.services.aliasTargets().keys());
+  return () => {
+    const { recordTypes, endOf } = servedNames(host.memory);
+    const present = { state: after, recordTypes, endOf };
+    return [
+      ...reviewAddresses(former, present, presentHealth(loop().core), Date.now()),
+      ...reviewAliases(host, lost.effects(recordTypes)),
+    ];
+  };
+}
+
+/** Zones whose flattened records an edit of steering has changed. Secondaries fetch them only if the serial rises. */
+export class ResteeredZones {
+  readonly #memory: Memory;
+  readonly #loop: () => Loop;
+  /** By apex: the serial before the edit. The operator may raise it a little later. */
+  readonly #serials = new Map<string, number | null>();
+
+  constructor(memory: Memory, loop: () => Loop) {
+    this.#memory = memory;
+    this.#loop = loop;
+  }
+
+  add({ before, after }: ConfigEdit): void {
+    for (const apex of resentZones(before, after))
+      this.#serials.set(apex, this.#loop().signing.sourceSerial(apex));
+  }
+
+  /** Names the zones that still have their old serial, and forgets the others. A signed zone raises it by itself. */
+  listHarms(): string[] {
+    const { isSigned } = servedNames(this.#memory);
+    for (const [apex, serial] of this.#serials) {
+      const keepsSerial = serial !== null && serial === this.#loop().signing.sourceSerial(apex);
+      if (!keepsSerial || isSigned(apex)) this.#serials.delete(apex);
+    }
+    return staleSecondaries([...this.#serials.keys()]);
+  }
+
+  clear(): void {
+    this.#serials.clear();
+  }
+}
