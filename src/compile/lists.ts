@@ -79,7 +79,7 @@ export function readList<T extends Skipped>(
   if (problem === null) {
     const failure = saved.writes ? keep(saved.file, octets as Uint8Array) : null;
     if (failure !== null) {
-      const detail = `the list is used, but no copy of it can be kept: ${failure}`;
+      const detail = `the list is used, but its fallback copy cannot be saved: ${failure}`;
       faults.push(fault(kind.key, place, detail));
     }
   } else {

@@ -166,7 +166,7 @@ function readResolverList(
   const place = { file: resolverFile, line: 0, column: 0 };
   const doubt =
     geo === null
-      ? "addresses of users have no effect without a database of countries or cities"
+      ? "the user addresses in this list have no effect without a country or city database"
       : doubtOf(list);
   if (doubt !== null) found.faults.push(fault("MAP_RESOLVERS", place, doubt));
   return list;

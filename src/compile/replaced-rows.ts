@@ -67,7 +67,7 @@ function compare(job: ReplacedRowsJob, old: StoreReader, reader: StoreReader): R
   if (present === null) throw new Error(`${zone.apex}: ${mainFault(read.faults)?.detail}`);
   const isSigned = isSignedFile(present);
   if (basis!.rebase !== undefined && !isSigned) {
-    throw new Error(`${zone.apex}: the store has not followed its changed file yet`);
+    throw new Error(`${zone.apex}: its file has changed, and is not merged with the store yet`);
   }
   const scope = zoneScope(zone.apex);
   const hasCommonPast = old.head().position > 0;

@@ -22,7 +22,7 @@ const HIDING_MAX = 20;
 const REFUSED = "secondaries are refused, because steered names need `transferSteered: flatten`";
 const STAYS_SIGNED = "the zone stays signed until it gets `dnssec: off`";
 const KEEPS_KEYS =
-  "signed versions of the primary are refused until `azimuth dnssec forget` has dropped the keys here";
+  "signed transfers from the primary are refused until `azimuth dnssec forget` removes this server's keys";
 
 /** `changes.put` may have unchanged zones. Zones with the same harm share a line. `all`: if `before` is an excerpt. */
 export function reviewZones(

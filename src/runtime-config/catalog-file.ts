@@ -74,7 +74,7 @@ function parse(document: unknown): Parsed<Readonly<Record<string, Entry>>> {
   const isMap = typeof catalogs === "object" && catalogs !== null;
   return format === FORMAT && isMap && Object.values(catalogs).every(isEntry)
     ? { value: catalogs as Record<string, Entry>, problem: null }
-    : { value: null, problem: "it has another form" };
+    : { value: null, problem: "it has an unknown format" };
 }
 
 function isEntry(entry: Partial<Entry> | null): boolean {

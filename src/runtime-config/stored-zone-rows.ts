@@ -15,7 +15,7 @@ const PAGE_ROWS = 2000;
 export interface StoredZone extends ZoneHome {
   /** Kept for clients; they mean nothing to the server. */
   readonly attributes: Readonly<Record<string, string>>;
-  /** A4. Of a secondary: a random part of the name of its file. */
+  /** Of a secondary: a random part of the name of its file (fresh-copy in stored-zones.ts). */
   readonly copy?: string;
 }
 

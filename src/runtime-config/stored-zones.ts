@@ -1,42 +1,48 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Adds the zones that were made by API to those of the configuration. Each has a row in the store with
- * its settings. Its records are other rows (src/store/zone-rows.ts).
+ * Adds the zones that were made by API to those of the configuration. Each has a row in the store with its settings.
+ * Its records are other rows (src/store/zone-rows.ts). This file follows the store and the files, and
+ * stored-zone-cache.ts makes each zone.
  *
  * Invariants
- *   A1  While the files name a zone, its settings are theirs. The API cannot create a zone that they
- *       name. src/merge/settings/exported-zones.ts has the exceptions.
- *   A2  The work for a changed row does not depend on the number of zones.
- *   A3  A store that cannot be read removes no zone. At a start the zones of the saved table stay,
+ *   files-own-settings  While the files name a zone, its settings are theirs. The API cannot create a zone that they
+ *       name. src/merge/settings has the exceptions.
+ *   work-per-row  The work for a changed row does not depend on the number of zones.
+ *   unreadable-keeps-zones  A store that cannot be read removes no zone. At a start the zones of the saved table stay,
  *       closed to transfers and updates.
- *   A4  A secondary that is deleted and made again has another file, so no server takes the old copy.
+ *   fresh-copy  A secondary that is deleted and made again has another file, so no server takes the old copy.
  */
 
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { reasonOf } from "../base/reason.ts";
-import { remembered } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
 import { withChanges } from "../base/sorted-list.ts";
 import { isSameExport } from "../config/export-mark.ts";
-import { keysInExport, type LaterZone, zonesAfterExport } from "../merge/after-export.ts";
-import { changedFields, deletionIn, hasFilePast, isDeleted, lastExportIn, zoneOfFiles } from "../merge/settings/home.ts";
-import { ignoredZoneText, isEditedIn, lostByAdoption, overriddenIn, settleHome, withLater } from "../merge/settings/exported-zones.ts";
-import { contestedFields, withFields } from "../merge/settings/fields.ts";
-import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
-import { savedFile } from "../resource/decode/decode-zones.ts";
-import { lostToRolloutText } from "../resource/staged.ts";
+import { lastExportIn } from "../merge/settings/home.ts";
+import { apexOf, zoneChanges } from "../resource/changes.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
-import { canonicalText } from "../resource/written.ts";
-import {
-  type DecodedSettings,
-  decodeSettings,
-  hasPrimaries,
-  type ZoneSettings,
-} from "../resource/zone-settings.ts";
 import type { StoreReader } from "../store/reader.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { StoreChanges } from "./store.ts";
+import {
+  CLOSED_ROW,
+  COPIES_FOLDER,
+  findLaterZones,
+  findRow,
+  locateCopy,
+  NO_ROW,
+  resolveZones,
+  type ZoneCache,
+} from "./stored-zone-cache.ts";
+import {
+  listBrokenZones,
+  listOverridden,
+  listRolloutLosses,
+  previewZone,
+  previewZones,
+  type ZonesPreview,
+} from "./stored-zone-preview.ts";
 import {
   decodeStoredZone,
   listStoredZones,
@@ -44,39 +50,31 @@ import {
   ZONES_SCOPE,
 } from "./stored-zone-rows.ts";
 
-/** Below the state folder: what the secondaries among these zones have received. */
-const COPIES_FOLDER = "zones/api";
-
 export interface StoredZones {
-  /** `state` with these zones. The same object as long as nothing changes. */
+  /** `state` with these zones. Returns the same object as long as nothing changes. */
   extend(state: DesiredState): DesiredState;
-  /** Takes changes of the store, or reads it again after a failure. True if a row is another now. */
+  /** Takes changes of the store, or reads it again after a failure. True if a row has changed. */
   take(changes: StoreChanges): boolean;
-  /** As it counts beside the files. */
+  /** The row as it counts beside the files in force. */
   rowOf(apex: string): StoredZone | undefined;
   /** By apex: the rows that the files have changed, as the store is to get them. */
   readonly unsettled: ReadonlyMap<string, StoredZone>;
   /** The highest number of an export that any row knows. */
   lastExport(): number;
-  /** What the files override of a row, until it is settled. */
+  /** One line for each setting that the files in force override, until the row is settled. */
   overriddenOf(apex: string): readonly string[];
-  /** Other files with the exported zones as they would be, and what they would override. */
-  preview(next: DesiredState): {
-    readonly state: DesiredState;
-    /** Zones of the API that end, because they were taken out of an export. */
-    readonly ended: readonly string[];
-    readonly overridden: readonly string[];
-  };
-  /** The files that are being rolled out; null if there are none any more. */
+  /** What other files would do to these zones. */
+  preview(next: DesiredState): ZonesPreview;
+  /** Sets the files that are being rolled out; null ends the rollout. */
   stage(files: DesiredState | null): void;
-  /** As it will be with those files, which may have removed it. */
+  /** The zone as it will be with those files. Undefined if they remove it, and without a rollout. */
   stagedZone(apex: string): Zone | undefined;
   /** One line for each part of a change that will be lost when those files come into force. */
   lostToRollout(before: Zone | undefined, after: Zone): readonly string[];
-  /** What extend() gave is in force. Gives the files of secondaries that are gone. */
+  /** To be called when the result of `extend` is in force. Returns the files of secondaries that are gone. */
   handedOn(): readonly string[];
   warnings(): readonly string[];
-  /** One line for each zone whose settings fit the configuration in force, and not this one. */
+  /** One line for each zone whose settings fit the configuration in force, but not this one. */
   brokenBy(next: DesiredState): readonly string[];
 }
 
@@ -84,308 +82,181 @@ export interface StoredZonesOptions {
   readonly reader: () => StoreReader;
   readonly stateFolder: string;
   readonly log: Pick<Log, "error">;
-  /** A3: the apexes of the table in force, without members of catalogs. */
+  /** For unreadable-keeps-zones: the apexes of the table in force, without members of catalogs. */
   readonly served: () => readonly string[];
 }
 
-interface State extends StoredZonesOptions {
-  readonly rows: Map<string, StoredZone>;
-  /** `failed`: `rows` may be incomplete. */
+interface LiveCache extends ZoneCache, StoredZonesOptions {
+  /** How the last reading of all rows has ended. After `failed`, `rows` may be incomplete. */
   reading: "none" | "done" | "failed";
-  /** Rows that extend() has not seen. */
-  readonly fresh: Set<string>;
-  last: { readonly given: DesiredState; readonly state: DesiredState } | null;
-  staged: DesiredState | null;
-  /** By the text of the settings: zones with equal ones share the result. */
-  readonly decoded: Map<string, DecodedSettings>;
-  readonly unsettled: Map<string, StoredZone>;
-  /** By apex: changes that the export in force has not seen, until their rows are settled. */
-  later: Map<string, LaterZone>;
-  /** By apex: a reference that the configuration lacks by now. */
-  readonly broken: Map<string, string>;
-  readonly forgotten: string[];
+  /** The apexes of the zones that `extend` has to make again. */
+  readonly outdated: Set<string>;
+  /** The files of secondaries that are gone, until `handedOn` returns them. */
+  readonly unusedCopies: string[];
 }
 
-const NO_ROW: StoredZone = { settings: null, attributes: {} };
-
-const CLOSED: StoredZone = {
-  settings: { allowTransfer: [], allowUpdate: [], notify: [] },
-  attributes: {},
-};
+/** The parts of the files that the settings of any zone may depend on. */
+const SHARED_PARTS = [
+  "keys",
+  "remotes",
+  "signing",
+  "zoneDefaults",
+  "exportNumber",
+  "restores",
+] as const;
 
 export function createStoredZones(options: StoredZonesOptions): StoredZones {
-  const s: State = {
+  const cache: LiveCache = {
     ...options,
     rows: new Map(),
     reading: "none",
-    fresh: new Set(),
+    outdated: new Set(),
     last: null,
-    staged: null,
     decoded: new Map(),
     unsettled: new Map(),
     later: new Map(),
     broken: new Map(),
-    forgotten: [],
+    unusedCopies: [],
   };
+  let staged: DesiredState | null = null;
+
   return {
-    extend: (given) => extend(s, given),
-    take(changes) {
-      if (changes === null || s.reading !== "done") return readAll(s);
-      const own = changes.filter(({ scope }) => scope === ZONES_SCOPE);
-      return (
-        own.filter(({ key, value }) => put(s, key, value && decodeStoredZone(value))).length > 0
-      );
+    extend: (given) => extend(cache, given),
+    take: (changes) => takeChanges(cache, changes),
+    rowOf: (apex) => cache.unsettled.get(apex) ?? cache.rows.get(apex),
+    unsettled: cache.unsettled,
+    lastExport: () =>
+      cache.rows.values().reduce((last, row) => Math.max(last, lastExportIn(row)), 0),
+    overriddenOf(apex) {
+      const files = cache.last!.given;
+      return listOverridden(cache, files, apex, findRow(cache, files, apex) ?? NO_ROW);
     },
-    rowOf: (apex) => s.unsettled.get(apex) ?? s.rows.get(apex),
-    unsettled: s.unsettled,
-    lastExport: () => s.rows.values().reduce((last, row) => Math.max(last, lastExportIn(row)), 0),
-    overriddenOf: (apex) =>
-      overriddenBy(s, s.last!.given, apex, rowBeside(s, s.last!.given, apex) ?? NO_ROW),
-    preview: (next) => preview(s, next),
+    preview: (next) => previewZones(cache, next),
     stage(files) {
-      s.staged = files;
+      staged = files;
     },
-    stagedZone: (apex) => stagedZone(s, apex),
-    lostToRollout: (before, after) => lostToRollout(s, before, after),
-    handedOn: () => s.forgotten.splice(0),
-    brokenBy: (next) => brokenBy(s, next),
+    stagedZone: (apex) => (staged ? previewZone(cache, staged, apex) : undefined),
+    lostToRollout: (before, after) =>
+      staged ? listRolloutLosses(cache, staged, before, after) : [],
+    handedOn: () => cache.unusedCopies.splice(0),
+    brokenBy: (next) => listBrokenZones(cache, next),
     warnings() {
-      const [first] = s.broken;
+      const [first] = cache.broken;
       if (first === undefined) return [];
-      const what = "zones of the API that refer to what the configuration lacks";
-      return [`${what}: ${s.broken.size}, such as ${first[0]} (${first[1]})`];
+
+      const [apex, error] = first;
+      const what = "zones of the API with settings that do not fit the configuration";
+      return [`${what}: ${cache.broken.size}, such as ${apex} (${error})`];
     },
   };
 }
 
-/** For other files than those in force. `prefix`: of the zones that will be asked for. */
-function trialOf(s: State, files: DesiredState, prefix?: string): State {
-  const later = laterZones(s, files, prefix);
-  return { ...s, decoded: new Map(), unsettled: new Map(), broken: new Map(), later };
-}
+function extend(cache: LiveCache, given: DesiredState): DesiredState {
+  if (cache.reading === "none") readAllRows(cache);
 
-const stagedZone = (s: State, apex: string): Zone | undefined =>
-  s.staged ? zoneOf(trialOf(s, s.staged, apex), s.staged, apex) : undefined;
-
-function lostToRollout(s: State, before: Zone | undefined, after: Zone): string[] {
-  if (s.staged === null) return [];
-  const { apex } = after;
-  const theirs = stagedZone(s, apex);
-  const isReplaced =
-    !theirs || isDeleted(s.staged, { settings: null, ...deletionIn(s.rows.get(apex)) });
-  if (!before && isReplaced && zoneAt(s.staged, apex)) return [ignoredZoneText(apex)];
-  if (theirs === undefined) return before ? [lostToRolloutText(`removes the zone ${apex}`)] : [];
-  // Other `zoneDefaults` override nothing.
-  if (theirs.isFromApi) return [];
-  return contestedFields(s.staged, before, after, theirs).map((field) =>
-    lostToRolloutText(`replaces ${field} of the zone ${apex}`),
-  );
-}
-
-function preview(s: State, next: DesiredState): ReturnType<StoredZones["preview"]> {
-  const trial = trialOf(s, next);
-  const isAdopted = (apex: string) =>
-    s.last && zoneAt(next, apex) && zoneAt(s.last.state, apex)?.isFromApi;
-  const rows = [...new Set([...s.rows.keys(), ...trial.later.keys()])]
-    .map((apex) => [apex, rowBeside(trial, next, apex) ?? NO_ROW] as const)
-    .filter(([apex, row]) => hasFilePast(row) || s.unsettled.has(apex) || isAdopted(apex));
-  const overridden = rows.flatMap(([apex, row]) => {
-    const wasDeleted =
-      row.settings === null &&
-      s.last !== null &&
-      zoneAt(s.last.given, apex) &&
-      !zoneAt(s.last.state, apex);
-    if (wasDeleted && zoneOfFiles(next, apex, row))
-      return `the zone ${apex}, deleted by API, returns with the files`;
-    return isAdopted(apex) ? overriddenBy(s, next, apex, row) : overriddenIn(next, apex, row);
-  });
-  const changes = changesFor(
-    trial,
-    next,
-    rows.map(([apex]) => apex),
-  );
-  const ended = changes.removed.filter((apex) => s.last && zoneAt(s.last.state, apex)?.isFromApi);
-  const zones = withChanges(next.zones, changes, apexOf);
-  return { state: { ...next, zones }, ended, overridden };
-}
-
-function overriddenBy(s: State, files: DesiredState, apex: string, row: StoredZone): string[] {
-  const lost = lostByAdoption(files, apex, row);
-  const isUnseen =
-    lost.length > 0 && !keysInExport(s.reader(), files, ZONES_SCOPE, apex).includes(apex);
-  return isUnseen ? lost : overriddenIn(files, apex, row);
-}
-
-function laterZones(s: State, files: DesiredState, prefix?: string): Map<string, LaterZone> {
-  const isOlder = (apex: string): boolean => {
-    const last = lastExportIn(s.rows.get(apex) ?? NO_ROW);
-    return last > 0 && last < (files.exportNumber ?? 0);
-  };
-  try {
-    const later = zonesAfterExport(s.reader(), files, ZONES_SCOPE, isOlder);
-    for (const apex of keysInExport(s.reader(), files, ZONES_SCOPE, prefix)) {
-      const [row, zone] = [s.rows.get(apex) ?? NO_ROW, zoneAt(files, apex)];
-      const seen = { settings: row.settings ?? {}, wasDeleted: false };
-      if (!zone && row.settings !== null && !row.wasExported)
-        later.set(apex, { ...seen, isTakenOut: true });
-      else if (isEditedIn(files, zone, row)) later.set(apex, { ...seen, isEdited: true });
-    }
-    return later;
-  } catch {
-    // A3
-    return new Map();
+  const { last, outdated } = cache;
+  if (!isSameExport(last?.given ?? {}, given)) {
+    const before = cache.later;
+    cache.later = findLaterZones(cache, given);
+    for (const apex of [...before.keys(), ...cache.later.keys()]) outdated.add(apex);
   }
+  if (last === null && outdated.size === 0) return given;
+  if (last?.given === given && outdated.size === 0) return last.state;
+
+  // work-per-row: only the outdated zones are replaced in the last result.
+  if (last !== null) markOutdated(cache, last.given, given);
+  const changes = resolveZones(cache, given, outdated);
+  const zones = withChanges((last?.state ?? given).zones, changes, apexOf);
+  outdated.clear();
+  cache.last = { given, state: { ...given, zones } };
+  return cache.last.state;
 }
 
-function rowBeside(s: State, files: DesiredState, apex: string): StoredZone | undefined {
-  const [row, later] = [s.rows.get(apex), s.later.get(apex)];
-  if (later === undefined || (row === undefined && !later.wasDeleted)) return row;
-  return withLater(files, row ?? NO_ROW, later);
+/** Marks the zones that a change of the files concerns. */
+function markOutdated(cache: LiveCache, before: DesiredState, after: DesiredState): void {
+  const { removed, put } = zoneChanges(before, after);
+  for (const apex of [...removed, ...put.map(apexOf)]) cache.outdated.add(apex);
+  if (SHARED_PARTS.every((part) => sameValue(before[part], after[part]))) return;
+
+  cache.decoded.clear();
+  for (const apex of cache.rows.keys()) cache.outdated.add(apex);
 }
 
-function brokenBy(s: State, next: DesiredState): readonly string[] {
-  const parts = ["keys", "remotes", "signing"] as const;
-  const ids = (state?: DesiredState) => parts.map((part) => state?.[part]?.map(({ id }) => id));
-  if (sameValue(ids(s.last?.given), ids(next))) return [];
-  const errors = new Map<string, string | undefined>();
-  return [...s.rows].flatMap(([apex, row]) => {
-    const settings = ownSettings(next, apex, settleHome(next, apex, row));
-    if (settings === null || s.broken.has(apex)) return [];
-    const text = textOf(settings);
-    if (!errors.has(text)) errors.set(text, decodeSettings(settings, next).errors[0]?.detail);
-    const error = errors.get(text);
-    return error === undefined ? [] : `the zone ${apex} of the API would not work: ${error}`;
-  });
+/** True if a row has changed. */
+function takeChanges(cache: LiveCache, changes: StoreChanges): boolean {
+  if (changes === null || cache.reading !== "done") return readAllRows(cache);
+
+  let hasChanged = false;
+  for (const { scope, key, value } of changes) {
+    if (scope !== ZONES_SCOPE) continue;
+    if (setRow(cache, key, value && decodeStoredZone(value))) hasChanged = true;
+  }
+  return hasChanged;
 }
 
-function readAll(s: State): boolean {
-  const isFirst = s.reading === "none";
+/** True if a row has changed. */
+function readAllRows(cache: LiveCache): boolean {
+  const isFirst = cache.reading === "none";
   try {
-    const reader = s.reader();
-    const list = reader.consistently(() => listStoredZones(reader));
-    const found = new Set(s.rows.size === 0 ? [] : list.apexes);
-    const gone = [...s.rows.keys()].filter((apex) => !found.has(apex) && put(s, apex, null));
-    const others = list.apexes.filter((apex, i) => put(s, apex, list.rows[i]!));
-    if (isFirst) forgetStrays(s);
-    s.reading = "done";
-    return gone.length + others.length > 0;
+    const reader = cache.reader();
+    const { apexes, rows } = reader.consistently(() => listStoredZones(reader));
+
+    let hasChanged = false;
+    const inStore = new Set(cache.rows.size === 0 ? [] : apexes);
+    for (const apex of [...cache.rows.keys()])
+      if (!inStore.has(apex) && setRow(cache, apex, null)) hasChanged = true;
+    for (let i = 0; i < apexes.length; i += 1)
+      if (setRow(cache, apexes[i]!, rows[i]!)) hasChanged = true;
+
+    if (isFirst) collectStrayCopies(cache);
+    cache.reading = "done";
+    return hasChanged;
   } catch (error) {
-    // A3
-    if (s.reading !== "failed") {
-      s.log.error({ reason: reasonOf(error) }, "the zones of the store cannot be read");
+    // unreadable-keeps-zones
+    if (cache.reading !== "failed") {
+      cache.log.error({ reason: reasonOf(error) }, "the zones of the store cannot be read");
     }
-    s.reading = "failed";
-    if (isFirst) for (const apex of s.served()) put(s, apex, CLOSED);
+    cache.reading = "failed";
+    if (isFirst) for (const apex of cache.served()) setRow(cache, apex, CLOSED_ROW);
     return isFirst;
   }
 }
 
-/** False if the row is as it was. */
-function put(s: State, apex: string, row: StoredZone | null): boolean {
-  const before = s.rows.get(apex) ?? null;
+/** Null deletes the row. False if the row is as it was. */
+function setRow(cache: LiveCache, apex: string, row: StoredZone | null): boolean {
+  const before = cache.rows.get(apex) ?? null;
   if (before === row || (before !== null && sameValue(before, row))) return false;
-  if (before?.copy !== undefined && before.copy !== row?.copy) {
-    s.forgotten.push(fileOf(s, apex, before));
-  }
-  if (row === null) s.rows.delete(apex);
-  else s.rows.set(apex, row);
-  s.unsettled.delete(apex);
-  if (s.later.has(apex) && !laterZones(s, s.last!.given, apex).has(apex)) s.later.delete(apex);
-  s.fresh.add(apex);
+
+  // fresh-copy
+  if (before?.copy !== undefined && before.copy !== row?.copy)
+    cache.unusedCopies.push(locateCopy(cache, apex, before));
+
+  if (row === null) cache.rows.delete(apex);
+  else cache.rows.set(apex, row);
+  cache.unsettled.delete(apex);
+
+  // Once the row is written beside the export, it needs no adjustment any more.
+  if (cache.later.has(apex) && !findLaterZones(cache, cache.last!.given, apex).has(apex))
+    cache.later.delete(apex);
+  cache.outdated.add(apex);
   return true;
 }
 
-function fileOf({ stateFolder }: State, apex: string, { copy = "0" }: StoredZone): string {
-  return savedFile(join(stateFolder, COPIES_FOLDER), `${apex}${copy}.`);
-}
-
-/** Copies of secondaries that were deleted while this server did not run. */
-function forgetStrays(s: State): void {
-  const folder = join(s.stateFolder, COPIES_FOLDER);
+/** Finds the copies of secondaries that were deleted while this server was stopped. */
+function collectStrayCopies(cache: LiveCache): void {
+  const folder = join(cache.stateFolder, COPIES_FOLDER);
   let names: readonly string[];
   try {
     names = readdirSync(folder);
   } catch {
+    // The folder exists only after the first transfer.
     return;
   }
+
   const strays = new Set(
-    names.filter((one) => one.endsWith(".zone")).map((one) => join(folder, one)),
+    names.filter((name) => name.endsWith(".zone")).map((name) => join(folder, name)),
   );
-  for (const [apex, row] of s.rows) if (row.copy !== undefined) strays.delete(fileOf(s, apex, row));
-  for (const file of strays) s.forgotten.push(file);
+  for (const [apex, row] of cache.rows)
+    if (row.copy !== undefined) strays.delete(locateCopy(cache, apex, row));
+  for (const file of strays) cache.unusedCopies.push(file);
 }
-
-function extend(s: State, given: DesiredState): DesiredState {
-  if (s.reading === "none") readAll(s);
-  const { last, fresh } = s;
-  if (!isSameExport(last?.given ?? {}, given)) {
-    const before = s.later;
-    s.later = laterZones(s, given);
-    for (const apex of [...before.keys(), ...s.later.keys()]) fresh.add(apex);
-  }
-  if (last === null && fresh.size === 0) return given;
-  if (last?.given === given && fresh.size === 0) return last.state;
-  if (last !== null) noteChanges(s, last.given, given);
-  const zones = withChanges((last?.state ?? given).zones, changesFor(s, given, fresh), apexOf);
-  fresh.clear();
-  s.last = { given, state: { ...given, zones } };
-  return s.last.state;
-}
-
-function changesFor(s: State, given: DesiredState, apexes: Iterable<string>) {
-  const removed: string[] = [];
-  const put: Zone[] = [];
-  for (const apex of apexes) {
-    const zone = zoneOf(s, given, apex);
-    if (zone === undefined) removed.push(apex);
-    else put.push(zone);
-  }
-  return { removed, put };
-}
-
-/** Notes the zones that another configuration concerns. */
-function noteChanges(s: State, before: DesiredState, given: DesiredState): void {
-  const { removed, put } = zoneChanges(before, given);
-  for (const apex of [...removed, ...put.map(apexOf)]) s.fresh.add(apex);
-  const parts = ["keys", "remotes", "signing", "zoneDefaults", "exportNumber", "restores"] as const;
-  if (parts.every((part) => sameValue(before[part], given[part]))) return;
-  s.decoded.clear();
-  for (const apex of s.rows.keys()) s.fresh.add(apex);
-}
-
-/** A1. Null if all settings come from the files. */
-function ownSettings(given: DesiredState, apex: string, row: StoredZone): ZoneSettings | null {
-  if (zoneOfFiles(given, apex, row) === undefined) return row.settings;
-  return changedFields(row.exported).length > 0 ? row.exported!.settings : null;
-}
-
-function zoneOf(s: State, given: DesiredState, apex: string): Zone | undefined {
-  const stored = rowBeside(s, given, apex);
-  const ofFiles = zoneOfFiles(given, apex, stored);
-  s.unsettled.delete(apex);
-  s.broken.delete(apex);
-  if (stored === undefined) return ofFiles;
-  const row = stored === CLOSED ? stored : settleHome(given, apex, stored);
-  const inStore = s.rows.get(apex);
-  if (row !== inStore && canonicalText(row) !== canonicalText(inStore)) s.unsettled.set(apex, row);
-  const settings = ownSettings(given, apex, row);
-  if (settings === null) return ofFiles;
-  const decoded = decodeOnce(s, settings, given);
-  const { transfer, strict, dnssec, errors } = decoded;
-  if (errors.length > 0) s.broken.set(apex, errors[0]!.detail);
-  if (ofFiles !== undefined) return withFields(ofFiles, decoded, changedFields(row.exported));
-  const zone: Zone = hasPrimaries(settings)
-    ? { apex, file: fileOf(s, apex, row), steered: NONE, transfer, strict, isFromApi: true }
-    : { apex, file: "", steered: NONE, transfer, strict, isFromApi: true, isFromStore: true };
-  return dnssec === undefined ? zone : { ...zone, dnssec };
-}
-
-const textOf = remembered((settings: ZoneSettings) => JSON.stringify(settings));
-
-function decodeOnce(s: State, settings: ZoneSettings, given: DesiredState): DecodedSettings {
-  const text = textOf(settings);
-  if (!s.decoded.has(text)) s.decoded.set(text, decodeSettings(settings, given));
-  return s.decoded.get(text)!;
-}
-
-const NONE: Zone["steered"] = [];

@@ -8,7 +8,7 @@ export const ONLY_SAVED = `${NO_REVISION}: only the saved table is served`;
 /** No failure: the signer answers, and may still be at work. */
 export const NOT_ARRIVED = "its signatures have not arrived yet";
 export const JOINING =
-  "the changes of this server are merged into its cluster, and it serves what it had until then";
+  "this server's run-time changes are being merged into its cluster, and it serves its previous data until that is done";
 export const STILL_COMPILING =
   "the compilation is still running, and the previous version is served: see azimuth status";
 

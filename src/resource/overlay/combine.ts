@@ -336,7 +336,7 @@ function namesOf(
       const [key, value] = [{ kind: "names", parent, id } as const, lookUp(written, id)];
       if (value === undefined) continue;
       if (zone === undefined || zone.forward !== undefined) {
-        const detail = `${pathText(["zones", parent])}: there is no such zone with records`;
+        const detail = `${pathText(["zones", parent])}: this zone does not exist, or is forwarded`;
         found.push(fault("CONFIG_REFERENCE", placeOf(pathOfKey(key)), detail));
       } else append(steers, steersOf(key, value, shapes));
     }

@@ -28,7 +28,7 @@ function open(t: TestContext, unserved = []) {
   return { file, store, seen, versions };
 }
 
-test("S1: services get each changed row once, and null after a copy", (t) => {
+test("one-way-in: services get each changed row once, and null after a copy", (t) => {
   const { file, store, seen, versions } = open(t);
   file.commit([put("a", "1")]);
   file.commit([put("b", "1")]);

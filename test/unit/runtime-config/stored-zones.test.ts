@@ -49,7 +49,7 @@ function createBench(t: TestContext) {
   };
 }
 
-test("A2: a changed row changes one zone, and the others stay the same objects", (t) => {
+test("work-per-row: a changed row changes one zone, and the others stay the same objects", (t) => {
   const { start, put } = createBench(t);
   const zones = start();
   assert.equal(zones.extend(files), files);
@@ -63,7 +63,7 @@ test("A2: a changed row changes one zone, and the others stay the same objects",
   assert.deepEqual(start().extend(files), after);
 });
 
-test("A1: the files win while they name a zone", (t) => {
+test("files-own-settings: the files win while they name a zone", (t) => {
   const { start, put } = createBench(t);
   put("b.", PRIMARY);
   const zones = start();
@@ -88,7 +88,7 @@ test("other defaults and remotes reach the zones, and a lost remote is a warning
   assert.match(zones.warnings().join(), /: 1, such as a\. \(there is no remote "ns2"\)/);
 });
 
-test("A3: while the store cannot be read, the zones of the table stay, closed", (t) => {
+test("unreadable-keeps-zones: while the store cannot be read, the zones of the table stay, closed", (t) => {
   const { start, put, trouble } = createBench(t);
   put("a.", PRIMARY);
   trouble.isUnreadable = true;
@@ -106,7 +106,7 @@ test("A3: while the store cannot be read, the zones of the table stay, closed", 
   assert.equal(zones.extend(open).zones[0]!.transfer.allowTransfer.length, 1);
 });
 
-test("A4: the copy of an earlier secondary is given up, also after a time without the server", (t) => {
+test("fresh-copy: the copy of an earlier secondary is given up, also after a time without the server", (t) => {
   const { start, put } = createBench(t);
   const secondary = (copy: string) => ({
     settings: { primaries: ["192.0.2.1"] },

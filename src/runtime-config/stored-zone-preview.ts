@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What other files than those in force would do to the zones of the API: for a review, and during a rollout. */
+
+import { sameValue } from "../base/same-value.ts";
+import { withChanges } from "../base/sorted-list.ts";
+import { keysInExport } from "../merge/after-export.ts";
+import {
+  ignoredZoneText,
+  lostByAdoption,
+  overriddenIn,
+  settleHome,
+} from "../merge/settings/exported-zones.ts";
+import { contestedFields } from "../merge/settings/fields.ts";
+import { deletionIn, hasFilePast, isDeleted, zoneOfFiles } from "../merge/settings/home.ts";
+import { apexOf, zoneAt } from "../resource/changes.ts";
+import { lostToRolloutText } from "../resource/staged.ts";
+import type { DesiredState, Zone } from "../resource/types.ts";
+import { decodeSettings } from "../resource/zone-settings.ts";
+import {
+  findLaterZones,
+  findOwnSettings,
+  findRow,
+  NO_ROW,
+  resolveZone,
+  resolveZones,
+  settingsText,
+  type ZoneCache,
+} from "./stored-zone-cache.ts";
+import { type StoredZone, ZONES_SCOPE } from "./stored-zone-rows.ts";
+
+export interface ZonesPreview {
+  /** The files with the exported zones as they would be. */
+  readonly state: DesiredState;
+  /** Zones of the API that end, because they were taken out of an export. */
+  readonly ended: readonly string[];
+  /** One line for each change by API that the files would override. */
+  readonly overridden: readonly string[];
+}
+
+/** A cache for other files. It shares the rows, and leaves the results for the files in force alone. */
+function copyForFiles(cache: ZoneCache, files: DesiredState, prefix?: string): ZoneCache {
+  const later = findLaterZones(cache, files, prefix);
+  return { ...cache, decoded: new Map(), unsettled: new Map(), broken: new Map(), later };
+}
+
+export const previewZone = (cache: ZoneCache, files: DesiredState, apex: string) =>
+  resolveZone(copyForFiles(cache, files, apex), files, apex);
+
+export function previewZones(cache: ZoneCache, next: DesiredState): ZonesPreview {
+  const { last } = cache;
+  const trial = copyForFiles(cache, next);
+  const isFromApiNow = (apex: string) => last && zoneAt(last.state, apex)?.isFromApi;
+  const isAdopted = (apex: string) => zoneAt(next, apex) && isFromApiNow(apex);
+  const isDeletedNow = (apex: string) =>
+    last && zoneAt(last.given, apex) && !zoneAt(last.state, apex);
+
+  // Files cannot change a zone that they have never had.
+  const rows = [...new Set([...cache.rows.keys(), ...trial.later.keys()])]
+    .map((apex) => [apex, findRow(trial, next, apex) ?? NO_ROW] as const)
+    .filter(([apex, row]) => hasFilePast(row) || cache.unsettled.has(apex) || isAdopted(apex));
+
+  const overridden = rows.flatMap(([apex, row]) => {
+    if (row.settings === null && isDeletedNow(apex) && zoneOfFiles(next, apex, row))
+      return `the zone ${apex}, deleted by API, returns with the files`;
+    return isAdopted(apex) ? listOverridden(cache, next, apex, row) : overriddenIn(next, apex, row);
+  });
+
+  const apexes = rows.map(([apex]) => apex);
+  const changes = resolveZones(trial, next, apexes);
+  const ended = changes.removed.filter(isFromApiNow);
+  const zones = withChanges(next.zones, changes, apexOf);
+  return { state: { ...next, zones }, ended, overridden };
+}
+
+/** One line for each setting of the API that these files override, also if they get the zone without an export. */
+export function listOverridden(
+  cache: ZoneCache,
+  files: DesiredState,
+  apex: string,
+  row: StoredZone,
+): string[] {
+  const lost = lostByAdoption(files, apex, row);
+  const isUnseen =
+    lost.length > 0 && !keysInExport(cache.reader(), files, ZONES_SCOPE, apex).includes(apex);
+  return isUnseen ? lost : overriddenIn(files, apex, row);
+}
+
+/** For a request that turns `before` into `after` while `staged` is rolled out. `before` is undefined for a new zone. */
+export function listRolloutLosses(
+  cache: ZoneCache,
+  staged: DesiredState,
+  before: Zone | undefined,
+  after: Zone,
+): string[] {
+  const { apex } = after;
+  const theirs = previewZone(cache, staged, apex);
+
+  // The revision has a zone of this name that the API has deleted. The new zone stays, and that one is ignored.
+  const isReplaced =
+    !theirs || isDeleted(staged, { settings: null, ...deletionIn(cache.rows.get(apex)) });
+  if (!before && isReplaced && zoneAt(staged, apex)) return [ignoredZoneText(apex)];
+
+  if (theirs === undefined) return before ? [lostToRolloutText(`removes the zone ${apex}`)] : [];
+  // It can differ only by other `zoneDefaults`, which override nothing.
+  if (theirs.isFromApi) return [];
+  return contestedFields(staged, before, after, theirs).map((field) =>
+    lostToRolloutText(`replaces ${field} of the zone ${apex}`),
+  );
+}
+
+/** One line for each zone that works now, and refers to a key, remote or signing policy that `next` lacks. */
+export function listBrokenZones(cache: ZoneCache, next: DesiredState): readonly string[] {
+  const sections = ["keys", "remotes", "signing"] as const;
+  const listIds = (state?: DesiredState) =>
+    sections.map((section) => state?.[section]?.map(({ id }) => id));
+  if (sameValue(listIds(cache.last?.given), listIds(next))) return [];
+
+  // By the text of the settings, which many zones share.
+  const errors = new Map<string, string | undefined>();
+  return [...cache.rows].flatMap(([apex, row]) => {
+    const settings = findOwnSettings(next, apex, settleHome(next, apex, row));
+    if (settings === null || cache.broken.has(apex)) return [];
+
+    const text = settingsText(settings);
+    if (!errors.has(text)) errors.set(text, decodeSettings(settings, next).errors[0]?.detail);
+    const error = errors.get(text);
+    return error === undefined ? [] : `the zone ${apex} of the API would not work: ${error}`;
+  });
+}
