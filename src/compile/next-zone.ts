@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Compares the file that a zone is to have, and its rows, with what a table serves of it. */
+/**
+ * Reviews the next version of a zone before any server loads it. Its file and its rows are read, but not built, and
+ * compared with the version in the table.
+ */
 
 import type { ChainEnd } from "../base/chain-end.ts";
 import type { Fault } from "../base/faults.ts";
@@ -32,8 +35,9 @@ export interface NextZoneReview extends RecordHarms {
   readonly faults: readonly Fault[];
   /** The file wins against some row. */
   readonly overrides: boolean;
-  /** Of the records of `owners`. A zone with errors is not loaded, and has no harms and none of these. */
+  /** The record types of each of `owners`. A zone with errors would not be loaded, so it has no types, ends or harms. */
   readonly types: ReadonlyMap<string, readonly number[]>;
+  /** Where each of `owners` gets its addresses from. */
   readonly ends: ReadonlyMap<string, ChainEnd>;
 }
 
@@ -56,20 +60,24 @@ export function zonesAfter(
   jobs?: ReadonlyMap<string, NextZoneJob>,
 ): Zones {
   const kept = resteered(zonesInTable(served.views, served.root), (apex) => steering.get(apex));
-  const read = new Map<string, RecordsAt | null>();
+  const filesRead = new Map<string, RecordsAt | null>();
+
   return (name) => {
     const apex = nameToText(name);
     if (unknown.has(apex)) return null;
+
     const job = jobs?.get(apex);
     if (job === undefined) return kept(name);
-    if (!read.has(apex)) {
+
+    if (!filesRead.has(apex)) {
       const { zone } = readChangedZone(job);
-      read.set(apex, zone && typesInFile(zone, job));
+      filesRead.set(apex, zone && typesInFile(zone, job));
     }
-    return read.get(apex);
+    return filesRead.get(apex);
   };
 }
 
+/** Follows each of `owners` to its addresses, unless `ends` has it already. */
 export function addEnds(
   ends: Map<string, ChainEnd>,
   owners: readonly string[],
@@ -79,6 +87,7 @@ export function addEnds(
     if (!ends.has(owner)) ends.set(owner, chainEnd(nameFromText(owner)!, zones));
 }
 
+/** `owners`: the names whose types and ends the caller needs. `others`: all zones after the change. */
 export function reviewNextZone(
   { views, root }: ServedTable,
   job: NextZoneJob,
@@ -86,64 +95,71 @@ export function reviewNextZone(
   others: Zones,
 ): NextZoneReview {
   const { zone, faults, overridden = [] } = readChangedZone(job);
-  const [types, ends] = [new Map<string, readonly number[]>(), new Map<string, ChainEnd>()];
+  const types = new Map<string, readonly number[]>();
+  const ends = new Map<string, ChainEnd>();
   const overrides = overridden.length > 0;
-  const read = { aliases: noEffects(), repointed: [], faults, overrides, types, ends };
-  if (zone === null) return { ...read, harms: [] };
+  const result = { aliases: noEffects(), repointed: [], faults, overrides, types, ends };
+  if (zone === null) return { ...result, harms: [] };
+
   const { value } = zone;
   const children = childrenOf(views, () => root, value.apex, digest);
   const next = typesInFile(zone, job);
   const recordsAt = (name: Uint8Array) => typesAt(zone, name);
   for (const owner of owners) types.set(owner, recordsAt(nameFromText(owner)!));
   addEnds(ends, owners, withZone(others, value.apex, next));
+
+  // A child zone hides new names below its apex, also in a zone that is not served yet.
   const served = root === 0 ? null : sourceZone(views, root, value.apex);
-  const apexes = new Set(job.children);
-  const hidden = createHiddenNames(job.apex, (name) => apexes.has(name));
+  const childApexes = new Set(job.children);
+  const hidden = createHiddenNames(job.apex, (name) => childApexes.has(name));
   const servedAt = (owner: Uint8Array) => typesInTable(views, served, owner);
-  for (const owner of apexes.size > 0 ? ownersOf(zone) : [])
+  for (const owner of childApexes.size > 0 ? listOwners(zone) : [])
     hidden.addRecords(owner, (name) => servedAt(name).records, recordsAt);
-  if (served === null) return { ...read, harms: hidden.harms() };
+  if (served === null) return { ...result, harms: hidden.harms() };
+
   const shards = Array.from(served.shardRefs, (ref) => ({ views, ref }));
   const before = { apex: served.apex, shards, policies: served.aliases, recordsAt: servedAt };
-  const work = reviewVersion(before, next, [ownersOf(zone)], children, [
+  const work = reviewVersion(before, next, [listOwners(zone)], children, [
     zonesInTable(views, root),
     others,
   ]);
-  for (let step = work.next(); ; step = work.next()) {
-    if (step.done)
-      return { ...read, ...step.value, harms: [...step.value.harms, ...hidden.harms()] };
-  }
+
+  // No other work waits for this thread, so the review runs without pauses.
+  let step = work.next();
+  while (!step.done) step = work.next();
+  return { ...result, ...step.value, harms: [...step.value.harms, ...hidden.harms()] };
 }
 
+/** The counterpart of `typesInTable` for a zone that is not built. */
 function typesInFile(zone: ScannedFile, job: NextZoneJob): (owner: Uint8Array) => NameTypes {
   let parents: ReadonlySet<string> | undefined;
   return (owner) => {
     const records = typesAt(zone, owner);
-    const rdatasOf = (type = 0) =>
+    const findRdatas = (type = 0) =>
       records.includes(type) ? rrsetsAt(zone, owner).find((set) => set.type === type)!.rdatas : [];
     return {
       records,
       steered: job.steered.length === 0 ? [] : steeredTypes(job, nameToText(owner)),
-      target: rdatasOf(records.find(isPointer))[0] ?? null,
-      dname: rdatasOf(Type.DNAME)[0] ?? null,
-      ds: rdatasOf(Type.DS),
+      target: findRdatas(records.find(isPointer))[0] ?? null,
+      dname: findRdatas(Type.DNAME)[0] ?? null,
+      ds: findRdatas(Type.DS),
       isDelegated: isDelegated(owner, zone.value.apex, (name) => typesAt(zone, name)),
       hasNamesBelow() {
-        parents ??= parentsIn(zone, job);
+        parents ??= collectParents(zone, job);
         return parents.has(nameToText(owner));
       },
     };
   };
 }
 
-function* ownersOf({ value, index }: ScannedFile): Generator<Uint8Array> {
+function* listOwners({ value, index }: ScannedFile): Generator<Uint8Array> {
   for (let i = 0; i < index.ownerCount; i += 1) yield ownerName(value, index, i);
 }
 
 /** The names between the apex and its owners. */
-function parentsIn(zone: ScannedFile, { steered }: NextZoneJob): Set<string> {
+function collectParents(zone: ScannedFile, { steered }: NextZoneJob): Set<string> {
   const parents = new Set<string>();
-  const add = (owner: Uint8Array): void => {
+  const addParents = (owner: Uint8Array): void => {
     for (
       let name = parentName(owner);
       name && name.length > zone.value.apex.length;
@@ -151,7 +167,8 @@ function parentsIn(zone: ScannedFile, { steered }: NextZoneJob): Set<string> {
     )
       parents.add(nameToText(name));
   };
-  for (const owner of ownersOf(zone)) add(owner);
-  for (const { owner } of namesIn(steered)) add(nameFromText(owner)!);
+
+  for (const owner of listOwners(zone)) addParents(owner);
+  for (const { owner } of namesIn(steered)) addParents(nameFromText(owner)!);
   return parents;
 }

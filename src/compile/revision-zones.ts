@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the zone files of a next revision would end, and which RRsets of the store would give way to them. */
+/**
+ * Reviews the zone files of a revision before it is made: which names they would take from clients, which RRsets of the
+ * store they would override, and which zones the servers would reject. next-zone.ts reviews each zone.
+ */
 
 import { hash } from "node:crypto";
 import { join, sep } from "node:path";
@@ -26,6 +29,7 @@ import {
   addEnds,
   type ChangedZones,
   type NextZoneJob,
+  type NextZoneReview,
   reviewNextZone,
   type ServedTable,
   zonesAfter,
@@ -39,16 +43,16 @@ export interface NextZone extends Pick<NextZoneJob, "apex" | "steered" | "aliase
   readonly strict: boolean | undefined;
   /** Only its settings change. */
   readonly keepsFile: boolean;
-  /** Of its file in that revision; "" if it returns to the API. */
+  /** The path of its file in that revision; "" if it returns to the API. */
   readonly path: string;
-  /** What it is served from. */
+  /** The files that it is served from now. */
   readonly files: readonly FileStamp[];
   /** Names whose types are wanted. */
   readonly owners: readonly string[];
 }
 
 export interface NextSignedZone extends SignedZone {
-  /** Of its file in that revision; "" without one. */
+  /** The path of its file in that revision; "" without one. */
   readonly path: string;
   /** The file in force, if the zone gets other steered names: then the table does not show its hints. */
   readonly resteered: string | null;
@@ -64,6 +68,7 @@ export interface RevisionZonesJob extends ChangedZones {
 }
 
 export interface RevisionZones {
+  /** One line for each RRset of the store that a file overrides. */
   readonly overridden: string[];
   readonly harms: string[];
   /** One line for each zone that servers would not load. */
@@ -75,7 +80,7 @@ export interface RevisionZones {
   readonly repointed: Repointed[];
   /** The zones that get other records. */
   readonly edited: Set<string>;
-  /** Files that the server needs first. */
+  /** Files that the client has to send first. If there are any, nothing was reviewed. */
   readonly missing: FileDigest[];
 }
 
@@ -96,6 +101,7 @@ export const noZones = (): RevisionZones => {
 
 /** Characters of the records in one line. */
 const DATA_MAX = 120;
+/** Once there are so many findings, those of further zone files are left out. */
 const FAULTS_MAX = 1000;
 
 export async function reviewRevisionZones(job: RevisionZonesJob): Promise<RevisionZones> {
@@ -103,61 +109,48 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
   const missing = new Set<FileDigest>();
   const source = nextRevision(stateFolder, changes, missing);
   const reader = openStoreReader(stateFolder);
+  const findStore = (apex: string) =>
+    readZoneHead(reader, zoneScope(apex)).version === 0 ? undefined : { stateFolder };
   const found = noZones();
+
   try {
+    // A first pass finds all missing files, so that the client can send them at once.
     const zones = job.zones.filter(
       (zone) => zone.keepsFile || !isServedFrom(zone, source.tree.get(zone.path)),
     );
     for (const { path } of zones) if (path !== "") await fetchZone(source, path);
     if (missing.size > 0) return { ...found, missing: [...missing] };
-    const storeOf = (apex: string) =>
-      readZoneHead(reader, zoneScope(apex)).version === 0 ? undefined : { stateFolder };
+
     const jobs = new Map<string, NextZoneJob>();
     for (const { path, owners, strict, keepsFile, ...zone } of zones) {
       const file = path === "" ? "" : await fetchZone(source, path);
-      const store = storeOf(zone.apex);
+      const store = findStore(zone.apex);
       jobs.set(zone.apex, { ...zone, file, store, ...(file === "" && { isFromStore: true }) });
     }
+
     const others = zonesAfter(job, jobs);
-    const files = new Map<string, string>();
-    for (const { apex, owners, strict, keepsFile } of zones) {
-      const zone = jobs.get(apex)!;
-      const { file } = zone;
-      const { harms, aliases, types, overrides, ...review } = reviewNextZone(
-        served,
-        zone,
-        owners,
-        others,
+    const newFiles = new Map<string, string>();
+    for (const zone of zones) {
+      const { apex, owners, keepsFile } = zone;
+      const zoneJob = jobs.get(apex)!;
+      const review = reviewNextZone(served, zoneJob, owners, others);
+      const faults = review.faults.map((fault) =>
+        withRevisionPaths(fault, source.scratch.pathOf(source.name)),
       );
-      for (const [owner, end] of review.ends) found.ends.set(owner, end);
-      const faults = review.faults.map((one) =>
-        inRevision(one, source.scratch.pathOf(source.name)),
-      );
-      // The store of this server says nothing about the others.
-      const error = faults.find(
-        (one) => refusesZone(one, strict) && one.key !== "ZONE_STORE_UNREADABLE",
-      );
-      if (error) found.rejected.push(`servers will reject ${zone.apex}: ${error.detail}`);
+      addReview(found, zone, { ...review, faults });
       if (keepsFile) continue;
-      files.set(zone.apex, file);
-      found.harms.push(...harms);
-      addEffects(found.aliases, aliases);
-      found.edited.add(zone.apex);
-      for (const [owner, own] of types) found.types.set(owner, own);
-      append(found.repointed, review.repointed);
-      for (const one of found.faults.length < FAULTS_MAX ? faults : []) found.faults.push(one);
-      if (overrides && file !== "")
-        for (const line of overriddenBy(reader, zone.apex, file)) found.overridden.push(line);
+
+      newFiles.set(apex, zoneJob.file);
+      if (review.overrides && zoneJob.file !== "")
+        for (const line of listOverriddenRows(reader, apex, zoneJob.file))
+          found.overridden.push(line);
     }
     addEnds(found.ends, job.owners, others);
+
     for (const signed of job.signed) {
       const { apex } = signed.zone;
-      const records = nextSource(
-        served,
-        signed.zone,
-        files.get(apex) ?? signed.resteered,
-        storeOf(apex),
-      );
+      const file = newFiles.get(apex) ?? signed.resteered;
+      const records = openNextSource(served, signed.zone, file, findStore(apex));
       const place = { file: signed.path, line: 0, column: 0 };
       found.faults.push(...signingFindings(signed, records, place).slice(0, FAULTS_MAX));
     }
@@ -168,20 +161,40 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
   }
 }
 
-/** With the paths that the operator knows, instead of those of the copy in `folder`. */
-function inRevision({ place, detail, ...rest }: Fault, folder: string): Fault {
-  const short = (text: string): string => text.replaceAll(join(folder, sep), "");
-  return { ...rest, detail: short(detail), place: { ...place, file: short(place.file) } };
+function addReview(found: RevisionZones, zone: NextZone, review: NextZoneReview): void {
+  const { apex, strict, keepsFile } = zone;
+  for (const [owner, end] of review.ends) found.ends.set(owner, end);
+
+  // If the store of this server cannot be read, other servers may still load the zone.
+  const error = review.faults.find(
+    (fault) => refusesZone(fault, strict) && fault.key !== "ZONE_STORE_UNREADABLE",
+  );
+  if (error) found.rejected.push(`servers will reject ${apex}: ${error.detail}`);
+  if (keepsFile) return;
+
+  found.harms.push(...review.harms);
+  addEffects(found.aliases, review.aliases);
+  found.edited.add(apex);
+  for (const [owner, types] of review.types) found.types.set(owner, types);
+  append(found.repointed, review.repointed);
+  if (found.faults.length < FAULTS_MAX) append(found.faults, review.faults);
 }
 
-/** Without `file` the zone stays as it is served. Null if it has errors, or no records. */
-function nextSource(
+/** A finding with the paths that the operator knows, instead of those of the copy in `folder`. */
+function withRevisionPaths({ place, detail, ...rest }: Fault, folder: string): Fault {
+  const shorten = (text: string): string => text.replaceAll(join(folder, sep), "");
+  return { ...rest, detail: shorten(detail), place: { ...place, file: shorten(place.file) } };
+}
+
+/** The records that the signer would get. Without `file` they are those in the table. Null if the zone has errors, or no records. */
+function openNextSource(
   { views, root }: ServedTable,
   zone: Zone,
   file: string | null,
   store: ZoneJob["store"],
 ): Source | null {
   if (file === null) return servedSource(views, root, zone.apex);
+
   const { built } = compileZone({
     ...zone,
     file,
@@ -192,33 +205,33 @@ function nextSource(
   return built && openSource(built, null);
 }
 
-/** The first revision mostly has the files that a server has already. They need not be sent. */
+/** Whether the zone is served from this very file. That is mostly so for the first revision, and saves sending it. */
 function isServedFrom(
   { files: [own, included] }: NextZone,
   digest: FileDigest | undefined,
 ): boolean {
   if (own === undefined || included !== undefined || stampOf(own.file) !== own.stamp) return false;
+
   const octets = readRegular(own.file);
   return typeof octets !== "string" && hash("sha256", octets) === digest;
 }
 
-function* overriddenBy(reader: StoreReader, apex: string, file: string): Generator<string> {
+function* listOverriddenRows(reader: StoreReader, apex: string, file: string): Generator<string> {
   const { zone, ...changed } = readZone({ apex, file, steered: [] });
   // A file with errors is not loaded, and so overrides nothing.
   if (zone === null) return;
+
   const scope = zoneScope(apex);
   const isUnexported = unexportedIn(steeredIndex([]));
-  const [rows, past] = [
-    readRRsetRows(reader, scope),
-    readZonePast(reader, scope, { ...changed, isUnexported }),
-  ];
+  const rows = readRRsetRows(reader, scope);
+  const past = readZonePast(reader, scope, { ...changed, isUnexported });
   for (const verdict of judgeRows(zone, rows, past)) {
-    if (verdict.fate === "overridden") yield lineOf(verdict.row);
+    if (verdict.fate === "overridden") yield describeRow(verdict.row);
     else if (isOverride(verdict)) yield overrideText(verdict);
   }
 }
 
-function lineOf(row: RRsetRow): string {
+function describeRow(row: RRsetRow): string {
   const data = row.rdatas.map((rdata) => rdataToText(row.type, rdata)).join(", ") || "deleted";
   return `${rrsetText(row)} (${data.length > DATA_MAX ? `${data.slice(0, DATA_MAX)} …` : data})`;
 }

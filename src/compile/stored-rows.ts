@@ -3,12 +3,12 @@
  * Puts the rows of the store on top of a zone that was read from its file, or of an empty one.
  *
  * Invariants
- *   O1  The result depends on the file and on one version of the store, so it is the same on all
+ *   same-everywhere  The result depends on the file and on one version of the store, so it is the same on all
  *       servers. Only `floor` is an exception.
- *   O2  Beside the file that they belong to, all rows count. Beside another one src/merge/records/judge.ts
+ *   rows-follow-file  Beside the file that they belong to, all rows count. Beside another one src/merge/records/judge.ts
  *       decides, and the result says what is to be written to the store (the rebase).
- *   O3  A file of an earlier revision than theirs is no later change, and gives no result. It would take
- *       the next serial, which the cluster uses for other records.
+ *   no-earlier-file  A file of an earlier revision than that of the rows is no later change, and gives no result. It
+ *       would take the next serial, which the cluster uses for other records.
  *   merged-serial  In a cluster a merge that rewrites rows skips one serial. Servers of version 0.3.0 drop those
  *       rows, and use that serial for their result until the rebase reaches them.
  */
@@ -44,7 +44,7 @@ import {
 } from "../zone/value.ts";
 import { type Rebased, rebaseRows } from "./stored-rebase.ts";
 
-/** Where the rows of a zone are. */
+/** The part of a job that finds the rows of a zone. */
 export interface StoreJob {
   readonly stateFolder: string;
   /** In a cluster: the revision that this server has loaded. */
@@ -52,7 +52,7 @@ export interface StoreJob {
   readonly floor?: SerialFloor | undefined;
 }
 
-/** A version whose serial is served and not in the store yet: that serial is not used twice. */
+/** A version of the zone whose serial is served but not stored yet. Other records must not get that serial. */
 export type SerialFloor = Pick<ZoneBasis, "file" | "counter" | "serial">;
 
 export interface Overlaid extends ScannedFile {
@@ -68,6 +68,7 @@ const readers = new Map<string, StoreReader>();
 export function readerOf(stateFolder: string): StoreReader {
   const known = readers.get(stateFolder);
   if (known !== undefined) return known;
+
   const reader = openServedStore(stateFolder);
   readers.set(stateFolder, reader);
   queueMicrotask(() => {
@@ -77,7 +78,7 @@ export function readerOf(stateFolder: string): StoreReader {
   return reader;
 }
 
-/** Throws if the store cannot be read. */
+/** Reads the head of a zone, and none of its RRsets. Throws if the store cannot be read. */
 export function peekRows({ stateFolder }: StoreJob, apex: string): ZoneHead & { resets: number } {
   const reader = readerOf(stateFolder);
   return reader.consistently(() => {
@@ -104,29 +105,31 @@ export function overlayRows(
     const rows = () => readRRsetRows(reader, scope, onMany);
     const fileSerial = serialIn(file) ?? head.serial;
     const isChanged = head.file !== null && head.file.digest !== file.digest;
+
+    // no-earlier-file
     const revision = head.file?.revision ?? 0;
     if (isChanged && revision > (job.revision ?? revision)) {
       const detail = `the records of ${file.apex} belong to the file of revision ${revision}, which is not loaded here yet`;
       return fault("ZONE_AWAITS_REVISION", { file: STORE_FILE, line: 0, column: 0 }, detail);
     }
-    const isFlushed = head.file?.flushed === file.digest;
+
+    // rows-follow-file
+    const mergeWithFile = (): Rebased => {
+      const isFlushed = head.file?.flushed === file.digest;
+      const changedFile = { ...file, isUnexported: unexportedIn(file.steered) };
+      return rebaseRows({ reader, scope, file: changedFile, isFlushed, onMany }, rows);
+    };
     const rebased: Rebased = isChanged
-      ? rebaseRows(
-          {
-            reader,
-            scope,
-            file: { ...file, isUnexported: unexportedIn(file.steered) },
-            isFlushed,
-            onMany,
-          },
-          rows,
-        )
+      ? mergeWithFile()
       : { counted: rows(), overridden: [], dropped: [] };
     const { counted, overridden, warnings, ...writes } = rebased;
-    const next = isSignedFile(file) ? fileSerial : serialFor(head, file.digest, fileSerial, job);
+
+    const next = isSignedFile(file) ? fileSerial : chooseSerial(head, file.digest, fileSerial, job);
     // merged-serial
     const serial = writes.isMerged && job.revision !== undefined ? nextCount(next) : next;
     const { value, index } = withRows(file, counted, serial);
+
+    // The store needs a write if it has another file or another serial.
     const { version, resets } = head;
     const counter = head.file === null ? null : head.serial;
     const basis = { file: file.digest, version, resets, counter, serial };
@@ -136,7 +139,7 @@ export function overlayRows(
   });
 }
 
-/** Rows that rest beside a policy, and ACME challenges. */
+/** Returns a test for the rows that an export leaves out: those that steering hides, and ACME challenges. */
 export function unexportedIn(steered: Steered): (row: RRset) => boolean {
   let types: ReturnType<typeof createSteeredTypes> | undefined;
   return ({ owner, type }) => {
@@ -145,26 +148,31 @@ export function unexportedIn(steered: Steered): (row: RRset) => boolean {
   };
 }
 
+/** The zone with these rows and this serial. */
 export function withRows(file: OverlayInput, rows: Iterable<RRset>, serial: number): ScannedFile {
-  const value = merge(file, rows);
+  const value = replaceRRsets(file, rows);
   const zone = { value, index: indexZone(value) };
   writeSerial(zone, serial);
   return zone;
 }
 
-function serialFor(head: ZoneHead, digest: string, inFile: number, { floor }: StoreJob): number {
+function chooseSerial(head: ZoneHead, digest: string, inFile: number, { floor }: StoreJob): number {
   const serial = serialOf(head, { digest, serial: inFile });
   if (floor === undefined || head.file === null) return serial;
+
+  // The serial of the floor may be used again only for the same records.
   const hasSameRows = head.file.digest === digest || floor.counter === head.serial;
   const isSame = floor.file === digest && hasSameRows;
   return laterSerial(serial, isSame ? floor.serial : nextCount(floor.serial));
 }
 
-/** The records of the file keep their lines, so that findings still point to them. */
-function merge({ value, index, steered }: OverlayInput, rows: Iterable<RRset>): ZoneValue {
+/** Each row replaces its RRset in the file. The other records keep their lines, so that findings still point to them. */
+function replaceRRsets({ value, index, steered }: OverlayInput, rows: Iterable<RRset>): ZoneValue {
   const { typesOf } = createSteeredTypes(steered);
   const isHidden = new Uint8Array(value.recordCount);
-  function* served(): Generator<RRset> {
+
+  // The rows can be read only once, so this also marks the records that they replace.
+  function* listServedRows(): Generator<RRset> {
     for (const row of rows) {
       const owner = index.find(row.owner, 0, row.owner.length);
       const from = findRRset(value, index, owner, row.type);
@@ -173,17 +181,20 @@ function merge({ value, index, steered }: OverlayInput, rows: Iterable<RRset>): 
       if (!isSteeredAway(typesOf(row.owner), row.type)) yield row;
     }
   }
-  const added = zoneOfRRsets(value.apex, served());
+  const added = zoneOfRRsets(value.apex, listServedRows());
+
   const octets = new Uint8Array(value.octets.length + added.octets.length);
   octets.set(value.octets);
   octets.set(added.octets, value.octets.length);
   const records = new Uint32Array((value.recordCount + added.recordCount) * RECORD_WORDS);
-  // The index does not list the second copy of a record.
+
+  // The index does not list the duplicates of a record, which are hidden with it.
   for (const copy of index.duplicates) {
     const name = recordOwner(value, copy);
     const from = findRRset(value, index, index.find(name, 0, name.length), recordType(value, copy));
     isHidden[copy] = isHidden[index.order[from]!]!;
   }
+
   let at = 0;
   for (let i = 0; i < value.recordCount; i += 1) {
     if (isHidden[i] === 1) continue;
@@ -191,6 +202,8 @@ function merge({ value, index, steered }: OverlayInput, rows: Iterable<RRset>): 
       records[at + k] = value.records[i * RECORD_WORDS + k]!;
     at += RECORD_WORDS;
   }
+
+  // The added records point behind the octets of the file, and name the store as their file.
   records.set(added.records, at);
   const end = at + added.records.length;
   for (; at < end; at += RECORD_WORDS) {
@@ -198,12 +211,13 @@ function merge({ value, index, steered }: OverlayInput, rows: Iterable<RRset>): 
     records[at + RECORD_RDATA]! += value.octets.length;
     records[at + RECORD_FILE_RDATA_SIZE]! |= value.files.length << 16;
   }
+
   const files = [...value.files, STORE_FILE];
   const recordCount = end / RECORD_WORDS;
   return { apex: value.apex, octets, records: records.subarray(0, end), recordCount, files };
 }
 
-/** A zone without a SOA is left to the checks. */
+/** Changes the SOA in place. The checks report a zone without one. */
 function writeSerial(zone: ScannedFile, serial: number): void {
   const soa = rrsetsAt(zone, zone.value.apex).find(({ type }) => type === Type.SOA);
   for (const rdata of soa?.rdatas ?? []) rdata.set(soaWithSerial(rdata, serial));

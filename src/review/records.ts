@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The harms of a change of records: names, address families and chains of trust that end. */
+/**
+ * Finds the harms of a change of records: names, address families and chains of trust that end. `RecordReview` has the
+ * rules. `reviewRecords` applies them to a change by API or UPDATE, and versions.ts to an edited file.
+ */
 
 import type { AliasEffects } from "../base/alias-id.ts";
 import type { ChainEnd, Repointed } from "../base/chain-end.ts";
@@ -7,7 +10,7 @@ import { Type } from "../dns/iana.ts";
 import { isSubdomain, lowerName, nameFromText, nameToText, parentName } from "../dns/names.ts";
 import type { ZoneDiff } from "../zone/diff.ts";
 import { isAliasTarget } from "../zone/exclusion.ts";
-import { type RRset, rrsetKey } from "../zone/records.ts";
+import { rrsetKey } from "../zone/records.ts";
 import { noEffects } from "./aliases.ts";
 import type { Children } from "./children.ts";
 import { chainEnd, type NameRecords, wildcardBelow, type Zones } from "./pointers.ts";
@@ -16,135 +19,177 @@ import { chainEnd, type NameRecords, wildcardBelow, type Zones } from "./pointer
 const NAMED_MAX = 3;
 const UNDERSCORE = 0x5f;
 
-/** A target that cannot be followed (pointers.ts) is taken to have addresses. */
+/** A CNAME or ALIAS. If its target cannot be followed (pointers.ts), it is taken to have addresses. */
 export const isPointer = (type: number): boolean => type === Type.CNAME || type === Type.ALIAS;
 
-/** Of the records and policies of a name in lower case. */
+/** The types of the records and policies of a name, which must be in lower case. */
 export type TypesAt = (owner: Uint8Array) => readonly number[];
 
 export const HIDDEN = "hidden by a new delegation";
 export const DANGLING = "all clients get no address, because the new target does not exist";
 
 export interface RecordHarms {
-  /** The same in whatever order the names came. */
+  /** They do not depend on the order in which the names were reviewed. */
   readonly harms: readonly string[];
   readonly aliases: AliasEffects;
-  /** Those that the records alone do not decide, for `reviewRepointed`. */
+  /** Names with another target whose harm the records alone do not decide, for `reviewRepointed`. */
   readonly repointed: readonly Repointed[];
 }
 
-export interface RecordReview {
-  /** `gone`: types that the name has no more. `left`: those of its records and policies afterwards. */
-  add(owner: Uint8Array, gone: readonly number[], left: readonly number[]): void;
-  note(owner: Uint8Array, harm: string): void;
-  /** The DS records of a name. */
-  compareDs(owner: Uint8Array, before: readonly Uint8Array[], after: readonly Uint8Array[]): void;
-  /** The name had an address, and is now a CNAME or ALIAS with another target. */
-  point(owner: Uint8Array, type: number, target: Uint8Array): void;
-  /** A CNAME, ALIAS or policy of the name has come, gone or changed, or it is new and a wildcard may have answered it. */
-  follow(owner: Uint8Array): void;
-  result(): RecordHarms;
+/** The first names that share a harm, in the order of the alphabet, and how many there are in all. */
+interface NameTally {
+  readonly owners: readonly string[];
+  readonly count: number;
 }
+
+const addName = (tally: NameTally | undefined, owner: Uint8Array) => ({
+  owners: [...(tally?.owners ?? []), nameToText(owner)].sort().slice(0, NAMED_MAX),
+  count: (tally?.count ?? 0) + 1,
+});
 
 /** Names such as `_acme-challenge` come and go all the time, so their end is no harm. */
-export function createRecordReview({
-  apex,
-  typesAfter,
-  children,
-  versions,
-}: Omit<ChangedZone, "below">): RecordReview {
-  const aliases = noEffects();
-  const found = new Map<string, { first: string[]; count: number }>();
-  const repointed = new Map<string, Repointed>();
-  const note = (owner: Uint8Array, harm: string): void => {
-    const { first = [], count = 0 } = found.get(harm) ?? {};
-    found.set(harm, { first: firstWith(first, owner), count: count + 1 });
-  };
-  // A wildcard may answer for a name without records.
-  const isEnded = (owner: Uint8Array, left: readonly number[]): boolean =>
-    left.length === 0 ? isMissing(owner, apex, typesAfter) : !left.some(givesAddress);
-  const isDangling = (target: Uint8Array): boolean =>
-    isAliasTarget(target) &&
-    !isInChild(lowerName(target), apex, versions[1]) &&
-    isMissing(target, apex, typesAfter);
-  const compareEnds = (owner: Uint8Array, isSilent: boolean): void => {
-    const had = chainEnd(owner, versions[0]);
-    if ("unknown" in had || isDeadEnd(had)) return;
-    const has = chainEnd(owner, versions[1]);
-    if (isDeadEnd(has)) aliases.ended.add(nameToText(owner));
-    if (isSilent) return;
-    if ("unknown" in has || had.steered || has.steered) {
-      const ends = [had, has] as const;
-      const key = JSON.stringify(ends);
-      const { owners = [], count = 0 } = repointed.get(key) ?? {};
-      repointed.set(key, { ends, owners: firstWith(owners, owner), count: count + 1 });
-    } else for (const type of had.types) if (!has.types.includes(type)) note(owner, lossOf(type));
-  };
-  const parents = new Set<string>();
-  /** A new name makes them exist, and so ends the wildcard for them too (RFC 4592 §2.2.2). Each is given once. */
-  function* emptyParents(owner: Uint8Array): Generator<Uint8Array> {
-    for (let name = parentName(owner); name && name.length > apex.length; name = parentName(name)) {
-      const above = name;
-      if (
-        parents.has(nameToText(above)) ||
-        versions.some((zones) => allOf(zones(apex)!(above)).length > 0)
-      )
-        return;
-      parents.add(nameToText(above));
-      yield above;
+const isServiceName = (owner: Uint8Array): boolean => owner[1] === UNDERSCORE;
+
+/** Is told how each name of one zone has changed, and collects the harms. A child zone answers for its own names. */
+export class RecordReview {
+  readonly #apex: Uint8Array;
+  readonly #typesAfter: TypesAt;
+  readonly #children: Children;
+  readonly #before: Zones;
+  readonly #after: Zones;
+
+  /** By the text of the harm. */
+  readonly #harms = new Map<string, NameTally>();
+  readonly #aliases = noEffects();
+  /** By the two ends of their chains. */
+  readonly #repointed = new Map<string, Repointed>();
+  readonly #reviewedParents = new Set<string>();
+
+  constructor({ apex, typesAfter, children, versions }: Omit<ChangedZone, "below">) {
+    this.#apex = apex;
+    this.#typesAfter = typesAfter;
+    this.#children = children;
+    [this.#before, this.#after] = versions;
+  }
+
+  /** A new delegation hides the records of the name. */
+  noteHidden(owner: Uint8Array): void {
+    if (!this.#children.has(owner)) this.#addHarm(owner, HIDDEN);
+  }
+
+  compareDs(owner: Uint8Array, before: readonly Uint8Array[], after: readonly Uint8Array[]): void {
+    if (this.#children.isBogus(owner, after) && !this.#children.isBogus(owner, before))
+      this.#addHarm(owner, "validators reject the zone, because no DS matches its keys");
+  }
+
+  /** The name has lost `types`. `left`: the types of its records and policies afterwards. */
+  noteRemovedTypes(owner: Uint8Array, types: readonly number[], left: readonly number[]): void {
+    const gone = this.#children.has(owner) ? types.filter((type) => !isAnswer(type)) : types;
+    if (gone.includes(Type.ALIAS)) this.#aliases.targets.set(nameToText(owner), null);
+    if (gone.some(givesAddress) && this.#hasNoAddress(owner, left))
+      this.#aliases.ended.add(nameToText(owner));
+    if (isServiceName(owner) && !gone.includes(Type.DS)) return;
+
+    for (const harm of new Set(gone.flatMap((type) => describeRemoval(type, left) ?? [])))
+      this.#addHarm(owner, harm);
+  }
+
+  /** The name had an address, and is now a CNAME or ALIAS with another target. */
+  noteNewTarget(owner: Uint8Array, type: number, target: Uint8Array): void {
+    if (this.#children.has(owner) || !isAliasTarget(target)) return;
+
+    const isDangling = this.#isDangling(target);
+    if (isDangling) this.#addHarm(owner, DANGLING);
+    if (type === Type.ALIAS) {
+      const toLookUp = isDangling ? null : nameToText(lowerName(target));
+      this.#aliases.targets.set(nameToText(owner), toLookUp);
     }
   }
-  return {
-    note(owner, harm) {
-      if (!children.has(owner)) note(owner, harm);
-    },
-    compareDs(owner, before, after) {
-      if (children.isBogus(owner, after) && !children.isBogus(owner, before))
-        note(owner, "validators reject the zone, because no DS matches its keys");
-    },
-    add(owner, types, left) {
-      const gone = children.has(owner) ? types.filter((type) => !isAnswer(type)) : types;
-      if (gone.includes(Type.ALIAS)) aliases.targets.set(nameToText(owner), null);
-      if (gone.some(givesAddress) && isEnded(owner, left)) aliases.ended.add(nameToText(owner));
-      if (owner[1] === UNDERSCORE && !gone.includes(Type.DS)) return;
-      for (const harm of new Set(gone.flatMap((type) => harmOf(type, left) ?? [])))
-        note(owner, harm);
-    },
-    point(owner, type, target) {
-      if (children.has(owner) || !isAliasTarget(target)) return;
-      const dangles = isDangling(target);
-      if (dangles) note(owner, DANGLING);
-      if (type === Type.ALIAS)
-        aliases.targets.set(nameToText(owner), dangles ? null : nameToText(lowerName(target)));
-    },
-    follow(owner) {
-      const [was, is] = [versions[0](apex)!(owner), versions[1](apex)!(owner)];
-      // `add` names the records that end without a replacement.
-      const goesOn =
-        allOf(was).some(givesAddress) && [...was.steered, ...allOf(is)].some(givesAddress);
-      if (children.has(owner)) return;
-      // `point` names a missing target.
-      if (goesOn)
-        compareEnds(
-          owner,
-          owner[1] === UNDERSCORE || (is.target !== null && isDangling(is.target)),
-        );
-      if (allOf(was).length === 0)
-        for (const name of [owner, ...emptyParents(owner)])
-          if (name[1] !== UNDERSCORE) compareEnds(name, false);
-    },
-    result() {
-      const harms = Array.from(found, ([harm, { first, count }]) => {
-        const more = count > NAMED_MAX ? ` and ${count - NAMED_MAX} more` : "";
-        return `${first.join(", ")}${more}: ${harm}`;
-      });
-      return { harms: harms.sort(), aliases, repointed: [...repointed.values()] };
-    },
-  };
-}
 
-const firstWith = (names: readonly string[], owner: Uint8Array): string[] =>
-  [...names, nameToText(owner)].sort().slice(0, NAMED_MAX);
+  /** A CNAME, ALIAS or policy of the name has come, gone or changed, or it is new and a wildcard may have answered it. */
+  follow(owner: Uint8Array): void {
+    const before = this.#before(this.#apex)!(owner);
+    const after = this.#after(this.#apex)!(owner);
+    if (this.#children.has(owner)) return;
+
+    // `noteRemovedTypes` reports records that end without a replacement, and `noteNewTarget` a missing target.
+    const hadAddress = listTypes(before).some(givesAddress);
+    if (hadAddress && [...before.steered, ...listTypes(after)].some(givesAddress)) {
+      const isSilent =
+        isServiceName(owner) || (after.target !== null && this.#isDangling(after.target));
+      this.#compareEnds(owner, isSilent);
+    }
+
+    const isNew = listTypes(before).length === 0;
+    if (!isNew) return;
+    for (const name of [owner, ...this.#listEmptyParents(owner)])
+      if (!isServiceName(name)) this.#compareEnds(name, false);
+  }
+
+  result(): RecordHarms {
+    const harms = Array.from(this.#harms, ([harm, { owners, count }]) => {
+      const more = count > NAMED_MAX ? ` and ${count - NAMED_MAX} more` : "";
+      return `${owners.join(", ")}${more}: ${harm}`;
+    });
+    const repointed = [...this.#repointed.values()];
+    return { harms: harms.sort(), aliases: this.#aliases, repointed };
+  }
+
+  #addHarm(owner: Uint8Array, harm: string): void {
+    this.#harms.set(harm, addName(this.#harms.get(harm), owner));
+  }
+
+  /** A wildcard may still answer for a name without records. */
+  #hasNoAddress(owner: Uint8Array, left: readonly number[]): boolean {
+    if (left.length === 0) return isMissing(owner, this.#apex, this.#typesAfter);
+    return !left.some(givesAddress);
+  }
+
+  #isDangling(target: Uint8Array): boolean {
+    return (
+      isAliasTarget(target) &&
+      !isInChild(lowerName(target), this.#apex, this.#after) &&
+      isMissing(target, this.#apex, this.#typesAfter)
+    );
+  }
+
+  /** Compares where the name gets its addresses before and after. `isSilent`: only note the effect on ALIAS records. */
+  #compareEnds(owner: Uint8Array, isSilent: boolean): void {
+    const before = chainEnd(owner, this.#before);
+    if ("unknown" in before || isDeadEnd(before)) return;
+
+    const after = chainEnd(owner, this.#after);
+    if (isDeadEnd(after)) this.#aliases.ended.add(nameToText(owner));
+    if (isSilent) return;
+
+    // The records do not show what a policy or an unknown zone answers, so the caller has to judge these.
+    if ("unknown" in after || before.steered || after.steered) {
+      const ends = [before, after] as const;
+      const key = JSON.stringify(ends);
+      this.#repointed.set(key, { ends, ...addName(this.#repointed.get(key), owner) });
+      return;
+    }
+
+    for (const family of before.types)
+      if (!after.types.includes(family)) this.#addHarm(owner, describeLostFamily(family));
+  }
+
+  /**
+   * The names without records above a new name, each only once. Example: adding `a.b` makes `b` exist, so the wildcard
+   * `*` no longer answers for `b` either (RFC 4592 §2.2.2).
+   */
+  *#listEmptyParents(owner: Uint8Array): Generator<Uint8Array> {
+    const apex = this.#apex;
+    const hasTypes = (zones: Zones, name: Uint8Array) => listTypes(zones(apex)!(name)).length > 0;
+    for (let name = parentName(owner); name && name.length > apex.length; name = parentName(name)) {
+      if (this.#reviewedParents.has(nameToText(name))) return;
+      if (hasTypes(this.#before, name) || hasTypes(this.#after, name)) return;
+
+      this.#reviewedParents.add(nameToText(name));
+      yield name;
+    }
+  }
+}
 
 const isDeadEnd = (end: ChainEnd): boolean =>
   "types" in end && end.types.length === 0 && !end.steered;
@@ -155,7 +200,7 @@ function isInChild(owner: Uint8Array, apex: Uint8Array, zones: Zones): boolean {
   return false;
 }
 
-export const allOf = ({ records, steered }: NameRecords): readonly number[] => [
+export const listTypes = ({ records, steered }: NameRecords): readonly number[] => [
   ...records,
   ...steered,
 ];
@@ -163,58 +208,64 @@ export const allOf = ({ records, steered }: NameRecords): readonly number[] => [
 export interface ChangedZone {
   readonly apex: Uint8Array;
   readonly typesAfter: TypesAt;
-  /** Both have this zone. */
+  /** All zones, including this one. */
   readonly versions: readonly [before: Zones, after: Zones];
   readonly children: Children;
   /** The names below one that becomes a delegation; null if they are in another zone already. */
   below(cut: Uint8Array): Iterable<Uint8Array> | null;
 }
 
-/** `resteered`: the names whose steering changes with the records. */
+/** The harms of a change of some RRsets. `resteered`: the names whose steering changes with the records. */
 export function reviewRecords(
   { removed, added }: ZoneDiff,
   resteered: readonly string[],
   zone: ChangedZone,
 ): RecordHarms {
   const { apex, typesAfter, versions } = zone;
-  const old = new Map(removed.map((set) => [rrsetKey(set), set.rdatas]));
-  const replaced = new Set(added.map(rrsetKey));
-  const gone = removed.filter((set) => !replaced.has(rrsetKey(set)));
-  const review = createRecordReview(zone);
-  for (const sets of Map.groupBy(gone, ({ owner }) => nameToText(owner)).values()) {
-    const { owner } = sets[0]!;
-    review.add(
-      owner,
-      sets.map(({ type }) => type),
-      typesAfter(owner),
-    );
+  const readBefore = (owner: Uint8Array) => versions[0](apex)!(owner);
+  const formerRdatas = new Map(removed.map((rrset) => [rrsetKey(rrset), rrset.rdatas]));
+  const review = new RecordReview(zone);
+
+  // A changed RRset is in both lists of the difference.
+  const addedKeys = new Set(added.map(rrsetKey));
+  const deleted = removed.filter((rrset) => !addedKeys.has(rrsetKey(rrset)));
+  for (const rrsets of Map.groupBy(deleted, ({ owner }) => nameToText(owner)).values()) {
+    const { owner } = rrsets[0]!;
+    const types = rrsets.map(({ type }) => type);
+    review.noteRemovedTypes(owner, types, typesAfter(owner));
   }
+
   for (const { owner, type, rdatas } of added) {
-    const had = (one: number): boolean => old.has(rrsetKey({ owner, type: one }));
-    if (isPointer(type) && allOf(versions[0](apex)!(owner)).some(givesAddress))
-      review.point(owner, type, rdatas[0]!);
-    if (type === Type.DS) review.compareDs(owner, old.get(rrsetKey({ owner, type })) ?? [], rdatas);
-    const below = type === Type.NS && !had(type) && owner.length > apex.length && zone.below(owner);
-    for (const name of below ? [owner, ...below] : [])
-      if (typesAfter(name).some(isAnswer)) review.note(name, HIDDEN);
+    if (isPointer(type) && listTypes(readBefore(owner)).some(givesAddress))
+      review.noteNewTarget(owner, type, rdatas[0]!);
+    if (type === Type.DS)
+      review.compareDs(owner, formerRdatas.get(rrsetKey({ owner, type })) ?? [], rdatas);
+
+    const isNewDelegation =
+      type === Type.NS && !formerRdatas.has(rrsetKey({ owner, type })) && owner.length > apex.length;
+    const below = isNewDelegation ? zone.below(owner) : null;
+    if (below === null) continue;
+    for (const name of [owner, ...below])
+      if (typesAfter(name).some(isAnswer)) review.noteHidden(name);
   }
-  const isNew = ({ owner }: RRset): boolean => versions[0](apex)!(owner).records.length === 0;
-  const followed = [
+
+  const toFollow = [
     ...[...removed, ...added].filter(({ type }) => isPointer(type)),
-    ...added.filter(isNew),
+    ...added.filter(({ owner }) => readBefore(owner).records.length === 0),
   ];
-  for (const owner of new Set([...resteered, ...followed.map((set) => nameToText(set.owner))]))
+  for (const owner of new Set([...resteered, ...toFollow.map(({ owner }) => nameToText(owner))]))
     review.follow(nameFromText(owner)!);
   return review.result();
 }
 
 const WITH_ADDRESS: readonly number[] = [Type.A, Type.AAAA, Type.CNAME, Type.ALIAS];
+const OF_DELEGATION: readonly number[] = [Type.NS, Type.DS, Type.NSEC, Type.RRSIG];
 
 export const givesAddress = (type: number): boolean => WITH_ADDRESS.includes(type);
 
-/** No part of a delegation. */
+/** False for the types that belong to a delegation, and that the parent zone still serves at a zone cut. */
 export const isAnswer = (type: number): boolean =>
-  ![Type.NS, Type.DS, Type.NSEC, Type.RRSIG].some((one) => one === type);
+  !OF_DELEGATION.includes(type);
 
 /** At or below a zone cut. */
 export function isDelegated(owner: Uint8Array, apex: Uint8Array, typesAt: TypesAt): boolean {
@@ -228,6 +279,8 @@ function isMissing(target: Uint8Array, apex: Uint8Array, typesAt: TypesAt): bool
   let name = lowerName(target);
   if (!isSubdomain(name, apex) || typesAt(name).length > 0 || isDelegated(name, apex, typesAt))
     return false;
+
+  // A wildcard or DNAME above it may answer.
   while (name.length > apex.length) {
     name = parentName(name)!;
     if (typesAt(wildcardBelow(name)).length > 0 || typesAt(name).includes(Type.DNAME)) return false;
@@ -235,16 +288,19 @@ function isMissing(target: Uint8Array, apex: Uint8Array, typesAt: TypesAt): bool
   return true;
 }
 
-const lossOf = (family: number): string =>
+const describeLostFamily = (family: number): string =>
   `all clients get no ${family === Type.A ? "IPv4" : "IPv6"} address`;
 
-function harmOf(gone: number, left: readonly number[]): string | null {
+/** The harm of removing a type from a name that keeps the types `left`; null if there is none. */
+function describeRemoval(gone: number, left: readonly number[]): string | null {
   if (left.length === 0) return "no records are left";
   if (left.includes(gone)) return null;
   if (gone === Type.DS) return "the zone stops validating without its DS";
   if (gone === Type.DNSKEY) return "validators reject the zone while its parent has a DS";
+
+  // `follow` reviews the target of a CNAME or ALIAS that replaces it.
   if (left.some(isPointer)) return null;
-  if (gone === Type.A || gone === Type.AAAA) return lossOf(gone);
+  if (gone === Type.A || gone === Type.AAAA) return describeLostFamily(gone);
   const hasAddress = left.includes(Type.A) || left.includes(Type.AAAA);
   return isPointer(gone) && !hasAddress ? "all clients get no address" : null;
 }

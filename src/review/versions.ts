@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The harms of another version of a whole zone, as from an edited file. Only types, DS records and the targets of
- * aliases are compared. What a policy gave before is judged by its plans (addresses.ts).
+ * Finds the harms of a new version of a whole zone, such as an edited file, with the rules of records.ts. Only types,
+ * DS records and the targets of aliases are compared. addresses.ts judges the answers of policies by their plans.
  */
 import { aliasOf } from "../base/alias-id.ts";
 import { compareOctets } from "../base/octets.ts";
@@ -18,14 +18,7 @@ import { ownerShard, type ZonePlace } from "../table/zone-records.ts";
 import type { Children } from "./children.ts";
 import { createHiddenNames, type IsZone } from "./hidden-names.ts";
 import { type NameRecords, type RecordsAt, withZone, type Zones } from "./pointers.ts";
-import {
-  allOf,
-  createRecordReview,
-  givesAddress,
-  HIDDEN,
-  isAnswer,
-  type RecordHarms,
-} from "./records.ts";
+import { givesAddress, isAnswer, listTypes, type RecordHarms, RecordReview } from "./records.ts";
 
 export interface NameTypes extends NameRecords {
   readonly ds: readonly Uint8Array[];
@@ -44,7 +37,10 @@ export interface ZonePart {
   readonly policies: readonly string[] | undefined;
 }
 
-/** `owners`: at least the new names of `after`, in parts. Yields after each shard and each part. */
+/**
+ * Compares each name of `before` with its next version, and then looks at the new names. `owners`: at least the new
+ * names of `after`, in parts. Yields after each shard and each part, so that a large zone does not block the thread.
+ */
 export function* reviewVersion(
   before: ZonePart & { readonly recordsAt: RecordsAt },
   after: (owner: Uint8Array) => NameTypes,
@@ -53,40 +49,23 @@ export function* reviewVersion(
   others: readonly [before: Zones, after: Zones],
 ): Generator<void, RecordHarms> {
   const { apex } = before;
-  const typesAfter = (owner: Uint8Array) => allOf(after(owner));
-  const review = createRecordReview({
+  const review = new RecordReview({
     apex,
-    typesAfter,
+    typesAfter: (owner) => listTypes(after(owner)),
     children,
     versions: [withZone(others[0], apex, before.recordsAt), withZone(others[1], apex, after)],
   });
+
   for (const shard of before.shards) {
-    for (const owner of ownersIn(shard, apex)) {
-      const [was, is] = [typesIn(shard, before, owner), after(owner)];
-      const isNewlySteered = was.steered.length === 0 && is.steered.length > 0;
-      const gone = was.records.filter((type) => !is.records.includes(type));
-      if (gone.length > 0 && !isNewlySteered) review.add(owner, gone, allOf(is));
-      if (is.ds.length > 0) review.compareDs(owner, was.ds, is.ds);
-      if (
-        is.isDelegated &&
-        !was.isDelegated &&
-        allOf(was).some(isAnswer) &&
-        allOf(is).some(isAnswer)
-      )
-        review.note(owner, HIDDEN);
-      if (was.target && is.target ? equalName(was.target, is.target) : was.target === is.target)
-        continue;
-      if (allOf(was).length > 0 && ![...was.steered, ...is.steered].some(givesAddress))
-        review.follow(owner);
-      if (is.target === null) continue;
-      const type = is.records.includes(Type.ALIAS) ? Type.ALIAS : Type.CNAME;
-      if (allOf(was).some(givesAddress)) review.point(owner, type, is.target);
-    }
+    for (const owner of listOwners(shard, apex))
+      compareName(review, owner, readTypes(shard, before, owner), after(owner));
     yield;
   }
+
+  // A new name no longer gets the answer of a wildcard.
   for (const part of owners) {
     for (const owner of part) {
-      if (allOf(before.recordsAt(owner)).length > 0) continue;
+      if (listTypes(before.recordsAt(owner)).length > 0) continue;
       const { records, steered } = after(owner);
       if (records.length > 0 && !steered.some(givesAddress)) review.follow(owner);
     }
@@ -95,7 +74,35 @@ export function* reviewVersion(
   return review.result();
 }
 
-function* ownersIn({ views, ref }: Shard, apex: Uint8Array): Generator<Uint8Array> {
+/** addresses.ts reviews the addresses of steered names, so they are left out here. */
+function compareName(
+  review: RecordReview,
+  owner: Uint8Array,
+  before: NameTypes,
+  after: NameTypes,
+): void {
+  const isNewlySteered = before.steered.length === 0 && after.steered.length > 0;
+  const gone = before.records.filter((type) => !after.records.includes(type));
+  if (gone.length > 0 && !isNewlySteered) review.noteRemovedTypes(owner, gone, listTypes(after));
+  if (after.ds.length > 0) review.compareDs(owner, before.ds, after.ds);
+
+  const isNewlyDelegated = after.isDelegated && !before.isDelegated;
+  if (isNewlyDelegated && listTypes(before).some(isAnswer) && listTypes(after).some(isAnswer))
+    review.noteHidden(owner);
+  if (isSameTarget(before.target, after.target)) return;
+
+  const hasSteeredAddress = [...before.steered, ...after.steered].some(givesAddress);
+  if (listTypes(before).length > 0 && !hasSteeredAddress) review.follow(owner);
+  if (after.target === null) return;
+
+  const type = after.records.includes(Type.ALIAS) ? Type.ALIAS : Type.CNAME;
+  if (listTypes(before).some(givesAddress)) review.noteNewTarget(owner, type, after.target);
+}
+
+const isSameTarget = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
+  a && b ? equalName(a, b) : a === b;
+
+function* listOwners({ views, ref }: Shard, apex: Uint8Array): Generator<Uint8Array> {
   for (const labels of readNames(views, ref)) {
     const owner = new Uint8Array(labels.length + apex.length);
     owner.set(labels);
@@ -108,13 +115,13 @@ interface Neighbours {
   readonly inTable: (owner: Uint8Array) => NameTypes;
   readonly children: Children;
   readonly isZone: IsZone;
-  /** Before the edit. */
+  /** All zones before the edit. */
   readonly served: Zones;
 }
 
 /**
- * The shards in which `built` differs are copied at once, so the table may change during the review. `built` may lack
- * the others: `inTable` is asked for their names.
+ * Reviews a compiled zone against its served version, `header`. The served shards that differ are copied before this
+ * returns, so the table may change during the review. `built` may lack the other shards, whose names `inTable` reads.
  */
 export function reviewBuilt(
   views: TableViews,
@@ -123,41 +130,52 @@ export function reviewBuilt(
   built: BuiltZone,
   { inTable, children, isZone, served }: Neighbours,
 ): Generator<void, RecordHarms> {
-  const [old, next] = [header.shardDigests, built.shards.digests];
-  const isSame = (at: number): boolean =>
-    old.length === next.length && compareOctets(old, at, DIGEST_SIZE, next, at, DIGEST_SIZE) === 0;
-  const copies = Array.from(header.shardRefs, (ref, i): Shard | null => {
-    if (isSame(i * DIGEST_SIZE)) return null;
+  const oldDigests = header.shardDigests;
+  const newDigests = built.shards.digests;
+  const isSameDigest = (at: number): boolean =>
+    oldDigests.length === newDigests.length &&
+    compareOctets(oldDigests, at, DIGEST_SIZE, newDigests, at, DIGEST_SIZE) === 0;
+  // Null for a shard that stays.
+  const oldShards = Array.from(header.shardRefs, (ref, i): Shard | null => {
+    if (isSameDigest(i * DIGEST_SIZE)) return null;
     const end = ref + views.u32[(ref + layout.SEGMENT_LENGTH) >> 2]!;
     return { views: viewsOf(views.u8.slice(ref, end)), ref: 0 };
   });
-  const before = { apex: built.apex, shards: copies.filter((one) => one !== null), policies };
-  const opened: Shard[] = [];
-  const open = (i: number): Shard =>
-    (opened[i] ??= { views: viewsOf(shardOctets(built.shards, i)), ref: 0 });
-  const after = (owner: Uint8Array): NameTypes => {
-    const shard = open(ownerShard(built, owner));
-    return shard.views.u8.length === 0 ? inTable(owner) : typesIn(shard, built, owner);
+  const oldPart = {
+    apex: built.apex,
+    shards: oldShards.filter((shard) => shard !== null),
+    policies,
   };
-  const recordsAt: RecordsAt = (owner) => {
-    const copy = copies[ownerShard(header, owner)];
-    return copy ? typesIn(copy, before, owner) : after(owner);
+
+  const newShards: Shard[] = [];
+  const openNewShard = (i: number): Shard =>
+    (newShards[i] ??= { views: viewsOf(shardOctets(built.shards, i)), ref: 0 });
+  const readAfter = (owner: Uint8Array): NameTypes => {
+    const shard = openNewShard(ownerShard(built, owner));
+    return shard.views.u8.length === 0 ? inTable(owner) : readTypes(shard, built, owner);
   };
-  const had = (owner: Uint8Array) => recordsAt(owner).records;
-  function* changedOwners(): Generator<Iterable<Uint8Array>> {
-    for (let i = 0; i < next.length / DIGEST_SIZE; i += 1)
-      if (copies[i] !== null) yield ownersIn(open(i), built.apex);
+  const readBefore: RecordsAt = (owner) => {
+    const shard = oldShards[ownerShard(header, owner)];
+    return shard ? readTypes(shard, oldPart, owner) : readAfter(owner);
+  };
+
+  function* listOwnersOfChangedShards(): Generator<Iterable<Uint8Array>> {
+    for (let i = 0; i < newDigests.length / DIGEST_SIZE; i += 1)
+      if (oldShards[i] !== null) yield listOwners(openNewShard(i), built.apex);
   }
+
   function* review(): Generator<void, RecordHarms> {
     // Other zones may be edited at the same time, so the caller follows targets there once all are served.
-    const later: Zones = (apex) => (isZone(nameToText(apex)) ? null : undefined);
-    const found = yield* reviewVersion({ ...before, recordsAt }, after, changedOwners(), children, [
-      served,
-      later,
-    ]);
+    const unknownZones: Zones = (apex) => (isZone(nameToText(apex)) ? null : undefined);
+    const before = { ...oldPart, recordsAt: readBefore };
+    const owners = listOwnersOfChangedShards();
+    const found = yield* reviewVersion(before, readAfter, owners, children, [served, unknownZones]);
+
     const hidden = createHiddenNames(nameToText(built.apex), isZone);
-    for (const part of changedOwners()) {
-      for (const owner of part) hidden.addRecords(owner, had, (name) => after(name).records);
+    const recordsBefore = (owner: Uint8Array) => readBefore(owner).records;
+    const recordsAfter = (owner: Uint8Array) => readAfter(owner).records;
+    for (const part of listOwnersOfChangedShards()) {
+      for (const owner of part) hidden.addRecords(owner, recordsBefore, recordsAfter);
       yield;
     }
     return { ...found, harms: [...found.harms, ...hidden.harms()] };
@@ -165,7 +183,7 @@ export function reviewBuilt(
   return review();
 }
 
-/** The hidden names of zones that were added. The table may change after each shard, so `find` is asked each time. */
+/** Finds the names of new zones that a child zone hides. The table may change after each shard, so `find` is called each time. */
 export function* reviewAdded(
   views: TableViews,
   apexes: readonly string[],
@@ -174,13 +192,15 @@ export function* reviewAdded(
 ): Generator<void, string[]> {
   const harms: string[] = [];
   for (const text of apexes) {
-    const [apex, hidden] = [nameFromText(text)!, createHiddenNames(text, isZone)];
+    const apex = nameFromText(text)!;
+    const hidden = createHiddenNames(text, isZone);
     for (let i = 0; ; i += 1) {
       const zone = find(apex);
       const ref = zone?.shardRefs[i];
       if (ref === undefined) break;
-      const has = (name: Uint8Array) => typesInTable(views, zone, name).records;
-      for (const owner of ownersIn({ views, ref }, apex)) hidden.addRecords(owner, () => [], has);
+
+      const recordsAt = (name: Uint8Array) => typesInTable(views, zone, name).records;
+      for (const owner of listOwners({ views, ref }, apex)) hidden.addRecords(owner, () => [], recordsAt);
       yield;
     }
     for (const line of hidden.harms()) harms.push(line);
@@ -188,20 +208,24 @@ export function* reviewAdded(
   return harms;
 }
 
-function typesIn(
+/** Reads a name from a shard. The table has an ALIAS as a policy, but here it counts as a record. */
+function readTypes(
   { views, ref: shard }: Shard,
   { apex, policies }: Omit<ZonePart, "shards">,
   owner: Uint8Array,
 ): NameTypes {
   const at = findNode(views, shard, apex, owner);
-  const [records, steered]: [number[], number[]] = [[], []];
   if (at === 0) return NO_NAME;
+
+  const records: number[] = [];
+  const steered: number[] = [];
   let { target, dname, ds } = NO_NAME;
   for (let i = 0; i < views.u8[at + layout.NODE_RRSET_COUNT]!; i += 1) {
     const ref = at + layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
     const type = views.u16[(ref + layout.RRSET_REF_TYPE) >> 1]!;
     const data = views.u32[(ref + layout.RRSET_REF_DATA) >> 2]!;
     const isSteered = (views.u16[(ref + layout.RRSET_REF_FLAGS) >> 1]! & RRSET_FLAG_STEERED) !== 0;
+
     const alias = isSteered ? aliasOf(policies?.[data] ?? "") : null;
     if (alias) target = nameFromText(alias.target);
     else if (type === Type.CNAME && !isSteered)
@@ -209,8 +233,12 @@ function typesIn(
     else if (type === Type.DNAME && !isSteered)
       dname = readRRset(views, shard + data, owner, apex).rdatas[0]!;
     else if (type === Type.DS) ds = readRRset(views, shard + data, owner, apex).rdatas;
-    (isSteered && !alias ? steered : records).push(alias ? Type.ALIAS : type);
+
+    if (alias) records.push(Type.ALIAS);
+    else if (isSteered) steered.push(type);
+    else records.push(type);
   }
+
   const flags = views.u16[(at + layout.NODE_FLAGS) >> 1]!;
   return {
     records,
@@ -218,6 +246,7 @@ function typesIn(
     target,
     dname,
     ds,
+    // A node without types exists only for the names below it.
     hasNamesBelow: () => records.length + steered.length === 0,
     isDelegated: (flags & (NODE_FLAG_CUT | NODE_FLAG_OCCLUDED)) !== 0,
   };
@@ -233,7 +262,7 @@ const NO_NAME: NameTypes = {
   hasNamesBelow: () => false,
 };
 
-/** A name of a zone in the table. */
+/** Reads a name of a zone in the table. `zone` is null if the table lacks it. */
 export function typesInTable(
   views: TableViews,
   zone: ZonePlace | null,
@@ -241,5 +270,5 @@ export function typesInTable(
 ): NameTypes {
   if (zone === null) return NO_NAME;
   const shard = { views, ref: zone.shardRefs[ownerShard(zone, owner)]! };
-  return typesIn(shard, { apex: zone.apex, policies: zone.aliases }, owner);
+  return readTypes(shard, { apex: zone.apex, policies: zone.aliases }, owner);
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The harms of a change to the list of zones, to their settings or to their steered names. */
+/**
+ * Finds the harms of a change to the list of zones, to their settings or to their steered names: zones that end, names
+ * that another zone hides, secondaries that are locked out, and signatures that stop validating.
+ */
 
 import { addressFromText } from "../base/address.ts";
 import { listText } from "../base/list-text.ts";
@@ -17,36 +20,39 @@ import type { ServedNames } from "./served-names.ts";
 
 /** Zones or names in one line. */
 const NAMED_MAX = 5;
-/** Each search for hidden names reads all names of the parent. */
+/** The search for hidden names stops after so many lines, since each search reads all names of the parent zone. */
 const HIDING_MAX = 20;
-const REFUSED = "secondaries are refused, because steered names need `transferSteered: flatten`";
+const SECONDARIES_REFUSED = "secondaries are refused, because steered names need `transferSteered: flatten`";
 const STAYS_SIGNED = "the zone stays signed until it gets `dnssec: off`";
 const KEEPS_KEYS =
   "signed transfers from the primary are refused until `azimuth dnssec forget` removes this server's keys";
 
-/** `changes.put` may have unchanged zones. Zones with the same harm share a line. `all`: if `before` is an excerpt. */
+/** `put` may include unchanged zones. `all`: all zones before the change, if `before` has only some of them. */
 export function reviewZones(
   before: Pick<DesiredState, "zones">,
   { removed, put }: ListChanges<Zone>,
   served: ServedNames,
   all = before,
 ): string[] {
+  const removedApexes = new Set(removed);
+  const putApexes = new Set(put.map(apexOf));
+  const isZoneAfter: IsZone = (name) =>
+    putApexes.has(name) || (!removedApexes.has(name) && zoneAt(all, name) !== undefined);
+
   const hiding: string[] = [];
-  const [ended, given] = [new Set(removed), new Set(put.map(apexOf))];
-  const isZone: IsZone = (name) =>
-    given.has(name) || (!ended.has(name) && zoneAt(all, name) !== undefined);
   for (const zone of put) {
     if (hiding.length >= HIDING_MAX) break;
     const old = zoneAt(before, zone.apex);
-    if (!old) hiding.push(...hiddenBy(zone, served));
+    if (!old) hiding.push(...findNamesHiddenBy(zone, served));
     if (zone.steered.length > 0)
-      hiding.push(...hiddenSteering(old, zone, isZone).slice(0, HIDING_MAX));
+      hiding.push(...findHiddenSteering(old, zone, isZoneAfter).slice(0, HIDING_MAX));
   }
-  const others = linesOf(before, put, (old, zone) => [
-    ...transferHarms(old, zone),
-    ...signingHarms(old, zone, served),
+
+  const ofSettings = groupFindings(before, put, (old, zone) => [
+    ...findTransferHarms(old, zone),
+    ...findSigningHarms(old, zone, served),
   ]);
-  return [...endedZones(removed), ...hiding, ...others];
+  return [...endedZones(removed), ...hiding, ...ofSettings];
 }
 
 /** New settings that do not have the effect that their author expects. They take nothing away, so they are no harms. */
@@ -55,31 +61,36 @@ export function idleSettings(
   put: readonly Zone[],
   served: ServedNames,
 ): string[] {
-  return linesOf(before, put, (old, zone) => {
-    const [had = [], rules] = [old?.transfer.allowTransfer, zone.transfer.allowTransfer];
-    const isHarm = had.length > 0 && !refusesAll(old!);
-    const isRefused = refusesAll(zone) && rules.length > 0 && !isHarm && !sameValue(had, rules);
-    const isUnset = old !== undefined && isToBeSigned(old) && zone.dnssec === undefined;
+  return groupFindings(before, put, (old, zone) => {
+    // If transfers have worked so far, their refusal is a harm, which `reviewZones` reports.
+    const oldRules = old?.transfer.allowTransfer ?? [];
+    const rules = zone.transfer.allowTransfer;
+    const hadTransfers = oldRules.length > 0 && !refusesTransfers(old!);
+    const hasNewRules = rules.length > 0 && !sameValue(oldRules, rules);
+    const isRefused = refusesTransfers(zone) && !hadTransfers && hasNewRules;
+
+    const dropsSigning = old !== undefined && isToBeSigned(old) && zone.dnssec === undefined;
     return [
-      ...(isRefused ? [REFUSED] : []),
-      ...(isUnset && served.isSigned(zone.apex) ? [STAYS_SIGNED] : []),
+      ...(isRefused ? [SECONDARIES_REFUSED] : []),
+      ...(dropsSigning && served.isSigned(zone.apex) ? [STAYS_SIGNED] : []),
     ];
   });
 }
 
-function linesOf(
+/** One line for each text that `find` returns, with the zones that it was found for. */
+function groupFindings(
   before: Pick<DesiredState, "zones">,
   zones: readonly Zone[],
   find: (old: Zone | undefined, zone: Zone) => readonly string[],
 ): string[] {
-  const zonesBy = new Map<string, string[]>();
+  const apexesByText = new Map<string, string[]>();
   for (const zone of zones) {
     for (const text of find(zoneAt(before, zone.apex), zone)) {
-      if (!zonesBy.has(text)) zonesBy.set(text, []);
-      zonesBy.get(text)!.push(zone.apex);
+      if (!apexesByText.has(text)) apexesByText.set(text, []);
+      apexesByText.get(text)!.push(zone.apex);
     }
   }
-  return [...zonesBy].map(([text, apexes]) => `${listText(apexes, NAMED_MAX)}: ${text}`);
+  return [...apexesByText].map(([text, apexes]) => `${listText(apexes, NAMED_MAX)}: ${text}`);
 }
 
 /** Warnings for a new zone whose parent is on this server. They are no harms: the parent may be changed next. */
@@ -92,6 +103,7 @@ export function trustWarnings(
   if (types === null) return [];
   if (!types.includes(Type.NS))
     return [`${apex}: validators reject it until its signed parent has a delegation`];
+
   const policy = typeof dnssec === "object" ? dnssec : null;
   if (!types.includes(Type.DS) || hasKeys || policy?.awaitsImport) return [];
   const why = policy
@@ -112,26 +124,28 @@ export function endedZones(apexes: readonly string[]): string[] {
   return [`${listText(apexes, NAMED_MAX)}: ${what} no longer served`];
 }
 
-/** `membersOf`: undefined if their number is not known. */
+/** For catalogs that are removed, or become ordinary zones. `countMembers` returns undefined if the number is not known. */
 export function endedCatalogs(
   before: Pick<DesiredState, "zones">,
   { removed, put }: ListChanges<Zone>,
-  membersOf: (apex: string) => number | undefined,
+  countMembers: (apex: string) => number | undefined,
 ): string[] {
-  const plain = put.filter(({ transfer }) => !transfer.catalog).map(apexOf);
-  return [...removed, ...plain].flatMap((apex) => {
-    const members = zoneAt(before, apex)?.transfer.catalog ? membersOf(apex) : 0;
+  const ordinary = put.filter(({ transfer }) => !transfer.catalog).map(apexOf);
+  return [...removed, ...ordinary].flatMap((apex) => {
+    const members = zoneAt(before, apex)?.transfer.catalog ? countMembers(apex) : 0;
     const harm = `${apex}: the zones of this catalog are no longer served`;
     return members === 0 ? [] : `${harm}${members ? `: ${members}` : ""}`;
   });
 }
 
-function hiddenBy({ apex }: Zone, served: ServedNames): string[] {
+/** The names of its parent that a new zone hides. */
+function findNamesHiddenBy({ apex }: Zone, served: ServedNames): string[] {
   const hidden = served.hiddenBy(apex);
   return hidden === null ? [] : [hiddenText(apex, hidden)];
 }
 
-function hiddenSteering(old: Zone | undefined, { apex, steered }: Zone, isZone: IsZone): string[] {
+/** The newly steered names of a zone that one of its child zones hides. */
+function findHiddenSteering(old: Zone | undefined, { apex, steered }: Zone, isZone: IsZone): string[] {
   const hidden = createHiddenNames(apex, isZone);
   for (const [owner, was] of changedNames(old?.steered ?? [], steered))
     if (was === undefined) hidden.addSteered(owner);
@@ -146,14 +160,17 @@ export function hiddenText(
   return `${listText(names, NAMED_MAX)}: hidden in ${hidden.parent} by the new zone ${apex}`;
 }
 
-const refusesAll = ({ steered, transfer }: Zone): boolean =>
+/** A zone with steered names refuses all transfers by default, whatever `allowTransfer` says. */
+const refusesTransfers = ({ steered, transfer }: Zone): boolean =>
   steered.length > 0 && transfer.steered === "refuse";
 
-function transferHarms(old: Zone | undefined, zone: Zone): string[] {
-  if (old === undefined || old.transfer.allowTransfer.length === 0 || refusesAll(old)) return [];
+function findTransferHarms(old: Zone | undefined, zone: Zone): string[] {
+  if (old === undefined || old.transfer.allowTransfer.length === 0 || refusesTransfers(old)) return [];
+
   const rules = zone.transfer.allowTransfer;
-  if (refusesAll(zone) && rules.length > 0) return [REFUSED];
-  const lost = old.transfer.allowTransfer.filter((rule) => !rules.some((by) => covers(by, rule)));
+  if (refusesTransfers(zone) && rules.length > 0) return [SECONDARIES_REFUSED];
+
+  const lost = old.transfer.allowTransfer.filter((rule) => !rules.some((wide) => covers(wide, rule)));
   if (lost.length === 0) return [];
   return [`transfers are no longer allowed to ${listText(lost.map(ruleText), NAMED_MAX)}`];
 }
@@ -162,14 +179,14 @@ function transferHarms(old: Zone | undefined, zone: Zone): string[] {
 function covers(wide: AccessRule, rule: AccessRule): boolean {
   if ((wide.tls && !rule.tls) || (wide.key !== null && wide.key !== rule.key)) return false;
   if (wide.prefix === null || wide.prefix === rule.prefix) return true;
-  return rule.prefix !== null && bitsOf(rule.prefix).startsWith(bitsOf(wide.prefix));
+  return rule.prefix !== null && prefixBits(rule.prefix).startsWith(prefixBits(wide.prefix));
 }
 
-/** The size of its addresses, and its bits. */
-function bitsOf(prefix: string): string {
+/** For 10.0.0.0/8 this is "4 00001010". The size in front keeps an IPv4 prefix from covering an IPv6 one. */
+function prefixBits(prefix: string): string {
   const [address = "", length = "128"] = prefix.split("/");
   const octets = [...(addressFromText(address) ?? [])];
-  const bits = octets.map((one) => one.toString(2).padStart(8, "0")).join("");
+  const bits = octets.map((octet) => octet.toString(2).padStart(8, "0")).join("");
   return `${octets.length} ${bits.slice(0, Number(length))}`;
 }
 
@@ -177,14 +194,16 @@ function ruleText({ prefix, key }: AccessRule): string {
   return `${prefix ?? "any address"}${key === null ? "" : ` with the key ${key}`}`;
 }
 
-function signingHarms(old: Zone | undefined, zone: Zone, served: ServedNames): string[] {
+function findSigningHarms(old: Zone | undefined, zone: Zone, served: ServedNames): string[] {
   const policy = typeof zone.dnssec === "object" ? zone.dnssec : null;
-  const isReplaced = replacesSignatures(zone) && !policy?.awaitsImport;
-  if (isReplaced && old !== undefined && typeof old.dnssec !== "object")
+  const signsWithOwnKeys = replacesSignatures(zone) && !policy?.awaitsImport;
+  const hadNoPolicy = old !== undefined && typeof old.dnssec !== "object";
+  if (signsWithOwnKeys && hadNoPolicy)
     return ["validators reject the new signatures until the parent has a DS for their key"];
-  const isDropped =
+
+  const stopsReplacing =
     old && replacesSignatures(old) && isSecondary(zone) && !replacesSignatures(zone);
-  const harms = isDropped ? [KEEPS_KEYS] : [];
+  const harms = stopsReplacing ? [KEEPS_KEYS] : [];
   if (zone.dnssec === "off" && old?.dnssec !== "off")
     harms.push("the parent is asked to remove the DS, and the zone then stops validating");
   return harms.length > 0 && served.isSigned(zone.apex) ? harms : [];
@@ -195,7 +214,9 @@ export function unknownZones(
   before: DesiredState,
   { removed, put }: ListChanges<Zone>,
 ): Set<string> {
-  const isKnown = (zone: Zone, old = zoneAt(before, zone.apex)): boolean =>
-    isPrimary(zone) || (old !== undefined && isSecondary(old) && isSecondary(zone));
+  const isKnown = (zone: Zone): boolean => {
+    const old = zoneAt(before, zone.apex);
+    return isPrimary(zone) || (old !== undefined && isSecondary(old) && isSecondary(zone));
+  };
   return new Set([...removed, ...put.filter((zone) => !isKnown(zone)).map(({ apex }) => apex)]);
 }
