@@ -128,7 +128,12 @@ export function compileZone(
 
   const isShared = scanned.zone.octets.buffer instanceof SharedArrayBuffer;
   const { steered, ...aliased } = withAliases(scanned, reading);
-  const fitting = fitZone(aliased.zone, aliased.index, steered, isShared ? sharedBuffer : undefined);
+  const fitting = fitZone(
+    aliased.zone,
+    aliased.index,
+    steered,
+    isShared ? sharedBuffer : undefined,
+  );
   const { zone, index } = fitting;
   const scanFaults = [...scanned.faults, ...aliased.faults, ...fitting.faults];
 
@@ -322,4 +327,3 @@ function buildLargeZone(input: Indexed, before: readonly Fault[], link: WorkLink
   if ("key" in denial) return { built: null, faults: [...faults, denial] };
   return { built: joinRanges(served, draft, ranges, denial), faults };
 }
-

@@ -94,7 +94,9 @@ export class EditedAliases {
     for (const [apex, known] of this.#knownTargets) {
       const zone = zonesWithAliases.has(apex) && zoneAt(this.#loop().core.desired, apex);
       if (!zone) continue;
-      const fresh = services.zonePart(apex).aliases?.filter(({ target }) => !known.includes(target));
+      const fresh = services
+        .zonePart(apex)
+        .aliases?.filter(({ target }) => !known.includes(target));
       this.#report.addNewWarnings([], findBrokenAliases(zone, fresh), apex);
     }
   }

@@ -136,7 +136,8 @@ class EditReviewer {
       if (isOwnFiles) this.#signing.configured(before, state, changes);
 
       // A zone folder can bring other zones although the text of the configuration is the same.
-      const hasSameZones = changes.removed.length === 0 && before.zones.length === state.zones.length;
+      const hasSameZones =
+        changes.removed.length === 0 && before.zones.length === state.zones.length;
       if (previous?.digest === loaded.digest && hasSameZones) return;
 
       // The review of an earlier edit ends here, before this one changes the table.

@@ -25,7 +25,7 @@ export const isPointer = (type: number): boolean => type === Type.CNAME || type 
 /** The types of the records and policies of a name, which must be in lower case. */
 export type TypesAt = (owner: Uint8Array) => readonly number[];
 
-export const HIDDEN = "hidden by a new delegation";
+const HIDDEN = "hidden by a new delegation";
 export const DANGLING = "all clients get no address, because the new target does not exist";
 
 export interface RecordHarms {
@@ -242,9 +242,11 @@ export function reviewRecords(
       review.compareDs(owner, formerRdatas.get(rrsetKey({ owner, type })) ?? [], rdatas);
 
     const isNewDelegation =
-      type === Type.NS && !formerRdatas.has(rrsetKey({ owner, type })) && owner.length > apex.length;
+      type === Type.NS &&
+      !formerRdatas.has(rrsetKey({ owner, type })) &&
+      owner.length > apex.length;
     const below = isNewDelegation ? zone.below(owner) : null;
-    if (below === null) continue;
+    if (!below) continue;
     for (const name of [owner, ...below])
       if (typesAfter(name).some(isAnswer)) review.noteHidden(name);
   }
@@ -264,8 +266,7 @@ const OF_DELEGATION: readonly number[] = [Type.NS, Type.DS, Type.NSEC, Type.RRSI
 export const givesAddress = (type: number): boolean => WITH_ADDRESS.includes(type);
 
 /** False for the types that belong to a delegation, and that the parent zone still serves at a zone cut. */
-export const isAnswer = (type: number): boolean =>
-  !OF_DELEGATION.includes(type);
+export const isAnswer = (type: number): boolean => !OF_DELEGATION.includes(type);
 
 /** At or below a zone cut. */
 export function isDelegated(owner: Uint8Array, apex: Uint8Array, typesAt: TypesAt): boolean {

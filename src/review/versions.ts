@@ -200,7 +200,8 @@ export function* reviewAdded(
       if (ref === undefined) break;
 
       const recordsAt = (name: Uint8Array) => typesInTable(views, zone, name).records;
-      for (const owner of listOwners({ views, ref }, apex)) hidden.addRecords(owner, () => [], recordsAt);
+      for (const owner of listOwners({ views, ref }, apex))
+        hidden.addRecords(owner, () => [], recordsAt);
       yield;
     }
     for (const line of hidden.harms()) harms.push(line);

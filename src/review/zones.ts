@@ -22,7 +22,8 @@ import type { ServedNames } from "./served-names.ts";
 const NAMED_MAX = 5;
 /** The search for hidden names stops after so many lines, since each search reads all names of the parent zone. */
 const HIDING_MAX = 20;
-const SECONDARIES_REFUSED = "secondaries are refused, because steered names need `transferSteered: flatten`";
+const SECONDARIES_REFUSED =
+  "secondaries are refused, because steered names need `transferSteered: flatten`";
 const STAYS_SIGNED = "the zone stays signed until it gets `dnssec: off`";
 const KEEPS_KEYS =
   "signed transfers from the primary are refused until `azimuth dnssec forget` removes this server's keys";
@@ -145,7 +146,11 @@ function findNamesHiddenBy({ apex }: Zone, served: ServedNames): string[] {
 }
 
 /** The newly steered names of a zone that one of its child zones hides. */
-function findHiddenSteering(old: Zone | undefined, { apex, steered }: Zone, isZone: IsZone): string[] {
+function findHiddenSteering(
+  old: Zone | undefined,
+  { apex, steered }: Zone,
+  isZone: IsZone,
+): string[] {
   const hidden = createHiddenNames(apex, isZone);
   for (const [owner, was] of changedNames(old?.steered ?? [], steered))
     if (was === undefined) hidden.addSteered(owner);
@@ -165,12 +170,15 @@ const refusesTransfers = ({ steered, transfer }: Zone): boolean =>
   steered.length > 0 && transfer.steered === "refuse";
 
 function findTransferHarms(old: Zone | undefined, zone: Zone): string[] {
-  if (old === undefined || old.transfer.allowTransfer.length === 0 || refusesTransfers(old)) return [];
+  if (old === undefined || old.transfer.allowTransfer.length === 0 || refusesTransfers(old))
+    return [];
 
   const rules = zone.transfer.allowTransfer;
   if (refusesTransfers(zone) && rules.length > 0) return [SECONDARIES_REFUSED];
 
-  const lost = old.transfer.allowTransfer.filter((rule) => !rules.some((wide) => covers(wide, rule)));
+  const lost = old.transfer.allowTransfer.filter(
+    (rule) => !rules.some((wide) => covers(wide, rule)),
+  );
   if (lost.length === 0) return [];
   return [`transfers are no longer allowed to ${listText(lost.map(ruleText), NAMED_MAX)}`];
 }

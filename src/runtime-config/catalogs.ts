@@ -218,7 +218,9 @@ function takeUnrelated(s: CatalogState, given: DesiredState): boolean {
 
 function warningsOf({ seen }: CatalogState): readonly string[] {
   const count = [...seen.values()].filter(({ broken }) => broken !== null).length;
-  return count === 0 ? [] : [`catalogs whose latest version is not fully applied: ${count}; see azimuth zones`];
+  return count === 0
+    ? []
+    : [`catalogs whose latest version is not fully applied: ${count}; see azimuth zones`];
 }
 
 /** Reads each catalog whose version is new; true if any list is another one now. */

@@ -226,5 +226,5 @@ async function commit<T>(
       return { ...result, unserved: await store({ method: "served", change }) };
     }
   }
-  return { kind: "unavailable", reason: "it kept conflicting with other changes: try again"  };
+  return { kind: "unavailable", reason: "it kept conflicting with other changes: try again" };
 }

@@ -62,7 +62,10 @@ export function createOverridesAfterExport(
     }
 
     if (last?.given !== given) {
-      const result = adjustReplacedRows(adjustEditedRows(given, known.edited, files), known.replaced);
+      const result = adjustReplacedRows(
+        adjustEditedRows(given, known.edited, files),
+        known.replaced,
+      );
       last = { given, result };
     }
     return last.result;

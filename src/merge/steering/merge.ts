@@ -193,6 +193,9 @@ export function conflictLines({ files, view, held, suspended }: Merged): readonl
   );
   const ofLoads = [...view.sections.pools]
     .filter(([, pool]) => lacksLoad(view, pool))
-    .map(([id]) => `pool ${id} is served without load data, because the files no longer define its load`);
+    .map(
+      ([id]) =>
+        `pool ${id} is served without load data, because the files no longer define its load`,
+    );
   return [...ofHeld, ...ofSuspended, ...ofLoads].sort();
 }

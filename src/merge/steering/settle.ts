@@ -68,7 +68,9 @@ export function settle(
     return (counting.get(poolKey) ?? resting.get(poolKey))?.value ? null : "holds";
   };
 
-  for (const [text, before] of [...all.others, ...listNamesToSettle(files, all)].sort(endpointsLast)) {
+  for (const [text, before] of [...all.others, ...listNamesToSettle(files, all)].sort(
+    endpointsLast,
+  )) {
     const key = keyOf(text);
     const poolDeletion = findPoolDeletion(key, before);
     const fits = hasPool(key) && !unfit.has(text) && poolDeletion !== "overridden";

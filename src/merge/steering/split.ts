@@ -144,7 +144,9 @@ function listRemembered(files: View, key: ResourceKey, row: LiveRow): readonly T
 
   // The number is lower, but the resource is the same, so the files have seen these changes after all.
   if (exportNumber === 0) return kept.filter((change) => !newlyUnseen.includes(change));
-  return kept.map((change) => (newlyUnseen.includes(change) ? { ...change, exportNumber } : change));
+  return kept.map((change) =>
+    newlyUnseen.includes(change) ? { ...change, exportNumber } : change,
+  );
 }
 
 /** Several exports have led back to where they began, so files from before them look like the last one. */

@@ -2,9 +2,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { propertiesShape } from "../../../../src/features/zones/schemas.ts";
-import { afterDeletion, changedFields, type ZoneHome, zoneOfFiles } from "../../../../src/merge/settings/home.ts";
-import { overriddenIn, settleHome, withLater } from "../../../../src/merge/settings/exported-zones.ts";
+import {
+  overriddenIn,
+  settleHome,
+  withLater,
+} from "../../../../src/merge/settings/exported-zones.ts";
 import { shownSettings, withEdit } from "../../../../src/merge/settings/field-changes.ts";
+import {
+  afterDeletion,
+  changedFields,
+  type ZoneHome,
+  zoneOfFiles,
+} from "../../../../src/merge/settings/home.ts";
 import { decodeSettings } from "../../../../src/resource/zone-settings.ts";
 import { loadFiles } from "../../resource/overlay/support.ts";
 
