@@ -150,7 +150,7 @@ function refuseBody({ headers, bodyMax = 0 }: Knock): Reply | null {
   return Number(size) > BODY_MAX || coding !== undefined ? problemReply(413, NO_BODY) : null;
 }
 
-export const NO_BODY = "Requests to this path have no body.";
+export const NO_BODY = "Requests to this path must not have a body.";
 
 export function bodyTooLarge(bodyMax: number): Reply {
   return problemReply(413, `The body has more than ${bodyMax} bytes.`);

@@ -25,7 +25,7 @@ export function openPassedOn(
   const admit = createAdmission(ELSEWHERE, { ...options, address: ELSEWHERE });
   const answer = async ({ operation, token, text, from }: Arrived<PassedRequest>) => {
     const row = routes.find(({ id, isPassedOn }) => isPassedOn && id === operation);
-    if (row === undefined) throw new Error("followers cannot pass this on");
+    if (row === undefined) throw new Error("a follower cannot forward this request");
     const peer = plainAddress(from);
     const headers = { authorization: `Bearer ${token}`, "content-length": `${text.length}` };
     const caller = admit({ headers, method: row.method, peer, tls: null }, row);
@@ -73,5 +73,5 @@ function run(
 /** The follower knows the token, so the client is to try another server, not another token. */
 function refusalOf(reply: Reply, { view }: Pick<AppOptions, "view">): Reply {
   if (reply.status !== 401) return reply;
-  return problemReply(503, `This was passed on to ${view.name()}, which does not know the token.`);
+  return problemReply(503, `The request was forwarded to ${view.name()}, which does not know the token.`);
 }

@@ -70,7 +70,7 @@ export const routes: readonly RouteRow[] = [
     role: "read",
     rights: "own",
     path: "/api/v1/caller",
-    doc: "Who you are for this server, your role, and the operations that you may use.",
+    doc: "Your name on this server, your role, and the operations that you may use.",
     query: noQuery,
     replies: [one("Caller", "Name and role.")],
     handle: (view, _, { caller, role, rights, session }): Reply => {
@@ -142,7 +142,7 @@ export const routes: readonly RouteRow[] = [
       const done = await view.reload();
       if (done.ok) return jsonReply(done);
       if (done.reasons.includes(STILL_COMPILING))
-        return problemReply(422, "The reload has not ended yet, and continues.", done.reasons);
+        return problemReply(422, "The reload has not ended yet. It continues in the background.", done.reasons);
       const detail = done.inForce
         ? "The configuration is in force, but some of its files cannot be used. Their previous versions stay in service."
         : "The configuration was refused. The previous one stays in service.";

@@ -89,7 +89,7 @@ export function createApiService(options: ApiServiceOptions): ApiService {
   const audit = openAuditFile(stateFolder);
   const { append: onChange, failure } = createAuditQueue(audit, log);
   const auditFailure = (): readonly string[] =>
-    failure() === null ? [] : [`the audit log lacks the last change: ${failure()}`];
+    failure() === null ? [] : [`the last change could not be written to the audit log: ${failure()}`];
   const missing: string[] = [];
   const onMissing: MissingListener = (reason) => {
     missing.push(reason);
@@ -167,7 +167,7 @@ function whyClosed({ node: { api }, configuration, stored }: ApiServiceOptions):
       .some((hash) => stored.valid(hash) !== null)
   )
     return [];
-  return [`${listenText(api)} needs a token, and there is no valid one`];
+  return [`${listenText(api)} needs a token, and there is no valid one: create one with \`azimuth token add\``];
 }
 
 async function passingOf(

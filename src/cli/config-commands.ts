@@ -35,7 +35,7 @@ const verbs: readonly Verb<ConfigActions>[] = [
   {
     name: "check",
     summary: "check a configuration for errors",
-    doc: "Reads the configuration, its zones and its maps like a server, and prints all errors and warnings. For zones with `dnssec`, it prints the signatures, memory and time that they need. In the checkout of a cluster, secrets and databases that are not on this machine are left to the servers. Changes nothing.",
+    doc: "Reads the configuration, its zones and its maps like a server, and prints all errors and warnings. For zones with `dnssec`, it prints the signatures, memory and time that they need. In the checkout of a cluster, secrets and databases that are not on this machine are checked only on the servers. Changes nothing.",
     arguments: [configArgument],
     options: [config, json, color],
     negative: "there is an error; warnings are ignored",
@@ -81,7 +81,7 @@ export const configCommands: Commands = {
 
 const NAMED_MAX = 10;
 const BETTER_MAP =
-  "each country is one point. `database: builtin` knows states and cables; `azimuth what-if` shows who would move";
+  "each country is one point. `database: builtin` also has states and undersea cables; `azimuth what-if` shows which clients would move";
 
 async function runCheck(context: VerbContext<ConfigActions>, config: string): Promise<number> {
   const { terminal } = context;
@@ -100,7 +100,7 @@ async function runCheck(context: VerbContext<ConfigActions>, config: string): Pr
     if (report.leftToServers?.length) {
       const names = report.leftToServers.map((name) => name.replace(`${terminal.folder}/`, ""));
       const list = printable(listText(names, NAMED_MAX));
-      terminal.out(`Left to the servers, see \`azimuth apply --dry-run\`: ${list}.\n`);
+      terminal.out(`Checked only on the servers, see \`azimuth apply --dry-run\`: ${list}.\n`);
     }
     terminal.out(summaryText(report));
     // No finding: scripts may rely on a check without any.

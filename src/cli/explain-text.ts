@@ -143,7 +143,7 @@ function sharedText({ by, pops }: NonNullable<Steering["shared"]>): string {
   const parts = pops.map(({ pop, part }) => `${pop} ${Math.round(100 * part)} %`);
   const notes = pops.flatMap(({ pop, fullRatio = 0, resource, doubted }) => [
     ...(resource ? [`; ${pop} uses ${Math.round(100 * fullRatio)} % of its ${resource}`] : []),
-    ...(doubted ? [`; the reports of ${pop} are doubted`] : []),
+    ...(doubted ? [`; the load reports of ${pop} are implausible`] : []),
   ]);
   return `${parts.join(", ")}, by ${by}${notes.join("")}`;
 }

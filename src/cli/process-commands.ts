@@ -146,7 +146,7 @@ async function runStop(context: ServerContext<ProcessActions>): Promise<number> 
   if (ended && isService && !keepServiceStopped()) {
     if (context.json) terminal.out(jsonText({ ended: false }));
     terminal.err(
-      "azimuth: systemd starts the server again: run `systemctl stop azimuth` as root\n",
+      "azimuth: systemd will restart the server: run `systemctl stop azimuth` as root\n",
     );
     return exitCodes.NEGATIVE;
   }

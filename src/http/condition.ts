@@ -65,7 +65,7 @@ async function handleTagged(
     const tag = tagOf(view, request);
     if (tag !== null && wanted.includes(tag)) return handle();
     const now = tag === null ? "it does not exist" : `its ETag is ${tag}`;
-    return problemReply(412, `This has changed since you read it: ${now} now.`);
+    return problemReply(412, `The resource has changed since you read it: ${now} now.`);
   });
 }
 

@@ -233,7 +233,7 @@ export function list(document: ShapeName | NamedShape, doc: string): ReplyRow {
   return { status: 200, doc, body: { list: document.name }, defines: document };
 }
 
-export const CHANGED = one("Problem", "`If-Match` is not the ETag that it has now.", 412);
+export const CHANGED = one("Problem", "`If-Match` is not the current ETag.", 412);
 
 /** The author of a change, for the list of changes. The prefix sets an unverified name apart from a token. */
 export function nameAuthor({ caller, user = "" }: Pick<RouteRequest, "caller" | "user">): string {

@@ -143,7 +143,7 @@ test("a request that cannot be served is refused before it is read", { skip }, a
   const chunked = ["--header", "Transfer-Encoding: chunked"];
   assert.equal((await curl(...ca, ...bearer("a"), ...body, ...chunked, reload)).status, 413);
   assert.equal(large.status, 413);
-  assert.match(large.body.detail, /no body/);
+  assert.match(large.body.detail, /must not have a body/);
   const origin = ["--header", "Origin: https://evil.example"];
   assert.equal((await curl(...ca, ...bearer("a"), ...origin, `${url}/metrics`)).status, 403);
   const plain = await curl(`${url.replace("https:", "http:")}/metrics`);

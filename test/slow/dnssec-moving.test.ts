@@ -302,7 +302,7 @@ test("one signer of a cluster takes the keys, and no server answers before", {
   }
   for (const name of all)
     assert.notEqual((await askSigned(at(cluster.port(name)), APEX, "SOA"))?.rcode, "NOERROR");
-  assert.match((await verb("edge", ...FROM_FILE)).err, /ask a signer/);
+  assert.match((await verb("edge", ...FROM_FILE)).err, /a server that signs/);
   const done = await verb("ns2", ...FROM_FILE);
   assert.equal(done.code, 0, done.err);
   for (const name of all) {

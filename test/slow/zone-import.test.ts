@@ -43,7 +43,7 @@ test("any member takes an import and its undo, and a follower serves them", asyn
   assert.match(await on("edge", "zone import a.test export", 1), /ns1/);
   await on("ns2", "zone import a.test export");
   assert.deepEqual(await answers(), Array(3).fill("192.0.2.2"));
-  assert.match(await on("ns1", "zone import a.test export"), /so already/);
+  assert.match(await on("ns1", "zone import a.test export"), /already has these records/);
   await on("ns1", "undo --yes");
   assert.deepEqual(await answers(), Array(3).fill("192.0.2.1"));
 });

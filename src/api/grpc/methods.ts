@@ -41,7 +41,7 @@ function watchMethod({ view }: GrpcOptions, { input, output }: ProtoMethod): Grp
   return (call, octets) => {
     const request = decodeMessage(input, octets);
     if (request === null) return call.refuse(notA(input));
-    if (watches.isFull()) return call.refuse(problemReply(429, "Too many clients watch."));
+    if (watches.isFull()) return call.refuse(problemReply(429, "Too many Watch streams are open."));
     call.begin();
     const after = (request["after"] as number | undefined) ?? null;
     watches.start(call.replies, after, call.caller.stored?.isValid);
@@ -61,7 +61,7 @@ function reflectionMethod(reflect: (octets: Buffer) => Buffer | null): GrpcMetho
   };
 }
 
-const notA = ({ name }: ProtoMessage): Reply => problemReply(400, `The message is no ${name}.`);
+const notA = ({ name }: ProtoMessage): Reply => problemReply(400, `The message is not a valid ${name}.`);
 
 function run(options: GrpcOptions, method: ProtoMethod, call: Call, octets: Buffer): void {
   const { row, input } = method;

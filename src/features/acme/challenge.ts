@@ -49,7 +49,7 @@ export function whyFull(all: readonly Pick<Challenge, "zone">[], zone: string): 
   const own = all.filter((one) => one.zone === zone).length;
   return own < ZONE_RESERVE
     ? null
-    : `there are ${all.length} challenges already, ${own} of them in this zone`;
+    : `there are ${all.length} challenges already, ${own} of them in this zone: remove some, or wait until they expire`;
 }
 
 export function putChallenge(challenge: Challenge): Write {

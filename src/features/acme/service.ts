@@ -159,7 +159,7 @@ async function remove(
   const keys = asked.flatMap((one) => ("refusal" in one ? [] : keyOf(one)));
   if (keys.length > 0) await catchUp(c);
   if (c.old.waiting().some((one) => keys.includes(keyOf(one)))) {
-    return unavailable(new Error("the journal of its zone is not taken over yet"));
+    return unavailable(new Error("the zone's journal from an earlier version is not moved into the store yet: try again"));
   }
   const isAllowed = (one: Challenge | NoPlace): boolean =>
     "refusal" in one || !denialOf(request, one);
@@ -256,7 +256,7 @@ function untilDecided(c: Challenges, zone: string, attempt: Attempt): Promise<Ch
       const reply = await attempt(version);
       if (reply !== null) return reply;
     }
-    throw new Error("it kept conflicting with other changes: try again");
+    throw new Error("the change kept conflicting with other changes: try again");
   });
 }
 

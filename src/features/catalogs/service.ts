@@ -64,7 +64,7 @@ export const service = defineService("catalogs", (host): Service => {
       const { catalogs = [] } = configuration.state.loaded.state;
       const taken = catalogs.filter(({ apex }) => zoneAt(own(), apex) !== undefined);
       const texts = taken.map(
-        ({ apex }) => `the catalog ${apex} is not produced: a zone has its name`,
+        ({ apex }) => `the catalog ${apex} is not produced: a zone has the same name`,
       );
       return [
         ...texts,

@@ -23,7 +23,7 @@ const verbs: readonly Verb[] = [
     negative: "the zone is not signed by Azimuth, or a zone has a problem",
     examples: [
       { line: "azimuth dnssec status", doc: "all signed zones" },
-      { line: "azimuth dnssec status example.org", doc: "what to do for this one" },
+      { line: "azimuth dnssec status example.org", doc: "details and next step of one zone" },
     ],
     run: lazy(async () => (await handlers()).runStatus),
   },
@@ -47,7 +47,7 @@ const verbs: readonly Verb[] = [
         name: "key",
         required: true,
         values: ["zsk", "ksk", "algorithm"],
-        doc: "What is replaced. A single key is `ksk`.",
+        doc: "What to replace. For a zone with a single key (CSK), use `ksk`.",
       },
     ],
     options: ofServer,
@@ -67,7 +67,7 @@ const verbs: readonly Verb[] = [
   },
   {
     name: "dnssec forget",
-    summary: "give up the keys of a zone, and leave its DS alone",
+    summary: "retire the keys of a zone without removing its DS",
     doc: "For a zone that another signer takes over, or that was removed. The key files move to the folder `retired`. To make a zone unsigned, use `dnssec: off` instead.",
     arguments: [zone],
     options: [
@@ -102,10 +102,10 @@ const verbs: readonly Verb[] = [
       },
       ...ofServer,
     ],
-    negative: "the server does not wait for that",
+    negative: "the server is not waiting for this confirmation",
     examples: [
       { line: "azimuth dnssec confirm ds example.org --ttl 86400", doc: "the parent has the DS" },
-      { line: "azimuth dnssec confirm clock", doc: "follow the clock after a jump" },
+      { line: "azimuth dnssec confirm clock", doc: "accept the clock after a jump" },
     ],
     run: lazy(async () => (await handlers()).runConfirm),
   },
@@ -129,7 +129,7 @@ const verbs: readonly Verb[] = [
       },
       {
         flags: "--offline",
-        doc: "Write to the state folder of a server that does not run, as before its first start.",
+        doc: "Write to the state folder of a server that is not running, for example before its first start.",
       },
       {
         flags: "--source-serial <serial>",

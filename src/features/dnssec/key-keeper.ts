@@ -136,7 +136,7 @@ async function keepZones(
 }
 
 const NO_COPY =
-  "the cluster has no copy of a key; the server that has its file must run, with node.signing.secretFile";
+  "the cluster has no copy of a key: start the server that has the key file, with node.signing.secretFile set";
 
 interface Row {
   readonly apex: string;

@@ -188,7 +188,7 @@ async function addKeys({ host, sharing, inTurn }: Ring, batch: readonly Addition
     for (const { resolve } of saved) resolve();
   } catch (error) {
     for (const { apex, reject } of batch) {
-      const detail = `a key of ${apex} cannot be given to the cluster: ${reasonOf(error)}`;
+      const detail = `a key of ${apex} cannot be stored in the cluster: ${reasonOf(error)}`;
       reject(new KeyError(keyFault("DNSSEC_KEY_UNSAVED", zoneFolder(stateFolder, apex), detail)));
     }
   }

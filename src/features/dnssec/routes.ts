@@ -24,7 +24,7 @@ const status = () => import("./status.ts");
 const params = { zone: "Name of the zone; the final dot may be left out." };
 const NOT_SIGNED = one("Problem", "There is no such zone, or it is not signed.", 404);
 const refusals = [
-  one("Problem", "It is not possible now, see `detail`.", 422),
+  one("Problem", "The action is not possible now, see `detail`.", 422),
   one("Problem", "Keys cannot be changed at the moment. Try again.", 503),
 ];
 
@@ -66,7 +66,7 @@ export const routes: readonly RouteRow[] = [
     params,
     query: noQuery,
     body: z.strictObject({
-      key: z.enum(["zsk", "ksk", "algorithm"]).describe("What is replaced. A single key is `ksk`."),
+      key: z.enum(["zsk", "ksk", "algorithm"]).describe("What to replace. For a zone with a single key (CSK), use `ksk`."),
     }),
     replies: [one(dnssecDocument, "The rollover has begun."), NOT_SIGNED, ...refusals],
     handle: (dnssec, _, request, { key }) =>
@@ -83,7 +83,7 @@ export const routes: readonly RouteRow[] = [
     params,
     query: noQuery,
     replies: [
-      one(dnssecDocument, "The rollover has ended, or is on its way back."),
+      one(dnssecDocument, "The rollover has ended, or is being reversed."),
       NOT_SIGNED,
       ...refusals,
     ],
@@ -127,10 +127,10 @@ export const routes: readonly RouteRow[] = [
     params,
     query: noQuery,
     body: z.strictObject({
-      ds: z.enum(["seen", "gone"]).describe("It has the wanted DS, or none any more."),
+      ds: z.enum(["seen", "gone"]).describe("Whether the parent now has the wanted DS, or no DS any more."),
       ttlSecs: z.int().min(0).max(TTL_SECS_MAX).optional().describe("TTL of the DS at the parent."),
     }),
-    replies: [one(dnssecDocument, "It is accepted."), NOT_SIGNED, ...refusals],
+    replies: [one(dnssecDocument, "The confirmation is accepted."), NOT_SIGNED, ...refusals],
     handle: (dnssec, _, request, { ds, ttlSecs }) =>
       zoneReply(dnssec, request, ({ stepper }, apex) =>
         stepper.confirm(apex, { kind: `ds-${ds}`, ...(ttlSecs !== undefined && { ttlSecs }) }),
@@ -143,7 +143,7 @@ export const routes: readonly RouteRow[] = [
     role: "operate",
     rights: "manage",
     path: "/api/v1/zones/:zone/dnssec/import",
-    doc: "Takes over the keys of another signer. The zone may be added later. The audit log does not get the body.",
+    doc: "Takes over the keys of another signer. The zone may be added later. The body is not written to the audit log.",
     params,
     query: z.strictObject({
       dryRun: z.enum(["true", "false"]).optional().describe("With `true`, nothing is changed."),
@@ -204,9 +204,9 @@ export const routes: readonly RouteRow[] = [
     doc: "States that a server answers no queries any more, so that no rollover waits for it.",
     query: noQuery,
     body: z.strictObject({
-      server: z.string().min(1).max(255).describe("As `waitsFor` of a zone names it."),
+      server: z.string().min(1).max(255).describe("Name of the server, as in `waitsFor` of a zone."),
     }),
-    replies: [one("Condition", "It is accepted."), ...refusals],
+    replies: [one("Condition", "The confirmation is accepted."), ...refusals],
     async handle(dnssec, _, __, { server }) {
       const used = await dnssec.ifUsed();
       if (used === null) return problemReply(422, "No zone is signed.");

@@ -67,7 +67,7 @@ export function runConfirm(call: Call<{ readonly ttl?: string }>): Outcome | Pro
     const body = { ds: what === "ds" ? "seen" : "gone", ...(ttl && { ttlSecs: Number(ttl) }) };
     return change(call, { path: `${zonePath(name)}/confirm`, body });
   }
-  if (ttl !== undefined) return { misuse: "--ttl belongs to ds and no-ds" };
+  if (ttl !== undefined) return { misuse: "--ttl is allowed only with ds and no-ds" };
   if ((what === "clock") !== (name === undefined)) {
     return { misuse: what === "clock" ? "clock takes no name" : "absent needs a server" };
   }
@@ -89,7 +89,7 @@ export function runExport(call: Call<{ readonly private?: string }>): Outcome | 
     return printRecords(call, publicRecords, ({ zone }) => `${zone} has no keys`);
   }
   if (server !== undefined || socket !== undefined) {
-    return { misuse: "no server sends private keys: --private needs the configuration of one" };
+    return { misuse: "--private reads the state folder, so run it on a server that has the keys, without --server or --socket" };
   }
   const apex = nameToText(lowerName(nameFromText(call.args[0]!)!));
   return withConfig(call, undefined, async (config) => {

@@ -30,10 +30,10 @@ export const dnssecDocument = {
     zone: z.string(),
     policy: z.string().nullable().describe("Its option `dnssec`; null if it has none."),
     phase: z.enum(ZONE_PHASES).describe("`pending`: it has no keys, or their state is unknown."),
-    condition: z.enum(CONDITIONS).describe("The worst that is wrong on this server."),
+    condition: z.enum(CONDITIONS).describe("The most severe problem of the zone on this server."),
     since: time("When the phase began."),
     next: z.string().describe("What happens next, and when."),
-    nextAt: time("Null if that depends on others, or if nothing is planned."),
+    nextAt: time("Null if the time depends on other servers, or if nothing is planned."),
     waitsFor: texts,
     action: z
       .string()
@@ -64,14 +64,14 @@ export const importDocument = {
         .pick({ tag: true, algorithm: true, role: true, signsKeys: true, signsZone: true })
         .extend({
           hasPrivateKey: z.boolean(),
-          hasDs: z.boolean().describe("As far as it was seen."),
+          hasDs: z.boolean().describe("The parent was seen to have a DS for this key."),
         }),
     ),
     denial: z.enum(["nsec", "nsec3"]),
-    formerSerial: count.describe("That of the former signer."),
+    formerSerial: count.describe("The serial at the former signer."),
     serial: count
       .nullable()
-      .describe("The first one here; null while the unsigned zone is unknown."),
+      .describe("The first serial that Azimuth serves; null while the unsigned zone is unknown."),
     notes: texts,
   }),
 };

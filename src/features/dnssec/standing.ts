@@ -108,7 +108,7 @@ export function troubleOf(standing: Standing | undefined): ZoneTrouble | null {
 }
 
 const NOT_RENEWED =
-  "its signatures are not renewed: look at the log, and on a server without keys at `azimuth fleet`";
+  "its signatures are not renewed: check the log, and on a server without keys also `azimuth fleet`";
 
 function problemOf(condition: ZoneCondition, cause: string, expiresAt: number): string {
   if (condition === "unsigned") return `it is served unsigned: ${cause}`;

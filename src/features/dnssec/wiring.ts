@@ -204,7 +204,7 @@ function hasSignatures({ memory: { table, control } }: Host, apex: string): bool
   return servedZone(table, currentRoot(control), nameFromText(apex)!)?.signed === true;
 }
 
-const NO_KEYS_THERE = "its signer has made no keys for it: see `azimuth fleet`";
+const NO_KEYS_THERE = "the signing server has made no keys for this zone: see `azimuth fleet`";
 
 /** Its next version is signed, but does not fit. */
 function lackOfRoom(serving: ServingView, apex: string): Fault | null {

@@ -97,5 +97,5 @@ async function commitEdits(
     }
     if (!done.isOutdated) throw new Refusal(done.reason, done.outcome === "refused" ? 422 : 503);
   }
-  throw new Refusal("It kept conflicting with other changes. Try again.", 503);
+  throw new Refusal("The change kept conflicting with other changes. Try again.", 503);
 }

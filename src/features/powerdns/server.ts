@@ -33,7 +33,7 @@ export function getConfig(): Reply {
 export function getStatistics(call: Call): Reply {
   const { host, request } = call;
   if (request.rights !== undefined)
-    throw new Refusal("Statistics need a token without rights", 403);
+    throw new Refusal("Statistics need a token that is not limited by `rights`", 403);
   const readers = countingReaders(host.data);
   const values = {
     queries: readers.reduce((sum, { reader }) => sum + queriesOf(host.memory, reader), 0),

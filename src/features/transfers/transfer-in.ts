@@ -135,7 +135,7 @@ async function receive(
   const applied =
     receipt.kind === "steps" ? applySteps(context, job, receipt.steps.map(kept), draft) : null;
   soa = applied?.soa ?? soa;
-  if (soa === null) return failed("the differences do not match our version");
+  if (soa === null) return failed("the differences (IXFR) do not match the version on this server");
   const end = { kind: "received", serial: soaSerial(soa), times: timesOf(soa), left } as const;
   if (applied?.edit) return { ...end, edit: applied.edit };
 

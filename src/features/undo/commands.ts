@@ -25,7 +25,7 @@ export const commands: Commands = {
       ],
       negative: null,
       examples: [
-        { line: "azimuth changes --zone example.org", doc: "what has happened to a zone" },
+        { line: "azimuth changes --zone example.org", doc: "the changes of one zone" },
       ],
       run: lazy(async () => (await handlers()).runChanges),
     },
@@ -43,14 +43,14 @@ export const commands: Commands = {
       ],
       options: [
         { flags: "-y, --yes", doc: "Do not ask for confirmation." },
-        { flags: "--dry-run", doc: "Only show what it would do." },
+        { flags: "--dry-run", doc: "Only show what the undo would do." },
         { flags: "--force", doc: "Overwrite later changes to the same data." },
         ...ofServer,
       ],
       negative: "there is no such change, or its undo was refused",
       examples: [
         { line: "azimuth undo", doc: "the last change" },
-        { line: "azimuth undo 42 --yes", doc: "that change alone" },
+        { line: "azimuth undo 42 --yes", doc: "only change 42, without confirmation" },
       ],
       run: lazy(async () => (await handlers()).runUndo),
     },

@@ -66,7 +66,7 @@ export const routes: readonly RouteRow[] = [
     replies: [
       one(PAST_CHANGE, "The change that is undone."),
       one("Problem", "The history has no such change.", 404),
-      one("Problem", "It is undone already, or a later change would be overwritten.", 409),
+      one("Problem", "The change is already undone, or a later change would be overwritten.", 409),
       one("Problem", "The earlier state is no longer valid, see `reasons`.", 422),
       one("Problem", "The undo cannot be stored, or a server does not serve it.", 503),
     ],
@@ -99,7 +99,7 @@ async function undoReply(
     return problemReply(409, `Change ${change.id} was undone by change ${change.undoneBy}.`);
   const done = await undo({ host, change, request, force, dryRun });
   if ("warnings" in done) return jsonReply({ ...documentOf(change), warnings: done.warnings });
-  const advice = done.status === 409 ? " Undo the later change first, or use force." : "";
+  const advice = done.status === 409 ? " Undo the later change first, or use --force (API: force=true)." : "";
   return problemReply(
     done.status,
     `The undo of change ${change.id} has failed.${advice}`,

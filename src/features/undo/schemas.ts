@@ -3,20 +3,20 @@
 import * as z from "zod";
 
 export const pastChangeShape = z.looseObject({
-  id: z.string().describe("The same on all servers of a cluster."),
+  id: z.string().describe("Id of the change. It is the same on all servers of a cluster."),
   at: z.string().describe("ISO 8601."),
   by: z
     .string()
     .describe(
       "The token, certificate or TSIG key. Without one: `local user` and the name that the client gave, or empty.",
     ),
-  summary: z.string().describe("What it has changed."),
+  summary: z.string().describe("A summary of the change."),
   restores: z
     .array(z.string())
-    .describe("What its undo does, in at most 21 lines. Empty if it was too large to be kept."),
+    .describe("What its undo does, in at most 21 lines. Empty if the change was too large for the history."),
   undoes: z.string().optional().describe("The change that this one reverted."),
   undoneBy: z.string().optional(),
-  warnings: z.array(z.string()).optional().describe("Of its undo."),
+  warnings: z.array(z.string()).optional().describe("Warnings about the undo."),
 });
 
 export type PastChangeDocument = z.infer<typeof pastChangeShape>;

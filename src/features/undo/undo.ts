@@ -48,9 +48,9 @@ const TRIES_MAX = 20;
 
 export async function undo(u: Undo): Promise<Undone> {
   const { isTooLarge, zone, apex } = u.change;
-  if (isTooLarge) return { status: 422, reasons: ["it was too large to be kept"] };
+  if (isTooLarge) return { status: 422, reasons: ["the change was too large to be kept in the history"] };
   if (!u.force && hasLaterNotes(u.host.store.reader, u.change))
-    return { status: 409, reasons: ["its comments or disabled records have changed since"] };
+    return { status: 409, reasons: ["comments or disabled records have changed since"] };
   if (apex === undefined) return undoSteering(u);
   if (zone === undefined) return undoRecords(u, apex);
   const done = await undoZone(u, apex);
@@ -88,7 +88,7 @@ async function undoSteering(u: Undo): Promise<Undone> {
   if ("refusal" in done) return failureOf(done);
   const late = "unserved" in done ? done.unserved.filter(({ isAbsent }) => !isAbsent) : [];
   const reasons = late.map(
-    ({ name, reason }) => `it is saved, but not served by ${name}: ${reason}`,
+    ({ name, reason }) => `the undo is saved, but not served by ${name}: ${reason}`,
   );
   return late.length === 0 ? done : { status: 503, reasons };
 }
@@ -138,7 +138,7 @@ async function undoRecords(u: Undo, apex: string): Promise<Undone> {
       return { warnings: [...new Set([...others.warnings, ...(done.warnings ?? [])])] };
     if (!done.isOutdated) return { status: STATUSES[done.outcome], reasons: [done.reason] };
   }
-  return { status: 503, reasons: ["it kept conflicting with other changes: try again"] };
+  return { status: 503, reasons: ["the undo kept conflicting with other changes: try again"] };
 }
 
 async function undoZone(u: Undo, apex: string): Promise<ZoneOutcome> {

@@ -68,7 +68,7 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
     if (keyless.length > 0) return { ok: false, reasons: keyless };
     return loop.core.zones.has(apex)
       ? { ok: true, reasons: await options.review.take() }
-      : refuse("it was removed meanwhile");
+      : refuse("the zone was removed during the reload");
   };
 
   return {

@@ -149,7 +149,7 @@ const verbs: readonly Verb<ZoneActions>[] = [
     negative: "there are differences",
     trouble: "the file has errors, or there is no such zone",
     examples: [
-      { line: "azimuth zone diff example.org new.zone", doc: "what a reload would change" },
+      { line: "azimuth zone diff example.org new.zone", doc: "show what a reload would change" },
     ],
     run: (call) => withServer(call, (server) => runZoneDiff(server, masterFileOf(call))),
   },

@@ -30,7 +30,7 @@ const importBody = z.strictObject({
     .array(domainName)
     .max(NAMESERVERS_MAX)
     .optional()
-    .describe("For its NS records. If not given, the zone keeps its own."),
+    .describe("Name servers for the NS records at the apex. If not given, the zone keeps its own."),
   ...textFields,
 });
 
@@ -96,5 +96,5 @@ async function importInto(
     if (harms !== undefined) return errorsReply(`${done.reason}.`, harms, 422);
     return problemReply(STATUSES[done.outcome], `${done.reason}.`);
   }
-  return problemReply(503, "It kept conflicting with other changes to the zone. Try again.");
+  return problemReply(503, "The import kept conflicting with other changes to the zone. Try again.");
 }

@@ -58,7 +58,7 @@ export function* newRecordSteps(
   // In a text the scanner has refused them. An OPT or TSIG among the answers makes a reply unreadable.
   const meta = !request.wereServed && read.sets.find(({ type }) => isKnownMetaType(type));
   if (meta) {
-    const detail = `${nameToText(meta.owner)} has ${typeText(meta.type)}, which is no type of a zone`;
+    const detail = `${nameToText(meta.owner)} has ${typeText(meta.type)}, a type that a zone cannot contain`;
     return refused(INVALID, [{ field: "records", detail }]);
   }
 
@@ -114,7 +114,7 @@ export function contentsOf(zone: string, sets: readonly RRset[]) {
   };
 }
 
-const REPLACED = "Replaced, to name the new name servers";
+const REPLACED = "Replaced, because the zone gets new name servers";
 
 /**
  * Puts these name servers in the place of those that the sets have, also in the SOA, whose numbers stay.
@@ -183,7 +183,7 @@ function withTemplate(
   if (atApex(Type.SOA) !== undefined) return withNs;
   const primary = template.primary ? nameFromText(template.primary)! : (ns.rdatas[0] ?? apex);
   const soa = rdataFromText(Type.SOA, soaText(apex, primary, template), ROOT_NAME);
-  if ("error" in soa) return refuse("records", `needs a SOA, as none can be made: ${soa.error}`);
+  if ("error" in soa) return refuse("records", `needs a SOA, because none can be generated: ${soa.error}`);
   return [...withNs, made(Type.SOA, [soa.rdata])];
 }
 

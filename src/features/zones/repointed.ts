@@ -47,5 +47,5 @@ export function logRepointed(
 ): void {
   const states = [core.desired, core.desired] as const;
   for (const harm of reviewRepointed(names, states, () => presentHealth(core), Date.now()))
-    log.warn({ zone, harm }, "a changed CNAME or ALIAS does harm");
+    log.warn({ zone, harm }, "a changed CNAME or ALIAS takes addresses away from clients");
 }

@@ -19,7 +19,7 @@ export const changeQuery = z.strictObject({
     .enum(["true", "false"])
     .default("false")
     .describe(
-      "Make the change even if it does harm, under `node.requireForce` or with the header `Prefer: harm=refuse`.",
+      "Make the change even if it is harmful. Needed only with `node.requireForce` or the header `Prefer: harm=refuse`.",
     ),
 });
 
@@ -32,7 +32,7 @@ export const textFields = {
   dropSignatures: z
     .boolean()
     .optional()
-    .describe("Leave out the signatures, denial records and keys that the records have."),
+    .describe("Leave out the signatures, denial records and keys among the given records."),
 };
 
 /** Absolute and in lower case; null if `text` is no name. */

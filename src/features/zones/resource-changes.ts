@@ -127,7 +127,7 @@ export function changeZone(
     if (zone === undefined) return missing(apex);
     const now = describeZone(host, zone);
     if (options.ifMatch?.includes(now.tag) === false) {
-      return { outcome: "conflict", reason: `The ETag of the settings is ${now.tag} now` };
+      return { outcome: "conflict", reason: `The settings have changed: their ETag is now ${now.tag}` };
     }
     const checked = checkProperties(host, apex, edit(now));
     if ("outcome" in checked) return checked;

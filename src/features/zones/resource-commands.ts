@@ -66,7 +66,7 @@ export const resourceVerbs: readonly Verb<ZoneActions>[] = [
       force,
       ...ofServer,
     ],
-    negative: "the zone exists already, or was refused",
+    negative: "the zone already exists, or was refused",
     examples: [
       { line: "azimuth zone add example.net --nameservers ns1.example.org", doc: "an empty zone" },
       { line: "azimuth zone add example.net --file example.net.zone", doc: "with these records" },
@@ -82,7 +82,7 @@ export const resourceVerbs: readonly Verb<ZoneActions>[] = [
     options: [...ofFile, dryRun, force, ...ofServer],
     negative: "there is no such zone, or the file or the change was refused",
     examples: [
-      { line: "azimuth zone import example.net export.json --dry-run", doc: "what would change" },
+      { line: "azimuth zone import example.net export.json --dry-run", doc: "show what would change" },
     ],
     run: lazy(async () => (await handlers()).runZoneImport),
   },
@@ -118,7 +118,7 @@ export const resourceVerbs: readonly Verb<ZoneActions>[] = [
     arguments: [apex],
     options: ofServer,
     negative: "there is no such zone",
-    examples: [{ line: "azimuth zone settings example.net", doc: "who may transfer the zone" }],
+    examples: [{ line: "azimuth zone settings example.net", doc: "see which clients may transfer the zone" }],
     run: lazy(async () => (await handlers()).runZoneSettings),
   },
   {

@@ -70,7 +70,7 @@ export function reviewTurn(
   const served = servedNames(memory);
   const [staged, failure] = typeof found === "string" ? [null, found] : [found, null];
   if (failure !== null && holder?.rights)
-    return { outcome: "unavailable", reason: "the rights to staged names cannot be checked now" };
+    return { outcome: "unavailable", reason: "your rights cannot be checked against the revision that is being rolled out: try again" };
   const hidden = before === undefined && holder?.rights ? served.hiddenBy(apex) : null;
   // The caller may not be allowed to know these names.
   if (
@@ -82,7 +82,7 @@ export function reviewTurn(
   }
   const [was, is] = [before?.transfer.catalog ?? null, after?.transfer.catalog ?? null];
   if (holder?.rights && !sameValue(was, is)) {
-    const reason = `The catalog ${apex} can list any zone, so this change needs a token without rights`;
+    const reason = `The catalog ${apex} can list any zone, so this change needs a token that is not limited by \`rights\``;
     return { outcome: "forbidden", reason };
   }
   const changes = after
@@ -95,7 +95,7 @@ export function reviewTurn(
   harms.push(...endedCatalogs(old, changes, (one) => catalogs.statusOf(one)?.members ?? 0));
   const isPromoted = before && after && !isPrimary(before) && isPrimary(after);
   if (isPromoted && sets === undefined && !loop.core.zones.get(apex)?.inForce)
-    harms.push(`${apex}: all names are denied, because no records have come from its primaries`);
+    harms.push(`${apex}: all names get NXDOMAIN, because no records were received from its primaries`);
   const isNewPrimary = before === undefined && after !== undefined && isPrimary(after);
   const hasKeys = records?.some(({ type }) => type === Type.DNSKEY) === true;
   const warnings = isNewPrimary ? trustWarnings(after, hasKeys, served) : [];

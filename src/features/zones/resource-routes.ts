@@ -55,11 +55,11 @@ const propertiesBody = z.strictObject({
 const newBody = z.strictObject({
   zone: domainName
     .optional()
-    .describe(`${zoneParam.zone} If not given, the name that \`text\` has.`),
+    .describe(`${zoneParam.zone} If not given, it is taken from \`text\`.`),
   records: z
     .array(namedShape.extend({ ...dataShape.shape, ttl: dataShape.shape.ttl.optional() }))
     .optional()
-    .describe("Its RRsets. Without `ttl`, one has that of `zoneTemplate`."),
+    .describe("The RRsets of the zone. An RRset without `ttl` gets the TTL of `zoneTemplate`."),
   text: z
     .string()
     .optional()
@@ -68,7 +68,7 @@ const newBody = z.strictObject({
     .array(domainName)
     .max(NAMESERVERS_MAX)
     .optional()
-    .describe("For its NS records, instead of those of `text` or `zoneTemplate`."),
+    .describe("Name servers for the NS records at the apex, instead of those of `text` or `zoneTemplate`."),
   ...propertiesBody.shape,
   ...textFields,
 });

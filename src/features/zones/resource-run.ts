@@ -42,7 +42,7 @@ export async function runZoneImport(call: Call<Options, ZoneActions>): Promise<O
   const print = (done: ImportDocument, colour: boolean): string => {
     const { zone, serial, servedSerial = serial, imported, warnings } = done;
     const head = importedText(imported) + warningsText(warnings);
-    if (done.unchanged) return `${head}The records are so already.\n`;
+    if (done.unchanged) return `${head}The zone already has these records.\n`;
     if (call.options.dryRun) return head + differenceText(done, colour) + DRY_RUN_TEXT;
     return `${head}${zone} is served with serial ${servedSerial}.\n${absentText(done.absent)}`;
   };

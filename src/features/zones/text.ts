@@ -146,7 +146,7 @@ function catalogLines(catalog: ZoneStatus["catalog"]): readonly string[] {
   if (catalog === null) return [];
   const { broken, clashes, withoutPrimaries } = catalog;
   return [
-    ...(broken === null ? [] : [`it cannot be used, and its members stay as they were: ${broken}`]),
+    ...(broken === null ? [] : [`the catalog cannot be used, and its members stay as they were: ${broken}`]),
     ...clashes.map(({ zone, owner }) => `${zone} already belongs to ${owner}`),
     ...(withoutPrimaries === 0 ? [] : [`members without primaries: ${withoutPrimaries}`]),
   ];
@@ -157,7 +157,7 @@ export const DRY_RUN_TEXT = "This was a dry run: nothing has changed.\n";
 /** The line after a change that some servers have missed; "" if none has. */
 export function absentText(absent: readonly string[] = []): string {
   if (absent.length === 0) return "";
-  return `Not reached: ${printable(absent.join(", "))}. They get the change when they are back.\n`;
+  return `Not reached: ${printable(absent.join(", "))}. Each gets the change when it returns.\n`;
 }
 
 export function warningsText(warnings: readonly string[] = []): string {

@@ -16,12 +16,12 @@ export const searchQuery = z.strictObject({
   state: z
     .enum(["trouble", ...shape.state.options])
     .optional()
-    .describe("Only zones in this state. `trouble`: all that have that field."),
+    .describe("Only zones in this state. `trouble`: all zones with a problem."),
   kind: z
     .enum(["primary", "secondary", "forward", "signed"])
     .optional()
-    .describe("Only such zones. `signed`: by Azimuth."),
-  limit: z.coerce.number().int().min(1).max(1000).default(100).describe("Zones to return."),
+    .describe("Only zones of this kind. `signed`: those that Azimuth signs."),
+  limit: z.coerce.number().int().min(1).max(1000).default(100).describe("Maximum number of zones to return."),
   cursor: z
     .string()
     .max(4096)
@@ -34,7 +34,7 @@ export type SearchQuery = z.infer<typeof searchQuery>;
 
 const summaryShape = z.looseObject({
   zone: shape.zone,
-  unicode: z.string().optional().describe("Of an international name."),
+  unicode: z.string().optional().describe("The name in Unicode, if it is an international name."),
   state: shape.state,
   source: shape.source,
   origin: shape.origin,
@@ -47,20 +47,20 @@ const summaryShape = z.looseObject({
   trouble: z
     .looseObject({ severity: z.enum(["error", "warning"]), text: z.string() })
     .nullable()
-    .describe("The worst that is wrong with its data, transfers, signatures or ALIAS targets."),
+    .describe("The most severe problem with its data, transfers, signatures or ALIAS targets."),
 });
 
 export const searchDocument = {
   name: "ZoneSearch",
   shape: z.looseObject({
-    total: count.describe("All zones that the caller may see."),
-    troubled: count.describe("Those of them with a trouble."),
-    matched: count.describe("Those of them that match, on all pages."),
+    total: count.describe("Number of zones that the caller may see."),
+    troubled: count.describe("Number of these zones that have a problem."),
+    matched: count.describe("Number of these zones that match, on all pages."),
     zones: z.array(summaryShape),
     next: z.string().describe("The cursor of the next page; empty after the last one."),
     mayCreate: z
       .boolean()
-      .describe("The role and the rights of the caller let it create some zone."),
+      .describe("The role and the rights of the caller allow it to create at least one zone."),
   }),
 };
 

@@ -60,7 +60,7 @@ export async function runImport(call: Call<Options>): Promise<Outcome> {
     if (
       /^http:\/\/(?!(?:127\.[\d.]+|localhost|\[::1\])(?:[:/]|$))/.test(context.remote?.url ?? "")
     ) {
-      return refuse(call, fail("private keys are sent to another machine only by https"));
+      return refuse(call, fail("private keys must not be sent to another machine without TLS: use https://"));
     }
     const path = `/api/v1/zones/${encodeURIComponent(apex)}/dnssec/import${dryRun ? "?dryRun=true" : ""}`;
     const read = () => (value: unknown) => importDocument.shape.safeParse(value).data ?? null;
@@ -80,7 +80,7 @@ async function recordsFrom(
   const address = parseServer(from, 53);
   if (typeof address !== "string") return recordsOfServer(apex, address);
   const octets = readRegular(pathOf(call, from));
-  if (typeof octets === "string") return `it is not an IP address, and as a file: ${octets}`;
+  if (typeof octets === "string") return `it is neither an IP address nor a readable file: ${octets}`;
   return recordsInText(apex, encodingOf(octets) === "utf-8" ? octets : Buffer.from(textOf(octets)));
 }
 
@@ -142,7 +142,7 @@ function importText(document: ImportDocument, { dryRun, offline }: Options): str
     const jobs = [signsKeys && "the keys", signsZone && "the zone"].filter(Boolean).join(" and ");
     return `key ${tag}: ${role.toUpperCase()}, algorithm ${algorithm}, signs ${jobs || "nothing"}${hasDs ? ", has a DS" : ""}`;
   });
-  const ours = serial ?? `that of the unsigned zone is added to one above ${formerSerial}`;
+  const ours = serial ?? `the serial of the unsigned zone, plus an offset above ${formerSerial}`;
   const done = offline ? "are imported, and are used when the server starts" : "are imported";
   const lines = [
     ...rows,

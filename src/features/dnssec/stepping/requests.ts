@@ -37,7 +37,7 @@ const TRIES = 5;
 const DONE: Outcome = { kind: "done" };
 const BUSY: Outcome = {
   kind: "unavailable",
-  reason: "it conflicted with other changes: try again",
+  reason: "the request conflicted with other changes: try again",
 };
 const refused = (reason: string): Outcome => ({ kind: "refused", reason });
 const unsigned = (apex: string): string => `${apex} has no keys`;
@@ -92,7 +92,7 @@ export function forgetting(t: Tools, apex: string, isForced: boolean): Change {
     const exists = t.s.zoneOf(apex) !== undefined;
     const isReplaced = t.s.host.loop.signing.faultOf(apex)?.key === "DNSSEC_SOURCE_SIGNED";
     if (exists && !isReplaced && !isForced) {
-      return `${apex} needs its keys: give it the version of the other signer first. With \`force\`, it is neither changed nor renewed until it has that`;
+      return `${apex} needs its keys: load the zone as the other signer has signed it first. Or use --force (API: force=true); the last signed version is then served without changes or renewals until you load it`;
     }
     return withoutKeys(state, exists, momentOf(t, apex));
   };
@@ -127,7 +127,7 @@ export function adopting(
   return async (state) => {
     // Keys that nobody was told of may be replaced: the parent was not seen when they were made.
     if (state !== null && state.ds.standing !== "early" && !mayReplace) {
-      return `${apex} has keys already, which its parent may know`;
+      return `${apex} has keys already, and its parent may have a DS for them`;
     }
     if (isDryRun) return importRefusal(apex, next, pairs) || state;
     const refusal = importRefusal(apex, next, pairs) || (await addKeys(t, apex, pairs));
@@ -152,7 +152,7 @@ export async function dismiss(t: Tools, name: string): Promise<Outcome> {
   const { host, clock, zones } = t.s;
   const fleet = await askFleet(host);
   if (presentIn(fleet).some((one) => one.name === name)) {
-    return refused(`${name} can be reached, so it has to serve each step`);
+    return refused(`${name} can be reached, so it cannot be confirmed as absent`);
   }
   await host.transfer.store({ method: "confirm" });
   host.store.poll();

@@ -223,10 +223,10 @@ function whyClosed(
   { isSigned, zone }: Setting,
   { sets, records, pin }: ChangeRequest,
 ): string | null {
-  if (zone.transfer.isProduced) return "the zone is a catalog, which follows the list of zones";
+  if (zone.transfer.isProduced) return "the zone is a catalog, which is generated from the list of zones";
   // Keys alone sign nothing, and an update may have brought them: the next one may remove them.
   if (isSigned && !(pin && sets.length + records.length === 0)) {
-    return "the zone is signed elsewhere, and its signatures would no longer hold";
+    return "the zone is signed elsewhere, and the change would invalidate its signatures";
   }
   return null;
 }

@@ -148,7 +148,7 @@ async function storeOrFail(
     if (error instanceof TooLarge) return all(refuse(Rcode.REFUSED, reason));
     context.count(COUNTER_UPDATE_FAILED, requests.filter(({ pin }) => !pin).length);
     if (requests.some(({ pin }) => !pin))
-      context.log.warn({ zone: apex, reason }, "a change has failed");
+      context.log.warn({ zone: apex, reason }, "a change of records could not be stored");
     return all(refuse(Rcode.SERVFAIL, reason, "unavailable"));
   }
 }
@@ -213,7 +213,7 @@ function whyNever({ store }: TransferContext, prepared: Prepared): string {
   // Only the revision conflicts while the store stands still.
   return store.head().version === prepared.transaction.base
     ? "this server has not loaded the revision in force; see `azimuth fleet`"
-    : "it kept conflicting with other changes: try again";
+    : "the change kept conflicting with other changes: try again";
 }
 
 /** `done` is null if nothing was written. */

@@ -150,7 +150,7 @@ function historyOf(
 }
 
 const OUTDATED: Applied = {
-  ...refuse(Rcode.SERVFAIL, "another change came first", "conflict"),
+  ...refuse(Rcode.SERVFAIL, "another change has modified the same data: try again", "conflict"),
   isOutdated: true,
 };
 

@@ -23,13 +23,13 @@ const data: ArgumentRow = {
   name: "data",
   required: true,
   isRepeated: true,
-  doc: "Data of each record, as one word. Names in it are absolute. Put `--` before data that begins with a hyphen.",
+  doc: "Data of each record, as one argument. Names in it are absolute. Put `--` before data that begins with a hyphen.",
 };
 
 const changing = [
   {
     flags: "--ttl <seconds>",
-    doc: "TTL of all records of the set. Default: the one that it has, or that of `zoneTemplate`.",
+    doc: "TTL of all records of the set. Default: its current TTL, or that of `zoneTemplate`.",
     check: must((text) => /^\d{1,10}$/.test(text), "It must be a number of seconds."),
   },
   dryRun,
@@ -43,7 +43,7 @@ export const recordVerbs: readonly Verb[] = [
   {
     name: "record list",
     summary: "print the records of a zone, a name or a type",
-    doc: "Prints one line for each record, as in a master file. Steered names are not among them.",
+    doc: "Prints one line for each record, as in a master file. Steered names are not listed.",
     arguments: [apex, { ...name, required: false }],
     options: [
       { flags: "--type <type>", doc: "Only this type.", check: typeCheck },
@@ -81,7 +81,7 @@ export const recordVerbs: readonly Verb[] = [
   },
   {
     name: "record add",
-    summary: "add records to those of a name and type",
+    summary: "add records to a name and type",
     doc: "Adding a record that already exists is not an error.",
     arguments: [apex, name, type, data],
     options: changing,

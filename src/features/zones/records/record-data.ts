@@ -42,7 +42,7 @@ export function readRecordData(type: number, text: string): Read {
   return doubt === null ? read : { ...read, doubt };
 }
 
-const COMMENT = "has a ; outside of quotes, which begins a comment: put a text in quotes";
+const COMMENT = "has a ; outside of quotes, which begins a comment: put the text in quotes";
 
 function doubtOf(type: number, text: string, rdata: Uint8Array): string | null {
   if (hasComment(text)) return COMMENT;

@@ -63,7 +63,7 @@ const recordsQuery = pageQuery.extend({
   type: typeName
     .optional()
     .describe(
-      "Only the records of this type. A part may then be short or empty, and not the last.",
+      "Only the records of this type. A page may then be short or empty although more pages follow.",
     ),
 });
 
@@ -72,7 +72,7 @@ const ifTag = z
   .max(64)
   .optional()
   .describe(
-    "Nothing changes unless the set has this `tag` now, as the search gives it; empty for a set that does not exist. A SOA with it needs no newer serial.",
+    "The change is made only if the RRset still has this `tag`, which the search returns. An empty tag means that the RRset must not exist. A SOA with `ifTag` needs no newer serial.",
   );
 
 const changesBody = z.strictObject({
@@ -80,7 +80,7 @@ const changesBody = z.strictObject({
     .array(dataShape.extend(namedShape.shape).extend({ ifTag }))
     .min(1)
     .max(CHANGES_MAX)
-    .describe("RRsets as they are to be. One with empty `data` is deleted."),
+    .describe("The new RRsets. An RRset with empty `data` is deleted."),
 });
 
 const valuesBody = z.strictObject({ data: dataShape.shape.data.min(1) });
@@ -88,7 +88,7 @@ const valuesBody = z.strictObject({ data: dataShape.shape.data.min(1) });
 const ttlOfSet = dataShape.shape.ttl
   .optional()
   .describe(
-    "Seconds, for all records of the set. If not given, it keeps its TTL; a new one gets that of `zoneTemplate`.",
+    "TTL in seconds, for all records of the set. If not given, an existing set keeps its TTL, and a new set gets that of `zoneTemplate`.",
   );
 
 const addBody = valuesBody.extend({ ttl: ttlOfSet });
@@ -126,7 +126,7 @@ export const recordRoutes: readonly RouteRow[] = [
     ...reading,
     id: "listRecords",
     path: "/api/v1/zones/:zone/records",
-    doc: "The records that are served, by name and type. Steered names are not among them.",
+    doc: "The records that are served, by name and type. Steered names are not listed.",
     params: zoneParam,
     query: recordsQuery,
     replies: [
@@ -264,7 +264,7 @@ function add(
 ): Reply | Promise<Reply> {
   const { type } = set;
   if (SINGLE_TYPES.has(typeNumber(type))) {
-    return fieldReply("type", `A name has only one ${type}, so it cannot be added to: set it.`);
+    return fieldReply("type", `A name has only one ${type} record. Replace it with \`azimuth record set\` (API: PUT).`);
   }
   const ttl = set.ttl ?? ttlOf(asked.zones, apex, set);
   return change(asked, [{ ...set, ttl }], plainField, Class.IN);

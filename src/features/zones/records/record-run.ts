@@ -130,7 +130,7 @@ function change(
       server.terminal.err(warningsText(version.warnings));
       const isRemoval = question.code !== undefined;
       if (unchanged)
-        return isRemoval ? "There is no such record.\n" : "The records are so already.\n";
+        return isRemoval ? "There is no such record.\n" : "The zone already has these records.\n";
       if (options.dryRun) return differenceText(version, colour) + DRY_RUN_TEXT;
       return `${printable(zone)} is served with serial ${servedSerial}.\n${absentText(absent)}`;
     },

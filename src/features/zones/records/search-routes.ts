@@ -43,7 +43,7 @@ const searchQuery = pageQuery.extend({
   dnssec: z
     .enum(["true", "false"])
     .optional()
-    .describe("Also the records that signing makes: keys, signatures, NSEC and NSEC3."),
+    .describe("Include the records that signing generates: keys, signatures, NSEC and NSEC3."),
 });
 
 const reading = { method: "GET", role: "read", rights: "read", params: zoneParam } as const;
@@ -88,7 +88,7 @@ async function searchReply(
   if (name !== null && !isSubdomain(name, apex))
     return fieldReply("name", `is not in the zone ${zone}`);
   const after = keyIn(cursor, apex);
-  if (after === null && cursor !== "") return fieldReply("cursor", "is not one of this zone");
+  if (after === null && cursor !== "") return fieldReply("cursor", "is not a cursor of this zone");
   const search = await zones.searchRecords({
     apex,
     name,

@@ -88,7 +88,7 @@ test("in a checkout, commands find the installed server, or ask for one", (t) =>
     choose(() => true),
     { path: "/etc/azimuth/azimuth.yaml" },
   );
-  assert.match(choose((file) => file === path).error, /is a checkout: name a server/);
+  assert.match(choose((file) => file === path).error, /is a checkout .*: name a server/);
 
   write("azimuth.yaml", withCheckoutLine(NODE));
   assert.deepEqual(

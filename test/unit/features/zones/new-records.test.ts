@@ -72,7 +72,7 @@ test("OPT is refused, but an unassigned meta type is accepted as in 0.4.0", () =
   const owner = nameFromText("www.a.example.");
   const withType = (type: number) =>
     made({ sets: [{ owner, type, ttl: 60, rdatas: [Uint8Array.of(1)] }] });
-  assert.match(withType(41), /no type of a zone/);
+  assert.match(withType(41), /a type that a zone cannot contain/);
   assert.match(withType(200), /IN TYPE200 /);
 });
 

@@ -118,7 +118,7 @@ test("members with their catalog, and what is wrong with a catalog", () => {
       "m.    loaded       1      12  file    -       c.       g      /f",
       "",
       "catalog c.",
-      "  it cannot be used, and its members stay as they were: the TXT record `version` is missing",
+      "  the catalog cannot be used, and its members stay as they were: the TXT record `version` is missing",
       "  own. already belongs to the configuration",
       "  members without primaries: 1",
     ),
