@@ -73,5 +73,8 @@ function run(
 /** The follower knows the token, so the client is to try another server, not another token. */
 function refusalOf(reply: Reply, { view }: Pick<AppOptions, "view">): Reply {
   if (reply.status !== 401) return reply;
-  return problemReply(503, `The request was forwarded to ${view.name()}, which does not know the token.`);
+  return problemReply(
+    503,
+    `The request was forwarded to ${view.name()}, which does not know the token.`,
+  );
 }

@@ -142,7 +142,11 @@ export const routes: readonly RouteRow[] = [
       const done = await view.reload();
       if (done.ok) return jsonReply(done);
       if (done.reasons.includes(STILL_COMPILING))
-        return problemReply(422, "The reload has not ended yet. It continues in the background.", done.reasons);
+        return problemReply(
+          422,
+          "The reload has not ended yet. It continues in the background.",
+          done.reasons,
+        );
       const detail = done.inForce
         ? "The configuration is in force, but some of its files cannot be used. Their previous versions stay in service."
         : "The configuration was refused. The previous one stays in service.";

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The API of the server: its listeners, access rights and counters.
+ * The service that owns the API: its listeners, credentials, audit log and counters.
  *
- * It is opened only after the start, because a certificate and the HTTP libraries take time that
- * the first table needs.
+ * The listeners open only after the start. Making a certificate and loading the HTTP libraries would
+ * otherwise delay the first table.
  */
 
 import { join } from "node:path";
@@ -31,11 +31,11 @@ import type { Refusal } from "./gate.ts";
 import type { Api, MissingListener } from "./server.ts";
 import { findSignInUrl } from "./sign-in.ts";
 
-/** Between the reply to a stop and the end of the API. Milliseconds. */
+/** A request to stop the server takes effect after this time, so that its reply is still sent. Milliseconds. */
 const STOP_AFTER_MS = 50;
 
 export interface ApiService extends Service {
-  /** Opens the listeners. With `mayMiss`, one that cannot be opened is a warning and no error. */
+  /** Opens the listeners. With `mayMiss`, a listener that cannot be opened causes a warning, not an error. */
   open(view: Omit<ControlView, "audit">, mayMiss: boolean): Promise<Api>;
   configured(): void;
   statusPart(): Pick<Status, "api">;
@@ -43,9 +43,10 @@ export interface ApiService extends Service {
 }
 
 export interface ApiServiceOptions {
-  /** As the process was started with it. */
+  /** The settings with which the process was started. A reload does not change them. */
   readonly node: Pick<NodeConfig, "api" | "name" | "stateFolder" | "cluster">;
   readonly configuration: { readonly state: Pick<ConfigurationState, "loaded"> };
+  /** The tokens that `azimuth token add` has made. */
   readonly stored?: StoredTokens;
   readonly sessions?: SessionService;
   readonly log: Log;
@@ -61,7 +62,8 @@ export const service = defineService("api", ({ data, configuration, services, lo
   }),
 );
 
-export function viewOf(host: Host): Omit<ControlView, "audit"> {
+/** Returns the part of the control thread that routes may use. */
+export function createControlView(host: Host): Omit<ControlView, "audit"> {
   const { data, services, transitions, reload } = host;
   const { cluster } = data.node;
   return {
@@ -83,19 +85,25 @@ export function createApiService(options: ApiServiceOptions): ApiService {
   const { node, configuration, stored, sessions, log } = options;
   const access = (): NodeConfig["apiAccess"] => configuration.state.loaded.node.apiAccess;
   const { stateFolder } = node;
-  const refused = new Map<Refusal, number>();
+  const refusalCounts = new Map<Refusal, number>();
   let credentials: ApiCredentials | null = null;
   let addresses: readonly string[] = [];
+
   const audit = openAuditFile(stateFolder);
   const { append: onChange, failure } = createAuditQueue(audit, log);
-  const auditFailure = (): readonly string[] =>
-    failure() === null ? [] : [`the last change could not be written to the audit log: ${failure()}`];
+  const warnOfAuditFailure = (): readonly string[] =>
+    failure() === null
+      ? []
+      : [`the last change could not be written to the audit log: ${failure()}`];
+
+  /** The reasons why listeners are not open. The function that `onMissing` returns removes its reason. */
   const missing: string[] = [];
   const onMissing: MissingListener = (reason) => {
     missing.push(reason);
     log.error(reason);
     return () => void missing.splice(missing.indexOf(reason), 1);
   };
+
   return {
     async open(view, mayMiss) {
       const [{ startApi }, { createApiCredentials }, { refusals }] = await Promise.all([
@@ -103,22 +111,24 @@ export function createApiService(options: ApiServiceOptions): ApiService {
         import("./credentials.ts"),
         import("./gate.ts"),
       ]);
-      for (const why of refusals) refused.set(why, 0);
+
+      for (const reason of refusals) refusalCounts.set(reason, 0);
       if (node.api !== null) {
         credentials = createApiCredentials({ ...node, stored, sessions, log });
         credentials.read(access());
       }
+
       const app: Omit<AppOptions, "address"> = {
         view: { ...view, audit: (limit, query) => finishInSlices(audit.last(limit, query)) },
         log,
         onChange,
         access: credentials,
         sessions,
-        onRefused: (why) => refused.set(why, (refused.get(why) ?? 0) + 1),
+        onRefused: (reason) => refusalCounts.set(reason, (refusalCounts.get(reason) ?? 0) + 1),
       };
       const api = await startApi({
         ...app,
-        ...(await passingOf(node, app)),
+        ...(await openForwarding(node, app)),
         listen: node.api === null ? null : { host: node.api.address, port: node.api.port },
         socketPath: join(stateFolder, CONTROL_SOCKET_NAME),
         ...(mayMiss ? { onMissing } : {}),
@@ -131,55 +141,68 @@ export function createApiService(options: ApiServiceOptions): ApiService {
       if (command.kind === "cluster-audited") onChange(command.entry);
     },
     onTransfer(report) {
-      if (report.kind === "update-denied") onChange(deniedUpdate(report));
+      if (report.kind === "update-denied") onChange(describeDeniedUpdate(report));
     },
     warnings: () => missing,
     symptoms: () => [
       ...warned("listeners", missing),
-      ...warned("disk", auditFailure()),
-      ...warned("api-closed", whyClosed(options)),
+      ...warned("disk", warnOfAuditFailure()),
+      ...warned("api-closed", warnIfClosed(options)),
     ],
     statusPart() {
-      const url = addresses.find((one) => one.startsWith("http"));
+      const url = addresses.find((address) => address.startsWith("http"));
       if (url === undefined || credentials === null) return { api: null };
       return { api: { url, certificate: credentials.certificate() } };
     },
     metrics: () => [
       family(
         "azimuth_api_refused_total",
-        [...refused].map(([reason, value]) => ({ labels: { reason }, value })),
+        [...refusalCounts].map(([reason, value]) => ({ labels: { reason }, value })),
       ),
     ],
   };
 }
 
-/** Not a finding of `azimuth check`, which does not know the stored tokens. */
-function whyClosed({ node: { api }, configuration, stored }: ApiServiceOptions): readonly string[] {
+/**
+ * Warns if the API listens, but nobody can use it. `azimuth check` cannot report this, because it does not know
+ * the tokens in the store.
+ */
+function warnIfClosed({
+  node: { api },
+  configuration,
+  stored,
+}: ApiServiceOptions): readonly string[] {
+  if (api === null) return [];
+
   const access = configuration.state.loaded.node.apiAccess ?? NO_ACCESS;
-  const { tokens, clients, withoutToken = "nothing", loopbackRole } = access;
-  if (api === null || (isLoopback(api) && loopbackRole !== "none")) return [];
-  if (access.oidc !== undefined && access.oidc.groups.length > 0) return [];
-  if (tokens.length + clients.length > 0 || withoutToken !== "nothing") return [];
-  if (
-    stored
-      ?.rows()
-      .keys()
-      .some((hash) => stored.valid(hash) !== null)
-  )
-    return [];
-  return [`${listenText(api)} needs a token, and there is no valid one: create one with \`azimuth token add\``];
+  const { tokens, clients, withoutToken = "nothing", loopbackRole, oidc } = access;
+  const needsNoToken = (isLoopback(api) && loopbackRole !== "none") || withoutToken !== "nothing";
+  const allowsSignIn = oidc !== undefined && oidc.groups.length > 0;
+  const hasConfiguredCallers = tokens.length + clients.length > 0;
+  if (needsNoToken || allowsSignIn || hasConfiguredCallers) return [];
+
+  const storedHashes = stored?.rows().keys();
+  if (storedHashes?.some((hash) => stored!.valid(hash) !== null)) return [];
+  return [
+    `${listenText(api)} needs a token, and there is no valid one: create one with \`azimuth token add\``,
+  ];
 }
 
-async function passingOf(
+/** In a cluster, answers the requests that followers forward. A follower also gets the function that forwards. */
+async function openForwarding(
   { cluster, stateFolder }: ApiServiceOptions["node"],
   options: Omit<AppOptions, "address">,
 ): Promise<Pick<AppOptions, "passOn">> {
   if (!cluster) return {};
+
   const passOn = (await import("./passed-on.ts")).openPassedOn(stateFolder, options);
   return "follow" in cluster ? { passOn } : {};
 }
 
-function deniedUpdate(report: Extract<TransferReport, { kind: "update-denied" }>): AuditDocument {
+/** Makes the entry of the audit log for an UPDATE whose key lacks the rights. */
+function describeDeniedUpdate(
+  report: Extract<TransferReport, { kind: "update-denied" }>,
+): AuditDocument {
   const { apex: zone, key, from, reason: detail } = report;
   const at = new Date().toISOString();
   const who = `key ${key}`;

@@ -55,7 +55,9 @@ export const problemShape: z.ZodType<Problem> = z.looseObject({
     .array(text)
     .optional()
     .describe("The new tags of a change of records with `ifTag` that is saved but not served yet."),
-  signInUrl: text.optional().describe("With status 401: the URL at which a browser signs in, if sign-in is configured."),
+  signInUrl: text
+    .optional()
+    .describe("With status 401: the URL at which a browser signs in, if sign-in is configured."),
 });
 
 /** Shapes by the names that OpenAPI gives them. */

@@ -87,7 +87,8 @@ export async function withServer<Own>(
   const target = chooseRemote(terminal, options);
   if (target === null) return withSocket(call, run);
   if ("misuse" in target) return target;
-  const remote = (await actions.openRemote?.(target)) ?? "connections to other machines are not available";
+  const remote =
+    (await actions.openRemote?.(target)) ?? "connections to other machines are not available";
   if (typeof remote !== "string") return run({ ...call, socketPath: "", remote });
   terminal.err(`azimuth: ${printable(remote)}\n`);
   return exitCodes.NEGATIVE;

@@ -43,5 +43,7 @@ export function chooseServerConfig(
 
   const [, system] = CONFIG_PLACES;
   if (chosen.path !== system && terminal.exists(system)) return { path: system };
-  return { error: `${chosen.path} is a checkout of a cluster's files, not the configuration of a server: name a server with --server or --config` };
+  return {
+    error: `${chosen.path} is a checkout of a cluster's files, not the configuration of a server: name a server with --server or --config`,
+  };
 }

@@ -74,7 +74,10 @@ test("zones are imported, and imported again", async (t) => {
       site.write("export", list(first));
       await run("zone add a.test --file export --nameservers ns.a.test");
       await run("record set a.test ns A 192.0.2.53");
-      assert.match(await again(first), /keeps its own SOA.*Kept.*ns\.a\.test\. A\n.*already has these records/s);
+      assert.match(
+        await again(first),
+        /keeps its own SOA.*Kept.*ns\.a\.test\. A\n.*already has these records/s,
+      );
       assert.deepEqual([await ask(server.v4, "a.test", "NS"), await serial()], [["ns.a.test."], 8]);
     },
   );
@@ -135,7 +138,10 @@ test("zones are imported, and imported again", async (t) => {
       site.write("export", `$TTL 60\n@ ALIAS www\nwww A ${address}\n$GENERATE 1-2000 h$ TXT x\n`);
     write("192.0.2.1");
     await run("zone add signed.test --file export --nameservers n.test --dnssec on");
-    assert.match(await run("zone import signed.test export"), /^The zone already has these records/);
+    assert.match(
+      await run("zone import signed.test export"),
+      /^The zone already has these records/,
+    );
     write("192.0.2.2");
     assert.equal(
       (await run("zone import signed.test export --dry-run")).match(/^[-+] /gm)!.length,

@@ -136,7 +136,10 @@ test("the workflow of the manual runs on another machine", { skip }, async (t) =
 
   await t.test("the server checks its own files, and keeps the secret", async () => {
     append("azimuth.yaml", "  transfer: { secretFile: transfer.key }\n");
-    assert.match(await inCi(`${COMMIT}\n${PREVIEW}`, 1), /Checked only on the servers.*: transfer\.key\./);
+    assert.match(
+      await inCi(`${COMMIT}\n${PREVIEW}`, 1),
+      /Checked only on the servers.*: transfer\.key\./,
+    );
     assert.match(read("../preview.md"), /failed.*on ns1, \S+transfer\.key error SECRET_FILE/s);
 
     writeFileSync(join(server.folder, "transfer.key"), FILE_SECRET);

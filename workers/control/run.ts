@@ -10,7 +10,7 @@
 import { flushCompileCache } from "node:module";
 import { setTimeout as pause } from "node:timers/promises";
 import type { MessagePort } from "node:worker_threads";
-import { service as apiService, viewOf } from "../../src/api/service.ts";
+import { service as apiService, createControlView } from "../../src/api/service.ts";
 import { trimMemory } from "../../src/dataplane/spare-memory.ts";
 import { TICK_MS } from "../../src/failover/runner.ts";
 import { services as featureServices } from "../../src/features/gen/service.ts";
@@ -74,7 +74,7 @@ export async function runControl(
   const showLife = createLifeSign(host.memory.control, post);
   showLife();
   // With a saved table the server answers even if a listener of the API is taken.
-  const api = await services.get(apiService).open(viewOf(host), host.servesSaved);
+  const api = await services.get(apiService).open(createControlView(host), host.servesSaved);
   ticks.start(TICK_MS, () => {
     tick(host);
     if (failover.silentMs() < FAILOVER_SILENCE_MS_MAX) showLife();

@@ -61,7 +61,8 @@ function reflectionMethod(reflect: (octets: Buffer) => Buffer | null): GrpcMetho
   };
 }
 
-const notA = ({ name }: ProtoMessage): Reply => problemReply(400, `The message is not a valid ${name}.`);
+const notA = ({ name }: ProtoMessage): Reply =>
+  problemReply(400, `The message is not a valid ${name}.`);
 
 function run(options: GrpcOptions, method: ProtoMethod, call: Call, octets: Buffer): void {
   const { row, input } = method;

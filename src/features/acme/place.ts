@@ -87,7 +87,9 @@ function placeIn(views: TableViews, zone: ZonePlace, owner: Uint8Array): Challen
   if (wildcard === null) return place;
   if (wildcard.steered.length > 0) {
     const names = `${nameToText(source)}, which a policy answers`;
-    return refuse(`a record below ${nameToText(missing.at(-1)!)} would stop that name from matching ${names}`);
+    return refuse(
+      `a record below ${nameToText(missing.at(-1)!)} would stop that name from matching ${names}`,
+    );
   }
   const names = missing.flatMap((name) => [name, starOf(name)]);
   const copies = [...wildcard.rrsets.values()];

@@ -159,7 +159,11 @@ async function remove(
   const keys = asked.flatMap((one) => ("refusal" in one ? [] : keyOf(one)));
   if (keys.length > 0) await catchUp(c);
   if (c.old.waiting().some((one) => keys.includes(keyOf(one)))) {
-    return unavailable(new Error("the zone's journal from an earlier version is not moved into the store yet: try again"));
+    return unavailable(
+      new Error(
+        "the zone's journal from an earlier version is not moved into the store yet: try again",
+      ),
+    );
   }
   const isAllowed = (one: Challenge | NoPlace): boolean =>
     "refusal" in one || !denialOf(request, one);

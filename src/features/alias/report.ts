@@ -40,7 +40,9 @@ export function createReport(
     const changes = targets.entries().flatMap(([target, { state: to, notes }]) => {
       const from = before.get(target)?.state ?? "waiting";
       if (from === to || (from === "waiting" && to === "ok")) return [];
-      return [{ subject: `ALIAS ${target}`, from, to, reason: notes[0] ?? "the target is resolved" }];
+      return [
+        { subject: `ALIAS ${target}`, from, to, reason: notes[0] ?? "the target is resolved" },
+      ];
     });
     for (const change of changes.take(TRANSITIONS_MAX)) {
       transitions.record({ atMs: Date.now(), kind: "server", ...change });

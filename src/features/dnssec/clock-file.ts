@@ -20,7 +20,9 @@ const file = stateFile<Saved>(NAME, {
   parse(document) {
     const saved = document as Saved;
     const isSound = [saved.timeSecs, saved.uptimeSecs, saved.lastExpirySecs].every(Number.isFinite);
-    return isSound ? { value: saved, problem: null } : { value: null, problem: "it contains no valid times" };
+    return isSound
+      ? { value: saved, problem: null }
+      : { value: null, problem: "it contains no valid times" };
   },
 });
 

@@ -1,37 +1,40 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Says how each zone is to be signed (src/reconcile/next-signing.ts).
+ * Decides how each zone is to be signed. The result is an order for src/reconcile/next-signing.ts: serve the
+ * zone unsigned (`plain`), `sign` it, `receive` it from a signer, `wait` for keys, or refuse it (`blocked`).
  *
  * Invariants
- *   O1  A zone with a row is signed by that row, whatever the configuration says.
- *   O2  A zone that is served with our signatures is never served unsigned for lack of its row or keys.
+ *   O1  A zone that has a key state in the store is signed by that state, whatever the configuration says.
+ *   O2  A zone that is served with our signatures is never served unsigned for lack of its state or keys.
  *   O3  A zone that was never signed waits for its first keys for FIRST_KEYS_MS at most, and is then
- *       served unsigned until it has them. One that another server has signed is not served.
+ *       served unsigned until it has them. A zone that moves here from another signer is blocked instead.
  *       Servers without keys do as their signer does.
- *   O4  One whose keys are being fetched waits as long, and is then blocked. A zone that waits holds up
+ *   O4  A zone whose keys are being fetched waits equally long, and is then blocked. A waiting zone delays
  *       the change that it came with.
  *   O5  A zone whose signing is off needs no signer. Each server adds the offset of its serial.
  *   O6  Keys that are only late count as work in progress for KEYS_PATIENCE_MS, so that a busy server
  *       does not report such a zone as served, or as failed.
+ *
+ * Example: a reload adds a zone with `dnssec: on`, and its keys take 8 s. The order is `wait` for 5 s, then
+ * `plain`, and after 8 s `sign`. The reload replies only then.
  */
 import { type Fault, fault } from "../../base/faults.ts";
 import type { SigningOrder } from "../../reconcile/next-signing.ts";
 import { DAY_SECS } from "../../resource/signing.ts";
 import type { Zone } from "../../resource/types.ts";
 import { isKeyState, type KeyState, signingKeyIds, specOf } from "../../sign/key-state.ts";
-import type { Schedule, SigningSpec } from "../../sign/types.ts";
+import type { SigningSpec } from "../../sign/types.ts";
 import { JUMP_SECS, type SigningClock } from "./clock.ts";
 import { notImported } from "./key-book.ts";
 import type { Keyring } from "./keyring.ts";
 import type { Stepper } from "./stepper.ts";
 
-/** O3, O4. */
+/** O3, O4: how long a zone waits for keys. */
 export const FIRST_KEYS_MS = 5000;
-/** O6. It ends, since another signer may have met an obstacle. A reload waits a little longer. */
+/** O6. The time is limited, because another signer may have failed to make the keys. A reload waits a little longer. */
 export const KEYS_PATIENCE_MS = 25_000;
-/** A clock that is further ahead is wrong. Signatures for so long could be replayed for as long. Seconds. */
+/** A clock that is further ahead is wrong. Signatures that last longer could also be replayed longer. Seconds. */
 const PROLONG_SECS_MAX = 90 * DAY_SECS;
-
 /** A clock that is further behind was never set. Seconds. */
 const BACKDATE_SECS_MAX = 20 * 365 * DAY_SECS;
 
@@ -39,11 +42,11 @@ export interface OrderSources {
   readonly stepper: Pick<Stepper, "stateOf" | "obstacleOf">;
   readonly keyring: Pick<Keyring, "isSigner" | "privateKeysOf">;
   readonly clock: Pick<SigningClock, "nowSecs" | "aheadSecs" | "behindSecs">;
-  /** The version in force has signatures of ours. */
+  /** Whether the served version has our signatures. */
   readonly isSigned: (apex: string) => boolean;
-  /** On a server without keys: its signer serves the zone unsigned, by O3. */
+  /** On a server without keys: whether its signer serves the zone unsigned, by O3. */
   readonly isUnsignedThere: (apex: string) => boolean;
-  /** Of a catalog. */
+  /** Whether the zone is a member of a catalog. */
   readonly isMember: (apex: string) => boolean;
   readonly variantsMax: () => number;
   /** Milliseconds of the monotonic clock. */
@@ -51,15 +54,16 @@ export interface OrderSources {
 }
 
 export interface Orders {
-  of(zone: Zone): SigningOrder;
-  /** Zones whose wait has ended since the last call. */
+  decide(zone: Zone): SigningOrder;
+  /** Returns the zones whose wait has ended since the last call. They need a new order. */
   overdue(): string[];
+  /** Whether the zone has waited for FIRST_KEYS_MS in vain. */
   isLate(apex: string): boolean;
-  /** O6 */
+  /** O6: whether the keys of this zone, or of any zone, still count as work in progress. */
   awaitsKeys(apex?: string): boolean;
-  /** O6: the zones whose keys have not come in that time. Whoever has reported them clears it. */
+  /** O6: the zones whose keys have not come in time. The caller clears the set when it has reported them. */
   readonly missed: Set<string>;
-  /** The zone is gone, or is not to be signed any more. */
+  /** Ends the wait of a zone that is removed, or is no longer to be signed. */
   forget(apex: string): void;
 }
 
@@ -70,87 +74,125 @@ const RECEIVE: SigningOrder = { kind: "receive" };
 export const wantsSigning = (zone: Zone | undefined): boolean => typeof zone?.dnssec === "object";
 
 export function createOrders(sources: OrderSources): Orders {
-  const { stepper, keyring, isSigned, now } = sources;
-  /** When each began to wait, the earliest first. */
-  const waiting = new Map<string, number>();
-  const late = new Set<string>();
-  /** O6: until when, the earliest first. */
-  const expected = new Map<string, number>();
-  const missed = new Set<string>();
-  const waitOr = ({ apex, isFromApi }: Zone, otherwise: SigningOrder): SigningOrder => {
-    if (late.has(apex)) return otherwise;
-    if (waiting.has(apex)) return WAIT;
-    waiting.set(apex, now());
-    // No reload or revision has brought it.
-    if (!isFromApi && keyring.isSigner()) expected.set(apex, now() + KEYS_PATIENCE_MS);
-    return WAIT;
-  };
-  const forget = (apex: string): void => {
-    expected.delete(apex);
-    missed.delete(apex);
-    waiting.delete(apex);
-    late.delete(apex);
-  };
+  const waits = new KeyWaits(sources);
   return {
-    of(zone) {
-      const { apex } = zone;
-      if (zone.forward !== undefined) return PLAIN;
-      const state = stepper.stateOf(apex);
-      const isOurs = state !== null || isSigned(apex);
-      if (!isOurs && !wantsSigning(zone)) return PLAIN;
-      // O5
-      const isOff =
-        isKeyState(state) && state.phase === "off" && (state.isHandedOver || !wantsSigning(zone));
-      const policy = typeof zone.dnssec === "object" ? zone.dnssec : null;
-      const isMoving = policy?.awaitsImport || policy?.replacesSignatures;
-      // The signatures of its primary are dropped already.
-      if (isOff && policy?.replacesSignatures) return { kind: "blocked", fault: notImported(apex) };
-      if (!isOff && !keyring.isSigner()) {
-        if (isOurs || isMoving || !sources.isUnsignedThere(apex)) return RECEIVE;
-        // No report of a signer says whether it knows a member yet, so its keys get their time here too.
-        return sources.isMember(apex) && waitOr(zone, PLAIN) === WAIT ? RECEIVE : PLAIN;
-      }
-      if (isKeyState(state)) {
-        const order = signOrder(sources, apex, state);
-        const isAwaited = order.kind === "blocked" && order.fault.key === "DNSSEC_KEY_AWAITED";
-        if (!isAwaited) forget(apex);
-        return isAwaited ? waitOr(zone, order) : order;
-      }
-      // O2
-      if (isOurs) {
-        return { kind: "blocked", fault: state ?? stepper.obstacleOf(apex) ?? lostState(apex) };
-      }
-      const obstacle = stepper.obstacleOf(apex);
-      const meanwhile: SigningOrder = isMoving
-        ? {
-            kind: "blocked",
-            fault: obstacle ?? (policy?.awaitsImport ? notImported : noKeysYet)(apex),
-          }
-        : PLAIN;
-      const order = obstacle === null ? waitOr(zone, meanwhile) : meanwhile;
-      if (obstacle !== null || isMoving) for (const list of [expected, missed]) list.delete(apex);
-      return order;
-    },
-    overdue() {
-      for (const [apex, until] of expected) {
-        if (now() < until) break;
-        expected.delete(apex);
-        missed.add(apex);
-      }
-      const ended: string[] = [];
-      for (const [apex, since] of waiting) {
-        if (now() - since < FIRST_KEYS_MS) break;
-        waiting.delete(apex);
-        late.add(apex);
-        ended.push(apex);
-      }
-      return ended;
-    },
-    missed,
-    isLate: (apex) => late.has(apex),
-    awaitsKeys: (apex) => (apex === undefined ? expected.size > 0 : expected.has(apex)),
-    forget,
+    decide: (zone) => decideOrder(sources, waits, zone),
+    overdue: () => waits.takeOverdue(),
+    isLate: (apex) => waits.late.has(apex),
+    awaitsKeys: (apex) => waits.isExpected(apex),
+    missed: waits.missed,
+    forget: (apex) => waits.forget(apex),
   };
+}
+
+function decideOrder(sources: OrderSources, waits: KeyWaits, zone: Zone): SigningOrder {
+  const { stepper, keyring } = sources;
+  const { apex } = zone;
+  if (zone.forward !== undefined) return PLAIN;
+
+  const state = stepper.stateOf(apex);
+  const isOurs = state !== null || sources.isSigned(apex);
+  if (!isOurs && !wantsSigning(zone)) return PLAIN;
+
+  const policy = typeof zone.dnssec === "object" ? zone.dnssec : null;
+  const comesFromOtherSigner = policy?.awaitsImport || policy?.replacesSignatures;
+  const isOff =
+    isKeyState(state) && state.phase === "off" && (state.isHandedOver || !wantsSigning(zone));
+  // The signatures of the primary are already dropped, so the zone would be served without any.
+  if (isOff && policy?.replacesSignatures) return { kind: "blocked", fault: notImported(apex) };
+
+  // O5: a server without keys depends on its signer, unless signing is off.
+  if (!isOff && !keyring.isSigner()) {
+    if (isOurs || comesFromOtherSigner || !sources.isUnsignedThere(apex)) return RECEIVE;
+    // A signer does not report whether it knows a new member of a catalog, so this server waits for the keys too.
+    return sources.isMember(apex) && waits.waitOr(zone, PLAIN) === WAIT ? RECEIVE : PLAIN;
+  }
+
+  // O1, O4
+  if (isKeyState(state)) {
+    const order = makeSignOrder(sources, apex, state);
+    const isFetchingKeys = order.kind === "blocked" && order.fault.key === "DNSSEC_KEY_AWAITED";
+    if (isFetchingKeys) return waits.waitOr(zone, order);
+    waits.forget(apex);
+    return order;
+  }
+
+  // O2
+  if (isOurs) {
+    return { kind: "blocked", fault: state ?? stepper.obstacleOf(apex) ?? lostState(apex) };
+  }
+
+  // O3
+  const obstacle = stepper.obstacleOf(apex);
+  let withoutKeys = PLAIN;
+  if (comesFromOtherSigner) {
+    const reason = obstacle ?? (policy?.awaitsImport ? notImported(apex) : noKeysYet(apex));
+    withoutKeys = { kind: "blocked", fault: reason };
+  }
+  const order = obstacle === null ? waits.waitOr(zone, withoutKeys) : withoutKeys;
+  if (obstacle !== null || comesFromOtherSigner) waits.stopExpecting(apex);
+  return order;
+}
+
+/** Tracks the zones that wait for keys, with the two time limits of O3 and O6. */
+class KeyWaits {
+  /** The zones that have waited for FIRST_KEYS_MS. */
+  readonly late = new Set<string>();
+  /** The zones that were expected for KEYS_PATIENCE_MS. */
+  readonly missed = new Set<string>();
+  /** Both maps are in the order of their times, the earliest first. */
+  readonly #waitingSince = new Map<string, number>();
+  readonly #expectedUntil = new Map<string, number>();
+  readonly #sources: OrderSources;
+
+  constructor(sources: OrderSources) {
+    this.#sources = sources;
+  }
+
+  /** Starts or continues the wait of a zone. When its time is over, returns `afterwards`. */
+  waitOr({ apex, isFromApi }: Zone, afterwards: SigningOrder): SigningOrder {
+    if (this.late.has(apex)) return afterwards;
+    if (this.#waitingSince.has(apex)) return WAIT;
+
+    const { now, keyring } = this.#sources;
+    this.#waitingSince.set(apex, now());
+    // No reload or revision waits for a zone of the API.
+    if (!isFromApi && keyring.isSigner()) this.#expectedUntil.set(apex, now() + KEYS_PATIENCE_MS);
+    return WAIT;
+  }
+
+  takeOverdue(): string[] {
+    const { now } = this.#sources;
+    for (const [apex, until] of this.#expectedUntil) {
+      if (now() < until) break;
+      this.#expectedUntil.delete(apex);
+      this.missed.add(apex);
+    }
+
+    const overdue: string[] = [];
+    for (const [apex, since] of this.#waitingSince) {
+      if (now() - since < FIRST_KEYS_MS) break;
+      this.#waitingSince.delete(apex);
+      this.late.add(apex);
+      overdue.push(apex);
+    }
+    return overdue;
+  }
+
+  isExpected(apex?: string): boolean {
+    return apex === undefined ? this.#expectedUntil.size > 0 : this.#expectedUntil.has(apex);
+  }
+
+  stopExpecting(apex: string): void {
+    this.#expectedUntil.delete(apex);
+    this.missed.delete(apex);
+  }
+
+  forget(apex: string): void {
+    this.stopExpecting(apex);
+    this.#waitingSince.delete(apex);
+    this.late.delete(apex);
+  }
 }
 
 function noKeysYet(apex: string): Fault {
@@ -163,33 +205,34 @@ function lostState(apex: string): Fault {
   return fault("DNSSEC_STATE_UNREADABLE", { file: "", line: 0, column: 0 }, detail);
 }
 
-function signOrder(sources: OrderSources, apex: string, state: KeyState): SigningOrder {
+function makeSignOrder(sources: OrderSources, apex: string, state: KeyState): SigningOrder {
   const { keyring, clock } = sources;
   const privateKeys = keyring.privateKeysOf(apex, signingKeyIds(state));
   if ("detail" in privateKeys) return { kind: "blocked", fault: privateKeys };
-  const spec = backdated(prolonged(specOf(state), clock.aheadSecs()), clock.behindSecs());
+
+  // While the clock is in doubt, the signatures have to be valid at each time that may be the right one.
+  const spec = backdate(prolong(specOf(state), clock.aheadSecs()), clock.behindSecs());
   const variantsMax = sources.variantsMax();
   return { kind: "sign", spec, privateKeys, nowSecs: clock.nowSecs(), variantsMax };
 }
 
-/** What is added to the validity, so that signatures also hold if it is `aheadSecs` later. Whole days. */
-function prolongation({ validitySecs, renewSecs }: Schedule, aheadSecs: number): number {
-  const isHarmless = aheadSecs <= (validitySecs - renewSecs) / 2;
-  if (isHarmless || aheadSecs > Math.max(PROLONG_SECS_MAX, validitySecs)) return 0;
-  return wholeDaysAbove(aheadSecs);
-}
-
-function prolonged(spec: SigningSpec, aheadSecs: number): SigningSpec {
+/** Extends the validity by whole days, so that the signatures also hold if the real time is `aheadSecs` later. */
+function prolong(spec: SigningSpec, aheadSecs: number): SigningSpec {
   const { schedule } = spec;
-  const added = prolongation(schedule, aheadSecs);
-  if (added === 0) return spec;
-  return { ...spec, schedule: { ...schedule, validitySecs: schedule.validitySecs + added } };
+  const { validitySecs, renewSecs } = schedule;
+  const isHarmless = aheadSecs <= (validitySecs - renewSecs) / 2;
+  const isImplausible = aheadSecs > Math.max(PROLONG_SECS_MAX, validitySecs);
+  if (isHarmless || isImplausible) return spec;
+
+  const prolongedSecs = validitySecs + wholeDaysAbove(aheadSecs);
+  return { ...spec, schedule: { ...schedule, validitySecs: prolongedSecs } };
 }
 
-function backdated(spec: SigningSpec, behindSecs: number): SigningSpec {
+/** Moves the inception back, so that the signatures also hold if the real time is `behindSecs` earlier. */
+function backdate(spec: SigningSpec, behindSecs: number): SigningSpec {
   if (behindSecs <= JUMP_SECS || behindSecs > BACKDATE_SECS_MAX) return spec;
   return { ...spec, backdatedSecs: wholeDaysAbove(behindSecs) };
 }
 
-/** Jumps of whole days are measured with an error in both directions. */
+/** A jump of 3 days is measured as a little more or less. Rounding first makes both give 4 days. Seconds. */
 const wholeDaysAbove = (secs: number): number => (Math.round(secs / DAY_SECS) + 1) * DAY_SECS;

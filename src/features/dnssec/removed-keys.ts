@@ -119,6 +119,10 @@ export class RemovedKeys {
 
     this.endAbsence(apex);
     if (isDeleted) host.log.info({ zone: apex }, "the keys of a removed zone are deleted");
-    else host.log.warn({ zone: apex }, "the key files of a removed zone are kept, because they were never retired");
+    else
+      host.log.warn(
+        { zone: apex },
+        "the key files of a removed zone are kept, because they were never retired",
+      );
   }
 }

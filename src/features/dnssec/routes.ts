@@ -66,7 +66,9 @@ export const routes: readonly RouteRow[] = [
     params,
     query: noQuery,
     body: z.strictObject({
-      key: z.enum(["zsk", "ksk", "algorithm"]).describe("What to replace. For a zone with a single key (CSK), use `ksk`."),
+      key: z
+        .enum(["zsk", "ksk", "algorithm"])
+        .describe("What to replace. For a zone with a single key (CSK), use `ksk`."),
     }),
     replies: [one(dnssecDocument, "The rollover has begun."), NOT_SIGNED, ...refusals],
     handle: (dnssec, _, request, { key }) =>
@@ -127,7 +129,9 @@ export const routes: readonly RouteRow[] = [
     params,
     query: noQuery,
     body: z.strictObject({
-      ds: z.enum(["seen", "gone"]).describe("Whether the parent now has the wanted DS, or no DS any more."),
+      ds: z
+        .enum(["seen", "gone"])
+        .describe("Whether the parent now has the wanted DS, or no DS any more."),
       ttlSecs: z.int().min(0).max(TTL_SECS_MAX).optional().describe("TTL of the DS at the parent."),
     }),
     replies: [one(dnssecDocument, "The confirmation is accepted."), NOT_SIGNED, ...refusals],
@@ -204,7 +208,11 @@ export const routes: readonly RouteRow[] = [
     doc: "States that a server answers no queries any more, so that no rollover waits for it.",
     query: noQuery,
     body: z.strictObject({
-      server: z.string().min(1).max(255).describe("Name of the server, as in `waitsFor` of a zone."),
+      server: z
+        .string()
+        .min(1)
+        .max(255)
+        .describe("Name of the server, as in `waitsFor` of a zone."),
     }),
     replies: [one("Condition", "The confirmation is accepted."), ...refusals],
     async handle(dnssec, _, __, { server }) {

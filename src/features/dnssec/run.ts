@@ -89,7 +89,10 @@ export function runExport(call: Call<{ readonly private?: string }>): Outcome | 
     return printRecords(call, publicRecords, ({ zone }) => `${zone} has no keys`);
   }
   if (server !== undefined || socket !== undefined) {
-    return { misuse: "--private reads the state folder, so run it on a server that has the keys, without --server or --socket" };
+    return {
+      misuse:
+        "--private reads the state folder, so run it on a server that has the keys, without --server or --socket",
+    };
   }
   const apex = nameToText(lowerName(nameFromText(call.args[0]!)!));
   return withConfig(call, undefined, async (config) => {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Signs zones. A server without a signed zone loads only this file; the first zone with `dnssec`, with a
- * row, with key files or with signatures of ours loads wiring.ts. Until that is done, all zones wait.
+ * The service for DNSSEC. It is a thin shell around wiring.ts, so that a server without signed zones never
+ * loads the code for signing. The first zone with `dnssec`, a key state, key files or our signatures loads it.
+ * While it loads, all zones wait: a zone that has keys might otherwise be served unsigned.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -18,77 +19,87 @@ import { isSigner } from "./signer-role.ts";
 import type { Dnssec } from "./wiring.ts";
 
 export interface DnssecService extends Service {
-  /** Null while no zone is signed or is to be. */
+  /** Resolves to null while no zone needs signing. */
   ifUsed(): Promise<Dnssec | null>;
+  /** Loads wiring.ts, even if no zone needs it yet. */
   open(): Promise<Dnssec>;
 }
 
-/** The name of the key folder, and the start of all scopes with keys. Their own files import too much. */
+/** The name of the key folder, and the prefix of all scopes with keys. Importing these would load too much code. */
 const NAME = "dnssec";
 
 export const service = defineService("dnssec", (host): DnssecService => {
   const { signing } = host.loop;
-  const wanted = createFilter<Zone>(apexOf, ({ dnssec }) => typeof dnssec === "object");
-  /** Not null during the import. */
-  let held: Set<string> | null = null;
+  const selectSigned = createFilter<Zone>(apexOf, ({ dnssec }) => typeof dnssec === "object");
+
+  /** The zones that asked for an order while wiring.ts was loading; null at other times. */
+  let deferred: Set<string> | null = null;
   let dnssec: Dnssec | null = null;
   let loading: Promise<Dnssec> | null = null;
-  // What wiring.ts has missed.
+  // The last configuration and clock message before wiring.ts is loaded. It gets them afterwards.
   let configured: readonly [LastGood, DesiredState] | null = null;
   let clusterClock: ControlCommand | null = null;
 
   const open = (): Promise<Dnssec> => {
     if (loading !== null) return loading;
-    held = new Set();
+
+    deferred = new Set();
     loading = import("./wiring.ts")
       .then(({ openDnssec }) => {
-        dnssec = openDnssec(host, wanted);
+        dnssec = openDnssec(host, selectSigned);
         if (clusterClock !== null) dnssec.onCommand(clusterClock);
         if (configured !== null) dnssec.configured(...configured);
         configured = null;
         return dnssec;
       })
       .finally(() => {
-        const apexes = held!;
-        held = null;
+        const apexes = deferred!;
+        deferred = null;
         signing.changed(apexes);
       });
     return loading;
   };
+
   const openIf = (isUsed: boolean): void => {
     if (!isUsed || loading !== null) return;
     open().catch((error) => host.log.error({ reason: reasonOf(error) }, "signing cannot start"));
   };
 
-  const orderOf = (zone: Zone): SigningOrder => {
-    if (dnssec !== null) return dnssec.orderOf(zone);
+  const decideOrder = (zone: Zone): SigningOrder => {
+    if (dnssec !== null) return dnssec.decideOrder(zone);
+
     const isOurs = typeof zone.dnssec === "object" || signing.signedAtStart.has(zone.apex);
-    held?.add(zone.apex);
+    deferred?.add(zone.apex);
     // Otherwise a follower would compile its signed zones at each start.
     if (isOurs && !isSigner(host)) return RECEIVE;
-    return held !== null || isOurs ? WAIT : PLAIN;
+    return deferred !== null || isOurs ? WAIT : PLAIN;
   };
-  signing.use(orderOf, {
+
+  signing.use(decideOrder, {
     areAwaited(apex) {
       if (dnssec !== null) return dnssec.orders.awaitsKeys(apex);
-      // The first zone that is to be signed waits for the import too.
-      const zones = held !== null && configured !== null ? wanted(configured[1].zones) : null;
-      return zones !== null && (apex === undefined ? zones.size > 0 : zones.has(apex));
+      if (deferred === null || configured === null) return false;
+
+      // While wiring.ts loads, every zone that is to be signed counts as waiting for its keys.
+      const zones = selectSigned(configured[1].zones);
+      return apex === undefined ? zones.size > 0 : zones.has(apex);
     },
-    whyUnsaved: (apex) => dnssec?.stepper.unsavedKey(apex) ?? null,
+    whyUnsaved: (apex) => dnssec?.stepper.findKeyFileFault(apex) ?? null,
     missed: () => [...(dnssec?.orders.missed ?? [])],
     forgetMissed: () => dnssec?.orders.missed.clear(),
   });
+
   openIf(
-    signing.signedAtStart.size > 0 || hasRows(host) || existsSync(join(host.stateFolder, NAME)),
+    signing.signedAtStart.size > 0 || hasKeyRows(host) || existsSync(join(host.stateFolder, NAME)),
   );
+
   return {
     open,
     ifUsed: async () => loading,
     configured(loaded, state) {
       if (dnssec !== null) return dnssec.configured(loaded, state);
       configured = [loaded, state];
-      openIf(wanted(state.zones).size > 0);
+      openIf(selectSigned(state.zones).size > 0);
     },
     onCommand(command) {
       if (command.kind === "cluster-clock") clusterClock = command;
@@ -96,7 +107,7 @@ export const service = defineService("dnssec", (host): DnssecService => {
     },
     onStore(changes) {
       if (dnssec !== null) return dnssec.onStore(changes);
-      openIf(changes?.some(({ scope }) => scope.startsWith(NAME)) ?? hasRows(host));
+      openIf(changes?.some(({ scope }) => scope.startsWith(NAME)) ?? hasKeyRows(host));
     },
     previewRevision({ state }) {
       const { variantsMax } = signingOf(host.configuration.state.loaded.node);
@@ -123,8 +134,8 @@ const RECEIVE = { kind: "receive" } as const;
 const PLAIN = { kind: "plain" } as const;
 const NO_ROWS = { reads: [], writes: [] };
 
-/** False while the store cannot be read: when it can again, `onStore` is called. */
-function hasRows({ store }: Host): boolean {
+/** False while the store cannot be read. When it is readable again, `onStore` repeats this check. */
+function hasKeyRows({ store }: Host): boolean {
   try {
     return store.reader.scopes(NAME).length > 0;
   } catch {

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Takes the keys of each zone through their life. This file knows the states, and when a zone is due;
- * the work is in stepping/, which only a signer loads.
+ * Moves the keys of each zone through their life cycle, one step at a time. This file keeps the key states,
+ * and marks the zones that are due for a step. The steps are made in stepping/, which only a signer loads.
  *
  * Invariants
- *   S1  A step is a transaction on the state that it was made from. So a second signer that steps at the
- *       same time does no harm, although one is chosen.
- *   S2  Nothing that a step depends on is in memory only. Another signer goes on from the row.
- *   S3  Nothing steps while the clock is not trusted.
+ *   S1  A step is a transaction on the state that it was computed from. One signer is chosen to make the
+ *       steps, but a second one does no harm: its transaction conflicts.
+ *   S2  All that a step depends on is in the store, so another signer can continue from the row.
+ *   S3  No step is made while the clock is not trusted.
  */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -35,15 +35,18 @@ export type { Clock, Confirmation, Outcome };
 type Hooks = "configured" | "tick" | "onStore" | "storeLags" | "reportPart" | "rowsOfDeletion";
 
 export interface Stepper extends Required<Pick<Service, Hooks | "close">> {
-  /** A fault if the zone has a state that cannot be read. */
+  /** Returns null if the zone has no key state, and a fault if its state cannot be read. */
   stateOf(apex: string): KeyState | Fault | null;
-  /** Also of zones that were removed. */
+  /** All key states by apex, including those of removed zones. */
   states(): ReadonlyMap<string, KeyState | Fault>;
   /** Why a zone gets no first keys. */
   obstacleOf(apex: string): Fault | null;
-  /** An obstacle that lies with this machine. Without an apex: the first of a zone that the API has not made. */
-  unsavedKey(apex?: string): Fault | null;
-  /** State or obstacle of these zones has changed. */
+  /**
+   * Returns the obstacle of a zone whose first key files this machine cannot write or read. Without an apex,
+   * it returns the first such obstacle among the zones that do not come from the API.
+   */
+  findKeyFileFault(apex?: string): Fault | null;
+  /** Calls `listener` with the zones whose state or obstacle has changed. */
   onChange(listener: (apexes: readonly string[]) => void): void;
   roll(apex: string, kind: "zsk" | "ksk" | "algorithm"): Promise<Outcome>;
   abort(apex: string): Promise<Outcome>;
@@ -51,146 +54,196 @@ export interface Stepper extends Required<Pick<Service, Hooks | "close">> {
   confirm(apex: string, confirmation: Confirmation): Promise<Outcome>;
   /** Gives a zone the state of `importedState`, and the private keys that it names. */
   adopt(apex: string, state: KeyState, keys: readonly KeyPair[]): Promise<Outcome>;
-  /** The same with the state that follows from what another signer serves. */
+  /** Like `adopt`, but derives the state from the records that another signer serves. */
   importKeys(apex: string, request: KeyImport): Promise<Outcome>;
 }
 
 export function createStepper(host: Host, keyring: Keyring, clock: Clock): Stepper {
-  const s = createShared(host, keyring, clock);
-  const { book, due, alarms } = s;
+  const shared = createShared(host, keyring, clock);
+  const { book, due, alarms } = shared;
+
   let loading: Promise<Runner> | null = null;
   let runner: Runner | null = null;
-  const load = (): Promise<Runner> => {
-    loading ??= import("./stepping/runner.ts").then((it) => (runner = it.createRunner(s)));
+  const loadRunner = (): Promise<Runner> => {
+    loading ??= import("./stepping/runner.ts").then(({ createRunner }) => {
+      runner = createRunner(shared);
+      return runner;
+    });
     return loading;
   };
-  const wake = (apexes: Iterable<string>): void => {
+
+  const markDue = (apexes: Iterable<string>): void => {
     for (const apex of apexes) due.add(apex);
     if (runner !== null) runner.run();
-    else if (due.size > 0 && keyring.isSigner()) void load().then((it) => it.run());
+    else if (due.size > 0 && keyring.isSigner()) void loadRunner().then((loaded) => loaded.run());
   };
+
   host.loop.signing.onServed((apex) => {
     book.check(apex);
     const state = book.states.get(apex);
     if (!isKeyState(state)) return;
-    if (noteServed(s, apex, state)) wake([apex]);
-    if (isSerialAhead(s, apex, state)) void load().then((it) => it.raiseSerial(apex, state.step));
+
+    if (noteServedVersion(shared, apex, state)) markDue([apex]);
+    if (isSerialAhead(shared, apex, state))
+      void loadRunner().then((loaded) => loaded.raiseSerial(apex, state.step));
   });
-  keyring.onChange(wake);
-  const removedKeys = new RemovedKeys(s, async (apex) => (await load()).forget(apex, false));
-  /** Zones whose obstacle may be that, among possibly thousands with others. */
-  const unsaved = new Set<string>();
-  s.listeners.push((apexes) => {
-    for (const apex of apexes) if (s.obstacles.has(apex)) unsaved.add(apex);
-  });
+  keyring.onChange(markDue);
+  const retire = async (apex: string) => (await loadRunner()).forget(apex, false);
+  const removedKeys = new RemovedKeys(shared, retire);
+  const findKeyFileFault = watchKeyFileFaults(shared);
+
   return {
-    stateOf: s.stateOf,
+    stateOf: shared.stateOf,
     states: () => book.states,
-    obstacleOf: (apex) => s.obstacles.get(apex) ?? null,
-    unsavedKey(only) {
-      for (const apex of only === undefined ? unsaved : [only]) {
-        const [zone, fault] = [s.zoneOf(apex), s.obstacles.get(apex)];
-        const isUnreadable = fault?.key === "DNSSEC_KEY_UNREADABLE" && s.stateOf(apex) === null;
-        if (fault?.key !== "DNSSEC_KEY_UNSAVED" && !isUnreadable) unsaved.delete(apex);
-        // Only the signer that steps drops the obstacle of a zone that is no longer signed.
-        else if (typeof zone?.dnssec === "object" && (only || !zone.isFromApi)) return fault;
-      }
-      return null;
-    },
-    onChange: (listener) => void s.listeners.push(listener),
-    roll: async (apex, kind) => (await load()).roll(apex, kind),
-    abort: async (apex) => (await load()).abort(apex),
-    forget: async (apex, isForced) => (await load()).forget(apex, isForced),
-    confirm: async (apex, confirmation) => (await load()).confirm(apex, confirmation),
-    adopt: async (apex, state, keys) => (await load()).adopt(apex, state, keys),
-    importKeys: async (apex, request) => (await load()).importKeys(apex, request),
+    obstacleOf: (apex) => shared.obstacles.get(apex) ?? null,
+    findKeyFileFault,
+    onChange: (listener) => void shared.listeners.push(listener),
+
+    roll: async (apex, kind) => (await loadRunner()).roll(apex, kind),
+    abort: async (apex) => (await loadRunner()).abort(apex),
+    forget: async (apex, isForced) => (await loadRunner()).forget(apex, isForced),
+    confirm: async (apex, confirmation) => (await loadRunner()).confirm(apex, confirmation),
+    adopt: async (apex, state, keys) => (await loadRunner()).adopt(apex, state, keys),
+    importKeys: async (apex, request) => (await loadRunner()).importKeys(apex, request),
+
     configured(_, { zones }) {
-      const { removed, put } = changesOf(s.zones, zones, apexOf);
+      const { removed, put } = changesOf(shared.zones, zones, apexOf);
       // A zone may have been removed while the server was stopped, and have left its DS behind.
-      if (s.zones.length === 0) for (const apex of book.states.keys()) due.add(apex);
-      s.zones = zones;
-      const isKnown = (apex: string): boolean => s.stateOf(apex) !== null || s.obstacles.has(apex);
-      const concerned = put.filter(({ apex, dnssec }) => dnssec !== undefined || isKnown(apex));
-      const apexes = [...removed.filter(isKnown), ...concerned.map(apexOf)];
+      if (shared.zones.length === 0) for (const apex of book.states.keys()) due.add(apex);
+      shared.zones = zones;
+
+      const isKnown = (apex: string): boolean =>
+        shared.stateOf(apex) !== null || shared.obstacles.has(apex);
+      const edited = put.filter(({ apex, dnssec }) => dnssec !== undefined || isKnown(apex));
+      const apexes = [...removed.filter(isKnown), ...edited.map(apexOf)];
       for (const apex of apexes) book.check(apex);
-      for (const { apex } of concerned) removedKeys.endAbsence(apex);
-      wake(apexes);
+      for (const { apex } of edited) removedKeys.endAbsence(apex);
+      markDue(apexes);
     },
     onStore(changes) {
       const apexes = book.take(changes);
-      for (const apex of apexes) s.settle(apex);
-      if (apexes.length > 0) for (const listener of s.listeners) listener(apexes);
-      if (changes?.some(({ scope }) => scope === OTHER_ZONES_SCOPE) ?? true) runner?.onRoster();
-      wake(apexes);
+      for (const apex of apexes) shared.settle(apex);
+      if (apexes.length > 0) for (const listener of shared.listeners) listener(apexes);
+
+      const mayChangeRoster = changes?.some(({ scope }) => scope === OTHER_ZONES_SCOPE) ?? true;
+      if (mayChangeRoster) runner?.onRoster();
+      markDue(apexes);
     },
     tick() {
-      wake(alarms.ringing());
+      markDue(alarms.ringing());
       void removedKeys.sweepIfDue();
     },
     storeLags: book.lags,
     reportPart: () => ({
       signing: keyring.isSigner() ? "signer" : "receiver",
-      ...(host.now() < s.cannotAddUntil && { cannotAddKeys: true }),
+      ...(host.now() < shared.cannotAddUntil && { cannotAddKeys: true }),
     }),
-    rowsOfDeletion: async (apex) => rowsOfDeletion(host, apex),
+    rowsOfDeletion: async (apex) => keepKeysAfterDeletion(host, apex),
     async close() {
-      s.isClosed = true;
+      shared.isClosed = true;
       (await loading)?.close();
     },
   };
 }
 
+function watchKeyFileFaults(shared: Shared): Stepper["findKeyFileFault"] {
+  // Thousands of zones may have other obstacles. Each leaves this set at the first search, so searches stay short.
+  const candidates = new Set<string>();
+  shared.listeners.push((apexes) => {
+    for (const apex of apexes) if (shared.obstacles.has(apex)) candidates.add(apex);
+  });
+
+  return (onlyApex) => {
+    for (const apex of onlyApex === undefined ? candidates : [onlyApex]) {
+      const fault = shared.obstacles.get(apex);
+      const isUnreadable = fault?.key === "DNSSEC_KEY_UNREADABLE" && shared.stateOf(apex) === null;
+      if (fault?.key !== "DNSSEC_KEY_UNSAVED" && !isUnreadable) {
+        candidates.delete(apex);
+        continue;
+      }
+
+      // A zone that is no longer signed keeps its obstacle, except on the signer that makes the steps.
+      const zone = shared.zoneOf(apex);
+      if (typeof zone?.dnssec === "object" && (onlyApex || !zone.isFromApi)) return fault;
+    }
+    return null;
+  };
+}
+
 function createShared(host: Host, keyring: Keyring, clock: Clock): Shared {
-  const zoneOf = (apex: string): Zone | undefined => findRow(s.zones, apex, apexOf);
-  const s = { zones: [] as SortedList<Zone> };
+  // The key book needs the zones before the other fields exist. They are added to this object below.
+  const shared = { zones: [] as SortedList<Zone> };
+  const zoneOf = (apex: string): Zone | undefined => findRow(shared.zones, apex, apexOf);
   const book = openKeyBook(host, (apex) => zoneOf(apex) !== undefined);
   const obstacles = new Map<string, Fault>();
-  const orphans = keyFolders(host.stateFolder);
+
+  /** The key folders whose zones have no state in the store, for example after the store was lost. */
+  const orphans = listKeyFolders(host.stateFolder);
   for (const apex of book.states.keys()) orphans.delete(zoneFileName(apex));
   const isOrphan = (apex: string): boolean => orphans.size > 0 && orphans.has(zoneFileName(apex));
+
   const stateOf: Shared["stateOf"] = (apex) => {
     const state = book.states.get(apex);
     if (state !== undefined) return state;
-    const trouble = book.trouble();
-    if (trouble !== null) return isOrphan(apex) || zoneOf(apex)?.dnssec ? trouble : null;
-    // With a policy the zone waits for its keys anyway.
-    if (!isOrphan(apex) || typeof zoneOf(apex)?.dnssec === "object" || !keyring.isSigner()) {
-      return null;
-    }
+
+    const storeFault = book.trouble();
+    if (storeFault !== null) return isOrphan(apex) || zoneOf(apex)?.dnssec ? storeFault : null;
+    if (!isOrphan(apex)) return null;
+
+    // The fault keeps an orphan from being served unsigned. With a policy it waits for its keys anyway.
+    const hasPolicy = typeof zoneOf(apex)?.dnssec === "object";
+    if (hasPolicy || !keyring.isSigner()) return null;
     const detail = `${apex} has key files, but the store has no state for them yet`;
     return obstacles.get(apex) ?? unreadableKeyState(detail);
   };
+
   const settle = (apex: string): void => {
     obstacles.delete(apex);
     if (orphans.size > 0) orphans.delete(zoneFileName(apex));
   };
-  const parts = { host, keyring, clock, book, obstacles, zoneOf, stateOf, isOrphan, settle };
-  const times = { due: new Set<string>(), alarms: createAlarms(), cannotAddUntil: 0 };
-  const rest = { listeners: [], largestTtls: new Map<string, number>(), isClosed: false };
-  return Object.assign(s, parts, times, rest);
+
+  return Object.assign(shared, {
+    host,
+    keyring,
+    clock,
+    book,
+    obstacles,
+    zoneOf,
+    stateOf,
+    isOrphan,
+    settle,
+    due: new Set<string>(),
+    alarms: createAlarms(),
+    cannotAddUntil: 0,
+    listeners: [],
+    largestTtls: new Map<string, number>(),
+    isClosed: false,
+  });
 }
 
-function keyFolders(stateFolder: string): Set<string> {
+function listKeyFolders(stateFolder: string): Set<string> {
   try {
     return new Set(readdirSync(join(stateFolder, KEYS_FOLDER)));
   } catch {
-    // If the folder is there, the keyring names the cause before a key is made.
+    // If the folder exists but cannot be read, the keyring reports that before a key is made.
     return new Set();
   }
 }
 
-/** True if the version in force may change the state. */
-function noteServed({ host, largestTtls }: Shared, apex: string, state: KeyState): boolean {
+/** Notes the largest TTL of a newly served version. Returns true if this version may change the key state. */
+function noteServedVersion({ host, largestTtls }: Shared, apex: string, state: KeyState): boolean {
   const ttl = host.loop.signing.factsOf(apex)?.largestTtl ?? 0;
-  // It may be lowered again before the zone has its turn.
+  // The TTL may be lowered again before the next step, while resolvers still cache records with this one.
   if (ttl > Math.max(state.zoneTtl.ttlSecs, largestTtls.get(apex) ?? 0)) largestTtls.set(apex, ttl);
-  return ttl !== state.zoneTtl.ttlSecs || (state.servedAt === null && state.phase !== "steady");
+
+  const waitsToBeServed = state.servedAt === null && state.phase !== "steady";
+  return ttl !== state.zoneTtl.ttlSecs || waitsToBeServed;
 }
 
 /**
- * Each signer moves the serial by itself when flattened records change, when a zone gets fewer slices,
- * and when the clock is set back. Then the row has to pass that serial, for signers that have missed the
- * change, and for a start without the saved table.
+ * Whether this signer has raised the serial by itself. It does so when flattened records change, when a zone
+ * gets fewer slices, and when the clock is set back. The row must then get a higher serial. Otherwise a signer
+ * that has missed the change, or a start without the saved table, would serve an older serial.
  */
 function isSerialAhead({ host, keyring }: Shared, apex: string, state: KeyState): boolean {
   const facts = host.loop.signing.factsOf(apex);
@@ -200,8 +253,8 @@ function isSerialAhead({ host, keyring }: Shared, apex: string, state: KeyState)
   );
 }
 
-/** The keys stay, since the DS may: if the zone is added again, it is signed with them. */
-function rowsOfDeletion({ store }: Host, apex: string): OtherRows {
+/** A deleted zone keeps its keys, because the parent may keep the DS. If it is added again, they sign it. */
+function keepKeysAfterDeletion({ store }: Host, apex: string): OtherRows {
   const state = readKeyRow(store.reader, apex)?.state;
   return { reads: [], writes: isKeyState(state) ? [keyRowWrite(apex, unobserved(state))] : [] };
 }

@@ -1,5 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Connects the clock, the keys, their steps and the signing stage, on a server that has signed zones. */
+/**
+ * Creates the parts of signing and connects them. service.ts loads this file when a zone needs it.
+ *
+ *   clock     the time that signing trusts
+ *   keyring   the private keys
+ *   stepper   the key state of each zone, and its rollovers
+ *   orders    decide from these three how the job loop signs a zone
+ *   watch     the condition of each signed zone, for status, warnings and metrics
+ */
 
 import type { Fault } from "../../base/faults.ts";
 import type { SortedList } from "../../base/sorted-list.ts";
@@ -31,16 +39,20 @@ import { createWatch, type Watch } from "./watch.ts";
 
 type Hooks = Pick<
   Required<Service>,
-  | ("configured" | "tick" | "onCommand" | "onTransition" | "onStore" | "storeLags" | "close")
-  | (
-      | "metrics"
-      | "warnings"
-      | "symptoms"
-      | "reportPart"
-      | "zonePart"
-      | "zoneTrouble"
-      | "rowsOfDeletion"
-    )
+  | "configured"
+  | "tick"
+  | "onCommand"
+  | "onTransition"
+  | "onStore"
+  | "storeLags"
+  | "close"
+  | "metrics"
+  | "warnings"
+  | "symptoms"
+  | "reportPart"
+  | "zonePart"
+  | "zoneTrouble"
+  | "rowsOfDeletion"
 >;
 
 export interface Parts {
@@ -52,35 +64,36 @@ export interface Parts {
   readonly watch: Watch;
   /** Null for a zone that has nothing to do with signing. */
   readonly factsOf: (apex: string) => ZoneFacts | null;
-  /** The orders of these zones may differ now. */
+  /** Makes the job loop and the watch look at these zones again, because their orders may differ now. */
   readonly changed: (apexes: readonly string[]) => void;
 }
 
 export interface Dnssec extends Hooks, Parts {
-  orderOf(zone: Zone): SigningOrder;
-  /** The operator says that the wall clock is right. */
+  decideOrder(zone: Zone): SigningOrder;
+  /** Accepts the wall clock, after the operator has confirmed that it is right. */
   confirmClock(): Promise<void>;
 }
 
-/** Gives the zones that have a policy. */
-type Wanted = (zones: SortedList<Zone>) => ReadonlyMap<string, Zone>;
+/** Returns the zones that have a signing policy, by apex. */
+type SelectSigned = (zones: SortedList<Zone>) => ReadonlyMap<string, Zone>;
 
-export function openDnssec(host: Host, wanted: Wanted): Dnssec {
+export function openDnssec(host: Host, selectSigned: SelectSigned): Dnssec {
   const parts = openParts(host);
   const { clock, keyring, stepper, orders, watch, changed } = parts;
-  const followClock = createClockFollower(parts);
+  const trackClock = createClockTracker(parts);
   const checkKeys = createKeyCheck(parts);
-  const follow = createFollower(parts, wanted);
-  const signedUntil = createExpiryReport(watch, host.now);
+  const trackConfig = createConfigTracker(parts, selectSigned);
+  const reportExpiry = createExpiryReport(watch, host.now);
+
   return {
     ...parts,
-    orderOf: orders.of,
+    decideOrder: orders.decide,
     configured(loaded, state) {
       stepper.configured(loaded, state);
-      follow(state.zones, signingOf(loaded.node).variantsMax);
+      trackConfig(state.zones, signingOf(loaded.node).variantsMax);
     },
     tick() {
-      followClock();
+      trackClock();
       stepper.tick();
       changed(orders.overdue());
       checkKeys();
@@ -99,16 +112,16 @@ export function openDnssec(host: Host, wanted: Wanted): Dnssec {
     },
     storeLags: stepper.storeLags,
     reportPart() {
-      // Servers without keys would only repeat them.
+      // Servers without keys would only repeat the warnings of their signer.
       const own = keyring.isSigner() && {
         warnings: [...zoneWarnings(watch.troubled), ...keyring.warnings()],
       };
-      return { ...stepper.reportPart(), ...signedUntil(), ...own };
+      return { ...stepper.reportPart(), ...reportExpiry(), ...own };
     },
     rowsOfDeletion: stepper.rowsOfDeletion,
-    warnings: () => [...zoneWarnings(watch.troubled), ...otherWarnings(parts)],
+    warnings: () => [...zoneWarnings(watch.troubled), ...listServerWarnings(parts)],
     *symptoms() {
-      yield* warned("signing", otherWarnings(parts));
+      yield* warned("signing", listServerWarnings(parts));
       yield* zoneSymptoms(watch.zones);
     },
     metrics() {
@@ -118,16 +131,17 @@ export function openDnssec(host: Host, wanted: Wanted): Dnssec {
       return dnssecFamilies({ watch, named, signatures, doubt: clock.doubt() });
     },
     zonePart(apex) {
-      const known = parts.factsOf(apex);
-      if (known === null) return {};
-      const { phase, condition, expiresAt } = standingOf(known, clock.nowSecs());
+      const facts = parts.factsOf(apex);
+      if (facts === null) return {};
+
+      const { phase, condition, expiresAt } = standingOf(facts, clock.nowSecs());
       const until = expiresAt === Infinity ? null : dateText(expiresAt);
       return { dnssec: { phase, condition, expiresAt: until } };
     },
     zoneTrouble: (apex) => troubleOf(watch.troubled.get(apex)),
     async confirmClock() {
       clock.confirm();
-      followClock();
+      trackClock();
       await clock.save(true);
     },
     async close() {
@@ -138,7 +152,8 @@ export function openDnssec(host: Host, wanted: Wanted): Dnssec {
   };
 }
 
-function otherWarnings({ clock, keyring }: Parts): readonly string[] {
+/** The warnings that concern the server, not one zone. */
+function listServerWarnings({ clock, keyring }: Parts): readonly string[] {
   const doubt = clock.doubt();
   return [...(doubt === null ? [] : [doubtText(doubt)]), ...keyring.warnings()];
 }
@@ -149,37 +164,26 @@ function openParts(host: Host): Parts {
   const clock = openClock(host);
   const keyring = openKeyring(host);
   const stepper = createStepper(host, keyring, clock);
-  /** Zones that may have signatures of ours. It spares all others a look into the table. */
-  const signed = new Set(signing.signedAtStart);
+
+  /** The zones that may have our signatures. All other zones need no lookup in the table. */
+  const maybeSigned = new Set(signing.signedAtStart);
   const isSigned = (apex: string): boolean =>
-    signed.has(apex) && (signing.factsOf(apex)?.windows.length ?? 0) > 0;
-  const variantsMax = (): number => signingOf(configuration.state.loaded.node).variantsMax;
-  const isUnsignedThere = loop.received.isUnsigned;
+    maybeSigned.has(apex) && (signing.factsOf(apex)?.windows.length ?? 0) > 0;
   const orders = createOrders({
     stepper,
     keyring,
     clock,
     isSigned,
-    isUnsignedThere,
+    isUnsignedThere: loop.received.isUnsigned,
     isMember: (apex) => Boolean(host.catalogs.memberOf(apex)),
-    variantsMax,
+    variantsMax: () => signingOf(configuration.state.loaded.node).variantsMax,
     now,
   });
-  const factsOf = (apex: string): ZoneFacts | null => {
-    const zone = zoneAt(loop.core.desired, apex);
-    if (zone === undefined || zone.forward !== undefined) return null;
-    const state = stepper.stateOf(apex);
-    const isNew = state === null && !isSigned(apex);
-    if (isNew && !wantsSigning(zone)) return null;
-    const late = isNew && orders.isLate(apex) ? KEYS_LATE : null;
-    const ofSigner = isNew && isUnsignedThere(apex) ? NO_KEYS_THERE : null;
-    const obstacle = (isNew ? stepper.obstacleOf(apex)?.detail : null) ?? ofSigner ?? late;
-    const fault = signing.faultOf(apex) ?? lackOfRoom(loop.serving, apex);
-    const facts = signing.factsOf(apex);
-    const isSignedElsewhere = !facts?.windows.length && hasSignatures(host, apex);
-    return { zone, state, facts, fault, obstacle, isSignedElsewhere };
-  };
+
+  const factSources = { host, stepper, orders, isSigned };
+  const factsOf = (apex: string): ZoneFacts | null => gatherFacts(factSources, apex);
   const watch = createWatch({ factsOf, nowSecs: clock.nowSecs, transitions });
+
   const changed = (apexes: readonly string[]): void => {
     if (apexes.length === 0) return;
     signing.changed(apexes);
@@ -188,11 +192,12 @@ function openParts(host: Host): Parts {
   keyring.onChange(changed);
   stepper.onChange(changed);
   loop.received.onUnsigned(changed);
+
   signing.onServed((apex) => {
-    signed.add(apex);
+    maybeSigned.add(apex);
     if (clock.aheadSecs() > 0) {
-      const ends = signing.factsOf(apex)?.windows.map(({ expiration }) => expiration) ?? [];
-      clock.lastExpirySecs = Math.max(clock.lastExpirySecs, ...ends);
+      const expiries = signing.factsOf(apex)?.windows.map(({ expiration }) => expiration) ?? [];
+      clock.lastExpirySecs = Math.max(clock.lastExpirySecs, ...expiries);
     }
     watch.changed([apex]);
   });
@@ -200,14 +205,42 @@ function openParts(host: Host): Parts {
   return { host, clock, keyring, stepper, orders, watch, factsOf, changed };
 }
 
+interface FactSources extends Pick<Parts, "host" | "stepper" | "orders"> {
+  readonly isSigned: (apex: string) => boolean;
+}
+
+function gatherFacts(sources: FactSources, apex: string): ZoneFacts | null {
+  const { host, stepper, isSigned } = sources;
+  const { core, signing, serving } = host.loop;
+  const zone = zoneAt(core.desired, apex);
+  if (zone === undefined || zone.forward !== undefined) return null;
+
+  const state = stepper.stateOf(apex);
+  const wasNeverSigned = state === null && !isSigned(apex);
+  if (wasNeverSigned && !wantsSigning(zone)) return null;
+
+  const obstacle = wasNeverSigned ? whyNoFirstKeys(sources, apex) : null;
+  const fault = signing.faultOf(apex) ?? findTableFull(serving, apex);
+  const facts = signing.factsOf(apex);
+  const isSignedElsewhere = !facts?.windows.length && hasSignatures(host, apex);
+  return { zone, state, facts, fault, obstacle, isSignedElsewhere };
+}
+
+/** Null while the zone is still within its wait for the keys. */
+function whyNoFirstKeys({ host, stepper, orders }: FactSources, apex: string): string | null {
+  const obstacle = stepper.obstacleOf(apex);
+  if (obstacle !== null) return obstacle.detail;
+  if (host.loop.received.isUnsigned(apex))
+    return "the signing server has made no keys for this zone: see `azimuth fleet`";
+  return orders.isLate(apex) ? KEYS_LATE : null;
+}
+
 function hasSignatures({ memory: { table, control } }: Host, apex: string): boolean {
   return servedZone(table, currentRoot(control), nameFromText(apex)!)?.signed === true;
 }
 
-const NO_KEYS_THERE = "the signing server has made no keys for this zone: see `azimuth fleet`";
-
-/** Its next version is signed, but does not fit. */
-function lackOfRoom(serving: ServingView, apex: string): Fault | null {
+/** Returns the fault of a zone whose next version is signed, but does not fit into the table. */
+function findTableFull(serving: ServingView, apex: string): Fault | null {
   const full = serving.refusalOf(apex).find(({ key }) => key === "TABLE_FULL");
   if (full === undefined) return null;
   return {
@@ -216,64 +249,84 @@ function lackOfRoom(serving: ServingView, apex: string): Fault | null {
   };
 }
 
-/** Gives the function that takes each configuration. */
-function createFollower(parts: Parts, wanted: Wanted) {
+/** The returned function takes each new configuration, and asks for new orders for the zones that it affects. */
+function createConfigTracker(parts: Parts, selectSigned: SelectSigned) {
   const { host, stepper, orders, watch, changed } = parts;
   let last: { readonly zones: SortedList<Zone>; readonly variantsMax: number } | null = null;
+
   return (zones: SortedList<Zone>, variantsMax: number): void => {
     const before = last;
     last = { zones, variantsMax };
     if (before === null) {
       const { signedAtStart } = host.loop.signing;
-      const all = new Set([...wanted(zones).keys(), ...stepper.states().keys(), ...signedAtStart]);
-      changed([...all]);
+      const all = [...selectSigned(zones).keys(), ...stepper.states().keys(), ...signedAtStart];
+      changed([...new Set(all)]);
       return;
     }
+
     const { removed, put } = zoneChanges(before, last);
     const isKnown = (apex: string): boolean =>
       watch.zones.has(apex) || stepper.stateOf(apex) !== null || wantsSigning(zoneAt(before, apex));
-    const others = put.filter((zone) => wantsSigning(zone) || isKnown(zone.apex));
+    const edited = put.filter((zone) => wantsSigning(zone) || isKnown(zone.apex));
     const gone = removed.filter(isKnown);
     for (const apex of gone) orders.forget(apex);
-    for (const zone of others) if (!wantsSigning(zone)) orders.forget(zone.apex);
-    changed([...gone, ...others.map(apexOf)]);
+    for (const zone of edited) if (!wantsSigning(zone)) orders.forget(zone.apex);
+    changed([...gone, ...edited.map(apexOf)]);
+
+    // A zone that needed too many signatures may be within the new limit.
     if (before.variantsMax !== variantsMax) changed([...watch.troubled.keys()]);
   };
 }
 
-/** Gives the function that notices when the clock comes into doubt, or is trusted again. */
-function createClockFollower({ host, clock, watch, changed }: Parts): () => void {
-  let last = { word: "trusted", isTrusted: true, spanSecs: 0 };
+/** A smaller change of the clock's possible error needs no new orders. Seconds. */
+const CLOCK_CHANGE_SECS_MIN = 60;
+
+/** The returned function notices when the clock comes into doubt or is trusted again, and asks for new orders. */
+function createClockTracker({ host, clock, watch, changed }: Parts): () => void {
+  let last = { status: "trusted", isTrusted: true, errorSecs: 0 };
+
   return () => {
-    const [doubt, isTrusted] = [clock.doubt(), clock.isTrusted()];
-    const spanSecs = clock.aheadSecs() - clock.behindSecs();
-    const word = doubt === null ? "trusted" : "doubted";
-    const isSame = word === last.word && isTrusted === last.isTrusted;
-    if (isSame && Math.abs(spanSecs - last.spanSecs) < 60) return void clock.save();
+    const doubt = clock.doubt();
+    const isTrusted = clock.isTrusted();
+    const errorSecs = clock.aheadSecs() - clock.behindSecs();
+    const status = doubt === null ? "trusted" : "doubted";
+    const hasSameStatus = status === last.status && isTrusted === last.isTrusted;
+    const hasSameError = Math.abs(errorSecs - last.errorSecs) < CLOCK_CHANGE_SECS_MIN;
+    if (hasSameStatus && hasSameError) return void clock.save();
+
     const reason = doubt === null ? "signing follows the clock again" : doubtText(doubt);
-    const turn = { from: last.word, to: word, reason };
-    host.transitions.record({ atMs: Date.now(), kind: "dnssec", subject: "clock", ...turn });
-    last = { word, isTrusted, spanSecs };
+    const change = { from: last.status, to: status, reason };
+    host.transitions.record({ atMs: Date.now(), kind: "dnssec", subject: "clock", ...change });
+    last = { status, isTrusted, errorSecs };
     changed([...watch.zones.keys()]);
     void clock.save(true);
   };
 }
 
-/** From one check of all key files to the next. Milliseconds. */
+/** The shortest time from one check of all key files to the next. Milliseconds. */
 const KEY_CHECK_MS = 10_000;
 
-/** Reads the keys of one zone at each call. A lost file would otherwise be noticed at the next renewal. */
+/**
+ * The returned function reads the keys of one zone at each call. Without it, a lost key file would be noticed
+ * only at the next renewal of the signatures.
+ */
 function createKeyCheck({ host, keyring, stepper, watch, changed }: Parts): () => void {
   let round = watch.zones.keys();
-  let begunAt = host.now();
+  let roundBegunAt = host.now();
+
   return () => {
     const apex = round.next().value;
     if (apex === undefined) {
-      if (host.now() - begunAt >= KEY_CHECK_MS) [round, begunAt] = [watch.zones.keys(), host.now()];
+      if (host.now() - roundBegunAt < KEY_CHECK_MS) return;
+      round = watch.zones.keys();
+      roundBegunAt = host.now();
       return;
     }
+
     const state = stepper.stateOf(apex);
     if (!isKeyState(state) || !keyring.isSigner() || host.loop.signing.faultOf(apex)) return;
-    if ("detail" in keyring.privateKeysOf(apex, signingKeyIds(state))) changed([apex]);
+
+    const isUnreadable = "detail" in keyring.privateKeysOf(apex, signingKeyIds(state));
+    if (isUnreadable) changed([apex]);
   };
 }

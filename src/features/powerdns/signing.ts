@@ -84,7 +84,9 @@ export function dnssecAfter(
     );
   }
   if (document["nsec3narrow"])
-    throw new Refusal("nsec3narrow: is not supported, because Azimuth signs in advance with a complete NSEC3 chain");
+    throw new Refusal(
+      "nsec3narrow: is not supported, because Azimuth signs in advance with a complete NSEC3 chain",
+    );
   const wanted = document["dnssec"];
   if (!isMissing(wanted) && typeof wanted !== "boolean")
     throw new Refusal("dnssec: must be true or false");

@@ -31,7 +31,8 @@ type NamedKey = StoredKey & Pick<TsigKey, "name">;
 
 /** Keys belong to no zone, so no rights cover them. */
 function keysOf({ host, request }: Call): readonly TsigKey[] {
-  if (request.rights !== undefined) throw new Refusal("TSIG keys need a token that is not limited by `rights`", 403);
+  if (request.rights !== undefined)
+    throw new Refusal("TSIG keys need a token that is not limited by `rights`", 403);
   return host.configuration
     .desired()
     .keys.filter(({ isFromApi, secret }) => !isFromApi || secret !== "");

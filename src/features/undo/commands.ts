@@ -24,9 +24,7 @@ export const commands: Commands = {
         ...ofServer,
       ],
       negative: null,
-      examples: [
-        { line: "azimuth changes --zone example.org", doc: "the changes of one zone" },
-      ],
+      examples: [{ line: "azimuth changes --zone example.org", doc: "the changes of one zone" }],
       run: lazy(async () => (await handlers()).runChanges),
     },
     {

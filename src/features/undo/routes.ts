@@ -99,7 +99,8 @@ async function undoReply(
     return problemReply(409, `Change ${change.id} was undone by change ${change.undoneBy}.`);
   const done = await undo({ host, change, request, force, dryRun });
   if ("warnings" in done) return jsonReply({ ...documentOf(change), warnings: done.warnings });
-  const advice = done.status === 409 ? " Undo the later change first, or use --force (API: force=true)." : "";
+  const advice =
+    done.status === 409 ? " Undo the later change first, or use --force (API: force=true)." : "";
   return problemReply(
     done.status,
     `The undo of change ${change.id} has failed.${advice}`,

@@ -13,7 +13,9 @@ export const pastChangeShape = z.looseObject({
   summary: z.string().describe("A summary of the change."),
   restores: z
     .array(z.string())
-    .describe("What its undo does, in at most 21 lines. Empty if the change was too large for the history."),
+    .describe(
+      "What its undo does, in at most 21 lines. Empty if the change was too large for the history.",
+    ),
   undoes: z.string().optional().describe("The change that this one reverted."),
   undoneBy: z.string().optional(),
   warnings: z.array(z.string()).optional().describe("Warnings about the undo."),

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Takes one change back, by one transaction.
+ * Undoes one change of the history, in one transaction. An undo is an ordinary change, which restores the former
+ * values through the service that made the change: that of resources for steering, that of zones for the rest.
  *
  * Invariant
- *   later-changes-stay   What was changed again since is overwritten only with force.
+ *   later-changes-stay   Data that was changed again since is overwritten only with force. Example: change 1
+ *                        sets an address to .1, and change 2 sets it to .2. The undo of change 1 is refused.
  */
 
 import { nameAuthor, type RouteRequest } from "../../http/route.ts";
@@ -23,7 +25,7 @@ import { refused, type ZoneOptions, type ZoneOutcome } from "../zones/resource.t
 import { service as zoneService } from "../zones/service.ts";
 import { concerns, isInEffect, listChanges } from "./history.ts";
 
-export interface Undo {
+export interface UndoJob {
   readonly host: Host;
   readonly change: PastChange;
   readonly request: Pick<RouteRequest, "caller" | "user" | "role">;
@@ -31,10 +33,13 @@ export interface Undo {
   readonly dryRun: boolean;
 }
 
-/** `status` as in HTTP. */
-export type Undone =
-  | { readonly warnings: readonly string[] }
-  | { readonly status: number; readonly reasons: readonly string[] };
+interface UndoFailure {
+  /** The HTTP status of the reply. */
+  readonly status: number;
+  readonly reasons: readonly string[];
+}
+
+export type UndoResult = { readonly warnings: readonly string[] } | UndoFailure;
 
 const STATUSES = {
   forbidden: 403,
@@ -46,129 +51,111 @@ const STATUSES = {
 };
 const TRIES_MAX = 20;
 
-export async function undo(u: Undo): Promise<Undone> {
-  const { isTooLarge, zone, apex } = u.change;
-  if (isTooLarge) return { status: 422, reasons: ["the change was too large to be kept in the history"] };
-  if (!u.force && hasLaterNotes(u.host.store.reader, u.change))
+export async function undo(job: UndoJob): Promise<UndoResult> {
+  const { isTooLarge, zone, apex } = job.change;
+  if (isTooLarge)
+    return { status: 422, reasons: ["the change was too large to be kept in the history"] };
+  if (!job.force && hasLaterNotes(job.host.store.reader, job.change))
     return { status: 409, reasons: ["comments or disabled records have changed since"] };
-  if (apex === undefined) return undoSteering(u);
-  if (zone === undefined) return undoRecords(u, apex);
-  const done = await undoZone(u, apex);
-  if (done.outcome === "done") return done;
-  const details = done.outcome === "refused" ? done.errors.map(({ detail }) => detail) : [];
-  return { status: STATUSES[done.outcome], reasons: [done.reason, ...details] };
+
+  if (apex === undefined) return undoSteering(job);
+  if (zone === undefined) return undoRecords(job, apex);
+
+  const result = await undoZone(job, apex);
+  if (result.outcome === "done") return result;
+  const details = result.outcome === "refused" ? result.errors.map(({ detail }) => detail) : [];
+  return { status: STATUSES[result.outcome], reasons: [result.reason, ...details] };
 }
 
-function oppositeOf({ change, force }: Undo): ResourceChange[] {
-  return (change.resources ?? []).map(({ etag, note, ...former }) => ({
-    ...former,
-    ...(note !== undefined && { note }),
-    ...(force ? {} : etag === null ? { ifNoneMatch: "*" } : { ifMatch: etag }),
-    ifExists: true,
-  }));
-}
+async function undoSteering(job: UndoJob): Promise<UndoResult> {
+  const resources = job.host.services.get(resourceService);
+  const apply = job.dryRun ? resources.prepare : resources.change;
+  const result = await apply(invertResourceChanges(job), makeResourceOptions(job));
+  if ("refusal" in result) return toFailure(result);
 
-/** To end what a change has added is the purpose of its undo, so harms are only warnings. */
-function optionsOf({ request, change }: Undo) {
-  const author = { by: nameAuthor(request), undoes: change.id };
-  return { role: request.role, force: true, author } satisfies ChangeOptions;
-}
-
-function failureOf({ refusal: { status, detail, errors } }: Refused) {
-  const reasons = [...new Set([detail, ...errors.map((one) => one.detail)])];
-  return {
-    status: status === 412 ? 409 : status === 403 || status === 503 ? status : 422,
-    reasons,
-  };
-}
-
-async function undoSteering(u: Undo): Promise<Undone> {
-  const resources = u.host.services.get(resourceService);
-  const done = await (u.dryRun ? resources.prepare : resources.change)(oppositeOf(u), optionsOf(u));
-  if ("refusal" in done) return failureOf(done);
-  const late = "unserved" in done ? done.unserved.filter(({ isAbsent }) => !isAbsent) : [];
+  const late = "unserved" in result ? result.unserved.filter(({ isAbsent }) => !isAbsent) : [];
   const reasons = late.map(
     ({ name, reason }) => `the undo is saved, but not served by ${name}: ${reason}`,
   );
-  return late.length === 0 ? done : { status: 503, reasons };
+  return late.length === 0 ? result : { status: 503, reasons };
 }
 
-/** The steering and the notes that were changed together with records. */
-async function otherRows(u: Undo, more: ChangeOptions): Promise<PreparedChange | Refused> {
-  const { store, services } = u.host;
-  store.poll();
-  const [changes, notes] = [oppositeOf(u), writesOfNotes(u.change)];
-  const nothing = { reads: [], keys: [], steered: new Map(), resources: [], warnings: [] };
-  if (changes.length === 0) return { ...nothing, base: store.head().version, writes: notes };
-  const prepared = await services
-    .get(resourceService)
-    .prepare(changes, { ...optionsOf(u), ...more });
-  return "refusal" in prepared ? prepared : { ...prepared, writes: [...prepared.writes, ...notes] };
-}
+async function undoRecords(job: UndoJob, apex: string): Promise<UndoResult> {
+  const { host, request, force, dryRun } = job;
+  const { sets = [] } = job.change;
 
-async function undoRecords(u: Undo, apex: string): Promise<Undone> {
-  const { host, request, force, dryRun } = u;
-  const { sets = [] } = u.change;
   for await (const _ of attempts({ count: TRIES_MAX })) {
-    const others = await otherRows(u, {
+    const others = await prepareOtherRows(job, {
       replacesRecords: sets.length > 0,
       setsRecords: sets.length > 0,
     });
-    if ("refusal" in others) return failureOf(others);
+    if ("refusal" in others) return toFailure(others);
+
     const { base, reads, writes, revision } = others;
     const steered = others.steered.get(apex);
     const serialAbove = host.loop.signing.sourceSerial(apex) ?? 0;
-    const done = await host.services.get(zoneService).changeRecords(apex, {
+    const result = await host.services.get(zoneService).changeRecords(apex, {
       serial: null,
       sets: sets.map(rrsetOf),
+      // later-changes-stay
       expected: force ? [] : sets.map(([key, tag]) => ({ ...nameOfKey(key), tag })),
       anySerial: true,
       allowsHidden: true,
       by: nameAuthor(request),
-      author: optionsOf(u).author,
+      author: makeResourceOptions(job).author,
       dryRun,
-      // Also without rows, so that the undo is in the history even if it changes no record.
+      // This is given even without rows, so that an undo that changes no record still enters the history.
       also: { base, reads, writes, ...(revision !== undefined && { revision }) },
       ...(steered && { steered }),
-      // Secondaries may get steered names flattened.
+      // Secondaries may get steered names as plain records, so a change of steering needs a new serial.
       ...(others.resources.length > 0 && { serialAbove }),
     });
-    if (done === null) return { status: 422, reasons: [`there is no zone ${apex}`] };
-    if (done.outcome === "done")
-      return { warnings: [...new Set([...others.warnings, ...(done.warnings ?? [])])] };
-    if (!done.isOutdated) return { status: STATUSES[done.outcome], reasons: [done.reason] };
+
+    if (result === null) return { status: 422, reasons: [`there is no zone ${apex}`] };
+    if (result.outcome === "done")
+      return { warnings: [...new Set([...others.warnings, ...(result.warnings ?? [])])] };
+    if (!result.isOutdated) return { status: STATUSES[result.outcome], reasons: [result.reason] };
   }
   return { status: 503, reasons: ["the undo kept conflicting with other changes: try again"] };
 }
 
-async function undoZone(u: Undo, apex: string): Promise<ZoneOutcome> {
-  const { host, change, request, force, dryRun } = u;
+/** Undoes the creation or deletion of a zone, or a change of its settings. */
+async function undoZone(job: UndoJob, apex: string): Promise<ZoneOutcome> {
+  const { host, change, request, force, dryRun } = job;
   const zones = host.services.get(zoneService);
-  const { properties, tag } = change.zone!;
   const options: ZoneOptions = { holder: request, undoes: change.id, dryRun };
+  // `properties` are those before the change, and `tag` is the ETag after it.
+  const { properties, tag } = change.zone!;
+  const wasCreated = properties === null;
+  const wasDeleted = tag === null;
+
+  // later-changes-stay
   const { role, serial } = zones.resource(apex) ?? {};
-  const dropsRecords =
-    properties === null || (role === "primary" && hasPrimaries(properties.settings));
-  const later = dropsRecords && !force ? laterChange(u, apex) : null;
-  if (later !== null) return { outcome: "conflict", reason: later };
-  if (properties === null) {
-    return zones.deleteZone(apex, {
-      ...options,
-      serial: force || role !== "primary" ? undefined : serial || change.zone!.serial,
-    });
+  const dropsRecords = wasCreated || (role === "primary" && hasPrimaries(properties.settings));
+  const conflict = dropsRecords && !force ? findLaterChange(job, apex) : null;
+  if (conflict !== null) return { outcome: "conflict", reason: conflict };
+
+  if (wasCreated) {
+    const checksSerial = !force && role === "primary";
+    const requiredSerial = checksSerial ? serial || change.zone!.serial : undefined;
+    return zones.deleteZone(apex, { ...options, serial: requiredSerial });
   }
+
   const sets = change.sets?.length ? change.sets.map(rrsetOf) : undefined;
   const also = async () => {
-    const rows = await otherRows(u, { newZones: tag === null ? [apex] : [] });
-    return "refusal" in rows ? refused(failureOf(rows).reasons.join("; ")) : rows;
+    const rows = await prepareOtherRows(job, { newZones: wasDeleted ? [apex] : [] });
+    return "refusal" in rows ? refused(toFailure(rows).reasons.join("; ")) : rows;
   };
-  if (tag === null) {
+
+  if (wasDeleted) {
     const rows = await also();
     if ("outcome" in rows) return rows;
+
     const steered = rows.steered.get(apex) ?? [];
     const zone = { ...properties, sets, wereServed: true, mayLackNs: true, steered };
     return zones.createZone(apex, zone, { ...options, also });
   }
+
   return zones.changeZone(apex, () => properties, {
     ...options,
     also,
@@ -177,23 +164,73 @@ async function undoZone(u: Undo, apex: string): Promise<ZoneOutcome> {
   });
 }
 
-/** Why the records of a zone are more than this change has brought; null if they are not. */
-function laterChange({ host, change }: Undo, apex: string): string | null {
-  let steps = 0;
-  for (const one of listChanges(host.store.reader)) {
-    if (one.id === change.id) break;
-    if (!concerns(one, apex)) continue;
-    if (isInEffect(one)) return `change ${one.id} has changed the zone since`;
-    steps += 1;
+/** Describes a later change of the zone that would be lost with its records; null if there is none. */
+function findLaterChange({ host, change }: UndoJob, apex: string): string | null {
+  /** Later changes that were undone, and their undos. They have left nothing but a higher serial. */
+  let cancelledCount = 0;
+  for (const later of listChanges(host.store.reader)) {
+    if (later.id === change.id) break;
+    if (!concerns(later, apex)) continue;
+    if (isInEffect(later)) return `change ${later.id} has changed the zone since`;
+    cancelledCount += 1;
   }
-  // Later changes may have left the history, but each has raised the serial.
-  const now = host.services.get(zoneService).resource(apex);
-  if (now !== null && now.tag !== change.zone!.tag)
-    return "the settings of the zone have changed since";
-  // One that is not served has no serial, and has taken no changes.
-  const raises =
-    now?.role === "primary" && now.serial !== 0 ? (now.serial - change.zone!.serial) >>> 0 : 0;
-  return raises > steps
+
+  // A later change may be missing from the history, but it shows in the ETag or the serial.
+  const current = host.services.get(zoneService).resource(apex);
+  if (current === null) return null;
+  if (current.tag !== change.zone!.tag) return "the settings of the zone have changed since";
+
+  // A zone that is not served has serial 0, and cannot have accepted changes.
+  if (current.role !== "primary" || current.serial === 0) return null;
+  const serialRise = (current.serial - change.zone!.serial) >>> 0;
+  return serialRise > cancelledCount
     ? "the serial of the zone has risen since, so its records may have changed"
     : null;
+}
+
+/** Prepares the rows that restore the steering and the comments that were changed together with records. */
+async function prepareOtherRows(
+  job: UndoJob,
+  options: ChangeOptions,
+): Promise<PreparedChange | Refused> {
+  const { store, services } = job.host;
+  store.poll();
+  const changes = invertResourceChanges(job);
+  const notes = writesOfNotes(job.change);
+  if (changes.length === 0) {
+    const nothing = { reads: [], keys: [], steered: new Map(), resources: [], warnings: [] };
+    return { ...nothing, base: store.head().version, writes: notes };
+  }
+
+  const prepared = await services
+    .get(resourceService)
+    .prepare(changes, { ...makeResourceOptions(job), ...options });
+  return "refusal" in prepared ? prepared : { ...prepared, writes: [...prepared.writes, ...notes] };
+}
+
+/** Returns the changes that give each resource its former value. */
+function invertResourceChanges({ change, force }: UndoJob): ResourceChange[] {
+  return (change.resources ?? []).map(({ etag, note, ...former }) => {
+    // later-changes-stay: the resource must be as the change left it. Without an ETag, it was deleted.
+    const condition = etag === null ? ({ ifNoneMatch: "*" } as const) : { ifMatch: etag };
+    return {
+      ...former,
+      ...(note !== undefined && { note }),
+      ...(!force && condition),
+      ifExists: true,
+    };
+  });
+}
+
+/** An undo is meant to remove what a change has added, so its harms are only warnings. */
+function makeResourceOptions({ request, change }: UndoJob) {
+  const author = { by: nameAuthor(request), undoes: change.id };
+  return { role: request.role, force: true, author } satisfies ChangeOptions;
+}
+
+function toFailure({ refusal: { status, detail, errors } }: Refused): UndoFailure {
+  const reasons = [...new Set([detail, ...errors.map((error) => error.detail)])];
+  // The client has sent no condition, so a failed one is a conflict with a later change.
+  if (status === 412) return { status: 409, reasons };
+  return { status: status === 403 || status === 503 ? status : 422, reasons };
 }

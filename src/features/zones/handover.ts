@@ -39,7 +39,10 @@ export function createHandover(host: Host): () => void {
     nextAt = result.kind === "unavailable" ? now() + RETRY_MS : 0;
     if (result.kind !== "done") return;
     const fields = { count: zones.length, zones: zones.slice(0, 20) };
-    log.warn(fields, "the configuration files took over, changed or released zones that were created by API");
+    log.warn(
+      fields,
+      "the configuration files took over, changed or released zones that were created by API",
+    );
     for (const line of overridden) log.warn(line);
   };
   return () => {

@@ -96,5 +96,8 @@ async function importInto(
     if (harms !== undefined) return errorsReply(`${done.reason}.`, harms, 422);
     return problemReply(STATUSES[done.outcome], `${done.reason}.`);
   }
-  return problemReply(503, "The import kept conflicting with other changes to the zone. Try again.");
+  return problemReply(
+    503,
+    "The import kept conflicting with other changes to the zone. Try again.",
+  );
 }

@@ -183,7 +183,8 @@ function withTemplate(
   if (atApex(Type.SOA) !== undefined) return withNs;
   const primary = template.primary ? nameFromText(template.primary)! : (ns.rdatas[0] ?? apex);
   const soa = rdataFromText(Type.SOA, soaText(apex, primary, template), ROOT_NAME);
-  if ("error" in soa) return refuse("records", `needs a SOA, because none can be generated: ${soa.error}`);
+  if ("error" in soa)
+    return refuse("records", `needs a SOA, because none can be generated: ${soa.error}`);
   return [...withNs, made(Type.SOA, [soa.rdata])];
 }
 

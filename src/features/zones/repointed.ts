@@ -2,11 +2,11 @@
 /** The part of the review of records that needs policies and health, which the transfer thread lacks. */
 import type { Repointed } from "../../base/chain-end.ts";
 import type { ZoneChange } from "../../dataplane/transfer-link.ts";
-import type { ChangeResult } from "../../documents/documents.ts";
 import { presentHealth } from "../../planning/lost-addresses.ts";
 import { withZones, zoneAt } from "../../resource/changes.ts";
 import { reviewRepointed } from "../../review/addresses.ts";
 import type { Host } from "../../service-host/service.ts";
+import type { ReviewedResult } from "./changes/change.ts";
 
 /** A change that was refused only to be judged here is sent again if it does no harm. */
 export async function changeReviewed(
@@ -14,7 +14,7 @@ export async function changeReviewed(
   apex: string,
   change: ZoneChange,
   isShown: (apex: string) => boolean = () => true,
-): Promise<ChangeResult> {
+): Promise<ReviewedResult> {
   const before = host.loop.core.desired;
   const { repointed, ...done } = await host.transfer.change(apex, change);
   if (repointed === undefined) return done;

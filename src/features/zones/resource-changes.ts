@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Creates, changes and deletes zones, each by one transaction of the store.
+ * Creates, changes and deletes zones. Each request first makes a `Plan`, the rows that it would write.
+ * `commitPlan` then reviews the plan, and stores it in one transaction.
  *
  * Invariants
- *   C1  A new zone has none of the records and steered names of an earlier zone of its name, and a newer serial.
- *   C2  Of a zone of the files or of a catalog only the attributes can be changed. Its other settings
- *       have one home, so nobody has to guess which ones count. But an export takes no zone away from the API.
- *   earlier-servers  Releases before 0.4.0 serve a zone of the files whatever its row says. While the cluster has
- *       one, such a zone is not deleted, created again or given other settings.
+ *   fresh-zone       A new zone has none of the records and steered names of an earlier zone of its name.
+ *                    Its serial is newer, so that secondaries do not keep the earlier zone.
+ *   one-home         The API can change only the attributes of a zone that comes from the files or from a
+ *                    catalog. Otherwise two places would define its settings. The exception is a zone that
+ *                    the API has created and `azimuth export` has written to the files.
+ *   earlier-servers  Releases before 0.4.0 serve a zone of the files whatever its row says. While the cluster
+ *                    has such a server, such a zone is not deleted, created again or given other settings.
  */
 
 import { randomBytes } from "node:crypto";
@@ -70,29 +73,39 @@ import {
   type ZoneProperties,
   type ZoneResource,
 } from "./resource.ts";
-import { historyOfTurn, reviewTurn } from "./resource-effects.ts";
+import { makeHistoryEntry, reviewZoneChange } from "./resource-effects.ts";
 import { propertiesShape } from "./schemas.ts";
 import { findFailingAliases, watchSigningWarnings } from "./served-findings.ts";
 import { settingsScope } from "./settings-lags.ts";
 
-/** A longer text is checked over several turns of the thread. Characters. */
+/** A longer zone file is checked in slices, so that it does not block the thread. Characters. */
 const TEXT_AT_ONCE_MAX = 65_536;
 
-/** Servers in a message. */
+/** The number of servers that a message names. */
 const NAMED_MAX = 10;
 
-/** A change that is checked and not made yet. */
+const CANNOT_BE_UNDONE = "the zone is too large for the history, so this cannot be undone";
+const INVALID_SETTINGS = "The settings of the zone are not valid";
+
+/** A change that is checked, but not stored yet. */
 interface Plan {
-  /** As it is to be; undefined if it is deleted. */
+  /** The zone after the change; undefined if it is deleted. */
   readonly zone: Zone | undefined;
   readonly resource: ZoneResource;
   readonly writes: readonly Write[];
-  /** Beside the row of the zone. */
+  /** The rows that the plan depends on, in addition to the row of the zone. */
   readonly reads?: readonly Range[];
   readonly warnings?: readonly string[];
-  /** These two of a new primary. */
+  /** The records of a new primary. */
   readonly sets?: readonly RRset[];
+  /** Notes on the given records that were left out or changed. */
   readonly notes?: readonly RecordNote[];
+}
+
+/** Valid settings and attributes, as a row of the store and as the zone that this row defines. */
+interface CheckedProperties {
+  readonly row: StoredZone;
+  readonly zone: Zone;
 }
 
 export function createZone(
@@ -101,60 +114,53 @@ export function createZone(
   request: NewZone,
   options: ZoneOptions = {},
 ): Promise<ZoneOutcome> {
-  return carryOut(host, apex, options, (present) => {
+  return commitPlan(host, apex, options, (present) => {
     // A catalog that this server produces is among the zones only when it has records.
     const { catalogs = [] } = host.configuration.desired();
-    if (present !== undefined || catalogs.some((one) => one.apex === apex))
+    if (present !== undefined || catalogs.some((catalog) => catalog.apex === apex))
       return { outcome: "exists", reason: `The zone ${apex} exists already` };
+
     const { settings = {}, attributes = {}, ...records } = request;
     const checked = checkProperties(host, apex, { settings, attributes });
     if ("outcome" in checked) return checked;
     if (!hasPrimaries(settings)) return planPrimary(host, checked, records);
-    const field = (["sets", "text", "nameservers"] as const).find((key) => records[key]?.length);
-    if (field === undefined) return planSecondary(host, checked);
+
+    const given = (["sets", "text", "nameservers"] as const).find((key) => records[key]?.length);
+    if (given === undefined) return planSecondary(host, checked);
+
     const detail = "cannot be combined with primaries, from which a secondary gets its records";
-    return refused(INVALID, [{ field: field === "sets" ? "records" : field, detail }]);
+    return refused(INVALID_SETTINGS, [{ field: given === "sets" ? "records" : given, detail }]);
   });
 }
 
 export function changeZone(
   host: Host,
   apex: string,
-  edit: (now: ZoneProperties) => ZoneProperties,
+  edit: (current: ZoneProperties) => ZoneProperties,
   options: ZoneOptions = {},
 ): Promise<ZoneOutcome> {
-  return carryOut(host, apex, options, (zone) => {
-    if (zone === undefined) return missing(apex);
-    const now = describeZone(host, zone);
-    if (options.ifMatch?.includes(now.tag) === false) {
-      return { outcome: "conflict", reason: `The settings have changed: their ETag is now ${now.tag}` };
+  return commitPlan(host, apex, options, (zone) => {
+    if (zone === undefined) return refuseMissing(apex);
+
+    const current = describeZone(host, zone);
+    if (options.ifMatch !== undefined && !options.ifMatch.includes(current.tag)) {
+      const reason = `The settings have changed: their ETag is now ${current.tag}`;
+      return { outcome: "conflict", reason };
     }
-    const checked = checkProperties(host, apex, edit(now));
+
+    const checked = checkProperties(host, apex, edit(current));
     if ("outcome" in checked) return checked;
+
     const { settings, attributes } = checked.row;
-    const isSame = sameValue(settings, now.settings);
-    if (isSame && sameValue(attributes, now.attributes)) return { zone, resource: now, writes: [] };
-    const before = host.storedZones.rowOf(apex);
-    // C2
-    if (!zone.isFromApi) {
-      if (!isSame) return planExported(host, zone, now, checked);
-      // Not `before`, which is handed over to the files even if they have errors.
-      const stored = host.store.reader.get({ scope: ZONES_SCOPE, key: apex })?.value;
-      const row = { settings: null, ...(stored && decodeStoredZone(stored)), attributes };
-      const resource = describeZone(host, zone, { ...row, ...before, attributes });
-      return { zone, resource, writes: [putStoredZone(apex, row)] };
-    }
-    const excess = signingExcess(host, zone, checked.zone);
-    if (excess !== null) return refused(INVALID, [{ field: "settings.dnssec", detail: excess }]);
-    if (hasPrimaries(settings!) === hasPrimaries(now.settings)) {
-      const plan = planRow(host, { ...checked, row: { ...before, ...checked.row } });
-      return checked.zone.strict && !zone.strict ? checkStrict(host, checked.zone, plan) : plan;
-    }
-    if (hasPrimaries(settings!)) return planSecondary(host, checked);
-    const sets = options.sets ?? servedRecords(host, apex);
-    const { dropSignatures } = options;
-    if ("outcome" in sets) return sets;
-    return planPrimary(host, checked, { sets, wereServed: true, dropSignatures });
+    const keepsSettings = sameValue(settings, current.settings);
+    if (keepsSettings && sameValue(attributes, current.attributes))
+      return { zone, resource: current, writes: [] };
+
+    if (zone.isFromApi) return planApiZoneChange(host, zone, current, checked, options);
+    // one-home
+    return keepsSettings
+      ? planAttributeChange(host, zone, attributes)
+      : planExportedZoneChange(host, zone, current, checked);
   });
 }
 
@@ -164,167 +170,161 @@ export function deleteZone(
   options: Omit<ZoneOptions, "also"> = {},
 ): Promise<ZoneOutcome> {
   const also = () => host.services.rowsOfDeletion(apex);
-  return carryOut(host, apex, { ...options, also }, (zone) => {
-    if (zone === undefined) return missing(apex);
-    const described = describeZone(host, zone);
-    // C2
-    const before = host.storedZones.rowOf(apex);
-    if (!zone.isFromApi && !before?.exported) return refuseForeign(host, described, "remove it");
+  return commitPlan(host, apex, { ...options, also }, (zone) => {
+    if (zone === undefined) return refuseMissing(apex);
+
+    // one-home
+    const current = describeZone(host, zone);
+    const oldRow = host.storedZones.rowOf(apex);
+    if (!zone.isFromApi && !oldRow?.exported) return refuseForeignZone(host, current, "remove it");
+
     const head = readZoneHead(host.store.reader, zoneScope(apex));
-    const serial = head.file === null ? described.serial : head.serial;
+    const serial = head.file === null ? current.serial : head.serial;
     if ((options.serial ?? serial) !== serial) {
       return { outcome: "conflict", reason: `The serial is ${serial}, not ${options.serial}` };
     }
-    const deletion = afterDeletion(host.configuration.state.loaded.state, before);
+
+    const deletion = afterDeletion(host.configuration.state.loaded.state, oldRow);
     const row = putStoredZone(apex, { settings: null, attributes: {}, ...deletion });
-    const names = steeredNames(host, apex);
-    const writes = [row, ...removeRecords(host, apex), ...names.writes];
+    const steering = removeSteeredNames(host, apex);
     return {
       zone: undefined,
-      resource: { ...described, serial },
-      writes,
-      reads: [serialRow(apex), names.range],
+      resource: { ...current, serial },
+      writes: [row, ...removeRecords(host, apex), ...steering.writes],
+      reads: [serialRow(apex), steering.range],
     };
   });
 }
 
-const FINAL = "the zone is too large for the history, so this cannot be undone";
-const INVALID = "The settings of the zone are not valid";
-
-const missing = (apex: string): ZoneFailure => ({
-  outcome: "missing",
-  reason: `There is no zone ${apex}`,
-});
-
-function refuseForeign(host: Host, { zone, origin }: ZoneResource, what: string): ZoneFailure {
-  const { configFile, node } = host.data;
-  const file = node.cluster ? "azimuth.yaml, and run `azimuth apply`" : resolve(configFile);
-  if (origin === "file") {
-    return refused(
-      `The zone ${zone} comes from the configuration: ${what} in section zones of ${file}`,
-    );
-  }
-  const { catalog } = host.catalogs.memberOf(zone)!;
-  const where = `at the primary of that catalog, or change the entry ${catalog} in section zones of ${file}`;
-  return refused(`The zone ${zone} comes from the catalog ${catalog}: ${what} ${where}`);
-}
-
-/** earlier-servers. Null if all servers would follow this change of a zone that the files name. */
-async function refuseMixed(
+function checkProperties(
   host: Host,
-  before: Zone | undefined,
-  { zone, resource }: Plan,
-): Promise<ZoneFailure | null> {
-  if (before && zone && sameValue(describeZone(host, before).settings, resource.settings))
-    return null;
-  const names = await getCluster(host.services).earlierServers();
-  if (names.length === 0) return null;
-  return refused(
-    `The zone ${resource.zone} is in the files, so servers before version 0.4.0 would ignore this change: upgrade ${listText(names, NAMED_MAX)}, or edit the files and run \`azimuth apply\``,
-  );
-}
-
-/** A row, and the zone that it stands for. */
-interface Checked {
-  readonly row: StoredZone;
-  readonly zone: Zone;
-}
-
-function checkProperties(host: Host, apex: string, given: ZoneProperties): Checked | ZoneFailure {
+  apex: string,
+  given: ZoneProperties,
+): CheckedProperties | ZoneFailure {
   const parsed = propertiesShape.safeParse(given);
   if (!parsed.success) {
     const errors = parsed.error.issues.map((issue) => ({
       field: issue.path.join("."),
       detail: requirementText(issue, valueAt(given, issue.path as Path)),
     }));
-    return refused(INVALID, errors);
+    return refused(INVALID_SETTINGS, errors);
   }
+
   const { settings, attributes } = parsed.data;
   if (!hasPrimaries(settings)) delete settings.primaries;
   const { errors, ...decoded } = decodeSettings(settings, host.configuration.desired());
   if (errors.length > 0) {
     return refused(
-      INVALID,
+      INVALID_SETTINGS,
       errors.map(({ field, detail }) => ({ field: `settings.${field}`, detail })),
     );
   }
+
   const zone: Zone = { apex, file: "", steered: [], ...decoded, isFromApi: true };
   return { row: { settings, attributes }, zone };
 }
 
-/** Why the steered names of a zone cannot begin to be signed; null if they can. */
-function signingExcess({ configuration }: Host, before: Zone, after: Zone): string | null {
-  if (before.steered.length === 0 || isToBeSigned(before) || !isToBeSigned(after)) return null;
-  const state = withZones(configuration.desired(), [{ ...after, steered: before.steered }]);
-  return budgetExcess(budgetOf(state), signingOf(configuration.state.loaded.node).variantsMax);
-}
-
-function planRow(host: Host, { zone, row }: Checked): Plan {
-  const deletion = deletionIn(host.storedZones.rowOf(zone.apex));
-  return {
-    zone,
-    resource: describeZone(host, zone, row),
-    writes: [putStoredZone(zone.apex, { ...row, ...deletion })],
-  };
-}
-
-/** C2. Other settings for a zone that the files have. */
-function planExported(
+/** Plans other properties for a zone of the API. With or without `primaries` the zone can change its role. */
+function planApiZoneChange(
   host: Host,
   zone: Zone,
-  now: ZoneResource,
-  checked: Checked,
+  current: ZoneResource,
+  checked: CheckedProperties,
+  options: ZoneOptions,
+): Plan | ZoneFailure | Promise<Plan | ZoneFailure> {
+  const oldRow = host.storedZones.rowOf(zone.apex);
+  const overBudget = checkSigningBudget(host, zone, checked.zone);
+  if (overBudget !== null) return overBudget;
+
+  const willBeSecondary = hasPrimaries(checked.row.settings!);
+  if (willBeSecondary === hasPrimaries(current.settings)) {
+    const plan = planRow(host, { ...checked, row: { ...oldRow, ...checked.row } });
+    const becomesStrict = checked.zone.strict && !zone.strict;
+    return becomesStrict ? checkStrict(host, checked.zone, plan) : plan;
+  }
+  if (willBeSecondary) return planSecondary(host, checked);
+
+  // A secondary that becomes a primary keeps its records.
+  const sets = options.sets ?? readServedRecords(host, zone.apex);
+  if ("outcome" in sets) return sets;
+  const { dropSignatures } = options;
+  return planPrimary(host, checked, { sets, wereServed: true, dropSignatures });
+}
+
+/** Plans other attributes for a zone that comes from the files or from a catalog. */
+function planAttributeChange(host: Host, zone: Zone, attributes: StoredZone["attributes"]): Plan {
+  const { apex } = zone;
+  const effectiveRow = host.storedZones.rowOf(apex);
+
+  // The write starts from the row in the store: `effectiveRow` is handed over to the files even if they have errors.
+  const stored = host.store.reader.get({ scope: ZONES_SCOPE, key: apex })?.value;
+  const row = { settings: null, ...(stored && decodeStoredZone(stored)), attributes };
+  const resource = describeZone(host, zone, { ...row, ...effectiveRow, attributes });
+  return { zone, resource, writes: [putStoredZone(apex, row)] };
+}
+
+/** one-home: plans other settings for a zone of the files. It is refused unless the zone was exported. */
+function planExportedZoneChange(
+  host: Host,
+  zone: Zone,
+  current: ZoneResource,
+  checked: CheckedProperties,
 ): Plan | ZoneFailure {
   const { state: files } = host.configuration.state.loaded;
-  const { settings, attributes } = checked.row;
-  const before = host.storedZones.rowOf(zone.apex);
-  if (!before?.exported) return refuseForeign(host, now, "change its settings");
-  if (!hasSameRole(zone, settings!) || !settings!.catalog !== !now.settings.catalog)
-    return refuseForeign(host, now, "change its role");
+  const settings = checked.row.settings!;
+  const oldRow = host.storedZones.rowOf(zone.apex);
+  if (!oldRow?.exported) return refuseForeignZone(host, current, "change its settings");
+
+  const switchesCatalog = Boolean(settings.catalog) !== Boolean(current.settings.catalog);
+  if (!hasSameRole(zone, settings) || switchesCatalog)
+    return refuseForeignZone(host, current, "change its role");
+
   const exported = withEdit(
     files,
     zoneAt(files, zone.apex)!,
-    before.exported,
-    [now.settings, settings!],
+    oldRow.exported,
+    [current.settings, settings],
     host.storedZones.stagedZone(zone.apex),
   );
   const next = withFields(zone, checked.zone, changedFields(exported));
-  const excess = signingExcess(host, zone, next);
-  if (excess !== null) return refused(INVALID, [{ field: "settings.dnssec", detail: excess }]);
-  const plan = planRow(host, { zone: next, row: { ...before, attributes, exported } });
-  return next.strict && !zone.strict ? checkStrict(host, next, plan) : plan;
+  const overBudget = checkSigningBudget(host, zone, next);
+  if (overBudget !== null) return overBudget;
+
+  const row = { ...oldRow, attributes: checked.row.attributes, exported };
+  const plan = planRow(host, { zone: next, row });
+  const becomesStrict = next.strict && !zone.strict;
+  return becomesStrict ? checkStrict(host, next, plan) : plan;
 }
 
 async function planPrimary(
   host: Host,
-  checked: Checked,
+  checked: CheckedProperties,
   request: NewZone,
 ): Promise<Plan | ZoneFailure> {
   const { apex, strict = false } = checked.zone;
   const template = host.configuration.desired().zoneTemplate ?? DEFAULT_TEMPLATE;
-  const lastSerial = lastSerialOf(host, apex);
-  const rules = { template, strict, lastSerial };
+  const rules = { template, strict, lastSerial: findLastSerial(host, apex) };
+
   const isLarge = (request.text?.length ?? 0) > TEXT_AT_ONCE_MAX;
   const records = isLarge
     ? await finishInSlices(newRecordSteps(apex, request, rules))
     : newRecords(apex, request, rules);
   if ("outcome" in records) return records;
+
   const { sets, serial, warnings, notes } = records;
   const { resource, writes } = planRow(host, checked);
-  const all = [...writes, ...writesOfNewZone(apex, sets)];
-  const reads = [serialRow(apex)];
   return {
     zone: checked.zone,
     resource: { ...resource, serial },
-    writes: all,
-    reads,
+    writes: [...writes, ...writesOfNewZone(apex, sets)],
+    reads: [serialRow(apex)],
     warnings,
     sets,
     notes,
   };
 }
 
-function planSecondary(host: Host, { zone, row }: Checked): Plan {
+function planSecondary(host: Host, { zone, row }: CheckedProperties): Plan {
   const copy = randomBytes(4).toString("hex");
   const { resource, writes } = planRow(host, { zone, row: { ...row, copy } });
   return {
@@ -335,11 +335,41 @@ function planSecondary(host: Host, { zone, row }: Checked): Plan {
   };
 }
 
-/** A zone with warnings would be refused at its next compilation, and keep an old version for good. */
+/** Plans to write the row of the zone, and none of its records. */
+function planRow(host: Host, { zone, row }: CheckedProperties): Plan {
+  const deletion = deletionIn(host.storedZones.rowOf(zone.apex));
+  return {
+    zone,
+    resource: describeZone(host, zone, row),
+    writes: [putStoredZone(zone.apex, { ...row, ...deletion })],
+  };
+}
+
+/** Refuses to turn signing on if the steered names would need more signatures than `variantsMax`. */
+function checkSigningBudget(
+  { configuration }: Host,
+  before: Zone,
+  after: Zone,
+): ZoneFailure | null {
+  const startsSigning = !isToBeSigned(before) && isToBeSigned(after);
+  if (before.steered.length === 0 || !startsSigning) return null;
+
+  const state = withZones(configuration.desired(), [{ ...after, steered: before.steered }]);
+  const { variantsMax } = signingOf(configuration.state.loaded.node);
+  const detail = budgetExcess(budgetOf(state), variantsMax);
+  return detail === null ? null : refused(INVALID_SETTINGS, [{ field: "settings.dnssec", detail }]);
+}
+
+/**
+ * Refuses to turn `strict` on while the records have warnings. The next compilation would refuse the zone,
+ * and its old version would be served for good.
+ */
 function checkStrict(host: Host, { apex }: Zone, plan: Plan): Plan | ZoneFailure {
   if (plan.resource.role !== "primary") return plan;
-  const sets = servedRecords(host, apex);
+
+  const sets = readServedRecords(host, apex);
   if ("outcome" in sets) return sets;
+
   const records = newRecords(
     apex,
     { sets, wereServed: true },
@@ -348,26 +378,25 @@ function checkStrict(host: Host, { apex }: Zone, plan: Plan): Plan | ZoneFailure
   return "outcome" in records ? records : { ...plan, reads: [serialRow(apex)] };
 }
 
-function servedRecords({ memory }: Host, apex: string): readonly RRset[] | ZoneFailure {
+function readServedRecords({ memory }: Host, apex: string): readonly RRset[] | ZoneFailure {
   const header = sourceZone(memory.table, currentRoot(memory.control), nameFromText(apex)!);
   if (header === null) return [];
   if (header.ownerCount <= NEW_RECORDS_MAX) return [...copiedRRsets(memory.table, header)];
   return refused(`This change is not possible for a zone of more than ${NEW_RECORDS_MAX} names`);
 }
 
+/** fresh-zone: returns the writes that delete the records of a zone, and remember its last serial. */
 function removeRecords(host: Host, apex: string): readonly Write[] {
-  const serial = lastSerialOf(host, apex);
+  const serial = findLastSerial(host, apex);
   const writes = writesOfRemovedZone(apex);
   if (serial === null) return writes;
+
   const value = encodeCounter(serial);
   return [...writes, { kind: "put", scope: LAST_SERIALS_SCOPE, key: apex, value }];
 }
 
-/** Every change of a record writes it, so reading it is reading the zone. */
-const serialRow = (apex: string): Range => ({ scope: zoneScope(apex), key: SERIAL_KEY });
-
-/** C1. They go with their zone; the operator's policies that they name stay. */
-function steeredNames({ store }: Host, apex: string) {
+/** fresh-zone: returns the writes that delete the steered names of a zone. Their policies stay. */
+function removeSteeredNames({ store }: Host, apex: string) {
   const range = { scope: STEERING_SCOPE, prefix: keyText({ kind: "names", parent: apex, id: "" }) };
   const rows = store.reader.list(range.scope, range.prefix);
   return {
@@ -376,87 +405,160 @@ function steeredNames({ store }: Host, apex: string) {
   };
 }
 
-/** C1. The newest serial that a zone of this name is known to have had; null for none. */
-function lastSerialOf({ store: { reader }, loop }: Host, apex: string): number | null {
-  const kept = reader.get({ scope: LAST_SERIALS_SCOPE, key: apex })?.value;
-  const known = [
-    kept ? decodeCounter(kept) : 0,
+/** Every change of a record writes this row, so a transaction that reads it conflicts with any such change. */
+const serialRow = (apex: string): Range => ({ scope: zoneScope(apex), key: SERIAL_KEY });
+
+/** fresh-zone: returns the newest serial that a zone of this name is known to have had, or null. */
+function findLastSerial({ store: { reader }, loop }: Host, apex: string): number | null {
+  const remembered = reader.get({ scope: LAST_SERIALS_SCOPE, key: apex })?.value;
+  const serials = [
+    remembered ? decodeCounter(remembered) : 0,
     readZoneHead(reader, zoneScope(apex)).serial,
     loop.signing.sourceSerial(apex) ?? 0,
   ].filter((serial) => serial !== 0);
-  return known.length === 0 ? null : known.reduce((a, b) => (serialNewer(b, a) ? b : a));
+  return serials.length === 0 ? null : serials.reduce((a, b) => (serialNewer(b, a) ? b : a));
 }
 
 type Done = Extract<ZoneOutcome, { outcome: "done" }>;
 
-/** `plan` gets the zone as it is wanted now, and is called again after a conflict. */
-async function carryOut(
+/**
+ * Reviews and stores a plan, and waits until it is served. `makePlan` gets the zone as it is wanted now.
+ * It is called again after a conflict with another transaction.
+ */
+async function commitPlan(
   host: Host,
   apex: string,
   options: ZoneOptions,
-  plan: (present: Zone | undefined) => Plan | ZoneFailure | Promise<Plan | ZoneFailure>,
+  makePlan: (present: Zone | undefined) => Plan | ZoneFailure | Promise<Plan | ZoneFailure>,
 ): Promise<ZoneOutcome> {
   const { configuration, store, data } = host;
   const { dryRun, also } = options;
-  let made: Done | undefined;
-  let before: Zone | undefined;
-  let zone: Zone | undefined;
-  let targets: AliasTargets = [];
   const isShown = options.holder && createReadTest(options.holder);
   const listSigningWarnings = watchSigningWarnings(host, apex, { readsZone: true, isShown });
   const isNew = zoneAt(host.loop.core.desired, apex) === undefined;
   const staged = isNew ? await host.rollout.hiddenBy(apex) : null;
+
+  // Each attempt sets these, so afterwards they describe the last attempt.
+  let done: Done | undefined;
+  let before: Zone | undefined;
+  let after: Zone | undefined;
+  let aliasTargets: AliasTargets = [];
+
   const result = await store.commit(async (): Promise<Prepared<ZoneOutcome>> => {
     const { isConfigured, loaded } = configuration.state;
     if (!isConfigured) return { declined: unavailable("the server has no configuration") };
+
     before = zoneAt(configuration.desired(), apex);
-    const planned = await plan(before);
-    if ("outcome" in planned) return { declined: planned };
-    const mixed = zoneAt(loaded.state, apex) && (await refuseMixed(host, before, planned));
-    if (mixed) return { declined: mixed };
-    zone = planned.zone;
-    const turn = { before, after: zone, resource: planned.resource, records: planned.sets, staged };
-    const harms = reviewTurn(host, turn, options);
+    const plan = await makePlan(before);
+    if ("outcome" in plan) return { declined: plan };
+
+    const isInFiles = zoneAt(loaded.state, apex) !== undefined;
+    const ignored = isInFiles ? await checkEarlierServers(host, before, plan) : null;
+    if (ignored !== null) return { declined: ignored };
+
+    after = plan.zone;
+    const { resource, sets } = plan;
+    const change = { before, after, resource, records: sets, staged };
+    const harms = reviewZoneChange(host, change, options);
     if ("outcome" in harms) return { declined: harms };
-    const others = (await also?.()) ?? { reads: [], writes: [] };
-    if ("outcome" in others) return { declined: others };
-    const { resource, sets } = planned;
-    targets = listAliasTargets(sets ?? []);
-    const writes = [...planned.writes, ...others.writes];
-    const entry = historyOfTurn(host, turn, options, writes);
-    const warnings = [...(planned.warnings ?? []), ...harms, ...(canKeep(entry) ? [] : [FINAL])];
-    if (zone === undefined) warnings.push(...describeDsOnRemoval(store.reader, apex));
-    made = { outcome: "done", resource, absent: [], warnings, notes: planned.notes };
-    if (dryRun && sets) made = { ...made, contents: contentsOf(resource.zone, sets) };
-    if (dryRun) return { declined: made };
-    if (writes.length === 0 && options.undoes === undefined) {
-      const row = store.reader.get({ scope: ZONES_SCOPE, key: apex });
-      const scopes = [ZONES_SCOPE, zoneScope(apex), settingsScope(apex)];
-      return row === null ? { declined: made } : { repeats: { version: row.version, scopes } };
-    }
-    const all = withHistory(store.reader, `${data.node.name} zones`, writes, [entry]);
-    const reads = [{ scope: ZONES_SCOPE, key: apex }, ...(planned.reads ?? []), ...others.reads];
+
+    const otherRows = (await also?.()) ?? { reads: [], writes: [] };
+    if ("outcome" in otherRows) return { declined: otherRows };
+
+    aliasTargets = listAliasTargets(sets ?? []);
+    const writes = [...plan.writes, ...otherRows.writes];
+    const entry = makeHistoryEntry(host, change, options, writes);
+    const warnings = [...(plan.warnings ?? []), ...harms];
+    if (!canKeep(entry)) warnings.push(CANNOT_BE_UNDONE);
+    if (after === undefined) warnings.push(...describeDsOnRemoval(store.reader, apex));
+
+    done = { outcome: "done", resource, absent: [], warnings, notes: plan.notes };
+    if (dryRun && sets) done = { ...done, contents: contentsOf(resource.zone, sets) };
+    if (dryRun) return { declined: done };
+    if (writes.length === 0 && options.undoes === undefined)
+      return awaitLastChange(host, apex, done);
+
+    const allWrites = withHistory(store.reader, `${data.node.name} zones`, writes, [entry]);
+    const reads = [{ scope: ZONES_SCOPE, key: apex }, ...(plan.reads ?? []), ...otherRows.reads];
     const revision = data.node.cluster ? { revision: loaded.revision ?? 0 } : {};
-    return { transaction: { reads, writes: all, ...revision }, awaits: [settingsScope(apex)] };
+    return {
+      transaction: { reads, writes: allWrites, ...revision },
+      awaits: [settingsScope(apex)],
+    };
   });
-  const outcome = outcomeOf(result, made);
-  if (outcome.outcome !== "done" || zone === undefined) return outcome;
-  const lacks = await secretWarnings(host, zone, outcome.absent);
-  if (!dryRun && isToBeSigned(zone))
-    lacks.push(...(await signingWarnings(host, apex, !before, outcome.absent)));
-  const found = dryRun
+
+  const outcome = toOutcome(result, done);
+  if (outcome.outcome !== "done" || after === undefined) return outcome;
+
+  // The remaining warnings need the other servers, or the zone as it is served now.
+  const ofServers = await secretWarnings(host, after, outcome.absent);
+  if (!dryRun && isToBeSigned(after))
+    ofServers.push(...(await signingWarnings(host, apex, !before, outcome.absent)));
+  const ofZone = dryRun
     ? []
-    : [...findFailingAliases(host, apex, targets), ...listSigningWarnings()];
-  return { ...outcome, warnings: [...outcome.warnings, ...limitWarnings(found), ...lacks] };
+    : [...findFailingAliases(host, apex, aliasTargets), ...listSigningWarnings()];
+  return { ...outcome, warnings: [...outcome.warnings, ...limitWarnings(ofZone), ...ofServers] };
 }
 
-function outcomeOf(result: Committed<ZoneOutcome>, made: Done | undefined): ZoneOutcome {
+/** A request that changes nothing may repeat one that is not served everywhere yet, so it waits for that one. */
+function awaitLastChange({ store }: Host, apex: string, done: Done): Prepared<ZoneOutcome> {
+  const row = store.reader.get({ scope: ZONES_SCOPE, key: apex });
+  if (row === null) return { declined: done };
+
+  const scopes = [ZONES_SCOPE, zoneScope(apex), settingsScope(apex)];
+  return { repeats: { version: row.version, scopes } };
+}
+
+/** earlier-servers: refuses a change of a zone of the files if some server would ignore it. */
+async function checkEarlierServers(
+  host: Host,
+  before: Zone | undefined,
+  { zone, resource }: Plan,
+): Promise<ZoneFailure | null> {
+  const keepsSettings =
+    before && zone && sameValue(describeZone(host, before).settings, resource.settings);
+  if (keepsSettings) return null;
+
+  const names = await getCluster(host.services).earlierServers();
+  if (names.length === 0) return null;
+  return refused(
+    `The zone ${resource.zone} is in the files, so servers before version 0.4.0 would ignore this change: upgrade ${listText(names, NAMED_MAX)}, or edit the files and run \`azimuth apply\``,
+  );
+}
+
+/** A change counts as done if every server that can be reached serves it. */
+function toOutcome(result: Committed<ZoneOutcome>, done: Done | undefined): ZoneOutcome {
   if (result.kind === "declined") return result.value;
   if (result.kind === "unavailable") return unavailable(result.reason);
+
   const late = result.unserved.filter(({ isAbsent }) => !isAbsent);
-  if (late.length === 0) return { ...made!, absent: result.unserved.map(({ name }) => name) };
+  if (late.length === 0) return { ...done!, absent: result.unserved.map(({ name }) => name) };
+
   const where = late.map(({ name, reason }) => `${name} (${reason})`).join(", ");
   return { outcome: "unavailable", reason: `The change is saved, but not served by ${where}` };
+}
+
+/** one-home: refuses a change, and names the place where the operator can make it. */
+function refuseForeignZone(
+  host: Host,
+  { zone, origin }: ZoneResource,
+  action: string,
+): ZoneFailure {
+  const { configFile, node } = host.data;
+  const file = node.cluster ? "azimuth.yaml, and run `azimuth apply`" : resolve(configFile);
+  if (origin === "file") {
+    return refused(
+      `The zone ${zone} comes from the configuration: ${action} in section zones of ${file}`,
+    );
+  }
+
+  const { catalog } = host.catalogs.memberOf(zone)!;
+  const where = `at the primary of that catalog, or change the entry ${catalog} in section zones of ${file}`;
+  return refused(`The zone ${zone} comes from the catalog ${catalog}: ${action} ${where}`);
+}
+
+function refuseMissing(apex: string): ZoneFailure {
+  return { outcome: "missing", reason: `There is no zone ${apex}` };
 }
 
 function unavailable(reason: string): ZoneFailure {

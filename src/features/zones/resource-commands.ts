@@ -82,7 +82,10 @@ export const resourceVerbs: readonly Verb<ZoneActions>[] = [
     options: [...ofFile, dryRun, force, ...ofServer],
     negative: "there is no such zone, or the file or the change was refused",
     examples: [
-      { line: "azimuth zone import example.net export.json --dry-run", doc: "show what would change" },
+      {
+        line: "azimuth zone import example.net export.json --dry-run",
+        doc: "show what would change",
+      },
     ],
     run: lazy(async () => (await handlers()).runZoneImport),
   },
@@ -118,7 +121,9 @@ export const resourceVerbs: readonly Verb<ZoneActions>[] = [
     arguments: [apex],
     options: ofServer,
     negative: "there is no such zone",
-    examples: [{ line: "azimuth zone settings example.net", doc: "see which clients may transfer the zone" }],
+    examples: [
+      { line: "azimuth zone settings example.net", doc: "see which clients may transfer the zone" },
+    ],
     run: lazy(async () => (await handlers()).runZoneSettings),
   },
   {

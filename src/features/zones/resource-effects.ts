@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the creation, change or deletion of a zone does beyond its own rows: its harms, and its entry in the history. */
+/**
+ * The side effects of creating, changing or deleting a zone: the harm that it does to clients and to other
+ * zones, and the entry in the history from which `azimuth undo` restores the zone.
+ */
 
 import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { Type } from "../../dns/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
-import { createReadTest, refuseWrite } from "../../http/rights.ts";
+import { createReadTest, type Holder, refuseWrite } from "../../http/rights.ts";
 import { nameAuthor } from "../../http/route.ts";
 import { reviewAliasesOfZones } from "../../live-review/aliases.ts";
 import type { Hidden } from "../../live-review/rollout.ts";
@@ -49,86 +52,124 @@ import {
   type ZoneResource,
 } from "./resource.ts";
 
-export interface ZoneTurn {
-  /** Undefined before a creation, and after a deletion. */
+export interface PlannedZoneChange {
+  /** Undefined if the zone is created. */
   readonly before: Zone | undefined;
+  /** Undefined if the zone is deleted. */
   readonly after: Zone | undefined;
   readonly resource: ZoneResource;
-  /** Those that it gets. */
+  /** The records that a new primary gets. */
   readonly records: readonly RRset[] | undefined;
-  /** What a new zone hides of the revision that is being rolled out, or why that is not known. */
+  /** The names of the revision in a rollout that a new zone would hide. A text says why they are not known. */
   readonly staged: Hidden | string;
 }
 
-/** Its harms, or its refusal. */
-export function reviewTurn(
+/** Returns the harms and warnings of a change. Refuses it if the caller lacks rights, or if it needs force. */
+export function reviewZoneChange(
   host: Host,
-  { before, after, resource: { zone: apex }, records, staged: found }: ZoneTurn,
+  change: PlannedZoneChange,
   { holder, refusesHarm, dryRun, sets }: ZoneOptions,
 ): readonly string[] | ZoneFailure {
   const { memory, loop, catalogs, configuration } = host;
+  const { before, after, records, staged } = change;
+  const apex = change.resource.zone;
   const served = servedNames(memory);
-  const [staged, failure] = typeof found === "string" ? [null, found] : [found, null];
-  if (failure !== null && holder?.rights)
-    return { outcome: "unavailable", reason: "your rights cannot be checked against the revision that is being rolled out: try again" };
-  const hidden = before === undefined && holder?.rights ? served.hiddenBy(apex) : null;
-  // The caller may not be allowed to know these names.
-  if (
-    holder?.rights &&
-    [hidden, staged].some((one) => one && refuseWrite(holder, one.parent, one.sets) !== null)
-  ) {
-    const reason = `The zone ${apex} would hide records of another zone, which the ${holder.caller} may not change`;
-    return { outcome: "forbidden", reason };
-  }
-  const [was, is] = [before?.transfer.catalog ?? null, after?.transfer.catalog ?? null];
-  if (holder?.rights && !sameValue(was, is)) {
-    const reason = `The catalog ${apex} can list any zone, so this change needs a token that is not limited by \`rights\``;
-    return { outcome: "forbidden", reason };
-  }
+
+  const denial = holder?.rights ? checkRights(holder, change, served) : null;
+  if (denial !== null) return denial;
+
+  const old = { zones: before ? [before] : [] };
   const changes = after
     ? { removed: [], put: [{ ...after, steered: before?.steered ?? [] }] }
     : { removed: [apex], put: [] };
-  const old = { zones: before ? [before] : [] };
-  const harms = reviewZones(old, changes, served);
-  if (before === undefined && records) harms.push(...hiddenSets(loop.core.desired, apex, records));
-  if (staged) harms.push(`the revision that is being rolled out adds ${hiddenText(apex, staged)}`);
-  harms.push(...endedCatalogs(old, changes, (one) => catalogs.statusOf(one)?.members ?? 0));
-  const isPromoted = before && after && !isPrimary(before) && isPrimary(after);
-  if (isPromoted && sets === undefined && !loop.core.zones.get(apex)?.inForce)
-    harms.push(`${apex}: all names get NXDOMAIN, because no records were received from its primaries`);
   const isNewPrimary = before === undefined && after !== undefined && isPrimary(after);
+  const isPromoted = before && after && !isPrimary(before) && isPrimary(after);
+  const isDemoted = before && after && isPrimary(before) && !isPrimary(after);
+
+  // Harms can need force.
+  const harms = reviewZones(old, changes, served);
+  if (before === undefined && records)
+    harms.push(...reviewHiddenRecords(loop.core.desired, apex, records));
+  if (staged && typeof staged !== "string")
+    harms.push(`the revision that is being rolled out adds ${hiddenText(apex, staged)}`);
+  harms.push(...endedCatalogs(old, changes, (name) => catalogs.statusOf(name)?.members ?? 0));
+  if (isPromoted && sets === undefined && !loop.core.zones.get(apex)?.inForce)
+    harms.push(
+      `${apex}: all names get NXDOMAIN, because no records were received from its primaries`,
+    );
+
+  // Warnings never do.
   const hasKeys = records?.some(({ type }) => type === Type.DNSKEY) === true;
   const warnings = isNewPrimary ? trustWarnings(after, hasKeys, served) : [];
-  if (failure !== null) warnings.push(failure);
+  if (typeof staged === "string") warnings.push(staged);
   warnings.push(...idleSettings(old, changes.put, served));
-  if (before && after && isPrimary(before) && !isPrimary(after))
+  if (isDemoted)
     warnings.push(`${apex}: its records will be replaced by those of its primaries, or expire`);
   if (after) warnings.push(...host.storedZones.lostToRollout(before, after));
   else {
     const isShown = holder && createReadTest(holder);
     warnings.push(...reviewAliasesOfZones(host, configuration.desired(), changes, isShown));
   }
-  if (harms.length === 0 || !refusesHarm || dryRun) return [...harms, ...warnings];
+
+  const needsForce = harms.length > 0 && refusesHarm && !dryRun;
+  if (!needsForce) return [...harms, ...warnings];
   return refused(
     NEEDS_FORCE,
     harms.map((detail) => ({ field: "force", detail })),
   );
 }
 
-function hiddenSets(state: DesiredState, apex: string, sets: readonly RRset[]): string[] {
+/**
+ * Keeps a caller with limited rights from reaching other zones through its own.
+ *
+ * Example: a token may manage `shop.example.org`, but may not change `example.org`, which has a record
+ * `www.shop.example.org`. A new zone `shop.example.org` would hide that record, so it is forbidden.
+ */
+function checkRights(
+  holder: Holder,
+  { before, after, resource: { zone: apex }, staged }: PlannedZoneChange,
+  served: ReturnType<typeof servedNames>,
+): ZoneFailure | null {
+  if (typeof staged === "string") {
+    const reason =
+      "your rights cannot be checked against the revision that is being rolled out: try again";
+    return { outcome: "unavailable", reason };
+  }
+
+  const hiddenNow = before === undefined ? served.hiddenBy(apex) : null;
+  const hidesForeignRecords = [hiddenNow, staged].some(
+    (hidden) => hidden && refuseWrite(holder, hidden.parent, hidden.sets) !== null,
+  );
+  if (hidesForeignRecords) {
+    // The message omits the names, because the caller may not be allowed to know them.
+    const reason = `The zone ${apex} would hide records of another zone, which the ${holder.caller} may not change`;
+    return { outcome: "forbidden", reason };
+  }
+
+  if (!sameValue(before?.transfer.catalog ?? null, after?.transfer.catalog ?? null)) {
+    const reason = `The catalog ${apex} can list any zone, so this change needs a token that is not limited by \`rights\``;
+    return { outcome: "forbidden", reason };
+  }
+  return null;
+}
+
+/** Reports the records of a new zone that would not be served, because a zone below it has their names. */
+function reviewHiddenRecords(state: DesiredState, apex: string, sets: readonly RRset[]): string[] {
   const hidden = createHiddenNames(apex, (name) => zoneAt(state, name) !== undefined);
   let byOwner: Map<string, RRset[]> | undefined;
   const typesAt = (name: Uint8Array): number[] => {
     byOwner ??= Map.groupBy(sets, ({ owner }) => nameToText(lowerName(owner)));
     return (byOwner.get(nameToText(name)) ?? []).map(({ type }) => type);
   };
+
   for (const { owner } of sets) hidden.addRecords(lowerName(owner), () => [], typesAt);
   return hidden.harms();
 }
 
-export function historyOfTurn(
+/** Collects what an undo has to restore: the former properties, and the records and steered names that go. */
+export function makeHistoryEntry(
   host: Host,
-  { before, after, resource: { zone: apex, tag, serial } }: ZoneTurn,
+  { before, after, resource: { zone: apex, tag, serial } }: PlannedZoneChange,
   { holder, undoes }: ZoneOptions,
   writes: readonly Write[],
 ): HistoryEntry {
@@ -139,23 +180,27 @@ export function historyOfTurn(
   const by = holder ? nameAuthor(holder) : "";
   const entry = { by, undoes, exportNumber, exportPoint, apex, zone };
   if (before === undefined) return entry;
-  const losesRecords = isPrimary(before) && !(after && isPrimary(after));
-  const removed = losesRecords ? recordsOf(host, before, old!.serial) : [];
-  const count = removed.reduce(
-    (sum, { rdatas }) => sum + rdatas.length,
-    after ? 0 : countNames(before.steered),
-  );
-  if (count > NEW_RECORDS_MAX) return { ...entry, isTooLarge: true };
+
+  const willBePrimary = after !== undefined && isPrimary(after);
+  const losesRecords = isPrimary(before) && !willBePrimary;
+  const removed = losesRecords ? readFormerRecords(host, before, old!.serial) : [];
+  const recordCount = removed.reduce((sum, { rdatas }) => sum + rdatas.length, 0);
+  const steeredCount = after ? 0 : countNames(before.steered);
+  if (recordCount + steeredCount > NEW_RECORDS_MAX) return { ...entry, isTooLarge: true };
+
   return {
     ...entry,
     ...formerNotes(host.store.reader, apex, writes),
     sets: formerSets({ removed, added: [] }),
-    resources: after ? [] : steeredNames(host, before),
+    resources: after ? [] : listFormerSteeredNames(host, before),
   };
 }
 
-/** The table may lack the latest rows. */
-function recordsOf(
+/**
+ * Reads the records of a zone, up to one RRset more than the history can keep. A zone without a file is read
+ * from the store, because the table may lack its latest rows.
+ */
+function readFormerRecords(
   { store, memory }: Host,
   { apex, isFromStore, steered }: Zone,
   serial: number,
@@ -165,16 +210,22 @@ function recordsOf(
     isFromStore || header === null
       ? readRRsetRows(store.reader, zoneScope(apex))
       : zoneRRsets(memory.table, header);
+
   const withSerial = (set: RRset): RRset =>
     set.type === Type.SOA ? { ...set, rdatas: [soaWithSerial(set.rdatas[0]!, serial)] } : set;
-  const rests = ({ owner, type }: RRset): boolean =>
+  const isAnsweredByPolicy = ({ owner, type }: RRset): boolean =>
     isSteeredAway(steeredTypes({ steered }, nameToText(owner)), type);
-  const sets = Iterator.from(all).filter((set) => set.rdatas.length > 0 && !rests(set));
+  const sets = Iterator.from(all).filter(
+    (set) => set.rdatas.length > 0 && !isAnsweredByPolicy(set),
+  );
   return Array.from(sets.take(NEW_RECORDS_MAX + 1), withSerial);
 }
 
-/** Those of an exported zone are in the files. */
-function steeredNames({ store }: Host, { apex: parent, steered }: Zone): FormerResource[] {
+/** The names come from the zone and not from the store, because an exported zone has them in the files. */
+function listFormerSteeredNames(
+  { store }: Host,
+  { apex: parent, steered }: Zone,
+): FormerResource[] {
   const stored = store.reader.list(STEERING_SCOPE, keyText({ kind: "names", parent, id: "" }));
   const { rows } = withRows(NO_OVERRIDES, stored);
   return [...Map.groupBy(namesIn(steered), ({ owner }) => owner)].map(([id, names]) => {

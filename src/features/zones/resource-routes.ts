@@ -68,7 +68,9 @@ const newBody = z.strictObject({
     .array(domainName)
     .max(NAMESERVERS_MAX)
     .optional()
-    .describe("Name servers for the NS records at the apex, instead of those of `text` or `zoneTemplate`."),
+    .describe(
+      "Name servers for the NS records at the apex, instead of those of `text` or `zoneTemplate`.",
+    ),
   ...propertiesBody.shape,
   ...textFields,
 });

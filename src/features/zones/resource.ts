@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A zone as a resource: where it comes from, its settings, and what a change of it can lead to. */
+/**
+ * A zone as the API shows it: its origin, role, settings and attributes. This file also has the types of the
+ * requests that create, change or delete a zone, and of their outcomes. resource-changes.ts carries them out.
+ */
 import { hash } from "node:crypto";
 import type { Converted } from "../../formats/convert.ts";
 import type { RecordNote } from "../../formats/records.ts";
@@ -17,7 +20,7 @@ import type { Transaction } from "../../store/transaction.ts";
 import type { RRset } from "../../zone/records.ts";
 import type { ResourceDocument } from "./schemas.ts";
 
-/** What can be changed of a zone, beside its records. */
+/** The parts of a zone that the API can change, other than its records. */
 export interface ZoneProperties {
   /** Empty unless the zone was made by API. */
   readonly settings: ZoneSettings;
@@ -28,9 +31,9 @@ export interface ZoneResource extends ZoneProperties {
   readonly zone: string;
   readonly origin: "api" | "file" | "catalog";
   readonly role: "primary" | "secondary" | "forward";
-  /** It lists zones for this server to serve. */
+  /** The zone is a catalog (RFC 9432), whose members this server serves. */
   readonly isCatalog: boolean;
-  /** Without the offset of signing; 0 without data. */
+  /** The serial before signing adds its offset; 0 if the zone has no data. */
   readonly serial: number;
   /** The addresses of all its primaries, with their ports. */
   readonly primaries: readonly string[];
@@ -41,22 +44,23 @@ export interface ZoneResource extends ZoneProperties {
 export interface NewZone {
   readonly settings?: ZoneSettings | undefined;
   readonly attributes?: ZoneProperties["attributes"] | undefined;
-  /** Its records, with owners in lower case; or the text of a zone file. */
+  /** The records, with owners in lower case. */
   readonly sets?: readonly RRset[] | undefined;
+  /** A zone file, instead of `sets`. */
   readonly text?: string | undefined;
-  /** `sets` are not new, so they are not refused for what was served, such as an ALIAS with several targets. */
+  /** `sets` were served before, so checks for new records do not apply: an ALIAS may have several targets. */
   readonly wereServed?: boolean;
-  /** The export that `text` was made of. `nameservers` then replace its own. */
+  /** The provider's export from which `text` was converted. `nameservers` then replace those of the export. */
   readonly converted?: Converted | undefined;
-  /** For its NS records, instead of those of `zoneTemplate`. */
+  /** The name servers for the NS records, instead of those of `zoneTemplate`. */
   readonly nameservers?: readonly string[] | undefined;
-  /** The records of another signer are left out. */
+  /** Leaves out the signatures, keys and denial records of another signer. */
   readonly dropSignatures?: boolean | undefined;
-  /** Without any name server it is made all the same, as clients of PowerDNS expect. */
+  /** Creates the zone even without name servers, as clients of PowerDNS expect. */
   readonly mayLackNs?: boolean;
-  /** Its first serial, from that of its own SOA; null if the SOA comes from `zoneTemplate`. */
+  /** Chooses the first serial. `own` is that of the given SOA, or null if the SOA comes from `zoneTemplate`. */
   readonly serialOf?: (own: number | null) => number;
-  /** The steered names that `also` gives it, for the check of its records. */
+  /** The steered names that `ZoneOptions.also` adds. The records are checked against them. */
   readonly steered?: SteeredNames;
 }
 
@@ -66,7 +70,7 @@ export interface FieldProblem {
 }
 
 export type ZoneFailure =
-  /** `conflict`: a condition does not hold. */
+  /** `conflict`: the zone does not have the ETag or the serial that the request requires. */
   | {
       readonly outcome: "forbidden" | "missing" | "exists" | "conflict" | "unavailable";
       readonly reason: string;
@@ -80,13 +84,13 @@ export type ZoneFailure =
 export type ZoneOutcome =
   | {
       readonly outcome: "done";
-      /** As it is now, or would be; of a deleted zone, as it was. */
+      /** The zone after the change, also in a dry run. A deleted zone is shown as it was. */
       readonly resource: ZoneResource;
       /** Servers and followers that could not be reached. */
       readonly absent: readonly string[];
       readonly warnings: readonly string[];
       readonly contents?: ResourceDocument["contents"];
-      /** On given records that are left out or changed. */
+      /** Notes on the given records that are left out or changed. */
       readonly notes?: readonly RecordNote[] | undefined;
     }
   | ZoneFailure;
@@ -96,15 +100,16 @@ type Rows = Pick<Transaction, "reads" | "writes">;
 export interface ZoneOptions {
   /** The caller, for its rights and for the history. */
   readonly holder?: Holder;
-  /** The id of the change that this one takes back. */
+  /** The id of the change that this one undoes. */
   readonly undoes?: string;
   /** For a secondary that becomes a primary: its records, in the place of the served ones. */
   readonly sets?: readonly RRset[] | undefined;
+  /** A harmful change is refused. Otherwise its harms are warnings. */
   readonly refusesHarm?: boolean;
   readonly dryRun?: boolean | undefined;
-  /** Other rows of the same transaction, written after those of the zone. Called for each attempt. */
+  /** Returns more rows for the same transaction, written after those of the zone. Called for each attempt. */
   readonly also?: (() => Rows | ZoneFailure | Promise<Rows | ZoneFailure>) | undefined;
-  /** For a change: ETags, one of which its properties must have. */
+  /** For a change: the properties must have one of these ETags. */
   readonly ifMatch?: readonly string[] | undefined;
   /** For a secondary that becomes a primary: the records of its signer are left out. */
   readonly dropSignatures?: boolean | undefined;
@@ -118,12 +123,15 @@ export function refused(reason: string, errors: readonly FieldProblem[] = []): Z
 
 type Parts = Pick<Host, "catalogs" | "configuration" | "storedZones" | "loop">;
 
-export function originOf({ catalogs }: Pick<Host, "catalogs">, zone: Zone): ZoneResource["origin"] {
+export function findOrigin(
+  { catalogs }: Pick<Host, "catalogs">,
+  zone: Zone,
+): ZoneResource["origin"] {
   if (zone.isFromApi) return "api";
   return catalogs.memberOf(zone.apex) === null ? "file" : "catalog";
 }
 
-/** `row`: instead of the one that the zone has. */
+/** A caller passes `row` to describe the zone as it will be when that row is stored. */
 export function describeZone(
   host: Parts,
   zone: Zone,
@@ -131,21 +139,23 @@ export function describeZone(
 ): ZoneResource {
   const { apex, transfer, forward } = zone;
   const { state } = host.configuration.state.loaded;
-  const { remotes } = state;
-  const own = row?.exported
-    ? shownSettings(state, zone, row.exported)
-    : zone.isFromApi && row?.settings;
-  const settings = own || {};
+
+  let settings: ZoneSettings = {};
+  if (row?.exported) settings = shownSettings(state, zone, row.exported);
+  else if (zone.isFromApi) settings = row?.settings ?? {};
   const attributes = row?.attributes ?? {};
-  const addressesOf = (id: string) => (resourceOf(remotes, id) ?? remoteAt(id))?.addresses ?? [];
+
+  // A primary is the id of a remote, or an address.
+  const listAddresses = (id: string) =>
+    (resourceOf(state.remotes, id) ?? remoteAt(id))?.addresses ?? [];
   return {
     zone: apex,
-    origin: originOf(host, zone),
+    origin: findOrigin(host, zone),
     role: forward !== undefined ? "forward" : isSecondary(zone) ? "secondary" : "primary",
     isCatalog: Boolean(transfer.catalog),
     serial: host.loop.signing.sourceSerial(apex) ?? 0,
     settings,
-    primaries: transfer.primaries.flatMap(addressesOf).map(printServer),
+    primaries: transfer.primaries.flatMap(listAddresses).map(printServer),
     attributes,
     tag: `"${hash("sha256", JSON.stringify([settings, attributes])).slice(0, 16)}"`,
   };

@@ -119,7 +119,10 @@ export const routes: readonly RouteRow[] = [
     doc: "The primaries, NOTIFY targets and access lists in force for a zone, with the last NOTIFY and transfer to each server.",
     params: zoneParam,
     query: noQuery,
-    replies: [one(transfersDocument, "The settings, and the last transfers and NOTIFYs of this server."), NO_ZONE],
+    replies: [
+      one(transfersDocument, "The settings, and the last transfers and NOTIFYs of this server."),
+      NO_ZONE,
+    ],
     handle: (zones, _, request) =>
       withApex(request, async (apex) => {
         const found = await zones.transfers(apex);

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Zones in the control thread: their list, their settings, their records, actions on one zone, and catalogs. */
+/**
+ * The service for zones in the control thread. Routes and other features use it to list zones, to read and
+ * change their settings and records, and to start an action such as a reload. The work is done in the files
+ * beside this one. Those that only a request needs are imported on first use.
+ */
 
 import type { AliasEffects } from "../../base/alias-id.ts";
 import { rowsAfter } from "../../base/sorted-list.ts";
@@ -20,7 +24,6 @@ import { namesIn } from "../../resource/steered-names.ts";
 import type { SteeredName } from "../../resource/types.ts";
 import { TEMPLATE_TTL_SECS } from "../../resource/zone-settings.ts";
 import { listAliasTargets } from "../../review/aliases.ts";
-import { DANGLING } from "../../review/records.ts";
 import { concernsSigning } from "../../review/signed-zones.ts";
 import { defineService, type Host, type Service } from "../../service-host/service.ts";
 import type { Lag } from "../../store/progress.ts";
@@ -57,60 +60,64 @@ export type RecordsChange = Omit<ZoneChange, "records"> & Partial<Pick<ZoneChang
 
 /** Names of zones are absolute, and in lower case. */
 export interface ZoneService extends Service {
-  /** By name, from the one after `after`. Each is made when it is read. */
+  /** Lists the zones by name, beginning after `after`. Each status is computed when it is read. */
   zones(after?: string, steeredMax?: number): Iterable<ZoneStatus>;
   zoneStatus(zone: string, steeredMax?: number): ZoneStatus | null;
-  /** The zones that match, of those that pass `isShown`. It is made in slices. */
+  /** Searches the zones that pass `isShown`. It works in slices, so that it does not block the thread. */
   search(query: SearchQuery, isShown: (zone: string) => boolean): Promise<FoundZones>;
-  /** These two give null if there is no such zone. */
+  /** Null if there is no such zone. */
   steeredIn(zone: string): Iterable<SteeredName> | null;
+  /** Null if there is no such zone. */
   transfers(zone: string): Promise<TransfersDocument | null>;
-  /** The same as `zones` for their settings. */
+
+  /** Lists the settings of the zones by name, beginning after `after`. */
   resources(after?: string): Iterable<ZoneResource>;
   resource(zone: string): ZoneResource | null;
-  /** These three resolve when the change is served, or refused. */
+  /** Resolves when the change is served or refused, as do `changeZone` and `deleteZone`. */
   createZone(zone: string, request: NewZone, options?: ZoneOptions): Promise<ZoneOutcome>;
   /** `edit` is called again after a conflict. */
   changeZone(
     zone: string,
-    edit: (now: ZoneProperties) => ZoneProperties,
+    edit: (current: ZoneProperties) => ZoneProperties,
     options?: ZoneOptions,
   ): Promise<ZoneOutcome>;
   deleteZone(zone: string, options?: ZoneOptions): Promise<ZoneOutcome>;
-  /** For a caller that can give `force`. `prefer`: that header, by which the console wants to be asked. */
+  /** Whether a harmful change is refused. `prefer` is the header Prefer, in which the console asks for that. */
   refusesHarm(force: boolean, prefer?: string): boolean;
-  /** Of records that are given none. Seconds. */
-  defaultTtl(): number;
-  /**
-   * Does something with one zone; resolves when it is done (reload) or begun (the others). Null if
-   * there is no such zone.
-   */
+  /** Resolves when a reload is done, or another action has begun. Null if there is no such zone. */
   zoneAction(zone: string, action: ZoneAction): Promise<Condition | null>;
-  /** A part of the records that a zone serves; null if it has no data. */
+
+  /** The TTL of records that are given without one. Seconds. */
+  defaultTtl(): number;
+  /** One page of the records that a zone serves; null if it has no data. */
   records(zone: string, query: RecordsQuery): RecordPart | null;
-  /** Work for `finishInSlices`; its result is null if the zone has no data. */
+  /** Returns work for `finishInSlices`, whose result is null if the zone has no data. */
   searchRecords(search: Search): Promise<Generator<void, Found | null>>;
   recordState(zone: string): RecordState | null;
-  /** Resolves when the change is served, or refused; null if there is no such zone. Warnings name only zones that pass `isShown`. */
+  /**
+   * Resolves when the change is served or refused; null if there is no such zone. Warnings name only
+   * zones that pass `isShown`.
+   */
   changeRecords(
     zone: string,
     change: RecordsChange,
     isShown?: (zone: string) => boolean,
   ): Promise<ChangeResult | null>;
-  /** Reads an export. The function that it gives compares that with the zone as it is served then. */
+  /** Parses a zone file or an export. The returned function compares it with the zone as it is served then. */
   readImport(
     zone: string,
     request: ImportRequest,
   ): Promise<(() => Promise<ImportPlan | ZoneFailure>) | ZoneFailure>;
-  /** What a signed zone serves for this serial of its records; undefined for other zones. */
+  /** The serial that a signed zone serves when its records have `serial`; undefined for other zones. */
   servedSerial(zone: string, serial: number): number | undefined;
-  /** The zone in force as a master file, in pieces that are made as they are read; null without data. */
+  /** The served zone as a master file, in pieces that are made as they are read; null if it has no data. */
   zoneFile(zone: string): Iterable<string> | null;
 }
 
-const REFUSE = /(?:^|,)\s*harm\s*=\s*"?refuse\b/i;
+/** Matches `harm=refuse` in the header Prefer. */
+const PREFERS_REFUSAL = /(?:^|,)\s*harm\s*=\s*"?refuse\b/i;
 
-const changes = () => import("./resource-changes.ts");
+const loadZoneChanges = () => import("./resource-changes.ts");
 
 export const service = defineService("zones", (host): ZoneService => {
   const { data, configuration, catalogs, loop, memory, transfer, now } = host;
@@ -126,36 +133,39 @@ export const service = defineService("zones", (host): ZoneService => {
     configFile: data.configFile,
     stateFolder: host.stateFolder,
   });
-  /** By apex. */
+  /** The last report of the transfer thread on each secondary zone, by apex. */
   const secondaries = new Map<string, SecondaryStatus>();
   const exchanges = createExchanges(host);
-  const zoneAt = (apex: string) => loop.core.zones.get(apex)?.zone;
   const rebase = createRebases(host);
   const settingsLags = createSettingsLags(host);
   const handOver = createHandover(host);
   const foreignSignatures = watchForeignSignatures(memory);
-  const wantedAfter = (after: string) => rowsAfter(loop.core.desired.zones, after, apexOf);
+
+  const zoneAt = (apex: string) => loop.core.zones.get(apex)?.zone;
+  const listZonesAfter = (after: string) => rowsAfter(loop.core.desired.zones, after, apexOf);
+
   return {
     onStore(changes) {
       loop.rows.changed(changes);
       settingsLags.note(changes);
     },
-    storeLags: () => [...loop.rows.lags(), ...settingsLags.list(), ...unpublished(host)],
+    storeLags: () => [...loop.rows.lags(), ...settingsLags.list(), ...listUnpublishedZones(host)],
     tick() {
       rebase();
-      // A failed reading is repeated.
+      // If the zones could not be read from the store, this tries again.
       if (host.storedZones.take([])) configuration.apply();
       handOver();
     },
     onTransfer(report) {
       if (report.kind === "flushed") actions.flushed(report.apex, report.reason);
       if (report.kind === "exchange") exchanges.reported(report.apex, report.exchange);
-      if (report.kind === "names-ended") logStranded(host, report.apex, report.aliases);
+      if (report.kind === "names-ended") logLostAliasTargets(host, report.apex, report.aliases);
       if (report.kind === "repointed") logRepointed(host, report.apex, report.names);
       if (report.kind === "updated") logServedFindings(host, report.apex, report.targets);
-      if (report.kind !== "secondaries") return;
-      for (const apex of report.removed) secondaries.delete(apex);
-      for (const one of report.list) secondaries.set(one.apex, one);
+      if (report.kind === "secondaries") {
+        for (const apex of report.removed) secondaries.delete(apex);
+        for (const status of report.list) secondaries.set(status.apex, status);
+      }
     },
     previewRevision: ({ state }) => ({
       overridden: host.storedZones.preview(state).overridden,
@@ -165,9 +175,10 @@ export const service = defineService("zones", (host): ZoneService => {
     metrics: () => [...catalogFamilies(host), ...zoneFamilies(host, secondaries)],
     warnings: () => [...catalogs.warnings(), ...host.storedZones.warnings()],
     symptoms: () => zoneSymptoms(host, secondaries, foreignSignatures(Date.now())),
+
     *zones(after = "", steeredMax = undefined) {
       const describe = createStatuses(host, secondaries, steeredMax);
-      for (const { apex } of wantedAfter(after)) {
+      for (const { apex } of listZonesAfter(after)) {
         const status = describe(apex);
         if (status !== null) yield status;
       }
@@ -177,35 +188,25 @@ export const service = defineService("zones", (host): ZoneService => {
       finishInSlices((await import("./zone-search.ts")).searchZones(host, secondaries, ...given)),
     steeredIn: (apex) => (zoneAt(apex) ? namesIn(zoneAt(apex)!.steered) : null),
     transfers: async (apex) => (zoneAt(apex) ? exchanges.describe(zoneAt(apex)!) : null),
+
     *resources(after = "") {
-      for (const zone of wantedAfter(after)) yield describeZone(host, zone);
+      for (const zone of listZonesAfter(after)) yield describeZone(host, zone);
     },
     resource(apex) {
       const zone = zoneAt(apex);
       return zone === undefined ? null : describeZone(host, zone);
     },
-    createZone: async (...given) => (await changes()).createZone(host, ...given),
-    changeZone: async (...given) => (await changes()).changeZone(host, ...given),
-    deleteZone: async (...given) => (await changes()).deleteZone(host, ...given),
+    createZone: async (...given) => (await loadZoneChanges()).createZone(host, ...given),
+    changeZone: async (...given) => (await loadZoneChanges()).changeZone(host, ...given),
+    deleteZone: async (...given) => (await loadZoneChanges()).deleteZone(host, ...given),
     readImport: async (...given) => (await import("./import-plan.ts")).readImport(host, ...given),
     refusesHarm: (force, prefer = "") =>
-      !force && (configuration.state.loaded.node.requireForce === true || REFUSE.test(prefer)),
+      !force &&
+      (configuration.state.loaded.node.requireForce === true || PREFERS_REFUSAL.test(prefer)),
     zoneAction: actions.order,
-    ...recordReaders(host),
-    async changeRecords(zone, change, isShown) {
-      if (!loop.core.zones.has(zone)) return null;
-      const whole = { records: [], author: { by: change.by }, ...change };
-      const readsZone = [...whole.sets, ...whole.records].some(concernsSigning);
-      const listSigningWarnings = watchSigningWarnings(host, zone, { readsZone, isShown });
-      const done = await changeReviewed(host, zone, whole, isShown);
-      const more = [
-        ...(done.aliases ? reviewAliases(host, done.aliases, isShown) : []),
-        ...failingTargets(host, zone, change, done),
-        ...(done.outcome === "done" ? listSigningWarnings() : []),
-        ...(await host.rollout.losses(zone, () => changedTypes(done), !change.dryRun)),
-      ];
-      return more.length === 0 ? done : { ...done, warnings: [...(done.warnings ?? []), ...more] };
-    },
+
+    ...createRecordReaders(host),
+    changeRecords: (...given) => changeRecords(host, ...given),
     servedSerial(zone, serial) {
       const offset = loop.signing.factsOf(zone)?.serialOffset;
       return offset ? serialAdd(serial, offset) : undefined;
@@ -214,27 +215,50 @@ export const service = defineService("zones", (host): ZoneService => {
   };
 });
 
-function failingTargets(
+/** Makes the change in the transfer thread, and adds the warnings that only the control thread can find. */
+async function changeRecords(
+  host: Host,
+  zone: string,
+  given: RecordsChange,
+  isShown?: (zone: string) => boolean,
+): Promise<ChangeResult | null> {
+  if (!host.loop.core.zones.has(zone)) return null;
+
+  const change = { records: [], author: { by: given.by }, ...given };
+  const readsZone = [...change.sets, ...change.records].some(concernsSigning);
+  const listSigningWarnings = watchSigningWarnings(host, zone, { readsZone, isShown });
+  const { hasDanglingTarget, ...result } = await changeReviewed(host, zone, change, isShown);
+
+  const isDone = result.outcome === "done";
+  const warnings = [
+    ...(result.aliases ? reviewAliases(host, result.aliases, isShown) : []),
+    // A dangling target has a warning already, which this one would repeat.
+    ...(isDone && !hasDanglingTarget ? checkNewAliases(host, zone, given, result) : []),
+    ...(isDone ? listSigningWarnings() : []),
+    ...(await host.rollout.losses(zone, () => changedTypes(result), !given.dryRun)),
+  ];
+  if (warnings.length === 0) return result;
+  return { ...result, warnings: [...(result.warnings ?? []), ...warnings] };
+}
+
+/** Warns of the ALIAS records of a change whose targets give no address. */
+function checkNewAliases(
   host: Host,
   zone: string,
   { sets }: RecordsChange,
-  { outcome, warnings, diff }: ChangeResult,
+  { diff }: ChangeResult,
 ): string[] {
-  if (outcome !== "done" || warnings?.some((one) => one.endsWith(DANGLING))) return [];
   // A change that adds single records has no sets.
-  return findFailingAliases(
-    host,
-    zone,
-    listAliasTargets(sets.length > 0 ? sets : (diff?.added ?? [])),
-  );
+  const changedSets = sets.length > 0 ? sets : (diff?.added ?? []);
+  return findFailingAliases(host, zone, listAliasTargets(changedSets));
 }
 
-function logStranded(host: Host, zone: string, effects: AliasEffects): void {
+function logLostAliasTargets(host: Host, zone: string, effects: AliasEffects): void {
   for (const harm of reviewAliases(host, effects))
     host.log.warn({ zone, harm }, "a change has removed the target of an ALIAS");
 }
 
-function recordReaders({ memory, loop, configuration, data }: Host) {
+function createRecordReaders({ memory, loop, configuration, data }: Host) {
   const isFollower = "follow" in (data.node.cluster ?? {});
   const defaultTtl = () => configuration.desired().zoneTemplate?.ttlSecs ?? TEMPLATE_TTL_SECS;
   return {
@@ -251,11 +275,14 @@ function recordReaders({ memory, loop, configuration, data }: Host) {
   } satisfies Partial<ZoneService>;
 }
 
-/** At a start without a table all zones wait, and no request does. */
+/** More zones than this wait only at a start without a saved table, and then no request waits for them. */
 const UNPUBLISHED_MAX = 1000;
 
-/** Zones that came or went and that the table does not show yet. A secondary has no rows to wait for. */
-function unpublished({ loop: { serving } }: Host): readonly Lag[] {
+/**
+ * Lists the new secondaries and the deleted zones that the table does not reflect yet. A secondary has no rows
+ * of records, so without this list the reply to its creation would not wait for the table.
+ */
+function listUnpublishedZones({ loop: { serving } }: Host): readonly Lag[] {
   const apexes = serving.listAddedOrLeaving(UNPUBLISHED_MAX);
   return apexes.map((apex) => ({ scope: zoneScope(apex), since: 1 }));
 }

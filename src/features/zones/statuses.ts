@@ -13,7 +13,7 @@ import type { Zone } from "../../resource/types.ts";
 import type { CatalogStatus } from "../../runtime-config/catalogs.ts";
 import { faultLine } from "../../runtime-config/unserved-text.ts";
 import type { Host } from "../../service-host/service.ts";
-import { originOf } from "./resource.ts";
+import { findOrigin } from "./resource.ts";
 
 type Secondaries = ReadonlyMap<string, SecondaryStatus>;
 
@@ -33,7 +33,7 @@ export function createStatuses(
     return {
       zone: apex,
       source: sourceOf(zone),
-      origin: originOf(host, zone),
+      origin: findOrigin(host, zone),
       secondary: secondaryOf(zone, secondaries),
       member: catalogs.memberOf(apex),
       catalog: catalogOf(catalogs.statusOf(apex)),

@@ -146,7 +146,9 @@ function catalogLines(catalog: ZoneStatus["catalog"]): readonly string[] {
   if (catalog === null) return [];
   const { broken, clashes, withoutPrimaries } = catalog;
   return [
-    ...(broken === null ? [] : [`the catalog cannot be used, and its members stay as they were: ${broken}`]),
+    ...(broken === null
+      ? []
+      : [`the catalog cannot be used, and its members stay as they were: ${broken}`]),
     ...clashes.map(({ zone, owner }) => `${zone} already belongs to ${owner}`),
     ...(withoutPrimaries === 0 ? [] : [`members without primaries: ${withoutPrimaries}`]),
   ];

@@ -21,7 +21,13 @@ export const searchQuery = z.strictObject({
     .enum(["primary", "secondary", "forward", "signed"])
     .optional()
     .describe("Only zones of this kind. `signed`: those that Azimuth signs."),
-  limit: z.coerce.number().int().min(1).max(1000).default(100).describe("Maximum number of zones to return."),
+  limit: z.coerce
+    .number()
+    .int()
+    .min(1)
+    .max(1000)
+    .default(100)
+    .describe("Maximum number of zones to return."),
   cursor: z
     .string()
     .max(4096)

@@ -60,7 +60,10 @@ export async function runImport(call: Call<Options>): Promise<Outcome> {
     if (
       /^http:\/\/(?!(?:127\.[\d.]+|localhost|\[::1\])(?:[:/]|$))/.test(context.remote?.url ?? "")
     ) {
-      return refuse(call, fail("private keys must not be sent to another machine without TLS: use https://"));
+      return refuse(
+        call,
+        fail("private keys must not be sent to another machine without TLS: use https://"),
+      );
     }
     const path = `/api/v1/zones/${encodeURIComponent(apex)}/dnssec/import${dryRun ? "?dryRun=true" : ""}`;
     const read = () => (value: unknown) => importDocument.shape.safeParse(value).data ?? null;
@@ -80,7 +83,8 @@ async function recordsFrom(
   const address = parseServer(from, 53);
   if (typeof address !== "string") return recordsOfServer(apex, address);
   const octets = readRegular(pathOf(call, from));
-  if (typeof octets === "string") return `it is neither an IP address nor a readable file: ${octets}`;
+  if (typeof octets === "string")
+    return `it is neither an IP address nor a readable file: ${octets}`;
   return recordsInText(apex, encodingOf(octets) === "utf-8" ? octets : Buffer.from(textOf(octets)));
 }
 

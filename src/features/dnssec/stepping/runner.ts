@@ -92,7 +92,8 @@ export function createRunner(s: Shared): Runner {
 /** Why this server can change no key state now; "" if it can. */
 function hindranceOf({ host, keyring, clock, book, isClosed }: Shared): string {
   if (isClosed) return "the server is stopping";
-  if (!keyring.isSigner()) return "this server has no keys: send the request to a server that signs";
+  if (!keyring.isSigner())
+    return "this server has no keys: send the request to a server that signs";
   if (!clock.isTrusted()) return "the clock of this server has jumped, so key rollovers are paused";
   if (host.joining.isHolding()) return "this server is joining its cluster";
   return book.trouble()?.detail ?? host.store.trouble();
@@ -132,7 +133,8 @@ function run(r: State): void {
 function failed(r: State, error: unknown): void {
   const reason = reasonOf(error);
   const { host, isClosed } = r.t.s;
-  if (reason !== r.trouble && !isClosed) host.log.warn({ reason }, "the next step of the DNSSEC keys is postponed");
+  if (reason !== r.trouble && !isClosed)
+    host.log.warn({ reason }, "the next step of the DNSSEC keys is postponed");
   r.trouble = reason;
 }
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Evaluates one change of a zone, from an UPDATE or the API: what it makes of the zone, or why it is
- * refused.
+ * Evaluates one change of records, from an UPDATE or the API. The result is the difference that the change
+ * makes to the zone, or the reason why it is refused. `evaluateChange` has the steps in order.
  *
  * Invariant
- *   D1  A change after which the zone would have an error is refused and changes nothing. Errors
- *       always concern one owner, so only the changed owners are checked. A strict zone is checked
- *       as a whole, since warnings may concern others.
+ *   no-new-error  A change after which the zone would have an error is refused and changes nothing. An error
+ *                 always concerns one owner, so only the changed owners are checked. A strict zone is checked
+ *                 as a whole, because it also refuses warnings, and those may concern other owners.
  */
 
 import { ZONE_ALIASES_MAX } from "../../../base/alias-id.ts";
@@ -22,7 +22,16 @@ import { changedNames, namesAt, ownersBelow } from "../../../resource/steered-na
 import type { SteeredNames } from "../../../resource/types.ts";
 import type { Children } from "../../../review/children.ts";
 import { type RecordsAt, withZone, type Zones } from "../../../review/pointers.ts";
-import { isDelegated, isPointer, NEEDS_FORCE, reviewRecords } from "../../../review/records.ts";
+import {
+  allOf,
+  type ChangedZone,
+  createRecordReview,
+  givesAddress,
+  isDelegated,
+  isPointer,
+  NEEDS_FORCE,
+  reviewRecords,
+} from "../../../review/records.ts";
 import { nextCount } from "../../../store/transaction.ts";
 import { baseOf } from "../../../store/zone-rows.ts";
 import type { Log } from "../../../telemetry/log.ts";
@@ -42,132 +51,224 @@ import { newFindings } from "./findings.ts";
 import type { StoredZone } from "./stored-zone.ts";
 
 export interface ChangeRequest extends Omit<ZoneChange, "by"> {
-  /** What must be so (RFC 2136 §2.4). */
+  /** The conditions of an UPDATE (RFC 2136 §2.4). */
   readonly prerequisites: readonly ResourceRecord[];
-  /** What an UPDATE passes over in silence, such as an address beside a CNAME, refuses the change. */
+  /** Refuses the change for a record that an UPDATE would ignore, such as an address beside a CNAME. */
   readonly isStrict: boolean;
   /** The requester, for the log. */
   readonly by: Readonly<Record<string, string | null>>;
-  /** Why the requester may not make this change of the zone; null if it may. */
+  /** Returns why the requester may not make this change, or null if it may. */
   readonly guard?: (view: UpdateView) => string | null;
 }
 
-export interface Applied extends ChangeResult {
+export interface ReviewedResult extends ChangeResult {
+  /** One of the warnings says that the new target of a CNAME or ALIAS does not exist. */
+  readonly hasDanglingTarget?: true;
+}
+
+export interface Applied extends ReviewedResult {
   readonly rcode: number;
-  /** It has changed the zone, and so its serial. */
+  /** The zone has changed, and so has its serial. False in a dry run. */
   readonly isChange: boolean;
 }
 
-/** What a change depends on beside the records. */
-export interface Setting {
+/** What the evaluation needs beside the records of the zone. */
+export interface ChangeContext {
   readonly zone: WantedZone;
+  /** The records have the signatures of another signer. */
   readonly isSigned: boolean;
   readonly children: Children;
   readonly served: Zones;
   readonly log: Log;
 }
 
-/** Unless it is refused or a dry run, `stored` has the change afterwards. */
+/** The zone before or after a change. */
+interface ZoneVersion {
+  readonly view: UpdateView;
+  readonly steering: Steering;
+}
+
+/** A change whose difference is known, but not yet applied to `stored`. */
+interface PendingChange {
+  readonly stored: StoredZone;
+  readonly before: ZoneVersion;
+  readonly after: ZoneVersion;
+  readonly diff: ZoneDiff;
+}
+
+/** Applies the change to `stored`, unless it is refused or a dry run. */
 export function evaluateChange(
   stored: StoredZone,
-  setting: Setting,
+  context: ChangeContext,
   request: ChangeRequest,
 ): Applied {
-  const before = steeringOf(setting.zone.steeredNames);
-  const steering = request.steered === undefined ? before : steeringOf(request.steered);
-  const view = withoutResting(stored, before, steering);
-  const closed = request.guard?.(view) ?? whyClosed(setting, request);
-  if (closed !== null) return refuse(Rcode.REFUSED, closed);
-  const steered = findSteered(request, before, steering);
-  if (steered !== null) return steered;
+  const oldSteering = createSteering(context.zone.steeredNames);
+  const steering = request.steered === undefined ? oldSteering : createSteering(request.steered);
+  const view = withoutSteeredRows(stored, oldSteering, steering);
+
+  // May this zone, and these names, be changed at all?
+  const denial = request.guard?.(view) ?? whyReadOnly(context, request);
+  if (denial !== null) return refuse(Rcode.REFUSED, denial);
+  const ofPolicy = checkSteeredNames(request, oldSteering, steering);
+  if (ofPolicy !== null) return ofPolicy;
+
+  // Do the conditions of the request hold?
   const serial = stored.serial();
   if (dependsOnSerial(request)) stored.readSerial();
-  if (request.serial !== null && request.serial !== serial) {
-    return refuse(Rcode.NXRRSET, `the serial is ${serial}, not ${request.serial}`, "conflict");
-  }
-  const other = request.expected?.find(
-    (one) => baseOf(view.rrset(one.owner, one.type)) !== one.tag,
-  );
-  if (other !== undefined) {
-    const reason = `${rrsetText(other)} has changed since you read it`;
-    return { ...refuse(Rcode.NXRRSET, reason, "conflict"), about: aboutSet(other, "ifTag") };
-  }
-  const sets = setsOf(view, request);
-  const twice = findTwice(sets);
-  if (twice !== null) return refuse(Rcode.REFUSED, `${rrsetText(twice)} is given twice`);
-  const taken =
-    request.onlyNew && sets.find(({ owner, type }) => view.rrset(lowerName(owner), type));
-  if (taken) return refuse(Rcode.YXRRSET, `${rrsetText(taken)} exists already`, "conflict");
-  const records = [...recordsOfSets(view, sets), ...request.records];
+  const conflict = checkConditions(view, serial, request);
+  if (conflict !== null) return conflict;
+  const sets = withRequiredSoa(view, request);
+  const invalid = checkSets(view, sets, request);
+  if (invalid !== null) return invalid;
+
+  // Compute the difference by the rules of an UPDATE.
+  const records = [...toUpdateSection(view, sets), ...request.records];
   const { rcode, diff } = evaluateUpdate(view, request.prerequisites, records, request.isStrict);
-  if (rcode !== Rcode.NOERROR) return refusalOfUpdate(rcode, records);
+  if (rcode !== Rcode.NOERROR) return explainRcode(rcode, records);
   const after = withDiff(view, diff);
-  const undone = request.isStrict ? findUndone(after, records) : null;
-  if (undone !== null) return undone;
-  const { children } = setting;
+  const ignored = request.isStrict ? checkNothingIgnored(after, records) : null;
+  if (ignored !== null) return ignored;
+
+  // Would the new records be served?
+  const { children } = context;
   const given = request.isStrict ? sets : diff.added.filter(({ owner }) => children.has(owner));
-  const hidden = findHidden(after, given, children.isZone);
+  const hidden = checkZoneCuts(after, given, children.isZone);
   if (hidden !== null && request.isStrict && !request.allowsHidden) return hidden;
-  const soa = diff.added.find(({ type }) => type === Type.SOA);
-  const changed = withoutSerial(diff);
-  const typesAfter = (owner: Uint8Array) => [...after.types(owner), ...steering.typesOf(owner)];
-  // Without a node there is nothing below, and the zone need not be searched.
-  const below = (cut: Uint8Array) =>
-    children.isZone(cut) || !stored.hasNode(cut) ? null : view.below(cut);
-  const versions = [
-    withZone(setting.served, view.apex, recordsIn(stored, view, before)),
-    withZone(
-      setting.served,
-      view.apex,
-      recordsIn(stored, after, steering, diff, steering !== before),
-    ),
-  ] as const;
-  const resteered = Array.from(changedNames(before.names, steering.names), ([owner]) => owner);
-  const review =
-    request.author && (resteered.length > 0 || !isPlain(changed))
-      ? reviewRecords(changed, resteered, {
-          apex: view.apex,
-          typesAfter,
-          versions,
-          below,
-          children,
-        })
-      : null;
-  const harms = review?.harms ?? [];
-  const repointed = review?.repointed.filter(({ ends }) => !("unknown" in ends[1])) ?? [];
-  const ending = {
-    ...(review !== null && review.aliases.ended.size > 0 && { aliases: review.aliases }),
-    ...(repointed.length > 0 && { repointed }),
+
+  // Does the change take answers away from clients?
+  const pending: PendingChange = {
+    stored,
+    before: { view, steering: oldSteering },
+    after: { view: after, steering },
+    diff,
   };
-  const mayHarm = harms.length > 0 || (repointed.length > 0 && !request.allowsRepointed);
+  const { harms, ...effects } = request.author ? reviewHarms(context, pending) : NO_HARMS;
+  const needsHealthCheck = effects.repointed !== undefined && !request.allowsRepointed;
+  const mayHarm = harms.length > 0 || needsHealthCheck;
   if (mayHarm && request.refusesHarm && !request.dryRun)
-    return { ...refuse(Rcode.REFUSED, NEEDS_FORCE), warnings: harms, ...ending };
-  const isChecked = request.author && !isPlain(changed);
-  const near = (owners: readonly Uint8Array[]) => steeredNear(steering, owners, after);
-  const findings = isChecked ? newFindings([view, after], touchedOwners(diff), near) : [];
-  // `hidden` says already that its RRset is not served.
-  const others = findings.filter(
-    (text) => !hidden || !text.startsWith(`${rrsetText(hidden.about!.set!)} `),
-  );
-  const warnings = [...(hidden ? [hidden.reason] : []), ...harms, ...others];
-  const warned = warnings.length > 0 && { warnings };
+    return { ...refuse(Rcode.REFUSED, NEEDS_FORCE), warnings: harms, ...effects };
+
+  const findings = request.author ? listNewFindings(pending, hidden) : [];
+  const warnings = [...(hidden ? [hidden.reason] : []), ...harms, ...findings];
   const done = {
     rcode,
     outcome: "done",
     reason: "",
-    diff: changed,
-    ...warned,
-    ...ending,
+    diff: withoutSerial(diff),
+    ...(warnings.length > 0 && { warnings }),
+    ...effects,
   } as const;
+
+  // Every difference has a new SOA, so without one nothing has changed.
+  const soa = diff.added.find(({ type }) => type === Type.SOA);
   if (soa === undefined) return { ...done, serial, isChange: false };
-  const wrong = findError(setting, { stored, after, diff, steering });
-  if (wrong !== null) return { ...refuse(Rcode.SERVFAIL, wrong), about: { field: "data" } };
+
+  const error = findZoneError(context, pending);
+  if (error !== null) return { ...refuse(Rcode.SERVFAIL, error), about: { field: "data" } };
+
   if (!request.dryRun) stored.apply(diff);
   return { ...done, serial: soaSerial(soa.rdatas[0]!), isChange: !request.dryRun };
 }
 
-/** Other addresses or texts for names that have some, which is most of all changes, bring no finding. */
-function isPlain({ removed, added }: ZoneDiff): boolean {
+/** Refuses a request that expects another serial, or another version of an RRset. */
+function checkConditions(view: UpdateView, serial: number, request: ChangeRequest): Applied | null {
+  if (request.serial !== null && request.serial !== serial) {
+    return refuse(Rcode.NXRRSET, `the serial is ${serial}, not ${request.serial}`, "conflict");
+  }
+
+  const changed = request.expected?.find(
+    ({ owner, type, tag }) => baseOf(view.rrset(owner, type)) !== tag,
+  );
+  if (changed === undefined) return null;
+
+  const reason = `${rrsetText(changed)} has changed since you read it`;
+  return { ...refuse(Rcode.NXRRSET, reason, "conflict"), about: aboutSet(changed, "ifTag") };
+}
+
+/** Refuses an RRset that is given twice, or that exists although the request may only create sets. */
+function checkSets(
+  view: UpdateView,
+  sets: readonly RRset[],
+  { onlyNew }: ChangeRequest,
+): Applied | null {
+  const duplicate = findDuplicate(sets);
+  if (duplicate !== null) return refuse(Rcode.REFUSED, `${rrsetText(duplicate)} is given twice`);
+
+  const existing = onlyNew && sets.find(({ owner, type }) => view.rrset(lowerName(owner), type));
+  return existing
+    ? refuse(Rcode.YXRRSET, `${rrsetText(existing)} exists already`, "conflict")
+    : null;
+}
+
+/** The harms of a change, and the effects that only the control thread can judge. */
+interface Harms extends Pick<ReviewedResult, "aliases" | "repointed" | "hasDanglingTarget"> {
+  readonly harms: readonly string[];
+}
+
+const NO_HARMS: Harms = { harms: [] };
+
+function reviewHarms(
+  { children, served }: ChangeContext,
+  { stored, before, after, diff }: PendingChange,
+): Harms {
+  const changed = withoutSerial(diff);
+  const changedSteering = changedNames(before.steering.names, after.steering.names);
+  const resteered = Array.from(changedSteering, ([owner]) => owner);
+  if (resteered.length === 0 && onlyReplacesValues(changed)) return NO_HARMS;
+
+  const { apex } = before.view;
+  const isResteered = after.steering !== before.steering;
+  const zone: ChangedZone = {
+    apex,
+    children,
+    typesAfter: (owner) => [...after.view.types(owner), ...after.steering.typesOf(owner)],
+    versions: [
+      withZone(served, apex, createNameReader(stored, before)),
+      withZone(served, apex, createNameReader(stored, after, diff, isResteered)),
+    ],
+    // A name without a node has no names below it, so the zone need not be searched.
+    below: (cut) => (children.isZone(cut) || !stored.hasNode(cut) ? null : before.view.below(cut)),
+  };
+
+  const { harms, aliases, repointed: allRepointed } = reviewRecords(changed, resteered, zone);
+  const repointed = allRepointed.filter(({ ends }) => !("unknown" in ends[1]));
+  return {
+    harms,
+    ...(aliases.ended.size > 0 && { aliases }),
+    ...(repointed.length > 0 && { repointed }),
+    ...(harms.length > 0 && addsDanglingTarget(changed, zone) && { hasDanglingTarget: true }),
+  };
+}
+
+/** Whether a name that had an address becomes a CNAME or ALIAS whose target does not exist. */
+function addsDanglingTarget({ added }: ZoneDiff, zone: ChangedZone): boolean {
+  const recordsBefore = zone.versions[0](zone.apex)!;
+  const review = createRecordReview(zone);
+  for (const { owner, type, rdatas } of added) {
+    if (isPointer(type) && allOf(recordsBefore(owner)).some(givesAddress))
+      review.point(owner, type, rdatas[0]!);
+  }
+  return review.result().harms.length > 0;
+}
+
+/** Lists the warnings of `azimuth check` that the change causes, except those on the RRset of `hidden`. */
+function listNewFindings(
+  { before, after, diff }: PendingChange,
+  hidden: Applied | null,
+): readonly string[] {
+  if (onlyReplacesValues(withoutSerial(diff))) return [];
+
+  const steeredAt = (owners: readonly Uint8Array[]) => listSteeredNear(after, owners);
+  const findings = newFindings([before.view, after.view], listChangedOwners(diff), steeredAt);
+  if (hidden === null) return findings;
+
+  // A finding on an RRset begins with its name and type. `hidden` already says that this RRset is not served.
+  const subject = `${rrsetText(hidden.about!.set!)} `;
+  return findings.filter((finding) => !finding.startsWith(subject));
+}
+
+/** Most changes only replace the addresses or texts of existing RRsets. They need no review. */
+function onlyReplacesValues({ removed, added }: ZoneDiff): boolean {
   const isReplaced = (set: RRset, i: number): boolean =>
     [Type.A, Type.AAAA, Type.TXT].some((type) => type === set.type) &&
     rrsetKey(set) === rrsetKey(removed[i]!);
@@ -191,61 +292,71 @@ function refuseSet(set: SetKey, field: About["field"], reason: string): Applied 
   return { ...refuse(Rcode.REFUSED, reason), about: aboutSet(set, field) };
 }
 
-function refusalOfUpdate(rcode: number, records: readonly ResourceRecord[]): Applied {
-  const refusal = refuse(rcode, REASONS[rcode] ?? rcodeText(rcode));
-  const odd = records.find(
+/** Turns an RCODE of `evaluateUpdate` into a refusal that names the wrong field. */
+function explainRcode(rcode: number, records: readonly ResourceRecord[]): Applied {
+  const refusal = refuse(rcode, RCODE_REASONS[rcode] ?? rcodeText(rcode));
+  const ofForbiddenType = records.find(
     ({ type, class: cls }) => cls === Class.IN && (SIGNER_TYPES.has(type) || isMetaType(type)),
   );
-  const field = rcode === Rcode.FORMERR ? "data" : "name";
-  return { ...refusal, about: odd === undefined ? { field } : aboutSet(odd, "type") };
+  if (ofForbiddenType !== undefined)
+    return { ...refusal, about: aboutSet(ofForbiddenType, "type") };
+  return { ...refusal, about: { field: rcode === Rcode.FORMERR ? "data" : "name" } };
 }
 
 /** The RCODEs of `evaluateUpdate` in words, for clients of the API. */
-const REASONS: Readonly<Record<number, string>> = {
+const RCODE_REASONS: Readonly<Record<number, string>> = {
   [Rcode.NOTZONE]: "a name is not in the zone",
   [Rcode.FORMERR]: "the data of a record is not valid for its type",
   [Rcode.REFUSED]:
     "RRSIG, NSEC, NSEC3 and NSEC3PARAM cannot be changed, and a DNAME would hide records",
 };
 
+/** The steered names of a zone, and the types that their policies answer. */
 interface Steering extends Pick<SteeredTypes, "typesOf"> {
   readonly names: SteeredNames;
 }
 
-function steeringOf(names: SteeredNames = []): Steering {
+function createSteering(names: SteeredNames = []): Steering {
   const typesOf = (owner: Uint8Array): readonly number[] =>
     names.length === 0 ? [] : typesOfKind(steeredKind(namesAt(names, nameToText(owner))));
   return { names, typesOf };
 }
 
-/** Why it may not be made; null if it may. */
-function whyClosed(
-  { isSigned, zone }: Setting,
+/** Returns why the records of this zone cannot be changed, or null if they can. */
+function whyReadOnly(
+  { isSigned, zone }: ChangeContext,
   { sets, records, pin }: ChangeRequest,
 ): string | null {
-  if (zone.transfer.isProduced) return "the zone is a catalog, which is generated from the list of zones";
-  // Keys alone sign nothing, and an update may have brought them: the next one may remove them.
-  if (isSigned && !(pin && sets.length + records.length === 0)) {
+  if (zone.transfer.isProduced)
+    return "the zone is a catalog, which is generated from the list of zones";
+
+  // DNSKEY records alone do not count as signed: an update may have added them, and the next may remove them.
+  const isOnlyPin = pin && sets.length + records.length === 0;
+  if (isSigned && !isOnlyPin)
     return "the zone is signed elsewhere, and the change would invalidate its signatures";
-  }
   return null;
 }
 
-/** The refusal of a change of what a policy answers. `before`, `after`: the steering that goes with it. */
-function findSteered(
+/** Refuses to add or remove records of a name and type that a policy answers. */
+function checkSteeredNames(
   { sets, records }: ChangeRequest,
   before: Steering,
   after: Steering,
 ): Applied | null {
   if (after.names.length === 0) return null;
-  const steered = [...sets, ...records].find((one) => {
-    const [was, is] = [before.typesOf(lowerName(one.owner)), after.typesOf(lowerName(one.owner))];
-    const isAdded = "class" in one ? one.class === Class.IN : one.rdatas.length > 0;
-    if (isAdded) return isSteeredAway(is, one.type);
-    // Records go in the same change in which a policy takes their place.
-    return is.some((type) => was.includes(type) && (one.type === Type.ANY || one.type === type));
+
+  const steered = [...sets, ...records].find((item) => {
+    const owner = lowerName(item.owner);
+    const [typesBefore, typesAfter] = [before.typesOf(owner), after.typesOf(owner)];
+    const isAdded = "class" in item ? item.class === Class.IN : item.rdatas.length > 0;
+    if (isAdded) return isSteeredAway(typesAfter, item.type);
+
+    // A removal is allowed in the same change in which a policy takes the place of the records.
+    const isRemoved = (type: number): boolean => item.type === Type.ANY || item.type === type;
+    return typesAfter.some((type) => typesBefore.includes(type) && isRemoved(type));
   });
   if (steered === undefined) return null;
+
   const name = nameToText(steered.owner);
   const types = after.typesOf(lowerName(steered.owner)).map(typeText).join(", ");
   return refuseSet(steered, "name", `${name} is answered by a policy (${types})`);
@@ -262,18 +373,28 @@ function dependsOnSerial({
   return hasSoa || serial !== null || serialAbove !== undefined;
 }
 
-/** The sets of a request, with the SOA that `anySerial` and `serialAbove` ask for. */
-function setsOf(
+/**
+ * Returns the sets of a request, with the SOA that `anySerial` and `serialAbove` ask for. An UPDATE ignores
+ * a SOA whose serial is not newer, so the serial is raised here. Examples for a zone with serial 7:
+ *
+ *   anySerial, a SOA with serial 9                     the SOA stays as it is given
+ *   anySerial, a SOA with serial 3 and a new refresh   the SOA gets serial 8
+ *   anySerial, the present SOA with serial 3           the SOA is left out
+ *   serialAbove 20, no SOA                             the present SOA is added, with serial 21
+ */
+function withRequiredSoa(
   view: UpdateView,
   { sets, anySerial, serialAbove }: ChangeRequest,
 ): readonly RRset[] {
   if (!anySerial && serialAbove === undefined) return sets;
+
   const present = view.rrset(view.apex, Type.SOA)!;
   const serial = soaSerial(present.rdatas[0]!);
   const isSoa = ({ owner, type, rdatas }: RRset): boolean =>
     type === Type.SOA && rdatas.length === 1 && equalName(lowerName(owner), view.apex);
   const soa = sets.find(isSoa) ?? present;
-  const others = sets.filter((one) => one !== soa);
+  const others = sets.filter((set) => set !== soa);
+
   const isTooLow = serialAbove !== undefined && !serialNewer(serial, serialAbove);
   const floor = isTooLow ? serialAbove : serial;
   if (serialNewer(soaSerial(soa.rdatas[0]!), floor)) return sets;
@@ -281,7 +402,7 @@ function setsOf(
   return [...others, { ...soa, rdatas: [soaWithSerial(soa.rdatas[0]!, nextCount(floor))] }];
 }
 
-function findTwice(sets: readonly RRset[]): RRset | null {
+function findDuplicate(sets: readonly RRset[]): RRset | null {
   const seen = new Set<string>();
   for (const set of sets) {
     const key = rrsetKey({ owner: lowerName(set.owner), type: set.type });
@@ -292,59 +413,60 @@ function findTwice(sets: readonly RRset[]): RRset | null {
 }
 
 /**
- * Whole RRsets as an update section: what goes as a whole comes first, since a CNAME may take its
- * place. Old records go after new ones have come, so that the apex keeps an NS.
+ * Expresses whole RRsets as the update section of an UPDATE (RFC 2136 §2.5). Deleted sets come first, because
+ * a CNAME may take their place. Within a set, additions come before removals, so that the apex keeps an NS.
  */
-function recordsOfSets(view: UpdateView, sets: readonly RRset[]): readonly ResourceRecord[] {
-  const gone = sets.filter(({ rdatas }) => rdatas.length === 0);
-  const removals = gone.map(({ owner, type }) => {
+function toUpdateSection(view: UpdateView, sets: readonly RRset[]): readonly ResourceRecord[] {
+  const deletedSets = sets.filter(({ rdatas }) => rdatas.length === 0);
+  const deletions = deletedSets.map(({ owner, type }) => {
     return { owner, type, class: Class.ANY, ttl: 0, rdata: new Uint8Array(0) };
   });
-  const changes = sets.flatMap(({ owner, type, ttl, rdatas }) => {
-    const old = view.rrset(lowerName(owner), type)?.rdatas ?? [];
-    const stale = old.filter((one) => !rdatas.some((other) => equalRdata(type, one, other)));
+
+  const replacements = sets.flatMap(({ owner, type, ttl, rdatas }) => {
+    const present = view.rrset(lowerName(owner), type)?.rdatas ?? [];
+    if (rdatas.length === 0) return [];
+
+    const stale = present.filter((old) => !rdatas.some((rdata) => equalRdata(type, old, rdata)));
     return [
       ...rdatas.map((rdata) => ({ owner, type, class: Class.IN, ttl, rdata })),
-      ...(rdatas.length === 0
-        ? []
-        : stale.map((rdata) => ({ owner, type, class: Class.NONE, ttl: 0, rdata }))),
+      ...stale.map((rdata) => ({ owner, type, class: Class.NONE, ttl: 0, rdata })),
     ];
   });
-  return [...removals, ...changes];
+  return [...deletions, ...replacements];
 }
 
-/** The refusal of a change that was asked for and not made; null if all were. */
-function findUndone(after: UpdateView, records: readonly ResourceRecord[]): Applied | null {
+/** Refuses a change if the rules of an UPDATE have silently ignored one of its records (RFC 2136 §3.4.2). */
+function checkNothingIgnored(
+  after: UpdateView,
+  records: readonly ResourceRecord[],
+): Applied | null {
   for (const { owner, type, class: cls, rdata } of records) {
-    const now = after.rrset(lowerName(owner), type)?.rdatas ?? [];
     const set = { owner, type };
-    const text = rrsetText(set);
-    const has = now.some((one) => equalRdata(type, one, rdata));
-    if (cls === Class.IN && !has) {
-      return type === Type.SOA
-        ? refuseSet(
-            set,
-            "data",
-            "the new SOA needs a newer serial, and is allowed at the apex only",
-          )
-        : refuseSet(
-            set,
-            "name",
-            `${text} cannot be added beside a CNAME, nor a CNAME beside other records`,
-          );
+    const rdatas = after.rrset(lowerName(owner), type)?.rdatas ?? [];
+    const isPresent = rdatas.some((other) => equalRdata(type, other, rdata));
+
+    if (cls !== Class.IN) {
+      const isRemoved = cls === Class.ANY ? rdatas.length === 0 : !isPresent;
+      if (isRemoved) continue;
+      return refuseSet(set, "name", `${rrsetText(set)} cannot be removed: the zone needs it`);
     }
-    const isGone = cls === Class.ANY ? now.length === 0 : !has;
-    if (cls !== Class.IN && !isGone)
-      return refuseSet(set, "name", `${text} cannot be removed: the zone needs it`);
+
+    if (isPresent) continue;
+    if (type === Type.SOA) {
+      const reason = "the new SOA needs a newer serial, and is allowed at the apex only";
+      return refuseSet(set, "data", reason);
+    }
+    const reason = `${rrsetText(set)} cannot be added beside a CNAME, nor a CNAME beside other records`;
+    return refuseSet(set, "name", reason);
   }
   return null;
 }
 
 /**
- * The refusal of a set that no query would get; null if there is none. At and below a zone cut a zone
- * serves only the delegation and the addresses of name servers (RFC 1034 §4.2.1).
+ * Refuses the first set that no query would get. At and below a zone cut, a zone serves only the delegation
+ * and the addresses of name servers (RFC 1034 §4.2.1).
  */
-function findHidden(
+function checkZoneCuts(
   after: UpdateView,
   sets: readonly RRset[],
   isZone: (name: Uint8Array) => boolean,
@@ -352,14 +474,19 @@ function findHidden(
   for (const set of sets.filter(({ rdatas }) => rdatas.length > 0)) {
     const { owner, type } = set;
     const isAddress = type === Type.A || type === Type.AAAA;
+    const isDelegation = type === Type.NS || type === Type.DS;
+
     for (let cut = owner; cut.length > after.apex.length; cut = parentName(cut)!) {
-      if (cut === owner && (type === Type.NS || type === Type.DS)) continue;
+      if (cut === owner && isDelegation) continue;
+
       const servers = after.rrset(cut, Type.NS)?.rdatas ?? [];
       if (isZone(cut)) {
-        if (isAddress && servers.some((one) => equalName(lowerName(one), owner))) continue;
+        const isGlue = isAddress && servers.some((server) => equalName(lowerName(server), owner));
+        if (isGlue) continue;
         const reason = `${rrsetText(set)} belongs in the zone ${nameToText(cut)} of this server`;
         return refuseSet(set, "name", reason);
       }
+
       // Any address may be glue, for another delegation too.
       if (servers.length > 0 && !isAddress) {
         const reason = `${rrsetText(set)} would not be served: ${nameToText(cut)} is delegated`;
@@ -370,10 +497,10 @@ function findHidden(
   return null;
 }
 
-function recordsIn(
+/** Returns the function by which the review reads a name. The last two arguments describe a changed version. */
+function createNameReader(
   stored: StoredZone,
-  view: UpdateView,
-  steering: Steering,
+  { view, steering }: ZoneVersion,
   { removed, added }: ZoneDiff = { removed: [], added: [] },
   isResteered = false,
 ): RecordsAt {
@@ -389,7 +516,8 @@ function recordsIn(
       hasNamesBelow() {
         const isBelow = (set: RRset): boolean => isSubdomain(set.owner, owner);
         if (added.some(isBelow)) return true;
-        // The search reads the whole zone, so only a change that may have removed the last name pays for it.
+
+        // The search reads the whole zone, so it runs only if the change may have removed the last name.
         if (!removed.some(isBelow) && !isResteered) return stored.hasNode(owner);
         return Iterator.from(view.below(owner)).some(
           (name) => view.types(name).length + steering.typesOf(name).length > 0,
@@ -399,29 +527,32 @@ function recordsIn(
   };
 }
 
-/** For the requester, who has not asked for the next serial. */
+/** Leaves the SOA out of a difference if only its serial has changed, which the requester has not asked for. */
 function withoutSerial({ removed, added }: ZoneDiff): ZoneDiff {
-  const soaOf = (list: readonly RRset[]) => list.find(({ type }) => type === Type.SOA) ?? null;
-  if (baseOf(soaOf(removed)) !== baseOf(soaOf(added))) return { removed, added };
-  const others = (list: readonly RRset[]) => list.filter(({ type }) => type !== Type.SOA);
-  return { removed: others(removed), added: others(added) };
+  const findSoa = (sets: readonly RRset[]) => sets.find(({ type }) => type === Type.SOA) ?? null;
+  if (baseOf(findSoa(removed)) !== baseOf(findSoa(added))) return { removed, added };
+
+  const dropSoa = (sets: readonly RRset[]) => sets.filter(({ type }) => type !== Type.SOA);
+  return { removed: dropSoa(removed), added: dropSoa(added) };
 }
 
-/** Without the rows of types that policies answer, which are not served. */
-function withoutResting(view: UpdateView, before: Steering, after: Steering): UpdateView {
+/** Hides the stored RRsets that are not served, because a policy answers them before and after the change. */
+function withoutSteeredRows(view: UpdateView, before: Steering, after: Steering): UpdateView {
   if (before.names.length === 0) return view;
-  const rests = (owner: Uint8Array, type: number): boolean =>
+
+  const isSteered = (owner: Uint8Array, type: number): boolean =>
     [before, after].every(({ typesOf }) => isSteeredAway(typesOf(owner), type));
   return {
     apex: view.apex,
     below: view.below,
-    rrset: (owner, type) => (rests(owner, type) ? null : view.rrset(owner, type)),
-    types: (owner) => view.types(owner).filter((type) => !rests(owner, type)),
+    rrset: (owner, type) => (isSteered(owner, type) ? null : view.rrset(owner, type)),
+    types: (owner) => view.types(owner).filter((type) => !isSteered(owner, type)),
   };
 }
 
+/** Shows the zone as it is after a difference, without changing it. */
 function withDiff(view: UpdateView, { removed, added }: ZoneDiff): UpdateView {
-  /** By owner and type; null for those that went. */
+  /** By owner and type; null for a removed RRset. */
   const changed = new Map<string, Map<number, RRset | null>>();
   const change = ({ owner, type }: RRset, rrset: RRset | null): void => {
     const name = nameToText(owner);
@@ -429,9 +560,10 @@ function withDiff(view: UpdateView, { removed, added }: ZoneDiff): UpdateView {
   };
   for (const rrset of removed) change(rrset, null);
   for (const rrset of added) change(rrset, rrset);
+
   const rrset = (owner: Uint8Array, type: number): RRset | null => {
-    const over = changed.get(nameToText(owner))?.get(type);
-    return over === undefined ? view.rrset(owner, type) : over;
+    const replacement = changed.get(nameToText(owner))?.get(type);
+    return replacement === undefined ? view.rrset(owner, type) : replacement;
   };
   const types = (owner: Uint8Array): number[] => {
     const all = new Set([...view.types(owner), ...(changed.get(nameToText(owner))?.keys() ?? [])]);
@@ -440,87 +572,88 @@ function withDiff(view: UpdateView, { removed, added }: ZoneDiff): UpdateView {
   return { apex: view.apex, below: view.below, rrset, types };
 }
 
-interface Changed {
-  readonly stored: StoredZone;
-  readonly after: UpdateView;
-  readonly diff: ZoneDiff;
-  readonly steering: Steering;
-}
-
-/** D1. What would be wrong with the zone after the difference; null if nothing would. */
-function findError(
-  { zone, log }: Setting,
-  { stored, after, diff, steering }: Changed,
+/** no-new-error: returns the error that the zone would have after the change, or null. */
+function findZoneError(
+  { zone, log }: ChangeContext,
+  { stored, after, diff }: PendingChange,
 ): string | null {
   const { apex, file, strict = false } = zone;
-  const owners = touchedOwners(diff);
+  const { view, steering } = after;
+  const owners = listChangedOwners(diff);
   const isServed = ({ owner, type }: RRset): boolean =>
-    steering.typesOf(lowerName(owner)).length === 0 || after.rrset(owner, type) !== null;
+    steering.typesOf(lowerName(owner)).length === 0 || view.rrset(owner, type) !== null;
   const rrsets = strict
     ? [...patchRRsets(stored.all(), diff)].filter(isServed)
-    : rrsetsAt(after, owners);
-  const value = zoneOfRRsets(after.apex, rrsets, file);
+    : excerptZone(view, owners);
+
+  const value = zoneOfRRsets(view.apex, rrsets, file);
   const index = indexZone(value);
-  const steered = strict ? steeredIndex(steering.names) : steeredNear(steering, owners, after);
+  const steered = strict ? steeredIndex(steering.names) : listSteeredNear(after, owners);
   const faults = checkRecords(value, index, { steered });
-  const wrong = faults.find((one) => refusesZone(one, strict));
-  const isOfAlias = diff.added.some((one) => concernsAlias(one, after));
-  const detail =
-    wrong?.detail ??
-    (isOfAlias ? (aliasError(value, index, steered) ?? aliasExcess(stored, diff)) : null);
+
+  let detail = faults.find((fault) => refusesZone(fault, strict))?.detail ?? null;
+  const touchesAlias = diff.added.some((set) => concernsAlias(set, view));
+  if (touchesAlias) detail ??= aliasError(value, index, steered) ?? checkAliasLimit(stored, diff);
   if (detail === null) return null;
+
   log.warn({ zone: apex, detail }, "an update was refused, because the zone would have an error");
   return detail;
 }
 
-/** Only a zone near the limit is read as a whole. */
-function aliasExcess(stored: StoredZone, diff: ZoneDiff): string | null {
+/** Returns the error of a zone with too many ALIAS targets. Only a zone near the limit is read as a whole. */
+function checkAliasLimit(stored: StoredZone, diff: ZoneDiff): string | null {
   const isAlias = ({ type }: RRset): boolean => type === Type.ALIAS;
-  const added = diff.added.filter(isAlias).length;
-  if (added === 0 || stored.aliasesAtMost() + added <= ZONE_ALIASES_MAX) return null;
-  const all = [...patchRRsets(stored.all(), diff)].filter(isAlias);
-  const names = all.filter(({ rdatas: [one] }) => isAliasTarget(one!));
-  const { size } = new Set(names.map(({ ttl, rdatas }) => aliasKey(ttl, rdatas[0]!)));
+  const addedCount = diff.added.filter(isAlias).length;
+  if (addedCount === 0 || stored.aliasesAtMost() + addedCount <= ZONE_ALIASES_MAX) return null;
+
+  const aliases = [...patchRRsets(stored.all(), diff)].filter(isAlias);
+  const withTarget = aliases.filter(({ rdatas }) => isAliasTarget(rdatas[0]!));
+  const { size } = new Set(withTarget.map(({ ttl, rdatas }) => aliasKey(ttl, rdatas[0]!)));
   return size > ZONE_ALIASES_MAX ? tooManyAliases(size) : null;
 }
 
-/** Data of type 65401 that is no name, and addresses beside such data, are accepted as they always were. */
+/**
+ * Whether the rules for ALIAS records apply to an added set. They do not apply to data of type 65401 that is
+ * not a name, or to addresses beside such data, because earlier releases accepted both.
+ */
 function concernsAlias({ owner, type }: RRset, after: UpdateView): boolean {
-  if (![Type.ALIAS, Type.A, Type.AAAA, Type.NS].some((one) => one === type)) return false;
+  if (![Type.ALIAS, Type.A, Type.AAAA, Type.NS].some((other) => other === type)) return false;
+
   const alias = after.rrset(owner, Type.ALIAS);
   if (alias === null || (alias.isOpaque && type !== Type.ALIAS)) return false;
   return alias.rdatas.some(isAliasTarget);
 }
 
-/** The steered names at these owners, and below those of them that hide other names. */
-function steeredNear(
-  { names }: Steering,
+/** Lists the steered names at these owners, and those that a delegation or DNAME at one of them hides. */
+function listSteeredNear(
+  { view, steering: { names } }: ZoneVersion,
   owners: readonly Uint8Array[],
-  after: UpdateView,
 ): readonly SteeredOwner[] {
   if (names.length === 0) return [];
-  const hides = (owner: Uint8Array): boolean =>
-    after.rrset(owner, Type.DNAME) !== null ||
-    (owner.length > after.apex.length && after.rrset(owner, Type.NS) !== null);
-  const texts = new Set(owners.map((owner) => nameToText(lowerName(owner))));
+
+  const hidesNames = (owner: Uint8Array): boolean =>
+    view.rrset(owner, Type.DNAME) !== null ||
+    (owner.length > view.apex.length && view.rrset(owner, Type.NS) !== null);
+  const own = owners.map((owner) => nameToText(lowerName(owner)));
   const below = owners
-    .filter(hides)
-    .flatMap((one) => ownersBelow(names, nameToText(lowerName(one))));
-  return [...new Set([...texts, ...below])].flatMap((one) => namesAt(names, one)).map(steeredOwner);
+    .filter(hidesNames)
+    .flatMap((owner) => ownersBelow(names, nameToText(lowerName(owner))));
+  return [...new Set([...own, ...below])].flatMap((name) => namesAt(names, name)).map(steeredOwner);
 }
 
-/** Each once. The next serial alone does not touch the apex. */
-function touchedOwners(diff: ZoneDiff): Uint8Array[] {
+/** Lists each changed owner once. A new serial alone does not count as a change of the apex. */
+function listChangedOwners(diff: ZoneDiff): Uint8Array[] {
   const { removed, added } = withoutSerial(diff);
   return [
     ...new Map([...removed, ...added].map(({ owner }) => [nameToText(owner), owner])).values(),
   ];
 }
 
-/** All records of these owners, and those without which there is no zone. */
-function* rrsetsAt(view: UpdateView, owners: readonly Uint8Array[]): Generator<RRset> {
+/** Yields the RRsets of these owners, and the SOA and NS of the apex, without which the check would fail. */
+function* excerptZone(view: UpdateView, owners: readonly Uint8Array[]): Generator<RRset> {
   for (const owner of owners) for (const type of view.types(owner)) yield view.rrset(owner, type)!;
   if (owners.some((owner) => equalName(owner, view.apex))) return;
+
   for (const type of [Type.SOA, Type.NS]) {
     const rrset = view.rrset(view.apex, type);
     if (rrset !== null) yield rrset;

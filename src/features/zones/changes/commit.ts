@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The one way in which records change, for UPDATE, the API and ACME, on a single server and in a cluster:
+ * The only way in which records change, for UPDATE, the API and ACME, on a single server and in a cluster:
  *
  *   ask what the zone is served from ─► prepare ─► store ─► wait until it is served everywhere
  *
  * Invariants
  *   C1  "done" means that the change is durable, and served by every server that can be reached
- *       (RFC 2136 §3.5). That holds for a change that finds its work done already, too.
- *   C2  A refusal, too, is true of the latest version of the zone. Either a transaction with its reads
- *       was made, or the store of this server was confirmed to be up to date.
+ *       (RFC 2136 §3.5). This also holds for a request that finds nothing to change.
+ *   C2  A refusal is also based on the latest version of the zone. Either a transaction with its reads was
+ *       committed, or the store of this server was confirmed to be up to date.
  *   C3  The changes of a zone are made in the order of their arrival. Those that arrive while others are
- *       stored share the next transaction.
+ *       being stored share the next transaction.
  */
-import { setTimeout as pause, setImmediate as turn } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
 import { reasonOf } from "../../../base/reason.ts";
 import type { WantedZone } from "../../../dataplane/transfer-link.ts";
 import { Rcode } from "../../../dns/iana.ts";
@@ -33,27 +33,32 @@ import { type Prepared, type PreparedChanges, prepare } from "./prepare.ts";
 export interface Commits {
   /** Resolves when the change is served, or refused. Never rejects. */
   commit(apex: string, request: ChangeRequest): Promise<Applied>;
-  /** Runs `work` while no change of the zone is stored. Its `settle` makes an outstanding rebase. */
+  /** Runs `work` while no change of the zone is being stored. `settle` stores a pending rebase. */
   alone<T>(apex: string, work: (settle: () => Promise<Applied>) => Promise<T>): Promise<T>;
 }
 
-interface Waiting {
+interface WaitingRequest {
   readonly request: ChangeRequest;
   readonly resolve: (applied: Applied) => void;
 }
 
+/** Work of `alone`. */
 type Job = () => Promise<void>;
 
-/** What came of the requests, and what has to be served for that to be true. */
-interface Stored {
+type Queue = (WaitingRequest | Job)[];
+
+interface StoredBatch {
+  /** One for each request. */
   readonly results: readonly Applied[];
+  /** The version of the store that has to be served before a client is told "done". */
   readonly made: Made | null;
 }
 
-/** A transaction takes no further request when it has so many, or so many RRsets and records. */
+/** The most requests in one transaction. */
 const REQUESTS_MAX = 256;
+/** The most RRsets and records in one transaction, unless a single request has more. */
 const RECORDS_MAX = 2000;
-/** Changes that meet conflicts are prepared again for so long. Milliseconds. */
+/** After conflicts, a change is prepared again for this long. Milliseconds. */
 const CONFLICTS_MS_MAX = 10_000;
 
 const NO_CHANGE: ChangeRequest = {
@@ -67,24 +72,31 @@ const NO_CHANGE: ChangeRequest = {
 };
 
 export function createCommits(context: TransferContext): Commits {
-  const queues = new Map<string, (Waiting | Job)[]>();
-  const run = async (apex: string, queue: (Waiting | Job)[]): Promise<void> => {
-    for (await turn(); queue.length > 0; await turn()) {
+  /** By apex. A zone has a queue only while `drain` works on it. */
+  const queues = new Map<string, Queue>();
+
+  const drain = async (apex: string, queue: Queue): Promise<void> => {
+    // Requests that arrive in the same turn of the event loop share a transaction.
+    await nextTurn();
+    while (queue.length > 0) {
       if (typeof queue[0] === "function") await (queue.shift() as Job)();
-      else await commitAll(context, apex, takeRequests(queue));
+      else await commitBatch(context, apex, takeBatch(queue));
+      await nextTurn();
     }
     queues.delete(apex);
   };
-  const enqueue = (apex: string, item: Waiting | Job): void => {
+
+  const enqueue = (apex: string, item: WaitingRequest | Job): void => {
     const queue = queues.get(apex) ?? [];
     queue.push(item);
-    if (!queues.has(apex)) void run(apex, queue);
+    if (!queues.has(apex)) void drain(apex, queue);
     queues.set(apex, queue);
   };
+
   return {
     commit: (apex, request) => new Promise((resolve) => enqueue(apex, { request, resolve })),
     alone(apex, work) {
-      const settle = async () => (await storeOrFail(context, apex, [NO_CHANGE])).results[0]!;
+      const settle = async () => (await storeOrRefuse(context, apex, [NO_CHANGE])).results[0]!;
       return new Promise((resolve, reject) =>
         enqueue(apex, () => work(settle).then(resolve, reject)),
       );
@@ -92,70 +104,91 @@ export function createCommits(context: TransferContext): Commits {
   };
 }
 
-/** Other rows are not read through the changes before, so a request with such rows ends the list. */
-function takeRequests(queue: (Waiting | Job)[]): Waiting[] {
-  const taken: Waiting[] = [];
-  let count = 0;
-  while (taken.length < REQUESTS_MAX && typeof queue[0] === "object") {
+/** Takes the requests for one transaction from the front of the queue. */
+function takeBatch(queue: Queue): WaitingRequest[] {
+  const batch: WaitingRequest[] = [];
+  let recordCount = 0;
+  while (batch.length < REQUESTS_MAX && typeof queue[0] === "object") {
     const { sets, records, also } = queue[0].request;
-    count += sets.length + records.length;
-    if (taken.length > 0 && count > RECORDS_MAX) break;
-    taken.push(queue.shift() as Waiting);
+    recordCount += sets.length + records.length;
+    if (batch.length > 0 && recordCount > RECORDS_MAX) break;
+
+    batch.push(queue.shift() as WaitingRequest);
+    // A later request of the same transaction would not see the rows of `also`.
     if (also !== undefined) break;
   }
-  return taken;
+  return batch;
 }
 
-/** Resolves when they are stored: the next ones need not wait until these are served. */
-async function commitAll(context: TransferContext, apex: string, all: Waiting[]): Promise<void> {
-  const requests = all.map(({ request }) => request);
-  const { results, made } = await storeOrFail(context, apex, requests);
+/** Resolves when the batch is stored, so that the next batch need not wait until this one is served. */
+async function commitBatch(
+  context: TransferContext,
+  apex: string,
+  batch: WaitingRequest[],
+): Promise<void> {
+  const requests = batch.map(({ request }) => request);
+  const { results, made } = await storeOrRefuse(context, apex, requests);
+
   let served: Promise<readonly Unserved[]> | undefined;
-  for (const [i, { request, resolve }] of all.entries()) {
+  for (const [i, { request, resolve }] of batch.entries()) {
     const result = results[i]!;
-    if (result.isChange) {
-      context.count(COUNTER_UPDATE_APPENDED);
-      context.log.info(
-        { zone: apex, serial: result.serial, ...request.by, warnings: result.warnings },
-        "zone updated",
-      );
-      if (result.aliases) context.report({ kind: "names-ended", apex, aliases: result.aliases });
-      // Steering that changes with the records is not in force yet.
-      if (result.repointed && request.steered === undefined)
-        context.report({ kind: "repointed", apex, names: result.repointed });
-    }
-    const isPin = request.pin === true && !result.isChange;
-    if (made === null || result.outcome !== "done" || request.dryRun || isPin) resolve(result);
-    else {
+    if (result.isChange) reportChange(context, apex, request, result);
+
+    const isOnlyPin = request.pin === true && !result.isChange;
+    const mustBeServed = result.outcome === "done" && !request.dryRun && !isOnlyPin;
+    if (made !== null && mustBeServed) {
       served ??= awaitServed(context, apex, made);
       void served.then((unserved) => resolve(withUnserved(result, unserved)));
-    }
+    } else resolve(result);
   }
 }
 
-async function storeOrFail(
+/** Counts and logs a stored change, and sends the control thread the effects that it has to review. */
+function reportChange(
+  context: TransferContext,
+  apex: string,
+  request: ChangeRequest,
+  { serial, warnings, aliases, repointed }: Applied,
+): void {
+  context.count(COUNTER_UPDATE_APPENDED);
+  context.log.info({ zone: apex, serial, ...request.by, warnings }, "zone updated");
+
+  if (aliases) context.report({ kind: "names-ended", apex, aliases });
+  // If the steering changes with the records, the control thread would still review the old steering.
+  if (repointed && request.steered === undefined)
+    context.report({ kind: "repointed", apex, names: repointed });
+}
+
+/** Never rejects: a failure becomes the refusal of all requests. */
+async function storeOrRefuse(
   context: TransferContext,
   apex: string,
   requests: readonly ChangeRequest[],
-): Promise<Stored> {
-  const all = (result: Applied): Stored => ({ results: requests.map(() => result), made: null });
+): Promise<StoredBatch> {
+  const refuseAll = (refusal: Applied): StoredBatch => ({
+    results: requests.map(() => refusal),
+    made: null,
+  });
   const zone = context.zoneOf(apex);
-  if (zone === undefined || !isPrimary(zone)) return all(whyNoChanges(context, zone));
+  if (zone === undefined || !isPrimary(zone)) return refuseAll(refuseNonPrimary(context, zone));
+
   try {
-    return await store(context, apex, requests);
+    return await storeWithRetries(context, apex, requests);
   } catch (error) {
     const reason = reasonOf(error);
-    if (error instanceof TooLarge) return all(refuse(Rcode.REFUSED, reason));
-    context.count(COUNTER_UPDATE_FAILED, requests.filter(({ pin }) => !pin).length);
-    if (requests.some(({ pin }) => !pin))
+    if (error instanceof TooLarge) return refuseAll(refuse(Rcode.REFUSED, reason));
+
+    const failedCount = requests.filter(({ pin }) => !pin).length;
+    context.count(COUNTER_UPDATE_FAILED, failedCount);
+    if (failedCount > 0)
       context.log.warn({ zone: apex, reason }, "a change of records could not be stored");
-    return all(refuse(Rcode.SERVFAIL, reason, "unavailable"));
+    return refuseAll(refuse(Rcode.SERVFAIL, reason, "unavailable"));
   }
 }
 
-function whyNoChanges(context: TransferContext, zone: WantedZone | undefined): Applied {
+function refuseNonPrimary(context: TransferContext, zone: WantedZone | undefined): Applied {
   if (zone === undefined) {
-    // Without any zone there is no configuration yet.
+    // A server without any zone has not loaded its configuration yet, so the client may try again.
     const outcome = context.wanted().zones.length === 0 ? "unavailable" : "refused";
     return refuse(Rcode.NOTAUTH, "the zone does not exist", outcome);
   }
@@ -164,20 +197,25 @@ function whyNoChanges(context: TransferContext, zone: WantedZone | undefined): A
     : refuse(Rcode.SERVFAIL, "the zone has no data", "unavailable");
 }
 
-/** Rejects with a reason for people. */
-async function store(
+/**
+ * Prepares and submits the transaction until it is committed. A claim or a rebase is a transaction of its own,
+ * after which the changes are prepared again. Rejects with a message for the client.
+ */
+async function storeWithRetries(
   context: TransferContext,
   apex: string,
   requests: readonly ChangeRequest[],
-): Promise<Stored> {
+): Promise<StoredBatch> {
   const { storeLog } = context;
-  let until = performance.now() + CONFLICTS_MS_MAX;
+  let deadline = performance.now() + CONFLICTS_MS_MAX;
   let isConfirmed = false;
+
   for (let tries = 0; ; tries += 1) {
     const basis = (await context.basisOf(apex)) ?? "the control thread was restarted";
     const zone = context.zoneOf(apex);
     if (typeof basis === "string") throw new Error(basis);
     if (zone === undefined) throw new Error("the zone was removed");
+
     const prepared = prepare(context, zone, basis, requests);
     if (prepared.kind === "behind") {
       if (basis.trouble !== undefined) throw new Error(basis.trouble);
@@ -185,57 +223,64 @@ async function store(
       const sentAt = performance.now();
       const result = await storeLog.submit(prepared.transaction);
       if (result.kind === "done" && prepared.kind === "changes")
-        return storedBy(apex, prepared, result);
+        return finishBatch(apex, prepared, result);
       if (result.kind === "done" && prepared.kind === "rebase") {
         context.count(COUNTER_UPDATE_FOLDED);
-        // A large one takes longer than conflicts may.
-        until += performance.now() - sentAt;
+        // A large rebase alone can take longer than CONFLICTS_MS_MAX, so its time does not count.
+        deadline += performance.now() - sentAt;
       }
     } else if (prepared.kind === "changes") {
-      // C2
-      if (isConfirmed) return storedBy(apex, prepared, null);
+      // C2: nothing is written, so no conflict would reveal that the store of this server is out of date.
+      if (isConfirmed) return finishBatch(apex, prepared, null);
       await storeLog.confirm();
       isConfirmed = true;
       if (context.store.head().version === prepared.transaction.base)
-        return storedBy(apex, prepared, null);
+        return finishBatch(apex, prepared, null);
       continue;
     }
-    if (tries > 1 && performance.now() > until) throw new Error(whyNever(context, prepared));
-    // Writers that keep meeting each other spread out.
+
+    if (tries > 1 && performance.now() > deadline)
+      throw new Error(explainTimeout(context, prepared));
+    // A random pause keeps two writers from conflicting again and again.
     if (tries > 0) await pause(Math.random() * Math.min(2 ** tries, 100));
     await storeLog.confirm();
     isConfirmed = true;
   }
 }
 
-function whyNever({ store }: TransferContext, prepared: Prepared): string {
+function explainTimeout({ store }: TransferContext, prepared: Prepared): string {
   if (prepared.kind === "behind") return "earlier changes are not served here yet";
-  // Only the revision conflicts while the store stands still.
+
+  // If the store has not changed, only the revision can have caused the conflict.
   return store.head().version === prepared.transaction.base
     ? "this server has not loaded the revision in force; see `azimuth fleet`"
     : "the change kept conflicting with other changes: try again";
 }
 
-/** `done` is null if nothing was written. */
-function storedBy(
+/** Gives the results their final serials. `committed` is null if nothing was written. */
+function finishBatch(
   apex: string,
   { results, transaction, head }: PreparedChanges,
-  done: (Result & { kind: "done" }) | null,
-): Stored {
+  committed: (Result & { kind: "done" }) | null,
+): StoredBatch {
   const scope = zoneScope(apex);
   const scopes = [...new Set([scope, ...transaction.writes.map((write) => write.scope)])];
-  const version = done?.version ?? head.version;
+  const version = committed?.version ?? head.version;
   const made = version === 0 ? null : { version, scopes };
-  if (!transaction.writes.some((write) => write.kind === "increment" && write.scope === scope)) {
-    return { results, made };
-  }
-  // Other servers may have raised the serial meanwhile.
+
+  const incrementsSerial = transaction.writes.some(
+    (write) => write.kind === "increment" && write.scope === scope,
+  );
+  if (!incrementsSerial) return { results, made };
+
+  // Other servers may have raised the serial meanwhile, so only the store knows the result of each increment.
   let next = 0;
   const withSerial = (result: Applied): Applied =>
-    result.isChange ? { ...result, serial: done!.counters[next++]! } : result;
+    result.isChange ? { ...result, serial: committed!.counters[next++]! } : result;
   return { results: results.map(withSerial), made };
 }
 
+/** Waits until the change is served, and returns the servers that do not serve it. */
 async function awaitServed(
   { storeLog, log }: TransferContext,
   zone: string,
@@ -244,17 +289,20 @@ async function awaitServed(
   const unserved = await storeLog
     .served(made)
     .catch((error) => [{ name: "the other servers", reason: reasonOf(error), isAbsent: false }]);
+
   for (const { name: server, reason, isAbsent } of unserved) {
     if (!isAbsent) log.error({ zone, server, reason }, "an accepted update is not in service yet");
   }
   return unserved;
 }
 
-/** C1 */
+/** C1: an unreachable server is only named. A reachable one that lacks the change makes the request fail. */
 function withUnserved(result: Applied, unserved: readonly Unserved[]): Applied {
   if (unserved.length === 0) return result;
+
   const failing = unserved.filter(({ isAbsent }) => !isAbsent);
   if (failing.length === 0) return { ...result, unserved };
+
   const where = failing.map(({ name, reason }) => `${name} (${reason})`).join(", ");
   const reason = `the change was saved, but is not served yet by ${where}`;
   return { ...refuse(Rcode.SERVFAIL, reason, "unavailable"), unserved, isSaved: true };

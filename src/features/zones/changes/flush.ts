@@ -44,7 +44,8 @@ export async function flushZone(
       const head = await servedHead(context, zone, settle);
       if (typeof head === "string") return head;
       if (isInFile(context, apex, head)) return null;
-      if (!(await rewrite(context, zone, head, stamp))) return `${zone.file} or its zone changed during the flush: try again`;
+      if (!(await rewrite(context, zone, head, stamp)))
+        return `${zone.file} or its zone changed during the flush: try again`;
       context.count(COUNTER_UPDATE_FLUSHED);
       context.log.info({ zone: apex, serial: head.serial }, "updates written to the file");
       await settle();

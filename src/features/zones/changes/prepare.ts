@@ -3,11 +3,12 @@
  * Turns the waiting changes of one zone into one transaction of the store.
  *
  * Invariants
- *   P1  Each change sees those before it, and is made as a whole or not at all.
+ *   P1  Each change sees the changes before it, and is made as a whole or not at all.
  *   P2  The serial is raised by increments, so writers on different servers do not conflict over it.
  *       Only a transaction whose result depends on the serial reads it, and then writes its value.
- *   P3  No change is prepared while the rows belong to another file than the one in force. The
- *       transaction is then the rebase.
+ *       Example: two servers each add a record at serial 7. Both commit, and get the serials 8 and 9.
+ *   P3  After an edit of the zone file, the rows in the store still belong to the old file. No change is
+ *       prepared until a transaction of its own, the rebase, has made them belong to the new file.
  */
 
 import type { WantedZone, ZoneBasis } from "../../../dataplane/transfer-link.ts";
@@ -42,14 +43,15 @@ import { type Applied, type ChangeRequest, evaluateChange, refuse } from "./chan
 import { openStoredZone, type StoredZone, TableBehind } from "./stored-zone.ts";
 
 export type Prepared =
-  /** The zone in force is not as far as the store. */
+  /** The served zone and the store do not match yet, or another server has claimed the rebase. Try again. */
   | { readonly kind: "behind" }
+  /** This transaction has to be committed before the changes can be prepared. */
   | { readonly kind: "claim" | "rebase"; readonly transaction: Transaction }
   | PreparedChanges;
 
 export interface PreparedChanges {
   readonly kind: "changes";
-  /** One for each request. They are true if the transaction is made. */
+  /** One for each request. They are valid only if the transaction is committed. */
   readonly results: readonly Applied[];
   /** It has no writes if nothing changes. */
   readonly transaction: Transaction;
@@ -64,7 +66,7 @@ export function prepare(
 ): Prepared {
   const { store, watch } = context;
   try {
-    // In this order, so that the table has nothing that the store lacks.
+    // The table is read first, so that it cannot contain a change that the snapshot of the store lacks.
     return watch.read((root) =>
       store.consistently(() => prepareAt(context, { zone, basis, root }, requests)),
     );
@@ -74,6 +76,7 @@ export function prepare(
   }
 }
 
+/** Throws `TableBehind` if the table at `root` and the store do not belong together. */
 function prepareAt(
   { store, storeLog, memory: { table }, log }: TransferContext,
   { zone, basis, root }: { zone: WantedZone; basis: ZoneBasis; root: number },
@@ -83,58 +86,64 @@ function prepareAt(
   const head = readZoneHead(store, scope);
   const { version: base, resets } = store.head();
   const { revision } = basis;
-  const against = revision === undefined ? { base } : { base, revision };
+  const conditions = revision === undefined ? { base } : { base, revision };
   if (basis.version > head.version) throw new TableBehind();
   if (basis.version > 0 && basis.resets !== resets) throw new TableBehind();
+
+  // P3
   if (basis.rebase !== undefined) {
     if (basis.version !== head.version) throw new TableBehind();
-    const claim =
-      basis.rebase.isLarge &&
-      revision !== undefined &&
-      claimRebase(store, scope, storeLog.name, revision);
-    if (claim) return { kind: "claim", transaction: { ...against, ...claim } };
-    return { kind: "rebase", transaction: { ...against, ...rebase(scope, basis) } };
+
+    const needsClaim = basis.rebase.isLarge && revision !== undefined;
+    const claim = needsClaim ? claimRebase(store, scope, storeLog.name, revision) : null;
+    if (claim !== null) return { kind: "claim", transaction: { ...conditions, ...claim } };
+    return { kind: "rebase", transaction: { ...conditions, ...prepareRebase(scope, basis) } };
   }
+
   const header = sourceZone(table, root, nameFromText(zone.apex)!);
-  const isOther = head.file === null ? basis.counter !== null : head.file.digest !== basis.file;
-  if (header === null || isOther) throw new TableBehind();
+  const isOtherFile = head.file === null ? basis.counter !== null : head.file.digest !== basis.file;
+  if (header === null || isOtherFile) throw new TableBehind();
+
+  // P1: `stored` collects the accepted changes.
   const stored = openStoredZone({ table, header, store, scope, head, basis });
   const children = childrenOf(table, () => root, header.apex, digest);
-  const setting = {
-    zone,
-    isSigned: header.signed,
-    children,
-    served: zonesInTable(table, root),
-    log,
-  };
-  const first = stored.serial();
+  const served = zonesInTable(table, root);
+  const context = { zone, isSigned: header.signed, children, served, log };
+  const oldSerial = stored.serial();
   const results = requests.map((request) => {
     const { also } = request;
-    const isOld = also !== undefined && isOutdated(store, also, revision);
-    return isOld ? OUTDATED : evaluateChange(stored, setting, request);
+    if (also !== undefined && isOutdated(store, also, revision)) return OUTDATED;
+    return evaluateChange(stored, context, request);
   });
-  const made = requests.filter(({ dryRun }, i) => !dryRun && results[i]!.outcome === "done");
-  // The step for signing belongs here: `stored` has the changes, and can take their signatures.
+
+  const accepted = requests.filter(({ dryRun }, i) => !dryRun && results[i]!.outcome === "done");
   const writes = stored.writes();
-  const raises = results.filter(({ isChange }) => isChange).length;
-  const isPinned = !header.signed && made.some(({ pin }) => pin);
-  if (head.file === null && (raises > 0 || isPinned)) {
-    const file = putFile(scope, { digest: basis.file!, serial: first, revision });
+  const changeCount = results.filter(({ isChange }) => isChange).length;
+  const isPinned = !header.signed && accepted.some(({ pin }) => pin);
+  if (head.file === null && (changeCount > 0 || isPinned)) {
+    // The first rows of a zone record the file that they belong to.
+    const file = putFile(scope, { digest: basis.file!, serial: oldSerial, revision });
     writes.push(file, putSerial(scope, stored.serial()));
-  } else if (raises > 0) writes.push(...raiseSerial(scope, stored, raises, writes.length));
-  const others = made.flatMap(({ also }) => also ?? []);
-  const entries = historyOf(store, zone.apex, requests, results);
-  const all = [...writes, ...others.flatMap((one) => one.writes)];
+  } else if (changeCount > 0) {
+    writes.push(...raiseSerial(scope, stored, changeCount, writes.length));
+  }
+
+  const otherRows = accepted.flatMap(({ also }) => also ?? []);
+  const entries = makeHistoryEntries(store, zone.apex, requests, results);
+  const allWrites = [...writes, ...otherRows.flatMap((rows) => rows.writes)];
   const transaction = {
-    ...against,
-    reads: [...stored.reads(), ...others.flatMap(({ reads }) => reads)],
-    writes: withHistory(store, `${storeLog.name} records`, all, entries),
+    ...conditions,
+    reads: [...stored.reads(), ...otherRows.flatMap((rows) => rows.reads)],
+    writes: withHistory(store, `${storeLog.name} records`, allWrites, entries),
   };
   return { kind: "changes", results, transaction, head };
 }
 
-/** Only the last request can have other rows, whose own entry then belongs to it. */
-function historyOf(
+/**
+ * Makes an entry for each change that has an author. The entries of a batch are numbered by `part`. A request
+ * with `also`, which is always the last, gets no number, so that it forms one change with the entry in `also`.
+ */
+function makeHistoryEntries(
   store: StoreReader,
   apex: string,
   requests: readonly ChangeRequest[],
@@ -142,7 +151,9 @@ function historyOf(
 ): HistoryEntry[] {
   return requests.flatMap(({ author, also, dryRun }, i) => {
     const { diff, isChange } = results[i]!;
-    if (author === undefined || dryRun || diff === undefined || !(isChange || also)) return [];
+    if (author === undefined || dryRun || diff === undefined) return [];
+    if (!isChange && !also) return [];
+
     const part = also || requests.length === 1 ? undefined : i + 1;
     const notes = also && formerNotes(store, apex, also.writes);
     return { ...author, part, apex, sets: formerSets(diff), ...notes };
@@ -154,31 +165,48 @@ const OUTDATED: Applied = {
   isOutdated: true,
 };
 
-/** P2. Without a put, a transaction that is sent twice would be made twice. */
-function raiseSerial(scope: string, stored: StoredZone, raises: number, puts: number): Write[] {
-  if (stored.isSerialRead || puts === 0) return [putSerial(scope, stored.serial())];
-  return Array.from({ length: raises }, () => ({ kind: "increment", scope, key: SERIAL_KEY }));
+/**
+ * P2: raises the serial once for each change. A transaction without any put writes the value instead: it
+ * would not conflict with itself, so if it were sent twice, it would be committed twice.
+ */
+function raiseSerial(
+  scope: string,
+  stored: StoredZone,
+  changeCount: number,
+  putCount: number,
+): Write[] {
+  if (stored.isSerialRead || putCount === 0) return [putSerial(scope, stored.serial())];
+  return Array.from({ length: changeCount }, () => ({ kind: "increment", scope, key: SERIAL_KEY }));
 }
 
-/** Whether a transaction would conflict already. If not, it may have the present version as its base. */
+/**
+ * Whether a row that `also` reads or writes has changed since it was prepared. If none has, its rows can join
+ * a transaction that is based on the present version of the store.
+ */
 function isOutdated(store: StoreReader, also: Transaction, revision: number | undefined): boolean {
   const { base, reads, writes } = also;
   if (revision !== undefined && (also.revision ?? revision) !== revision) return true;
+
   const { version } = store.head();
   if (base === version) return false;
+  if (base > version || base < horizonOf(version)) return true;
+
   const isChanged = (range: Range): boolean => {
     const rows = "key" in range ? [store.get(range)] : store.range(range.scope, range.prefix);
     return rows.some((row) => row !== null && row.version > base);
   };
   const puts = writes.filter((write) => write.kind === "put");
-  return base > version || base < horizonOf(version) || [...reads, ...puts].some(isChanged);
+  return [...reads, ...puts].some(isChanged);
 }
 
 const CLAIM_KEY = "claim";
-/** After this another server takes over. Milliseconds. */
+/** After this time another server may take over a claimed rebase. Milliseconds. */
 const CLAIM_MS = 60_000;
 
-/** Without a claim, each server would put its copy of a large rebase into the log. Null if this one has it. */
+/**
+ * Returns the transaction by which this server claims a large rebase, or null if it has the claim. Without
+ * claims, each server of a cluster would put its own copy of the rebase into the log.
+ */
 function claimRebase(
   store: StoreReader,
   scope: string,
@@ -188,33 +216,37 @@ function claimRebase(
   const row = store.get({ scope, key: CLAIM_KEY })?.value;
   const own = { name, revision, atMs: Date.now() };
   const held: typeof own | undefined = row && JSON.parse(Buffer.from(row).toString());
-  if (held?.revision === revision && Math.abs(own.atMs - held.atMs) < CLAIM_MS) {
-    if (held.name === name) return null;
-    throw new TableBehind();
-  }
+
+  const isClaimed = held?.revision === revision && Math.abs(own.atMs - held.atMs) < CLAIM_MS;
+  if (isClaimed && held.name === name) return null;
+  if (isClaimed) throw new TableBehind();
+
   const value = new TextEncoder().encode(JSON.stringify(own));
   return { reads: [], writes: [{ kind: "put", scope, key: CLAIM_KEY, value }] };
 }
 
-/** P3. Overridden rows cannot come back with the old file. */
-function rebase(scope: string, basis: ZoneBasis): Omit<Transaction, "base"> {
+/** P3: deletes the rows that the new file overrides, so that they cannot come back with the old file. */
+function prepareRebase(scope: string, basis: ZoneBasis): Omit<Transaction, "base"> {
   const { dropped, fileSerial, puts = [] } = basis.rebase!;
   const deletions: Write[] =
     dropped === "all"
       ? [{ kind: "clear", scope, prefix: RRSET_KEYS }]
       : dropped.map((key) => ({ kind: "put", scope, key, value: null }));
-  const ended = [STAGED_KEYS, CLAIM_KEY].map((prefix): Write => ({ kind: "clear", scope, prefix }));
+  const cleanup = [STAGED_KEYS, CLAIM_KEY].map(
+    (prefix): Write => ({ kind: "clear", scope, prefix }),
+  );
   const file = putFile(scope, {
     digest: basis.file!,
     serial: fileSerial,
     revision: basis.revision,
   });
+
   return {
     reads: [FILE_KEY, SERIAL_KEY].map((key) => ({ scope, key })),
     writes: [
       ...deletions,
       ...unpackPuts(scope, puts),
-      ...ended,
+      ...cleanup,
       file,
       putSerial(scope, basis.serial),
     ],

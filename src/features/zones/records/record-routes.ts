@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Records of zones, read and changed as RRsets. A change is handled like a dynamic update: it is
+ * The routes that read and change records, as RRsets. A change is handled like a dynamic update: it is
  * checked, stored and sent to secondaries in the same way.
  *
  * The serial of the zone is the ETag of its records. With `If-Match` a change is made only if the
  * zone has not changed since (RFC 9110 §13.1.1). With `ifTag` only the set itself must be unchanged.
  *
- * Release 0.2.0 accepted likely mistakes in whole sets, such as a relative name. So they are warnings, unless
- * the client prefers strict handling (RFC 7240 §4.4), as the commands and the console do.
+ * Release 0.2.0 accepted likely mistakes in whole sets, such as a relative name. So these are only warnings,
+ * unless the client sends `Prefer: handling=strict` (RFC 7240 §4.4), as the commands and the console do.
  */
 import * as z from "zod";
 import { Class, Type, typeNumber } from "../../../dns/iana.ts";
@@ -51,12 +51,12 @@ import { setOf } from "./records.ts";
 
 const route = routeOf(service);
 
-/** Sets of one part, unless the query has another limit. */
+/** The number of RRsets on one page, unless the query has another limit. */
 const LIMIT_DEFAULT = 1000;
-/** Changes of one request: they are published together. */
+/** The most RRsets that one request can change. They are published together. */
 const CHANGES_MAX = 10_000;
 
-const STRICT = /(?:^|,)\s*handling\s*=\s*"?strict\b/i;
+const PREFERS_STRICT = /(?:^|,)\s*handling\s*=\s*"?strict\b/i;
 
 const recordsQuery = pageQuery.extend({
   name: domainName.optional().describe("Only the records of this name."),
@@ -101,8 +101,10 @@ const setParams = {
   type: "Mnemonic of an RR type, or TYPEnnn.",
 };
 
+/** The fields that all routes for reading share. */
 const reading = { method: "GET", role: "read", rights: "read", tagOf: "own" } as const;
 
+/** The fields that all routes for changes share. */
 export const changing = {
   role: "operate",
   rights: "read",
@@ -138,6 +140,7 @@ export const recordRoutes: readonly RouteRow[] = [
       const apex = apexIn(zone);
       const found = apex && zones.records(apex, { name: name ?? null, type, cursor, limit });
       if (!found) return problemReply(404, `There is no zone ${zone}.`);
+
       const path = `/api/v1/zones/${encodeURIComponent(zone)}/records`;
       const reply = partReply(found.sets, found.next, { path, limit, name, type });
       return { ...reply, headers: { ...reply.headers, etag: `"${found.serial}"` } };
@@ -154,7 +157,11 @@ export const recordRoutes: readonly RouteRow[] = [
     canCreateOnly: true,
     body: changesBody,
     handle: (zones, query, request, { changes }) =>
-      change({ zones, query, request }, changes, (index, field) => `changes.${index}.${field}`),
+      applyChanges(
+        { zones, query, request },
+        changes,
+        (index, field) => `changes.${index}.${field}`,
+      ),
   }),
   route({
     ...changing,
@@ -168,8 +175,8 @@ export const recordRoutes: readonly RouteRow[] = [
     body: dataShape.extend({ ttl: ttlOfSet }),
     handle: (zones, query, request, { ttl, data }) =>
       withSet(request, (named, apex) =>
-        change({ zones, query, request }, [
-          { ...named, ttl: ttl ?? ttlOf(zones, apex, named), data },
+        applyChanges({ zones, query, request }, [
+          { ...named, ttl: ttl ?? chooseTtl(zones, apex, named), data },
         ]),
       ),
   }),
@@ -184,7 +191,7 @@ export const recordRoutes: readonly RouteRow[] = [
     canCreateOnly: true,
     handle: (zones, query, request) =>
       withSet(request, (named) =>
-        change({ zones, query, request }, [{ ...named, ttl: 0, data: [] }]),
+        applyChanges({ zones, query, request }, [{ ...named, ttl: 0, data: [] }]),
       ),
   }),
   route({
@@ -202,6 +209,7 @@ export const recordRoutes: readonly RouteRow[] = [
       withSet(request, (named, apex) => {
         const found = zones.records(apex, { ...named, cursor: "", limit: 1 });
         if (found === null) return problemReply(404, `There is no zone ${apex}`);
+
         const [set] = found.sets;
         if (set === undefined)
           return problemReply(404, `${named.name} has no ${named.type} records.`);
@@ -219,7 +227,7 @@ export const recordRoutes: readonly RouteRow[] = [
     body: addBody,
     handle: (zones, query, request, body) =>
       withSet(request, (named, apex) =>
-        add({ zones, query, request }, apex, { ...named, ...body }),
+        addRecords({ zones, query, request }, apex, { ...named, ...body }),
       ),
   }),
   route({
@@ -233,12 +241,17 @@ export const recordRoutes: readonly RouteRow[] = [
     body: valuesBody,
     handle: (zones, query, request, { data }) =>
       withSet(request, (named) =>
-        change({ zones, query, request }, [{ ...named, ttl: 0, data }], plainField, Class.NONE),
+        applyChanges(
+          { zones, query, request },
+          [{ ...named, ttl: 0, data }],
+          plainField,
+          Class.NONE,
+        ),
       ),
   }),
 ];
 
-interface Asked {
+interface RouteCall {
   readonly zones: ZoneService;
   readonly query: z.infer<typeof changeQuery>;
   readonly request: RouteRequest;
@@ -246,63 +259,78 @@ interface Asked {
 
 type Change = RecordSet & { readonly ifTag?: string | undefined };
 
-type Named = z.infer<typeof namedShape>;
+type NameAndType = z.infer<typeof namedShape>;
+
+/** Returns the path of a field in the request, such as `changes.2.data`, for an error message. */
+type NameField = (index: number, field: string) => string;
+
+/** For a request that has only one set. */
+const plainField: NameField = (_, field) => field;
 
 /** Calls `handle` with the parameters of SET_PATH, if they are valid. */
-function withSet<R>(request: RouteRequest, handle: (named: Named, apex: string) => R): R | Reply {
+function withSet<R>(
+  request: RouteRequest,
+  handle: (named: NameAndType, apex: string) => R,
+): R | Reply {
   const { name = "", type = "" } = request.params;
   const named = namedShape.safeParse({ name, type });
   if (named.success) return withApex(request, (apex) => handle(named.data, apex));
+
   const [issue] = named.error.issues;
   return fieldReply(issue!.path.join("."), issue!.message);
 }
 
-function add(
-  asked: Asked,
+function addRecords(
+  call: RouteCall,
   apex: string,
-  set: Named & z.infer<typeof addBody>,
+  set: NameAndType & z.infer<typeof addBody>,
 ): Reply | Promise<Reply> {
   const { type } = set;
   if (SINGLE_TYPES.has(typeNumber(type))) {
-    return fieldReply("type", `A name has only one ${type} record. Replace it with \`azimuth record set\` (API: PUT).`);
+    const detail = `A name has only one ${type} record. Replace it with \`azimuth record set\` (API: PUT).`;
+    return fieldReply("type", detail);
   }
-  const ttl = set.ttl ?? ttlOf(asked.zones, apex, set);
-  return change(asked, [{ ...set, ttl }], plainField, Class.IN);
+
+  const ttl = set.ttl ?? chooseTtl(call.zones, apex, set);
+  return applyChanges(call, [{ ...set, ttl }], plainField, Class.IN);
 }
 
-function ttlOf(zones: ZoneService, apex: string, { name, type }: Named): number {
+/** For a request without a TTL: an existing set keeps its TTL, and a new one gets the default. */
+function chooseTtl(zones: ZoneService, apex: string, { name, type }: NameAndType): number {
   const present = zones.records(apex, { name, type, cursor: "", limit: 1 })?.sets[0];
   return present?.ttl ?? zones.defaultTtl();
 }
 
-const plainField = (_: number, field: string): string => field;
-
 /**
- * `fieldOf` names a part of a change as the request has it. With `singly`, the records are added or
- * removed one by one, by their class as in an UPDATE (RFC 2136 §2.5).
+ * Checks and makes the changes of a request. Each change replaces a whole RRset, unless `updateClass` is given:
+ * then its records are added (IN) or removed (NONE) one by one, as in an UPDATE (RFC 2136 §2.5).
  */
-function change(
-  { zones, query, request }: Asked,
+function applyChanges(
+  { zones, query, request }: RouteCall,
   changes: readonly Change[],
-  fieldOf = plainField,
-  singly?: number,
+  nameField = plainField,
+  updateClass?: number,
 ): Reply | Promise<Reply> {
   return withApex(request, async (apex) => {
     const serial = serialOf(request.ifMatch);
     if (typeof serial === "object") return serial;
-    const isLenient = singly === undefined && !STRICT.test(request.prefer ?? "");
-    const read = await readSets(changes, nameFromText(apex)!, fieldOf, isLenient);
-    if ("errors" in read) return errorsReply("A record is not valid.", read.errors);
-    const forbidden = refuseWrite(request, apex, read.sets);
+
+    const replacesSets = updateClass === undefined;
+    const isLenient = replacesSets && !PREFERS_STRICT.test(request.prefer ?? "");
+    const parsed = await readSets(changes, nameFromText(apex)!, nameField, isLenient);
+    if ("errors" in parsed) return errorsReply("A record is not valid.", parsed.errors);
+
+    const forbidden = refuseWrite(request, apex, parsed.sets);
     if (forbidden !== null) return forbidden;
-    const expected = changes.flatMap((one) =>
-      one.ifTag === undefined ? [] : { ...keyOf(one), tag: one.ifTag },
+
+    const expected = changes.flatMap((change) =>
+      change.ifTag === undefined ? [] : { ...parseSetKey(change), tag: change.ifTag },
     );
     const dryRun = query.dryRun === "true";
-    const done = await zones.changeRecords(
+    const result = await zones.changeRecords(
       apex,
       {
-        ...(singly === undefined ? { sets: read.sets } : recordsOf(read.sets, singly)),
+        ...(replacesSets ? { sets: parsed.sets } : toSingleRecords(parsed.sets, updateClass)),
         serial: serial ?? null,
         expected,
         anySerial: expected.some(({ type }) => type === Type.SOA),
@@ -314,55 +342,73 @@ function change(
       },
       createReadTest(request),
     );
-    if (done === null) return problemReply(404, `There is no zone ${request.params["zone"]}.`);
-    const hasTags = expected.length > 0 && (done.outcome === "done" || done.isSaved);
-    const tags = hasTags ? await tagsOf(changes, read.sets) : undefined;
-    if (done.outcome === "done") {
-      const doubts = read.warnings.slice(0, ERRORS_MAX).map((one) => `${one.field} ${one.detail}`);
-      const warnings = [...doubts, ...(done.warnings ?? [])];
-      return doneReply(zones, apex, { ...done, tags, warnings }, dryRun);
+    if (result === null) return problemReply(404, `There is no zone ${request.params["zone"]}.`);
+
+    // A client that uses tags needs the new ones for its next change, even if this one is not served yet.
+    const needsTags = expected.length > 0 && (result.outcome === "done" || result.isSaved);
+    const tags = needsTags ? await computeTags(changes, parsed.sets) : undefined;
+    if (result.outcome === "done") {
+      const likelyMistakes = parsed.warnings
+        .slice(0, ERRORS_MAX)
+        .map(({ field, detail }) => `${field} ${detail}`);
+      const warnings = [...likelyMistakes, ...(result.warnings ?? [])];
+      return doneReply(zones, apex, { ...result, tags, warnings }, dryRun);
     }
-    const harms = done.warnings?.map((detail) => ({ field: "force", detail }));
-    if (harms !== undefined) return errorsReply(`${done.reason}.`, harms, 422);
-    const errors = errorsOf(done, changes, fieldOf);
-    return problemReply(STATUSES[done.outcome], `${done.reason}.`, undefined, errors, tags);
+
+    // The warnings of a refused change are the harms that need force.
+    const harms = result.warnings?.map((detail) => ({ field: "force", detail }));
+    if (harms !== undefined) return errorsReply(`${result.reason}.`, harms, 422);
+
+    const errors = locateRefusal(result, changes, nameField);
+    return problemReply(STATUSES[result.outcome], `${result.reason}.`, undefined, errors, tags);
   });
 }
 
-function keyOf({ name, type }: Named): Pick<RRset, "owner" | "type"> {
+function parseSetKey({ name, type }: NameAndType): Pick<RRset, "owner" | "type"> {
   return { owner: lowerName(nameFromText(name)!), type: typeNumber(type) };
 }
 
-/** The field that a refusal is about, if it is about one. */
-function errorsOf(
+/**
+ * Finds the field of the request that caused a refusal. If the refusal names no RRset, the field is known only
+ * if exactly one of the changes has data.
+ */
+function locateRefusal(
   { about, reason }: ChangeResult,
   changes: readonly Change[],
-  fieldOf: typeof plainField,
+  nameField: NameField,
 ): readonly FieldError[] | undefined {
   if (about === undefined) return undefined;
+
   const key = about.set && rrsetKey(about.set);
-  const isMeant = (one: Change): boolean =>
-    key === undefined ? one.data.length > 0 : rrsetKey(keyOf(one)) === key;
-  const index = changes.findLastIndex(isMeant);
-  const isSure = index >= 0 && (key !== undefined || changes.findIndex(isMeant) === index);
-  return isSure ? [{ field: fieldOf(index, about.field), detail: reason }] : undefined;
+  const isCandidate = (change: Change): boolean =>
+    key === undefined ? change.data.length > 0 : rrsetKey(parseSetKey(change)) === key;
+  const index = changes.findLastIndex(isCandidate);
+  if (index < 0) return undefined;
+
+  const isAmbiguous = key === undefined && changes.findIndex(isCandidate) !== index;
+  return isAmbiguous ? undefined : [{ field: nameField(index, about.field), detail: reason }];
 }
 
-async function tagsOf(changes: readonly Change[], sets: readonly RRset[]): Promise<string[]> {
+/** Returns the new tag of each changed set, in the order of the request. */
+async function computeTags(changes: readonly Change[], sets: readonly RRset[]): Promise<string[]> {
   const tags = new Map<string, string>();
   await inSlices(sets, (set) => void tags.set(rrsetKey(set), baseOf(set)));
-  return changes.map((one) => tags.get(rrsetKey(keyOf(one)))!);
+  return changes.map((change) => tags.get(rrsetKey(parseSetKey(change)))!);
 }
 
-function recordsOf(sets: readonly RRset[], cls: number): Pick<RecordsChange, "sets" | "records"> {
+function toSingleRecords(
+  sets: readonly RRset[],
+  updateClass: number,
+): Pick<RecordsChange, "sets" | "records"> {
   const records = sets.flatMap(({ rdatas, ...set }) =>
-    rdatas.map((rdata) => ({ ...set, class: cls, rdata })),
+    rdatas.map((rdata) => ({ ...set, class: updateClass, rdata })),
   );
   return { sets: [], records };
 }
 
 export const STATUSES = { conflict: 412, refused: 422, unavailable: 503 } as const;
 
+/** The reply to an accepted change. A dry run shows the difference, and has no ETag. */
 export function doneReply(
   zones: ZoneService,
   zone: string,

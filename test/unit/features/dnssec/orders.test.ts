@@ -27,7 +27,7 @@ function createWorld() {
   });
   /** With `dnssec: on`, without the option, and with `dnssec: off`. */
   const kinds = () =>
-    [ZONE, PLAIN_ZONE, { ...ZONE, dnssec: "off" as const }].map((zone) => orders.of(zone).kind);
+    [ZONE, PLAIN_ZONE, { ...ZONE, dnssec: "off" as const }].map((zone) => orders.decide(zone).kind);
   return { world, orders, kinds };
 }
 
@@ -52,13 +52,13 @@ test("a signed zone without its row or key is blocked, and never unsigned", () =
 test("a new zone is served unsigned if its keys fail, or take too long", () => {
   const { world, orders } = createWorld();
   world.obstacle = faultOf("DNSSEC_KEY_UNSAVED");
-  assert.equal(orders.of(ZONE).kind, "plain");
+  assert.equal(orders.decide(ZONE).kind, "plain");
   world.obstacle = null;
-  assert.equal(orders.of(ZONE).kind, "wait");
+  assert.equal(orders.decide(ZONE).kind, "wait");
   world.ms = FIRST_KEYS_MS - 1;
-  assert.deepEqual([orders.overdue(), orders.of(ZONE).kind], [[], "wait"]);
+  assert.deepEqual([orders.overdue(), orders.decide(ZONE).kind], [[], "wait"]);
   world.ms += 1;
-  assert.deepEqual([orders.overdue(), orders.of(ZONE).kind], [[ZONE.apex], "plain"]);
+  assert.deepEqual([orders.overdue(), orders.decide(ZONE).kind], [[ZONE.apex], "plain"]);
 });
 
 test("a zone does not wait for ever for keys that are being fetched", () => {
@@ -66,12 +66,12 @@ test("a zone does not wait for ever for keys that are being fetched", () => {
   world.state = STATE;
   for (let round = 0; round < 2; round += 1) {
     world.keyFault = faultOf("DNSSEC_KEY_AWAITED");
-    assert.equal(orders.of(ZONE).kind, "wait");
+    assert.equal(orders.decide(ZONE).kind, "wait");
     world.ms += FIRST_KEYS_MS;
-    assert.deepEqual([orders.overdue(), orders.of(ZONE).kind], [[ZONE.apex], "blocked"]);
+    assert.deepEqual([orders.overdue(), orders.decide(ZONE).kind], [[ZONE.apex], "blocked"]);
     assert.equal(orders.awaitsKeys(), true);
     world.keyFault = null;
-    assert.equal(orders.of(ZONE).kind, "sign");
+    assert.equal(orders.decide(ZONE).kind, "sign");
   }
 });
 
@@ -85,10 +85,10 @@ test("a server without keys never serves the source of a zone that is to be sign
 
 test("a server without keys serves a zone unsigned only as its signer does, and never after a key", () => {
   const { world, orders } = createWorld();
-  const kindWith = (facts: object) => Object.assign(world, facts) && orders.of(ZONE).kind;
+  const kindWith = (facts: object) => Object.assign(world, facts) && orders.decide(ZONE).kind;
   assert.equal(kindWith({ isSigner: false, isUnsignedThere: true }), "plain");
   const moving = { ...ZONE, dnssec: { ...ZONE.dnssec, awaitsImport: true } };
-  assert.equal(orders.of(moving).kind, "receive");
+  assert.equal(orders.decide(moving).kind, "receive");
   assert.equal(kindWith({ isSigned: true }), "receive");
   assert.equal(kindWith({ isSigned: false, state: faultOf("DNSSEC_STATE_UNREADABLE") }), "receive");
   assert.equal(kindWith({ state: STATE }), "receive");
@@ -99,7 +99,7 @@ test("signatures are prolonged if they would run out by a doubted clock that may
   world.state = STATE;
   const validityDays = [0, 4, 12, 400].map((days) => {
     world.aheadSecs = days * DAY;
-    const order = orders.of(ZONE);
+    const order = orders.decide(ZONE);
     assert.ok(order.kind === "sign" && order.nowSecs === NOW);
     return order.spec.schedule.validitySecs / DAY;
   });
@@ -120,28 +120,28 @@ test("late keys are awaited until they come, an obstacle is known, or patience e
   ];
   for (const ending of endings) {
     const { world, orders } = createWorld();
-    orders.of(ZONE);
+    orders.decide(ZONE);
     world.ms = FIRST_KEYS_MS;
     orders.overdue();
-    assert.deepEqual([orders.of(ZONE).kind, orders.awaitsKeys()], ["plain", true]);
+    assert.deepEqual([orders.decide(ZONE).kind, orders.awaitsKeys()], ["plain", true]);
     Object.assign(world, ending);
     orders.overdue();
-    orders.of(ZONE);
+    orders.decide(ZONE);
     assert.equal(orders.awaitsKeys(), false);
   }
 });
 
 test("a zone that got no keys prolongs no later wait, and one of the API holds up no reload", () => {
   const { world, orders } = createWorld();
-  orders.of(ZONE);
+  orders.decide(ZONE);
   world.ms = KEYS_PATIENCE_MS;
   orders.overdue();
   assert.deepEqual([...orders.missed], [ZONE.apex]);
   const later = { ...ZONE, apex: "later.example." };
-  orders.of(later);
-  orders.of({ ...ZONE, apex: "api.example.", isFromApi: true });
+  orders.decide(later);
+  orders.decide({ ...ZONE, apex: "api.example.", isFromApi: true });
   assert.equal(orders.awaitsKeys(), true);
   world.state = STATE;
-  orders.of(later);
+  orders.decide(later);
   assert.equal(orders.awaitsKeys(), false);
 });
