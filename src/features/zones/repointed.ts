@@ -6,7 +6,7 @@ import { presentHealth } from "../../planning/lost-addresses.ts";
 import { withZones, zoneAt } from "../../resource/changes.ts";
 import { reviewRepointed } from "../../review/addresses.ts";
 import type { Host } from "../../service-host/service.ts";
-import type { ReviewedResult } from "./changes/change.ts";
+import type { ReviewedResult } from "./changes/review.ts";
 
 /** A change that was refused only to be judged here is sent again if it does no harm. */
 export async function changeReviewed(

@@ -9,20 +9,14 @@
  *   one-home         The API can change only the attributes of a zone that comes from the files or from a
  *                    catalog. Otherwise two places would define its settings. The exception is a zone that
  *                    the API has created and `azimuth export` has written to the files.
- *   earlier-servers  Releases before 0.4.0 serve a zone of the files whatever its row says. While the cluster
- *                    has such a server, such a zone is not deleted, created again or given other settings.
  */
 
 import { randomBytes } from "node:crypto";
 import { resolve } from "node:path";
-import { listText } from "../../base/list-text.ts";
 import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
 import { sameValue } from "../../base/same-value.ts";
-import { getCluster } from "../../cluster/access.ts";
 import { signingOf } from "../../config/node/section.ts";
 import { nameFromText } from "../../dns/names.ts";
-import type { RecordNote } from "../../formats/records.ts";
-import { createReadTest } from "../../http/rights.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
 import { hasSameRole, withEdit } from "../../merge/settings/field-changes.ts";
 import { withFields } from "../../merge/settings/fields.ts";
@@ -34,8 +28,6 @@ import { type Path, valueAt } from "../../resource/place.ts";
 import { isToBeSigned } from "../../resource/signing.ts";
 import type { Zone } from "../../resource/types.ts";
 import { decodeSettings, hasPrimaries } from "../../resource/zone-settings.ts";
-import { type AliasTargets, listAliasTargets } from "../../review/aliases.ts";
-import type { Committed, Prepared } from "../../runtime-config/store.ts";
 import {
   decodeStoredZone,
   putStoredZone,
@@ -44,8 +36,6 @@ import {
 } from "../../runtime-config/stored-zone-rows.ts";
 import type { Host } from "../../service-host/service.ts";
 import { budgetExcess, budgetOf } from "../../sign/budget.ts";
-import { canKeep, withHistory } from "../../store/history-rows.ts";
-import { describeDsOnRemoval } from "../../store/own-ds-rows.ts";
 import { STEERING_SCOPE } from "../../store/steering-rows.ts";
 import { decodeCounter, encodeCounter, type Range, type Write } from "../../store/transaction.ts";
 import {
@@ -60,9 +50,7 @@ import { currentRoot } from "../../table/publish.ts";
 import { copiedRRsets, sourceZone } from "../../table/zone-records.ts";
 import type { RRset } from "../../zone/records.ts";
 import { serialNewer } from "../../zone/serial.ts";
-import { limitWarnings } from "./changes/findings.ts";
-import { secretWarnings, signingWarnings } from "./lacks.ts";
-import { contentsOf, DEFAULT_TEMPLATE, newRecordSteps, newRecords } from "./new-records.ts";
+import { DEFAULT_TEMPLATE, newRecordSteps, newRecords } from "./new-records.ts";
 import {
   describeZone,
   type NewZone,
@@ -73,34 +61,13 @@ import {
   type ZoneProperties,
   type ZoneResource,
 } from "./resource.ts";
-import { makeHistoryEntry, reviewZoneChange } from "./resource-effects.ts";
+import { commitPlan, type Plan } from "./resource-commit.ts";
 import { propertiesShape } from "./schemas.ts";
-import { findFailingAliases, watchSigningWarnings } from "./served-findings.ts";
-import { settingsScope } from "./settings-lags.ts";
 
 /** A longer zone file is checked in slices, so that it does not block the thread. Characters. */
 const TEXT_AT_ONCE_MAX = 65_536;
 
-/** The number of servers that a message names. */
-const NAMED_MAX = 10;
-
-const CANNOT_BE_UNDONE = "the zone is too large for the history, so this cannot be undone";
 const INVALID_SETTINGS = "The settings of the zone are not valid";
-
-/** A change that is checked, but not stored yet. */
-interface Plan {
-  /** The zone after the change; undefined if it is deleted. */
-  readonly zone: Zone | undefined;
-  readonly resource: ZoneResource;
-  readonly writes: readonly Write[];
-  /** The rows that the plan depends on, in addition to the row of the zone. */
-  readonly reads?: readonly Range[];
-  readonly warnings?: readonly string[];
-  /** The records of a new primary. */
-  readonly sets?: readonly RRset[];
-  /** Notes on the given records that were left out or changed. */
-  readonly notes?: readonly RecordNote[];
-}
 
 /** Valid settings and attributes, as a row of the store and as the zone that this row defines. */
 interface CheckedProperties {
@@ -419,125 +386,6 @@ function findLastSerial({ store: { reader }, loop }: Host, apex: string): number
   return serials.length === 0 ? null : serials.reduce((a, b) => (serialNewer(b, a) ? b : a));
 }
 
-type Done = Extract<ZoneOutcome, { outcome: "done" }>;
-
-/**
- * Reviews and stores a plan, and waits until it is served. `makePlan` gets the zone as it is wanted now.
- * It is called again after a conflict with another transaction.
- */
-async function commitPlan(
-  host: Host,
-  apex: string,
-  options: ZoneOptions,
-  makePlan: (present: Zone | undefined) => Plan | ZoneFailure | Promise<Plan | ZoneFailure>,
-): Promise<ZoneOutcome> {
-  const { configuration, store, data } = host;
-  const { dryRun, also } = options;
-  const isShown = options.holder && createReadTest(options.holder);
-  const listSigningWarnings = watchSigningWarnings(host, apex, { readsZone: true, isShown });
-  const isNew = zoneAt(host.loop.core.desired, apex) === undefined;
-  const staged = isNew ? await host.rollout.hiddenBy(apex) : null;
-
-  // Each attempt sets these, so afterwards they describe the last attempt.
-  let done: Done | undefined;
-  let before: Zone | undefined;
-  let after: Zone | undefined;
-  let aliasTargets: AliasTargets = [];
-
-  const result = await store.commit(async (): Promise<Prepared<ZoneOutcome>> => {
-    const { isConfigured, loaded } = configuration.state;
-    if (!isConfigured) return { declined: unavailable("the server has no configuration") };
-
-    before = zoneAt(configuration.desired(), apex);
-    const plan = await makePlan(before);
-    if ("outcome" in plan) return { declined: plan };
-
-    const isInFiles = zoneAt(loaded.state, apex) !== undefined;
-    const ignored = isInFiles ? await checkEarlierServers(host, before, plan) : null;
-    if (ignored !== null) return { declined: ignored };
-
-    after = plan.zone;
-    const { resource, sets } = plan;
-    const change = { before, after, resource, records: sets, staged };
-    const harms = reviewZoneChange(host, change, options);
-    if ("outcome" in harms) return { declined: harms };
-
-    const otherRows = (await also?.()) ?? { reads: [], writes: [] };
-    if ("outcome" in otherRows) return { declined: otherRows };
-
-    aliasTargets = listAliasTargets(sets ?? []);
-    const writes = [...plan.writes, ...otherRows.writes];
-    const entry = makeHistoryEntry(host, change, options, writes);
-    const warnings = [...(plan.warnings ?? []), ...harms];
-    if (!canKeep(entry)) warnings.push(CANNOT_BE_UNDONE);
-    if (after === undefined) warnings.push(...describeDsOnRemoval(store.reader, apex));
-
-    done = { outcome: "done", resource, absent: [], warnings, notes: plan.notes };
-    if (dryRun && sets) done = { ...done, contents: contentsOf(resource.zone, sets) };
-    if (dryRun) return { declined: done };
-    if (writes.length === 0 && options.undoes === undefined)
-      return awaitLastChange(host, apex, done);
-
-    const allWrites = withHistory(store.reader, `${data.node.name} zones`, writes, [entry]);
-    const reads = [{ scope: ZONES_SCOPE, key: apex }, ...(plan.reads ?? []), ...otherRows.reads];
-    const revision = data.node.cluster ? { revision: loaded.revision ?? 0 } : {};
-    return {
-      transaction: { reads, writes: allWrites, ...revision },
-      awaits: [settingsScope(apex)],
-    };
-  });
-
-  const outcome = toOutcome(result, done);
-  if (outcome.outcome !== "done" || after === undefined) return outcome;
-
-  // The remaining warnings need the other servers, or the zone as it is served now.
-  const ofServers = await secretWarnings(host, after, outcome.absent);
-  if (!dryRun && isToBeSigned(after))
-    ofServers.push(...(await signingWarnings(host, apex, !before, outcome.absent)));
-  const ofZone = dryRun
-    ? []
-    : [...findFailingAliases(host, apex, aliasTargets), ...listSigningWarnings()];
-  return { ...outcome, warnings: [...outcome.warnings, ...limitWarnings(ofZone), ...ofServers] };
-}
-
-/** A request that changes nothing may repeat one that is not served everywhere yet, so it waits for that one. */
-function awaitLastChange({ store }: Host, apex: string, done: Done): Prepared<ZoneOutcome> {
-  const row = store.reader.get({ scope: ZONES_SCOPE, key: apex });
-  if (row === null) return { declined: done };
-
-  const scopes = [ZONES_SCOPE, zoneScope(apex), settingsScope(apex)];
-  return { repeats: { version: row.version, scopes } };
-}
-
-/** earlier-servers: refuses a change of a zone of the files if some server would ignore it. */
-async function checkEarlierServers(
-  host: Host,
-  before: Zone | undefined,
-  { zone, resource }: Plan,
-): Promise<ZoneFailure | null> {
-  const keepsSettings =
-    before && zone && sameValue(describeZone(host, before).settings, resource.settings);
-  if (keepsSettings) return null;
-
-  const names = await getCluster(host.services).earlierServers();
-  if (names.length === 0) return null;
-  return refused(
-    `The zone ${resource.zone} is in the files, so servers before version 0.4.0 would ignore this change: upgrade ${listText(names, NAMED_MAX)}, or edit the files and run \`azimuth apply\``,
-  );
-}
-
-/** A change counts as done if every server that can be reached serves it. */
-function toOutcome(result: Committed<ZoneOutcome>, done: Done | undefined): ZoneOutcome {
-  if (result.kind === "declined") return result.value;
-  if (result.kind === "unavailable") return unavailable(result.reason);
-
-  const late = result.unserved.filter(({ isAbsent }) => !isAbsent);
-  if (late.length === 0) return { ...done!, absent: result.unserved.map(({ name }) => name) };
-
-  const where = late.map(({ name, reason }) => `${name} (${reason})`).join(", ");
-  return { outcome: "unavailable", reason: `The change is saved, but not served by ${where}` };
-}
-
 /** one-home: refuses a change, and names the place where the operator can make it. */
 function refuseForeignZone(
   host: Host,
@@ -559,8 +407,4 @@ function refuseForeignZone(
 
 function refuseMissing(apex: string): ZoneFailure {
   return { outcome: "missing", reason: `There is no zone ${apex}` };
-}
-
-function unavailable(reason: string): ZoneFailure {
-  return { outcome: "unavailable", reason: `Zones cannot be changed now: ${reason}` };
 }

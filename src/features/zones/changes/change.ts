@@ -2,53 +2,34 @@
 /**
  * Evaluates one change of records, from an UPDATE or the API. The result is the difference that the change
  * makes to the zone, or the reason why it is refused. `evaluateChange` has the steps in order.
- *
- * Invariant
- *   no-new-error  A change after which the zone would have an error is refused and changes nothing. An error
- *                 always concerns one owner, so only the changed owners are checked. A strict zone is checked
- *                 as a whole, because it also refuses warnings, and those may concern other owners.
  */
 
-import { ZONE_ALIASES_MAX } from "../../../base/alias-id.ts";
-import { steeredIndex, steeredKind, steeredOwner } from "../../../compile/steered-owners.ts";
-import type { WantedZone, ZoneChange } from "../../../dataplane/transfer-link.ts";
+import type { ZoneChange } from "../../../dataplane/transfer-link.ts";
 import { Class, isMetaType, Rcode, rcodeText, Type, typeText } from "../../../dns/iana.ts";
 import type { ResourceRecord } from "../../../dns/message.ts";
-import { equalName, isSubdomain, lowerName, nameToText, parentName } from "../../../dns/names.ts";
+import { equalName, lowerName, nameToText, parentName } from "../../../dns/names.ts";
 import { equalRdata } from "../../../dns/rdata.ts";
 import type { ChangeResult } from "../../../documents/documents.ts";
 import { rrsetText } from "../../../merge/records/judge.ts";
-import { changedNames, namesAt, ownersBelow } from "../../../resource/steered-names.ts";
-import type { SteeredNames } from "../../../resource/types.ts";
-import type { Children } from "../../../review/children.ts";
-import { type RecordsAt, withZone, type Zones } from "../../../review/pointers.ts";
-import {
-  allOf,
-  type ChangedZone,
-  createRecordReview,
-  givesAddress,
-  isDelegated,
-  isPointer,
-  NEEDS_FORCE,
-  reviewRecords,
-} from "../../../review/records.ts";
+import { NEEDS_FORCE } from "../../../review/records.ts";
 import { nextCount } from "../../../store/transaction.ts";
 import { baseOf } from "../../../store/zone-rows.ts";
-import type { Log } from "../../../telemetry/log.ts";
-import { patchRRsets } from "../../../transfer/steps.ts";
 import { evaluateUpdate, SIGNER_TYPES, type UpdateView } from "../../../transfer/update.ts";
-import { aliasError, aliasKey, tooManyAliases } from "../../../zone/aliases.ts";
-import { checkRecords } from "../../../zone/check-records.ts";
-import type { ZoneDiff } from "../../../zone/diff.ts";
-import { isAliasTarget, isSteeredAway } from "../../../zone/exclusion.ts";
-import { indexZone } from "../../../zone/owner-index.ts";
-import { type RRset, rrsetKey, zoneOfRRsets } from "../../../zone/records.ts";
+import { isSteeredAway } from "../../../zone/exclusion.ts";
+import { type RRset, rrsetKey } from "../../../zone/records.ts";
 import { serialNewer, soaSerial, soaWithSerial } from "../../../zone/serial.ts";
-import { type SteeredTypes, typesOfKind } from "../../../zone/steered.ts";
-import { refusesZone } from "../../../zone/strict.ts";
-import type { SteeredOwner } from "../../../zone/value.ts";
-import { newFindings } from "./findings.ts";
+import {
+  type ChangeContext,
+  createSteering,
+  type PendingChange,
+  type Steering,
+  withDiff,
+  withoutSerial,
+  withoutSteeredRows,
+} from "./pending-change.ts";
+import { listNewFindings, NO_HARMS, type ReviewedResult, reviewHarms } from "./review.ts";
 import type { StoredZone } from "./stored-zone.ts";
+import { findZoneError } from "./zone-errors.ts";
 
 export interface ChangeRequest extends Omit<ZoneChange, "by"> {
   /** The conditions of an UPDATE (RFC 2136 §2.4). */
@@ -61,39 +42,10 @@ export interface ChangeRequest extends Omit<ZoneChange, "by"> {
   readonly guard?: (view: UpdateView) => string | null;
 }
 
-export interface ReviewedResult extends ChangeResult {
-  /** One of the warnings says that the new target of a CNAME or ALIAS does not exist. */
-  readonly hasDanglingTarget?: true;
-}
-
 export interface Applied extends ReviewedResult {
   readonly rcode: number;
   /** The zone has changed, and so has its serial. False in a dry run. */
   readonly isChange: boolean;
-}
-
-/** What the evaluation needs beside the records of the zone. */
-export interface ChangeContext {
-  readonly zone: WantedZone;
-  /** The records have the signatures of another signer. */
-  readonly isSigned: boolean;
-  readonly children: Children;
-  readonly served: Zones;
-  readonly log: Log;
-}
-
-/** The zone before or after a change. */
-interface ZoneVersion {
-  readonly view: UpdateView;
-  readonly steering: Steering;
-}
-
-/** A change whose difference is known, but not yet applied to `stored`. */
-interface PendingChange {
-  readonly stored: StoredZone;
-  readonly before: ZoneVersion;
-  readonly after: ZoneVersion;
-  readonly diff: ZoneDiff;
 }
 
 /** Applies the change to `stored`, unless it is refused or a dry run. */
@@ -200,81 +152,6 @@ function checkSets(
     : null;
 }
 
-/** The harms of a change, and the effects that only the control thread can judge. */
-interface Harms extends Pick<ReviewedResult, "aliases" | "repointed" | "hasDanglingTarget"> {
-  readonly harms: readonly string[];
-}
-
-const NO_HARMS: Harms = { harms: [] };
-
-function reviewHarms(
-  { children, served }: ChangeContext,
-  { stored, before, after, diff }: PendingChange,
-): Harms {
-  const changed = withoutSerial(diff);
-  const changedSteering = changedNames(before.steering.names, after.steering.names);
-  const resteered = Array.from(changedSteering, ([owner]) => owner);
-  if (resteered.length === 0 && onlyReplacesValues(changed)) return NO_HARMS;
-
-  const { apex } = before.view;
-  const isResteered = after.steering !== before.steering;
-  const zone: ChangedZone = {
-    apex,
-    children,
-    typesAfter: (owner) => [...after.view.types(owner), ...after.steering.typesOf(owner)],
-    versions: [
-      withZone(served, apex, createNameReader(stored, before)),
-      withZone(served, apex, createNameReader(stored, after, diff, isResteered)),
-    ],
-    // A name without a node has no names below it, so the zone need not be searched.
-    below: (cut) => (children.isZone(cut) || !stored.hasNode(cut) ? null : before.view.below(cut)),
-  };
-
-  const { harms, aliases, repointed: allRepointed } = reviewRecords(changed, resteered, zone);
-  const repointed = allRepointed.filter(({ ends }) => !("unknown" in ends[1]));
-  return {
-    harms,
-    ...(aliases.ended.size > 0 && { aliases }),
-    ...(repointed.length > 0 && { repointed }),
-    ...(harms.length > 0 && addsDanglingTarget(changed, zone) && { hasDanglingTarget: true }),
-  };
-}
-
-/** Whether a name that had an address becomes a CNAME or ALIAS whose target does not exist. */
-function addsDanglingTarget({ added }: ZoneDiff, zone: ChangedZone): boolean {
-  const recordsBefore = zone.versions[0](zone.apex)!;
-  const review = createRecordReview(zone);
-  for (const { owner, type, rdatas } of added) {
-    if (isPointer(type) && allOf(recordsBefore(owner)).some(givesAddress))
-      review.point(owner, type, rdatas[0]!);
-  }
-  return review.result().harms.length > 0;
-}
-
-/** Lists the warnings of `azimuth check` that the change causes, except those on the RRset of `hidden`. */
-function listNewFindings(
-  { before, after, diff }: PendingChange,
-  hidden: Applied | null,
-): readonly string[] {
-  if (onlyReplacesValues(withoutSerial(diff))) return [];
-
-  const steeredAt = (owners: readonly Uint8Array[]) => listSteeredNear(after, owners);
-  const findings = newFindings([before.view, after.view], listChangedOwners(diff), steeredAt);
-  if (hidden === null) return findings;
-
-  // A finding on an RRset begins with its name and type. `hidden` already says that this RRset is not served.
-  const subject = `${rrsetText(hidden.about!.set!)} `;
-  return findings.filter((finding) => !finding.startsWith(subject));
-}
-
-/** Most changes only replace the addresses or texts of existing RRsets. They need no review. */
-function onlyReplacesValues({ removed, added }: ZoneDiff): boolean {
-  const isReplaced = (set: RRset, i: number): boolean =>
-    [Type.A, Type.AAAA, Type.TXT].some((type) => type === set.type) &&
-    rrsetKey(set) === rrsetKey(removed[i]!);
-  return removed.length === added.length && added.every(isReplaced);
-}
-
 export const refuse = (
   rcode: number,
   reason: string,
@@ -310,17 +187,6 @@ const RCODE_REASONS: Readonly<Record<number, string>> = {
   [Rcode.REFUSED]:
     "RRSIG, NSEC, NSEC3 and NSEC3PARAM cannot be changed, and a DNAME would hide records",
 };
-
-/** The steered names of a zone, and the types that their policies answer. */
-interface Steering extends Pick<SteeredTypes, "typesOf"> {
-  readonly names: SteeredNames;
-}
-
-function createSteering(names: SteeredNames = []): Steering {
-  const typesOf = (owner: Uint8Array): readonly number[] =>
-    names.length === 0 ? [] : typesOfKind(steeredKind(namesAt(names, nameToText(owner))));
-  return { names, typesOf };
-}
 
 /** Returns why the records of this zone cannot be changed, or null if they can. */
 function whyReadOnly(
@@ -495,167 +361,4 @@ function checkZoneCuts(
     }
   }
   return null;
-}
-
-/** Returns the function by which the review reads a name. The last two arguments describe a changed version. */
-function createNameReader(
-  stored: StoredZone,
-  { view, steering }: ZoneVersion,
-  { removed, added }: ZoneDiff = { removed: [], added: [] },
-  isResteered = false,
-): RecordsAt {
-  return (owner) => {
-    const records = view.types(owner);
-    const pointer = records.find(isPointer);
-    return {
-      records,
-      steered: steering.typesOf(owner),
-      target: pointer === undefined ? null : view.rrset(owner, pointer)!.rdatas[0]!,
-      isDelegated: isDelegated(owner, view.apex, (name) => view.types(name)),
-      dname: view.rrset(owner, Type.DNAME)?.rdatas[0] ?? null,
-      hasNamesBelow() {
-        const isBelow = (set: RRset): boolean => isSubdomain(set.owner, owner);
-        if (added.some(isBelow)) return true;
-
-        // The search reads the whole zone, so it runs only if the change may have removed the last name.
-        if (!removed.some(isBelow) && !isResteered) return stored.hasNode(owner);
-        return Iterator.from(view.below(owner)).some(
-          (name) => view.types(name).length + steering.typesOf(name).length > 0,
-        );
-      },
-    };
-  };
-}
-
-/** Leaves the SOA out of a difference if only its serial has changed, which the requester has not asked for. */
-function withoutSerial({ removed, added }: ZoneDiff): ZoneDiff {
-  const findSoa = (sets: readonly RRset[]) => sets.find(({ type }) => type === Type.SOA) ?? null;
-  if (baseOf(findSoa(removed)) !== baseOf(findSoa(added))) return { removed, added };
-
-  const dropSoa = (sets: readonly RRset[]) => sets.filter(({ type }) => type !== Type.SOA);
-  return { removed: dropSoa(removed), added: dropSoa(added) };
-}
-
-/** Hides the stored RRsets that are not served, because a policy answers them before and after the change. */
-function withoutSteeredRows(view: UpdateView, before: Steering, after: Steering): UpdateView {
-  if (before.names.length === 0) return view;
-
-  const isSteered = (owner: Uint8Array, type: number): boolean =>
-    [before, after].every(({ typesOf }) => isSteeredAway(typesOf(owner), type));
-  return {
-    apex: view.apex,
-    below: view.below,
-    rrset: (owner, type) => (isSteered(owner, type) ? null : view.rrset(owner, type)),
-    types: (owner) => view.types(owner).filter((type) => !isSteered(owner, type)),
-  };
-}
-
-/** Shows the zone as it is after a difference, without changing it. */
-function withDiff(view: UpdateView, { removed, added }: ZoneDiff): UpdateView {
-  /** By owner and type; null for a removed RRset. */
-  const changed = new Map<string, Map<number, RRset | null>>();
-  const change = ({ owner, type }: RRset, rrset: RRset | null): void => {
-    const name = nameToText(owner);
-    changed.set(name, (changed.get(name) ?? new Map<number, RRset | null>()).set(type, rrset));
-  };
-  for (const rrset of removed) change(rrset, null);
-  for (const rrset of added) change(rrset, rrset);
-
-  const rrset = (owner: Uint8Array, type: number): RRset | null => {
-    const replacement = changed.get(nameToText(owner))?.get(type);
-    return replacement === undefined ? view.rrset(owner, type) : replacement;
-  };
-  const types = (owner: Uint8Array): number[] => {
-    const all = new Set([...view.types(owner), ...(changed.get(nameToText(owner))?.keys() ?? [])]);
-    return [...all].filter((type) => rrset(owner, type) !== null);
-  };
-  return { apex: view.apex, below: view.below, rrset, types };
-}
-
-/** no-new-error: returns the error that the zone would have after the change, or null. */
-function findZoneError(
-  { zone, log }: ChangeContext,
-  { stored, after, diff }: PendingChange,
-): string | null {
-  const { apex, file, strict = false } = zone;
-  const { view, steering } = after;
-  const owners = listChangedOwners(diff);
-  const isServed = ({ owner, type }: RRset): boolean =>
-    steering.typesOf(lowerName(owner)).length === 0 || view.rrset(owner, type) !== null;
-  const rrsets = strict
-    ? [...patchRRsets(stored.all(), diff)].filter(isServed)
-    : excerptZone(view, owners);
-
-  const value = zoneOfRRsets(view.apex, rrsets, file);
-  const index = indexZone(value);
-  const steered = strict ? steeredIndex(steering.names) : listSteeredNear(after, owners);
-  const faults = checkRecords(value, index, { steered });
-
-  let detail = faults.find((fault) => refusesZone(fault, strict))?.detail ?? null;
-  const touchesAlias = diff.added.some((set) => concernsAlias(set, view));
-  if (touchesAlias) detail ??= aliasError(value, index, steered) ?? checkAliasLimit(stored, diff);
-  if (detail === null) return null;
-
-  log.warn({ zone: apex, detail }, "an update was refused, because the zone would have an error");
-  return detail;
-}
-
-/** Returns the error of a zone with too many ALIAS targets. Only a zone near the limit is read as a whole. */
-function checkAliasLimit(stored: StoredZone, diff: ZoneDiff): string | null {
-  const isAlias = ({ type }: RRset): boolean => type === Type.ALIAS;
-  const addedCount = diff.added.filter(isAlias).length;
-  if (addedCount === 0 || stored.aliasesAtMost() + addedCount <= ZONE_ALIASES_MAX) return null;
-
-  const aliases = [...patchRRsets(stored.all(), diff)].filter(isAlias);
-  const withTarget = aliases.filter(({ rdatas }) => isAliasTarget(rdatas[0]!));
-  const { size } = new Set(withTarget.map(({ ttl, rdatas }) => aliasKey(ttl, rdatas[0]!)));
-  return size > ZONE_ALIASES_MAX ? tooManyAliases(size) : null;
-}
-
-/**
- * Whether the rules for ALIAS records apply to an added set. They do not apply to data of type 65401 that is
- * not a name, or to addresses beside such data, because earlier releases accepted both.
- */
-function concernsAlias({ owner, type }: RRset, after: UpdateView): boolean {
-  if (![Type.ALIAS, Type.A, Type.AAAA, Type.NS].some((other) => other === type)) return false;
-
-  const alias = after.rrset(owner, Type.ALIAS);
-  if (alias === null || (alias.isOpaque && type !== Type.ALIAS)) return false;
-  return alias.rdatas.some(isAliasTarget);
-}
-
-/** Lists the steered names at these owners, and those that a delegation or DNAME at one of them hides. */
-function listSteeredNear(
-  { view, steering: { names } }: ZoneVersion,
-  owners: readonly Uint8Array[],
-): readonly SteeredOwner[] {
-  if (names.length === 0) return [];
-
-  const hidesNames = (owner: Uint8Array): boolean =>
-    view.rrset(owner, Type.DNAME) !== null ||
-    (owner.length > view.apex.length && view.rrset(owner, Type.NS) !== null);
-  const own = owners.map((owner) => nameToText(lowerName(owner)));
-  const below = owners
-    .filter(hidesNames)
-    .flatMap((owner) => ownersBelow(names, nameToText(lowerName(owner))));
-  return [...new Set([...own, ...below])].flatMap((name) => namesAt(names, name)).map(steeredOwner);
-}
-
-/** Lists each changed owner once. A new serial alone does not count as a change of the apex. */
-function listChangedOwners(diff: ZoneDiff): Uint8Array[] {
-  const { removed, added } = withoutSerial(diff);
-  return [
-    ...new Map([...removed, ...added].map(({ owner }) => [nameToText(owner), owner])).values(),
-  ];
-}
-
-/** Yields the RRsets of these owners, and the SOA and NS of the apex, without which the check would fail. */
-function* excerptZone(view: UpdateView, owners: readonly Uint8Array[]): Generator<RRset> {
-  for (const owner of owners) for (const type of view.types(owner)) yield view.rrset(owner, type)!;
-  if (owners.some((owner) => equalName(owner, view.apex))) return;
-
-  for (const type of [Type.SOA, Type.NS]) {
-    const rrset = view.rrset(view.apex, type);
-    if (rrset !== null) yield rrset;
-  }
 }

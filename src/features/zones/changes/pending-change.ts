@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+/** A change of records that is being evaluated: the zone before and after it, seen without changing the zone. */
+
+import { steeredKind, steeredOwner } from "../../../compile/steered-owners.ts";
+import type { WantedZone } from "../../../dataplane/transfer-link.ts";
+import { Type } from "../../../dns/iana.ts";
+import { lowerName, nameToText } from "../../../dns/names.ts";
+import { namesAt, ownersBelow } from "../../../resource/steered-names.ts";
+import type { SteeredNames } from "../../../resource/types.ts";
+import type { Children } from "../../../review/children.ts";
+import { type Zones } from "../../../review/pointers.ts";
+import { baseOf } from "../../../store/zone-rows.ts";
+import type { Log } from "../../../telemetry/log.ts";
+import { type UpdateView } from "../../../transfer/update.ts";
+import type { ZoneDiff } from "../../../zone/diff.ts";
+import { isSteeredAway } from "../../../zone/exclusion.ts";
+import { type RRset } from "../../../zone/records.ts";
+import { type SteeredTypes, typesOfKind } from "../../../zone/steered.ts";
+import type { SteeredOwner } from "../../../zone/value.ts";
+import type { StoredZone } from "./stored-zone.ts";
+
+/** What the evaluation needs beside the records of the zone. */
+export interface ChangeContext {
+  readonly zone: WantedZone;
+  /** The records have the signatures of another signer. */
+  readonly isSigned: boolean;
+  readonly children: Children;
+  readonly served: Zones;
+  readonly log: Log;
+}
+
+/** A change whose difference is known, but not yet applied to `stored`. */
+export interface PendingChange {
+  readonly stored: StoredZone;
+  readonly before: ZoneVersion;
+  readonly after: ZoneVersion;
+  readonly diff: ZoneDiff;
+}
+
+/** The zone before or after a change. */
+export interface ZoneVersion {
+  readonly view: UpdateView;
+  readonly steering: Steering;
+}
+
+/** The steered names of a zone, and the types that their policies answer. */
+export interface Steering extends Pick<SteeredTypes, "typesOf"> {
+  readonly names: SteeredNames;
+}
+
+export function createSteering(names: SteeredNames = []): Steering {
+  const typesOf = (owner: Uint8Array): readonly number[] =>
+    names.length === 0 ? [] : typesOfKind(steeredKind(namesAt(names, nameToText(owner))));
+  return { names, typesOf };
+}
+
+/** Hides the stored RRsets that are not served, because a policy answers them before and after the change. */
+export function withoutSteeredRows(
+  view: UpdateView,
+  before: Steering,
+  after: Steering,
+): UpdateView {
+  if (before.names.length === 0) return view;
+
+  const isSteered = (owner: Uint8Array, type: number): boolean =>
+    [before, after].every(({ typesOf }) => isSteeredAway(typesOf(owner), type));
+  return {
+    apex: view.apex,
+    below: view.below,
+    rrset: (owner, type) => (isSteered(owner, type) ? null : view.rrset(owner, type)),
+    types: (owner) => view.types(owner).filter((type) => !isSteered(owner, type)),
+  };
+}
+
+/** Shows the zone as it is after a difference, without changing it. */
+export function withDiff(view: UpdateView, { removed, added }: ZoneDiff): UpdateView {
+  /** By owner and type; null for a removed RRset. */
+  const changed = new Map<string, Map<number, RRset | null>>();
+  const change = ({ owner, type }: RRset, rrset: RRset | null): void => {
+    const name = nameToText(owner);
+    changed.set(name, (changed.get(name) ?? new Map<number, RRset | null>()).set(type, rrset));
+  };
+  for (const rrset of removed) change(rrset, null);
+  for (const rrset of added) change(rrset, rrset);
+
+  const rrset = (owner: Uint8Array, type: number): RRset | null => {
+    const replacement = changed.get(nameToText(owner))?.get(type);
+    return replacement === undefined ? view.rrset(owner, type) : replacement;
+  };
+  const types = (owner: Uint8Array): number[] => {
+    const all = new Set([...view.types(owner), ...(changed.get(nameToText(owner))?.keys() ?? [])]);
+    return [...all].filter((type) => rrset(owner, type) !== null);
+  };
+  return { apex: view.apex, below: view.below, rrset, types };
+}
+
+/** Leaves the SOA out of a difference if only its serial has changed, which the requester has not asked for. */
+export function withoutSerial({ removed, added }: ZoneDiff): ZoneDiff {
+  const findSoa = (sets: readonly RRset[]) => sets.find(({ type }) => type === Type.SOA) ?? null;
+  if (baseOf(findSoa(removed)) !== baseOf(findSoa(added))) return { removed, added };
+
+  const dropSoa = (sets: readonly RRset[]) => sets.filter(({ type }) => type !== Type.SOA);
+  return { removed: dropSoa(removed), added: dropSoa(added) };
+}
+
+/** Lists each changed owner once. A new serial alone does not count as a change of the apex. */
+export function listChangedOwners(diff: ZoneDiff): Uint8Array[] {
+  const { removed, added } = withoutSerial(diff);
+  return [
+    ...new Map([...removed, ...added].map(({ owner }) => [nameToText(owner), owner])).values(),
+  ];
+}
+
+/** Lists the steered names at these owners, and those that a delegation or DNAME at one of them hides. */
+export function listSteeredNear(
+  { view, steering: { names } }: ZoneVersion,
+  owners: readonly Uint8Array[],
+): readonly SteeredOwner[] {
+  if (names.length === 0) return [];
+
+  const hidesNames = (owner: Uint8Array): boolean =>
+    view.rrset(owner, Type.DNAME) !== null ||
+    (owner.length > view.apex.length && view.rrset(owner, Type.NS) !== null);
+  const own = owners.map((owner) => nameToText(lowerName(owner)));
+  const below = owners
+    .filter(hidesNames)
+    .flatMap((owner) => ownersBelow(names, nameToText(lowerName(owner))));
+  return [...new Set([...own, ...below])].flatMap((name) => namesAt(names, name)).map(steeredOwner);
+}

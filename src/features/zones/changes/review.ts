@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reviews a change of records that has an author. Harms, such as a name that loses its last address, can need
+ * force. Findings are the new warnings of `azimuth check`.
+ */
+
+import { Type } from "../../../dns/iana.ts";
+import { isSubdomain } from "../../../dns/names.ts";
+import type { ChangeResult } from "../../../documents/documents.ts";
+import { rrsetText } from "../../../merge/records/judge.ts";
+import { changedNames } from "../../../resource/steered-names.ts";
+import { type RecordsAt, withZone } from "../../../review/pointers.ts";
+import {
+  allOf,
+  type ChangedZone,
+  createRecordReview,
+  givesAddress,
+  isDelegated,
+  isPointer,
+  reviewRecords,
+} from "../../../review/records.ts";
+import type { ZoneDiff } from "../../../zone/diff.ts";
+import { type RRset, rrsetKey } from "../../../zone/records.ts";
+import { newFindings } from "./findings.ts";
+import {
+  type ChangeContext,
+  listChangedOwners,
+  listSteeredNear,
+  type PendingChange,
+  withoutSerial,
+  type ZoneVersion,
+} from "./pending-change.ts";
+import type { StoredZone } from "./stored-zone.ts";
+
+export interface ReviewedResult extends ChangeResult {
+  /** One of the warnings says that the new target of a CNAME or ALIAS does not exist. */
+  readonly hasDanglingTarget?: true;
+}
+
+/** The harms of a change, and the effects that only the control thread can judge. */
+interface Harms extends Pick<ReviewedResult, "aliases" | "repointed" | "hasDanglingTarget"> {
+  readonly harms: readonly string[];
+}
+
+export const NO_HARMS: Harms = { harms: [] };
+
+export function reviewHarms(
+  { children, served }: ChangeContext,
+  { stored, before, after, diff }: PendingChange,
+): Harms {
+  const changed = withoutSerial(diff);
+  const changedSteering = changedNames(before.steering.names, after.steering.names);
+  const resteered = Array.from(changedSteering, ([owner]) => owner);
+  if (resteered.length === 0 && onlyReplacesValues(changed)) return NO_HARMS;
+
+  const { apex } = before.view;
+  const isResteered = after.steering !== before.steering;
+  const zone: ChangedZone = {
+    apex,
+    children,
+    typesAfter: (owner) => [...after.view.types(owner), ...after.steering.typesOf(owner)],
+    versions: [
+      withZone(served, apex, createNameReader(stored, before)),
+      withZone(served, apex, createNameReader(stored, after, diff, isResteered)),
+    ],
+    // A name without a node has no names below it, so the zone need not be searched.
+    below: (cut) => (children.isZone(cut) || !stored.hasNode(cut) ? null : before.view.below(cut)),
+  };
+
+  const { harms, aliases, repointed: allRepointed } = reviewRecords(changed, resteered, zone);
+  const repointed = allRepointed.filter(({ ends }) => !("unknown" in ends[1]));
+  return {
+    harms,
+    ...(aliases.ended.size > 0 && { aliases }),
+    ...(repointed.length > 0 && { repointed }),
+    ...(harms.length > 0 && addsDanglingTarget(changed, zone) && { hasDanglingTarget: true }),
+  };
+}
+
+/** Whether a name that had an address becomes a CNAME or ALIAS whose target does not exist. */
+function addsDanglingTarget({ added }: ZoneDiff, zone: ChangedZone): boolean {
+  const recordsBefore = zone.versions[0](zone.apex)!;
+  const review = createRecordReview(zone);
+  for (const { owner, type, rdatas } of added) {
+    if (isPointer(type) && allOf(recordsBefore(owner)).some(givesAddress))
+      review.point(owner, type, rdatas[0]!);
+  }
+  return review.result().harms.length > 0;
+}
+
+/** Lists the warnings of `azimuth check` that the change causes, except those on the RRset of `hidden`. */
+export function listNewFindings(
+  { before, after, diff }: PendingChange,
+  hidden: ChangeResult | null,
+): readonly string[] {
+  if (onlyReplacesValues(withoutSerial(diff))) return [];
+
+  const steeredAt = (owners: readonly Uint8Array[]) => listSteeredNear(after, owners);
+  const findings = newFindings([before.view, after.view], listChangedOwners(diff), steeredAt);
+  if (hidden === null) return findings;
+
+  // A finding on an RRset begins with its name and type. `hidden` already says that this RRset is not served.
+  const subject = `${rrsetText(hidden.about!.set!)} `;
+  return findings.filter((finding) => !finding.startsWith(subject));
+}
+
+/** Most changes only replace the addresses or texts of existing RRsets. They need no review. */
+function onlyReplacesValues({ removed, added }: ZoneDiff): boolean {
+  const isReplaced = (set: RRset, i: number): boolean =>
+    [Type.A, Type.AAAA, Type.TXT].some((type) => type === set.type) &&
+    rrsetKey(set) === rrsetKey(removed[i]!);
+  return removed.length === added.length && added.every(isReplaced);
+}
+
+/** Returns the function by which the review reads a name. The last two arguments describe a changed version. */
+function createNameReader(
+  stored: StoredZone,
+  { view, steering }: ZoneVersion,
+  { removed, added }: ZoneDiff = { removed: [], added: [] },
+  isResteered = false,
+): RecordsAt {
+  return (owner) => {
+    const records = view.types(owner);
+    const pointer = records.find(isPointer);
+    return {
+      records,
+      steered: steering.typesOf(owner),
+      target: pointer === undefined ? null : view.rrset(owner, pointer)!.rdatas[0]!,
+      isDelegated: isDelegated(owner, view.apex, (name) => view.types(name)),
+      dname: view.rrset(owner, Type.DNAME)?.rdatas[0] ?? null,
+      hasNamesBelow() {
+        const isBelow = (set: RRset): boolean => isSubdomain(set.owner, owner);
+        if (added.some(isBelow)) return true;
+
+        // The search reads the whole zone, so it runs only if the change may have removed the last name.
+        if (!removed.some(isBelow) && !isResteered) return stored.hasNode(owner);
+        return Iterator.from(view.below(owner)).some(
+          (name) => view.types(name).length + steering.typesOf(name).length > 0,
+        );
+      },
+    };
+  };
+}
