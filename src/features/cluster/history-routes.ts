@@ -1,5 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Routes that compare revisions, and return to an earlier one. */
+/**
+ * The routes that compare two revisions, and that roll back to an earlier one.
+ *
+ * A rollback removes nothing from the history: it makes a new revision with the files of the earlier one.
+ */
+
 import * as z from "zod";
 import { reasonOf } from "../../base/reason.ts";
 import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
@@ -130,23 +135,30 @@ function missingReply(view: ControlView, revision: number | string): Reply {
   return problemReply(404, `There is no revision ${revision}, or it is not kept any more.${hint}`);
 }
 
+/** Finds the revision that the path names, and calls `handle` with it. Otherwise replies with the problem. */
 async function withRevision(
   view: ControlView,
   request: RouteRequest,
-  then: (revision: HistoryRow, history: readonly HistoryRow[]) => Promise<Reply>,
+  handle: (revision: HistoryRow, history: readonly HistoryRow[]) => Promise<Reply>,
 ): Promise<Reply> {
   const text = request.params["revision"]!;
-  if (text !== "latest" && !/^[1-9]\d{0,8}$/.test(text)) {
+  const isLatest = text === "latest";
+  if (!isLatest && !/^[1-9]\d{0,8}$/.test(text)) {
     return fieldReply("revision", `${JSON.stringify(text)} is not a revision number.`);
   }
+
   return answer(view.get(service), { kind: "history" }, (history) => {
-    const found =
-      text === "latest" ? currentRevision(history) : history.find((row) => row.number === +text);
-    if (found === undefined) return missingReply(view, text);
-    return then(found, history).catch((error) => problemReply(404, `${reasonOf(error)}.`));
+    const revision = isLatest
+      ? currentRevision(history)
+      : history.find(({ number }) => number === Number(text));
+    if (revision === undefined) return missingReply(view, text);
+
+    // The history may list a revision whose files this server lacks.
+    return handle(revision, history).catch((error) => problemReply(404, `${reasonOf(error)}.`));
   });
 }
 
+/** One page of the files in which two revisions differ. With `hasLines`, also the lines that differ. */
 function changesReply(
   view: ControlView,
   request: RouteRequest,
@@ -154,15 +166,17 @@ function changesReply(
   hasLines: boolean,
 ): Promise<Reply> {
   return withRevision(view, request, async ({ number: to, tree: after }, history) => {
-    const { from = revisionBefore(history, to) } = query;
+    const from = query.from ?? revisionBefore(history, to);
     const before = from === 0 ? "" : history.find(({ number }) => number === from)?.tree;
     if (before === undefined) return missingReply(view, from);
+
     const job = { before, after, find, limit, offset: Number(cursor), hasLines };
-    return jsonReply({ from, to, ...(await view.get(service).compare("diff", job)) });
+    const page = await view.get(service).compare("diff", job);
+    return jsonReply({ from, to, ...page });
   });
 }
 
-/** As with the command, what cannot be found out is reported, and stops nothing. */
+/** Finds what a rollback would do. A review that fails is reported in `doubts`, and does not stop the rollback. */
 async function planRollback(
   view: ControlView,
   target: HistoryRow,
@@ -170,21 +184,25 @@ async function planRollback(
 ): Promise<RollbackDocument> {
   const cluster = view.get(service);
   const inForce = currentRevision(history)!;
-  const { number, rollout: { percent = 0 } = {} } = history.at(-1)!;
-  const trees = { before: inForce.tree, after: target.tree };
-  const changes = await cluster.compare("changes", trees);
-  const doubts: string[] = [];
+  const latest = history.at(-1)!;
+  const percent = latest.rollout?.percent ?? 0;
+  const isRollingOut = percent > 0 && percent < 100;
+
+  const changes = await cluster.compare("changes", { before: inForce.tree, after: target.tree });
   const preview = await cluster.preview(changes);
   const effects = preview.kind === "answer" ? (preview.value as PreviewDocument) : null;
+
+  const doubts: string[] = [];
   if (effects === null || effects.missing.length > 0) {
     const why = preview.kind === "answer" ? "this server lacks a file" : preview.detail;
     doubts.push(`cannot tell what the files do: ${why}`);
   }
+
   return {
     revision: target.number,
     inForce: inForce.number,
     changedFiles: changes.size,
-    withdraws: percent > 0 && percent < 100 ? { revision: number, percent } : null,
+    withdraws: isRollingOut ? { revision: latest.number, percent } : null,
     overridden: effects?.overridden ?? [],
     broken: effects?.broken ?? [],
     ...(effects?.harms && { harms: effects.harms }),
@@ -194,34 +212,51 @@ async function planRollback(
   };
 }
 
+/**
+ * Carries out a plan. A running rollout is withdrawn first, but only if the caller has named it.
+ *
+ * Example: revision 7 is in force, and 8 is being rolled out. A rollback to 6 needs `withdraws: 8`, and makes
+ * revision 9. A rollback to 7 only withdraws 8. A rollback to 8 is refused, since that would be a promotion.
+ */
 async function rollBack(
   view: ControlView,
   { caller, ifMatch }: RouteRequest,
   body: z.infer<typeof rollbackBody>,
-  { revision, inForce, changedFiles, withdraws, broken, ...plan }: RollbackDocument,
+  plan: RollbackDocument,
   history: readonly HistoryRow[],
 ): Promise<Reply> {
+  const { revision, inForce, changedFiles, withdraws, broken } = plan;
   const cluster = view.get(service);
+
+  // An invalid If-Match gives a reply instead of a number.
   const base = baseIn(ifMatch) ?? inForce;
   if (typeof base !== "number") return base;
   if (base !== inForce) return resultReply(base, { kind: "conflict", current: inForce });
-  if (withdraws !== null && (withdraws.revision !== body.withdraws || body.withdraws === revision))
-    return resultReply(base, { kind: "busy", ...withdraws });
+
+  if (withdraws !== null) {
+    const isNamed = body.withdraws === withdraws.revision;
+    const isTarget = body.withdraws === revision;
+    if (!isNamed || isTarget) return resultReply(base, { kind: "busy", ...withdraws });
+  }
   if (broken.length > 0 && !body.force) return breaksReply(broken);
-  const who = {
+
+  const origin = {
     author: authorOf(body.author, caller),
     reason: rollbackReason(revision, body.reason),
   };
   if (withdraws !== null) {
-    const move = { kind: "move", percent: 0, revision: withdraws.revision, ...who } as const;
+    const move = { kind: "move", percent: 0, revision: withdraws.revision, ...origin } as const;
     const moved = await answer(cluster, move, jsonReply);
     if (moved.status !== 200) return moved;
   }
+
   if (changedFiles === 0) {
     return { ...jsonReply(revisionOf(currentRevision(history)!)), headers: { etag: `"${base}"` } };
   }
+
+  // The cluster thread looks up the list of files by `filesOf`.
   const files = { files: [], contents: [], filesOf: revision };
-  return answer(cluster, { kind: "change", base, ...who, ...files }, (result) =>
-    resultReply(base, result, warningsOf({ ...plan, broken })),
+  return answer(cluster, { kind: "change", base, ...origin, ...files }, (result) =>
+    resultReply(base, result, warningsOf(plan)),
   );
 }

@@ -2,8 +2,8 @@
 /**
  * Shows the server's review of the files before `apply` and `rollback`.
  *
- * To remove a name is an ordinary change, and scripts do it with `--yes`. So a loss of addresses stops the command
- * only where the operator has asked for care: with `--keep-addresses`, or in a staged rollout.
+ * Removing a name is an ordinary change, and scripts do it with `--yes`. So a loss of addresses stops the command
+ * only with `--keep-addresses` or `--staged`. Anything in the list `broken` stops it unless `--force` is given.
  */
 
 import type { Fault } from "../../base/faults.ts";
@@ -20,19 +20,24 @@ export interface ReviewOptions {
   readonly keepAddresses?: true;
   readonly staged?: true;
   readonly force?: true;
-  /** The check of the command has left files to the server. What that lacks is then an error. */
+  /** The command could not check some files, such as secrets. It is then an error if the server lacks them. */
   readonly isCheckPartial?: boolean;
 }
 
-/** Each round may find files that those of the last one include. */
+/** The server asks for files in rounds, because each file that it gets may include others. */
 const ROUNDS_MAX = 20;
 
-/** Null if the change must not be made, or else what its request has to say. */
+/** The options for the request that makes the change; null if the change must not be made. */
 type Verdict = { readonly force?: true } | null;
 
+/** The server's review. A string is the reason why it failed; null means that the server is too old for one. */
+type Preview = PreviewDocument | string | null;
+
 /**
- * `printed`: by the command's own check. Changes by API go on while `question` is open, so the review is repeated
- * after the answer.
+ * Shows the review and asks `question`, if there is one. Changes by API continue while the operator reads,
+ * so the review is repeated after the answer. If it differs, it is shown and confirmed again.
+ *
+ * `printed`: the findings that the command's own check has shown already.
  */
 export async function confirmReview(
   context: ClusterContext,
@@ -41,24 +46,28 @@ export async function confirmReview(
   printed: readonly Fault[],
 ): Promise<Verdict> {
   const { terminal } = context;
-  let confirmed: PreviewDocument | string | null | undefined;
+  let confirmed: Preview | undefined;
   let verdict: Verdict = null;
+
   for (;;) {
-    const preview = await askPreview(context, revisions);
+    const preview = await requestPreview(context, revisions);
     if (sameValue(preview, confirmed)) return verdict;
     if (confirmed !== undefined)
       terminal.err("azimuth: the effects of the change are different now; check them again\n");
+
     verdict = await showReview(context, revisions, preview, options, printed);
     if (verdict === null || options.question === null) return verdict;
+
     if (!(await isConfirmed(terminal, options.question))) return null;
     confirmed = preview;
   }
 }
 
+/** Prints the review, and decides whether the change may be made. */
 async function showReview(
   context: ClusterContext,
   revisions: Revisions,
-  preview: PreviewDocument | string | null,
+  preview: Preview,
   { force, keepAddresses, staged, isCheckPartial }: ReviewOptions,
   printed: readonly Fault[],
 ): Promise<Verdict> {
@@ -68,59 +77,81 @@ async function showReview(
     warn(`nothing was changed${why}`);
     return null;
   };
-  const known = typeof preview === "string" ? null : preview;
-  if (known === null)
+
+  const hasFailed = typeof preview === "string";
+  const review = hasFailed ? null : preview;
+  if (review === null)
     warn(`cannot tell what the new files do: ${preview ?? "the server has an earlier version"}`);
-  const { overridden = [], broken = [], harms = [] } = known ?? {};
-  const found = known?.losses ?? (await compareHere(context, revisions));
-  const losses = typeof found === "string" ? [] : found;
-  for (const line of unprinted(known?.findings ?? [], printed)) warn(line);
+  const { overridden = [], broken = [], harms = [] } = review ?? {};
+
+  const lossesOrFailure = review?.losses ?? (await findLossesLocally(context, revisions));
+  const areLossesUnknown = typeof lossesOrFailure === "string";
+  const losses = areLossesUnknown ? [] : lossesOrFailure;
+
+  for (const line of dropPrintedFindings(review?.findings ?? [], printed)) warn(line);
   if (overridden.length > 0) {
     const lines = overridden.map((line) => `  ${printable(line)}\n`).join("");
-    (json ? terminal.err : terminal.out)(`The files override changes made at run time:\n${lines}`);
+    const print = json ? terminal.err : terminal.out;
+    print(`The files override changes made at run time:\n${lines}`);
   }
-  if (typeof found === "string") warn(`cannot tell whether names lose addresses: ${found}`);
+  if (areLossesUnknown) warn(`cannot tell whether names lose addresses: ${lossesOrFailure}`);
   for (const line of losses) warn(`warning: after this change, ${line}`);
   for (const line of [...harms, ...broken]) if (!losses.includes(line)) warn(`warning: ${line}`);
-  if (typeof found === "string" && keepAddresses)
+
+  if (areLossesUnknown && keepAddresses)
     return refuse(", because --keep-addresses cannot be checked");
-  if (force) return broken.length > 0 || typeof preview === "string" ? { force } : {};
-  if (isCheckPartial && known?.unusable?.length)
+
+  // `force` is sent only if the server needs it. Otherwise it would also cover harm that arises after this review.
+  if (force) return broken.length > 0 || hasFailed ? { force } : {};
+
+  if (isCheckPartial && review?.unusable?.length) {
     return refuse(
       ", because the server lacks a secret, database or option that the files need. Add it there, or use --force",
     );
+  }
   if (losses.length > 0 && (keepAddresses || staged))
     return refuse(", because names would lose addresses. If this is intended, use --force");
-  return broken.length > 0 ? refuse(". If this is intended, use --force") : {};
+  if (broken.length > 0) return refuse(". If this is intended, use --force");
+  return {};
 }
 
-/** The server also knows the zones and records of the API. It has other paths, so places are not compared. */
-function unprinted(findings: readonly string[], printed: readonly Fault[]): readonly string[] {
-  const known = new Set(printed.map(({ key, detail }) => `${key} ${detail}`.trim()));
+/**
+ * The server finds more than the command's check, because it also knows the zones and records of the API.
+ * Its files have other paths, so only the key and the detail of a finding are compared.
+ */
+function dropPrintedFindings(
+  findings: readonly string[],
+  printed: readonly Fault[],
+): readonly string[] {
+  const printedTexts = new Set(printed.map(({ key, detail }) => `${key} ${detail}`.trim()));
   return findings.filter((line) => {
-    const finding = /\b(?:warning|error) ([A-Z].*)/s.exec(line)?.[1];
-    // A long list ends with the number of the rest, which the check has printed in full.
-    return finding === undefined ? known.size === 0 : !known.has(finding);
+    const keyAndDetail = /\b(?:warning|error) ([A-Z].*)/s.exec(line)?.[1];
+    // A line without a key counts the findings that the server left out. The check has printed those in full.
+    if (keyAndDetail === undefined) return printedTexts.size === 0;
+    return !printedTexts.has(keyAndDetail);
   });
 }
 
-async function compareHere(context: ClusterContext, revisions: Revisions) {
-  const [old, next] = [revisions.before, revisions.after].map((files) =>
-    new Map(files).get(SHARED_CONFIG_NAME),
-  );
-  if (old === undefined || old === next) return [];
+/** Finds the names that lose addresses, if the server has not. A string is the reason of a failure. */
+async function findLossesLocally(context: ClusterContext, revisions: Revisions) {
+  const oldConfig = new Map(revisions.before).get(SHARED_CONFIG_NAME);
+  const newConfig = new Map(revisions.after).get(SHARED_CONFIG_NAME);
+  if (oldConfig === undefined || oldConfig === newConfig) return [];
+
   const readers = await context.actions.readers();
-  const get = async (path: string): Promise<unknown> => {
+  const getDocument = async (path: string): Promise<unknown> => {
     const reply = await request(context, `/api/v1/${path}`);
     return reply.kind === "document" ? reply.document : null;
   };
-  const lookups = await get("lookups");
-  const endpoints = readers.endpoints(await get("endpoints"));
-  const status = readers.status(await get("status"));
-  if (endpoints === null && status !== null)
+  const lookups = await getDocument("lookups");
+  const endpoints = readers.endpoints(await getDocument("endpoints"));
+  const status = readers.status(await getDocument("status"));
+  if (endpoints === null && status !== null) {
     context.terminal.err(
       "azimuth: the server reports no health, so all endpoints are assumed healthy\n",
     );
+  }
+
   return context.actions.localLosses(revisions, {
     endpoints: endpoints ?? [],
     forced: status?.forced ?? [],
@@ -128,31 +159,31 @@ async function compareHere(context: ClusterContext, revisions: Revisions) {
   });
 }
 
-/** Null from a server that has no store. A text is the reason of a failure. */
-async function askPreview(
+/** Asks the server for its review, and sends it the files that it needs for that. */
+async function requestPreview(
   context: ClusterContext,
   { before, after, read }: Revisions,
-): Promise<PreviewDocument | string | null> {
+): Promise<Preview> {
   const changes = [...treeChanges(new Map(before), new Map(after))];
   const files = changes.flatMap(([path, digest]) => (digest === null ? [] : { path, digest }));
   const removed = changes.flatMap(([path, digest]) => (digest === null ? path : []));
   const readers = await context.actions.readers();
-  for (let left = ROUNDS_MAX; left > 0; left -= 1) {
+
+  for (let round = 0; round < ROUNDS_MAX; round += 1) {
     const reply = await request(context, "/api/v1/revisions/preview", "POST", { files, removed });
     if (reply.kind === "unreachable") return reply.reason;
-    if (reply.kind === "problem")
-      return reply.status === 404 || reply.status === 405 ? null : reply.detail;
+    if (reply.kind === "problem") {
+      const lacksRoute = reply.status === 404 || reply.status === 405;
+      return lacksRoute ? null : reply.detail;
+    }
+
     const preview = readers.preview(reply.document);
     if (preview === null || preview.missing.length === 0) return preview;
+
     for (const digest of preview.missing) {
       const data = await read(digest);
-      const kept = await tryAsk(context, {
-        kind: "keep",
-        digest,
-        size: data.length,
-        offset: 0,
-        data,
-      });
+      const wholeFile = { digest, size: data.length, offset: 0, data };
+      const kept = await tryAsk(context, { kind: "keep", ...wholeFile });
       if (kept.kind !== "answer") return kept.detail;
     }
   }

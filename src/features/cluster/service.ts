@@ -1,5 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Connects the parts of the cluster that run in the control thread (control/). */
+/**
+ * The service "cluster" of the control thread. It creates the parts in control/, passes commands, probe
+ * results and ticks to them, and collects their warnings and metrics.
+ *
+ * Every server has this service. Parts that are rarely needed are imported at their first use, to keep
+ * the start short.
+ */
 
 import { reasonOf } from "../../base/reason.ts";
 import type { Cluster } from "../../cluster/access.ts";
@@ -29,12 +35,13 @@ import type { RevisionJobs, RevisionTask } from "./revision-jobs.ts";
 
 /** What the routes of this feature use. Other features see only `Cluster`. */
 export interface ClusterAccess extends Service, Cluster {
-  /** What a revision with these changes would do; the answer is a `PreviewDocument`. */
+  /** Reviews a revision with these changes. The answer is a `PreviewDocument`. */
   preview(changes: TreeChanges): Promise<ClusterReply>;
-  /** The same for all files of a revision. */
+  /** As `preview`, for a revision that is given by all its files. */
   previewFiles(files: Tree): Promise<ClusterReply>;
+  /** Reviews the staged revision as if all clients got it now. */
   reviewPromotion(): Promise<PromotionDocument>;
-  /** Runs a job on the files of two revisions. All share one thread, which ends when it is idle. */
+  /** Runs a job on the files of two revisions. All jobs share one thread, which ends when it is idle. */
   compare<K extends keyof RevisionJobs>(
     kind: K,
     job: Parameters<RevisionJobs[K]>[1],
@@ -42,24 +49,11 @@ export interface ClusterAccess extends Service, Cluster {
 }
 
 export const service = defineService("cluster", (host): ClusterAccess => {
-  const { data, configuration, log, loop, post, services, stateFolder } = host;
-  const staged = createStagedRevision({
-    configFile: data.configFile,
-    stateFolder,
-    log,
-    core: () => loop.core,
-    serving: loop.serving,
-    apply: configuration.apply,
-    report: (loaded) => post({ kind: "stage-loaded", ...loaded }),
-    expand: host.composer.preview,
-    withOverrides(next) {
-      const [files, merged] = [next?.state ?? null, services.get(resourceService).stage(next)];
-      for (const part of [host.storedZones, loop.rows]) part.stage(files);
-      host.rollout.stage(files, merged?.state ?? null);
-      return merged;
-    },
-  });
+  const { data, configuration, log, post, services, stateFolder } = host;
+
+  const staged = openStagedRevision(host);
   host.composer.use("rollout", { extend: staged.extend });
+
   const drains = services.get(drainService);
   const cluster = createClusterService({
     ...data,
@@ -68,8 +62,10 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     onStaged: staged.order,
   });
   drains.delegate(cluster.force);
+
   const certificates = watchCertificates("cluster", () => data.node, configuration.state, log);
   const strategies = services.get(strategyService);
+  // A lag without a reason is a change that is still on its way into the table.
   const storeVersion = (): number | null =>
     services.storeLags().every(({ reason }) => reason !== undefined)
       ? host.store.head().version
@@ -82,31 +78,56 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     { ...host, cluster, certificates, strategies, storeVersion, reportPart, signedZones },
     host.reloadFiles,
   );
-  const firstRows = createFirstRows(host, cluster, "follow" in (data.node.cluster ?? {}));
-  const load = exchangeLoad(host);
+  const awaitsFirstRows = createFirstRows(host, cluster, isFollower(host));
+  const load = openLoadExchange(host);
+
   let pool: ReturnType<typeof createPool> | undefined;
   const compare: ClusterAccess["compare"] = (kind, job) => {
     pool ??= createPool(host.entries.compiler);
     return pool.run({ kind, stateFolder, job } satisfies RevisionTask, { name: "revisions" });
   };
-  const earlier = () => cluster.ask({ kind: "earlier-servers" }).then(earlierIn);
+  const earlier = () => cluster.ask({ kind: "earlier-servers" }).then(readEarlierServers);
   const repair = createExportRepair({ ...host, ask: cluster.ask, compare, earlier });
   const reviews = createReviews(() => ({ ...host, ask: cluster.ask, repair }), compare);
-  const ofFleet = fleetSymptoms(host, cluster.ask);
+
+  const findFleetSymptoms = watchFleetSymptoms(host, cluster.ask);
   const surveys = data.node.cluster ? openSurveys(host) : null;
+
   return {
-    onStore: (changes) => repair?.note(changes),
+    // The interface for other features.
+    standing: cluster.standing,
+    role: cluster.role,
+    ask: cluster.ask,
     survey: (question) => surveys?.ask(question) ?? null,
     earlierServers: async () => (await earlier())?.names ?? [],
+    awaitsFirstRows: () => Boolean(configuration.state.loaded.revision) && awaitsFirstRows(),
+
+    // The interface for the routes of this feature.
+    compare,
+    ...reviews,
+
+    // The hooks of a service.
+    configured: createOwnFilesKeeper(host, compare),
+    onStore: (changes) => repair?.note(changes),
     onCommand(command) {
-      if (command.kind === "revision") void revisions.load(command.revision);
-      else if (command.kind === "load-news") load.take(command);
-      else if (command.kind === "revision-proposed") {
-        void import("./control/serials.ts").then(({ keepSerials }) => keepSerials(host, command));
-      } else if (command.kind === "promotion-proposed") {
-        const report = { kind: "promotion-reviewed", id: command.id } as const;
-        void reviews.reviewPromotion().then((review) => post({ ...report, ...review }));
-      } else cluster.take(command);
+      switch (command.kind) {
+        case "revision":
+          void revisions.load(command.revision);
+          break;
+        case "load-news":
+          load.take(command);
+          break;
+        case "revision-proposed":
+          void import("./control/serials.ts").then(({ keepSerials }) => keepSerials(host, command));
+          break;
+        case "promotion-proposed": {
+          const report = { kind: "promotion-reviewed", id: command.id } as const;
+          void reviews.reviewPromotion().then((review) => post({ ...report, ...review }));
+          break;
+        }
+        default:
+          cluster.take(command);
+      }
     },
     onProbes(report) {
       if (report.kind === "outcomes") cluster.probed(report.outcomes);
@@ -126,55 +147,77 @@ export const service = defineService("cluster", (host): ClusterAccess => {
       ...(signedZones?.warnings() ?? []),
       ...load.warnings(),
     ],
+    symptoms: async () => [
+      ...certificates.symptoms(),
+      ...warned("cluster", [...(signedZones?.warnings() ?? []), ...load.warnings()]),
+      ...(await findFleetSymptoms()),
+    ],
+    reportPart: () => ({ version, ...reportOwnZones(host) }),
     close() {
       void pool?.destroy();
       surveys?.close();
       return signedZones?.close();
     },
-    compare,
-    configured: keepOwnFiles(host, compare),
-    symptoms: async () => [
-      ...certificates.symptoms(),
-      ...warned("cluster", [...(signedZones?.warnings() ?? []), ...load.warnings()]),
-      ...(await ofFleet()),
-    ],
-    reportPart: () => ({ version, ...ownZones(host) }),
-    standing: cluster.standing,
-    role: cluster.role,
-    awaitsFirstRows: () => Boolean(configuration.state.loaded.revision) && firstRows(),
-    ask: cluster.ask,
-    ...reviews,
   };
 });
 
-/** A follower has no answer, and passes its changes on to a voter. */
-const earlierIn = (reply: ClusterReply) =>
-  reply.kind === "answer" ? (reply.value as Earlier) : null;
+const isFollower = ({ data }: Host): boolean => "follow" in (data.node.cluster ?? {});
+
+/** Serves the revision of a rollout to its share of the clients, merged with the changes made by API. */
+function openStagedRevision(host: Host) {
+  const { data, configuration, log, loop, post, services, stateFolder } = host;
+  return createStagedRevision({
+    configFile: data.configFile,
+    stateFolder,
+    log,
+    core: () => loop.core,
+    serving: loop.serving,
+    apply: configuration.apply,
+    report: (loaded) => post({ kind: "stage-loaded", ...loaded }),
+    expand: host.composer.preview,
+    withOverrides(next) {
+      const files = next?.state ?? null;
+      const merged = services.get(resourceService).stage(next);
+
+      host.storedZones.stage(files);
+      loop.rows.stage(files);
+      host.rollout.stage(files, merged?.state ?? null);
+      return merged;
+    },
+  });
+}
+
+/** Null on a follower, which does not know the versions. It passes its changes on to a voter, which does. */
+function readEarlierServers(reply: ClusterReply): Earlier | null {
+  return reply.kind === "answer" ? (reply.value as Earlier) : null;
+}
 
 function createReviews(
-  previewer: () => Previewer,
+  getPreviewer: () => Previewer,
   compare: ClusterAccess["compare"],
 ): Pick<ClusterAccess, "preview" | "previewFiles" | "reviewPromotion"> {
-  const previews = () => import("./control/preview.ts");
+  const importPreview = () => import("./control/preview.ts");
   return {
-    preview: async (changes) => (await previews()).preview(previewer(), changes),
-    previewFiles: async (files) => (await previews()).previewFiles(previewer(), files),
+    preview: async (changes) => (await importPreview()).preview(getPreviewer(), changes),
+    previewFiles: async (files) => (await importPreview()).previewFiles(getPreviewer(), files),
     async reviewPromotion() {
       const { reviewPromotion } = await import("./control/promotion.ts");
-      return reviewPromotion(previewer(), (trees) => compare("changes", trees));
+      return reviewPromotion(getPreviewer(), (trees) => compare("changes", trees));
     },
   };
 }
 
-const OWN_ZONES_MAX = 100;
-/** Servers send each other their reports every second. */
-const ENDED_MAX = 10;
+/**
+ * Saves the server's own files when its first revision replaces them, for `azimuth rollback 0`.
+ * A follower saves none, because it cannot make revisions.
+ */
+function createOwnFilesKeeper(host: Host, compare: ClusterAccess["compare"]) {
+  const { data, log } = host;
+  let servesOwnZones = false;
 
-/** For `azimuth rollback 0`. A follower makes no revisions. */
-function keepOwnFiles({ data, log }: Host, compare: ClusterAccess["compare"]) {
-  let hasOwn = false;
   return ({ revision, state }: LastGood): void => {
-    if (hasOwn && revision !== undefined && !("follow" in (data.node.cluster ?? {}))) {
+    const isFirstRevision = servesOwnZones && revision !== undefined;
+    if (isFirstRevision && !isFollower(host)) {
       compare("keepOwn", data.configFile).catch((error) =>
         log.warn(
           { reason: reasonOf(error) },
@@ -182,31 +225,44 @@ function keepOwnFiles({ data, log }: Host, compare: ClusterAccess["compare"]) {
         ),
       );
     }
-    hasOwn = revision === undefined && state.zones.length > 0;
+
+    servesOwnZones = revision === undefined && state.zones.length > 0;
   };
 }
 
-/** For the review of the first revision, which any server may make. */
-function ownZones({ configuration, review }: Host): Partial<ServerReport> {
+/** Servers send each other their reports every second, so the lists in them must be short. */
+const OWN_ZONES_MAX = 100;
+const ENDED_MAX = 10;
+
+/**
+ * Any server may make the first revision, and its review must name the zones that the others would lose.
+ * So a server reports its own zones before that revision, and afterwards what the revision has removed.
+ */
+function reportOwnZones({ configuration, review }: Host): Partial<ServerReport> {
+  const ended = review.ofJoining();
+  if (ended.length > 0) return { ended: ended.slice(0, ENDED_MAX) };
+
   const { revision, state } = configuration.state.loaded;
-  if (review.ofJoining().length > 0) return { ended: review.ofJoining().slice(0, ENDED_MAX) };
   if (revision !== undefined || state.zones.length === 0) return {};
   return { ownZones: state.zones.slice(0, OWN_ZONES_MAX).map(({ apex }) => apex) };
 }
 
-/** A server without a cluster, or without sources of load, does not load its code. */
-function exchangeLoad(host: Host): LoadExchange {
+/** The exchange is imported only when the server has a cluster and an endpoint with a source of load. */
+function openLoadExchange(host: Host): LoadExchange {
   const { name, cluster } = host.data.node;
   let exchange: LoadExchange | null = null;
-  let isOpened = false;
+  let isImported = false;
+
   return {
     take: (news) => exchange?.take(news),
     reported: (readings) => exchange?.reported(readings),
     warnings: () => exchange?.warnings() ?? [],
     tick() {
       exchange?.tick();
-      if (isOpened || !cluster || host.loop.core.loadTable.plan.endpoints.size === 0) return;
-      isOpened = true;
+      if (isImported || !cluster) return;
+      if (host.loop.core.loadTable.plan.endpoints.size === 0) return;
+
+      isImported = true;
       void import("../../cluster/load/control.ts").then(({ createLoadExchange }) => {
         exchange = createLoadExchange({ ...host, name });
       });
@@ -214,10 +270,14 @@ function exchangeLoad(host: Host): LoadExchange {
   };
 }
 
-function fleetSymptoms(host: Host, ask: ClusterAccess["ask"]): () => Promise<readonly Symptom[]> {
-  let watch: Promise<() => Promise<readonly Symptom[]>> | undefined;
+type FindSymptoms = () => Promise<readonly Symptom[]>;
+
+/** Finds the troubles of the other servers. The watch begins with the first request. */
+function watchFleetSymptoms(host: Host, ask: ClusterAccess["ask"]): FindSymptoms {
+  let watch: Promise<FindSymptoms> | undefined;
   return async () => {
     if (!host.data.node.cluster) return [];
+
     watch ??= import("./control/symptoms.ts").then(({ watchFleet }) => watchFleet(host, ask));
     return (await watch)();
   };

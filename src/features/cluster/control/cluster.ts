@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The cluster as the control thread sees it: common forced states, rollouts,
- * and requests to the raft thread. Without `node.cluster` it does nothing.
+ * The control thread's link to the cluster thread. It sends requests, reads the figures that the cluster
+ * thread publishes in shared memory, applies the forced states of the cluster, and measures rollouts.
+ * Without `node.cluster`, requests get the reply "unreachable", and forced states apply to this server alone.
  */
 
 import { join } from "node:path";
@@ -47,18 +48,18 @@ const MEASURE_MS = 5000;
 export interface ClusterService extends Pick<Cluster, "standing" | "role"> {
   ask(question: ClusterQuestion | VaultQuestion | EarlierQuestion): Promise<ClusterReply>;
   force(request: ForcedRequest): ForcedReply | Promise<ForcedReply>;
-  /** False for a command that is about something else. */
+  /** Handles a command of the cluster thread. Returns false for any other command. */
   take(command: ControlCommand): boolean;
-  /** Results of probes. */
+  /** Passes results of probes to the guards of a rollout. */
   probed(outcomes: readonly Outcome[]): void;
   /** Measures a rollout. */
   tick(): void;
   families(): readonly Family[];
-  /** The latest revision that this server has heard of. */
+  /** The latest revision that this server knows of. */
   latestRevision(): number;
   /** 0 until the thread of the cluster runs. */
   figure(name: keyof Figures): number;
-  /** The clock of the cluster is so much ahead of that of this server. */
+  /** How far the clock of the cluster is ahead of this server's. */
   clockOffsetMs(): number;
 }
 
@@ -71,49 +72,64 @@ export interface ClusterServiceOptions {
   readonly forced: ForcedService;
   readonly now: () => number;
   readonly post: (message: ClusterReport) => void;
-  /** A part of the clients is to get this revision; null: no longer. */
+  /** Called with the revision that a share of the clients must get, and with null when its rollout ends. */
   readonly onStaged: (staged: StagedRevision | null) => void;
 }
 
 export function createClusterService(options: ClusterServiceOptions): ClusterService {
   const { node, loop, forced } = options;
   const { name, cluster = null, stateFolder } = node;
-  const follows = healthRole(node) === "follows";
+  const followsHealth = healthRole(node) === "follows";
   let figures: SharedArrayBuffer | null = null;
+
   const ask: ClusterService["ask"] = async (question) => {
     if (cluster === null) return { kind: "unreachable", detail: "this server has no cluster" };
+
     const { askCluster } = await import("../../../cluster/client.ts");
-    // The API records its requests itself, with their tokens.
+    // The API writes its own audit entry, with the token. The cluster thread must not write a second one.
     const audited = { ...question, isAudited: true };
     return askCluster(join(stateFolder, CONTROL_SOCKET_NAME), audited);
   };
-  const figure: ClusterService["figure"] = (of) => (figures === null ? 0 : figureOf(figures, of));
+  const figure: ClusterService["figure"] = (key) => (figures === null ? 0 : figureOf(figures, key));
+
   const stage = createStageMeter(options);
   const shared = createSharedForced({
     core: loop.core,
     forced,
     name,
     ask: cluster === null ? null : ask,
-    follows: cluster !== null && "follow" in cluster ? cluster.follow.map((one) => one.name) : [],
+    follows: cluster !== null && "follow" in cluster ? cluster.follow.map(({ name }) => name) : [],
   });
+
   return {
     ask,
-    standing: createStanding(cluster, () => figures),
-    role: () => roleOf(cluster, figures),
+    standing: createStandingCheck(cluster, () => figures),
+    role: () => readRole(cluster, figures),
     latestRevision: () => figure("revision"),
     figure,
     force: shared.order,
     clockOffsetMs: shared.clockOffsetMs,
     take(command) {
-      if (command.kind === "cluster-figures") figures = command.figures;
-      else if (command.kind === "shared-forced") shared.agreed(command);
-      else if (command.kind === "cluster-clock") shared.setClock(command.offsetMs);
-      else if (command.kind === "staged") {
-        stage.revision = command.staged?.revision ?? null;
-        options.onStaged(command.staged);
-      } else if (command.kind === "rollout-moved") options.transitions.record(turnOf(command));
-      else return false;
-      return true;
+      switch (command.kind) {
+        case "cluster-figures":
+          figures = command.figures;
+          return true;
+        case "shared-forced":
+          shared.agreed(command);
+          return true;
+        case "cluster-clock":
+          shared.setClock(command.offsetMs);
+          return true;
+        case "staged":
+          stage.revision = command.staged?.revision ?? null;
+          options.onStaged(command.staged);
+          return true;
+        case "rollout-moved":
+          options.transitions.record(describeMove(command));
+          return true;
+        default:
+          return false;
+      }
     },
     probed: stage.probed,
     tick() {
@@ -121,39 +137,48 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
     },
     families: () => [
       ...(figures === null ? [] : clusterFamilies(figures)),
-      ...(follows ? [doubtedFamily(loop.core), ownProbesFamily(loop.core)] : []),
+      ...(followsHealth ? [doubtedFamily(loop.core), ownProbesFamily(loop.core)] : []),
     ],
   };
 }
 
-function createStanding(
+/**
+ * As `readRole`, but a server whose store is stuck counts as "alone". The store is stuck if it lacks changes,
+ * and has the same version as at the previous call.
+ */
+function createStandingCheck(
   cluster: NodeConfig["cluster"],
   figures: () => SharedArrayBuffer | null,
 ): () => Standing {
   let lastVersion = 0;
   return () => {
     const shared = figures();
-    if (shared === null) return roleOf(cluster, shared);
+    if (shared === null) return readRole(cluster, shared);
+
     const version = figureOf(shared, "storeVersion");
     const isStuck = figureOf(shared, "storeMissing") > 0 && version === lastVersion;
     lastVersion = version;
-    return isStuck ? "alone" : roleOf(cluster, shared);
+    return isStuck ? "alone" : readRole(cluster, shared);
   };
 }
 
-function roleOf(cluster: NodeConfig["cluster"], shared: SharedArrayBuffer | null): Standing {
-  if (!cluster || shared === null) return cluster ? "alone" : "leader";
+function readRole(cluster: NodeConfig["cluster"], shared: SharedArrayBuffer | null): Standing {
+  if (!cluster) return "leader";
+  // The cluster thread has not started yet.
+  if (shared === null) return "alone";
+
   const figure = (name: keyof Figures): number => figureOf(shared, name);
   if (!figure("hasLeader") || !figure("storeShared")) return "alone";
   if ("follow" in cluster) return "follower";
   return figure("actsForAll") ? "leader" : "member";
 }
 
-/** Reports what the guards of a rollout compare, now and then. */
+/** Samples the figures that the guards of a rollout compare, and sends them to the cluster thread. */
 function createStageMeter(options: ClusterServiceOptions) {
   const { loop, now, post } = options;
   const meter = createRolloutMeter(loop.core);
   let measuredAt = Number.NEGATIVE_INFINITY;
+
   const stage = {
     /** The staged revision; null without one. */
     revision: null as number | null,
@@ -161,7 +186,8 @@ function createStageMeter(options: ClusterServiceOptions) {
     measure(): void {
       if (now() < measuredAt + MEASURE_MS) return;
       measuredAt = now();
-      const figures = meter.sample(totalsOf(options), stage.revision, now());
+
+      const figures = meter.sample(countAnswers(options), stage.revision, now());
       if (figures !== null) post({ kind: "stage-figures", figures });
     },
   };
@@ -176,23 +202,29 @@ function ownProbesFamily({ following }: Pick<CoreView, "following">): Family {
   return single("azimuth_cluster_own_probes", following?.alone ? 1 : 0);
 }
 
-function turnOf({ revision, from, to, reason }: RolloutMoved): TransitionInput {
-  const stateOf = (percent: number): string => (percent === 0 ? "not served" : `${percent} %`);
-  const turn = { from: stateOf(from), to: to === 0 ? "withdrawn" : stateOf(to), reason };
+/** The entry in the list of transitions for a new stage of a rollout. */
+function describeMove({ revision, from, to, reason }: RolloutMoved): TransitionInput {
+  const describeShare = (percent: number): string => (percent === 0 ? "not served" : `${percent} %`);
+  const turn = { from: describeShare(from), to: to === 0 ? "withdrawn" : describeShare(to), reason };
   return { atMs: Date.now(), kind: "rollout", subject: `revision ${revision}`, ...turn };
 }
 
-/** Answers of all threads. */
-function totalsOf({ readers, xdpReader, loop }: ClusterServiceOptions): AnswerTotals {
+/** Adds up the counters of all threads that answer queries, and of XDP. */
+function countAnswers({ readers, xdpReader, loop }: ClusterServiceOptions): AnswerTotals {
   const { shared } = loop.publisher.memory;
-  const all = [...readers.map(({ reader }) => reader), ...(xdpReader === null ? [] : [xdpReader])];
-  const blocks = all.map((reader) => counterBlock(shared, reader));
-  const sum = (counters: readonly number[]): number =>
-    blocks.reduce((total, block) => total + counters.reduce((all, at) => all + block[at]!, 0), 0);
+  const readerNumbers = readers.map(({ reader }) => reader);
+  if (xdpReader !== null) readerNumbers.push(xdpReader);
+  const blocks = readerNumbers.map((reader) => counterBlock(shared, reader));
+
+  const sum = (counters: readonly number[]): number => {
+    let total = 0;
+    for (const block of blocks) for (const counter of counters) total += block[counter]!;
+    return total;
+  };
   return { answers: sum(ANSWER_COUNTERS), servfail: sum([COUNTER_SERVFAIL]) };
 }
 
-/** Answers to usual queries, by RCODE. */
+/** The counters of answers to ordinary queries, one for each RCODE. */
 const ANSWER_COUNTERS = [
   COUNTER_NOERROR,
   COUNTER_FORMERR,

@@ -1,7 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The review of a next revision: what it would do to answers, and to the changes in the store. Only the zone files
- * that change are read, in a thread of their own.
+ * Reviews a proposed revision: what it would do to answers, and to the changes made at run time. Nothing is changed.
+ *
+ * The review compares two states of the server, before and after the revision. Neither is the files alone, because
+ * the API adds zones, settings and steered names. Only the zone files that change are read, in a separate thread.
+ *
+ * The result sorts its findings into lists:
+ *   overridden  changes made at run time that the files replace
+ *   losses      steered names that lose addresses
+ *   harms       other warnings
+ *   broken      findings that need `force`. With `node.requireForce`, losses and most harms are among them.
  */
 
 import { setImmediate as turn } from "node:timers/promises";
@@ -85,26 +93,30 @@ export interface Previewer extends Host {
   readonly repair: ExportRepair | null;
 }
 
+/** The state of the files, with the zones that the API has added or deleted. */
 type WithApi = ReturnType<Host["storedZones"]["preview"]>;
 type States = readonly [before: DesiredState, after: DesiredState];
 
 const NOTHING: PreviewDocument = { overridden: [], broken: [], losses: [], missing: [] };
-/** Lines of one list; of more the number is given. */
+/** Lines in each list of the result. The rest is only counted. */
 const LINES_MAX = 1000;
 
-/** `staged`: its number, if it is being rolled out. */
+/** `staged`: the number of the revision, if it is being rolled out already. */
 export async function preview(
   host: Previewer,
   changes: TreeChanges,
   staged?: number,
 ): Promise<ClusterReply> {
   if (!host.data.node.cluster) return { kind: "unreachable", detail: "this server has no cluster" };
+
   try {
     host.store.poll();
-    return { kind: "answer", value: await effectsOf(host, changes, staged) };
+    return { kind: "answer", value: await reviewRevision(host, changes, staged) };
   } catch (error) {
     const detail = reasonOf(error);
     if (!host.configuration.state.loaded.node.requireForce) return { kind: "refused", detail };
+
+    // A revision that could not be reviewed may do any harm, so it needs `force` too.
     return {
       kind: "answer",
       value: { overridden: [], broken: unreviewed(detail).warnings, missing: [] },
@@ -112,150 +124,192 @@ export async function preview(
   }
 }
 
-/** The same for all files of a revision. */
+/** As `preview`, for a revision that is given by all its files. */
 export function previewFiles(host: Previewer, files: Tree): Promise<ClusterReply> {
   return preview(host, treeChanges(presentTree(host.stateFolder), files));
 }
 
-async function effectsOf(
+async function reviewRevision(
   host: Previewer,
   changes: TreeChanges,
   staged?: number,
 ): Promise<PreviewDocument> {
   const { configuration, services } = host;
   const { loaded } = configuration.state;
-  const present = presentTree(host.stateFolder);
-  // In a zone folder a file that comes or goes is a zone.
-  const mayChangeZones = ([path, digest]: readonly [string, string | null]): boolean =>
-    path === SHARED_CONFIG_NAME || digest === null || !present.has(path);
-  const read = changes.entries().some(mayChangeZones)
+  const presentFiles = presentTree(host.stateFolder);
+
+  // Read the new configuration, unless only the contents of zone files change. Then `next` stays null.
+  const read = mayChangeConfiguration(changes, presentFiles)
     ? await nextConfigOf(host, { changes })
     : null;
   if (read?.missing.length) return { ...NOTHING, missing: read.missing };
   if (read?.next === null) throw new Error("the new configuration has errors");
-  const tree = changedTree(present, changes);
-  const rollback = await rollbackTo(host, tree);
-  // A rollback and a promotion merge with the changes by API in other ways than other files do.
+
+  // The merge with the changes by API has special rules for a rollback and for a promotion, and needs their numbers.
+  const nextFiles = changedTree(presentFiles, changes);
+  const rollback = await reviewRollback(host, nextFiles);
+  const isRollback = rollback.restores !== undefined;
   const numbers = { revision: staged, restores: rollback.restores };
   const next = read && { ...read.next, state: { ...read.next.state, ...numbers } };
+
+  // Merge the new files with the changes by API. An exported zone that they lack returns to the API, with its names.
   await turn();
   const effects = next && (await services.previewRevision(next));
   const changed = changedZones(host, changes, next);
-  // An exported zone that the files lack returns to the API, and keeps its names.
   const stored = next && host.storedZones.preview(next.state);
   const withApi = stored?.state ?? null;
   const steering: States | null =
     withApi && (effects?.steering ?? [host.storedZones.preview(loaded.state).state, withApi]);
+
+  // Compare all zones that are served, before and after.
   const before = host.loop.core.desired;
-  const after = stored ? allZones(host, stored, effects?.steering?.[1]) : before;
-  const ofAll = zoneChanges(before, after);
-  const lost = lostTargets(before, ofAll, () => services.aliasTargets().keys());
+  const after = stored ? addApiZones(host, stored, effects?.steering?.[1]) : before;
+  const zoneDifferences = zoneChanges(before, after);
+  const lostAliases = lostTargets(before, zoneDifferences, () => services.aliasTargets().keys());
   const owners = steering ? ownersToKnow(...steering) : [];
-  const resteered = ofAll.put.filter(
+  const resteered = zoneDifferences.put.filter(
     ({ apex, steered }) => !sameNames(zoneAt(before, apex)?.steered ?? [], steered),
   );
-  const zones = await inThread(host, {
+
+  // Read the zone files that change.
+  const zones = await reviewZoneFiles(host, {
     changes,
-    zones: nextZones(
+    zones: listNextZones(
       host,
-      [...asServed(changed, before, after), ...reconfiguredZones(host, changed, next, after)],
+      [...keepServedZones(changed, before, after), ...reconfiguredZones(host, changed, next, after)],
       [withApi ?? before, after],
       steering,
-      [...owners, ...lost.owners],
+      [...owners, ...lostAliases.owners],
     ),
     owners,
     steering: new Map(resteered.map(({ apex, steered }) => [apex, { steered }])),
-    unknown: unknownZones(before, ofAll),
-    signed: signedZones(host, changed, after, next?.paths),
+    unknown: unknownZones(before, zoneDifferences),
+    signed: listSignedZones(host, changed, after, next?.paths),
   });
   if (zones.missing.length > 0) return { ...NOTHING, missing: zones.missing };
-  const { preview } = host.composer;
-  const served: States | null = steering && [preview(steering[0]), preview(steering[1])];
-  const stale = served ? staleHarms(host, served, zones.edited) : [];
-  const ofZones = next && (await zoneFindings(host, next, stored!, steering![1]));
-  const harms = [...zones.rejected, ...(ofZones?.harms ?? []), ...stale, ...zones.harms];
+
+  // Collect the harms.
+  const { preview: compose } = host.composer;
+  const composed: States | null = steering && [compose(steering[0]), compose(steering[1])];
+  const stale = composed ? findStaleSecondaries(host, composed, zones.edited) : [];
+  const zoneList = next && (await reviewZoneList(host, next, stored!, steering![1]));
+  const harms = [...zones.rejected, ...(zoneList?.harms ?? []), ...stale, ...zones.harms];
   if (next) harms.push(...staleExport(host.store.reader, loaded.state, next.state));
-  const types = typesAfter(host, withApi ?? before, zones);
-  const { losses, followed } = addressLosses(host, served, types, zones);
+
+  const typesAfter = createTypeLookup(host, withApi ?? before, zones);
+  const { losses, followed } = findAddressLosses(host, composed, typesAfter, zones);
   const files: States = [loaded.state, next?.state ?? loaded.state];
   const isInStore = (apex: string): boolean => host.storedZones.rowOf(apex) !== undefined;
-  const ignored =
-    rollback.restores === undefined ? reviewIgnoredZones(changed, files, after, isInStore) : null;
-  const { unusable = [], warnings: lacking = [] } = next ? reviewServerFiles(host, next, tree) : {};
+  const ignored = isRollback ? null : reviewIgnoredZones(changed, files, after, isInStore);
+  const { unusable = [], warnings: lackingFiles = [] } = next
+    ? reviewServerFiles(host, next, nextFiles)
+    : {};
   harms.push(...followed, ...rollback.harms, ...(ignored?.harms ?? []), ...unusable);
-  addEffects(zones.aliases, lost.effects(types));
-  const refused = loaded.node.requireForce ? [...harms, ...losses] : [];
-  const stranded = reviewAliases(host, zones.aliases, (apex) => zoneAt(after, apex) !== undefined);
-  const warned = [...(refused.length === 0 ? harms : []), ...stranded, ...(ofZones?.idle ?? [])];
-  warned.push(...(ignored?.warnings ?? []), ...lacking);
-  if (changes.size > 0)
-    warned.unshift(...(await mixedVersions(host, next?.state, rollback.restores !== undefined)));
-  warned.push(...(effects?.warnings ?? []), ...rollback.warnings);
-  if (steering) warned.push(...warnOfForcedStates(steering, host.loop.core.forced));
-  const overridden = [
-    ...lostRows(host, changed, withApi),
-    ...steeredAwayRows(host.store.reader, before, ofAll.put, servedNames(host.memory).recordTypes),
-    ...(effects?.overridden ?? []),
+
+  addEffects(zones.aliases, lostAliases.effects(typesAfter));
+  const isServedAfter = (apex: string): boolean => zoneAt(after, apex) !== undefined;
+  const strandedAliases = reviewAliases(host, zones.aliases, isServedAfter);
+
+  // A harm either needs `force` or is a warning. The other findings are always warnings.
+  const needsForce = loaded.node.requireForce ? [...harms, ...losses] : [];
+  const warnings = [
+    ...(changes.size > 0 ? await mixedVersions(host, next?.state, isRollback) : []),
+    ...(needsForce.length === 0 ? harms : []),
+    ...strandedAliases,
+    ...(zoneList?.idle ?? []),
+    ...(ignored?.warnings ?? []),
+    ...lackingFiles,
+    ...(effects?.warnings ?? []),
+    ...rollback.warnings,
+    ...(steering ? warnOfForcedStates(steering, host.loop.core.forced) : []),
   ];
+
+  const { recordTypes: typesBefore } = servedNames(host.memory);
+  const overridden = [
+    ...findLostRows(host, changed, withApi),
+    ...steeredAwayRows(host.store.reader, before, zoneDifferences.put, typesBefore),
+    ...(effects?.overridden ?? []),
+    ...zones.overridden,
+  ];
+
   return {
-    overridden: firstOf([...overridden, ...zones.overridden]),
-    broken: firstOf([...refused, ...(effects?.broken ?? [])]),
-    ...(warned.length > 0 && { harms: firstOf(warned) }),
-    losses: firstOf(losses),
-    ...(zones.rejected.length > 0 && { rejected: firstOf(zones.rejected) }),
-    ...(unusable.length > 0 && { unusable: firstOf(unusable) }),
-    ...(zones.faults.length > 0 && { findings: firstOf(zones.faults.map(faultLine)) }),
+    overridden: limitLines(overridden),
+    broken: limitLines([...needsForce, ...(effects?.broken ?? [])]),
+    ...(warnings.length > 0 && { harms: limitLines(warnings) }),
+    losses: limitLines(losses),
+    ...(zones.rejected.length > 0 && { rejected: limitLines(zones.rejected) }),
+    ...(unusable.length > 0 && { unusable: limitLines(unusable) }),
+    ...(zones.faults.length > 0 && { findings: limitLines(zones.faults.map(faultLine)) }),
     missing: [],
   };
 }
 
-/** `restores`: the first revision that has had these files in force. */
-async function rollbackTo(host: Previewer, tree: Tree) {
-  const history = await host.ask({ kind: "history" });
-  const revisions = history.kind === "answer" ? (history.value as readonly HistoryRow[]) : [];
-  const digest = treeDigest(tree);
-  const found = host.repair && (await reviewReturn(host, host.repair, revisions, digest));
-  return { restores: firstWithFiles(revisions, digest), harms: [], warnings: [], ...found };
+/** Adding or removing a file counts too, because each file in a zone folder is a zone. */
+function mayChangeConfiguration(changes: TreeChanges, presentFiles: Tree): boolean {
+  return changes.entries().some(([path, digest]) => {
+    const isAddedOrRemoved = digest === null || !presentFiles.has(path);
+    return path === SHARED_CONFIG_NAME || isAddedOrRemoved;
+  });
 }
 
-/** With the zones that no file names, and with the steered names of the API. */
-function allZones(
+/** Files that were in force before are a rollback. `restores` is then the first revision that had them. */
+async function reviewRollback(host: Previewer, files: Tree) {
+  const history = await host.ask({ kind: "history" });
+  const revisions = history.kind === "answer" ? (history.value as readonly HistoryRow[]) : [];
+
+  const digest = treeDigest(files);
+  const findings = host.repair && (await reviewReturn(host, host.repair, revisions, digest));
+  return { restores: firstWithFiles(revisions, digest), harms: [], warnings: [], ...findings };
+}
+
+/** Completes the state of the files with the zones that no file names, and with the steered names of the API. */
+function addApiZones(
   host: Host,
   { state: files, ended }: WithApi,
   steered?: DesiredState,
 ): DesiredState {
   const removed = [...zoneChanges(host.configuration.state.loaded.state, files).removed, ...ended];
-  const isEnded = new Set(ended);
-  const put = [...files.zones, ...(steered?.zones ?? [])].filter(({ apex }) => !isEnded.has(apex));
+  const endedApexes = new Set(ended);
+  const put = [...files.zones, ...(steered?.zones ?? [])].filter(
+    ({ apex }) => !endedApexes.has(apex),
+  );
+
   return { ...files, zones: withChanges(host.loop.core.desired.zones, { removed, put }, apexOf) };
 }
 
-/** A zone that returns to the API gets the path "". The file of one that the API has deleted or replaced is not served. */
-function asServed(
+/**
+ * Drops the zones that belong to the API, because their files are not served. A zone that returns to the API
+ * with this revision does change, so it is kept, with the path "".
+ */
+function keepServedZones(
   changed: readonly ChangedZone[],
   before: DesiredState,
   after: DesiredState,
 ): ChangedZone[] {
-  return changed.flatMap((one) => {
-    const [old, zone] = [zoneAt(before, one.apex), zoneAt(after, one.apex)];
-    if (!zone?.isFromApi) return one;
-    return zone.isFromStore && old && !old.isFromApi ? { ...one, path: "" } : [];
+  return changed.flatMap((change) => {
+    const oldZone = zoneAt(before, change.apex);
+    const newZone = zoneAt(after, change.apex);
+    if (!newZone?.isFromApi) return change;
+
+    const returnsToApi = newZone.isFromStore && oldZone && !oldZone.isFromApi;
+    return returnsToApi ? { ...change, path: "" } : [];
   });
 }
 
-function nextZones(
+/** Describes each changed zone for the thread that reads it. `owners`: names whose record types it must return. */
+function listNextZones(
   { loop }: Host,
   changed: readonly ChangedZone[],
   [state, after]: readonly [files: DesiredState, all: DesiredState],
   steering: States | null,
-  asked: readonly string[],
+  owners: readonly string[],
 ): NextZone[] {
-  const owners = Map.groupBy(asked, (owner) => zoneAbove(state, owner)?.apex);
+  const ownersByApex = Map.groupBy(owners, (owner) => zoneAbove(state, owner)?.apex);
   return changed.flatMap(({ apex, path, keepsFile = false }) => {
     const zone = (steering && zoneAt(steering[1], apex)) ?? zoneAt(state, apex);
     if (path === null || zone === undefined) return [];
+
     const { steered, aliases } = zone;
-    const files = loop.filesRead.zones.get(apex) ?? [];
     return {
       apex,
       path,
@@ -264,14 +318,14 @@ function nextZones(
       children: childZones(after, apex).map(apexOf),
       steered,
       ...(aliases && { aliases }),
-      files,
-      owners: owners.get(apex) ?? [],
+      files: loop.filesRead.zones.get(apex) ?? [],
+      owners: ownersByApex.get(apex) ?? [],
     };
   });
 }
 
-/** Those with another file, other settings or other children. */
-function signedZones(
+/** Lists the signed zones that get another file, other settings or other child zones. */
+function listSignedZones(
   host: Host,
   changed: readonly ChangedZone[],
   after: DesiredState,
@@ -284,113 +338,130 @@ function signedZones(
     ...changed.map(({ apex }) => apex),
     ...concernedZones(before, after, zoneChanges(before, after)),
   ]);
+
   const zones = Array.from(apexes, (apex) => zoneAt(after, apex)).filter(isSigned);
   return zones.map((zone) => {
-    const old = zoneAt(before, zone.apex);
+    const oldZone = zoneAt(before, zone.apex);
     return {
       ...withChildren(after, zone, childZones),
       path: paths.get(zone.apex) ?? "",
-      resteered: old && !sameNames(old.steered, zone.steered) ? old.file : null,
+      resteered: oldZone && !sameNames(oldZone.steered, zone.steered) ? oldZone.file : null,
     };
   });
 }
 
-async function inThread(
+/** Starts a thread only if there is a zone to read. Otherwise the served table has all that is needed. */
+async function reviewZoneFiles(
   host: Host,
   job: Omit<RevisionZonesJob, "stateFolder" | "served">,
 ): Promise<RevisionZones> {
   if (job.zones.length + job.signed.length > 0) return reviewInThread(host, "revisionZones", job);
-  const found = noZones();
+
+  const findings = noZones();
   const served = { views: host.memory.table, root: currentRoot(host.memory.control) };
-  addEnds(found.ends, job.owners, zonesAfter({ ...job, served }));
-  return found;
+  addEnds(findings.ends, job.owners, zonesAfter({ ...job, served }));
+  return findings;
 }
 
-/** Before the first revision each server has files of its own, and all of them are replaced. */
-async function zoneFindings(
+/** Reviews the zones that are removed or get other settings. `idle`: warnings of settings without an effect. */
+async function reviewZoneList(
   host: Previewer,
   { state }: NextRevision,
   withApi: WithApi,
   steering: DesiredState,
 ): Promise<{ readonly harms: readonly string[]; readonly idle: readonly string[] }> {
   const { loaded } = host.configuration.state;
+
+  // A zone that leaves the files is not lost if the API has deleted it already, or if it returns to the API.
   const ended = zoneChanges(loaded.state, state).removed.filter((apex) => {
     const row = host.storedZones.rowOf(apex);
-    // It may be deleted by API already, or return to the API.
-    return (
-      !row ||
-      (zoneOfFiles(loaded.state, apex, row) && settleHome(state, apex, row).settings === null)
-    );
+    if (!row) return true;
+    return zoneOfFiles(loaded.state, apex, row) && settleHome(state, apex, row).settings === null;
   });
-  // The files alone do not say what is served: the API adds zones, settings and steered names.
-  const [before, served] = [host.configuration.desired(), servedNames(host.memory)];
-  const next = zoneChanges(before, withApi.state).put.map((zone) => ({
+
+  const before = host.configuration.desired();
+  const served = servedNames(host.memory);
+  const put = zoneChanges(before, withApi.state).put.map((zone) => ({
     ...zone,
     steered: (zoneAt(steering, zone.apex) ?? zone).steered,
   }));
   const removed = [...new Set([...ended, ...withApi.ended])].sort();
-  const own = reviewZones(before, { removed, put: next }, served);
-  own.push(
+  const harmsHere = [
+    ...reviewZones(before, { removed, put }, served),
     ...endedCatalogs(
       before,
-      { removed, put: next },
-      (one) => host.catalogs.statusOf(one)?.members ?? 0,
+      { removed, put },
+      (catalog) => host.catalogs.statusOf(catalog)?.members ?? 0,
     ),
-  );
+  ];
+
+  // Before the first revision each server has its own files, and the revision replaces those of all servers.
   const fleet = loaded.revision === undefined ? await host.ask({ kind: "fleet" }) : null;
   const members = fleet?.kind === "answer" ? (fleet.value as ClusterDocument).members : [];
-  const isLost = (apex: string) => !zoneAt(state, apex) && !zoneAt(loaded.state, apex);
-  const others = members.flatMap(({ name, report }) =>
-    endedZones(report?.ownZones?.filter(isLost) ?? []).map((line) => `${line} by ${name}`),
+  const isLostElsewhere = (apex: string) => !zoneAt(state, apex) && !zoneAt(loaded.state, apex);
+  const harmsElsewhere = members.flatMap(({ name, report }) =>
+    endedZones(report?.ownZones?.filter(isLostElsewhere) ?? []).map((line) => `${line} by ${name}`),
   );
-  return { harms: [...own, ...others], idle: idleSettings(before, next, served) };
+
+  return { harms: [...harmsHere, ...harmsElsewhere], idle: idleSettings(before, put, served) };
 }
 
-function staleHarms(host: Host, steering: States, edited: ReadonlySet<string>): string[] {
+/** Finds zones whose steered records change without a new serial, so that secondaries keep the old ones. */
+function findStaleSecondaries(host: Host, steering: States, edited: ReadonlySet<string>): string[] {
   const { isSigned } = servedNames(host.memory);
   const resent = resentZones(...steering);
   return staleSecondaries(resent.filter((apex) => !edited.has(apex) && !isSigned(apex)));
 }
 
-function typesAfter(host: Host, state: DesiredState, { types }: RevisionZones): RecordTypes {
+/** The record types of a name after the revision: from its new file if that was read, or else from the table. */
+function createTypeLookup(host: Host, state: DesiredState, { types }: RevisionZones): RecordTypes {
   const { recordTypes } = servedNames(host.memory);
   return (owner) => types.get(owner) ?? (zoneAbove(state, owner) ? recordTypes(owner) : []);
 }
 
-/** `losses` refuse a staged revision, for which any CNAME counts as an address. Those that were `followed` are harms. */
-function addressLosses(
+/**
+ * Finds the names that lose addresses. `losses` refuse a staged revision, and there any CNAME counts as an address.
+ * `followed` has the further losses that appear when CNAMEs are followed to their end; those are only harms.
+ *
+ * Example: the steered name www becomes a CNAME to a name without addresses. That is in `followed`, not in `losses`.
+ */
+function findAddressLosses(
   { memory, loop: { core } }: Host,
   states: States | null,
   recordTypes: RecordTypes,
   { ends, repointed }: RevisionZones,
 ): { readonly losses: readonly string[]; readonly followed: readonly string[] } {
   const [before, after] = states ?? [core.desired, core.desired];
-  const health = () => presentHealth(core);
-  const followed = reviewRepointed(repointed, [before, after], health, Date.now());
-  if (states === null) return { losses: [], followed };
-  const served = servedNames(memory);
-  const endOf = (owner: string) => ends.get(owner);
-  const [old, next] = [
-    { ...served, state: before },
-    { state: after, recordTypes, endOf },
-  ];
-  const losses = reviewAddresses(old, next, health(), Date.now(), true);
-  const all = ends.size === 0 ? [] : reviewAddresses(old, next, health(), Date.now());
-  return { losses, followed: [...followed, ...all.filter((line) => !losses.includes(line))] };
+  const getHealth = () => presentHealth(core);
+  const repointedLosses = reviewRepointed(repointed, [before, after], getHealth, Date.now());
+  if (states === null) return { losses: [], followed: repointedLosses };
+
+  const oldNames = { ...servedNames(memory), state: before };
+  const newNames = { state: after, recordTypes, endOf: (owner: string) => ends.get(owner) };
+  const losses = reviewAddresses(oldNames, newNames, getHealth(), Date.now(), true);
+
+  const allLosses =
+    ends.size === 0 ? [] : reviewAddresses(oldNames, newNames, getHealth(), Date.now());
+  const furtherLosses = allLosses.filter((line) => !losses.includes(line));
+  return { losses, followed: [...repointedLosses, ...furtherLosses] };
 }
 
-function lostRows(
+/** Records that were changed at run time are lost with the file of their zone, unless the API has the zone. */
+function findLostRows(
   host: Host,
   changed: readonly ChangedZone[],
   after: DesiredState | null,
 ): string[] {
+  const losesRows = ({ apex, path }: ChangedZone): boolean => {
+    if (path !== null) return false;
+    if (after && zoneAt(after, apex)?.isFromApi) return false;
+    if (zoneAt(host.loop.core.desired, apex)?.isFromApi) return false;
+    return hasRRsetRows(host.store.reader, apex);
+  };
+
   return changed
-    .filter(({ apex, path }) => path === null && !(after && zoneAt(after, apex)?.isFromApi))
-    .filter(
-      ({ apex }) =>
-        !zoneAt(host.loop.core.desired, apex)?.isFromApi && hasRRsetRows(host.store.reader, apex),
-    )
+    .filter(losesRows)
     .map(({ apex }) => `all changed records of ${apex}, which has no file any more`);
 }
 
-const firstOf = (lines: readonly string[]): string[] => firstLines(lines, LINES_MAX);
+const limitLines = (lines: readonly string[]): string[] => firstLines(lines, LINES_MAX);

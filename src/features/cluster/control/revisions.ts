@@ -2,8 +2,11 @@
 /**
  * Loads revisions of the shared configuration, and reports to the cluster what this server serves.
  *
- * The reports follow the state, not the command. So they stay true when a compilation takes long, when
- * a missing database or secret arrives, and when a zone breaks later.
+ * There are two reports. "loaded" is the outcome of the revision that the cluster has sent, and `azimuth apply`
+ * waits for it. "serving" has the digests by which servers are compared, and the warnings of this machine.
+ *
+ * Both are computed from the present state, and not once after a load. So they stay true when a compilation
+ * takes long, when a missing database or secret arrives, and when a zone breaks later.
  *
  * Invariants
  *   E1  A revision is reported only when its text was read, and nothing of it waits for a compiler, for keys
@@ -34,19 +37,19 @@ import type { ClusterService } from "./cluster.ts";
 import { createServedDigester } from "./served-digest.ts";
 import { watchSignals } from "./signals.ts";
 
-/** Servers send each other their reports every second, so these must be short. */
+/** Servers send each other their reports every second, so the list of errors must be short. */
 const REASONS_MAX = 10;
-/** A check visits all zones, and may take this part of the time at most. */
+/** A check visits all zones. Checks take this fraction of the thread's time at most. */
 const POLL_SHARE_MAX = 1 / 20;
 
-/** A revision may be on its way for so long. Milliseconds. */
+/** A revision that is not loaded within this time causes a warning. Milliseconds. */
 const ARRIVAL_MS = 3000;
 
 export interface Revisions {
   load(revision: number): Promise<void>;
   /** The last revision that this server has finished, with errors or without. */
   settled(): number;
-  /** It knows of a revision that it has not taken. */
+  /** Warns if the cluster has a later revision, which this server has not loaded in time. */
   warnings(): readonly string[];
   /** Reports what has changed. */
   tick(): void;
@@ -59,7 +62,7 @@ export interface RevisionsParts {
   readonly certificates: Pick<CertificateWatch, "warnings">;
   readonly strategies: Pick<Strategies, "versions">;
   readonly signedZones?: Pick<SignedZones, "isCurrent" | "warnings"> | undefined;
-  /** What other services add. */
+  /** The fields that other services add to the report. */
   readonly reportPart?: () => Partial<ServerReport>;
   /** The version of the store that the table has; null while changes are on their way into it. */
   readonly storeVersion: () => number | null;
@@ -70,71 +73,103 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
   const { configuration, loop } = parts;
   const { state } = configuration;
   const { core, publisher } = loop;
-  const digester = createServedDigester(core, () => publisher.image);
-  const post = onChange(parts.post);
+  const computeDigests = createServedDigester(core, () => publisher.image);
+  const post = skipRepeatedReports(parts.post);
+  const lag = watchLag(parts);
+  const digestSignals = createSignalsDigester(parts);
+
   /** The revision that the cluster has sent last. */
   let wanted = 0;
   let settled = 0;
-  let loading = 0;
-  /** The inputs of the last complete check. */
-  let seen: readonly unknown[] = [];
+  let runningLoads = 0;
+  /** The inputs of the last complete check. While they stay the same, the reports do too. */
+  let checkedInputs: readonly unknown[] = [];
   let nextCheckAt = 0;
-  const lag = watchLag(parts);
-  const signals = signalsPart(parts);
+
+  /** Posts "loaded" as soon as the outcome of the wanted revision is known (E1). */
+  const reportLoaded = (revision: number, facts: ServiceFacts): void => {
+    const { awaitsKeys, hasSignedZones, signedZoneWarnings, keyless } = facts;
+    // With a warning the wait for signed zones has failed, and that is an outcome.
+    const awaitsSignedZones = !hasSignedZones && signedZoneWarnings.length === 0;
+    const isPending =
+      state.isHeld ||
+      awaitsKeys ||
+      awaitsSignedZones ||
+      (revision === wanted && hasZoneAwaitingRevision(core));
+
+    const lacksSignedZones = !hasSignedZones && loop.received.concernsRevision();
+    const signingReasons = [...(lacksSignedZones ? signedZoneWarnings : []), ...keyless];
+    if (isPending) return;
+
+    if (wanted > 0) post({ kind: "loaded", ...describeOutcome(wanted, state, core, signingReasons) });
+    if (hasSignedZones && state.isConfigured) settled = revision;
+  };
+
+  /**
+   * Posts "serving". That must not wait for "loaded": the cluster uses it to choose the signer that makes the
+   * keys, for which "loaded" may be waiting. Returns false if the digests are still missing.
+   */
+  const reportServing = (revision: number, facts: ServiceFacts): boolean => {
+    const { storeVersion, otherParts } = facts;
+    const needsDigests = revision > 0 && state.isConfigured;
+    const isStable = storeVersion !== null && facts.hasSignedZones;
+    const digests =
+      needsDigests && isStable ? computeDigests(state.loaded.state, facts.strategies) : null;
+
+    const warnings = [
+      ...facts.expiring,
+      ...facts.signedZoneWarnings,
+      ...(otherParts?.warnings ?? []),
+      ...listErrors(findMachineFaults(state, wanted)),
+      ...warnOfClock(facts.offsetMs),
+    ];
+    const digest = digests && {
+      revision,
+      version,
+      ...digests,
+      ...digestSignals(),
+      ...(storeVersion ? { storeVersion } : {}),
+    };
+    const report = { ...otherParts, digest, warnings, ...reportLocalForced(core) };
+    post({ kind: "serving", report });
+
+    return !needsDigests || digests !== null;
+  };
 
   const check = (): void => {
-    const { loaded } = state;
-    if (!loaded.node.cluster) return;
-    const expiring = parts.certificates.warnings();
-    const offsetMs = parts.cluster.clockOffsetMs();
-    const strategies = parts.strategies.versions();
-    const storeVersion = parts.storeVersion();
-    const added = parts.reportPart?.();
-    const isReceived = parts.signedZones?.isCurrent() ?? true;
-    const unreceived = parts.signedZones?.warnings() ?? [];
-    const awaitsKeys = loop.serving.awaitsKeys();
-    const keyless = keylessLines(loop.signing.keys);
-    const texts = JSON.stringify([added, unreceived, awaitsKeys, keyless, signals()]);
-    const ofServices = [storeVersion, offsetMs, expiring, strategies, texts, isReceived];
-    const present = [wanted, ...ofServices, ...inputsOf(state, loop)];
-    if (present.every((one, i) => one === seen[i])) return;
-    const { revision = 0 } = loaded;
-    // E1. A later revision was read by chance, and its own command follows.
+    if (!state.loaded.node.cluster) return;
+
+    const facts = collectServiceFacts(parts);
+    const inputs = [wanted, ...listInputs(facts, digestSignals(), state, loop)];
+    if (inputs.every((input, i) => input === checkedInputs[i])) return;
+
+    // E1. A reload may have read a later revision before its command has arrived. That command follows.
+    const { revision = 0 } = state.loaded;
     const isAhead = wanted > 0 && revision > wanted && !state.isRefused;
-    if (loading > 0 || loop.serving.awaited() === "job" || isAhead) return;
+    if (runningLoads > 0 || loop.serving.awaited() === "job" || isAhead) return;
+
     const startedAt = performance.now();
-    // The other report goes out meanwhile: by it the signer is chosen that makes the keys.
-    const isOnItsWay = awaitsKeys || (!isReceived && unreceived.length === 0);
-    const isOpen = state.isHeld || isOnItsWay || (revision === wanted && awaitsRevision(core));
-    const late = [
-      ...(isReceived || !loop.received.concernsRevision() ? [] : unreceived),
-      ...keyless,
-    ];
-    if (wanted > 0 && !isOpen) post({ kind: "loaded", ...loadedOf(wanted, state, core, late) });
-    if (!isOpen && isReceived && state.isConfigured) settled = revision;
-    const isCompared = revision > 0 && state.isConfigured;
-    const isStill = storeVersion !== null && isReceived;
-    const digests = isCompared && isStill ? digester(loaded.state, strategies) : null;
-    const ofMachine = [...linesOf(machineFaults(state, wanted)), ...clockLines(offsetMs)];
-    const warnings = [...expiring, ...unreceived, ...(added?.warnings ?? []), ...ofMachine];
-    const all = digests && { ...digests, ...signals(), ...storePart(storeVersion) };
-    const digest = all && { revision, version, ...all };
-    post({ kind: "serving", report: { ...added, digest, warnings, ...forcedPart(core) } });
-    if (!isCompared || digests !== null) seen = present;
+    reportLoaded(revision, facts);
+    const isComplete = reportServing(revision, facts);
+
+    if (isComplete) checkedInputs = inputs;
     nextCheckAt = startedAt + (performance.now() - startedAt) / POLL_SHARE_MAX;
   };
+
   return {
     async load(revision) {
       // A zone that got no keys with an earlier revision is no fault of this one.
       if (revision !== wanted) loop.signing.keys.forgetMissed();
       wanted = revision;
-      loading += 1;
+
+      runningLoads += 1;
       await reload().finally(() => {
-        loading -= 1;
+        runningLoads -= 1;
       });
-      // Also if nothing has changed: the thread of the cluster may be a new one.
+
+      // Report even if nothing has changed: the cluster thread may have been restarted, and know nothing.
       post.forget();
-      seen = [];
+      checkedInputs = [];
       check();
     },
     settled: () => settled,
@@ -146,24 +181,80 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
   };
 }
 
-/** The configuration warns by itself of a revision that it refuses. One that the disk refuses never reaches it. */
-function watchLag({ configuration: { state }, cluster }: RevisionsParts) {
-  const own = (): number => state.loaded.revision ?? 0;
-  const isBehind = () => state.isConfigured && !state.isRefused && cluster.latestRevision() > own();
-  let currentAt = performance.now();
+type ServiceFacts = ReturnType<typeof collectServiceFacts>;
+
+/** Reads what the reports need from other services, once for each check. */
+function collectServiceFacts(parts: RevisionsParts) {
+  const { loop, signedZones } = parts;
   return {
-    tick(): void {
-      if (!isBehind()) currentAt = performance.now();
-    },
-    warnings: (): string[] =>
-      isBehind() && performance.now() > currentAt + ARRIVAL_MS
-        ? [`revision ${own()} is served, not ${cluster.latestRevision()}: see azimuth fleet`]
-        : [],
+    expiring: parts.certificates.warnings(),
+    offsetMs: parts.cluster.clockOffsetMs(),
+    strategies: parts.strategies.versions(),
+    storeVersion: parts.storeVersion(),
+    otherParts: parts.reportPart?.(),
+    /** A server without keys has received the signed zones of its revision. */
+    hasSignedZones: signedZones?.isCurrent() ?? true,
+    signedZoneWarnings: signedZones?.warnings() ?? [],
+    awaitsKeys: loop.serving.awaitsKeys(),
+    keyless: keylessLines(loop.signing.keys),
   };
 }
 
-/** A server with `verdicts: own` is meant to decide by itself. */
-function signalsPart({ configuration: { state }, loop }: RevisionsParts) {
+/** Values that are compared by identity. After any change of what is served, at least one of them differs. */
+function listInputs(
+  facts: ServiceFacts,
+  signals: object,
+  { loaded, faults, credentialFaults }: ConfigurationState,
+  { core, last }: RevisionsParts["loop"],
+): readonly unknown[] {
+  const { otherParts, signedZoneWarnings, awaitsKeys, keyless } = facts;
+  // These are new objects in each check, so their text is compared.
+  const text = JSON.stringify([otherParts, signedZoneWarnings, awaitsKeys, keyless, signals]);
+
+  return [
+    facts.storeVersion,
+    facts.offsetMs,
+    facts.expiring,
+    facts.strategies,
+    facts.hasSignedZones,
+    text,
+    last.publications,
+    last.compilations,
+    loaded,
+    faults,
+    credentialFaults,
+    core.desired,
+    core.refusal,
+    core.forced,
+  ];
+}
+
+/**
+ * Warns of a revision that never reaches the configuration, for example because the disk is full.
+ * A revision that the configuration refuses has a warning of its own.
+ */
+function watchLag({ configuration: { state }, cluster }: RevisionsParts) {
+  const loadedRevision = (): number => state.loaded.revision ?? 0;
+  const isBehind = () =>
+    state.isConfigured && !state.isRefused && cluster.latestRevision() > loadedRevision();
+  let upToDateAt = performance.now();
+
+  return {
+    tick(): void {
+      if (!isBehind()) upToDateAt = performance.now();
+    },
+    warnings(): string[] {
+      const isLate = isBehind() && performance.now() > upToDateAt + ARRIVAL_MS;
+      if (!isLate) return [];
+
+      const latest = cluster.latestRevision();
+      return [`revision ${loadedRevision()} is served, not ${latest}: see azimuth fleet`];
+    },
+  };
+}
+
+/** The digest of health and latencies. A server with `verdicts: own` sends none, since it may differ by design. */
+function createSignalsDigester({ configuration: { state }, loop }: RevisionsParts) {
   const watch = watchSignals(loop.core);
   return (): { readonly signals?: string } => {
     const isCompared = state.isConfigured && healthRole(state.loaded.node) !== "alone";
@@ -172,83 +263,82 @@ function signalsPart({ configuration: { state }, loop }: RevisionsParts) {
   };
 }
 
-const storePart = (storeVersion: number | null) => (storeVersion ? { storeVersion } : {});
-
-function forcedPart({ forced }: CoreView): Pick<ServerReport, "localForced"> {
+function reportLocalForced({ forced }: CoreView): Pick<ServerReport, "localForced"> {
   const localForced = localForcedOf(forced);
   return localForced.length === 0 ? {} : { localForced };
 }
 
-/** One of them is another value after each change of what is served. */
-function inputsOf(
-  { loaded, faults, credentialFaults }: ConfigurationState,
-  { core, last }: RevisionsParts["loop"],
-): readonly unknown[] {
-  const counts = [last.publications, last.compilations];
-  return [...counts, loaded, faults, credentialFaults, core.desired, core.refusal, core.forced];
-}
-
-/** That is no fault of the revision: the next one comes, or the zone is compiled again. */
-function awaitsRevision({ zones }: CoreView): boolean {
+/** Such a zone is no fault of the revision: either the next revision comes, or the zone is compiled again. */
+function hasZoneAwaitingRevision({ zones }: CoreView): boolean {
   return zones.unsettled.values().some((record) => lackOf(record) === "revision");
 }
 
-/** E2 */
-const isOfZoneFiles = ({ zone }: ZoneRecord): boolean => !isSecondary(zone) && !zone.isFromApi;
+/** E2: only the zones that come from the files of a revision count against it. */
+const isFromRevision = ({ zone }: ZoneRecord): boolean => !isSecondary(zone) && !zone.isFromApi;
 
-function clockLines(offsetMs: number): readonly string[] {
+function warnOfClock(offsetMs: number): readonly string[] {
   if (offsetMs === 0) return [];
+
   const secs = Math.round(Math.abs(offsetMs) / 1000);
   return [`${ITS_CLOCK} is ${secs} s ${offsetMs > 0 ? "behind" : "ahead of"} that of the cluster`];
 }
 
-/** `late`: why its zones are not signed. */
-function loadedOf(
+/** Whether the revision is in force, and what is wrong with it. `signingReasons`: why zones are not signed. */
+function describeOutcome(
   revision: number,
   state: ConfigurationState,
   core: CoreView,
-  late: readonly string[],
+  signingReasons: readonly string[],
 ): RevisionLoaded {
-  if (state.loaded.revision !== revision || !state.isConfigured) {
-    const reasons = linesOf(state.faults);
-    const unread = [`the files of revision ${revision} are not in the state folder`];
-    return { revision, inForce: false, reasons: reasons.length > 0 ? reasons : unread };
+  const isLoaded = state.loaded.revision === revision && state.isConfigured;
+  if (!isLoaded) {
+    const errors = listErrors(state.faults);
+    const absent = [`the files of revision ${revision} are not in the state folder`];
+    return { revision, inForce: false, reasons: errors.length > 0 ? errors : absent };
   }
-  const faults = [...core.refusal, ...state.credentialFaults.filter(isOfRevision(state))];
+
+  const faults = [...core.refusal, ...state.credentialFaults.filter(matchSharedCredentials(state))];
   for (const [id, map] of core.maps) if (!isStagedId(id)) faults.push(...map.faults);
   for (const record of core.zones.unsettled.values()) {
-    if (record.phase !== "loaded" && isOfZoneFiles(record))
+    if (record.phase !== "loaded" && isFromRevision(record))
       faults.push(...errorsOf(record.faults).slice(0, 1));
   }
-  return { revision, inForce: core.refusal.length === 0, reasons: [...late, ...linesOf(faults)] };
+
+  const reasons = [...signingReasons, ...listErrors(faults)];
+  return { revision, inForce: core.refusal.length === 0, reasons };
 }
 
-/** E2. With the wanted revision in force, an error of the configuration is one of section `node`. */
-function machineFaults(state: ConfigurationState, wanted: number): readonly Fault[] {
-  const isShared = isOfRevision(state);
-  const ofFiles = state.credentialFaults.filter((one) => !isShared(one));
-  return (state.loaded.revision ?? 0) === wanted ? [...state.faults, ...ofFiles] : ofFiles;
+/** E2. While the wanted revision is loaded, any error of the configuration must be in the section `node`. */
+function findMachineFaults(state: ConfigurationState, wanted: number): readonly Fault[] {
+  const isShared = matchSharedCredentials(state);
+  const ownFaults = state.credentialFaults.filter((fault) => !isShared(fault));
+
+  const isWantedLoaded = (state.loaded.revision ?? 0) === wanted;
+  return isWantedLoaded ? [...state.faults, ...ownFaults] : ownFaults;
 }
 
-function isOfRevision({ loaded }: ConfigurationState): (fault: Fault) => boolean {
+/** Returns a test for faults in the secret files that the shared configuration names. */
+function matchSharedCredentials({ loaded }: ConfigurationState): (fault: Fault) => boolean {
   const files = new Set(sharedCredentialFiles(loaded.state));
   return ({ place }) => files.has(place.file);
 }
 
-function linesOf(faults: readonly Fault[]): readonly string[] {
+function listErrors(faults: readonly Fault[]): readonly string[] {
   const errors = errorsOf(faults);
   if (errors.length <= REASONS_MAX) return errors.map(faultLine);
+
   const first = errors.slice(0, REASONS_MAX - 1).map(faultLine);
   return [...first, `and ${errors.length - first.length} more errors`];
 }
 
 /** Posts a report only if it differs from the last of its kind. */
-function onChange(post: (message: ClusterReport) => void) {
-  const posted = new Map<ClusterReport["kind"], ClusterReport>();
-  const postNew = (message: ClusterReport): void => {
-    if (sameValue(posted.get(message.kind), message)) return;
-    posted.set(message.kind, message);
+function skipRepeatedReports(post: (message: ClusterReport) => void) {
+  const lastByKind = new Map<ClusterReport["kind"], ClusterReport>();
+  const postIfNew = (message: ClusterReport): void => {
+    if (sameValue(lastByKind.get(message.kind), message)) return;
+
+    lastByKind.set(message.kind, message);
     post(message);
   };
-  return Object.assign(postNew, { forget: () => posted.clear() });
+  return Object.assign(postIfNew, { forget: () => lastByKind.clear() });
 }
