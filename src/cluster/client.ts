@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sends requests to the cluster thread over its socket in the state folder. It also reads a
- * configuration with its zone files, to propose them as a change.
+ * The client side of the cluster, for commands and for the control thread. `askCluster` sends a request to the
+ * cluster thread over its socket in the state folder. `sharedFiles` collects the files of a new revision.
  */
 
 import { hash } from "node:crypto";
@@ -10,7 +10,7 @@ import { connect } from "node:net";
 import { dirname, isAbsolute, join, relative, resolve } from "node:path";
 import { reasonOf } from "../base/reason.ts";
 import { textOf } from "../base/text.ts";
-import { loadConfig } from "../config/load.ts";
+import { type Loaded, loadConfig } from "../config/load.ts";
 import { readConfig } from "../config/read-text.ts";
 import { withoutNode } from "../config/shared.ts";
 import { parseConfig } from "../config/steer-cut.ts";
@@ -34,7 +34,7 @@ import type { VaultQuestion } from "./keys/vault.ts";
 import type { RecoverQuestion } from "./raft/recover.ts";
 import type { EarlierQuestion } from "./thread/earlier-servers.ts";
 
-/** What servers share of a configuration, by path below its folder. */
+/** The files of a revision. Paths are relative to the folder of the configuration. */
 export interface SharedFiles {
   readonly files: readonly {
     readonly path: string;
@@ -43,24 +43,28 @@ export interface SharedFiles {
   }[];
 }
 
-/** One question, one answer. `controlSocket` lies in the same folder. `waitMs`: 0 for no limit. */
+/**
+ * Sends one request on a new connection. A failure is a reply of the kind "unreachable" or "refused".
+ * The socket of the cluster is in the folder of `controlSocket`. `waitMs`: 0 for no limit.
+ */
 export function askCluster(
   controlSocket: string,
   question: ClusterQuestion | VaultQuestion | EarlierQuestion | RecoverQuestion | InviteQuestion,
   waitMs = 0,
 ): Promise<ClusterReply> {
   const path = join(dirname(controlSocket), CLUSTER_SOCKET_NAME);
-  return new Promise((done) => {
+  return new Promise((settle) => {
     const socket = connect(path);
     socket.setTimeout(waitMs, () => socket.destroy(new Error("the server does not answer")));
     socket.on("error", (error: NodeJS.ErrnoException) => {
       const isMissing = error.code === "ENOENT" || error.code === "ECONNREFUSED";
-      const why = isMissing ? absenceIn(dirname(path)) : reasonOf(error);
-      done({ kind: "unreachable", detail: `${path}: ${why}` });
+      const why = isMissing ? explainMissingSocket(dirname(path)) : reasonOf(error);
+      settle({ kind: "unreachable", detail: `${path}: ${why}` });
     });
     socket.on("close", () =>
-      done({ kind: "unreachable", detail: `${path}: the server closed the connection` }),
+      settle({ kind: "unreachable", detail: `${path}: the server closed the connection` }),
     );
+
     socket.on("connect", () => sendFrame(socket, question));
     receiveFrames(socket, 2 * CHANGE_SIZE_MAX, (reply) => {
       const { value, error, lacksPort } = reply as {
@@ -68,90 +72,118 @@ export function askCluster(
         error: string;
         lacksPort?: true;
       };
-      // Without its port the server is outside the cluster, so its refusal is not that of the cluster.
+      // A server that cannot open its cluster port has not asked the others, so the cluster has refused nothing.
       const kind = lacksPort ? "unreachable" : "refused";
-      done(error === "" ? { kind: "answer", value } : { kind, detail: error });
+      settle(error === "" ? { kind: "answer", value } : { kind, detail: error });
       socket.destroy();
     });
   });
 }
 
-/** Why no cluster listens in this state folder. */
-function absenceIn(folder: string): string {
+/** Explains why the socket is missing. A cluster thread that has failed leaves its reason in a file. */
+function explainMissingSocket(folder: string): string {
   const failure = readRegular(join(folder, CLUSTER_FAILURE_NAME));
-  return typeof failure === "string" || serverIn(folder) === null
-    ? "no server with node.cluster runs there"
-    : `the server is not participating in the cluster: ${textOf(failure)}`;
+  const hasFailed = typeof failure !== "string" && serverIn(folder) !== null;
+  return hasFailed
+    ? `the server is not participating in the cluster: ${textOf(failure)}`
+    : "no server with node.cluster runs there";
 }
 
-/** The shared part of a configuration, and the zone files and geofeeds that it names. */
+/** Reads the configuration without its section `node`, and the zone files and geofeeds that it names. */
 export function sharedFiles(config: string): SharedFiles | Refusal {
   const file = resolve(config);
   const folder = dirname(file);
   const options = { defaultCountryFile: defaultCountryFile(), anywhere: true, isCheckout: true };
   const loaded = loadConfig(file, options);
   if (loaded.value === null) return { error: `${config} has errors`, faults: loaded.faults };
+
   const octets = readConfig(file);
-  const text = withoutNode(textOf(octets));
-  const refusal = refuseText(file, octets, text);
+  const sharedText = withoutNode(textOf(octets));
+  const refusal = checkShareable(file, octets, sharedText);
   if (refusal !== null) return { error: `${config}: ${refusal}` };
-  const files = new Map<string, Uint8Array>([[SHARED_CONFIG_NAME, new TextEncoder().encode(text)]]);
-  let sum = 0;
-  const queue = loaded.value.state.zones
-    .filter(({ transfer, forward }) => transfer.primaries.length === 0 && forward === undefined)
-    .map((zone) => zone.file);
-  // A feed elsewhere is a file of each machine. A copy of one that the servers update would hide its new versions.
-  const updated = new Set(loaded.value.node.databases?.map((one) => one.file));
-  const feeds = loaded.value.state.maps.flatMap(({ feedFiles = [] }) => feedFiles);
-  const isShared = (feed: string): boolean =>
-    isInside(relative(folder, feed)) &&
-    // Without section node, one that is not here may be such a feed. The review of the server tells.
-    (loaded.value!.lacksNode ? existsSync(feed) : !updated.has(feed));
-  queue.push(...feeds.filter(isShared));
-  // It grows by the files that these include.
-  for (const one of queue) {
-    const path = relative(folder, one);
-    if (files.has(path)) continue;
+
+  const contents = new Map<string, Uint8Array>();
+  contents.set(SHARED_CONFIG_NAME, new TextEncoder().encode(sharedText));
+  let totalSize = 0;
+
+  // The queue grows during the loop, by the files that zone files include.
+  const queue = listNamedFiles(loaded.value, folder);
+  for (const named of queue) {
+    const path = relative(folder, named);
+    if (contents.has(path)) continue;
     if (!isInside(path) || isAbsolute(path)) {
       return {
-        error: `${one}: move it below ${folder}, because only files in that folder are sent to the other servers`,
+        error: `${named}: move it below ${folder}, because only files in that folder are sent to the other servers`,
       };
     }
-    const read = readRegular(one);
-    if (typeof read === "string") return { error: `${one}: ${read}` };
-    sum += read.length;
-    if (sum > CHANGE_SIZE_MAX)
+
+    const content = readRegular(named);
+    if (typeof content === "string") return { error: `${named}: ${content}` };
+    totalSize += content.length;
+    if (totalSize > CHANGE_SIZE_MAX)
       return { error: `the zone files have more than ${CHANGE_SIZE_MAX} bytes` };
-    files.set(path, read);
-    lookAhead(read, (included) => {
-      queue.push(resolve(dirname(one), included));
+
+    contents.set(path, content);
+    lookAhead(content, (included) => {
+      queue.push(resolve(dirname(named), included));
       return 0;
     });
   }
-  const rows = [...files].map(([path, content]) => {
-    return { path, digest: hash("sha256", content), octets: content };
-  });
-  return { files: rows };
+
+  const files = Array.from(contents, ([path, content]) => ({
+    path,
+    digest: hash("sha256", content),
+    octets: content,
+  }));
+  return { files };
 }
 
-/** Why a text cannot be shared; null if it can. */
-function refuseText(file: string, octets: Uint8Array, shared: string): string | null {
-  const { node: _, ...wanted } = parseConfig(file, octets).value as Record<string, unknown>;
-  if (Object.keys(wanted).length === 0) {
+/** Lists the files of primary zones, and the geofeeds that belong to the revision. */
+function listNamedFiles({ state, node, lacksNode }: Loaded, folder: string): string[] {
+  const zoneFiles = state.zones
+    .filter(({ transfer, forward }) => transfer.primaries.length === 0 && forward === undefined)
+    .map((zone) => zone.file);
+
+  const downloaded = new Set(node.databases?.map(({ file }) => file));
+  const isShared = (feed: string): boolean => {
+    // Each machine has its own copy of a feed outside the folder.
+    if (!isInside(relative(folder, feed))) return false;
+    // Without the section `node`, a missing feed may be one that servers download. The server's review checks that.
+    if (lacksNode) return existsSync(feed);
+    // A shared copy of a downloaded feed would hide its new versions.
+    return !downloaded.has(feed);
+  };
+  const feeds = state.maps.flatMap(({ feedFiles = [] }) => feedFiles);
+
+  return [...zoneFiles, ...feeds.filter(isShared)];
+}
+
+/** Returns the reason why the configuration cannot be shared, or null. `sharedText`: its text without `node`. */
+function checkShareable(file: string, octets: Uint8Array, sharedText: string): string | null {
+  const { node: _, ...sections } = parseConfig(file, octets).value as Record<string, unknown>;
+  if (Object.keys(sections).length === 0) {
     return "this file has nothing to share, only the section node: name a file with zones, as in `azimuth apply new.yaml`";
   }
-  // Too large to be written anew.
-  if (shared.trim() === "{}") {
+
+  // `withoutNode` gives "{}" if it cannot cut the section out, and the file is too large to be written anew.
+  if (sharedText.trim() === "{}") {
     return "section node cannot be separated from the others: write it as an indented block";
   }
-  const zones = Object.values((wanted["zones"] ?? {}) as Record<string, unknown>);
-  const folders = (wanted["zoneFolders"] ?? []) as unknown;
-  const paths = [...zones, ...(Array.isArray(folders) ? folders : [folders])].flatMap((row) => {
-    if (typeof row === "string") return [row];
-    const { file: one, folder, glob } = (row ?? {}) as Record<string, unknown>;
-    return [one, folder, glob].filter((path) => typeof path === "string");
-  });
-  const absolute = paths.find((path) => isAbsolute(path));
+
+  const absolute = listWrittenPaths(sections).find((path) => isAbsolute(path));
   if (absolute === undefined) return null;
   return `${absolute} is a different file on each server: give its path from the folder of the configuration`;
+}
+
+/** Lists the paths of zone files and zone folders as they are written. The loader has made them all absolute. */
+function listWrittenPaths(sections: Record<string, unknown>): string[] {
+  const zones = Object.values((sections["zones"] ?? {}) as Record<string, unknown>);
+  const folders = (sections["zoneFolders"] ?? []) as unknown;
+
+  return [...zones, ...(Array.isArray(folders) ? folders : [folders])].flatMap((entry) => {
+    if (typeof entry === "string") return [entry];
+
+    const { file, folder, glob } = (entry ?? {}) as Record<string, unknown>;
+    return [file, folder, glob].filter((path) => typeof path === "string");
+  });
 }

@@ -1,5 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The schemas of a cluster and its revisions. */
+/**
+ * The shapes of the API's documents about a cluster and its revisions. The reference of the API is generated from
+ * them, and commands check replies against them.
+ *
+ * A command may talk to a server of another version. So objects allow unknown fields, and a field that was added
+ * in a later release is optional. In field names, a `subscriber` is a follower.
+ */
+
 import * as z from "zod";
 import { guardNames } from "./rollout-guard.ts";
 import { comparedParts } from "./served.ts";
@@ -14,7 +21,8 @@ const inForce = count.describe(
   "The last revision that the server has served completely; 0 for none.",
 );
 
-const report = z
+/** What a server or follower reports of itself. */
+const serverReport = z
   .looseObject({
     digest: z
       .looseObject({
@@ -63,11 +71,12 @@ const report = z
   .optional()
   .describe("Earlier versions omit it.");
 
-const standing = {
+/** The fields that members and followers have in common. */
+const serverFields = {
   refused: count
     .optional()
     .describe("The revision that the server refuses, completely or in part; 0 for none."),
-  report,
+  report: serverReport,
   differs: z
     .array(z.enum(comparedParts))
     .optional()
@@ -86,6 +95,7 @@ const standing = {
     .describe("Its state relative to the latest revision. `pending`: it does not serve it yet."),
 };
 
+/** The servers and followers, as `azimuth fleet` shows them. */
 export const clusterShape = z.looseObject({
   name: text.describe("The server that was asked."),
   leader: text.describe("Empty while there is none."),
@@ -101,7 +111,7 @@ export const clusterShape = z.looseObject({
       revision: inForce,
       revisionSince: time.nullable(),
       reasons: texts.describe("Why the server does not serve the latest revision."),
-      ...standing,
+      ...serverFields,
     }),
   ),
   rollout: z
@@ -122,7 +132,7 @@ export const clusterShape = z.looseObject({
           "Generation of the last health data that the follower has accepted.",
         ),
         reasons: texts.describe("Why the follower lacks or refuses data of the cluster."),
-        ...standing,
+        ...serverFields,
       }),
     )
     .optional()
@@ -147,7 +157,7 @@ export const clusterShape = z.looseObject({
       refusal: text.describe("Why it refuses them now; empty if it does not."),
       inForce: inForce.optional(),
       reasons: texts.optional().describe("Why the server does not serve the latest revision."),
-      report,
+      report: serverReport,
       servers: texts.optional().describe("The servers of the cluster, where changes are made."),
     })
     .optional()
@@ -171,6 +181,7 @@ export const clusterShape = z.looseObject({
     .describe("This voter cannot listen for other servers; `trouble` has the reason."),
 });
 
+/** The running rollout, or else the last one. */
 export const rolloutShape = z.looseObject({
   revision: count.describe("0 if there was no rollout yet."),
   author: text.describe("Author of the revision."),
@@ -200,7 +211,7 @@ export const rolloutShape = z.looseObject({
   warnings: texts
     .optional()
     .describe("The review of its files. Only in the reply to a promotion to all clients."),
-  /** Those that can be reached, while it is under way. */
+  /** The reachable servers. Empty after the rollout has ended. */
   servers: z.array(
     z.looseObject({
       name: text,
@@ -216,11 +227,13 @@ export const rolloutShape = z.looseObject({
   ),
 });
 
+/** The review before a staged revision goes to all clients. */
 export const promotionShape = z.looseObject({
   warnings: texts.describe("The review of its files, with the changes made at run time up to now."),
   refusals: texts.describe("The warnings for which the promotion needs `force`."),
 });
 
+/** One revision of the history. */
 export const revisionShape = z.looseObject({
   number: count,
   /** ISO 8601. */
@@ -245,12 +258,14 @@ export const revisionShape = z.looseObject({
     .describe("The review of its files. Only in the reply to the request that has made it."),
 });
 
+/** Large files of a revision are sent in parts. */
 export const filePartShape = z.looseObject({
   size: count.describe("Bytes of the whole file."),
   offset: count.describe("Bytes before this part."),
   data: text.describe("The part in base64."),
 });
 
+/** The review of a proposed revision (src/features/cluster/control/preview.ts). */
 export const previewShape = z.looseObject({
   overridden: texts.describe(
     "Changes that were made at run time, and that the new files override.",
@@ -283,6 +298,7 @@ const diffLineShape = z.looseObject({
   after: count.describe("Line number in the revision `to`; 0 if it is not there."),
 });
 
+/** One page of the differences between two revisions. */
 export const changesShape = z.looseObject({
   from: count,
   to: count,
@@ -309,6 +325,7 @@ export const changesShape = z.looseObject({
   next: text.describe("The cursor of the next files; empty after the last one."),
 });
 
+/** What a rollback would do. */
 export const rollbackShape = z.looseObject({
   revision: count,
   inForce: count.describe("The revision that it would replace."),

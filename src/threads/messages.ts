@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The messages between the main thread and the control and transfer threads.
+ * The start data and the messages of the control, failover, cluster and transfer threads. The main thread starts
+ * them, and passes messages between them. A `...Command` goes from the main thread to a thread, and a `...Report`
+ * goes back. The cluster thread is named `raft` here, also with etcd and on a follower.
  *
- * The main thread keeps the last good configuration for the control thread, without reading it. So
- * a control thread that dies while the file is being edited continues with the configuration in
- * force.
+ * The main thread keeps the last good configuration for the control thread, without reading it. So a control thread
+ * that dies while the file is being edited continues with the configuration in force.
  */
 
 import type { MessagePort } from "node:worker_threads";
@@ -28,34 +29,34 @@ import type { ServerReport, ZoneSerial } from "../revision/served.ts";
 import type { Progress } from "../store/progress.ts";
 import type { Ability } from "./abilities.ts";
 
-/** A configuration that was in force; without what cannot pass between threads. */
+/** A configuration that was in force, without the functions that cannot pass between threads. */
 export interface LastGood extends Omit<Loaded, "placeOf"> {
-  /** What was found when it was read, where that matters: no error. */
+  /** The warnings from reading it, where they are needed. There is no error among them. */
   readonly faults?: readonly Fault[];
   /** When its reading began, if that was in this process. Milliseconds of UNIX time. */
   readonly readAt?: number;
 }
 
-/** A LastGood as octets, in pieces that follow each other (last-good.ts). */
+/** A serialised `LastGood`, in consecutive pieces (src/reload/last-good.ts). */
 export type Packed = Uint8Array[];
 
-/** Main → a control thread without data: reads the configuration, and keeps what it says. */
+/** Main → a control thread that has no `ControlData` yet: read the configuration, and keep the result. */
 export interface ConfigurationOrder {
   readonly kind: "read";
   readonly configFile: string;
 }
 
-/** Its answer; `node` is null if the configuration has errors. */
+/** The reply to a `ConfigurationOrder`. `node` is null if the configuration has errors. */
 export interface ConfigurationRead {
   readonly node: NodeConfig | null;
   readonly faults: readonly Fault[];
 }
 
-/** What the threads that answer listen on. */
+/** The addresses on which the server answers queries. */
 export interface ListeningReport {
   /** Addresses of DNS over UDP and TCP. */
   readonly listen: readonly string[];
-  /** What of section `node` is left out, and why. */
+  /** The listeners of the section `node` that are not served, each with its reason. */
   readonly missing: readonly string[];
 }
 
@@ -70,49 +71,49 @@ export interface ControlData extends ListeningReport {
    * if this thread has read it by a ConfigurationOrder.
    */
   readonly lastGood: LastGood | Packed | null;
-  /** Forced states as the control thread before this one has reported them last. */
+  /** The forced states that the previous control thread reported last. */
   readonly forced?: readonly ForcedState[] | undefined;
   readonly startedAtMs: number;
   /** False if the state folder could not be written at the start. */
   readonly isClaimed: boolean;
   /** The end of a channel to the prober; also in the transfer list. */
   readonly prober: MessagePort;
-  /** Where a failover thread answers that has gone on without a control thread; also in the transfer list. */
+  /** A failover thread that has run without a control thread sends its state here; also in the transfer list. */
   readonly handBack?: MessagePort | undefined;
   readonly readers: readonly ReaderInfo[];
-  /** Reader number of the transfer thread: whose counters those are. */
+  /** Reader number of the transfer thread, which selects its block of counters. */
   readonly transferReader: number;
   /** Reader number of the program at XDP; null without. */
   readonly xdpReader: number | null;
   readonly dataPlane: DataPlane;
-  /** Makes cookies while the configuration names no secret: of chance, one for each process. */
+  /** The secret for DNS cookies if the configuration has none. Random, and new for each process. */
   readonly cookieSecret: Uint8Array;
 }
 
 /** Main → control. */
 export type ControlCommand =
   | { readonly kind: "reload" }
-  /** The shared configuration is another one; what comes of it is reported as "loaded". */
+  /** Load this revision of the shared configuration. The report "loaded" has the outcome. */
   | { readonly kind: "revision"; readonly revision: number }
   | { readonly kind: "stop" }
   | { readonly kind: "threads"; readonly threads: readonly ThreadReport[] }
   | ProberChannel
   | { readonly kind: "xdp"; readonly status: XdpStatus }
   | ({ readonly kind: "listening" } & ListeningReport)
-  /** How the last upgrade fares. `isOnTrial`: the previous program would go on if this one failed. */
+  /** The state of the last upgrade. `isOnTrial`: the previous program would continue if this one failed. */
   | {
       readonly kind: "upgrade";
       readonly status: UpgradeStatus;
       readonly isOnTrial?: boolean;
-      /** What the program that is to take over lacks. It is answered with "losses". */
+      /** The abilities that the new program lacks. The reply is the report "losses". */
       readonly missing?: readonly Ability[];
     }
-  /** What is forced on all servers of the cluster. */
+  /** The forced states of the whole cluster. */
   | ({ readonly kind: "shared-forced" } & AgreedForced)
   | ClusterClockReport
   | ClusterHealth
   | FailoverChannel
-  /** A revision for a part of the clients; null: there is none any more. */
+  /** The revision that is being rolled out; null when the rollout has ended. */
   | { readonly kind: "staged"; readonly staged: StagedRevision | null }
   | RolloutMoved
   | ClusterAudited
@@ -121,17 +122,17 @@ export type ControlCommand =
   | RevisionProposed
   | PromotionProposed
   | FollowerSerials
-  /** Metrics of the thread of the cluster, in shared memory. */
+  /** The metrics of the cluster thread, in shared memory. */
   | { readonly kind: "cluster-figures"; readonly figures: SharedArrayBuffer }
   /** The end of a new channel to the transfer thread (src/dataplane/transfer-link.ts). */
   | { readonly kind: "transfer"; readonly port: MessagePort };
 
-/** Sent to the control thread and to the failover thread. The one that runs health and plans uses it. */
+/** Sent to both the control thread and the failover thread. The one that computes health and plans uses it. */
 export type ClusterHealth =
-  /** What the other servers believe of endpoints; null while that is unknown. */
+  /** The health of endpoints as the other servers see it; null while that is unknown. */
   { readonly kind: "vantages"; readonly vantages: Vantages | null } | FollowedReport;
 
-/** One end of a new channel between those two (src/failover/channel.ts). */
+/** One end of a new channel between the control thread and the failover thread (src/failover/channel.ts). */
 export interface FailoverChannel {
   readonly kind: "failover";
   readonly port: MessagePort;
@@ -153,13 +154,13 @@ export type FailoverCommand =
   | { readonly kind: "hand-back"; readonly port: MessagePort }
   | { readonly kind: "stop" };
 
-/** Failover → main. It is `ready` after its start, and after it has handed back. */
+/** Failover → main. `ready` is sent after its start, and after it has handed its state to a new control thread. */
 export type FailoverReport = { readonly kind: "ready" } | HealthReport;
 
-/** To the main thread, from the one that runs health and plans. `probes`: there is something to probe. */
+/** To the main thread, from the thread that computes health and plans. `probes`: there is something to probe. */
 export type HealthReport = ClusterReport | { readonly kind: "probes" };
 
-/** What the failover thread knows when a new control thread starts. It is newer than the files. */
+/** The state that the failover thread hands to a new control thread. It is newer than the saved files. */
 export interface KnownHealth extends Required<Pick<Restored, "earlier" | "recalled">> {
   readonly delays: Delays;
 }
@@ -169,13 +170,13 @@ export interface StoreChanged {
   readonly kind: "store-changed";
 }
 
-/** Serials that followers have used for updates of their own, and that the cluster is to pass. */
+/** Serials that followers have used for their own updates. The cluster must raise its serials above them. */
 export interface FollowerSerials {
   readonly kind: "follower-serials";
   readonly serials: readonly ZoneSerial[];
 }
 
-/** A revision is about to be made. It waits for the report "revision-prepared". */
+/** A revision is about to be made. The cluster thread waits for the report "revision-prepared". */
 export interface RevisionProposed {
   readonly kind: "revision-proposed";
   readonly id: string;
@@ -186,7 +187,7 @@ export interface RevisionProposed {
   readonly heads: ReadonlyMap<FileDigest, Uint8Array>;
 }
 
-/** All clients are about to get the staged revision. It waits for the report "promotion-reviewed". */
+/** All clients are about to get the staged revision. The cluster thread waits for the report "promotion-reviewed". */
 export interface PromotionProposed {
   readonly kind: "promotion-proposed";
   readonly id: string;
@@ -196,34 +197,35 @@ export interface PromotionProposed {
 export type ControlReport =
   /** The API listens; sent once. */
   | { readonly kind: "ready"; readonly api: readonly string[]; readonly task: number }
-  /** A configuration came into force; its octets (last-good.ts), or null if it is the one before. */
+  /** A configuration came into force. `lastGood` is null if it is the same as the previous one. */
   | { readonly kind: "configured"; readonly lastGood: Packed | null }
   | HealthReport
   /** Forced states have changed; the next control thread gets them. */
   | { readonly kind: "forced"; readonly states: readonly ForcedState[] }
-  /** There is health or load to follow; sent once. */
+  /** Start the failover thread: there is health or load to track. Sent once. */
   | { readonly kind: "needs-failover" }
-  /** There is something for the transfer thread to do, and no such thread. */
+  /** Start the transfer thread: there is work for it. */
   | { readonly kind: "transfers" }
-  /** It takes the channel to the transfer thread, although it is not ready yet. */
+  /** The control thread can take the channel to the transfer thread, although it is not ready yet. */
   | { readonly kind: "takes-transfers" }
-  /** The thread lives; sent at once when the first table is in force. */
+  /** A heartbeat. One is sent at once when the first table is in force. */
   | { readonly kind: "alive"; readonly serving: boolean }
-  /** Another program is to take over. */
+  /** An operator has requested an upgrade. */
   | { readonly kind: "upgrade"; readonly order: UpgradeOrder }
-  /** What that program would not serve, in words. It is sent once more when the thread stops. */
+  /** What the new program would not serve, as text. It is sent once more when the thread stops. */
   | { readonly kind: "losses"; readonly losses: readonly string[] }
-  /** The last message; with what could not be saved, in words. */
+  /** The last message. `unsaved` describes what could not be saved. */
   | { readonly kind: "stopped"; readonly unsaved: string | null };
 
 export interface UpgradeOrder extends UpgradeRequest {
-  /** Of this upgrade. */
+  /** Identifies this upgrade. */
   readonly id: string;
 }
 
+/** The outcome of loading a revision. */
 export interface RevisionLoaded {
   readonly revision: number;
-  /** Its configuration is used. It is served whole only if there are no `reasons` either. */
+  /** Its configuration is used. It is served completely only if `reasons` is empty too. */
   readonly inForce: boolean;
   /** What is wrong with it. */
   readonly reasons: readonly string[];
@@ -232,13 +234,13 @@ export interface RevisionLoaded {
 /** A revision that only a part of the clients gets yet. */
 export interface StagedRevision {
   readonly revision: number;
-  /** Absolute; has its files, as `cluster/config` has those of the revision in force. */
+  /** The absolute path of the folder with its files. */
   readonly folder: string;
   /** Part of the clients that get it, above 0 and below 1. */
   readonly share: number;
 }
 
-/** A revision goes to another share of the clients; for the list of transitions. */
+/** A rollout has reached another stage. The control thread adds that to the list of transitions. */
 export interface RolloutMoved {
   readonly kind: "rollout-moved";
   readonly revision: number;
@@ -254,11 +256,11 @@ export interface ClusterAudited {
   readonly entry: AuditDocument;
 }
 
-/** What the thread of the cluster is started with. */
+/** What the cluster thread is started with. */
 export interface RaftData {
   readonly name: string;
   readonly cluster: ClusterConfig;
-  /** A voter that joins gets its content. */
+  /** The content of this file is sent to a voter that joins. */
   readonly signingSecretFile?: string;
   readonly stateFolder: string;
   readonly logLevel: NodeConfig["logLevel"];
@@ -271,7 +273,7 @@ export type RaftCommand = { readonly kind: "stop" } | ClusterReport;
 
 /** Control → cluster, by way of the main thread. */
 export type ClusterReport =
-  /** What came of a revision of the shared configuration. */
+  /** The outcome of the command "revision". */
   | ({ readonly kind: "loaded" } & RevisionLoaded)
   /** `refusal`: why the proposed revision must not be made now; "" if it may. */
   | { readonly kind: "revision-prepared"; readonly id: string; readonly refusal: string }
@@ -280,19 +282,19 @@ export type ClusterReport =
   | { readonly kind: "serving"; readonly report: ServerReport }
   /** How much of the store this server serves; sent when that changes. */
   | { readonly kind: "store-progress"; readonly progress: Progress }
-  /** What this server believes of endpoints; sent when that changes. */
+  /** The results of this server's own probes; sent when they change. */
   | { readonly kind: "vantage"; readonly report: VantageReport }
   /**
-   * What this server believes of endpoints after hearing the others; of one that follows a cluster, what it
-   * has taken over. Sent when that changes.
+   * The health of endpoints after combining the probes of all servers. A follower reports the health that it
+   * has received. Sent when that changes.
    */
   | ({ readonly kind: "beliefs" } & BeliefsReport)
   | ({ readonly kind: "load-update" } & LoadUpdate)
-  /** What came of a staged revision: whether its part of the clients gets it here. */
+  /** The outcome of the command "staged": whether this server gives the revision to its share of the clients. */
   | ({
       readonly kind: "stage-loaded";
       readonly share: number;
-      /** Those that it changes; clients get nothing else of it yet. */
+      /** The policies that the revision changes. Clients get none of its other changes yet. */
       readonly policies: readonly string[];
       /** Names that it leaves without addresses. The report is sent again when they change. */
       readonly losses?: readonly string[];
@@ -300,16 +302,16 @@ export type ClusterReport =
   /** What this server measures for a staged revision; sent every few seconds while there is one. */
   | { readonly kind: "stage-figures"; readonly figures: StageFigures };
 
-/** What the cluster believes that this server follows. Sent with each table, some in a second at most. */
+/** The health data that a follower has received from its cluster. Sent a few times a second at most. */
 export interface FollowedReport extends Omit<Followed, "at"> {
   readonly kind: "followed";
-  /** When it came: UNIX time in milliseconds. */
+  /** When it arrived: UNIX time in milliseconds. */
   readonly unixMs: number;
 }
 
-/** What is new on this server for the load sharing of its cluster. */
+/** New figures of this server, for the estimate of load that the cluster shares. */
 export interface LoadUpdate {
-  /** Its answers in the last step. */
+  /** The answers that this server has counted in the last step. */
   readonly counted?: GatheredAnswers;
   readonly pushed?: readonly PushedLoad[];
   readonly reports?: readonly LocatedReport[];
@@ -325,27 +327,27 @@ export interface PushedLoad {
 
 /** The report of a browser, without its address (src/features/latency/users.ts). */
 export interface LocatedReport {
-  /** It is what an agent has pushed about one network. */
+  /** The report is not from a browser: an agent has pushed it for one network. */
   readonly isOfAgent?: true;
-  /** With it, from release 0.5.0 on: checksums of the agent and of the network. */
+  /** With `isOfAgent`, from release 0.5.0 on: checksums of the agent and of the network. */
   readonly agent?: number;
   readonly checksum?: number;
   readonly tag: number;
   readonly regions: readonly { readonly map: string; readonly region: string }[];
   readonly latencies: readonly { readonly pop: string; readonly ms: number }[];
-  /** Not given if it does not report failures, or a server of the cluster has counted them. */
+  /** The POPs that it could not reach. Absent if it reports no failures, or a member has counted them already. */
   readonly failed?: readonly string[];
 }
 
-/** The same of the other servers. */
+/** As `LoadUpdate`, but with the figures of the other servers. */
 export interface LoadNews extends Omit<LoadUpdate, "counted"> {
   readonly kind: "load-news";
   readonly gathered?: GatheredAnswers;
-  /** This server estimates for all. */
+  /** This server computes the estimate for the whole cluster. */
   readonly isEstimating?: boolean;
 }
 
-/** The clock of the cluster is so much ahead of that of this server; sent when that changes. */
+/** How far the clock of the cluster is ahead of this server's; sent when that changes. */
 interface ClusterClockReport {
   readonly kind: "cluster-clock";
   readonly offsetMs: number;
@@ -353,9 +355,9 @@ interface ClusterClockReport {
 
 export interface BeliefsReport {
   readonly beliefs: Beliefs;
-  /** Of a server that follows: the revision of the table that it has taken over; 0 for none. */
+  /** On a follower: the revision of the health data that it has received; 0 for none. */
   readonly revision: number;
-  /** Failures of that table that it does not believe yet. */
+  /** The number of failures in that data which the follower has not confirmed yet. */
   readonly doubted: number;
 }
 
@@ -367,14 +369,14 @@ export type RaftReport =
   | FollowerSerials
   | FollowedReport
   | LoadNews
-  /** `figures`: its metrics, which it goes on writing (src/cluster/thread/figures.ts). */
+  /** `figures`: the metrics that it keeps writing (src/cluster/thread/figures.ts). */
   | { readonly kind: "ready"; readonly figures: SharedArrayBuffer }
   /** The files of this revision are in place. Also sent at the start. */
   | { readonly kind: "revision"; readonly revision: number }
-  /** What is forced on all servers. Also sent at the start. */
+  /** The forced states of the whole cluster. Also sent at the start. */
   | ({ readonly kind: "forced" } & AgreedForced)
   | ClusterClockReport
-  /** What the other servers believe of endpoints; sent when that changes. */
+  /** The health of endpoints as the other servers see it; sent when that changes. */
   | { readonly kind: "vantages"; readonly vantages: Vantages }
   /** A part of the clients gets this revision; null: there is none. Also sent at the start. */
   | { readonly kind: "staged"; readonly staged: StagedRevision | null }
@@ -385,13 +387,13 @@ export type RaftReport =
 /** What the transfer thread is started with. */
 export interface TransferData {
   readonly memory: SharedMemory;
-  /** Which of the WORKERS_MAX readers it is. */
+  /** Its number among the WORKERS_MAX readers of the table. */
   readonly reader: number;
   readonly stateFolder: string;
   readonly logLevel: NodeConfig["logLevel"];
   readonly udpSizeMax: number;
   readonly listen?: NodeConfig["listen"];
-  /** Of this server. */
+  /** The name of this server. */
   readonly name: string;
   readonly hasCluster: boolean;
   readonly isFollower?: boolean;
@@ -399,13 +401,13 @@ export interface TransferData {
 
 /** Main → transfer. */
 export type TransferCommand =
-  /** `finishMs` is given in an upgrade: requests that write have so long to be finished. */
+  /** `finishMs` is given in an upgrade: requests that write get this much time to finish. */
   | { readonly kind: "stop"; readonly finishMs?: number }
-  /** After `left`: ends when the readers have, or after both times. */
+  /** Follows `left`. The thread ends when the readers have ended, or after `ms` and `finishMs` together. */
   | { readonly kind: "drain"; readonly ms: number; readonly finishMs: number }
   /** A new end of a channel to the control thread; the old one, if there was any, is dead. */
   | { readonly kind: "control"; readonly port: MessagePort }
-  /** The same to the reader of that name (slow.ts). */
+  /** A new end of a channel to the reader of that name (slow.ts). */
   | { readonly kind: "slow"; readonly name: string; readonly port: MessagePort };
 
 /** Transfer → main. */

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The backend of the cluster thread (../thread/run.ts) with Raft: log, core and connections.
+ * The Raft backend of the cluster thread (../thread/run.ts). It connects the Raft core (src/raft) to the log
+ * on disk, to the other servers, and to the state that committed entries change. `assemble` creates the
+ * parts, and `openBackend` presents them as a `Backend`.
  *
  * The cluster has its own thread, because a leader that is late by a third of a second is replaced.
  *
- * Founding a cluster: the first server by name founds it, when all others are reachable and none of
- * them has a log. Before they answer, the others have dropped all messages that the first server
- * may have sent before a restart (C2 of peers.ts). So there is never a second cluster.
+ * Of new servers, the first by name founds the cluster, when all others are reachable and none of them has
+ * a log. Before the others answer, they drop all messages that the first server may have sent before a
+ * restart (C2 of peers.ts). So a second cluster cannot arise.
  */
 
 import { join } from "node:path";
@@ -91,24 +93,31 @@ const now = (): number => performance.now();
 
 type Data = RaftData & { readonly cluster: WithRoster<RaftCluster> };
 
-/** Runs until the command `stop`. */
+/** Runs until the command `stop`. A recovery closes the backend, rewrites its files, and opens a new one. */
 export async function runRaft(data: Data, post: Post, onCommand: OnCommand): Promise<void> {
   let handle: ((command: RaftCommand) => void) | null = null;
   let isStopped = false;
-  // The main thread repeats its reports for each backend that is ready, but not the command to stop.
-  const onOwnCommand: OnCommand = (next) => {
+
+  // Commands go to the present backend. The main thread repeats its reports to each new backend, but it sends
+  // `stop` only once. So a `stop` that arrives during a recovery is remembered for the next backend.
+  const onBackendCommand: OnCommand = (next) => {
     const isFirst = handle === null;
     handle = next;
     if (isStopped) next({ kind: "stop" });
+
     if (!isFirst) return;
     onCommand((command) => {
       isStopped ||= command.kind === "stop";
       handle!(command);
     });
   };
+
   for (;;) {
-    const recovery = await runBackend(data, post, onOwnCommand, (one) => openBackend(data, one));
+    const recovery = await runBackend(data, post, onBackendCommand, (context) =>
+      openBackend(data, context),
+    );
     if (recovery === null) return;
+
     handle = () => {};
     await beginAnew(data.stateFolder, recovery);
     post({ kind: "store-changed" });
@@ -121,6 +130,7 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
   const parts = await assemble(data, context);
   const { services, knowledge, driver, peers, disk, replica, admission } = parts;
   const { view } = knowledge;
+
   const fetchDrains = createDrainFetcher(peers.ask, post, services.rollout.unload);
   return {
     ...services,
@@ -137,10 +147,13 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
     lacksPort: () => peers.portTrouble() !== "",
     isConnected: () => driver.raft.leader !== "",
     admission,
-    changeServer: admission?.changeServer ?? ((one) => changeServer(one, services.changes, view())),
+    changeServer:
+      admission?.changeServer ?? ((change) => changeServer(change, services.changes, view())),
     async planRecovery(revisionMin) {
+      // Just after a start the other servers only seem lost, so they get time to connect.
       const waitMs = Math.min(view().startedAtMs + CONNECTED_MS - Date.now(), CONNECTED_MS);
       if (waitMs > 0) await pause(waitMs);
+
       const followers = listFollowers(data.cluster.roster, parts.publishing);
       return { ...planRecovery(view(), revisionMin), followers };
     },
@@ -148,45 +161,62 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
     poll() {
       const present = view();
       admission?.poll(peers);
-      if (driver.raft.leader !== "" && !present.portTrouble)
+
+      const canChangeMembers = driver.raft.leader !== "" && !present.portTrouble;
+      if (canChangeMembers) {
         knowledge.moves.poll({
           confirm: replica.confirm,
           changeServer: services.changes.changeServer,
         });
+      }
       peers.follow(knowledge.connected(present));
+
       knowledge.checkHistory(present);
       resumeIfLost(driver, present, savedAtStart, log);
       checkMembers(driver, present, now());
       replica.poll();
+
+      // A server that cannot write its log applies no entries, but it must still follow drains.
       if (present.diskTrouble) fetchDrains(present).catch(() => {});
-      return figuresOf(driver, present);
+      return collectFigures(driver, present);
     },
     async close(isForGood) {
-      const others = [...view().statuses.values()].map(({ id }) => id);
-      const next = membersOf(driver.raft.log).voters.find((id) => others.includes(id)) ?? null;
-      await driver.stop(next, disk.close);
-      if (isForGood) await applyRest(driver.raft, store, replica);
+      // A leader hands over to a reachable voter, so that the cluster need not wait for an election.
+      const reachable = [...view().statuses.values()].map(({ id }) => id);
+      const successor = membersOf(driver.raft.log).voters.find((id) => reachable.includes(id));
+      await driver.stop(successor ?? null, disk.close);
+
+      if (isForGood) await applyWholeLog(driver.raft, store, replica);
       await Promise.all([replica.close(), peers.close()]);
     },
   };
 }
 
-/** X1 of recover.ts. */
-async function applyRest({ log }: Raft, store: Store, replica: RaftReplica): Promise<void> {
+/** Applies uncommitted entries too, because a lost server may have acknowledged them (X1 of recover.ts). */
+async function applyWholeLog({ log }: Raft, store: Store, replica: RaftReplica): Promise<void> {
   for (const entry of log.entries) {
     if (entry.kind === "data") await store.apply(entry.index, decode(entry.data) as Command);
   }
   await replica.finish(lastIndex(log));
 }
 
-/** Creates all parts; from then on the server takes part in the cluster. */
+/**
+ * Creates all parts. When it returns, the server takes part in the cluster.
+ *
+ * The parts depend on each other in circles, so some get functions that refer to parts created further down.
+ * The connections come last, and `peers` is null until then.
+ */
 async function assemble(data: Data, context: ThreadContext) {
   const { name, cluster } = data;
   const { store, storeFile, log, board, post, bulk } = context;
   const { state } = store;
+
+  // The log and the Raft core.
   const disk = createDisk(log);
   const { file, origin, raft } = await openRaft(data, state.index, board.synced, disk);
   const catchUp = createCatchUp(raft);
+
+  // What this server knows of itself and of the others.
   let peers: Peers | null = null;
   const present = () => ({
     peers,
@@ -199,6 +229,8 @@ async function assemble(data: Data, context: ThreadContext) {
   const { files } = cluster;
   const peerTime = createPeerTime(name, view, () => peers);
   const clock = createClusterClock(peerTime, post, log);
+
+  // The receivers of changes: followers, and the other threads of this server.
   const isRemoved = removalsIn(cluster.roster, storeFile);
   const publishing = publishAsLed({
     ...context,
@@ -213,7 +245,9 @@ async function assemble(data: Data, context: ThreadContext) {
   const notifier = createNotifier(store, publishing.announce(post), post, () => replica.settled());
   const inTurn = createTurns();
   await notifier.begin(true);
-  const later = Promise.withResolvers<Peers>();
+
+  // The driver runs the core: it writes the log, sends messages, and applies committed entries.
+  const connected = Promise.withResolvers<Peers>();
   const driver = createDriver({
     raft,
     log: file,
@@ -227,7 +261,9 @@ async function assemble(data: Data, context: ThreadContext) {
     apply: (entry) =>
       inTurn(() => applyEntry(entry, { store, raft, notifier, submitter, disk, catchUp, replica })),
   });
-  const ask: AskPeer = async (to, question) => (await later.promise).ask(to, question);
+
+  // The services that submit changes to the leader.
+  const ask: AskPeer = async (to, question) => (await connected.promise).ask(to, question);
   const vantages = openVantages(view, (question) => peers?.askAll(question), post);
   const gather = createGatherer(driver);
   const leadership = leadershipOf(name, { driver, gather }, ask, view);
@@ -241,13 +277,17 @@ async function assemble(data: Data, context: ThreadContext) {
     raft,
     decides: () => leads(raft),
   });
+
   const install = async (message: Message): Promise<void> => {
     const from = (question: unknown) => ask(serverOf(message.from), question as PeerQuestion);
     await inTurn(() => disk.persist(() => installFrom(from, store).then(notifier.all)));
     driver.step(message);
   };
-  // A cluster of one elects itself without a message.
+
+  // A cluster of one elects itself without any message, so its log must be repaired before the first poll.
   resumeIfLost(driver, view(), state.index, log);
+
+  // The connections.
   const takePart = createPartJoiner(gather);
   const parts = { driver, gather, takePart, store, vantages, view, own, publishing, replica, bulk };
   const answering = { ...context, ...parts, vault: openRaftVault(data.stateFolder, view, ask) };
@@ -255,7 +295,8 @@ async function assemble(data: Data, context: ThreadContext) {
   const connecting = { ...joins, knowledge, publishing, install, log, catchUp, disk, notifier };
   peers = await connect(data, answering, connecting);
   peers.follow(knowledge.connected());
-  later.resolve(peers);
+  connected.resolve(peers);
+
   const onServed = (served: ServedReport): void => {
     knowledge.take(served);
     if (served.kind === "loaded") void inTurn(() => notifier.loaded(served));
@@ -263,7 +304,7 @@ async function assemble(data: Data, context: ThreadContext) {
   return { ...answering, ...joins, services, knowledge, peers, disk, onServed };
 }
 
-/** Empty if the certificates are the operator's. */
+/** Admits servers that join with a token. Empty if the operator provides the certificates. */
 function openJoins(
   { name, stateFolder, signingSecretFile = "", cluster: { roster } }: Data,
   { storeFile, log, post }: ThreadContext,
@@ -271,6 +312,7 @@ function openJoins(
   changes: ChangeService,
 ): Joins {
   if (roster === undefined) return {};
+
   const reader = () => storeFile.reader;
   const enrolling: Enrolling = {
     ...parts,
@@ -285,7 +327,7 @@ function openJoins(
   };
   roster.read(reader());
   return {
-    admission: createAdmission(enrolling, (one) => changeServer(one, changes, parts.view())),
+    admission: createAdmission(enrolling, (change) => changeServer(change, changes, parts.view())),
     onEnrol: (socket) => void receiveEnrolment(enrolling, socket),
   };
 }
@@ -307,7 +349,7 @@ function openReplica(
 interface Connecting extends Joins {
   readonly knowledge: ReturnType<typeof createKnowledge>;
   readonly publishing: Publishing;
-  /** Takes the state of the server that has sent this snapshot. */
+  /** Fetches and installs the state of the server that has sent this snapshot. */
   readonly install: (message: Message) => Promise<void>;
   readonly log: Log;
   readonly catchUp: CatchUp;
@@ -338,7 +380,7 @@ async function connect(
     movedTo: () => knowledge.moves.ownAddress(),
     onMoved(voter, address) {
       knowledge.moves.add(voter, address);
-      // At once: by way of the old address it could agree on a new one that nobody reaches.
+      // Switch at once. Over the old connection the cluster could agree on a new address that nobody reaches.
       peers.follow(knowledge.connected());
     },
     onPortTrouble: (text) =>
@@ -349,8 +391,9 @@ async function connect(
     onRecovered: knowledge.succession.take,
     statusQuestion: { kind: "status" } satisfies PeerQuestion,
     onMessage: (message) => {
-      // Others are for an earlier life of this server.
+      // A message for another id was meant for this server when it had an earlier log.
       if (message.to !== driver.raft.id || !knowledge.passes(message)) return;
+
       catchUp.observe(message);
       if (message.kind !== "snapshot") driver.step(message);
       else if (disk.trouble() === "")
@@ -371,7 +414,7 @@ async function connect(
   return peers;
 }
 
-/** The core, as the log on disk has left it. */
+/** Creates the Raft core from the log on disk. `applied`: the index of the saved state. */
 async function openRaft(
   { name, cluster, stateFolder }: Data,
   applied: number,
@@ -381,16 +424,20 @@ async function openRaft(
   const folder = join(stateFolder, "cluster/log");
   const origin = openLogOrigin(folder);
   const file = await openLogFile(folder, onSync, origin.suspect, disk.persist);
+
   const { incarnation, ...saved } = file.content;
   const id = `${name}/${incarnation}`;
   const timing = TIMINGS[cluster.profile];
   const raft = createRaft({ id, timing, random: Math.random, ...saved, now: now() });
-  // Entries are applied after they are written. An empty log has a new id, which has confirmed nothing.
-  if (lastIndex(raft.log) > 0 && lastIndex(raft.log) < applied) origin.suspect();
+
+  // Entries are written before they are applied, so a log that ends before the state has lost entries.
+  // An empty log is harmless: it has a new id, under which nothing was confirmed.
+  const hasLostEntries = lastIndex(raft.log) > 0 && lastIndex(raft.log) < applied;
+  if (hasLostEntries) origin.suspect();
   return { file, origin, raft };
 }
 
-/** H4 of history.ts. */
+/** Continues the log after the saved state, if no server can send the lost entries (H4 of history.ts). */
 function resumeIfLost(driver: Driver, view: ClusterView, savedAtStart: number, log: Log): void {
   const snapshot = isOutsider(view) ? null : resumePoint(view, savedAtStart);
   if (snapshot === null) return;
@@ -400,7 +447,7 @@ function resumeIfLost(driver: Driver, view: ClusterView, savedAtStart: number, l
   driver.resumeAt(snapshot);
 }
 
-/** The probe results of all servers. */
+/** Exchanges probe results with the other servers. */
 function openVantages(
   view: () => ClusterView,
   askAll: (question: PeerQuestion) => void,
@@ -414,15 +461,17 @@ function openVantages(
   });
 }
 
-/** Carries out an entry of the log that is agreed on. */
+/** Applies a committed entry, notifies the other threads, and answers the request that has submitted it. */
 async function applyEntry(entry: Entry, applying: Applying): Promise<void> {
   const { store, raft, notifier, submitter, disk, catchUp, replica } = applying;
   const command = entry.kind === "data" ? (decode(entry.data) as Command) : null;
+
   // A snapshot may have replaced the log meanwhile; then the state is beyond this entry.
   const isInLog = termAt(raft.log, entry.index) === entry.term;
   const snapshot = isInLog ? snapshotAt(raft.log, entry.index) : null;
   const outcome =
     command === null ? null : await store.apply(entry.index, command, snapshot, disk.persist);
+
   const isLast = catchUp.isLast(entry);
   if (isLast) replica.committed(entry.index);
   await disk.persist(() => notifier.after(outcome, isLast));
@@ -439,7 +488,7 @@ interface Applying {
   readonly replica: RaftReplica;
 }
 
-function figuresOf(
+function collectFigures(
   driver: Driver,
   { servers, raft, state, own, statuses }: ClusterView,
 ): Partial<Figures> {
@@ -458,7 +507,7 @@ function figuresOf(
   };
 }
 
-/** Ends this thread, which begins again with what is on disk (D3 of log-file.ts). */
+/** Crashes this thread, which is then restarted from the files on disk (D3 of log-file.ts). */
 function fail(error: unknown): void {
   setImmediate(() => {
     throw error;

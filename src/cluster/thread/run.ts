@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The cluster thread of a server that votes: its socket for operators, its commands from the main
- * thread, and its timer. They are the same over Raft (../raft/run.ts) and etcd (../etcd/run.ts).
+ * The cluster thread of a member of a cluster. It has three inputs: requests of operators on its socket,
+ * commands from the main thread, and a timer. This file handles them in the same way for both backends,
+ * Raft (../raft/run.ts) and etcd (../etcd/run.ts). A follower runs ../follow/run.ts instead.
  *
  * DNS answers never wait for this thread: it writes files, and the server loads them as usual.
  */
@@ -61,14 +62,14 @@ import type { VantageBoard } from "./vantages.ts";
 export type Post = (report: RaftReport) => void;
 export type OnCommand = (handle: (command: RaftCommand) => void) => void;
 
-/** The parts that exist before the backend. */
+/** The parts that are created before the backend, and that it uses. */
 export interface ThreadContext {
   /** The revisions. */
   readonly store: Store;
   /** The changes made at run time. */
   readonly storeFile: StoreFile;
   readonly onFollowersProgress: (followers: FollowersProgress) => void;
-  /** Notes on load: of another server, and of a follower. */
+  /** These take the load figures of another server, and of a follower. */
   readonly onLoadNote: LoadBoard["take"];
   readonly onFollowerLoad: LoadBoard["followed"];
   /** Answers servers that lack signed zones or databases. */
@@ -98,17 +99,17 @@ export interface Backend extends Services {
   /** Null if this server has no port for followers. */
   readonly publishing: Publishing | null;
   readonly signers: Signers;
-  /** For surveys. */
+  /** Sends the question of a survey to the other servers. */
   readonly others: OtherServers;
   /** Only if the cluster issues its own certificates. */
   readonly admission?: Admission | undefined;
-  /** To all other servers that can be reached. */
+  /** Sends the load figures of this server to all reachable servers. */
   sendLoadNote(note: LoadNote): void;
-  /** The cluster for operators, without followers. */
+  /** The state of the cluster as `azimuth fleet` shows it, without followers. */
   document(): ClusterDocument;
   /** Why nothing can be changed now; "" if changes are accepted. */
   trouble(): string;
-  /** Only a voter goes on without its port. */
+  /** True if the cluster port cannot be opened. Only a Raft voter keeps running then. */
   readonly lacksPort?: () => boolean;
   /** There is a leader, or etcd answers. */
   isConnected(): boolean;
@@ -118,9 +119,9 @@ export interface Backend extends Services {
   onServed(report: ServedReport): void;
   /** Calls `poll` at the pace of this backend. Returns the function that stops it. */
   startTimer(poll: () => void): () => void;
-  /** Does its periodic work, and returns its metrics. */
+  /** Does the periodic work of the backend, and returns its metrics. */
   poll(): Partial<Figures>;
-  /** `isForGood`: a recovery follows, which needs all that the log has. */
+  /** `isForGood`: a recovery follows, so all entries of the log must be applied first. */
   close(isForGood: boolean): Promise<void>;
 }
 
@@ -139,30 +140,36 @@ export async function runBackend(
   const store = await openStore(stateFolder);
   const board = createFigureBoard();
   const storeFile = openStoreFile({ stateFolder, storeEntry, post, log });
-  // A follower may connect before the backend is complete.
+
+  // Followers and other servers may connect while `open` still runs. Their handlers wait for `opened`.
   const opened = Promise.withResolvers<Backend>();
   const onFollowersProgress = (followers: FollowersProgress): void =>
-    void opened.promise.then((one) => one.replica.serving.followed(followers));
+    void opened.promise.then(({ replica }) => replica.serving.followed(followers));
   const bulk: AskBulk = (question) => opened.promise.then(() => bulkPost.answer(question));
-  const { load, ...onLoad } = openLoad(data.name, opened.promise, post);
+  const { withLoadBoard, ...loadHandlers } = openLoadBoard(data.name, opened.promise, post);
   const proposals = createProposals(store, post);
   const context = { store, storeFile, proposals, onFollowersProgress, bulk, log, board, post };
   const passing = openPassing(stateFolder);
-  const surveys = deferSurveys(opened.promise.then((one) => openMemberSurveys(data, one)));
-  // Before the backend can bring a first revision.
+  const surveys = deferSurveys(opened.promise.then((ready) => openMemberSurveys(data, ready)));
+
+  // This looks at the saved revisions, so it must come before the backend can receive a first one.
   const earlier = openEarlierServers(stateFolder, store.state, log, () =>
     [...backend.signers.statuses().values()].flatMap(({ subscribers }) => subscribers ?? []),
   );
-  const handlers = { ...onLoad, passOn: passing.handle, onEarlier: earlier.ranWith };
+
+  const handlers = { ...loadHandlers, passOn: passing.handle, onEarlier: earlier.ranWith };
   const backend: Backend = await open({ ...context, ...handlers, surveys });
   const zones = openMemberPost(data, backend.signers);
   const bulkPost = openBulkPost(stateFolder, zones, askInTurn(backend.signers));
   opened.resolve(backend);
+
   const ended = Promise.withResolvers<Recovery | null>();
   const { replica, vantages, publishing, forced, rollout } = backend;
+
+  // Requests of operators. The API audits its own requests, and marks them with `isAudited`.
   const socket = join(stateFolder, CLUSTER_SOCKET_NAME);
   const carryOut = async (asked: OperatorQuestion): Promise<unknown> => {
-    const question = await withFiles(backend.changes, asked);
+    const question = await addRollbackFiles(backend.changes, asked);
     if (question.kind === "change") await proposals.prepare(question);
     return answerOperator(backend, earlier, question, ended.resolve);
   };
@@ -173,6 +180,8 @@ export async function runBackend(
     return answerAndAudit(question, () => carryOut(question), record);
   };
   const closeOperators = await listenToOperators(socket, answer, backend.lacksPort);
+
+  // The timer.
   const pollSerials = watchFollowerSerials(() => publishing?.followers() ?? [], post);
   const stopTimer = backend.startTimer(() => {
     board.write({
@@ -182,24 +191,29 @@ export async function runBackend(
       withdrawn: rollout.withdrawn(),
       subscribers: publishing?.count() ?? 0,
     });
+
     vantages.poll();
-    load((one) => one.poll());
+    withLoadBoard((loadBoard) => loadBoard.poll());
     forced.poll(backend.isConnected());
     rollout.poll();
     pollSerials();
   });
+
+  // Commands of the main thread.
   post({ kind: "ready", figures: board.shared });
   onCommand((command) => {
     if (command.kind === "stop") ended.resolve(null);
     else if (command.kind === "revision-prepared") proposals.take(command);
     else if (command.kind === "promotion-reviewed") proposals.take(command);
     else if (command.kind === "vantage") vantages.change(command.report);
-    else if (command.kind === "load-update") load((one) => one.change(command));
+    else if (command.kind === "load-update")
+      withLoadBoard((loadBoard) => loadBoard.change(command));
     else if (command.kind === "beliefs") publishing?.change(command.beliefs);
     else if (command.kind === "loaded" || command.kind === "serving") backend.onServed(command);
     else if (command.kind === "store-progress") replica.serving.progressed(command.progress);
     else rollout.take(command);
   });
+
   const recovery = await ended.promise;
   stopTimer();
   publishing?.close();
@@ -212,8 +226,8 @@ export async function runBackend(
   return recovery;
 }
 
-/** Notes may arrive before the backend is complete. */
-function openLoad(name: string, opened: Promise<Backend>, notify: Post) {
+/** The board collects the load figures of all servers. Figures that arrive before the backend is open wait for it. */
+function openLoadBoard(name: string, opened: Promise<Backend>, notify: Post) {
   const board = opened.then(({ isConnected, signers, sendLoadNote, publishing }) =>
     createLoadBoard({
       name,
@@ -225,24 +239,28 @@ function openLoad(name: string, opened: Promise<Backend>, notify: Post) {
       notify,
     }),
   );
-  const load = (act: (board: LoadBoard) => void): void => void board.then(act);
+
+  const withLoadBoard = (act: (board: LoadBoard) => void): void => void board.then(act);
   return {
-    load,
-    onLoadNote: (from: string, note: unknown) => load((one) => one.take(from, note)),
-    onFollowerLoad: (from: string, note: unknown) => load((one) => one.followed(from, note)),
+    withLoadBoard,
+    onLoadNote: (from: string, note: unknown) => withLoadBoard((ready) => ready.take(from, note)),
+    onFollowerLoad: (from: string, note: unknown) =>
+      withLoadBoard((ready) => ready.followed(from, note)),
   };
 }
 
 /** A rollback names its files by a revision, so that the control thread need not handle their list. */
-async function withFiles(
+async function addRollbackFiles(
   changes: ChangeService,
   question: OperatorQuestion,
 ): Promise<OperatorQuestion> {
   if (question.kind !== "change" || !question.filesOf) return question;
+
   const found = await changes.answer({ kind: "files", revision: question.filesOf });
   return { ...question, files: (found as RevisionFiles).files };
 }
 
+/** Returns the plan of a recovery. With `order`, also begins it. */
 async function answerRecover(
   backend: Backend,
   { order, revisionMin }: RecoverQuestion,
@@ -250,7 +268,8 @@ async function answerRecover(
 ): Promise<RecoveryPlan> {
   if (backend.planRecovery === undefined) throw new Error(ETCD_RECOVERY);
   const plan = await backend.planRecovery(revisionMin);
-  // After the reply, because the socket is closed for it.
+
+  // The recovery closes the socket, so it must begin after the reply was sent.
   if (order) setImmediate(begin, { ...plan, ...order, term: backend.document().term });
   return plan;
 }
@@ -262,25 +281,28 @@ async function answerOperator(
   recover: (recovery: Recovery) => void,
 ): Promise<unknown> {
   const { publishing, document, rollout, admission } = backend;
-  const whole = async () => (await publishing?.withFollowers(document)) ?? document();
-  if (question.kind === "earlier-servers") return earlier.ask(whole());
+  const describeCluster = async () => (await publishing?.withFollowers(document)) ?? document();
+
+  if (question.kind === "earlier-servers") return earlier.ask(describeCluster());
   if (question.kind === "store") return answerCall(backend.replica, question.call);
   if (question.kind === "vault") return answerVault(backend.vault, question);
   if (question.kind === "recover") return answerRecover(backend, question, recover);
-  if (isAboutInvitations(question))
+  if (isAboutInvitations(question)) {
     return (
       admission?.invite(question) ?? Promise.reject(new Error("this cluster has no join tokens"))
     );
+  }
   if (isAboutForced(question)) return backend.forced.answer(question);
+
   switch (question.kind) {
     case "fleet": {
-      const cluster = await whole();
-      // The list of troubles asks every few seconds.
+      const cluster = await describeCluster();
+      // The watch for troubles asks every few seconds, which keeps the list of earlier servers up to date.
       earlier.take(cluster);
       return withDifferences(cluster);
     }
     case "change": {
-      const { names } = await earlier.ask(whole());
+      const { names } = await earlier.ask(describeCluster());
       return backend.changes.answer({ ...question, isUpgraded: names.length === 0 });
     }
     case "rollout":
@@ -300,10 +322,11 @@ export interface ServicesOptions
     readonly own: Served;
     readonly statuses: ReadonlyMap<string, ServerStatus>;
   };
-  /** Whether this server moves rollouts now. */
+  /** Whether this server is the one that begins the next stage of a rollout, or withdraws it. */
   readonly decides: () => boolean;
 }
 
+/** Creates the services for changes, forced states and rollouts on top of the agreement of a backend. */
 export function createServices(
   data: RaftData & { readonly cluster: RaftCluster | EtcdCluster },
   { store, proposals, log, post }: ThreadContext,

@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The handlers of apply, rollback, revision, history, diff, fleet.
+ * The handlers of the commands apply, rollback, revision, history, diff and fleet. Each returns the exit code.
  *
- * A change applies only to the revision that was compared and shown. If there is a later one when
- * the change arrives, the servers refuse it.
+ * `apply` and `rollback` both end in `propose`, which shows the differences and the review, asks for confirmation,
+ * sends the change, and waits until the servers serve it.
+ *
+ * A change names the revision that it was compared with. If another operator has made a later one meanwhile,
+ * the servers refuse the change, so that nobody overwrites what they have not seen.
  */
+
 import { dirname } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { type Fault, hasError } from "../../base/faults.ts";
@@ -45,21 +49,21 @@ export interface ChangeOptions extends ReviewOptions {
   readonly base?: string;
 }
 
-/** The longest that a change is watched on its way into force. Milliseconds. */
+/** How long to wait for a stage of a rollout, or for a new server. All times are milliseconds. */
 const WATCH_MS = 30_000;
-/** The same where the end of the wait is a failure: large zones and servers that start take their time. */
+/** How long to wait until all servers serve a revision. It is long, because the command fails afterwards. */
 const SERVED_MS = 120_000;
 const POLL_MS = 200;
-/** A difference that lasts so long is not that of a change on its way. Milliseconds. */
+/** Servers differ for a moment after each change. `fleet` reports only a difference that lasts this long. */
 const SETTLE_MS = 4000;
-/** A running server that was added is connected by then. */
+/** A running server connects within this time after it was added. */
 const CONNECT_MS = 3000;
-/** One with a new address has to learn of it first. */
+/** A server with a new address takes longer, because it must first learn that address. */
 const MOVE_MS = 10_000;
-/** Octets of a file whose difference is shown. */
+/** For a file with more bytes, a diff shows only the size and the digest. */
 const SHOWN_MAX = 16 * 1024 * 1024;
 
-/** `staged`: only a part of the clients gets it at first. */
+/** With `staged`, only a share of the clients gets the revision at first. */
 export function runApply(
   context: ClusterContext,
   config: string,
@@ -74,7 +78,7 @@ export function runApply(
     const shared = await readSharedFiles(context, config);
     if ("error" in shared) return refuse(context, { error: shared.error });
 
-    const proposal = { ...proposed(shared), staged, ends: null, printed: faults };
+    const proposal = { ...toProposal(shared), staged, ends: null, printed: faults };
     return propose(context, proposal, { ...options, isCheckPartial: leftToServers.length > 0 });
   });
 }
@@ -115,36 +119,41 @@ export function runRollback(
   options: ChangeOptions,
 ): Promise<number> {
   return endWith(async () => {
-    const earlier = await earlierFiles(context, revision);
+    const earlier = await readEarlierFiles(context, revision);
     if ("error" in earlier) return refuse(context, earlier);
+
     const reason = rollbackReason(revision, options.reason);
     const rollout = await ask(context, { kind: "rollout" });
-    const ends = rollout.percent > 0 && rollout.percent < 100 ? rollout : null;
+    const isRollingOut = rollout.percent > 0 && rollout.percent < 100;
+    const ends = isRollingOut ? rollout : null;
     if (ends?.revision === revision) {
       context.terminal.err(
         `azimuth: revision ${revision} is being rolled out. \`azimuth rollout promote --to 100\` gives it to all clients, \`azimuth rollout abort\` withdraws it\n`,
       );
       return exitCodes.NEGATIVE;
     }
+
     return propose(context, { ...earlier, ends }, { ...options, reason });
   });
 }
 
-async function earlierFiles(context: ClusterContext, revision: number) {
+/** Revision 0 stands for the files that this server had before its first revision. */
+async function readEarlierFiles(context: ClusterContext, revision: number) {
   if (revision > 0) {
     const { files } = await ask(context, { kind: "files", revision });
     return { files, contents: new Map() };
   }
+
   if (context.remote)
     return {
       error:
         "each server keeps its own revision 0: run the command on that server, without --server",
     };
   const own = await context.actions.readOwnFiles(dirname(context.socketPath));
-  return "error" in own ? own : proposed(own);
+  return "error" in own ? own : toProposal(own);
 }
 
-function proposed({ files }: SharedFiles): Pick<Proposal, "files" | "contents"> {
+function toProposal({ files }: SharedFiles): Pick<Proposal, "files" | "contents"> {
   return {
     files: files.map(({ path, digest }) => [path, digest] as const),
     contents: new Map(files.map(({ digest, octets }) => [digest, octets])),
@@ -159,16 +168,20 @@ export function runRevision(context: ClusterContext, config: string | null): Pro
       terminal.out(context.json ? jsonText({ revision }) : `${revision}\n`);
       return exitCodes.GOOD;
     };
+
     const inForce = (await ask(context, { kind: "files", revision: null })).revision?.number ?? 0;
     if (config === null) return print(inForce);
+
     const shared = await readSharedFiles(context, config);
     if ("error" in shared) return refuse(context, { error: shared.error });
+
     const wanted = treeText(new Map(shared.files.map(({ path, digest }) => [path, digest])));
     const history = await ask(context, { kind: "history" });
     for (const { number } of history.filter(wasInForce).reverse()) {
       const { files } = await ask(context, { kind: "files", revision: number });
       if (treeText(new Map(files)) === wanted) return print(number);
     }
+
     terminal.err(`azimuth: no revision has the files of ${printable(config)}\n`);
     return exitCodes.NEGATIVE;
   });
@@ -183,10 +196,10 @@ export function runHistory(context: ClusterContext): Promise<number> {
 
 export function runClusterStatus(context: ClusterContext): Promise<number> {
   return endWith(async () => {
-    const cluster = await clusterWhen(
+    const cluster = await waitForCluster(
       context,
       SETTLE_MS,
-      (one) => conditionOf(one) !== "unsettled",
+      (document) => conditionOf(document) !== "unsettled",
     );
     if (cluster.lacksPort) {
       context.terminal.err(
@@ -201,7 +214,7 @@ export function runClusterStatus(context: ClusterContext): Promise<number> {
   });
 }
 
-/** Takes a server in, or removes it (`address` null), and follows it until that is done. */
+/** Adds a server, gives it a new address, or removes it (`address` null). Then waits until that has taken effect. */
 export function runMembership(
   context: ClusterContext,
   name: string,
@@ -211,50 +224,71 @@ export function runMembership(
     const { terminal } = context;
     const removed = address === null;
     const author = terminal.user();
-    const known = address ? await ask(context, { kind: "fleet" }) : null;
-    const before = known?.members.find((one) => one.name === name && name !== known.name);
+
+    // Another server that is a member already gets a new address.
+    const cluster = address ? await ask(context, { kind: "fleet" }) : null;
+    const before = cluster?.members.find((known) => known.name === name && name !== cluster.name);
     await ask(context, { kind: "server", name, address: address ?? "", removed, author });
-    const since = Date.now();
-    for (;;) {
-      const { members, revision } = await ask(context, { kind: "fleet" });
-      const member = members.find((one) => one.name === name);
-      // For a moment the connection to its former address is still open.
-      const isFormer =
-        before !== undefined && before.address !== "" && member?.since === before.since;
-      const role = isFormer ? "unreachable" : (member?.role ?? null);
-      const progress = member && progressOf(member, revision);
-      const isMember = role === "leader" || role === "follower" || role === "member";
-      const isDone = removed ? role === null : isMember && progress !== "pending";
-      // An unreachable server may be started much later.
-      const waitMs =
-        role === "unreachable" && !removed ? (before ? MOVE_MS : CONNECT_MS) : WATCH_MS;
-      if (!isDone && Date.now() < since + waitMs) {
-        await pause(POLL_MS);
-        continue;
-      }
-      if (!removed && member) printEnded(context, member);
-      const lacks = !removed && isMember && progress !== "serves";
-      if (context.json) terminal.out(jsonText({ server: name, role }));
-      else if (!lacks) terminal.out(`${printable(serverText(name, removed, isDone))}\n`);
-      if (before && role === "unreachable") {
-        const text = `${name} does not answer at ${address}: start it, open that TCP port, or run \`azimuth move\` on it`;
-        terminal.err(`azimuth: warning: ${printable(text)}\n`);
-      }
-      if (!lacks) return exitCodes.GOOD;
-      const text = `${name} belongs to the cluster, but does not serve revision ${revision}`;
-      terminal.err(`azimuth: ${printable([text, ...(member?.reasons ?? [])].join(": "))}\n`);
-      return exitCodes.NEGATIVE;
+
+    const outcome = await waitForMember(context, name, removed, before);
+    const { member, role, revision, isDone, lacksRevision } = outcome;
+
+    if (!removed && member) printEnded(context, member);
+    if (context.json) terminal.out(jsonText({ server: name, role }));
+    else if (!lacksRevision) terminal.out(`${printable(membershipText(name, removed, isDone))}\n`);
+
+    if (before && role === "unreachable") {
+      const text = `${name} does not answer at ${address}: start it, open that TCP port, or run \`azimuth move\` on it`;
+      terminal.err(`azimuth: warning: ${printable(text)}\n`);
     }
+    if (!lacksRevision) return exitCodes.GOOD;
+
+    const text = `${name} belongs to the cluster, but does not serve revision ${revision}`;
+    terminal.err(`azimuth: ${printable([text, ...(member?.reasons ?? [])].join(": "))}\n`);
+    return exitCodes.NEGATIVE;
   });
 }
 
-/** What its first revision has ended of a server's own files. */
+/** Polls until the server has joined or is gone, or the time is over. `before`: its state at its former address. */
+async function waitForMember(
+  context: ClusterContext,
+  name: string,
+  removed: boolean,
+  before: ClusterMember | undefined,
+) {
+  const startedAt = Date.now();
+  const connectMs = before ? MOVE_MS : CONNECT_MS;
+
+  for (;;) {
+    const { members, revision } = await ask(context, { kind: "fleet" });
+    const member = members.find((known) => known.name === name);
+
+    // For a moment the connection to its former address is still open, and says nothing about the new one.
+    const hadAddress = before !== undefined && before.address !== "";
+    const isFormerConnection = hadAddress && member?.since === before.since;
+    const role = isFormerConnection ? "unreachable" : (member?.role ?? null);
+
+    const progress = member && progressOf(member, revision);
+    const isMember = role === "leader" || role === "follower" || role === "member";
+    const isDone = removed ? role === null : isMember && progress !== "pending";
+
+    // An unreachable server may be started much later, so it is not awaited for long.
+    const waitMs = role === "unreachable" && !removed ? connectMs : WATCH_MS;
+    if (isDone || Date.now() >= startedAt + waitMs) {
+      const lacksRevision = !removed && isMember && progress !== "serves";
+      return { member, role, revision, isDone, lacksRevision };
+    }
+    await pause(POLL_MS);
+  }
+}
+
+/** Warns of the zones and names of a server's own files that its first revision has removed. */
 function printEnded({ terminal }: ClusterContext, { name, report }: ClusterMember): void {
   for (const harm of report?.ended ?? [])
     terminal.err(`azimuth: warning: ${printable(`on ${name}, ${harm}`)}\n`);
 }
 
-function serverText(name: string, removed: boolean, isDone: boolean): string {
+function membershipText(name: string, removed: boolean, isDone: boolean): string {
   if (removed) return `${name} does not belong to the cluster any more.`;
   return isDone
     ? `${name} has joined and is up to date.`
@@ -271,12 +305,13 @@ export function runDiff(
       second === null
         ? [revisionBefore(await ask(context, { kind: "history" }), first), first]
         : [first, second];
-    const filesOf = (revision: number): Promise<RevisionFiles> =>
+    const askFiles = (revision: number): Promise<RevisionFiles> =>
       revision === 0
         ? Promise.resolve({ revision: null, files: [] })
         : ask(context, { kind: "files", revision });
-    const before = await filesOf(from);
-    const after = await filesOf(to);
+
+    const before = await askFiles(from);
+    const after = await askFiles(to);
     await showChanges(context, before.files, after.files, new Map());
     return exitCodes.GOOD;
   });
@@ -286,25 +321,27 @@ type Files = RevisionFiles["files"];
 
 interface Proposal {
   readonly files: Files;
+  /** The contents of the files that the command has read. Empty if the servers have them all. */
   readonly contents: ReadonlyMap<FileDigest, Uint8Array>;
   readonly staged?: StagesRequest | undefined;
-  /** A rollout that has to end before. */
+  /** A running rollout that must be withdrawn first. */
   readonly ends: RolloutDocument | null;
   /** The findings of `check` that the operator has seen. */
   readonly printed?: readonly Fault[];
 }
 
-/** Shows what would change, asks, and changes it. */
+/** Shows what would change, asks for confirmation, and makes the change. */
 async function propose(
   context: ClusterContext,
   next: Proposal,
-  { yes, dryRun, reason = "", base: expected, ...care }: ChangeOptions,
+  { yes, dryRun, reason = "", base: expected, ...reviewOptions }: ChangeOptions,
 ): Promise<number> {
   const { terminal } = context;
   const before = await ask(context, { kind: "files", revision: null });
   const base = before.revision?.number ?? 0;
   const { files, contents, staged, ends } = next;
   if (isOutdated(context, before, files, expected)) return exitCodes.NEGATIVE;
+
   const isChange = await showChanges(context, before.files, files, contents, true);
   if (ends !== null && !context.json) {
     const { revision, percent } = ends;
@@ -316,14 +353,21 @@ async function propose(
     // A second attempt must not hide that a server has refused the first.
     return dryRun ? exitCodes.GOOD : watch(context, base);
   }
+
   const read = async (digest: FileDigest): Promise<Uint8Array> =>
     contents.get(digest) ?? (await ask(context, { kind: "content", digests: [digest] }))[0]!;
   const revisions = { before: before.files, after: files, read };
-  const asked = staged ? "Give this to some of the clients now?" : "Apply this to all servers?";
-  const question = yes || dryRun ? null : asked;
-  const forced = await confirmReview(context, revisions, { ...care, question }, next.printed ?? []);
-  if (forced === null) return exitCodes.NEGATIVE;
+  const prompt = staged ? "Give this to some of the clients now?" : "Apply this to all servers?";
+  const question = yes || dryRun ? null : prompt;
+  const verdict = await confirmReview(
+    context,
+    revisions,
+    { ...reviewOptions, question },
+    next.printed ?? [],
+  );
+  if (verdict === null) return exitCodes.NEGATIVE;
   if (dryRun) return exitCodes.GOOD;
+
   const author = terminal.user();
   if (ends !== null) await ask(context, { kind: "move", percent: 0, author, reason });
   if (!isChange) {
@@ -331,12 +375,21 @@ async function propose(
     else terminal.out(`Revision ${base} is in force for all clients.\n`);
     return watch(context, base);
   }
+
   const onServers = new Set(before.files.map(([, digest]) => digest));
-  const fresh = [...contents]
+  const newContents = [...contents]
     .filter(([digest]) => !onServers.has(digest))
     .map(([, octets]) => octets);
-  const request = { kind: "change", base, author, reason, files, contents: fresh, staged } as const;
-  const result = await ask(context, { ...request, ...forced });
+  const request = {
+    kind: "change",
+    base,
+    author,
+    reason,
+    files,
+    contents: newContents,
+    staged,
+  } as const;
+  const result = await ask(context, { ...request, ...verdict });
   if (result.kind === "busy") {
     terminal.err(`azimuth: ${busyText(result.revision, result.percent)}\n`);
     return exitCodes.NEGATIVE;
@@ -347,13 +400,17 @@ async function propose(
     );
     return exitCodes.NEGATIVE;
   }
+
   const { number } = result.revision;
   if (context.json) terminal.out(jsonText({ revision: result.revision, changed: true }));
   else terminal.out(`Revision ${number} is agreed on.\n`);
   return staged === undefined ? watch(context, number) : watchFirstStage(context, number);
 }
 
-/** With `--base`. A command that is repeated after its success changes nothing, and may pass. */
+/**
+ * Checks `--base`, and prints the error if another revision is in force. If that revision has the same files,
+ * the check passes, so that a script can repeat a command that has succeeded.
+ */
 function isOutdated(
   { terminal }: ClusterContext,
   inForce: RevisionFiles,
@@ -363,6 +420,7 @@ function isOutdated(
   const number = inForce.revision?.number ?? 0;
   if (base === undefined || Number(base) === number) return false;
   if (treeText(new Map(files)) === treeText(new Map(inForce.files))) return false;
+
   const hint =
     Number(base) > 0 && Number(base) < number
       ? ` \`azimuth diff ${base} ${number}\` shows what your files may lack`
@@ -374,60 +432,67 @@ function isOutdated(
 }
 
 /**
- * Waits until every server that can be reached serves a revision or refuses it, also those that follow the
- * cluster. One that cannot be reached is named, and is no failure: it gets the revision when it is back.
+ * Waits until every reachable server and follower serves the revision or refuses it, and prints the result.
+ * An unreachable server is named, but is no failure: it gets the revision when it returns.
  */
 export async function watch(context: ClusterContext, revision: number): Promise<number> {
   const { terminal } = context;
-  const statesOf = ({ members, subscribers: followers = [] }: ClusterDocument) =>
-    new Set([...members, ...followers].map((one) => progressOf(one, revision)));
-  const isTurning = createTurnCheck(revision);
-  const isOver = (one: ClusterDocument): boolean =>
-    !isTurning(one) && !statesOf(one).has("pending");
-  const cluster = await clusterWhen(context, SERVED_MS, isOver);
+  const collectProgress = ({ members, subscribers: followers = [] }: ClusterDocument) =>
+    new Set([...members, ...followers].map((server) => progressOf(server, revision)));
+  const isFollowerSwitching = createSwitchCheck(revision);
+  const isOver = (document: ClusterDocument): boolean =>
+    !isFollowerSwitching(document) && !collectProgress(document).has("pending");
+  const cluster = await waitForCluster(context, SERVED_MS, isOver);
+
   if (!context.json) {
     for (const line of inForceLines(cluster, revision)) terminal.out(`${printable(line)}\n`);
   }
   for (const line of [...obstacleLines(cluster, revision), ...differenceLines(cluster)]) {
     terminal.err(`azimuth: ${printable(line)}\n`);
   }
+
   // The review before the first revision knows the records of one server only.
   for (const member of revision === 1 ? cluster.members : []) {
     if (member.name !== cluster.name) printEnded(context, member);
   }
-  const states = statesOf(cluster);
+
+  const states = collectProgress(cluster);
   return states.has("refuses") || states.has("pending") ? exitCodes.NEGATIVE : exitCodes.GOOD;
 }
 
-/** A follower that waits long for signed zones turns to another server, and is absent for a moment. */
-function createTurnCheck(revision: number): (cluster: ClusterDocument) => boolean {
+/**
+ * A follower that waits long for signed zones switches to another server, and is absent for a moment. Without
+ * this check it would count as unreachable, and the command would succeed too early.
+ */
+function createSwitchCheck(revision: number): (cluster: ClusterDocument) => boolean {
   const pendingAt = new Map<string, number>();
   return ({ subscribers = [], absentSubscribers = [] }) => {
-    for (const one of subscribers) {
-      if (progressOf(one, revision) === "pending") pendingAt.set(one.name, Date.now());
-      else pendingAt.delete(one.name);
+    for (const follower of subscribers) {
+      if (progressOf(follower, revision) === "pending") pendingAt.set(follower.name, Date.now());
+      else pendingAt.delete(follower.name);
     }
+
     return absentSubscribers.some(
       ({ name }) => Date.now() < (pendingAt.get(name) ?? 0) + CONNECT_MS,
     );
   };
 }
 
-/** The state of the cluster as soon as it `holds`, or after `waitMs`. */
-async function clusterWhen(
+/** Polls the state of the cluster until `isReached` or for `waitMs`, and returns the last one. */
+async function waitForCluster(
   context: ClusterContext,
   waitMs: number,
-  holds: (cluster: ClusterDocument) => boolean,
+  isReached: (cluster: ClusterDocument) => boolean,
 ): Promise<ClusterDocument> {
   const until = Date.now() + waitMs;
   for (;;) {
     const cluster = await ask(context, { kind: "fleet" });
-    if (holds(cluster) || Date.now() >= until) return cluster;
+    if (isReached(cluster) || Date.now() >= until) return cluster;
     await pause(POLL_MS);
   }
 }
 
-/** A server may refuse the revision, and so end its rollout at once. */
+/** Waits for the first stage of a rollout. A server that refuses the revision withdraws it at once. */
 async function watchFirstStage(context: ClusterContext, revision: number): Promise<number> {
   const { terminal } = context;
   const rollout = await watchStage(context, revision);
@@ -435,13 +500,16 @@ async function watchFirstStage(context: ClusterContext, revision: number): Promi
     terminal.err(`azimuth: ${rolloutText(rollout, false)}`);
     return exitCodes.NEGATIVE;
   }
-  for (const one of rollout.obstacles) terminal.err(`azimuth: ${printable(one)}\n`);
+
+  for (const obstacle of rollout.obstacles) terminal.err(`azimuth: ${printable(obstacle)}\n`);
   if (isAwaited(rollout, revision)) return exitCodes.NEGATIVE;
-  // A rollout goes on without servers that cannot be reached or cannot save it.
+
+  // A rollout continues without servers that cannot be reached or cannot save it, so these are only named.
   const cluster = await ask(context, { kind: "fleet" });
   for (const line of obstacleLines(cluster, cluster.revision)) {
     terminal.err(`azimuth: ${printable(line)}\n`);
   }
+
   if (!context.json) {
     const { percent, policies } = rollout;
     terminal.out(
@@ -452,7 +520,7 @@ async function watchFirstStage(context: ClusterContext, revision: number): Promi
   return exitCodes.GOOD;
 }
 
-/** Follows a rollout until every server that can be reached serves the present share. */
+/** Waits until every reachable server gives the revision to the agreed share of its clients. */
 export async function watchStage(
   context: ClusterContext,
   revision: number,
@@ -465,17 +533,22 @@ export async function watchStage(
   }
 }
 
-/** A server that can be reached gives the revision to another share than was agreed on. */
+/** True while a reachable server gives the revision to a different share than the agreed one. */
 export function isAwaited(rollout: RolloutDocument, revision: number): boolean {
   const { percent, servers, obstacles } = rollout;
   if (rollout.revision !== revision) return false;
-  return percent === 0 ? obstacles.length > 0 : servers.some((one) => one.percent !== percent);
+
+  // After a withdrawal, `obstacles` lists the servers that still serve the revision.
+  if (percent === 0) return obstacles.length > 0;
+  return servers.some((server) => server.percent !== percent);
 }
 
 /**
- * Prints the difference of each file; false if there is none. `contents`: what is not on the servers.
- * `isPreview`: it may go to the log of a CI, so it has no secrets. Long differences of geofeeds are only counted,
- * or they would hide all others.
+ * Prints the diff of each changed file, and returns false if there is none. `contents`: the files that the
+ * servers do not have yet.
+ *
+ * With `isPreview` the output may end in the log of a CI job, so secrets are masked. Long diffs of geofeeds
+ * are then only counted, or they would hide all others.
  */
 async function showChanges(
   context: ClusterContext,
@@ -488,7 +561,8 @@ async function showChanges(
   const paths = [...new Set([...old.keys(), ...next.keys()])]
     .filter((path) => old.get(path) !== next.get(path))
     .sort();
-  const textOf = async (digest: FileDigest | undefined): Promise<string> => {
+
+  const readText = async (digest: FileDigest | undefined): Promise<string> => {
     if (digest === undefined) return "";
     const octets =
       contents.get(digest) ?? (await ask(context, { kind: "content", digests: [digest] }))[0]!;
@@ -496,11 +570,13 @@ async function showChanges(
       ? `${octets.length} bytes, SHA-256 ${digest}\n`
       : new TextDecoder().decode(octets);
   };
+
   if (context.json) return paths.length > 0;
   const colour = isColoured(context.terminal, "out", context.color);
   const { briefDiff, diffTexts } = await import("./line-diff.ts");
+
   for (const path of paths) {
-    const texts = [await textOf(old.get(path)), await textOf(next.get(path))] as const;
+    const texts = [await readText(old.get(path)), await readText(next.get(path))] as const;
     let lines = [...(isPreview ? briefDiff : diffTexts)(...texts)];
     if (isPreview && path === SHARED_CONFIG_NAME) {
       const mask = (await import("../../config/inline-secrets.ts")).createSecretMask(texts);

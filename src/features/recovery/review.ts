@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a restore would end of the answers of a single server. A member of a cluster gets the later changes again.
- * The backup is read in a temporary folder, and only zones with other files or other rows are compared.
+ * Finds the answers that a single server would lose by a restore, such as zones, names and addresses.
+ * A member of a cluster needs no such review, because it gets the later changes from the cluster again.
+ *
+ * The saved table has what is served now. The backup is unpacked in a temporary folder, and only the zones
+ * whose files or rows may differ are read.
  */
 
 import { readFileSync, statSync } from "node:fs";
@@ -42,45 +45,42 @@ import { readArchive } from "./archive.ts";
 import type { Placement } from "./unpack.ts";
 
 const LINES_MAX = 100;
+/** The server is stopped during a restore, so the health of endpoints is not known. */
 const ALL_UP: PresentHealth = { statusOf: () => "up", forced: [] };
 
-/** Nothing on a new machine. */
+/** Returns one line for each harm. A new machine has no saved table, and so nothing to lose. */
 export async function reviewRestore(
   archive: string,
   config: string,
   { stateFolder, targets }: Placement,
 ): Promise<readonly string[]> {
   if (!statSync(join(stateFolder, SAVED_TABLE_NAME), { throwIfNoEntry: false })) return [];
+
   const options = { defaultCountryFile: defaultCountryFile() };
   const present = loadConfig(config, options).value ?? readLastGood(stateFolder, config);
   if (present === null)
     throw new Error("there is no valid configuration to compare the backup with");
   if (present.node.cluster) return [];
+
   const memory = createMemory(present.node.limits.tableMiB);
   const root = readTable(memory, stateFolder).header?.root;
   if (root === undefined) return [];
+
   const scratch = createScratch(stateFolder);
   try {
-    const folders = { config: dirname(config), outside: "/" };
-    const copyOf = (file: string): string => scratch.pathOf(join("files", file));
-    const copies = new Map<string, string>();
-    const manifest = await readArchive(archive, async ({ area, path }, content) => {
-      const isWanted = area !== "state" || path === STORE_FILE;
-      const name = area === "state" ? path : join("files", folders[area], path);
-      if (isWanted) scratch.write(name, new Uint8Array());
-      if (area !== "state") copies.set(join(folders[area], path), scratch.pathOf(name));
-      for await (const part of content) if (isWanted) await appendFile(scratch.pathOf(name), part);
-    });
-    const text = readFileSync(copyOf(join(dirname(config), basename(manifest.config))));
-    const { value: restored } = loadConfigText(config, text, options);
+    const { configCopy, copies } = await unpackForReview(archive, config, scratch);
+    const { value: restored } = loadConfigText(config, readFileSync(configCopy), options);
     if (restored === null) return [];
-    const stateOf = (loaded: LastGood, folder: string): DesiredState =>
+
+    const addStore = (loaded: LastGood, folder: string): DesiredState =>
       withLookups(config, withStored(config, loaded, folder).state, loaded.node, folder).state;
-    const backup = scratch.pathOf("");
-    const states = [stateOf(present, stateFolder), stateOf(restored, backup)] as const;
+    const backupFolder = scratch.pathOf("");
+    const states = [addStore(present, stateFolder), addStore(restored, backupFolder)] as const;
+
     const written = new Set(targets.values());
-    const sources = { folders: [stateFolder, backup], written, copies } as const;
-    const harms = compare({ views: memory.table, root }, states, sources);
+    const sources = { folders: [stateFolder, backupFolder], written, copies } as const;
+    const harms = findHarms({ views: memory.table, root }, states, sources);
+
     const more = harms.length - LINES_MAX;
     return more > 0 ? [...harms.slice(0, LINES_MAX), `and ${more} more`] : harms;
   } finally {
@@ -88,20 +88,43 @@ export async function reviewRestore(
   }
 }
 
+/** Unpacks the configuration, the files that it names, and the store. The rest of the state is not needed. */
+async function unpackForReview(
+  archive: string,
+  config: string,
+  scratch: ReturnType<typeof createScratch>,
+) {
+  const folders = { config: dirname(config), outside: "/" };
+  const copies = new Map<string, string>();
+
+  const manifest = await readArchive(archive, async ({ area, path }, content) => {
+    const isWanted = area !== "state" || path === STORE_FILE;
+    const name = area === "state" ? path : join("files", folders[area], path);
+    if (isWanted) scratch.write(name, new Uint8Array());
+    if (area !== "state") copies.set(join(folders[area], path), scratch.pathOf(name));
+
+    for await (const part of content) if (isWanted) await appendFile(scratch.pathOf(name), part);
+  });
+
+  const configCopy = scratch.pathOf(join("files", dirname(config), basename(manifest.config)));
+  return { configCopy, copies };
+}
+
 interface Sources {
-  /** Of the two stores. */
+  /** The folders of the two stores. */
   readonly folders: readonly [present: string, backup: string];
   /** The files that the restore writes. */
   readonly written: ReadonlySet<string>;
-  /** By the path that it is restored to: each file of the backup. */
+  /** The temporary copy of each file of the backup, by the path that it is restored to. */
   readonly copies: ReadonlyMap<string, string>;
 }
 
-function compare(
+function findHarms(
   table: ServedTable,
   [before, after]: readonly [DesiredState, DesiredState],
   sources: Sources,
 ): readonly string[] {
+  // Zones that are removed, or get other settings.
   const served = namesAtRoot(table.views, table.root);
   const changes = zoneChanges(before, after);
   const harms = [
@@ -109,75 +132,86 @@ function compare(
     ...endedCatalogs(before, changes, () => undefined),
     ...idleSettings(before, changes.put, served),
   ];
+
+  // Names whose answers must be known after the restore: steered names, and targets of ALIAS records.
   const apexes = Array.from(after.zones, apexOf);
-  const lost = lostTargets(before, changes, () => targetsIn(table, apexes));
-  const asked = [...ownersToKnow(before, after), ...lost.owners];
-  const owners = Map.groupBy(asked, (one) => zoneAbove(after, one)?.apex);
-  const types = new Map<string, readonly number[]>();
-  const aliases = noEffects();
+  const lostAliases = lostTargets(before, changes, () => targetsIn(table, apexes));
+  const ownersToCheck = [...ownersToKnow(before, after), ...lostAliases.owners];
+  const owners = Map.groupBy(ownersToCheck, (owner) => zoneAbove(after, owner)?.apex);
+
+  // The zones as the backup has them. A CNAME may lead from one of them into another.
   const childZones = createZoneTree();
-  const jobOf = (zone: Zone) => ({
+  const describeZone = (zone: Zone) => ({
     ...zone,
     children: childZones(after, zone.apex).map(apexOf),
     copies: sources.copies,
     store: { stateFolder: sources.folders[1] },
   });
-  const changed = changedZones(before, after, sources);
+  const changed = listChangedZones(before, after, sources);
   const added = changes.put.filter(({ apex }) => !zoneAt(before, apex));
-  const jobs = new Map([...changed, ...added].map((zone) => [zone.apex, jobOf(zone)]));
+  const jobs = new Map([...changed, ...added].map((zone) => [zone.apex, describeZone(zone)]));
   const steering = new Map(changes.put.map((zone) => [zone.apex, zone]));
-  const others = zonesAfter(
+  const zonesAfterRestore = zonesAfter(
     { served: table, unknown: unknownZones(before, changes), steering },
     jobs,
   );
+
+  // Compare the records of each zone that may differ.
+  const types = new Map<string, readonly number[]>();
+  const aliases = noEffects();
   const ends = new Map<string, ChainEnd>();
   const repointed: Repointed[] = [];
   for (const { apex } of changed) {
-    const found = reviewNextZone(table, jobs.get(apex)!, owners.get(apex) ?? [], others);
+    const found = reviewNextZone(table, jobs.get(apex)!, owners.get(apex) ?? [], zonesAfterRestore);
     harms.push(...found.harms);
     addEffects(aliases, found.aliases);
-    for (const [owner, own] of found.types) types.set(owner, own);
+    for (const [owner, ownerTypes] of found.types) types.set(owner, ownerTypes);
     for (const [owner, end] of found.ends) ends.set(owner, end);
     append(repointed, found.repointed);
   }
+
+  // ALIAS records that lose their targets.
   const recordTypes = (owner: string) =>
     types.get(owner) ?? (zoneAbove(after, owner) ? served.recordTypes(owner) : []);
-  addEffects(aliases, lost.effects(recordTypes));
+  addEffects(aliases, lostAliases.effects(recordTypes));
   harms.push(...strandedAliases(table, () => apexes, aliases));
-  addEnds(ends, asked, others);
-  const endOf = (owner: string) => ends.get(owner);
-  const [old, next] = [
-    { ...served, state: before },
-    { state: after, recordTypes, endOf },
-  ];
+
+  // Names that lose addresses.
+  addEnds(ends, ownersToCheck, zonesAfterRestore);
+  const oldNames = { ...served, state: before };
+  const newNames = { state: after, recordTypes, endOf: (owner: string) => ends.get(owner) };
   return [
     ...harms,
     ...reviewRepointed(repointed, [before, after], () => ALL_UP, Date.now()),
-    ...reviewAddresses(old, next, ALL_UP, Date.now()),
+    ...reviewAddresses(oldNames, newNames, ALL_UP, Date.now()),
   ];
 }
 
-function changedZones(
+/** Lists the primary zones that exist before and after, and whose file or stored records may differ. */
+function listChangedZones(
   before: DesiredState,
   after: DesiredState,
   { folders, written }: Sources,
 ): Zone[] {
   const readers = folders.map((folder) => openStoreReader(folder));
   const zoneFiles = new Set([...after.zones].map(({ file }) => file));
-  // Any zone may include a file that is no zone itself.
-  const mayBeIncluded = [...written].some(
-    (file) =>
-      !zoneFiles.has(file) &&
-      relative(folders[0], file).startsWith("..") &&
-      !/\.(ya?ml|json)$/.test(file),
-  );
+
+  // Any zone may include a file that is neither a zone file, nor state, nor configuration.
+  const mayBeIncluded = (file: string): boolean => {
+    const isOutsideState = relative(folders[0], file).startsWith("..");
+    return !zoneFiles.has(file) && isOutsideState && !/\.(ya?ml|json)$/.test(file);
+  };
+  const writesIncludedFile = [...written].some(mayBeIncluded);
+
   try {
     return [...after.zones].filter((zone) => {
       const old = zoneAt(before, zone.apex);
       if (old === undefined || !isPrimary(zone)) return false;
-      if (mayBeIncluded || written.has(zone.file) || old.file !== zone.file) return true;
-      const [present, backup] = readers.map((one) => readZoneHead(one, zoneScope(zone.apex)));
-      return !sameValue(present, backup);
+      if (writesIncludedFile || written.has(zone.file) || old.file !== zone.file) return true;
+
+      const scope = zoneScope(zone.apex);
+      const [presentHead, backupHead] = readers.map((reader) => readZoneHead(reader, scope));
+      return !sameValue(presentHead, backupHead);
     });
   } finally {
     for (const reader of readers) reader.close();

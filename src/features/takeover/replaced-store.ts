@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Merges a store that was replaced by that of a cluster: the one of a single server that has joined, or of a
- * server on the losing side after etcd was restored.
+ * Merges the old store of this server into the store of its cluster. A server has an old store after it has joined
+ * a cluster as a single server, or after etcd was restored and has received other changes than this server has.
  *
- * Where the two contradict each other, the cluster keeps what it has. Nothing here reads the table, which still
- * has what this server served before. A step that is repeated after a crash changes nothing.
+ * Where the two stores conflict, the cluster wins, and the old row is listed in a file for the operator. Example:
+ * both have changed the endpoint edge/fra1, and only the old store has the endpoint edge/ams1. Then ams1 is added
+ * to the cluster, and the old change of fra1 is listed. A follower cannot write, so it only lists.
+ *
+ * Nothing here reads the table, which still has what this server served before. Every step can be repeated after
+ * a crash without changing anything twice.
  */
 
 import { rmSync } from "node:fs";
@@ -40,34 +44,65 @@ import type { Takeover } from "./journals.ts";
 import { type Merge, noteLost, type Step, write } from "./merge.ts";
 import { takeZones } from "./replaced-zones.ts";
 
-const COMMENT = [
+const UNMERGED_HEADING = [
   "This server had these changes before its store was replaced by that of the cluster.",
   "They are not served. Make those again that you need, and remove this file.",
 ];
-/** A row has one or two kilobytes. */
+/** A row of a key has one or two kilobytes, and a transaction must stay small. */
 const KEY_ROWS_AT_ONCE = 250;
 const NO_STEP = { reads: [], writes: [] };
 
-/** True when the file is gone, false if it waits. Rejects with the reason of a failure. */
+/** Scopes that have a step of their own, or that are dropped without a note. */
+const HANDLED_SCOPES: readonly string[] = [
+  ZONES_SCOPE,
+  STEERING_SCOPE,
+  CATALOGS_SCOPE,
+  OWN_DS_SCOPE,
+  TSIG_SCOPE,
+  TOKEN_SCOPE,
+  // The serials of deleted zones, by which nothing is served.
+  LAST_SERIALS_SCOPE,
+  // These hold no changes of an operator. The cluster has its own.
+  LOOKUP_SCOPE,
+  DATABASE_SCOPE,
+  HISTORY_SCOPE,
+  PIECES_SCOPE,
+  DOUBTS_SCOPE,
+  SIGN_OUT_SCOPE,
+  MEMBERS_SCOPE,
+  INVITATIONS_SCOPE,
+];
+
+/**
+ * Merges the old store in the file `name`, and removes that file. Returns false if the store of the cluster
+ * has not replaced the old one yet. Rejects with the reason of a failure.
+ */
 export async function takeStore(t: Takeover, name: string): Promise<boolean> {
   const { host } = t;
   const old = openStoreReader(host.stateFolder, name);
   const lost: string[] = [];
   try {
     const [before, now] = [old.head(), host.store.reader.head()];
-    if (before.resets === now.resets && before.digest === now.digest) return false;
+    const isSameStore = before.resets === now.resets && before.digest === now.digest;
+    if (isSameStore) return false;
+
     const loaded = loadConfig(host.data.configFile, AS_SERVED).value;
     if (loaded === null) throw new Error("the configuration has errors");
-    if (loaded.awaitsRevision || (t.isFollower && loaded.revision === undefined)) {
-      throw new Error("the cluster has sent no revision yet");
-    }
-    await takeAll({ ...t, name, old, loaded, lost });
-    t.unmerged.write(`${basename(name, ".db")}.${before.digest.toString(16)}`, COMMENT, lost);
+    const lacksRevision = loaded.awaitsRevision || (t.isFollower && loaded.revision === undefined);
+    if (lacksRevision) throw new Error("the cluster has sent no revision yet");
+
+    await mergeAllRows({ ...t, name, old, loaded, lost });
+    t.unmerged.write(
+      `${basename(name, ".db")}.${before.digest.toString(16)}`,
+      UNMERGED_HEADING,
+      lost,
+    );
   } finally {
     old.close();
   }
-  for (const end of ["", "-wal", "-shm"])
-    rmSync(join(host.stateFolder, name + end), { force: true });
+
+  for (const suffix of ["", "-wal", "-shm"])
+    rmSync(join(host.stateFolder, name + suffix), { force: true });
   host.log.info(
     { unmerged: lost.length },
     "the earlier store of this server was merged into that of the cluster",
@@ -75,80 +110,72 @@ export async function takeStore(t: Takeover, name: string): Promise<boolean> {
   return true;
 }
 
-async function takeAll(m: Merge): Promise<void> {
+async function mergeAllRows(m: Merge): Promise<void> {
   const { host, old, loaded, isFollower } = m;
   const read = () => readStored(host.data.configFile, loaded, host.store.reader);
-  // It succeeds only if this is the configuration of the cluster.
+
+  // An empty write fails unless `loaded` is the revision in force. So nothing is merged against other files.
   if (!isFollower) await write(m, () => NO_STEP);
+
   await takeTokens(m);
   await takeKeys(m);
   await takeZones(m, read().state);
+
   const { state, merged } = read();
   for (const { apex } of host.configuration.state.loaded.state.zones) {
     if (!zoneAt(state, apex))
       m.lost.push(`; the zone ${apex} is no longer served: the files of the cluster lack it\n`);
   }
+
   await takeSteering(m, merged?.files.state ?? state);
   if (!isFollower) await takeCatalogs(m, state);
-  // The last serials are of deleted zones: nobody has written them, and nothing is served by them.
-  // Lookups and versions of databases are no changes of an operator, and the cluster makes its own.
-  const done = [
-    ZONES_SCOPE,
-    STEERING_SCOPE,
-    CATALOGS_SCOPE,
-    LAST_SERIALS_SCOPE,
-    LOOKUP_SCOPE,
-    DATABASE_SCOPE,
-    HISTORY_SCOPE,
-    PIECES_SCOPE,
-    DOUBTS_SCOPE,
-    OWN_DS_SCOPE,
-    TSIG_SCOPE,
-    TOKEN_SCOPE,
-    SIGN_OUT_SCOPE,
-    MEMBERS_SCOPE,
-    INVITATIONS_SCOPE,
-  ];
+
   for (const scope of old.scopes("")) {
-    const isDone = scope.startsWith(ZONE_SCOPES) || scope.startsWith(KEY_SCOPES);
-    if (!isDone && !done.includes(scope)) await takeRows(m, scope);
+    const isOfZoneOrKey = scope.startsWith(ZONE_SCOPES) || scope.startsWith(KEY_SCOPES);
+    if (!isOfZoneOrKey && !HANDLED_SCOPES.includes(scope)) await takeOtherScope(m, scope);
   }
-  // A follower cannot raise serials: its reports ask the cluster to.
+
+  // A follower cannot raise serials. Its reports ask the cluster to do so, and it waits for that.
   while (m.serials.size > 0 && host.joining.isHolding()) await pause(100, null, { ref: false });
 }
 
 /**
- * A zone keeps the keys that its DS points to, unless the cluster has others. They come before the zones,
- * which would otherwise get new ones. The keyring of this server then shares the private keys.
- * Zones need their TSIG keys too.
+ * Merges DNSSEC and TSIG keys. This comes before the zones, which would otherwise get new DNSSEC keys that their
+ * DS does not point to. If the cluster has keys for a zone, those stay. The keyring of this server shares the
+ * private keys afterwards.
  */
 async function takeKeys(m: Merge): Promise<void> {
   const { reader } = m.host.store;
   const scopes = [...m.old.scopes(KEY_SCOPES), OWN_DS_SCOPE, TSIG_SCOPE];
+
   for (let at = 0; at < scopes.length; at += KEY_ROWS_AT_ONCE) {
     const rows = scopes.slice(at, at + KEY_ROWS_AT_ONCE).flatMap((scope) => m.old.list(scope));
     if (m.isFollower) await turn();
-    else await write(m, () => stepOfFresh(reader, rows));
+    else await write(m, () => putNewRows(reader, rows));
     for (const { scope, key } of rows) noteLost(m, scope, key);
   }
 }
 
-/** Revocations that the cluster lacks are made by the service of tokens, which remembers them. */
+/** Merges API tokens. Revocations that the cluster lacks are left to the service "tokens", which remembers them. */
 async function takeTokens(m: Merge): Promise<void> {
   const own = readTokens(m.old);
   if (own.size === 0) return;
+
   const present = () => readTokens(m.host.store.reader);
   if (!m.isFollower) await write(m, () => tokenChange(joiningTokens(present(), own)));
+
   const merged = present();
   for (const [hash, row] of own) {
-    const kept = merged.get(hash);
-    if (isRevoked(row) || (kept !== undefined && !isRevoked(kept))) continue;
+    const inCluster = merged.get(hash);
+    const isValidInCluster = inCluster !== undefined && !isRevoked(inCluster);
+    if (isRevoked(row) || isValidInCluster) continue;
+
     m.lost.push(`; the token ${row.name} of this server is not valid in the cluster\n`);
   }
 }
 
-/** Puts the rows that the store has never had. */
-function stepOfFresh(reader: StoreReader, rows: readonly LiveRow[]): Step {
+/** Writes the rows that the store of the cluster has never had. A row that it has deleted does not return. */
+function putNewRows(reader: StoreReader, rows: readonly LiveRow[]): Step {
   const fresh = rows.filter((row) => reader.get(row) === null);
   return {
     reads: [],
@@ -156,7 +183,7 @@ function stepOfFresh(reader: StoreReader, rows: readonly LiveRow[]): Step {
   };
 }
 
-/** `state`: the files, with the zones of the API. */
+/** Merges the changes of POPs, pools, endpoints and policies. `state`: the files, with the zones of the API. */
 async function takeSteering(m: Merge, state: DesiredState): Promise<void> {
   const { host, old, loaded } = m;
   const { reader } = host.store;
@@ -164,10 +191,12 @@ async function takeSteering(m: Merge, state: DesiredState): Promise<void> {
   const own = readOverrides(old).rows;
   if (own.size === 0) return;
   const context = combineContext(host.data.configFile, () => loaded.node);
-  // With a common past, a row that the cluster has deleted may be this one.
+
+  // If the old store was once that of the cluster, a row that the cluster has deleted may be this very row.
   const isClosed = (key: string): boolean =>
     m.isFollower ||
     (old.head().position > 0 && reader.get({ scope: STEERING_SCOPE, key }) !== null);
+
   let lost: readonly string[] = [];
   const prepare = () => {
     const overrides = readOverrides(reader);
@@ -177,38 +206,42 @@ async function takeSteering(m: Merge, state: DesiredState): Promise<void> {
     lost = joined.lost;
     return { reads: [{ scope: STEERING_SCOPE, prefix: "" }], writes: joined.writes };
   };
+
   if (m.isFollower) prepare();
   else await write(m, prepare);
   for (const key of lost) noteLost(m, STEERING_SCOPE, key);
 }
 
-/** The secondaries of this server must get no catalog that lacks its zones, and none with a lower serial. */
+/** Updates the catalogs. This server's secondaries must not get one that lacks its zones, or has a lower serial. */
 async function takeCatalogs(m: Merge, state: DesiredState): Promise<void> {
   const { reader } = m.host.store;
   const producer = createProducer();
   producer.want(state);
-  const produce = async (): Promise<void> => {
-    for (let found = producer.next(reader); found !== "done"; found = producer.next(reader)) {
-      await (found === "more" ? turn() : write(m, nextStep));
-    }
-  };
-  const nextStep = () => {
+
+  const prepareNextStep = () => {
     const step = producer.next(reader);
     return typeof step === "string" ? NO_STEP : step;
   };
-  await produce();
+  for (let found = producer.next(reader); found !== "done"; found = producer.next(reader)) {
+    // `write` may repeat a step after a conflict, so it prepares the step anew each time.
+    await (found === "more" ? turn() : write(m, prepareNextStep));
+  }
+
   for (const { key } of m.old.list(CATALOGS_SCOPE)) {
     await write(m, () => ({ reads: [], writes: writesOfLaterSerial(reader, m.old, key) }));
   }
 }
 
-/** Challenges must still expire, and journals that were taken must not come again. */
-async function takeRows(m: Merge, scope: string): Promise<void> {
+/**
+ * ACME challenges are merged so that they still expire, and the marks of journals so that no journal is
+ * imported twice. Rows of any other scope are only listed for the operator.
+ */
+async function takeOtherScope(m: Merge, scope: string): Promise<void> {
   const rows = m.old.list(scope);
   if (scope !== CHALLENGE_SCOPE && scope !== MARK_SCOPE) {
     for (const { key } of rows) noteLost(m, scope, key);
     await turn();
   } else if (!m.isFollower) {
-    await write(m, () => stepOfFresh(m.host.store.reader, rows));
+    await write(m, () => putNewRows(m.host.store.reader, rows));
   }
 }

@@ -204,8 +204,13 @@ function ownProbesFamily({ following }: Pick<CoreView, "following">): Family {
 
 /** The entry in the list of transitions for a new stage of a rollout. */
 function describeMove({ revision, from, to, reason }: RolloutMoved): TransitionInput {
-  const describeShare = (percent: number): string => (percent === 0 ? "not served" : `${percent} %`);
-  const turn = { from: describeShare(from), to: to === 0 ? "withdrawn" : describeShare(to), reason };
+  const describeShare = (percent: number): string =>
+    percent === 0 ? "not served" : `${percent} %`;
+  const turn = {
+    from: describeShare(from),
+    to: to === 0 ? "withdrawn" : describeShare(to),
+    reason,
+  };
   return { atMs: Date.now(), kind: "rollout", subject: `revision ${revision}`, ...turn };
 }
 

@@ -176,7 +176,10 @@ async function reviewRevision(
     changes,
     zones: listNextZones(
       host,
-      [...keepServedZones(changed, before, after), ...reconfiguredZones(host, changed, next, after)],
+      [
+        ...keepServedZones(changed, before, after),
+        ...reconfiguredZones(host, changed, next, after),
+      ],
       [withApi ?? before, after],
       steering,
       [...owners, ...lostAliases.owners],

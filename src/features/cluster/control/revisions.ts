@@ -101,7 +101,8 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     const signingReasons = [...(lacksSignedZones ? signedZoneWarnings : []), ...keyless];
     if (isPending) return;
 
-    if (wanted > 0) post({ kind: "loaded", ...describeOutcome(wanted, state, core, signingReasons) });
+    if (wanted > 0)
+      post({ kind: "loaded", ...describeOutcome(wanted, state, core, signingReasons) });
     if (hasSignedZones && state.isConfigured) settled = revision;
   };
 
