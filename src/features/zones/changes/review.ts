@@ -11,12 +11,12 @@ import { rrsetText } from "../../../merge/records/judge.ts";
 import { changedNames } from "../../../resource/steered-names.ts";
 import { type RecordsAt, withZone } from "../../../review/pointers.ts";
 import {
-  allOf,
   type ChangedZone,
-  createRecordReview,
   givesAddress,
   isDelegated,
   isPointer,
+  listTypes,
+  RecordReview,
   reviewRecords,
 } from "../../../review/records.ts";
 import type { ZoneDiff } from "../../../zone/diff.ts";
@@ -80,10 +80,10 @@ export function reviewHarms(
 /** Whether a name that had an address becomes a CNAME or ALIAS whose target does not exist. */
 function addsDanglingTarget({ added }: ZoneDiff, zone: ChangedZone): boolean {
   const recordsBefore = zone.versions[0](zone.apex)!;
-  const review = createRecordReview(zone);
+  const review = new RecordReview(zone);
   for (const { owner, type, rdatas } of added) {
-    if (isPointer(type) && allOf(recordsBefore(owner)).some(givesAddress))
-      review.point(owner, type, rdatas[0]!);
+    if (isPointer(type) && listTypes(recordsBefore(owner)).some(givesAddress))
+      review.noteNewTarget(owner, type, rdatas[0]!);
   }
   return review.result().harms.length > 0;
 }
