@@ -55,7 +55,7 @@ test("users of resolvers cannot be placed without a database: a warning", (t) =>
   const { built, faults } = compileMap({ map: maps[0]!, pops });
   assert.ok(built !== null);
   const [warning, ...more] = faults.filter(({ key }) => key === "MAP_RESOLVERS");
-  assert.match(warning!.detail, /no effect without a database/);
+  assert.match(warning!.detail, /no effect without a country or city database/);
   assert.deepEqual(more, []);
   write("seen.csv", "44.1.2.3,NA/US\n");
   assert.deepEqual(compileMap({ map: maps[0]!, pops }).faults, []);

@@ -77,5 +77,8 @@ test("a deletion is suspended while the files use the resource, and other change
 test("a name whose zone is gone is suspended", () => {
   const world = withVideo({ pool: "spare" });
   const merged = world.edit({ zones: { "example.org": null, "example.net": { file: "net" } } });
-  assert.match(conflictLines(merged).join(), /^the change of steered name video.*no such zone/);
+  assert.match(
+    conflictLines(merged).join(),
+    /^the change of steered name video.*this zone does not exist/,
+  );
 });
