@@ -67,7 +67,7 @@ test("never-wider: each view is a configuration, and one with a condition listen
     [config.node.listen, Object.keys(config.zones)],
     [["127.0.0.1:5301"], ["a.example"]],
   );
-  assert.match(err, /its condition: match-clients \{ 10\/8; \}/);
+  assert.match(err, /with a firewall: match-clients \{ 10\/8; \}/);
   const late = await run("--view", "late");
   assert.deepEqual(
     [late.code, late.config.node.listen, Object.keys(late.config.zones)],
@@ -156,7 +156,7 @@ test("never-wider: a server for some clients is converted like a view", async (t
     [config.node.listen, Object.keys(config.zones)],
     [["127.0.0.1:5301"], ["a.example"]],
   );
-  assert.match(err, /its condition: allow-query \{ 10\/8; \}/);
+  assert.match(err, /with a firewall: allow-query \{ 10\/8; \}/);
 });
 
 const knot = (sections: string, items: string) =>
