@@ -278,7 +278,7 @@ test("the review of one server", async (t) => {
       ["zone add cron.api.example --nameservers ns.invalid", 0, /warning/i],
       ["zone remove cron.api.example", 0, /cron\.api\.example/],
       ["record remove api.example cron A", 0, /warning/i],
-      ["steer set job.api.example policy=four", 1, /use force/],
+      ["steer set job.api.example policy=four", 1, /use --force/],
       ["steer remove job.api.example", 0, /warning/i],
     ] as const) {
       const done = await runVerbAt(site, terminal, words.split(" "));

@@ -107,7 +107,7 @@ test("steering by API in a cluster", async (t) => {
     await succeed("ns2", "export out");
     await succeed("ns2", "apply out/azimuth.yaml --yes");
     assert.deepEqual([await answers(), await answers("video")], ["192.0.2.5", "192.0.2.50"]);
-    assert.equal(await succeed("ns3", "resource changes"), "There are none.\n");
+    assert.equal(await succeed("ns3", "resource changes"), "There are no such resources.\n");
   });
 
   await t.test("a rollback past an export brings back what later files have removed", async () => {

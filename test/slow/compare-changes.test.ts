@@ -204,8 +204,8 @@ function addViews(site: Site): void {
 
 const BLIND = [
   ["NSD", "nsd", () => {}, /ignores client subnets/],
-  ["BIND", "named", () => {}, /never gave a scope above 0/],
-  ["BIND with views", "named", addViews, /never gave a scope above 0/],
+  ["BIND", "named", () => {}, /never returned an ECS scope above 0/],
+  ["BIND with views", "named", addViews, /never returned an ECS scope above 0/],
 ] as const;
 
 for (const [name, daemon, change, reason] of BLIND) {

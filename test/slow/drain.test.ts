@@ -80,7 +80,7 @@ const planned = (server: TestDaemon) =>
   until("there are plans", async () => {
     const order = "/api/v1/forced/drain?subject=iad&dryRun=true";
     const { warnings } = (await server.api(order, "POST")).body;
-    return !warnings.some((one: string) => /first plans/.test(one));
+    return !warnings.some((one: string) => /still preparing its policies/.test(one));
   });
 
 test("a POP is drained, over a restart too, and comes back by itself or by a verb", async (t) => {
@@ -228,7 +228,7 @@ test("with manualResume a POP that failed waits for its operator, over a restart
   assert.match((await azimuth(site, "status")).out, /; 1 healthy again, without clients yet$/m);
   const why = await azimuth(site, "explain", "www.example.org", "--subnet", GERMAN);
   assert.match(why.out, /draining: healthy again, gets clients on `azimuth resume`/);
-  assert.match((await azimuth(site, "undrain", "fra")).out, /`azimuth resume pop:fra` ends that/);
+  assert.match((await azimuth(site, "undrain", "fra")).out, /`azimuth resume pop:fra` ends the wait/);
 
   const resumed = await azimuth(site, "resume", "fra");
   assert.equal(resumed.code, 0, resumed.err);
@@ -236,7 +236,7 @@ test("with manualResume a POP that failed waits for its operator, over a restart
   assert.match(resumed.out, /^Clients of \d+ regions? move from iad to fra/m);
   assert.equal(await german(server), FRA);
   const nothing = await azimuth(site, "resume", "fra");
-  assert.match(nothing.out, /^no endpoint of pop:fra waits after a failure\.$/m);
+  assert.match(nothing.out, /^no endpoint of pop:fra is waiting to return after a failure\.$/m);
 });
 
 test("a state whose time ends while the server is stopped is gone", async (t) => {

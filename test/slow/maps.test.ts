@@ -81,8 +81,8 @@ test("the built-in map", async (t) => {
     const trips = [`${STANFORD},iad,70`, `${STANFORD},sjc,4`, `${MIT},iad,80`, `${MIT},lhr,70`];
     site.write("trips.csv", ["client,pop,ms", ...trips, "85.214.0.1,iad,90"].join("\r\n"));
     const text = await run("what-if", "new.yaml", "-c", "old.yaml", "--round-trips", "trips.csv");
-    assert.match(text, /2 networks: 75.0 → 42.0 ms. More than to the best POP: 5.0 → 5.0 ms/);
-    assert.match(text, /have not measured: 1/);
+    assert.match(text, /2 networks: 75.0 → 42.0 ms. Longer than to the best POP by: 5.0 → 5.0 ms/);
+    assert.match(text, /without a measurement for the POP that they get: 1/);
   });
 
   await t.test(

@@ -67,7 +67,7 @@ test("an empty server gets a signed, steered and probed name", async (t) => {
       assert.match(shown, /^Europe +frankfurt\nNorth America +iad$/m);
       assert.match(shown, /no IPv6 address[\s\S]*deleted: .* A.*AAAA/);
       assert.match(await run(steer, 1), /North America[\s\S]*use --yes/);
-      assert.match(await run(`${steer} --yes`, 1), /use force[\s\S]*no IPv6 address/);
+      assert.match(await run(`${steer} --yes`, 1), /use --force[\s\S]*no IPv6 address/);
       assert.match(await run(`${steer} --dry-run --force`), /North America[\s\S]*dry run/);
       assert.deepEqual([await ids(), await answers("www")], [[], ["192.0.2.1", "192.0.2.1"]]);
       assert.match(shown, /frankfurt-1 +127.0.0.11:\d+ +passed: status 200/);

@@ -218,9 +218,9 @@ test("the tasks beside the steering of the files", async (t) => {
       [`endpoint replace ${OLD} ${NEW}`, /a\/old also has 2001:db8::21: give the new IPv6/],
       [`endpoint replace ${OLD} ${OTHER} 2001:db8::22`, /a\/other has 127.0.0.23 already/],
       [`endpoint replace ${OLD} ${OLD}`, /is the old address/],
-      [`endpoint replace 2001:db8::99 ${NEW}`, /No endpoint is written with the address/],
+      [`endpoint replace 2001:db8::99 ${NEW}`, /No endpoint is configured with the address/],
       ["steer add d.example.org --pool nowhere", /no steered name or pool "nowhere"/],
-      [`steer add d.example.org ${NEW}@fra --pool a`, /either --pool or these/, 2],
+      [`steer add d.example.org ${NEW}@fra --pool a`, /either --pool, or addresses and --probe/, 2],
       [`endpoint replace a/old ${NEW}`, /"a\/old" is not an IP address/, 2],
     ];
     for (const [words, wanted, code = 1] of cases) {

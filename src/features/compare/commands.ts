@@ -36,10 +36,10 @@ const verbs: readonly Verb<typeof own>[] = [
   {
     name: "compare",
     summary: "ask two name servers the same questions, and show what differs",
-    doc: "Asks for all names of the configuration, or for those of --queries, as clients from around the world. For steered names, it compares the possible answers in every region, and their shares. The report says what it could not see. Nothing but the two servers is contacted.",
+    doc: "Queries all names of the configuration, or those of --queries, with client subnets from around the world. For steered names, it compares the possible answers in every region, and their shares. The report lists what was not compared. Only the two servers are contacted.",
     arguments: [
-      { name: "old", required: true, check, doc: "Address of the server that is replaced." },
-      { name: "new", required: true, check, doc: "Address of its successor." },
+      { name: "old", required: true, check, doc: "Address of the old server." },
+      { name: "new", required: true, check, doc: "Address of the new server." },
     ],
     options: [
       {
@@ -60,11 +60,11 @@ const verbs: readonly Verb<typeof own>[] = [
         flags: "--max-moved <percent>",
         check: percentCheck,
         default: "0",
-        doc: "Fraction of the queries that may get an endpoint which the other server gives to other clients.",
+        doc: "Percentage of the queries that may move to another endpoint without exit code 1.",
       },
       {
         flags: "--accept <file>",
-        doc: "Findings that are intended: a cause in each line, and optionally a name and a type.",
+        doc: "File with intended differences. Each line has a cause, such as ttl, and optionally a name and a type.",
       },
       json,
       color,

@@ -49,7 +49,7 @@ export function isFromHere(sides: Sides): boolean {
 export function listLimits(sides: Sides, zones: CoveredZones, file: QueryFile | null): string[] {
   const lost = [sides.old, sides.new].find((side) => side.isGivenUp());
   if (lost !== undefined) {
-    const stopped = `${printServer(lost.address)} stopped answering, so the rest was not asked.`;
+    const stopped = `${printServer(lost.address)} stopped answering, so the remaining questions were not compared.`;
     return [stopped, ...describeZones(zones, file)];
   }
 
@@ -72,12 +72,12 @@ function describeZones(zones: CoveredZones, file: QueryFile | null): string[] {
   if (notCompared.length > 0) lines.push(`Nothing was compared in ${list(notCompared)}.`);
   if (notTransferred.length > 0) {
     lines.push(
-      `The old server did not transfer ${list(notTransferred)}, so names that only it has were not looked for. Allow AXFR, or use --queries.`,
+      `The old server did not transfer ${list(notTransferred)}, so names that exist only there were not compared. Allow AXFR, or use --queries.`,
     );
   }
   lines.push(
     file === null
-      ? "Other zones of the old server were not asked, nor names that are in neither the configuration nor a transfer."
+      ? "Other zones of the old server were not compared, nor names that are in neither the configuration nor a transfer."
       : "Only the names in the file were asked.",
   );
   return lines;
@@ -86,14 +86,14 @@ function describeZones(zones: CoveredZones, file: QueryFile | null): string[] {
 function describeClients(sides: Sides, file: QueryFile | null): string[] {
   const lines = [sides.old, sides.new].flatMap(({ address, counts }) =>
     counts.withSubnet === 0
-      ? `${printServer(address)} ignores client subnets. If it steers by source address, that was not seen.`
+      ? `${printServer(address)} ignores client subnets. If it steers by source address, that steering was not compared.`
       : [],
   );
 
   const { address, counts } = sides.old;
   if (counts.withSubnet > 0 && counts.withScope === 0) {
     lines.push(
-      `${printServer(address)} never gave a scope above 0. If it steers by source address, as BIND's views do, that was not seen.`,
+      `${printServer(address)} never returned an ECS scope above 0. If it steers by source address, as BIND's views do, that steering was not compared.`,
     );
   }
 

@@ -7,7 +7,7 @@ export function estimateDuration(questions: number, draws: number, perSecond: nu
   const advice = secs > 600 ? " Raise --rate if both servers are your own." : "";
   return (
     `${questions} questions need about ${draws} queries to each server: ` +
-    `${printDuration(secs)} at ${perSecond} per second. Shares and differences take longer.${advice}`
+    `${printDuration(secs)} at ${perSecond} per second. Measuring shares and confirming differences adds to that.${advice}`
   );
 }
 

@@ -106,10 +106,10 @@ export function readAccepted(file: string): Accepts | string {
     const wrong =
       (cause !== "*" &&
         !Object.hasOwn(CAUSES, cause) &&
-        `${cause} is none of ${Object.keys(CAUSES).join(", ")}`) ||
-      (name === null && `${owner} is no name`) ||
-      (type !== "*" && typeNumber(type) < 0 && `${type} is no type`) ||
-      (more !== undefined && "it has more than a cause, a name and a type");
+        `${cause} is not a cause: use one of ${Object.keys(CAUSES).join(", ")}`) ||
+      (name === null && `${owner} is not a domain name`) ||
+      (type !== "*" && typeNumber(type) < 0 && `${type} is not a record type`) ||
+      (more !== undefined && "the line has more than a cause, a name and a type");
     if (wrong) return `${file}:${i + 1}: ${wrong}`;
     rules.add(
       `${cause} ${nameToText(lowerName(name!))} ${type === "*" ? type : typeText(typeNumber(type))}`,

@@ -45,9 +45,9 @@ export function isHarmless(finding: { isAccepted: boolean; verdict: Verdict }): 
 export const CAUSES = {
   status: ["different", "the response code or the kind of answer differs"],
   records: ["different", "the records differ"],
-  shares: ["different", "the same records have other shares"],
+  shares: ["different", "the servers give the same records, but in different proportions"],
   ttl: ["different", "the TTL differs"],
-  signatures: ["different", "only one server signs"],
+  signatures: ["different", "only one server returns DNSSEC signatures"],
   moved: ["moved", "these clients get records that the other server gives to other clients"],
   apex: ["equivalent", "SOA, name servers or keys of a zone differ, as is usual after a move"],
   places: ["spot-checked", "too many questions: these were asked only from each continent"],
@@ -56,7 +56,7 @@ export const CAUSES = {
     "too many names on one policy: these have the same endpoints, but their shares were not measured",
   ],
   silent: ["not compared", "a server does not answer"],
-  unserved: ["not compared", "both servers fail or refuse"],
+  unserved: ["not compared", "both servers answer SERVFAIL or REFUSED"],
   subnets: [
     "not compared",
     "the answer depends on the client, and a server ignores client subnets",

@@ -52,7 +52,7 @@ export async function listZoneQuestions(
   const work = async (): Promise<void> => {
     for (const zone of queue) {
       listed.set(zone, await questionsOfZone(compiled, zone, old));
-      onProgress(`the names of ${listed.size} of ${zones.length} zones are listed`);
+      onProgress(`listing names: ${listed.size} of ${zones.length} zones`);
     }
   };
 

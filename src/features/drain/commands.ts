@@ -52,7 +52,7 @@ const begins: readonly OptionRow[] = [
   {
     flags: "--for <duration>",
     check: durationCheck,
-    doc: "Duration, such as 90s, 15m, 2h, 1d or 1h30m. Without it, a new state has no end.",
+    doc: "Duration, such as 90s, 15m, 2h, 1d or 1h30m. Without it, a new state does not expire.",
   },
   {
     flags: "--reason <text>",
@@ -255,7 +255,7 @@ function forcing(action: ForcedAction): Verb["run"] {
   return (call: Call<ForcedOptions>) => {
     const { args, options } = call;
     if (action === "auto" && (args[0] === undefined) !== (options.all === true)) {
-      return { misuse: "force auto needs either a subject or --all" };
+      return { misuse: "force auto needs either a POP, pool, endpoint or address, or --all" };
     }
     return withServer(call, (server) => runForced(server, action, args[0] ?? null, options));
   };

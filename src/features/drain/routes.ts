@@ -65,7 +65,7 @@ const forcedQuery = endForcedQuery.extend({
     .string()
     .refine((text) => parseDuration(text) !== null, `is not a duration ${DURATION_WORDS}`)
     .optional()
-    .describe("Duration, such as 90s, 15m, 2h, 1d or 1h30m. Without it, a new state has no end."),
+    .describe("Duration, such as 90s, 15m, 2h, 1d or 1h30m. Without it, a new state does not expire."),
   reason: z
     .string()
     .max(REASON_MAX)
@@ -80,7 +80,7 @@ const forcedQuery = endForcedQuery.extend({
     }, "is not within the next 366 days")
     .optional()
     .describe("The end as a time in ISO 8601, in place of `for`."),
-  replace: flagQuery.describe("Do not keep the end and the reason that the same state has now."),
+  replace: flagQuery.describe("If the subject already has this state, discard its expiry and reason instead of keeping them."),
 });
 
 const drainQuery = forcedQuery.extend({
@@ -137,8 +137,8 @@ function forcedRoute(action: ForcedAction): RouteRow {
   const rows = {
     drain: ["drain", "Takes a POP, a pool or an endpoint out of service. It gets no new clients."],
     undrain: ["undrain", "Ends a drain."],
-    down: ["forceDown", "Forces a POP, a pool or an endpoint down, whatever its probes say."],
-    up: ["forceUp", "Forces a POP, a pool or an endpoint up, whatever its probes say."],
+    down: ["forceDown", "Forces a POP, a pool or an endpoint down, regardless of its probes."],
+    up: ["forceUp", "Forces a POP, a pool or an endpoint up, regardless of its probes."],
     auto: ["forceAuto", "Ends any forced state. The probes decide again."],
     resume: [
       "resume",

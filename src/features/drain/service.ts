@@ -327,8 +327,8 @@ function serverRefusal(
 ): string | null {
   if (action === "undrain" || action === "auto") return null;
   if (!hasAnycast) return "the server has no anycast prefixes (node.anycast) to withdraw";
-  if (action === "resume") return "resume is for endpoints";
-  return leaveMs === undefined ? null : "a rate is for endpoints; routes are withdrawn at once";
+  if (action === "resume") return "resume applies only to endpoints; use undrain for the server";
+  return leaveMs === undefined ? null : "a rate applies only to endpoints; the server withdraws its routes at once";
 }
 
 /** Lets endpoints of the subject return that wait after a failure. What is forced stays as it is. */
@@ -354,7 +354,7 @@ function resume(
   const verb = dryRun ? "would get" : waiting.length === 1 ? "gets" : "get";
   const reported =
     waiting.length === 0
-      ? `no endpoint of ${name} waits after a failure`
+      ? `no endpoint of ${name} is waiting to return after a failure`
       : `${endpointsText(waiting.length)} of ${name} ${verb} clients again`;
   const byProbes = forced === null && others.length === 0;
   const result = { ...describeSubject(decided), done: !dryRun, forced, byProbes, saved: true };
@@ -375,9 +375,9 @@ function waitingText(
   const { length } = listWaiting(core, decided);
   if (length === 0) return [];
   const name = nameDecided(decided);
-  const verb = length === 1 ? "waits" : "wait";
+  const verb = length === 1 ? "is" : "are";
   return [
-    `${endpointsText(length)} of ${name} ${verb} after a failure; \`azimuth resume ${name}\` ends that`,
+    `${endpointsText(length)} of ${name} ${verb} waiting to return after a failure; \`azimuth resume ${name}\` ends the wait`,
   ];
 }
 
@@ -440,7 +440,7 @@ function warningsOn(
 ): readonly string[] {
   const warnings = [...others];
   if (states === core.forced) {
-    if (decided.subject === null) warnings.unshift("no command has forced anything");
+    if (decided.subject === null) warnings.unshift("no drain or forced state had been set by a command");
     // Beside the state that decides instead, this would sound like the contrary.
     else if (others.length === 0) warnings.push(`${nameDecided(decided)} had no forced state`);
   }
@@ -453,7 +453,7 @@ function warningsOn(
     ...stillServingText(core, states, decided, change),
   );
   if (core.policies.size < core.desired.policies.length) {
-    warnings.push("the first plans are not ready yet, so the effect on clients is not known");
+    warnings.push("the server is still preparing its policies, so the effect on clients is not known");
   }
   return warnings;
 }
@@ -484,7 +484,7 @@ function replacedText(
   );
   if (old === undefined || next === undefined || old.state === next.state) return [];
   if (old.until === null && old.reason === "") return [];
-  return [`this replaces its state ${old.state} (${forcedText(old)})`];
+  return [`this replaces the earlier forced state ${old.state} (${forcedText(old)})`];
 }
 
 /** Lines of `othersFor`. */

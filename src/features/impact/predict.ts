@@ -206,7 +206,7 @@ function notesOn(
     old.state.policies.some(({ id, map }) => (policies.get(id)?.map ?? map) !== map);
   const notes = {
     "New and changed endpoints count as healthy.": hasNew,
-    "Networks that get another region are not followed.": hasOtherMap,
+    "Networks that the change puts into another region are not counted as moving.": hasOtherMap,
     "Strategies keep their present scores.": next.state.policies.some(({ strategy }) => strategy),
     "IPv4 and IPv6 count as half of the queries each.": isByFamily,
   };

@@ -75,16 +75,16 @@ const changeOptions: readonly OptionRow[] = [
 ];
 const ifMatch: OptionRow = {
   flags: "--if-match <etag>",
-  doc: "Make the change only if the resource still has this ETag, which `show` prints.",
+  doc: "Make the change only if the resource still has this ETag, as printed by `show`.",
 };
 const replace: OptionRow = {
   flags: "--replace",
-  doc: "Delete the records that are in the way of a steered name, in the same step.",
+  doc: "Delete the records that conflict with a steered name, in the same step.",
 };
-const yes: OptionRow = { flags: "-y, --yes", doc: "Do not ask." };
+const yes: OptionRow = { flags: "-y, --yes", doc: "Do not ask for confirmation." };
 const prune: OptionRow = {
   flags: "--prune",
-  doc: "Also delete the policies, pools, probes and POPs that only it uses. Shows them, and asks.",
+  doc: "Also delete the policies, pools, probes and POPs that nothing else uses. Lists them, and asks for confirmation.",
 };
 const file: OptionRow = {
   flags: "--file <file>",
@@ -94,15 +94,15 @@ const fields: ArgumentRow = {
   name: "fields",
   required: false,
   isRepeated: true,
-  doc: "Each is key=value, with the keys and values of azimuth.yaml. A dot leads into a mapping, and an empty value removes the key.",
+  doc: "Each is key=value, with the keys and values of azimuth.yaml. Dots separate nested keys, and an empty value removes the key.",
 };
 
 const REFUSED = "the change was refused, or a server does not serve it";
 
 /** `steer add` also takes addresses, and then creates all that the name needs. */
 const steerAdd: Partial<Verb> = {
-  summary: "steer a name to the nearest address that works",
-  doc: "Shows which clients get which address, tries the probe, and asks. One change then creates the POPs, probe, pool and policy of the name, and deletes its address records; `azimuth undo` takes it back. With `policy=ID` in place of addresses, an existing policy answers for the name.",
+  summary: "steer a name to the nearest healthy address",
+  doc: "Shows which clients get which address, tries the probe, and asks for confirmation. One change then creates the POPs, probe, pool and policy of the name, and deletes its address records; `azimuth undo` takes it back. With `policy=ID` in place of addresses, an existing policy answers for the name.",
   arguments: [
     { name: "name", required: true, doc: "Such as www.example.org." },
     {
@@ -143,7 +143,7 @@ const steerAdd: Partial<Verb> = {
 /** `endpoint add` also takes addresses with their places, and then creates their POPs. */
 const endpointAdd: Partial<Verb> = {
   summary: "add a machine to a pool, and its POP",
-  doc: "With addresses, it shows which clients would move, tries the probes, and asks. A place without a POP gets one in the same change. With fields, it creates one endpoint at once. Returns when every server serves the change.",
+  doc: "With addresses, it shows which clients would move, tries the probes, and asks for confirmation. If the place has no POP yet, the same change creates one. With fields, it creates one endpoint at once. Returns when every server serves the change.",
   arguments: [
     {
       name: "id",
@@ -167,7 +167,7 @@ const endpointAdd: Partial<Verb> = {
 
 const endpointRemove: Partial<Verb> = {
   summary: "delete an endpoint, or a machine in all pools",
-  doc: "It may be one of the files. With an address, it shows the endpoints that have it and a POP that only they use, and asks. Returns when every server serves the change.",
+  doc: "Also works for an endpoint that the files define. With an address, it lists the endpoints with that address and a POP that only they use, and asks for confirmation. Returns when every server serves the change.",
   arguments: [{ name: "id", required: true, doc: "Such as edge/fra1, or an IP address." }],
   examples: [
     { line: "azimuth endpoint remove edge/fra1", doc: "delete it" },
@@ -178,7 +178,7 @@ const endpointRemove: Partial<Verb> = {
 const endpointReplace: Verb = {
   name: "endpoint replace",
   summary: "replace a machine in all pools",
-  doc: "Tries the probes on the new machine, and asks. The new endpoints have the settings of the old ones, but new ids and no drain.",
+  doc: "Tries the probes on the new machine, and asks for confirmation. The new endpoints have the settings of the old ones, but new ids and no drain.",
   arguments: [
     { name: "old", required: true, doc: "An IP address of the old machine." },
     {
@@ -217,8 +217,8 @@ function verbsOf({ name, kind, one, many, id, examples }: Subject): readonly Ver
   const ofNames = kind === "names" ? [replace] : [];
   const waits = "Returns when every server serves the change.";
   const shows =
-    "Prints it as in azimuth.yaml, with its source: the files or the API. Without an id, lists all.";
-  const resets = "Ends the change by API. If the files do not have the resource, it is removed.";
+    "Prints it as in azimuth.yaml, with its source: the files or the API. Without an id, it lists all.";
+  const resets = "Discards the changes that commands or the API made to the resource. If the files do not define it, it is deleted.";
   return [
     {
       ...verb("show", `show ${many} as they are written`, shows, id, "print it"),
@@ -246,11 +246,11 @@ function verbsOf({ name, kind, one, many, id, examples }: Subject): readonly Ver
     },
     ...(kind === "endpoints" ? [endpointReplace] : []),
     {
-      ...verb("remove", `delete ${one}`, `It may be one of the files. ${waits}`, id, "delete it"),
+      ...verb("remove", `delete ${one}`, `Also works if the files define it. ${waits}`, id, "delete it"),
       options: [prune, yes, ...changeOptions, ifMatch, ...ofServer],
       ...(kind === "endpoints" && endpointRemove),
     },
-    verb("reset", `return ${one} to the files`, resets, id, "serve what the files say"),
+    verb("reset", `reset ${one} to the files`, resets, id, "serve it as the files define it"),
   ];
 }
 

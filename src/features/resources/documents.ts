@@ -23,11 +23,11 @@ export const resourceShape = z.looseObject({
   source: z
     .enum(["file", "api", "held"])
     .describe(
-      "`held`: the files have removed or changed it, and a change by API needs it as it was.",
+      "`held`: an edit of the files removed or changed it, but the earlier version is kept because a change by API depends on it.",
     ),
   etag: text,
   value: writtenField("As in azimuth.yaml; null if it is deleted."),
-  problem: text.optional().describe("Why its change by API is not served."),
+  problem: text.optional().describe("The reason why its change by API is not served."),
 });
 
 const caseShape = databaseChangeShape.shape.cases.element.extend({
@@ -36,8 +36,8 @@ const caseShape = databaseChangeShape.shape.cases.element.extend({
 
 const triedProbeShape = z.looseObject({
   endpoint: text,
-  probe: text.describe("Id of the probe; of several equal probes, one."),
-  address: text.describe("With its port."),
+  probe: text.describe("Id of the probe. If several probes are identical, the id of one of them."),
+  address: text.describe("The probed address and port."),
   outcome: z.enum(["passed", "failed", "untried"]),
   reason: text,
 });
@@ -46,7 +46,7 @@ export const resultShape = z.looseObject({
   dryRun: z.boolean(),
   resources: z.array(resourceShape).describe("The changed resources afterwards."),
   warnings: z.array(text),
-  absent: z.array(text).describe("Servers and followers that get the change when they are back."),
+  absent: z.array(text).describe("Unreachable servers and followers. They get the change when they return."),
   added: z.array(text).describe("Dry run: names that begin to be steered."),
   gone: z.array(text).describe("Dry run: names that are no longer steered."),
   cases: z.array(caseShape).describe("Dry run: the clients that move."),
@@ -55,12 +55,12 @@ export const resultShape = z.looseObject({
     .array(triedProbeShape)
     .optional()
     .describe(
-      "Dry run: the first 64 probes that the change would begin. For the role admin, this server has sent each once.",
+      "Dry run: the first 64 probes that the change would start. If the caller has the role admin, this server has tried each.",
     ),
   change: text
     .optional()
     .describe(
-      "Its id in the history, for an undo. Given if the server has chosen resources to change.",
+      "Id of the change in the history, for an undo. Present if the server chose the affected resources, as with `prune`.",
     ),
 });
 

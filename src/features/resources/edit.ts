@@ -129,7 +129,7 @@ function refuseKey(change: ResourceChange, asked: ReadonlyMap<string, unknown>):
     return fieldRefusal(400, change, detail);
   }
   if (!asked.has(keyText(change))) return null;
-  return fieldRefusal(400, change, `The ${resourceText(change)} is changed twice.`);
+  return fieldRefusal(400, change, `The ${resourceText(change)} appears twice in the request.`);
 }
 
 function refuseCondition(change: ResourceChange, value: unknown): Refused | null {
@@ -200,7 +200,7 @@ function refuseShape(view: View, key: ResourceKey, value: unknown): Refused | nu
     if (refusal !== null) return refusal;
   }
   if (!lacksLoad(view, value)) return null;
-  return fieldRefusal(400, key, `There is no load ${JSON.stringify(load)}.`, "load");
+  return fieldRefusal(400, key, `There is no load ${JSON.stringify(load)} in the section \`loads\` of the configuration.`, "load");
 }
 
 function put({ sections, edited }: Draft, key: ResourceKey, value: unknown): void {

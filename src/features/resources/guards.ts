@@ -44,7 +44,7 @@ export function refuseFiles(
       ]);
       if (others.some((other) => sameValue(valueAt(other, [name]), file))) continue;
       const field = pathText([...pathOfKey(key), name]);
-      const detail = `${field} names a file of the server. The API accepts only values that the configuration has for ${name} already.`;
+      const detail = `${field} names a file on the server. The API accepts only files that the configuration already uses as ${name}. Add a new one in the configuration files.`;
       return refused(403, detail, [{ field, detail }]);
     }
   }

@@ -136,7 +136,7 @@ function judgeRows(
     else fail(key, zone.faults[0]?.detail ?? `the zone ${parent} has no data`);
   }
 
-  if (steering.kind === "failed") fail(null, steering.faults[0]?.detail ?? "a map is missing");
+  if (steering.kind === "failed") fail(null, steering.faults[0]?.detail ?? "a map could not be built, see `azimuth status`");
   return { failures, isLate };
 }
 

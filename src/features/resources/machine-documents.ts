@@ -7,7 +7,7 @@ import { addressesField, type PlacedAddress, placedShape, poolField } from "./na
 export const MACHINES_PATH = "/api/v1/machines";
 
 export const additionShape = z.strictObject({
-  pool: poolField.describe("A steered name for its pool, the id of a pool, or `pool:ID`."),
+  pool: poolField.describe("The id of a pool, `pool:ID`, or a steered name that uses the pool."),
   addresses: addressesField.min(1).describe("Each becomes an endpoint."),
 });
 
@@ -15,12 +15,12 @@ export const replacementShape = z.strictObject({
   addresses: addressesField
     .min(1)
     .describe(
-      "Of the new machine: one of each family that the old endpoints have. Without a place, they stay at their POP.",
+      "Addresses of the new machine: one for each family that the old endpoints have. Without a place, the POP stays the same.",
     ),
 });
 
 export const machineResultShape = resultShape.extend({
-  addresses: z.array(placedShape).describe("The new ones, in the order of the request."),
+  addresses: z.array(placedShape).describe("The new addresses, in the order of the request."),
 });
 
 export type Addition = z.infer<typeof additionShape>;

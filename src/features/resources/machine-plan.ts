@@ -75,7 +75,7 @@ export function planReplacement(
 
   const [wanted, other] = new Set(request.addresses.flatMap(({ place }) => place?.trim() || []));
   if (other !== undefined)
-    return refuseField(400, "addresses", "A machine has one place: give it once.");
+    return refuseField(400, "addresses", "The addresses have different places, but a machine has only one: give the place once.");
   const given = request.addresses.map((row) => ({
     ...row,
     place: wanted ?? String(old[0]!.value["pop"]),
@@ -133,7 +133,7 @@ function findOldEndpoints({ served }: PlanContext, text: string): OldEndpoint[] 
   );
   if (found.length > 0) return found.sort((a, b) => byCode(fullId(a), fullId(b)));
 
-  const detail = `No endpoint is written with the address ${address}. If it comes from a source or a host name, change it there.`;
+  const detail = `No endpoint is configured with the address ${address}. If it comes from a source or a host name, change it there.`;
   return refuseField(404, "address", detail);
 }
 
@@ -152,7 +152,7 @@ function refuseUnfit(
     if (keys.indexOf(key) < i) return refuse(`Give only one ${family} address.`);
     if (!old.some(({ value }) => key in value))
       return refuse(
-        `No endpoint with ${oldAddress} has an ${family} address: add or replace that one by itself.`,
+        `No endpoint with ${oldAddress} has an ${family} address: add or replace that address in a separate step.`,
       );
   }
 
@@ -235,7 +235,7 @@ function warnOfLeftStates({ isForced }: PlanContext, old: readonly OldEndpoint[]
     .filter((id) => isForced(id))
     .map(
       (id) =>
-        `the drain or forced state of ${id} stays for an undo; \`azimuth force auto ${id}\` ends it`,
+        `the drain or forced state of ${id} is kept in case you undo this change; \`azimuth force auto ${id}\` ends it`,
     );
 }
 
@@ -247,5 +247,5 @@ function warnOfRemaining(
   const written = new Set(old.map(fullId));
   return findEndpointsAt(normaliseAddress(address)!)
     .filter((id) => !written.has(id))
-    .map((id) => `${id} keeps ${address}, from a source or a host name: change it there`);
+    .map((id) => `the endpoint ${id} keeps ${address}, which it gets from a source or a host name: change it there`);
 }

@@ -29,10 +29,10 @@ export const poolField = z.string().max(1024);
 
 export const nameRequestShape = z.strictObject({
   name: z.string().max(1024).describe("Such as `www.example.org`, in a zone of the server."),
-  addresses: addressesField.optional().describe("Clients get the nearest one that works."),
+  addresses: addressesField.optional().describe("Clients get the nearest healthy address."),
   pool: poolField
     .optional()
-    .describe("In place of addresses and probe: an existing pool, or a steered name for its pool."),
+    .describe("In place of addresses and probe: an existing pool, or a steered name that uses the pool."),
   probe: z
     .string()
     .max(2048)
@@ -45,7 +45,7 @@ export const nameRequestShape = z.strictObject({
 export const placedShape = z.looseObject({
   address: z.string(),
   pop: z.string(),
-  place: z.string().describe("For people, such as `Ashburn, VA, US`."),
+  place: z.string().describe("Name of the place for display, such as `Ashburn, VA, US`."),
   isProposed: z.boolean().describe("The place comes from the built-in database."),
   latitude: z.number(),
   longitude: z.number(),
@@ -59,7 +59,7 @@ const continentShape = z.looseObject({
 export const nameResultShape = resultShape.extend({
   name: z.string(),
   policy: z.string().describe("Id of the new policy."),
-  probe: z.string().describe("What each address is asked, as a URL; empty without a probe."),
+  probe: z.string().describe("The probe for each address, as a URL; empty without a probe."),
   addresses: z.array(placedShape).describe("In the order of the request."),
   continents: z
     .array(continentShape)

@@ -20,7 +20,7 @@ export async function runSteer(
 ): Promise<Outcome> {
   const { probe, pool } = call.options;
   if (pool !== undefined && (words.length > 0 || probe !== undefined))
-    return { misuse: "a pool has its own addresses and probes: give either --pool or these" };
+    return { misuse: "a pool has its own addresses and probes: give either --pool, or addresses and --probe" };
 
   const addresses = pool === undefined ? parseAddresses(words, USAGE) : undefined;
   if (addresses !== undefined && "misuse" in addresses) return addresses;
@@ -55,13 +55,13 @@ function healthText({ probe, sharedPool }: NameResult): string {
   if (sharedPool !== undefined)
     return `It shares the pool ${sharedPool}, with its probes and drains.`;
   if (probe === "") return "Without --probe, an address that fails stays in the answers.";
-  return `Each address is probed with ${probe}. If it fails, its clients get the next one.`;
+  return `Each address is probed with ${probe}. If it fails, its clients get the next nearest address.`;
 }
 
 function offerLines({ offeredPools = [] }: NameResult): string[] {
   return offeredPools.map(
     (pool) =>
-      `The pool ${pool} has these addresses already. To share it, give \`--pool pool:${pool}\` in their place.`,
+      `The pool ${pool} has these addresses already. To share it, give \`--pool pool:${pool}\` instead of the addresses.`,
   );
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks a change of steering resources as a whole, and gives its transaction. */
 
+import { listText } from "../../base/list-text.ts";
 import type { Memory } from "../../dataplane/memory.ts";
 import { Type } from "../../dns/iana.ts";
 import { type Merged, merge, wantedCopies } from "../../merge/steering/merge.ts";
@@ -14,6 +15,7 @@ import {
   withCombined,
 } from "../../resource/overlay/combine.ts";
 import {
+  keyAt,
   keyOf,
   keyText,
   type Overrides,
@@ -22,7 +24,7 @@ import {
 } from "../../resource/overlay/keys.ts";
 import { type View, valueIn, withOverrides } from "../../resource/overlay/view.ts";
 import { applyPeriods } from "../../resource/periods.ts";
-import { pathText } from "../../resource/place.ts";
+import { type Path, pathText } from "../../resource/place.ts";
 import { lostToRolloutText } from "../../resource/staged.ts";
 import type { DesiredState, Zone } from "../../resource/types.ts";
 import { reviewAddresses, steeredTypes } from "../../review/addresses.ts";
@@ -73,7 +75,8 @@ export function prepareChange(
   const files = withNewZones(merged.files, options.newZones ?? []);
   const edit = editResources({ ...present, ...merged, files }, changes);
   if ("refusal" in edit) return edit;
-  const next = refuseFiles([files, merged.view], edit.rows) ?? mergeEdit(present, files, edit);
+  const next =
+    refuseFiles([files, merged.view], edit.rows) ?? mergeEdit(present, files, edit, changes);
   if ("refusal" in next) return next;
   const written = [steeredPart(merged), steeredPart(next)] as const;
   const forbidden = refuseRequests(options.role ?? "operate", ...written);
@@ -105,7 +108,7 @@ export function prepareChange(
   if (losses.length > 0 && !options.force) {
     const detail =
       lost.length > 0
-        ? "Names would lose addresses. If this is intended, use force."
+        ? "Names would lose addresses. If this is intended, use --force, or force=true in the API."
         : `${NEEDS_FORCE}.`;
     return refused(
       422,
@@ -212,7 +215,12 @@ function withNewZones(files: View, apexes: readonly string[]): View {
 }
 
 /** What will be served. Unlike after an edit of the files, nothing is held or suspended for it. */
-function mergeEdit(present: Present, files: View, { rows: edited, held }: Edit): Merged | Refused {
+function mergeEdit(
+  present: Present,
+  files: View,
+  { rows: edited, held }: Edit,
+  changes: readonly ResourceChange[],
+): Merged | Refused {
   const { merged, overrides, revision, context } = present;
   const rows = merged.rows.with([...edited].map(([text, row]) => [text, row ?? undefined]));
   const suspended = new Map(merged.suspended);
@@ -221,7 +229,9 @@ function mergeEdit(present: Present, files: View, { rows: edited, held }: Edit):
   if (combined.errors.length > 0) {
     const status = combined.errors.some(({ isShape }) => isShape) ? 400 : 422;
     const errors = combined.errors.map(({ path, detail }) => ({ field: pathText(path), detail }));
-    return refused(status, NOT_VALID, errors);
+    const paths = combined.errors.map(({ path }) => path);
+    const inUse = status === 422 ? refuseUsed(changes, combined.view, paths) : null;
+    return inUse ?? refused(status, NOT_VALID, errors);
   }
   const next: Merged = { ...merged, ...combined, files, rows, held, suspended };
   if (held.size + suspended.size === 0) return next;
@@ -236,6 +246,37 @@ function mergeEdit(present: Present, files: View, { rows: edited, held }: Edit):
     .filter(([text]) => !suspended.has(text))
     .map(([text, { reason }]) => ({ field: pathText(pathOfKey(keyOf(text))), detail: reason }));
   return errors.length === 0 ? again : refused(422, NOT_VALID, errors);
+}
+
+/** Users that a refusal names. */
+const NAMED_MAX = 5;
+
+/**
+ * If the request only deletes one resource, each error is at a reference to it. The check words these as in a
+ * file, such as `there is no POP "sin"`, which sounds as if the deletion had the wrong id.
+ */
+function refuseUsed(
+  changes: readonly ResourceChange[],
+  after: View,
+  errorPaths: readonly Path[],
+): Refused | null {
+  const [deleted, other] = changes;
+  if (deleted === undefined || other !== undefined || valueIn(after, deleted) !== null) return null;
+  // Nothing refers to these kinds, so their errors have other causes.
+  if (deleted.kind === "endpoints" || deleted.kind === "names") return null;
+
+  const title = resourceText(deleted);
+  const users = errorPaths.map((path) => {
+    const user = keyAt(path);
+    return user === null ? pathText(path) : resourceText(user);
+  });
+  const errors = errorPaths.map(pathText).map((field) => ({
+    field,
+    detail: `${field}: refers to the ${title}`,
+  }));
+  const named = listText([...new Set(users)], NAMED_MAX);
+  const detail = `Cannot delete the ${title}: it is used by ${named}. Change or delete these first.`;
+  return refused(422, detail, errors);
 }
 
 /** A server may have a hundred thousand other zones. */

@@ -34,7 +34,7 @@ export function nameKey(
   return (
     keys.find((key) => valueIn(view, key) !== null || suspended.has(keyText(key))) ??
     keys.find(({ parent }) => zoneAt(view.state, parent) !== undefined) ??
-    fieldReply(field, `No zone of the server has the name ${text}${remedy}.`, 404)
+    fieldReply(field, `The name ${text} is in no zone of the server${remedy}.`, 404)
   );
 }
 

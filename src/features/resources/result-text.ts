@@ -15,26 +15,34 @@ export const linesText = (lines: readonly string[]): string =>
 export const warningLines = (warnings: readonly string[]) =>
   warnings.map((text) => `Warning: ${text}`);
 
+const ABSENT_TEXT = "Unreachable servers get the change when they return.";
+
 export const absentLines = (absent: readonly string[]) =>
-  absent.length === 0 ? [] : [`Not reached: ${absent.join(", ")}.`];
+  absent.length === 0 ? [] : [`Not reached: ${absent.join(", ")}.`, ABSENT_TEXT];
 
 export const titleOf = ({ kind, id }: ResourceDocument): string =>
   `${KIND_WORDS[kind as ResourceKind] ?? kind} ${id}`;
 
-export function resultText(result: ResultDocument, colour: boolean): string {
+/** What was done to resources that exist afterwards. `Saved`: each was added or changed. */
+export type DoneVerb = "Added" | "Changed" | "Saved" | "Reset";
+
+export function resultText(result: ResultDocument, colour: boolean, verb: DoneVerb): string {
   const warnings = linesText(warningLines(result.warnings));
   if (result.dryRun)
     return (
       warnings + joinParts([movesText(result, colour), probesText(result, colour)]) + DRY_RUN_TEXT
     );
 
-  const done = result.resources.map((one) => `The ${titleOf(one)} is ${stateOf(one)}.`);
+  const done = result.resources.map((resource) => describeDone(resource, verb));
   return warnings + linesText([...done, ...absentLines(result.absent)]);
 }
 
-function stateOf({ value, source }: ResourceDocument): string {
-  if (value === null) return "deleted";
-  return source === "file" ? "served as the files say" : "served as changed";
+function describeDone(resource: ResourceDocument, verb: DoneVerb): string {
+  const title = titleOf(resource);
+  if (resource.value === null) return `Deleted ${title}.`;
+
+  const remark = resource.source === "file" ? "; it now matches the files" : "";
+  return `${verb} ${title}${remark}.`;
 }
 
 /** With an empty line between them. */

@@ -43,7 +43,7 @@ const YAML_MAX = 16_384;
 const RESOURCE = { name: "Resource", shape: resourceShape };
 const MISSING = one("Problem", "There is no such resource.", 404);
 const CHANGE_REPLIES = [
-  one({ name: "ResourceResult", shape: resultShape }, "The change is served, or was tried."),
+  one({ name: "ResourceResult", shape: resultShape }, "The change is served. With `dryRun`, this is what would change."),
   MISSING,
   CHANGED,
   one("Problem", "The result would not be valid, or names would lose addresses.", 422),
@@ -54,9 +54,9 @@ const flag = z.enum(["true", "false"]).default("false");
 const changeQuery = z.strictObject({
   dryRun: flag.describe("Change nothing, only return which clients would move."),
   force: flag.describe("Make the change even if names lose their addresses."),
-  replace: flag.describe("Delete the records that are in the way of a steered name."),
+  replace: flag.describe("Delete the records that conflict with a steered name."),
   prune: flag.describe(
-    "Also delete the policies, pools, probes and POPs that lose their last user.",
+    "Also delete the policies, pools, probes and POPs that nothing uses afterwards.",
   ),
 });
 const stepQuery = changeQuery.pick({ dryRun: true, force: true });
@@ -74,8 +74,8 @@ const changeShape = z.strictObject({
   value: value.optional(),
   set: set.optional(),
   delete: z.boolean().optional().describe("Deletes it."),
-  reset: z.boolean().optional().describe("Returns to what the files say."),
-  ifMatch: z.string().max(1024).optional().describe("As the header If-Match."),
+  reset: z.boolean().optional().describe("Discards its changes by API, so that the files apply again."),
+  ifMatch: z.string().max(1024).optional().describe("Works like the header If-Match."),
   ifNoneMatch: z.enum(["*"]).optional().describe("`*`: it must not exist yet."),
 });
 type ChangeDocument = z.infer<typeof changeShape>;
@@ -144,12 +144,12 @@ export const routes: readonly RouteRow[] = [
     method: "POST",
     role: "operate",
     path: NAMES_PATH,
-    doc: "Steers a name to the nearest of some addresses that works. One change creates its POPs, probe, pool and policy, and deletes the records that are in the way.",
+    doc: "Steers a name to the nearest healthy address of a list. One change creates its POPs, probe, pool and policy, and deletes conflicting records.",
     query: stepQuery,
     body: nameRequestShape,
     replies: [
-      one({ name: "SteerNameResult", shape: nameResultShape }, "The name is served, or was tried."),
-      one("Problem", "No zone of the server has the name.", 404),
+      one({ name: "SteerNameResult", shape: nameResultShape }, "The name is served. With `dryRun`, this is what would change."),
+      one("Problem", "The name is in no zone of the server.", 404),
       one("Problem", "The name is steered already.", 409),
       ...CHANGE_REPLIES.slice(-2),
     ],
@@ -171,7 +171,7 @@ function listMachineRoutes(): readonly RouteRow[] {
   const replies = [
     one(
       { name: "MachineResult", shape: machineResultShape },
-      "The change is served, or was tried.",
+      "The change is served. With `dryRun`, this is what would change.",
     ),
     ...CHANGE_REPLIES.slice(-2),
   ];
@@ -180,7 +180,7 @@ function listMachineRoutes(): readonly RouteRow[] {
     ...common,
     path: `${MACHINES_PATH}/:address`,
     params: { address: "IPv4 or IPv6 address of the machine." },
-    replies: [...replies, one("Problem", "No endpoint is written with this address.", 404)],
+    replies: [...replies, one("Problem", "No endpoint is configured with this address.", 404)],
   };
   const run = async (
     resources: Resources,
@@ -196,7 +196,7 @@ function listMachineRoutes(): readonly RouteRow[] {
       id: "addMachine",
       method: "POST",
       path: MACHINES_PATH,
-      doc: "Adds addresses to a pool. A place without a POP gets one in the same change.",
+      doc: "Adds addresses to a pool. If a place has no POP yet, the same change creates one.",
       body: additionShape,
       replies,
       handle: (resources, query, request, add) => run(resources, query, request, { add }),
@@ -276,7 +276,7 @@ function routesAt({ name, what, path, params }: (typeof PLACES)[number]): readon
       ...changing,
       id: `delete${name}`,
       method: "DELETE",
-      doc: `Deletes ${what}, also one of the files.`,
+      doc: `Deletes ${what}, even if the files define it.`,
       replies: CHANGE_REPLIES,
       handle: (resources, query, request) => change(resources, query, request, { delete: true }),
     }),

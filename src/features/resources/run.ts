@@ -21,7 +21,7 @@ import {
 } from "./documents.ts";
 import { runAddMachine, runPrune, runRemoveMachine } from "./machine-run.ts";
 import { type NameOptions, runSteer } from "./name-run.ts";
-import { linesText, resultText, titleOf } from "./result-text.ts";
+import { type DoneVerb, linesText, resultText, titleOf } from "./result-text.ts";
 
 export type Action = "show" | "add" | "set" | "remove" | "reset";
 
@@ -68,17 +68,18 @@ export async function runAction(
   const named = { kind, id, ...(ifMatch && { ifMatch: ifMatch.replace(/^\w+$/, '"$&"') }) };
   if (action === "remove" && prune) return runPrune(call, PATH, { ...named, delete: true });
   if (action === "remove") return send(call, [{ ...named, delete: true }]);
-  if (action === "reset") return send(call, [{ ...named, reset: true }]);
+  if (action === "reset") return send(call, [{ ...named, reset: true }], "Reset");
   if (pairs.length === 0 && file === undefined) {
     return { misuse: "give fields as key=value, or a file with --file" };
   }
   const set = patchOf(pairs as string[]);
   if (typeof set === "string") return { misuse: set };
-  if (action === "set" && file === undefined) return send(call, [{ ...named, set }]);
+  if (action === "set" && file === undefined) return send(call, [{ ...named, set }], "Changed");
   const read = file === undefined ? { value: {} } : await call.actions.readYaml(pathOf(call, file));
   if ("error" in read) return refuse(call, read);
   const value = pairs.length === 0 ? read.value : mergePatch(read.value, set);
-  return send(call, [{ ...named, value, ...(action === "add" && { ifNoneMatch: "*" }) }]);
+  if (action === "add") return send(call, [{ ...named, value, ifNoneMatch: "*" }], "Added");
+  return send(call, [{ ...named, value }]);
 }
 
 /** The fields of a command line as a merge patch; a string is the usage error. */
@@ -127,13 +128,13 @@ export async function runChanges(call: ChangeCall): Promise<Outcome> {
   return send(call, changes);
 }
 
-function send(call: ChangeCall, changes: readonly object[]): Promise<Outcome> {
+function send(call: ChangeCall, changes: readonly object[], verb: DoneVerb = "Saved"): Promise<Outcome> {
   const { replace = false } = call.options;
   const question: Omit<Question<ResultDocument>, "path"> = {
     method: "POST",
     body: { changes },
     read: () => (value) => resultShape.safeParse(value).data ?? null,
-    print: resultText,
+    print: (result, colour) => resultText(result, colour, verb),
   };
   const pathWith = ({ dryRun, force }: ChangeFlags): string =>
     `${PATH}?dryRun=${dryRun ?? false}&force=${force ?? false}&replace=${replace}`;
@@ -173,7 +174,7 @@ export function runList(call: Call, query: string): Promise<Outcome> {
 const VALUE_MAX = 80;
 
 function listText(resources: readonly ResourceDocument[], colour: boolean): string {
-  if (resources.length === 0) return "There are none.\n";
+  if (resources.length === 0) return "There are no such resources.\n";
   const rows = resources.map((one) => {
     const flow = { collectionStyle: "flow", lineWidth: 0 } as const;
     const text =

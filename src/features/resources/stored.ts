@@ -81,7 +81,7 @@ export function createStored({ configuration, data, store, loop, memory }: Host)
         overrides = next;
         return true;
       } catch (error) {
-        trouble = `the steering of the API cannot be read from the store: ${reasonOf(error)}`;
+        trouble = `the steering resources that were changed by API cannot be read from the store: ${reasonOf(error)}`;
         return false;
       }
     },

@@ -47,11 +47,11 @@ const verbs: readonly Verb<WhatIfActions>[] = [
     options: [
       {
         flags: "--queries <file>",
-        doc: "Clients to look at: a packet capture (pcap, pcapng), or a text with an IP address or network in each line, and optionally a count.",
+        doc: "Clients to evaluate: a packet capture (pcap, pcapng), or a text with an IP address or network in each line, and optionally a count.",
       },
       {
         flags: "--round-trips <file>",
-        doc: "Measurements, with an address or network, a POP and milliseconds in each line. Shows the mean round trip, and how much is lost against the best POP.",
+        doc: "Measurements, with an address or network, a POP and milliseconds in each line. Shows the mean round trip, and how much longer it is than to the best POP.",
       },
       {
         flags: "--load <n>",
@@ -73,7 +73,7 @@ const verbs: readonly Verb<WhatIfActions>[] = [
       {
         flags: "--at <time>",
         check: timeCheck,
-        doc: "Compare both at that time, with the POPs, pools and endpoints that are `active` then; in UTC if no time zone is given.",
+        doc: "Compare both configurations at this time, with the POPs, pools and endpoints that are `active` then; in UTC if no time zone is given.",
       },
       {
         flags: "--max-moved <percent>",

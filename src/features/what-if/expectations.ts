@@ -72,7 +72,7 @@ const fileShape = z
   })
   .refine(({ load, resources }) => load !== undefined || resources === undefined, {
     path: ["resources"],
-    error: "it needs load",
+    error: "it can be used only together with `load`",
   });
 
 type Expectation = z.infer<typeof expectation>;
@@ -130,7 +130,7 @@ async function judge(trial: Trial, one: Expectation): Promise<TestResult> {
     return fail("the name is not steered");
   const site = SITE_CLIENT.exec(client);
   if (site !== null && !asksSite(trial, steered)) {
-    return fail(`policy ${steered.policy} has no client: site`);
+    return fail(`policy ${steered.policy} does not have the setting \`client: site\``);
   }
   const addresses = site === null ? addressesOf(trial, steered, client) : [null];
   if (addresses.length === 0) {
@@ -276,7 +276,7 @@ async function survive(
         isLost(trial, name, clients, type) ? [`${name.owner} ${type}`] : [],
       ),
     );
-    if (lost.length > 0) return { what, why: `${lost.join(", ")}: nothing is left` };
+    if (lost.length > 0) return { what, why: `${lost.join(", ")}: no healthy endpoint is left` };
     const over = [
       ...(load === null ? [] : fullness(trial, loadsOf(trial, asking, load), mix)),
     ].flatMap(([pop, part]) => (part > 1.005 ? [`${pop} at ${Math.round(100 * part)} %`] : []));

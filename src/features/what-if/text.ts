@@ -14,7 +14,7 @@ const REGIONS_MAX = 4;
 export function whatIfText(report: WhatIfReport, colour: boolean): string {
   const notes = [
     ...(report.warnings ?? []).map((line) => `warning: ${line}`),
-    ...(report.skippedLines === 0 ? [] : [`Lines without an IP address: ${report.skippedLines}.`]),
+    ...(report.skippedLines === 0 ? [] : [`Skipped lines without an IP address: ${report.skippedLines}.`]),
     ...(report.added.length === 0 ? [] : [`Newly steered: ${someOf(report.added, NAMES_MAX)}`]),
     ...(report.gone.length === 0 ? [] : [`No longer steered: ${someOf(report.gone, NAMES_MAX)}`]),
   ].map((line) => `${printable(line)}\n`);
@@ -46,7 +46,7 @@ function headText(one: WhatIfCase, colour: boolean): string {
   const result = moved === 0 ? "no client moves" : `${percent(moved)} of the clients move`;
   const bits = scopeBits.map((length) => `/${length.toFixed(1)}`);
   const scope =
-    bits[0] === bits[1] ? "" : `Answers hold for ${bits[1]} on average, before for ${bits[0]}.\n`;
+    bits[0] === bits[1] ? "" : `The average ECS scope of answers changes from ${bits[0]} to ${bits[1]}.\n`;
   return `${paint(head + result, moved === 0 ? "plain" : "bold", colour)}\n${scope}${siteText(one)}${tripsText(one)}`;
 }
 
@@ -56,16 +56,16 @@ function tripsText({ roundTrips }: WhatIfCase): string {
   const left =
     unmeasured === 0
       ? ""
-      : `Networks that get a POP which they have not measured: ${unmeasured}.\n`;
+      : `Networks without a measurement for the POP that they get: ${unmeasured}.\n`;
   if (networks === 0) return left;
   const [trip, lost] = [ms, lostMs].map((pair) => pair.map((one) => one.toFixed(1)).join(" → "));
-  return `Mean round trip of ${networks} ${networks === 1 ? "network" : "networks"}: ${trip} ms. More than to the best POP: ${lost} ms.\n${left}`;
+  return `Mean round trip of ${networks} ${networks === 1 ? "network" : "networks"}: ${trip} ms. Longer than to the best POP by: ${lost} ms.\n${left}`;
 }
 
 function siteText({ site }: WhatIfCase): string {
   if (site === undefined) return "";
   const [before, after] = site.map((pops) => pops ?? "the POP of their own address");
-  return `Resolvers without client subnet that ask this server go to ${after}, before to ${before}.\n`;
+  return `Resolvers without client subnet that ask this server go to ${after}; before the change they went to ${before}.\n`;
 }
 
 function caseText({ pops, moves, moreMoves }: WhatIfCase, colour: boolean): string {

@@ -48,7 +48,7 @@ test("the words of an order arrive, with the user that gave it", async () => {
   for (const line of ["force auto", "force auto fra --all"]) {
     const { code, err } = await run(line);
     assert.equal(code, 2, line);
-    assert.match(err, /needs either a subject or --all/);
+    assert.match(err, /needs either a POP, pool, endpoint or address, or --all/);
   }
   const long = await run("drain fra --for 400d");
   assert.equal(long.code, 2);

@@ -235,7 +235,7 @@ test("the end and the reason of a state that another one replaces are named", (t
   assert.deepEqual(warnings(wish("drain", "fra", { reason: "disks" })), []);
   assert.deepEqual(warnings(wish("drain", "fra")), []);
   assert.deepEqual(warnings(wish("down", "fra")), [
-    "this replaces its state draining (disks, by ops)",
+    "this replaces the earlier forced state draining (disks, by ops)",
   ]);
   assert.deepEqual(warnings(wish("up", "fra")), []);
 });
@@ -262,7 +262,7 @@ test("before there are plans, nobody can say what moves", (t) => {
   core.policies = new Map();
   const tried = service.order(wish("drain", "fra", { dryRun: true }));
   assert.ok("result" in tried);
-  assert.match(tried.result.warnings.join(), /^the first plans are not ready yet/);
+  assert.match(tried.result.warnings.join(), /^the server is still preparing its policies/);
   core.policies = policies;
   const known = service.order(wish("drain", "fra", { dryRun: true }));
   assert.ok("result" in known);
@@ -304,7 +304,7 @@ test("everything that commands have forced ends at once; the configuration stays
   assert.deepEqual([core.forced, readForced(folder).states], [[], []]);
   const again = service.order(wish("auto", null));
   assert.ok("result" in again);
-  assert.deepEqual(again.result.warnings, ["no command has forced anything"]);
+  assert.deepEqual(again.result.warnings, ["no drain or forced state had been set by a command"]);
   assert.ok("refusal" in service.order(wish("drain", null)));
 });
 

@@ -14,6 +14,6 @@ test("the removal of a machine names the endpoints that get its address from els
   const { changes, warnings } = planRemoval(context, "192.0.2.11");
   assert.equal(changes.length, 1);
   assert.deepEqual(warnings, [
-    "b/found keeps 192.0.2.11, from a source or a host name: change it there",
+    "the endpoint b/found keeps 192.0.2.11, which it gets from a source or a host name: change it there",
   ]);
 });

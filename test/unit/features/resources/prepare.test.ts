@@ -116,3 +116,13 @@ test("of two changes that are valid only by themselves, the second one conflicts
     .map(({ kind }) => kind);
   assert.deepEqual(kinds, ["done", "conflict"]);
 });
+
+test("the deletion of a resource in use names its users", () => {
+  const refuse = (key: string): string => {
+    const prepared = createWorld().prepare([changeOf(key, { value: null })]);
+    return "refusal" in prepared ? prepared.refusal.detail : "";
+  };
+  assert.match(refuse("pops  fra"), /^Cannot delete the POP fra: it is used by endpoint edge\/a\b/);
+  assert.match(refuse("pools  edge"), /^Cannot delete the pool edge: it is used by policy web\./);
+  assert.match(refuse("policies  web"), /it is used by steered name www\.example\.org\./);
+});

@@ -37,10 +37,10 @@ test("what-if prints shares, moves and full POPs, and can refuse a large change"
   const { code, out, err } = await run(`${words} 10`, { whatIf }, here);
   assert.equal(code, 1);
   assert.match(err, /12\.3 % of the clients would move; the limit is 10 %/);
-  assert.match(out, /Lines without an IP address: 2\.\nNewly steered: new\.example\.\n/);
+  assert.match(out, /Skipped lines without an IP address: 2\.\nNewly steered: new\.example\.\n/);
   assert.match(
     out,
-    /12\.3 % of the clients move\nAnswers hold for \/18\.5 on average, before for \/16\.0/,
+    /12\.3 % of the clients move\nThe average ECS scope of answers changes from \/16\.0 to \/18\.5/,
   );
   assert.match(out, /fra +100\.0 % +87\.7 % +120\.0 %\nlhr +0\.0 % +12\.3 %\n/);
   assert.match(out, /12\.3 % +fra +lhr +EU\/GB, EU\/IE\nand 3 more/);
@@ -56,7 +56,7 @@ test("a change for resolvers that are placed by the site has a sentence", async 
   const cases = report.cases.map((one) => ({ ...one, site }));
   const whatIf = async () => ({ ...report, cases });
   const { out } = await run("what-if new.yaml --config old.yaml", { whatIf }, here);
-  assert.match(out, /that ask this server go to fra, before to the POP of their own address\.\n/);
+  assert.match(out, /that ask this server go to fra; before the change they went to the POP of their own address\.\n/);
 });
 
 test("names whose clients stay are a line each, behind the others", async () => {

@@ -89,7 +89,7 @@ test("a resolver without client subnet gets what is near the server that it asks
       null,
       null,
       "ida is neither a POP nor a location; did you mean iad?",
-      "policy nearest has no client: site",
+      "policy nearest does not have the setting `client: site`",
     ],
   );
 });
@@ -124,7 +124,7 @@ test("all clients of a region are checked, each address family counts, and names
   assert.match(`${await run(wide, `${one}ams }\n`)}`, /ams/);
   const dual = TRIAL_CONFIG.replace("v4: 192.0.2.1,", 'v4: 192.0.2.1, v6: "2001:db8::1",');
   const [fra, ...others] = await run(dual, "survive: pop\n");
-  assert.match(`${fra}`, /AAAA: nothing is left/);
+  assert.match(`${fra}`, /AAAA: no healthy endpoint is left/);
   assert.deepEqual(others, [null, null]);
   // A second name needs the first one only.
   const second = TRIAL_CONFIG.replace("pool: web }", "pool: web, skip: 2 }");
