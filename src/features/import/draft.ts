@@ -211,6 +211,15 @@ export function note(draft: Draft, { file, line }: Place, text: string, effect?:
   draft.notes.push({ file, line, text, ...(effect && { effect }) });
 }
 
+/** Asks the operator to check something that may well change nothing. */
+export function noteUncertain(draft: Draft, at: Place, text: string): void {
+  const index = draft.notes.length;
+  note(draft, at, text);
+
+  const added = draft.notes[index];
+  if (added !== undefined) draft.notes[index] = { ...added, isUncertain: true };
+}
+
 export function leaveZone(draft: Draft, at: Place, zone: string, why: string): void {
   note(draft, at, `zone ${zone} is left out: ${why}`, { kind: "lost", zone });
 }

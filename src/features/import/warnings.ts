@@ -10,8 +10,9 @@ import { type Loaded, loadConfig } from "../../config/load.ts";
 import { reachOf } from "../../resource/chain.ts";
 import { namesIn } from "../../resource/steered-names.ts";
 import { defaultCountryFile } from "../../system/default-country.ts";
+import { readRegular } from "../../system/file.ts";
 import { type ImportNote, type Subject, wireName } from "./draft.ts";
-import { findZonesByFile } from "./zone-records.ts";
+import { findZonesByFile, scanNodes, type ZoneFile } from "./zone-records.ts";
 
 /** Records are ignored, or served otherwise than they are written. */
 const OF_ZONES: ReadonlySet<FaultKey> = new Set([
@@ -31,6 +32,18 @@ const OF_ZONES: ReadonlySet<FaultKey> = new Set([
   // Any of the others may be among those that are not reported.
   "ZONE_WARNINGS_MANY",
 ]);
+/** Resolvers may well have got the same answers from the other server. */
+const UNCERTAIN: ReadonlySet<FaultKey> = new Set([
+  // NSD and PowerDNS send all TTLs, of which resolvers use the lowest. BIND takes the first, and Knot the last.
+  "ZONE_TTL_MIXED",
+  "ZONE_RRSIG_STRAY",
+  "ZONE_NSEC3_STRAY",
+  "ZONE_UNSIGNED",
+  "ZONE_DENIAL_TTL",
+  "ZONE_WARNINGS_MANY",
+]);
+/** NSD and Knot give it to records without a TTL. */
+const DEFAULT_TTL_SECS = 3600;
 /** A rule reaches nobody. With the other server's own database it reached nobody there either. */
 const OF_RULES: ReadonlySet<FaultKey> = new Set([
   "STEER_ROW_UNUSED",
@@ -62,28 +75,38 @@ export function noteWarnings(
   const notes = new Map<string, ImportNote>();
   for (const warning of changing) {
     const { key, place } = warning;
+    const ownZones = byFile.get(place.file) ?? [];
     const subjects: readonly Subject[] = OF_ZONES.has(key)
-      ? (byFile.get(place.file) ?? []).map(({ apex }) => ({ zone: wireName(apex) }))
+      ? ownZones.map(({ apex }) => ({ zone: wireName(apex) }))
       : findNames(warning);
+    const isUncertain =
+      key === "ZONE_TTL_UNSET" ? mayGuessSameTtl(ownZones, from) : UNCERTAIN.has(key);
+
     for (const subject of subjects) {
       const what = subject.name ?? `zone ${subject.zone}`;
-      const verb = isUncertain(warning, from) ? "may change" : "change";
+      const verb = isUncertain ? "may change" : "change";
       const text = `${what}: some answers ${verb}; see the warning ${key} below`;
       const effect = { kind: "approximated", ...subject } as const;
-      const doubt = isUncertain(warning, from) && { isUncertain: true };
+      const doubt = isUncertain && { isUncertain };
       notes.set(text, { file: place.file, line: 0, text, effect, ...doubt });
     }
   }
   return [...notes.values()];
 }
 
-/** Whether the other server may well have given the same answers. */
-function isUncertain({ key, detail }: Fault, from: string | undefined): boolean {
-  // That is the TTL which NSD, Knot and PowerDNS take.
-  if (key === "ZONE_TTL_UNSET") return detail.includes(" 3600 seconds");
-  // BIND takes the first TTL of an RRset, which may be the lowest.
-  if (key === "ZONE_TTL_MIXED") return from === "bind";
-  return key === "ZONE_WARNINGS_MANY";
+/** Whether the other server may give records without a TTL the same one as Azimuth does. */
+function mayGuessSameTtl(zones: readonly ZoneFile[], from: string | undefined): boolean {
+  // Like Azimuth, PowerDNS takes the TTL of the previous record.
+  if (from === "powerdns") return true;
+
+  return zones.some((zone) => {
+    const octets = readRegular(zone.file);
+    if (typeof octets === "string") return false;
+
+    const { nodes } = scanNodes(zone, octets);
+    const sets = nodes.values().flatMap((node) => node.values());
+    return sets.some(({ ttl }) => ttl === DEFAULT_TTL_SECS);
+  });
 }
 
 /** Gives the steered names that use the policy or map in whose lines a warning stands. */

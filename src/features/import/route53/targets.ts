@@ -6,7 +6,7 @@
  */
 import type { Route53Set } from "../../../formats/route53.ts";
 import { familiesAt } from "../../../formats/route53-plain.ts";
-import { type Draft, note, type Place, wireName } from "../draft.ts";
+import { type Draft, note, noteUncertain, type Place, wireName } from "../draft.ts";
 import type { RoutingContext } from "./routing.ts";
 
 const INTERNAL = /(?:^|\.)(?:internal|vpce)-.*\.(?:amazonaws\.com(?:\.cn)?|on\.aws)\.$/;
@@ -29,7 +29,8 @@ export function notePrivateTargets(
       const text = `${name}: ${target} has private addresses, which are not served until you ${REMEDY}`;
       note(draft, at, text, { kind: "lost", zone: apex, name });
     } else if (UNMARKED.test(alias.target)) {
-      note(draft, at, `${name}: if ${target} is internal, it has private addresses: ${REMEDY}`);
+      const text = `${name}: if ${target} is internal, it has private addresses: ${REMEDY}`;
+      noteUncertain(draft, at, text);
     } else {
       const text = `aliases get only the public addresses of their targets; for private ones, ${REMEDY}`;
       note(draft, at, text, { kind: "none" });

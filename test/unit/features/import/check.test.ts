@@ -55,10 +55,10 @@ test("a zone is not exact if a warning changes its answers, also in an included 
   const { site, run } = createImporter(t, zoneText(1, "$INCLUDE part"));
   site.write("part", "www 60 A 192.0.2.1\nwww 30 A 192.0.2.2\n");
   const mixed = await run("nsd");
-  assert.equal(mixed.code, 1);
+  assert.equal(mixed.code, 0, "resolvers use the lowest of NSD's TTLs too");
   assert.match(
     mixed.err,
-    /zone a.example: some answers change.*warning ZONE_TTL_MIXED .*1 exact, 1 not/s,
+    /zone a.example: some answers may change.*warning ZONE_TTL_MIXED .*1 exact, 1 not/s,
   );
 
   site.write("part", "www A 192.0.2.1\nwww A 192.0.2.1\n");
@@ -72,6 +72,16 @@ test("a zone is not exact if a warning changes its answers, also in an included 
   );
   assert.match((await run("nsd")).err, /ZONE_TTL_UNSET.*Zones: 1 exact, 1 not exact/s);
   assert.match((await run("bind")).err, /ZONE_TTL_UNSET.*Zones: 2 exact/s);
+});
+
+test("--strict fails for a missing $TTL only if NSD's default cannot be the same", async (t) => {
+  for (const [minimum, code] of [
+    [60, 1],
+    [3600, 0],
+  ]) {
+    const zone = `@ SOA ns.example. mail.example. 1 7200 1800 1209600 ${minimum}\n@ NS ns.example.\n`;
+    assert.equal((await createImporter(t, zone).run("nsd")).code, code);
+  }
 });
 
 test("originals-stay: stray records are left out of a copy, by name", async (t) => {

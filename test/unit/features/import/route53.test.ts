@@ -276,6 +276,15 @@ test("aliases to internal targets are lost until their addresses are allowed", a
   assert.match(err, /net.example.org: if \S+ is internal.*only the public addresses.*0 exact/s);
 });
 
+test("--strict accepts an alias to a network load balancer, which may be public", async (t) => {
+  const target = "app-0a1.elb.eu-west-1.amazonaws.com.";
+  const sets = ["A", "AAAA"].map((Type) => alias("net.", target, false, { Type }));
+  const { site } = await convert(t, sets);
+  const { code, err } = await runVerb(site, "import", "route53", "export", "--strict");
+  assert.match(err, /if \S+ is internal/);
+  assert.equal(code, 0, err);
+});
+
 test("a standby gets no AAAA queries while a primary without IPv6 is up", async (t) => {
   const pair = (name: string, first: object, second: object) =>
     ["A", "AAAA"].flatMap((Type) => [
