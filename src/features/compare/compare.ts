@@ -93,7 +93,7 @@ export async function compare(request: CompareRequest): Promise<CompareReport | 
   });
 
   const mute = [old, next].find(({ counts }) => counts.answers === 0);
-  if (mute !== undefined) return { error: `${printServer(mute.address)} does not answer DNS queries` };
+  if (mute !== undefined) return { error: `${printServer(mute.address)} does not answer` };
   if (file?.rare) totals.add(file.rare, [RARE]);
 
   const show = ({ name, type, subnet, ...answers }: Example, part: number): ShownExample => ({

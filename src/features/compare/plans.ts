@@ -60,6 +60,8 @@ export function createPlans({ memory, core, loaded, publisher }: Compiled): Plan
     const groups = plan?.entries.map(({ group }) => group).sort();
     return { plan: `${ways} ${groups}`, choices: Number.POSITIVE_INFINITY };
   };
+  const ignoresSubnets = (policy: string): boolean =>
+    (resourceOf(core.desired.policies, policy)?.client ?? "ecs") !== "ecs";
   return {
     maps: [...maps.values()],
     findSteering(name, type) {
@@ -70,7 +72,7 @@ export function createPlans({ memory, core, loaded, publisher }: Compiled): Plan
       const { policy: id } = steering;
       return {
         id,
-        ignoresSubnets: (resourceOf(core.desired.policies, id)?.client ?? "ecs") !== "ecs",
+        ignoresSubnets: ignoresSubnets(id),
         map,
         withPlans(all) {
           const byRegion = new Map<string, ReturnType<typeof findPlan>>();
@@ -88,6 +90,10 @@ export function createPlans({ memory, core, loaded, publisher }: Compiled): Plan
       if (steering === null)
         return zone === null ? "no zone has this name" : `not steered, zone ${zone}`;
       const { policy, map, region, picker, candidates } = steering;
+      // The region of the subnet would contradict the answer, which was chosen for this machine.
+      if (ignoresSubnets(policy))
+        return `the policy ${policyText(policy)} ignores client subnets; see its option \`client\``;
+
       const kept = candidates.filter((one) => one.kept).map(({ endpoint }) => endpoint);
       const among = kept.slice(0, SHOWN_MAX).join(", ") + (kept.length > SHOWN_MAX ? ", …" : "");
       return `${policyText(policy)}, region ${region} of the map ${map}; with all endpoints up, ${picker} among ${among || "none"}`;
