@@ -61,7 +61,7 @@ function movesText(moves: readonly Move[], colour: boolean): string {
   const alike = Map.groupBy(moves, (move) => JSON.stringify({ ...move, policy: "" }));
   const rows = [...alike.values()].map((same) => {
     const { regions } = same[0]!;
-    const [from, to] = placesOf(same[0]!);
+    const [from, to] = createPlaceCells(same[0]!);
     const first = regions.filter((name) => name === "default");
     const names = [...first.map(() => UNLOCATED), ...regions.filter((name) => name !== "default")];
     const policies = same.map(({ policy }) => policy);
@@ -82,27 +82,43 @@ function movesText(moves: readonly Move[], colour: boolean): string {
 function movesSummary(moves: readonly Move[]): string {
   const regions = new Set(moves.flatMap((move) => move.regions)).size;
   const policies = new Set(moves.map(({ policy }) => policy)).size;
-  const places = moves.map((move) => placesOf(move).map(({ text }) => text.split(", ")));
+  const places = moves.map(listPlaces);
+
   // Where clients share several POPs, only those that leave or come are named, if there are any.
   const [from, to] = [0, 1].map((side) => {
-    const names = places.flatMap((pair) => {
-      const changed = pair[side]!.filter((name) => !pair[1 - side]!.includes(name));
-      return changed.length > 0 ? changed : pair[side]!;
-    });
-    return namesCell([...new Set(names)].sort()).text;
+    const changed = places.map((pair) =>
+      pair[side]!.filter((name) => !pair[1 - side]!.includes(name)),
+    );
+    const names = places.flatMap((pair, i) => (changed[i]!.length > 0 ? changed[i]! : pair[side]!));
+    return abridgePlaces([...new Set(names)].sort(), new Set(changed.flat())).text;
   });
+
   const count = `${countText(regions, "region")} move from ${from} to ${to}`;
   return printable(`Clients of ${count} (${countText(policies, "policy", "policies")}).`);
 }
 
 /** Where clients come from and go to: POPs, with their pools if only these differ. */
-function placesOf({ from, to, fromPools, toPools }: Move): readonly [Cell, Cell] {
+function listPlaces({ from, to, fromPools, toPools }: Move): readonly [string[], string[]] {
   const isSame = from.join() === to.join();
-  const place = (pops: readonly string[], pools: readonly string[]): Cell => {
-    if (pops.length === 0) return cell("nobody", "bad");
-    return cell(`${pops.join(", ")}${isSame ? ` (${pools.join(" + ")})` : ""}`);
+  const list = (pops: readonly string[], pools: readonly string[]): string[] => {
+    if (pops.length === 0) return ["nobody"];
+    return isSame ? pops.with(-1, `${pops.at(-1)} (${pools.join(" + ")})`) : [...pops];
   };
-  return [place(from, fromPools), place(to, toPools)];
+  return [list(from, fromPools), list(to, toPools)];
+}
+
+function createPlaceCells(move: Move): readonly [Cell, Cell] {
+  const [from, to] = listPlaces(move);
+  const changed = new Set(from).symmetricDifference(new Set(to));
+  const createCell = (pops: readonly string[], places: readonly string[]): Cell =>
+    pops.length === 0 ? cell("nobody", "bad") : abridgePlaces(places, changed);
+  return [createCell(move.from, from), createCell(move.to, to)];
+}
+
+/** Clients of an unknown location are spread over all POPs. A list that is cut keeps the `changed` ones. */
+function abridgePlaces(places: readonly string[], changed: ReadonlySet<string>): Cell {
+  if (places.length <= NAMES_SHOWN) return namesCell(places);
+  return namesCell(places.toSorted((a, b) => Number(changed.has(b)) - Number(changed.has(a))));
 }
 
 function namesCell(names: readonly string[]): Cell {

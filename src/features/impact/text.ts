@@ -41,9 +41,12 @@ export function impactText(impact: Impact, colour: boolean): string {
 const isOverflowing = ({ before, after }: Sides): boolean =>
   (after.fullRatio ?? 0) >= 1 && after.fullRatio! > (before.fullRatio ?? 0);
 
-function summaryOf({ moved, queriesPerSecond: all }: Impact): string {
+function summaryOf({ moved, moves, queriesPerSecond: all }: Impact): string {
   if (moved.regions === 0) return "No client moves to another POP or pool.";
-  const regions = `Clients of ${regionsText(moved.regions)} move`;
+
+  const hasSeveralPolicies = moves.some(({ policy }) => policy !== moves[0]!.policy);
+  const counting = hasSeveralPolicies ? " (regions are counted per policy)" : "";
+  const regions = `Clients of ${regionsText(moved.regions)} move${counting}`;
   if (all === null) return `${regions}.`;
   const rate = moved.queriesPerSecond ?? 0;
   return `${regions}: ${rate} queries/s, ${percent(rate / all)} of all.`;

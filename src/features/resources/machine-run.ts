@@ -8,8 +8,8 @@ import {
   addressesText,
   joinParts,
   linesText,
-  movesText,
   probesText,
+  shortMovesText,
   titleOf,
   warningLines,
 } from "./result-text.ts";
@@ -77,7 +77,7 @@ const ADDS_AND_DELETES = {
     return joinParts([
       linesText(["This will:", ...planned]),
       addressesText(result.addresses ?? [], colour),
-      movesText(result, colour),
+      shortMovesText(result, colour),
       probesText(result, colour),
       linesText(warningLines(result.warnings)),
     ]);

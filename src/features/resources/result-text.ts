@@ -65,6 +65,29 @@ export function movesText(result: ResultDocument, colour: boolean): string {
   return parts || "No client moves.\n";
 }
 
+/** A longer table would push the planned changes off the screen before the question is asked. */
+const POPS_LISTED_MAX = 20;
+/** A smaller change of a share does not show in its percentage. */
+const SHARE_CHANGE_MIN = 0.0005;
+
+/** As `movesText`, but long tables have only the POPs whose share changes. */
+export function shortMovesText(result: ResultDocument, colour: boolean): string {
+  const isLong = ({ pops }: ResultDocument["cases"][number]) => pops.length > POPS_LISTED_MAX;
+  const cases = result.cases.map((whole) => {
+    if (!isLong(whole)) return whole;
+
+    const pops = whole.pops.filter(
+      ({ before, after }) =>
+        Math.abs(after - before) >= SHARE_CHANGE_MIN || (before === 0) !== (after === 0),
+    );
+    return { ...whole, pops };
+  });
+
+  const isCut = result.cases.some((whole) => isLong(whole) && whole.moved > 0);
+  const remark = isCut ? "POPs whose share stays about the same are not listed.\n" : "";
+  return movesText({ ...result, cases }, colour) + remark;
+}
+
 export function addressesText(addresses: readonly PlacedAddress[], colour: boolean): string {
   if (addresses.length === 0) return "";
 

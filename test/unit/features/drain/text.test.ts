@@ -214,6 +214,19 @@ test("the result of an order, with what moves", () => {
   );
 });
 
+test("of 200 POPs, a move names those that lose or gain clients first", () => {
+  const all = Array.from({ length: 200 }, (_, i) => `p${i}`).sort();
+  const usual = { policy: "www", fromPools: ["edge"], toPools: ["edge"] };
+  const moves = [
+    { ...usual, regions: ["default"], from: all, to: all.filter((pop) => pop !== "p77") },
+    { ...usual, regions: ["EU/DE"], from: ["p77"], to: ["p78"] },
+  ];
+  const result = { subject: "pop:p77", done: true, forced: drained, byProbes: false, saved: true };
+  const text = forcedResultText({ ...result, warnings: [], lastLiving: [], moves }, false);
+  assert.match(text, /^Clients of 2 regions move from p77 to p78, p0, .* and 193 more /m);
+  assert.match(text, /^www +p77, p0, .* and 194 more +p0, .* and 193 more +unknown location$/m);
+});
+
 test("where another state decides, the probes are not mentioned", () => {
   const result = {
     done: true,
