@@ -6,6 +6,7 @@ import { type ResultDocument, resultShape } from "./documents.ts";
 import { MACHINES_PATH, type MachineResult, machineResultShape } from "./machine-documents.ts";
 import {
   addressesText,
+  describeDone,
   joinParts,
   linesText,
   probesText,
@@ -83,7 +84,5 @@ const ADDS_AND_DELETES = {
     ]);
   },
   doneLines: ({ resources }: ResultDocument): string[] =>
-    resources.map(
-      (resource) => `${resource.value === null ? "Deleted" : "Added"} ${titleOf(resource)}.`,
-    ),
+    resources.map((resource) => describeDone(resource, "Added")),
 };

@@ -37,8 +37,9 @@ export function resultText(result: ResultDocument, colour: boolean, verb: DoneVe
   return warnings + linesText([...done, ...absentLines(result.absent)]);
 }
 
-function describeDone(resource: ResourceDocument, verb: DoneVerb): string {
-  const title = titleOf(resource);
+export function describeDone(resource: ResourceDocument, verb: DoneVerb): string {
+  // The id of a steered name has a final dot, which must not double that of the sentence.
+  const title = titleOf(resource).replace(/\.$/, "");
   if (resource.value === null) return `Deleted ${title}.`;
 
   const remark = resource.source === "file" ? "; it now matches the files" : "";

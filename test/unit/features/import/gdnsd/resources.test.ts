@@ -114,7 +114,7 @@ test("a missing entry is reported with its line", (t) => {
 });
 
 test("reflect becomes a record, which ignores client subnets if gdnsd does", (t) => {
-  const records = "a 300 DYNA reflect\nb 1 DYNA reflect!edns\n";
+  const records = "a 300 DYNA reflect\nb 2 DYNA reflect!edns\n";
   const convert = (options: string, lines = records) =>
     convertGdnsd(
       t,
@@ -123,9 +123,11 @@ test("reflect becomes a record, which ignores client subnets if gdnsd does", (t)
     );
 
   const usual = convert("max_ttl => 3600");
-  assert.equal(usual.made.zones["a.example"].steer, undefined);
-  assert.match(usual.notes.join(), /b.a.example: the empty answer .* lasts 5 seconds instead of/);
-  assert.deepEqual(convert("", "a 86400 DYNA reflect\n").effects, []);
+  assert.deepEqual([usual.effects, usual.made.zones["a.example"].steer], [[], undefined]);
+  assert.match(
+    convert("min_ttl => 1").notes.join(),
+    /b.a.example: the empty answer .* lasts 2 seconds instead of 5/,
+  );
   assert.match(
     usual.zones["new/a.example"]!,
     /^a.a.example. 300 IN REFLECT client\nb.a.example. 5 IN REFLECT subnet$/m,

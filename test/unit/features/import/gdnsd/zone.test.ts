@@ -34,7 +34,7 @@ test("a zone that both servers read alike is served as it is", () => {
     "@ 60 SOA ns1 mail 1 2 3 4 5\n@ 60 IN NS ns1\n@ IN 1H NS ns2\n",
     `$TTL 60\n${HEAD}$ORIGIN b\nx A 192.0.2.1\n`,
   ]) {
-    assert.deepEqual(zone(text), { records: [], notes: [], text: null });
+    assert.deepEqual(zone(text), { records: [], notes: [], negativeTtlSecs: 5, text: null });
   }
 });
 
