@@ -52,3 +52,36 @@ export function warnOfOtherEndpoints(
   });
   return firstLines(lines, NAMED_MAX);
 }
+
+/**
+ * A machine may have separate endpoints for IPv4 and IPv6, and nothing connects them. So this warns if an order
+ * for one address leaves a POP of a pool with more endpoints of the other family than of its own.
+ */
+export function warnOfOtherFamily(
+  index: EndpointIndex,
+  table: ForcedTable,
+  ids: ReadonlySet<string>,
+  verb: string,
+): string[] {
+  const single = shownEndpoints(index).filter(
+    ({ endpoint }) => listAddresses(endpoint).length === 1,
+  );
+  const serving = single.filter((other) => (forcedFor(table, other)?.state ?? "up") === "up");
+
+  const addresses = single
+    .filter(({ id }) => ids.has(id))
+    .flatMap(({ pool, pop, endpoint }) => {
+      const neighbours = serving.filter((other) => other.pool === pool && other.pop.id === pop.id);
+      const others = neighbours.filter((other) => !other.endpoint.v4 !== !endpoint.v4);
+      const sameFamilyCount = neighbours.length - others.length;
+      if (others.length <= sameFamilyCount) return [];
+
+      return others.flatMap((other) => listAddresses(other.endpoint));
+    });
+  if (addresses.length === 0) return [];
+
+  const named = listText([...new Set(addresses)], NAMED_MAX);
+  return [
+    `the other address family stays in service at this POP (${named}); if the machine has such an address, run \`azimuth ${verb}\` for it too`,
+  ];
+}

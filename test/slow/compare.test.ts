@@ -277,7 +277,10 @@ test("compare", async (t) => {
     const { code, report, found } = await compare(blind, blind);
     assert.deepEqual([code, found], [2, ["subnets geo.example.org. A"]]);
     assert.match(report.limits.join(), /did not transfer 1 zone/);
-    assert.match(report.findings[0]!.examples[0]!.explanation!, /policy geo ignores client subnets/);
+    assert.match(
+      report.findings[0]!.examples[0]!.explanation!,
+      /policy geo ignores client subnets/,
+    );
     const silent = await runVerb(old.site, ...words(`127.0.0.1:${await freePort()}`, old));
     assert.deepEqual([silent.code, silent.out], [2, ""]);
     assert.match(silent.err, /^azimuth: 127.0.0.1:\d+ does not answer\n$/);

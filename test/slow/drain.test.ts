@@ -228,7 +228,10 @@ test("with manualResume a POP that failed waits for its operator, over a restart
   assert.match((await azimuth(site, "status")).out, /; 1 healthy again, without clients yet$/m);
   const why = await azimuth(site, "explain", "www.example.org", "--subnet", GERMAN);
   assert.match(why.out, /draining: healthy again, gets clients on `azimuth resume`/);
-  assert.match((await azimuth(site, "undrain", "fra")).out, /`azimuth resume pop:fra` ends the wait/);
+  assert.match(
+    (await azimuth(site, "undrain", "fra")).out,
+    /`azimuth resume pop:fra` ends the wait/,
+  );
 
   const resumed = await azimuth(site, "resume", "fra");
   assert.equal(resumed.code, 0, resumed.err);

@@ -65,7 +65,9 @@ const forcedQuery = endForcedQuery.extend({
     .string()
     .refine((text) => parseDuration(text) !== null, `is not a duration ${DURATION_WORDS}`)
     .optional()
-    .describe("Duration, such as 90s, 15m, 2h, 1d or 1h30m. Without it, a new state does not expire."),
+    .describe(
+      "Duration, such as 90s, 15m, 2h, 1d or 1h30m. Without it, a new state does not expire.",
+    ),
   reason: z
     .string()
     .max(REASON_MAX)
@@ -80,7 +82,9 @@ const forcedQuery = endForcedQuery.extend({
     }, "is not within the next 366 days")
     .optional()
     .describe("The end as a time in ISO 8601, in place of `for`."),
-  replace: flagQuery.describe("If the subject already has this state, discard its expiry and reason instead of keeping them."),
+  replace: flagQuery.describe(
+    "If the subject already has this state, discard its expiry and reason instead of keeping them.",
+  ),
 });
 
 const drainQuery = forcedQuery.extend({

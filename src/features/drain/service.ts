@@ -42,7 +42,7 @@ import {
   listSubjects,
   nameDecided,
 } from "../../planning/forced-order.ts";
-import { warnOfOtherEndpoints } from "../../planning/machines.ts";
+import { warnOfOtherEndpoints, warnOfOtherFamily } from "../../planning/machines.ts";
 import { type Preview, previewForced } from "../../planning/preview.ts";
 import { served } from "../../planning/state.ts";
 import type { CoreView } from "../../reconcile/state.ts";
@@ -328,7 +328,9 @@ function serverRefusal(
   if (action === "undrain" || action === "auto") return null;
   if (!hasAnycast) return "the server has no anycast prefixes (node.anycast) to withdraw";
   if (action === "resume") return "resume applies only to endpoints; use undrain for the server";
-  return leaveMs === undefined ? null : "a rate applies only to endpoints; the server withdraws its routes at once";
+  return leaveMs === undefined
+    ? null
+    : "a rate applies only to endpoints; the server withdraws its routes at once";
 }
 
 /** Lets endpoints of the subject return that wait after a failure. What is forced stays as it is. */
@@ -440,7 +442,8 @@ function warningsOn(
 ): readonly string[] {
   const warnings = [...others];
   if (states === core.forced) {
-    if (decided.subject === null) warnings.unshift("no drain or forced state had been set by a command");
+    if (decided.subject === null)
+      warnings.unshift("no drain or forced state had been set by a command");
     // Beside the state that decides instead, this would sound like the contrary.
     else if (others.length === 0) warnings.push(`${nameDecided(decided)} had no forced state`);
   }
@@ -453,7 +456,9 @@ function warningsOn(
     ...stillServingText(core, states, decided, change),
   );
   if (core.policies.size < core.desired.policies.length) {
-    warnings.push("the server is still preparing its policies, so the effect on clients is not known");
+    warnings.push(
+      "the server is still preparing its policies, so the effect on clients is not known",
+    );
   }
   return warnings;
 }
@@ -470,7 +475,12 @@ function stillServingText(
   const { desired, endpoints, drains } = served(core);
   const ids = new Set(listSubjects(decided).map(({ id }) => id));
   const verb = action === "drain" ? "drain" : "force down";
-  return warnOfOtherEndpoints(endpoints, forcedTable(desired, states, drains), ids, verb);
+  const table = forcedTable(desired, states, drains);
+  const isByAddress = decided.machine !== undefined;
+  return [
+    ...warnOfOtherEndpoints(endpoints, table, ids, verb),
+    ...(isByAddress ? warnOfOtherFamily(endpoints, table, ids, verb) : []),
+  ];
 }
 
 /** The end and the reason of a state go with it when another one takes its place. */

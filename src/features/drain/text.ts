@@ -51,7 +51,9 @@ function headOf({ subject, done, forced, byProbes }: ForcedResult): readonly str
   }
   if (subject === SERVER.id) return [`${subject} ${verb} not forced.`];
   if (byProbes) return [`${subject} ${verb} not forced; the probes decide.`];
-  return subject.includes("/") ? [] : [`${subject} ${done ? "has" : "would have"} no forced state of its own.`];
+  return subject.includes("/")
+    ? []
+    : [`${subject} ${done ? "has" : "would have"} no forced state of its own.`];
 }
 
 type Move = ForcedResult["moves"][number];

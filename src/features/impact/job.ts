@@ -138,7 +138,9 @@ function ofStates(
       { state: after!, forced, judged: new Map(kept) },
     ],
     handovers,
-    notes: isDivided ? ["Queries are counted per policy, so all names of a policy count as equally busy."] : [],
+    notes: isDivided
+      ? ["Queries are counted per policy, so all names of a policy count as equally busy."]
+      : [],
   };
 }
 

@@ -294,7 +294,9 @@ async function raiseSerials(
     const change = { serial: null, sets: [], records: [], by: "API", serialAbove };
     const { outcome, isSaved, reason } = await transfer.change(apex, change);
     if (outcome === "done" || isSaved) return [];
-    return [`the serial of ${apex} could not be raised, so secondaries get this change only with its next serial: ${reason}`];
+    return [
+      `the serial of ${apex} could not be raised, so secondaries get this change only with its next serial: ${reason}`,
+    ];
   };
   const warnings = await Promise.all(reflattenedZones(...states).map(raise));
   return { ...made, warnings: [...made.warnings, ...warnings.flat()] };

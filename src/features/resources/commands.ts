@@ -218,7 +218,8 @@ function verbsOf({ name, kind, one, many, id, examples }: Subject): readonly Ver
   const waits = "Returns when every server serves the change.";
   const shows =
     "Prints it as in azimuth.yaml, with its source: the files or the API. Without an id, it lists all.";
-  const resets = "Discards the changes that commands or the API made to the resource. If the files do not define it, it is deleted.";
+  const resets =
+    "Discards the changes that commands or the API made to the resource. If the files do not define it, it is deleted.";
   return [
     {
       ...verb("show", `show ${many} as they are written`, shows, id, "print it"),
@@ -246,7 +247,13 @@ function verbsOf({ name, kind, one, many, id, examples }: Subject): readonly Ver
     },
     ...(kind === "endpoints" ? [endpointReplace] : []),
     {
-      ...verb("remove", `delete ${one}`, `Also works if the files define it. ${waits}`, id, "delete it"),
+      ...verb(
+        "remove",
+        `delete ${one}`,
+        `Also works if the files define it. ${waits}`,
+        id,
+        "delete it",
+      ),
       options: [prune, yes, ...changeOptions, ifMatch, ...ofServer],
       ...(kind === "endpoints" && endpointRemove),
     },

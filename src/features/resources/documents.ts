@@ -46,7 +46,9 @@ export const resultShape = z.looseObject({
   dryRun: z.boolean(),
   resources: z.array(resourceShape).describe("The changed resources afterwards."),
   warnings: z.array(text),
-  absent: z.array(text).describe("Unreachable servers and followers. They get the change when they return."),
+  absent: z
+    .array(text)
+    .describe("Unreachable servers and followers. They get the change when they return."),
   added: z.array(text).describe("Dry run: names that begin to be steered."),
   gone: z.array(text).describe("Dry run: names that are no longer steered."),
   cases: z.array(caseShape).describe("Dry run: the clients that move."),

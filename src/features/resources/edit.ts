@@ -200,7 +200,12 @@ function refuseShape(view: View, key: ResourceKey, value: unknown): Refused | nu
     if (refusal !== null) return refusal;
   }
   if (!lacksLoad(view, value)) return null;
-  return fieldRefusal(400, key, `There is no load ${JSON.stringify(load)} in the section \`loads\` of the configuration.`, "load");
+  return fieldRefusal(
+    400,
+    key,
+    `There is no load ${JSON.stringify(load)} in the section \`loads\` of the configuration.`,
+    "load",
+  );
 }
 
 function put({ sections, edited }: Draft, key: ResourceKey, value: unknown): void {

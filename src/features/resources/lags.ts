@@ -136,7 +136,8 @@ function judgeRows(
     else fail(key, zone.faults[0]?.detail ?? `the zone ${parent} has no data`);
   }
 
-  if (steering.kind === "failed") fail(null, steering.faults[0]?.detail ?? "a map could not be built, see `azimuth status`");
+  if (steering.kind === "failed")
+    fail(null, steering.faults[0]?.detail ?? "a map could not be built, see `azimuth status`");
   return { failures, isLate };
 }
 

@@ -75,7 +75,11 @@ export function planReplacement(
 
   const [wanted, other] = new Set(request.addresses.flatMap(({ place }) => place?.trim() || []));
   if (other !== undefined)
-    return refuseField(400, "addresses", "The addresses have different places, but a machine has only one: give the place once.");
+    return refuseField(
+      400,
+      "addresses",
+      "The addresses have different places, but a machine has only one: give the place once.",
+    );
   const given = request.addresses.map((row) => ({
     ...row,
     place: wanted ?? String(old[0]!.value["pop"]),
@@ -247,5 +251,8 @@ function warnOfRemaining(
   const written = new Set(old.map(fullId));
   return findEndpointsAt(normaliseAddress(address)!)
     .filter((id) => !written.has(id))
-    .map((id) => `the endpoint ${id} keeps ${address}, which it gets from a source or a host name: change it there`);
+    .map(
+      (id) =>
+        `the endpoint ${id} keeps ${address}, which it gets from a source or a host name: change it there`,
+    );
 }

@@ -32,7 +32,9 @@ export const nameRequestShape = z.strictObject({
   addresses: addressesField.optional().describe("Clients get the nearest healthy address."),
   pool: poolField
     .optional()
-    .describe("In place of addresses and probe: an existing pool, or a steered name that uses the pool."),
+    .describe(
+      "In place of addresses and probe: an existing pool, or a steered name that uses the pool.",
+    ),
   probe: z
     .string()
     .max(2048)

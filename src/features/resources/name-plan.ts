@@ -59,7 +59,8 @@ export function wishOf(
 /** For a request that names a pool. */
 export function sharePool(request: NameRequest, served: Readable): Wish | Refused {
   if (request.addresses?.length || request.probe) {
-    const detail = "A pool has its own addresses and probes: give either a pool, or addresses and a probe.";
+    const detail =
+      "A pool has its own addresses and probes: give either a pool, or addresses and a probe.";
     return refused(400, detail, [{ field: "pool", detail }]);
   }
   const sharedPool = findPool(served, request.pool!.trim());

@@ -20,7 +20,10 @@ export async function runSteer(
 ): Promise<Outcome> {
   const { probe, pool } = call.options;
   if (pool !== undefined && (words.length > 0 || probe !== undefined))
-    return { misuse: "a pool has its own addresses and probes: give either --pool, or addresses and --probe" };
+    return {
+      misuse:
+        "a pool has its own addresses and probes: give either --pool, or addresses and --probe",
+    };
 
   const addresses = pool === undefined ? parseAddresses(words, USAGE) : undefined;
   if (addresses !== undefined && "misuse" in addresses) return addresses;

@@ -43,7 +43,10 @@ const YAML_MAX = 16_384;
 const RESOURCE = { name: "Resource", shape: resourceShape };
 const MISSING = one("Problem", "There is no such resource.", 404);
 const CHANGE_REPLIES = [
-  one({ name: "ResourceResult", shape: resultShape }, "The change is served. With `dryRun`, this is what would change."),
+  one(
+    { name: "ResourceResult", shape: resultShape },
+    "The change is served. With `dryRun`, this is what would change.",
+  ),
   MISSING,
   CHANGED,
   one("Problem", "The result would not be valid, or names would lose addresses.", 422),
@@ -74,7 +77,10 @@ const changeShape = z.strictObject({
   value: value.optional(),
   set: set.optional(),
   delete: z.boolean().optional().describe("Deletes it."),
-  reset: z.boolean().optional().describe("Discards its changes by API, so that the files apply again."),
+  reset: z
+    .boolean()
+    .optional()
+    .describe("Discards its changes by API, so that the files apply again."),
   ifMatch: z.string().max(1024).optional().describe("Works like the header If-Match."),
   ifNoneMatch: z.enum(["*"]).optional().describe("`*`: it must not exist yet."),
 });
@@ -148,7 +154,10 @@ export const routes: readonly RouteRow[] = [
     query: stepQuery,
     body: nameRequestShape,
     replies: [
-      one({ name: "SteerNameResult", shape: nameResultShape }, "The name is served. With `dryRun`, this is what would change."),
+      one(
+        { name: "SteerNameResult", shape: nameResultShape },
+        "The name is served. With `dryRun`, this is what would change.",
+      ),
       one("Problem", "The name is in no zone of the server.", 404),
       one("Problem", "The name is steered already.", 409),
       ...CHANGE_REPLIES.slice(-2),

@@ -128,7 +128,11 @@ export async function runChanges(call: ChangeCall): Promise<Outcome> {
   return send(call, changes);
 }
 
-function send(call: ChangeCall, changes: readonly object[], verb: DoneVerb = "Saved"): Promise<Outcome> {
+function send(
+  call: ChangeCall,
+  changes: readonly object[],
+  verb: DoneVerb = "Saved",
+): Promise<Outcome> {
   const { replace = false } = call.options;
   const question: Omit<Question<ResultDocument>, "path"> = {
     method: "POST",

@@ -14,7 +14,9 @@ const REGIONS_MAX = 4;
 export function whatIfText(report: WhatIfReport, colour: boolean): string {
   const notes = [
     ...(report.warnings ?? []).map((line) => `warning: ${line}`),
-    ...(report.skippedLines === 0 ? [] : [`Skipped lines without an IP address: ${report.skippedLines}.`]),
+    ...(report.skippedLines === 0
+      ? []
+      : [`Skipped lines without an IP address: ${report.skippedLines}.`]),
     ...(report.added.length === 0 ? [] : [`Newly steered: ${someOf(report.added, NAMES_MAX)}`]),
     ...(report.gone.length === 0 ? [] : [`No longer steered: ${someOf(report.gone, NAMES_MAX)}`]),
   ].map((line) => `${printable(line)}\n`);
@@ -46,7 +48,9 @@ function headText(one: WhatIfCase, colour: boolean): string {
   const result = moved === 0 ? "no client moves" : `${percent(moved)} of the clients move`;
   const bits = scopeBits.map((length) => `/${length.toFixed(1)}`);
   const scope =
-    bits[0] === bits[1] ? "" : `The average ECS scope of answers changes from ${bits[0]} to ${bits[1]}.\n`;
+    bits[0] === bits[1]
+      ? ""
+      : `The average ECS scope of answers changes from ${bits[0]} to ${bits[1]}.\n`;
   return `${paint(head + result, moved === 0 ? "plain" : "bold", colour)}\n${scope}${siteText(one)}${tripsText(one)}`;
 }
 

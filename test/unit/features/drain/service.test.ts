@@ -324,3 +324,17 @@ test("the server itself is drained if it has anycast prefixes, over a restart to
   next.service.order(wish("undrain", "server"));
   assert.deepEqual(ids(next.core), []);
 });
+
+test("the drain of an address names the other family that stays in service at its POP", (t) => {
+  const text = CONFIG.replace("      iad1:", '      fra6: { pop: fra, v6: "2001:db8::1" }\n$&');
+  const { service } = open(t, createFolder(t).folder, text);
+  const drain = (subject: string, dryRun = true): string => {
+    const reply = service.order(wish("drain", subject, { dryRun, force: true }));
+    assert.ok("result" in reply);
+    return reply.result.warnings.join();
+  };
+  assert.equal(drain("web/fra1"), "");
+  assert.equal(drain("198.51.100.1"), "");
+  assert.match(drain("192.0.2.1", false), /stays in service at this POP \(2001:db8::1\)/);
+  assert.equal(drain("2001:db8::1"), "");
+});

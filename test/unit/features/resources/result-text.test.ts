@@ -25,8 +25,16 @@ test("a reply says what was done, and what becomes of unreachable servers", () =
 });
 
 test("of 200 POPs, a preview lists only those whose share changes", () => {
-  const same = Array.from({ length: 198 }, (_, i) => ({ pop: `p${i}`, before: 0.005, after: 0.005 }));
-  const pops = [...same, { pop: "fra", before: 0.01, after: 0.006 }, { pop: "sin", before: 0, after: 0.004 }];
+  const same = Array.from({ length: 198 }, (_, i) => ({
+    pop: `p${i}`,
+    before: 0.005,
+    after: 0.005,
+  }));
+  const pops = [
+    ...same,
+    { pop: "fra", before: 0.01, after: 0.006 },
+    { pop: "sin", before: 0, after: 0.004 },
+  ];
   const names = { names: ["www.example.org."], policyBefore: "www", policy: "www" };
   const cases = [{ ...names, moved: 0.004, pops, moves: [], moreMoves: 0 }];
   const text = shortMovesText({ ...EMPTY, dryRun: true, cases }, false);

@@ -56,7 +56,10 @@ test("a change for resolvers that are placed by the site has a sentence", async 
   const cases = report.cases.map((one) => ({ ...one, site }));
   const whatIf = async () => ({ ...report, cases });
   const { out } = await run("what-if new.yaml --config old.yaml", { whatIf }, here);
-  assert.match(out, /that ask this server go to fra; before the change they went to the POP of their own address\.\n/);
+  assert.match(
+    out,
+    /that ask this server go to fra; before the change they went to the POP of their own address\.\n/,
+  );
 });
 
 test("names whose clients stay are a line each, behind the others", async () => {
