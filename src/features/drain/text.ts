@@ -111,7 +111,9 @@ function listPlaces({ from, to, fromPools, toPools }: Move): readonly [string[],
 
 function createPlaceCells(move: Move): readonly [Cell, Cell] {
   const [from, to] = listPlaces(move);
-  const changed = new Set(from).symmetricDifference(new Set(to));
+  const changed = new Set(
+    [...from, ...to].filter((name) => from.includes(name) !== to.includes(name)),
+  );
   const createCell = (pops: readonly string[], places: readonly string[]): Cell =>
     pops.length === 0 ? cell("nobody", "bad") : abridgePlaces(places, changed);
   return [createCell(move.from, from), createCell(move.to, to)];
